@@ -92,6 +92,8 @@ struct segment_read {
   record_offset from;
   std::uint64_t bytes_max = 0;
   std::uint64_t records_max = 0;
+
+  bool operator==(const segment_read&) const = default;
 };
 
 /// A segment_read on its way to a thread that may wait for the disk.

@@ -34,10 +34,9 @@ cairn_library(net
     server/session_read.cpp server/session_write.cpp server/worker.cpp
     handlers/append.cpp handlers/append_identity.cpp handlers/change.cpp handlers/describe.cpp
     handlers/describe_json.cpp handlers/dispatch.cpp
-    handlers/event_stream.cpp handlers/events.cpp
-    handlers/frame_cursor.cpp handlers/front_page.cpp handlers/health.cpp handlers/inspect.cpp
+    handlers/events.cpp handlers/front_page.cpp handlers/health.cpp handlers/inspect.cpp
     handlers/inspect_json.cpp handlers/log_levels.cpp
-    handlers/node_event_stream.cpp handlers/range_stream.cpp handlers/read.cpp handlers/recorder.cpp
+    handlers/node_event_stream.cpp handlers/read.cpp handlers/record_response.cpp handlers/recorder.cpp
     ${openapi_source}
   DEPS cairn::base cairn::proto cairn::net_records cairn::net_http cairn::asio fmt::fmt
     Boost::headers prometheus-cpp::core Threads::Threads

@@ -15,10 +15,11 @@ struct gateway_limits {
   using ms = std::chrono::milliseconds;
 
   // All connections.
-  std::size_t max_connections = 10'000;   ///< more get 503 and are closed
-  std::size_t overflow_connections = 64;  ///< extra ones, only for probes and metrics
-  std::uint64_t max_held_bytes =
-      512 * k_mib_bytes;  ///< request and response bodies in memory; more get 503
+  std::size_t max_connections = 10'000;                 ///< more get 503 and are closed
+  std::size_t overflow_connections = 64;                ///< extra ones, only for probes and metrics
+  std::uint64_t max_held_bytes = 512 * k_mib_bytes;     ///< request bodies in memory; more get 429
+  std::uint64_t record_cache_bytes = 64 * k_mib_bytes;  ///< see records/record_cache.hpp
+  std::uint64_t unsent_bytes = 128 * k_mib_bytes;       ///< see server/unsent_output.hpp
 
   // One connection.
   std::size_t max_pipelined = 16;                     ///< unanswered requests; then reading pauses
@@ -56,8 +57,8 @@ inline constexpr std::uint64_t k_read_limit_default = 100;
 inline constexpr std::uint64_t k_read_limit_max = 10'000;
 inline constexpr std::uint64_t k_read_bytes_default = k_mib_bytes;
 inline constexpr std::uint64_t k_read_bytes_max = 16 * k_mib_bytes;
-/// Size of the pages that a stream reads, which limits memory per connection.
-inline constexpr std::uint64_t k_read_step_bytes = k_mib_bytes;
+/// How much a response reads from the node at a time.
+inline constexpr std::uint64_t k_read_step_bytes = 256 * k_kib_bytes;
 
 /// Smaller bodies do not count towards max_held_bytes; the number of requests limits them.
 inline constexpr std::size_t k_accounted_bytes = 16 * k_kib_bytes;

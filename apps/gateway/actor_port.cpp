@@ -38,8 +38,7 @@ actor_port::actor_port(actor_backend& backend, std::string name, std::function<v
 
 actor_port::~actor_port() {
   flush();  // appends that were taken happen all the same
-  for (auto& [id, read] : reads_)
-    stop_waiting(id, read);
+  backend_.actors().gate()->waiting_readers.remove(waiting_.size());
   companion_ptr_->on_enqueue(nullptr);
   inbox_->close();
   caf::anon_send(backend_.actors().node(), actors::actor_stopped{companion_.id()});
@@ -234,17 +233,17 @@ void actor_port::poll() {
   for (auto& message : inbox_->take())
     receive(*message);
   run_ready();
+  run_reads();
   polling_ = false;
-  if (!ready_.empty()) inbox_->wake();
+  if (!ready_.empty() || !queued_reads_.empty()) inbox_->wake();
 }
 
 void actor_port::cancel(net::request_id id) {
   if (appends_.erase(id) > 0) return;
   std::erase_if(ready_, [&](const auto& entry) { return entry.first == id; });
-  if (const auto read = reads_.find(id); read != reads_.end()) {
-    stop_waiting(id, read->second);
-    reads_.erase(read);
-    return;
+  if (reads_.contains(id)) {
+    stop_waiting(id);
+    reads_.erase(id);
   }
   std::erase_if(questions_, [&](const auto& question) { return question.second.first == id; });
 }

@@ -2,8 +2,8 @@
 // One gateway thread's connection to the actors.
 //
 // An append: gathered here, sent to the writer as one message at flush(), answered by a message
-// that the log's thread puts into our inbox. A read: answered at once from the page cache on this
-// very thread; if that would mean to wait for the disk, asked of the SegmentActor; if there is
+// that the log's thread puts into our inbox. A read: answered in poll() from the page cache on this
+// thread; if that would mean to wait for the disk, asked of the SegmentActor; if there is
 // nothing yet and the client waits, kept here until the log says that it has grown, or until its
 // time runs out.
 //
@@ -48,12 +48,12 @@ public:
 private:
   using time_point = caf::actor_clock::time_point;
 
-  /// A read that is not answered yet: at the disk, or waiting for a commit.
+  /// A read that is not answered yet. It holds no records: they are read when they can be handed
+  /// over.
   struct open_read {
     actors::segment_read request;
-    std::chrono::milliseconds wait{0};
-    time_point deadline;   // while waiting
-    bool waiting = false;  // counted in the gate
+    bool earliest = false;  // starts at the lowest offset, whatever that is when its turn comes
+    std::optional<time_point> wait_until;  // for a record, if there is none
     net::completion<net::read_reply> done;
   };
   /// Gets the response to a message, or the error that CAF or the actor gave instead.
@@ -83,15 +83,19 @@ private:
   [[nodiscard]] std::optional<net::failure> refusal(const net::append_request& request) const;
 
   // Reads (actor_port_reads.cpp).
-  void read_after_barrier(net::request_id id, open_read read, bool from_end);
-  void start_read(net::request_id id, open_read read);
-  void finish_read(net::request_id id, open_read read, actors::read_outcome outcome);
-  void read_cold(net::request_id id, open_read read);
-  void wait_for_records(net::request_id id, open_read read, record_offset end);
+  void read_after_barrier(net::request_id id, bool from_end);
+  void queue_read(net::request_id id);
+  void run_reads();
+  void read_cold(net::request_id id);
+  void take_outcome(net::request_id id, actors::read_outcome outcome);
+  void fail_read(net::request_id id, errc code, std::string detail);
+  void finish_read(net::request_id id, net::outcome<net::read_reply> outcome);
+  void wait_for_records(net::request_id id, record_offset end);
+  void await_commit(record_offset beyond);
   void log_grew(const log_range& range);
   void alarm(std::uint64_t generation);
   void set_alarm();
-  void stop_waiting(net::request_id id, open_read& read);
+  void stop_waiting(net::request_id id);
   [[nodiscard]] bool serves(const std::string& log) const;
   [[nodiscard]] log_range range() const;
 
@@ -112,6 +116,7 @@ private:
   std::unordered_map<std::uint64_t, std::pair<net::request_id, response_handler>> questions_;
 
   std::unordered_map<net::request_id, open_read> reads_;
+  std::deque<net::request_id> queued_reads_;  // may contain cancelled ones
   std::set<std::pair<time_point, net::request_id>> waiting_;
   std::optional<record_offset> awaiting_beyond_;  // what the writer was asked to tell us
   std::uint64_t alarm_generation_ = 0;

@@ -51,4 +51,15 @@ std::variant<T*, net::failure> response_of(caf::message& message) {
   return make_failure(errc::unavailable, "the actor that should answer has ended: " + why);
 }
 
+/// The same for a T that can carry an error in its `code` and `detail`.
+template <class T>
+T outcome_of(caf::message& message) {
+  auto response = response_of<T>(message);
+  if (auto* const* value = std::get_if<T*>(&response)) return std::move(**value);
+  T failed;
+  failed.code = errc::unavailable;
+  failed.detail = std::move(std::get<net::failure>(response).detail);
+  return failed;
+}
+
 }  // namespace cairn::apps

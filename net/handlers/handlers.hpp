@@ -23,6 +23,9 @@ using check_function = std::optional<problem> (*)(exchange&, check_input&);
 using run_function = void (*)(exchange&, const request_head&, std::string_view body);
 
 inline constexpr std::string_view k_json_type = "application/json";
+inline constexpr std::string_view k_bytes_type = "application/octet-stream";
+/// Keeps an idle event stream alive.
+inline constexpr std::string_view k_event_comment = ":\n\n";
 
 // append.cpp
 std::optional<problem> check_append(exchange& x, check_input& in);

@@ -1,6 +1,6 @@
 #include "net/handlers/node_event_stream.hpp"
 
-#include "net/handlers/event_stream.hpp"
+#include "net/handlers/handlers.hpp"
 #include "net/handlers/json_members.hpp"
 
 #include <algorithm>

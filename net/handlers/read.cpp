@@ -1,11 +1,8 @@
 // Reading: a range, one record, proglog's GET /.
-#include "net/handlers/event_stream.hpp"
-#include "net/handlers/frame_cursor.hpp"
 #include "net/handlers/handlers.hpp"
-#include "net/handlers/range_stream.hpp"
+#include "net/handlers/record_response.hpp"
 #include "net/http/rfc3339.hpp"
 #include "net/records/proglog_json.hpp"
-#include "net/records/record_format.hpp"
 
 #include <algorithm>
 #include <array>
@@ -14,8 +11,6 @@
 namespace cairn::net {
 
 namespace {
-
-constexpr std::string_view k_bytes_type = "application/octet-stream";
 
 std::optional<problem> take_consistency(exchange& x, query_reader& query) {
   const auto text = query.take("consistency");
@@ -85,59 +80,10 @@ std::optional<problem> take_amounts(exchange& x, query_reader& query) {
   return std::nullopt;
 }
 
-bool is_header_safe(std::string_view text) {
-  return std::all_of(text.begin(), text.end(), [](char c) { return c >= 0x20 && c < 0x7f; });
-}
-
-void answer_record(exchange& x, const placed_record& placed) {
-  if (x.route == route_id::proglog) {
-    return x.answer(200, k_json_type, format_proglog_consumed(placed.offset, placed.record.value));
-  }
-  if (x.parameters.format == read_format::bytes) {
-    const std::string_view type = content_type_of(placed.record);
-    return x.answer(200, is_header_safe(type) ? type : k_bytes_type, as_text(placed.record.value));
-  }
-  thread_local record_formatter formatter;
-  std::string text;
-  formatter.append_json(text, placed.offset, placed.timestamp_ms, placed.record);
-  text += '\n';
-  x.answer(200, k_json_type, text);
-}
-
-void on_record(exchange& x, outcome<read_reply> got) {
-  x.settled();
-  if (auto* failed = std::get_if<failure>(&got)) {
-    problem what = problem_of(*failed, x.parameters.log);
-    what = std::move(what).with_fact("offset", x.parameters.read.offset.value());
-    // proglog knows one answer for all that is out of range.
-    if (x.route == route_id::proglog && what.status == 410) what.status = 404;
-    return x.fail(what);
-  }
-  auto& reply = std::get<read_reply>(got);
-  frame_cursor cursor;
-  cursor.reset(std::move(reply.frames), x.parameters.read.offset);
-  placed_record placed;
-  if (cursor.next(placed)) return answer_record(x, placed);
-  if (cursor.failed()) return x.fail(cursor.what());
-  const std::uint64_t offset = x.parameters.read.offset.value();
-  x.fail(problem_of({.code = errc::offset_not_written,
-                     .detail = fmt::format("offset {} is not written yet", offset),
-                     .bounds = reply.bounds},
-                    x.parameters.log)
-             .with_fact("offset", offset));
-}
-
 void read_one(exchange& x) {
-  worker_context& context = x.context();
-  read_request& read = x.parameters.read;
-  read.log = x.parameters.log;
-  read.start = read_start::at_offset;
-  read.max_records = 1;
-  read.max_bytes = 1;
-  x.deadline = context.now + context.limits->read_deadline;
-  exchange* const waiting = &x;
-  x.pending = context.port->read(
-      read, [waiting](outcome<read_reply> got) { on_record(*waiting, std::move(got)); });
+  x.parameters.read.start = read_start::at_offset;
+  x.parameters.read.max_records = 1;
+  record_response::start(x, record_response::shape::record);
 }
 
 }  // namespace
@@ -150,7 +96,6 @@ std::optional<problem> check_read_range(exchange& x, check_input& in) {
   std::size_t chosen = 0;
   if (auto wrong = negotiate_or_refuse(in.head, offers, chosen)) return wrong;
   x.parameters.format = formats.at(chosen);
-  x.parameters.read.log = x.parameters.log;
   if (auto wrong = take_start(x, in.query)) return wrong;
   if (auto wrong = take_consistency(x, in.query)) return wrong;
   if (x.parameters.format != read_format::events) return take_amounts(x, in.query);
@@ -164,16 +109,9 @@ std::optional<problem> check_read_range(exchange& x, check_input& in) {
 }
 
 void run_read_range(exchange& x, const request_head&, std::string_view) {
-  if (x.parameters.format == read_format::events) {
-    auto stream = std::make_unique<event_stream>(x);
-    event_stream& started = *stream;
-    x.stream = std::move(stream);
-    return started.start();
-  }
-  auto stream = std::make_unique<range_stream>(x);
-  range_stream& started = *stream;
-  x.stream = std::move(stream);
-  started.start();
+  using shape = record_response::shape;
+  record_response::start(x,
+                         x.parameters.format == read_format::events ? shape::events : shape::page);
 }
 
 std::optional<problem> check_read_record(exchange& x, check_input& in) {
@@ -183,7 +121,7 @@ std::optional<problem> check_read_record(exchange& x, check_input& in) {
   x.parameters.read.offset = record_offset(*offset);
   std::size_t chosen = 0;
   if (auto wrong = negotiate_or_refuse(in.head, offers, chosen)) return wrong;
-  x.parameters.format = chosen == 0 ? read_format::json : read_format::bytes;
+  x.parameters.format = chosen == 0 ? read_format::ndjson : read_format::bytes;
   return take_consistency(x, in.query);
 }
 
@@ -193,10 +131,9 @@ void run_read_record(exchange& x, const request_head&, std::string_view) {
 
 std::optional<problem> check_proglog_consume(exchange& x, check_input& in) {
   constexpr std::uint64_t k_body_bytes_max = 1024;
-  if (wants_front_page(in)) {
-    x.parameters.format = read_format::page;
-    return std::nullopt;
-  }
+  x.parameters.front_page = wants_front_page(in);
+  if (x.parameters.front_page) return std::nullopt;
+  x.parameters.format = read_format::proglog;
   std::size_t chosen = 0;
   if (auto wrong = negotiate_or_refuse(in.head, {&k_json_type, 1}, chosen)) return wrong;
   x.body_limit_bytes = k_body_bytes_max;
@@ -215,7 +152,7 @@ std::optional<problem> check_proglog_consume(exchange& x, check_input& in) {
 }
 
 void run_proglog_consume(exchange& x, const request_head&, std::string_view body) {
-  if (x.parameters.format == read_format::page) return answer_front_page(x);
+  if (x.parameters.front_page) return answer_front_page(x);
   if (!x.parameters.offset) {
     const auto offset = parse_proglog_consume(body);
     if (!offset) return x.fail(bad_argument(offset.error().detail));

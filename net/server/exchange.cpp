@@ -21,6 +21,12 @@ std::uint64_t worker_context::next_span_id() {
   }
 }
 
+void recycle(std::string& buffer) {
+  constexpr std::size_t k_kept_bytes = 2 * k_kib_bytes;
+  buffer.clear();
+  if (buffer.capacity() > k_kept_bytes) buffer.shrink_to_fit();
+}
+
 void exchange::begin(exchange_owner& owner, worker_context& context) {
   owner_ = &owner;
   context_ = &context;
@@ -29,13 +35,11 @@ void exchange::begin(exchange_owner& owner, worker_context& context) {
 
 void exchange::release() {
   cancel_pending();
-  // Strings keep their memory, unless an answer was unusually large.
-  constexpr std::size_t k_kept_bytes = 16 * 1024;
+  // Reuse the memory of small strings.
   std::string kept_out = std::move(out);
   std::string kept_log = std::move(parameters.log);
   std::string kept_trace = std::move(traceparent_);
-  if (kept_out.capacity() > k_kept_bytes) kept_out = {};
-  kept_out.clear();
+  recycle(kept_out);
   kept_log.clear();
   kept_trace.clear();
   *this = exchange{};
@@ -89,6 +93,7 @@ void exchange::write_head(int answer_status, std::string_view content_type,
     append_number(out, *length);
     out += "\r\n";
   } else if (minor_version >= 1) {
+    chunked_ = true;
     out += "Transfer-Encoding: chunked\r\n";
   } else {
     keep_alive = false;
@@ -105,11 +110,6 @@ void exchange::write_head(int answer_status, std::string_view content_type,
 void exchange::answer(int answer_status, std::string_view content_type, std::string_view body,
                       std::string_view header_lines) {
   CAIRN_CHECK(status == 0, "a request is answered twice: {} after {}", answer_status, status);
-  if (body.size() >= k_accounted_bytes && method != http_method::head &&
-      !owner_->reserve(*this, body.size())) {
-    return fail(failure{.code = errc::overloaded,
-                        .detail = "too many answers wait for their clients to read them"});
-  }
   write_head(answer_status, content_type, body.size(), header_lines);
   if (method != http_method::head) out += body;
   waits = false;
@@ -133,9 +133,9 @@ void exchange::fail(const problem& what) {
 }
 
 void exchange::begin_stream(int answer_status, std::string_view content_type,
-                            std::string_view header_lines) {
+                            std::string_view header_lines, std::optional<std::uint64_t> length) {
   CAIRN_CHECK(status == 0, "a request is answered twice: {} after {}", answer_status, status);
-  write_head(answer_status, content_type, std::nullopt, header_lines);
+  write_head(answer_status, content_type, length, header_lines);
   if (method == http_method::head) {
     cancel_pending();
     waits = false;
@@ -146,10 +146,9 @@ void exchange::begin_stream(int answer_status, std::string_view content_type,
 
 void exchange::put(std::string_view piece) {
   if (done || piece.empty()) return;
-  if (piece.size() >= k_accounted_bytes && !owner_->reserve(*this, piece.size())) {
-    return break_off();
-  }
-  if (minor_version >= 1) {
+  constexpr std::size_t k_framing_bytes = 32;
+  out.reserve(out.size() + piece.size() + k_framing_bytes);
+  if (chunked_) {
     fmt::format_to(std::back_inserter(out), "{:x}\r\n", piece.size());
     out += piece;
     out += "\r\n";
@@ -161,7 +160,7 @@ void exchange::put(std::string_view piece) {
 
 void exchange::finish_stream() {
   if (done) return;
-  if (minor_version >= 1) out += "0\r\n\r\n";
+  if (chunked_) out += "0\r\n\r\n";
   waits = false;
   done = true;
   owner_->on_output(*this);

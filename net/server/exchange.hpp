@@ -12,6 +12,8 @@
 #include "net/http/router.hpp"
 #include "net/limits.hpp"
 #include "net/records/append_body.hpp"
+#include "net/records/record_cache.hpp"
+#include "net/server/unsent_output.hpp"
 #include "proto/append_stamp.hpp"
 
 #include <cstdint>
@@ -37,6 +39,9 @@ struct worker_context {
   const gateway_limits* limits = nullptr;
   const web_access* access = nullptr;
   prometheus::Registry* registry = nullptr;
+  record_cache* records = nullptr;
+  const unsent_output* unsent = nullptr;
+  std::string scratch;       ///< reusable memory; its content is valid within one call only
   steady_time now{};         ///< once per round of the loop
   std::string common_lines;  ///< Cairn-Node and Date, each with CRLF
   std::uint64_t span_seed = 0;
@@ -57,6 +62,9 @@ public:
   virtual void resume(exchange& x) = 0;
   /// The gateway stops: answer or end soon instead of waiting.
   virtual void drain(exchange& x) = 0;
+  /// The client does not read and is about to be disconnected. If a few more bytes can end the
+  /// response properly and say how to resume, put them out now.
+  virtual void cut_short(exchange&) {}
 };
 
 /// Who writes the output: the session.
@@ -65,16 +73,10 @@ public:
   virtual ~exchange_owner() = default;
   /// `x.out` has grown or `x.done` was set.
   virtual void on_output(exchange& x) = 0;
-  /// Accounts `bytes` of an answer to `x` until the kernel has taken them. False when the gateway
-  /// holds as much as it may: then nothing is accounted.
-  [[nodiscard]] virtual bool reserve(exchange& x, std::size_t bytes) = 0;
   /// The answer has begun and cannot be ended properly: close the connection so that the client
   /// notices.
   virtual void on_broken(exchange& x) = 0;
 };
-
-/// How the records of an answer are written.
-enum class read_format : std::uint8_t { json, ndjson, events, bytes, page };
 
 /// What the checks of a request's head found out, for its handler.
 struct request_parameters {
@@ -92,8 +94,12 @@ struct request_parameters {
   bool whole_cluster = false;                  ///< all of them are
   std::shared_ptr<const event_filter> events;  ///< of /v1/events
   bool follows = false;                        ///< the answer has no end
+  bool front_page = false;                     ///< a browser asks for /
   std::string member;                          ///< node id in the path
 };
+
+/// Empties a buffer, and frees its memory unless it is small.
+void recycle(std::string& buffer);
 
 class exchange {
 public:
@@ -122,8 +128,7 @@ public:
   request_id pending = 0;                     ///< of the node, 0 for none
   steady_time deadline = steady_time::max();  ///< when expire() is due
   bool waits = false;  ///< for something that may never come: ends when the client has gone
-  std::uint64_t held_bytes = 0;      ///< body bytes accounted to this request
-  std::uint64_t reserved_bytes = 0;  ///< of `out`, accounted
+  std::uint64_t held_bytes = 0;  ///< body bytes accounted to this request
 
   /// Makes it ready for a request.
   void begin(exchange_owner& owner, worker_context& context);
@@ -147,9 +152,10 @@ public:
   /// fail() with an error of the node about the request's log.
   void fail(const failure& what) { fail(problem_of(what, parameters.log)); }
 
-  /// Begins an answer of unknown length: chunked, or until the connection closes for HTTP/1.0.
+  /// Begins an answer that is put out in pieces. Without a length it is chunked, or ends with the
+  /// connection in HTTP/1.0.
   void begin_stream(int answer_status, std::string_view content_type,
-                    std::string_view header_lines = {});
+                    std::string_view header_lines = {}, std::optional<std::uint64_t> length = {});
   /// Puts a piece out. @pre begin_stream() was called.
   void put(std::string_view piece);
   /// Ends an answer that begin_stream() began.
@@ -175,6 +181,7 @@ private:
   worker_context* context_ = nullptr;
   std::string traceparent_;
   std::string trace_id_;
+  bool chunked_ = false;
 };
 
 }  // namespace cairn::net

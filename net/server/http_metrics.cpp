@@ -16,8 +16,8 @@ namespace {
 const std::vector<double> k_bounds_s{0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025,
                                      0.05,   0.1,     0.25,   0.5,   1.0,    2.5,   10.0};
 
-constexpr std::array<std::string_view, k_refusal_count> k_refusal_names{"too-many-connections",
-                                                                        "bad-request", "timed-out"};
+constexpr std::array<std::string_view, k_refusal_count> k_refusal_names{
+    "too-many-connections", "bad-request", "timed-out", "not-reading"};
 
 constexpr std::size_t slot_of(http_method method, route_id route, std::size_t status_slot) {
   return (static_cast<std::size_t>(route) * k_method_count + static_cast<std::size_t>(method)) *

@@ -20,8 +20,8 @@ class Registry;
 namespace cairn::net {
 
 /// Why a connection was turned away.
-enum class refusal : std::uint8_t { too_many_connections, bad_request, timed_out };
-inline constexpr std::size_t k_refusal_count = 3;
+enum class refusal : std::uint8_t { too_many_connections, bad_request, timed_out, not_reading };
+inline constexpr std::size_t k_refusal_count = 4;
 
 /// The families in the registry. Shared by the gateway's threads; thread-safe.
 class http_metrics {

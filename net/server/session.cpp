@@ -23,6 +23,7 @@ void session::start(int descriptor) {
   if (!ec) socket_.set_option(tcp::no_delay(true), ec);
   idle_since_ = phase_since_ = home_.context().now;
   if (ec) return abort();
+  limit_kernel_buffer(2 * home_.limits().output_chunk_bytes);
   read_more();
 }
 
@@ -35,7 +36,7 @@ void session::abort() {
     home_.give_back(x);
   }
   exchanges_.clear();
-  release_written();
+  home_.unsent().update(*this, unsent_, 0, false);
   boost::system::error_code ignored;
   socket_.close(ignored);
   home_.forget(*this);
@@ -72,10 +73,7 @@ void session::check_deadlines(steady_time now) {
   for (std::size_t i = 0; i < exchanges_.size(); ++i) {
     if (now >= exchanges_[i]->deadline) exchanges_[i]->expire();
   }
-  if (has_output() && now - write_progress_ > home_.limits().write) {
-    home_.metrics().count_refused(refusal::timed_out);
-    return abort();
-  }
+  if (has_output() && now - write_progress_ > home_.limits().write) return drop_slow_reader();
   if (lingering_) {
     if (now - phase_since_ > home_.limits().linger) abort();
     return;

@@ -76,9 +76,11 @@ private:
 
   // session_write.cpp: answers to bytes
   void on_output(exchange& x) override;
-  [[nodiscard]] bool reserve(exchange& x, std::size_t bytes) override;
-  void release_written();
   void on_broken(exchange& x) override;
+  void write_answers();
+  void account_output();
+  void limit_kernel_buffer(std::size_t unsent_bytes);
+  void drop_slow_reader();
   void collect_output();
   void finish_front();
   void write_some();
@@ -128,7 +130,7 @@ private:
   std::deque<exchange*> exchanges_;  // in the order of the requests
   std::string output_;
   std::size_t written_ = 0;
-  std::uint64_t output_reserved_bytes_ = 0;  // of `output_`, accounted
+  unsent_output::account unsent_;
   steady_time write_progress_{};
 };
 

@@ -264,11 +264,9 @@ bool session::hold_bytes(exchange& x, std::size_t bytes) {
 }
 
 void session::release_held(exchange& x) {
-  const std::uint64_t bytes = x.held_bytes + x.reserved_bytes;
-  if (bytes == 0) return;
+  if (x.held_bytes == 0) return;
   in_flight_body_bytes_ -= x.held_bytes;
-  home_.shared().held_bytes.fetch_sub(bytes, std::memory_order_relaxed);
-  x.held_bytes = x.reserved_bytes = 0;
+  home_.shared().held_bytes.fetch_sub(std::exchange(x.held_bytes, 0), std::memory_order_relaxed);
 }
 
 void session::refuse(problem what) {

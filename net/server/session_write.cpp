@@ -1,37 +1,22 @@
 // session: from answers to bytes.
 #include "net/server/request_log.hpp"
 #include "net/server/session.hpp"
+#include "storage/base/log_line.hpp"
 
 #include <boost/asio/buffer.hpp>
 #include <boost/asio/error.hpp>
+#include <netinet/tcp.h>
 
 namespace cairn::net {
 
 namespace {
 
 constexpr int k_turns_per_round = 4;  // of one stream, before the other connections get theirs
-constexpr std::size_t k_kept_output_bytes = 64 * 1024;
 
 }  // namespace
 
 void session::on_output(exchange&) {
   home_.mark_dirty(*this);
-}
-
-bool session::reserve(exchange& x, std::size_t bytes) {
-  auto& held = home_.shared().held_bytes;
-  if (held.fetch_add(bytes, std::memory_order_relaxed) + bytes > home_.limits().max_held_bytes) {
-    held.fetch_sub(bytes, std::memory_order_relaxed);
-    return false;
-  }
-  x.reserved_bytes += bytes;
-  return true;
-}
-
-void session::release_written() {
-  if (output_reserved_bytes_ == 0) return;
-  home_.shared().held_bytes.fetch_sub(std::exchange(output_reserved_bytes_, 0),
-                                      std::memory_order_relaxed);
 }
 
 void session::on_broken(exchange&) {
@@ -41,7 +26,50 @@ void session::on_broken(exchange&) {
 
 void session::flush_output() {
   dirty_ = false;
-  if (closed_ || write_pending_) return;
+  if (!closed_ && !write_pending_) write_answers();
+  if (!closed_) account_output();
+}
+
+void session::account_output() {
+  if (!has_output()) recycle(output_);
+  std::uint64_t bytes = has_output() ? output_.capacity() : 0;
+  for (exchange* const x : exchanges_) {
+    if (x->out.empty()) {
+      recycle(x->out);
+    } else {
+      bytes += x->out.capacity();
+    }
+  }
+  home_.unsent().update(*this, unsent_, bytes, write_progress_ == home_.context().now);
+  while (const boost::intrusive_ptr<session> slowest = home_.unsent().over_limit())
+    slowest->drop_slow_reader();
+}
+
+// Without this, the kernel takes megabytes for each client that does not read.
+void session::limit_kernel_buffer(std::size_t unsent_bytes) {
+  const int value = static_cast<int>(unsent_bytes);
+  (void)::setsockopt(socket_.native_handle(), IPPROTO_TCP, TCP_NOTSENT_LOWAT, &value, sizeof value);
+}
+
+// The end of the response waits in the kernel, in case the client reads again.
+void session::drop_slow_reader() {
+  home_.metrics().count_refused(refusal::not_reading);
+  log_info(log_component::gateway)
+      .sparsely()
+      .field("client", client_address())
+      .say("disconnected a client that does not read its response");
+  if (exchange* const x = exchanges_.empty() ? nullptr : exchanges_.front();
+      x != nullptr && x->stream && x->status != 0 && !x->done) {
+    x->stream->cut_short(*x);
+    output_ += x->out;
+  }
+  limit_kernel_buffer(6 * home_.limits().output_chunk_bytes);
+  boost::system::error_code ignored;
+  socket_.write_some(boost::asio::buffer(output_) + written_, ignored);
+  abort();
+}
+
+void session::write_answers() {
   for (int turn = 0; turn < k_turns_per_round; ++turn) {
     collect_output();
     if (broken_) return abort();
@@ -68,7 +96,6 @@ void session::collect_output() {
   while (!exchanges_.empty() && !close_when_written_) {
     exchange& x = *exchanges_.front();
     if (!x.out.empty()) {
-      output_reserved_bytes_ += std::exchange(x.reserved_bytes, 0);
       if (!has_output()) {
         write_progress_ = home_.context().now;
         output_.clear();
@@ -120,10 +147,8 @@ void session::write_some() {
   if (count > 0) write_progress_ = home_.context().now;
   if (ec && ec != boost::asio::error::would_block) return abort();
   if (!has_output()) {
-    if (output_.capacity() > 4 * k_kept_output_bytes) output_ = {};
     output_.clear();
     written_ = 0;
-    release_written();
     return;
   }
   write_pending_ = true;
@@ -141,7 +166,8 @@ void session::on_writable(const boost::system::error_code& ec) {
 
 void session::end_gracefully() {
   if (lingering_) return;
-  if (input_ended_) return abort();
+  // A connection over the limit frees its place at once: the next one may be an operator.
+  if (input_ended_ || (overflow_ && !head_.has_body())) return abort();
   // Closing with bytes unread would reset the connection, and the client might lose the answer.
   lingering_ = true;
   stop_reading();

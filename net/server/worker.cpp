@@ -41,13 +41,17 @@ worker::worker(gateway_shared& shared, std::uint64_t seed)
       io_(BOOST_ASIO_CONCURRENCY_HINT_UNSAFE_IO),
       ticker_(io_),
       tick_every_(tick_period(shared.config.limits)),
-      metrics_(shared.metrics) {
+      metrics_(shared.metrics),
+      records_(shared.config.limits.record_cache_bytes / shared.config.threads),
+      unsent_(shared.config.limits, shared.config.threads) {
   port_ = shared.node.open_port([this] {
     // One post for many completions: the flag falls before they are run.
     if (!woken_.exchange(true, std::memory_order_acq_rel)) {
       boost::asio::post(io_, [this] {
         woken_.store(false, std::memory_order_release);
         port_->poll();
+        // The port has more: write these responses first, so that they do not pile up.
+        if (woken_.load(std::memory_order_relaxed)) end_round();
       });
     }
   });
@@ -56,6 +60,8 @@ worker::worker(gateway_shared& shared, std::uint64_t seed)
   context_.limits = &shared.config.limits;
   context_.access = &shared.access;
   context_.registry = shared.config.registry.get();
+  context_.records = &records_;
+  context_.unsent = &unsent_;
   context_.span_seed = seed;
   context_.flush_metrics = [this] {
     metrics_.flush(sessions_.size(), exchanges_.size() - free_exchanges_.size());

@@ -43,7 +43,7 @@ struct gateway_shared {
   backend& node;
   http_metrics metrics;
   std::atomic<std::size_t> connections{0};   ///< open, of all threads
-  std::atomic<std::uint64_t> held_bytes{0};  ///< bodies and answers in memory, of all threads
+  std::atomic<std::uint64_t> held_bytes{0};  ///< request bodies in memory, of all threads
 };
 
 class worker {
@@ -77,6 +77,7 @@ public:
   [[nodiscard]] const gateway_limits& limits() const { return shared_.config.limits; }
   [[nodiscard]] worker_metrics& metrics() { return metrics_; }
   [[nodiscard]] gateway_shared& shared() { return shared_; }
+  [[nodiscard]] unsent_output& unsent() { return unsent_; }
 
   [[nodiscard]] exchange* take_exchange();
   void give_back(exchange* used);
@@ -110,6 +111,8 @@ private:
   std::atomic<bool> stopped_{false};
   worker_context context_;
   worker_metrics metrics_;
+  record_cache records_;
+  unsent_output unsent_;
   std::vector<boost::intrusive_ptr<session>> sessions_;  // each knows its place
   std::vector<boost::intrusive_ptr<session>> dirty_;
   std::vector<boost::intrusive_ptr<session>> writing_;

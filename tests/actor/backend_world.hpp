@@ -133,11 +133,12 @@ public:
 
   /// Runs actors and completions until nothing is left to do now.
   void run() {
+    std::size_t seen = 0;
     do {
       scheduler().run();
+      seen = wakes;
       port->poll();
-    } while (scheduler().has_job());
-    port->poll();
+    } while (scheduler().has_job() || wakes != seen);
   }
 
   /// Closes the log as a node does at its end.

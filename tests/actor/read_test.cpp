@@ -2,6 +2,7 @@
 
 #include <array>
 #include <doctest/doctest.h>
+#include <set>
 
 namespace cairn::testing {
 namespace {
@@ -109,6 +110,7 @@ TEST_CASE("read: a reader that waits in another port is woken too") {
   request.start = net::read_start::latest;
   request.wait = milliseconds(10'000);
   other->read(request, got.completion());
+  other->poll();
   world.run();
   world.append_now("a");
   other->poll();
@@ -122,7 +124,8 @@ TEST_CASE("read: a commit between the look and the wait is not missed") {
   backend_world world;
   auto other = world.backend->open_port([] {});
   read_answer got;
-  world.read(got, 0, milliseconds(10'000));  // its await_commit is on the way
+  world.read(got, 0, milliseconds(10'000));
+  world.port->poll();  // its await_commit is on the way
   append_answer done;
   world.append(done, "a", 1, {}, other.get());
   other->flush();
@@ -172,17 +175,18 @@ TEST_CASE("read: a cancelled waiting reader is not called and gives its place ba
   CHECK(taken.ok());
 }
 
-TEST_CASE("read: a thousand readers of the same end get the same bytes") {
+TEST_CASE("read: a thousand readers of the same end share a few reads") {
   backend_world world;
   std::vector<read_answer> got(1'000);
   for (auto& answer : got)
     world.read(answer, 0, milliseconds(10'000));
   world.append_now("a");
-  const auto* bytes = got[0].value().frames.at(0).payload.data();
+  std::set<const std::byte*> buffers;
   for (const auto& answer : got) {
     REQUIRE(answer.calls == 1);
-    CHECK(answer.value().frames.at(0).payload.data() == bytes);
+    buffers.insert(answer.value().frames.at(0).payload.data());
   }
+  CHECK(buffers.size() <= 10);
 }
 
 TEST_CASE("read: an idle port with nobody waiting sets no timer and is told of no commit") {
@@ -219,6 +223,30 @@ TEST_CASE("read: a fault restarts the segment's actor and the client gets the er
     CHECK_FALSE(one[0].events.empty());
   }
   CHECK(segments == 1);
+}
+
+TEST_CASE("read: a reader that saw a commit before its port was told is woken by the next one") {
+  backend_world world;
+  auto other = world.backend->open_port([] {});
+  std::array<append_answer, 2> appended;
+  const auto commit = [&](append_answer& to) {
+    world.append(to, "a", 1, {}, other.get());
+    other->flush();
+    world.scheduler().run();
+  };
+  read_answer first;
+  read_answer second;
+  world.read(first, 0, milliseconds(10'000));
+  world.run();
+  // The commit happens within a poll, just before the second read.
+  world.port->read({.log = "default"}, [&](const auto&) { commit(appended[0]); });
+  world.read(second, 1, milliseconds(10'000));
+  world.run();
+  REQUIRE(first.ok());
+  REQUIRE(second.calls == 0);
+  commit(appended[1]);
+  world.run();
+  CHECK(second.ok());
 }
 
 }  // namespace

@@ -142,8 +142,8 @@ TEST_CASE("gateway: a client that never reads is cut off at the write deadline [
   client.send(
       "GET /v1/streams/default/records?limit=1000&max_bytes=16777216 HTTP/1.1\r\nHost: t\r\n"
       "Accept: application/x-ndjson\r\n\r\n");
-  // It counts as a timeout; only then is read what the kernel had taken.
-  while (f.get("/metrics").body.find("cairn_http_refused_total{reason=\"timed-out\"} 1") ==
+  // Start reading only after the gateway has given up.
+  while (f.get("/metrics").body.find("cairn_http_refused_total{reason=\"not-reading\"} 1") ==
          std::string::npos) {
     std::this_thread::yield();
   }
@@ -151,25 +151,13 @@ TEST_CASE("gateway: a client that never reads is cut off at the write deadline [
   CHECK(f.node.read_count() < 15);  // what nobody read was not asked of the node
 }
 
-TEST_CASE("gateway: what all connections hold together is bounded, in bodies and in answers") {
+TEST_CASE("gateway: the request bodies of all connections are bounded together") {
   net::gateway_limits limits;
   limits.max_held_bytes = 250'000;
   gateway_fixture f(limits);
-  f.node.append_json({"\"" + std::string(200'000, 'x') + "\""});
   CHECK(f.post(k_records, "text/plain", std::string(300'000, 'x')).status == 429);
   CHECK(f.post(k_records, "text/plain", std::string(200'000, 'x')).status == 201);
-  // The second request is answered first; its answer waits for its turn, and there is no room for
-  // another.
-  raw_client client = f.connect();
-  const std::string get = "GET /v1/streams/default/records/0 HTTP/1.1\r\nHost: t\r\n\r\n";
-  f.node.hold();
-  client.send(get + get);
-  REQUIRE(f.node.wait_for_held(2));
-  f.node.release_all(true);
-  const auto first = client.receive();
-  const auto second = client.receive();
-  CHECK(first.status + second.status == 200 + 429);
-  CHECK(f.get("/v1/streams/default/records/0").status == 200);  // all was given back
+  // The memory has been released.
   CHECK(f.post(k_records, "text/plain", std::string(200'000, 'x')).status == 201);
 }
 

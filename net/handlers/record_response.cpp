@@ -1,0 +1,199 @@
+#include "net/handlers/record_response.hpp"
+
+#include "net/handlers/handlers.hpp"
+#include "net/http/json_out.hpp"
+
+#include <algorithm>
+#include <fmt/format.h>
+#include <limits>
+
+namespace cairn::net {
+
+namespace {
+
+constexpr std::uint64_t k_unlimited = std::numeric_limits<std::uint64_t>::max();
+
+bool is_header_safe(std::string_view text) {
+  return std::all_of(text.begin(), text.end(), [](char c) { return c >= 0x20 && c < 0x7f; });
+}
+
+}  // namespace
+
+void record_response::start(exchange& x, shape wanted) {
+  auto response = std::make_unique<record_response>(x, wanted);
+  x.waits = wanted == shape::events || x.parameters.read.wait.count() > 0;
+  response->ask(x.parameters.read);
+  x.stream = std::move(response);
+}
+
+record_response::record_response(exchange& x, shape wanted)
+    : x_(x),
+      shape_(wanted),
+      records_left_(wanted == shape::events ? k_unlimited : x.parameters.read.max_records),
+      bytes_left_(wanted == shape::events ? k_unlimited : x.parameters.read.max_bytes) {}
+
+void record_response::ask(read_request request) {
+  const worker_context& context = x_.context();
+  request.log = x_.parameters.log;
+  request.max_records = static_cast<std::uint32_t>(std::min(records_left_, k_read_limit_max));
+  request.max_bytes = std::clamp<std::uint64_t>(bytes_left_, 1, k_read_step_bytes);
+  x_.deadline = context.now + request.wait + context.limits->read_deadline;
+  x_.pending = context.port->read(std::move(request),
+                                  [this](outcome<read_reply> got) { on_reply(std::move(got)); });
+}
+
+void record_response::on_reply(outcome<read_reply> got) {
+  x_.settled();
+  x_.waits = shape_ == shape::events;
+  if (const auto* failed = std::get_if<failure>(&got)) return fail(*failed);
+  const auto& reply = std::get<read_reply>(got);
+  next_ = reply.start;
+  end_ = reply.bounds.next;
+  if (!reply.frames.empty()) {
+    auto text =
+        x_.context().records->add(x_.parameters.log, x_.parameters.format, reply, records_left_);
+    if (!text) return fail({.code = text.code(), .detail = text.error().detail});
+    text_ = *std::move(text);
+  } else if (shape_ == shape::record) {
+    return fail({.code = errc::offset_not_written,
+                 .detail = fmt::format("offset {} is not written yet", next_.value()),
+                 .bounds = reply.bounds});
+  } else if (shape_ == shape::events) {
+    if (x_.status == 0) begin_body();
+    return x_.put(k_event_comment);
+  } else {
+    records_left_ = 0;
+  }
+  // At once, before other replies can evict the text: every read makes progress.
+  resume(x_);
+}
+
+bool record_response::complete() const {
+  return records_left_ == 0 || (shape_ == shape::page && next_ >= end_);
+}
+
+bool record_response::has_next() {
+  if (text_ && text_->has(next_)) return true;
+  auto found = x_.context().records->find(x_.parameters.log, x_.parameters.format, next_);
+  if (!found) return false;
+  text_ = std::move(found);
+  return true;
+}
+
+void record_response::fill(std::string& piece, std::size_t bytes_max) {
+  while (piece.size() < bytes_max && !complete() && has_next()) {
+    std::string_view text = text_->of(next_);
+    if (first_ && x_.parameters.format == read_format::json) text.remove_prefix(1);  // the comma
+    if (sent_bytes_ == 0) {
+      if (text.size() > bytes_left_ && !first_) {
+        records_left_ = 0;
+        return;
+      }
+      bytes_left_ -= std::min<std::uint64_t>(text.size(), bytes_left_);
+    }
+    const std::string_view part = text.substr(sent_bytes_, bytes_max - piece.size());
+    piece += part;
+    sent_bytes_ += part.size();
+    if (sent_bytes_ < text.size()) return;
+    sent_bytes_ = 0;
+    first_ = false;
+    next_ = next_.next();
+    records_left_ = bytes_left_ == 0 ? 0 : records_left_ - 1;
+  }
+}
+
+// Sends one piece, or asks the node for the records that it needs.
+void record_response::resume(exchange&) {
+  std::string& piece = x_.context().scratch;
+  piece.clear();
+  if (x_.status == 0 && x_.parameters.format == read_format::json) {
+    piece += "{\"stream\":";
+    append_json_lossy(piece, x_.parameters.log);
+    piece += ",\"records\":[";
+  }
+  fill(piece, x_.context().unsent->piece_bytes());
+  if (complete()) {
+    append_page_end(piece);
+    if (x_.status == 0) return x_.answer(200, content_type(), piece);
+    x_.put(piece);
+    return x_.finish_stream();
+  }
+  if (x_.status == 0) begin_body();
+  if (!piece.empty()) return x_.put(piece);
+  text_.reset();
+  read_request more{.start = read_start::at_offset, .offset = next_};
+  if (shape_ == shape::events) more.wait = x_.context().limits->event_comment;
+  ask(std::move(more));
+}
+
+std::string_view record_response::content_type() const {
+  if (shape_ == shape::events) return "text/event-stream";
+  if (x_.parameters.format == read_format::bytes) {
+    return is_header_safe(text_->content_type) ? text_->content_type : k_bytes_type;
+  }
+  const bool lines = shape_ == shape::page && x_.parameters.format == read_format::ndjson;
+  return lines ? "application/x-ndjson" : k_json_type;
+}
+
+void record_response::begin_body() {
+  std::optional<std::uint64_t> length;
+  if (shape_ == shape::record) length = text_->of(next_).size();
+  x_.begin_stream(200, content_type(), shape_ == shape::events ? "Cache-Control: no-store\r\n" : "",
+                  length);
+}
+
+void record_response::append_page_end(std::string& piece) const {
+  if (x_.parameters.format != read_format::json) return;
+  piece += "],\"next_offset\":";
+  append_number(piece, next_.value());
+  piece += ",\"end_offset\":";
+  append_number(piece, std::max(end_, next_).value());
+  piece += "}\n";
+}
+
+void record_response::fail(const failure& what) {
+  x_.cancel_pending();
+  problem told = problem_of(what, x_.parameters.log);
+  if (x_.status == 0) {
+    if (x_.parameters.read.start == read_start::at_offset) {
+      told = std::move(told).with_fact("offset", x_.parameters.read.offset.value());
+    }
+    // proglog has one status for all offsets that are out of range.
+    if (x_.parameters.format == read_format::proglog && told.status == 410) told.status = 404;
+    return x_.fail(told);
+  }
+  // The status has been sent. Half a record, or NDJSON, cannot say that something is missing.
+  if (sent_bytes_ > 0 || x_.parameters.format == read_format::ndjson) return x_.break_off();
+  // A JSON page ends early, and the request for its next_offset gets the error.
+  std::string last;
+  append_page_end(last);
+  if (shape_ == shape::events) {
+    told = std::move(told).with_fact("offset", next_.value());
+    last = "event: error\ndata: " + to_json(told, write_outcome::not_a_write) + "\n";
+  }
+  x_.put(last);
+  x_.finish_stream();
+}
+
+void record_response::drain(exchange& x) {
+  if (!x.waits) return;
+  if (x.status == 0) return fail({.code = errc::unavailable, .detail = "the node is stopping"});
+  records_left_ = 1;  // finish the record that has been started
+  if (sent_bytes_ > 0) return;
+  x.cancel_pending();
+  x.finish_stream();
+}
+
+void record_response::cut_short(exchange& x) {
+  if (sent_bytes_ > 0 && has_next()) {
+    records_left_ = 1;
+    std::string rest;
+    fill(rest, x.context().limits->output_chunk_bytes);
+    x.put(rest);
+  }
+  fail({.code = errc::overloaded,
+        .detail =
+            fmt::format("the client stopped reading; connect again with from={}", next_.value())});
+}
+
+}  // namespace cairn::net

@@ -1,0 +1,51 @@
+#pragma once
+// The response to a read: one record, a page of records, or server-sent events without an end.
+//
+// It is sent in pieces, each when the socket has taken the one before. Between pieces it owns only
+// its position. The text is in the thread's record_cache, so a client that stops reading costs one
+// piece of memory, however much it has asked for.
+
+#include "net/server/exchange.hpp"
+
+#include <cstdint>
+#include <string>
+
+namespace cairn::net {
+
+class record_response final : public body_stream {
+public:
+  enum class shape : std::uint8_t { record, page, events };
+
+  /// Answers `x` with the records of `x.parameters.read` in `x.parameters.format`.
+  static void start(exchange& x, shape wanted);
+
+  record_response(exchange& x, shape wanted);
+
+  void resume(exchange& x) override;
+  void drain(exchange& x) override;
+  void cut_short(exchange& x) override;
+
+private:
+  void ask(read_request request);
+  void on_reply(outcome<read_reply> got);
+  /// Appends text to `piece` until it has `bytes_max` or the next record is not in the cache.
+  void fill(std::string& piece, std::size_t bytes_max);
+  void begin_body();
+  void append_page_end(std::string& piece) const;
+  void fail(const failure& what);
+  [[nodiscard]] bool has_next();
+  [[nodiscard]] bool complete() const;
+  [[nodiscard]] std::string_view content_type() const;
+
+  exchange& x_;
+  const shape shape_;
+  record_cache::text_ptr text_;
+  record_offset next_;          // the record to send next
+  std::size_t sent_bytes_ = 0;  // of that record
+  record_offset end_;           // of the stream, as the node last reported it
+  std::uint64_t records_left_;  // including next_
+  std::uint64_t bytes_left_;    // for records that have not been started
+  bool first_ = true;           // next_ is the first record of the response
+};
+
+}  // namespace cairn::net

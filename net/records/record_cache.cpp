@@ -1,0 +1,117 @@
+#include "net/records/record_cache.hpp"
+
+#include "net/limits.hpp"
+#include "net/records/append_body.hpp"
+#include "net/records/proglog_json.hpp"
+#include "net/records/record_format.hpp"
+
+#include <algorithm>
+#include <fmt/format.h>
+
+namespace cairn::net {
+
+namespace {
+
+void append_record(record_text& to, read_format format, record_formatter& formatter,
+                   unix_ms timestamp_ms, const proto::record_view& record) {
+  const record_offset offset = to.first.plus(to.ends.size());
+  switch (format) {
+    case read_format::json:
+      to.text += ',';
+      formatter.append_json(to.text, offset, timestamp_ms, record);
+      break;
+    case read_format::ndjson:
+      formatter.append_ndjson(to.text, offset, timestamp_ms, record);
+      break;
+    case read_format::events:
+      formatter.append_sse(to.text, offset, timestamp_ms, record);
+      break;
+    case read_format::bytes:
+      if (to.ends.empty()) to.content_type = content_type_of(record);
+      to.text += as_text(record.value);
+      break;
+    case read_format::proglog:
+      to.text += format_proglog_consumed(offset, record.value);
+      break;
+  }
+  to.ends.push_back(to.text.size());
+}
+
+/// Stops at a malformed frame; that is an error only if there is no record before it.
+status format_reply(record_text& to, read_format format, const read_reply& reply,
+                    std::uint64_t records_max) {
+  // Frames are read whole. Use a fair part of a large one, so that it is read only a few times.
+  const std::uint64_t bytes_max =
+      std::max<std::uint64_t>(2 * k_read_step_bytes, reply.frames.front().payload.size() / 4);
+  record_formatter formatter;
+  record_offset next = to.first = reply.start;
+  for (const record_frame& frame : reply.frames) {
+    const record_offset end = frame.base_offset.plus(frame.record_count);
+    if (end <= next) continue;
+    proto::batch_reader reader(frame.payload.span());
+    if (next < frame.base_offset || !reader.skip(next.since(frame.base_offset))) break;
+    for (proto::record_view record; next < end && reader.next(record); next = next.next()) {
+      append_record(to, format, formatter, frame.timestamp_ms, record);
+      if (to.ends.size() >= records_max || to.text.size() >= bytes_max) return {};
+    }
+  }
+  if (!to.ends.empty()) return {};
+  return error{errc::corruption, fmt::format("record {} is missing from its frame", next.value())};
+}
+
+}  // namespace
+
+std::string_view record_text::of(record_offset offset) const {
+  const std::size_t i = offset.since(first);
+  const std::size_t begin = i == 0 ? 0 : ends[i - 1];
+  return std::string_view(text).substr(begin, ends[i] - begin);
+}
+
+struct record_cache::entry : record_text, std::enable_shared_from_this<entry> {
+  ~entry() {
+    if (cache != nullptr) cache->evict(*this);
+  }
+  [[nodiscard]] std::uint64_t size_bytes() const {
+    return text.capacity() + ends.capacity() * sizeof(std::size_t);
+  }
+
+  record_cache* cache = nullptr;  // null after eviction
+  std::map<key, entry*>::iterator by_first;
+  std::list<entry*>::iterator by_age;
+};
+
+record_cache::text_ptr record_cache::find(const std::string& stream, read_format format,
+                                          record_offset offset) {
+  const auto after = by_first_.upper_bound({stream, format, offset});
+  if (after == by_first_.begin()) return nullptr;
+  const auto& [name, found] = *std::prev(after);
+  if (name != std::tie(stream, format, found->first) || !found->has(offset)) return nullptr;
+  return found->shared_from_this();
+}
+
+result<record_cache::text_ptr> record_cache::add(const std::string& stream, read_format format,
+                                                 const read_reply& reply,
+                                                 std::uint64_t records_max) {
+  if (auto known = find(stream, format, reply.start)) return known;
+  auto made = std::make_shared<entry>();
+  if (auto done = format_reply(*made, format, reply, records_max); !done) return done.error();
+  size_bytes_ += made->size_bytes();
+  while (size_bytes_ > bytes_max_ && !by_age_.empty())
+    evict(*by_age_.front());
+  made->cache = this;
+  made->by_first = by_first_.emplace(key{stream, format, reply.start}, made.get()).first;
+  made->by_age = by_age_.insert(by_age_.end(), made.get());
+  return text_ptr(std::move(made));
+}
+
+void record_cache::evict(entry& old) {
+  size_bytes_ -= old.size_bytes();
+  by_first_.erase(old.by_first);
+  by_age_.erase(old.by_age);
+  old.cache = nullptr;
+  // Assignment would keep the memory.
+  std::string().swap(old.text);
+  std::vector<std::size_t>().swap(old.ends);
+}
+
+}  // namespace cairn::net

@@ -1,0 +1,77 @@
+#pragma once
+// The formatted records that responses are sending. Responses with the same records share them. The
+// total size is bounded: a response whose text was evicted reads its records again.
+
+#include "net/backend.hpp"
+#include "storage/base/result.hpp"
+
+#include <cstdint>
+#include <list>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <tuple>
+#include <vector>
+
+namespace cairn::net {
+
+/// How records are written.
+enum class read_format : std::uint8_t {
+  json,     ///< an object with a comma before it
+  ndjson,   ///< an object and a newline
+  events,   ///< a server-sent event
+  bytes,    ///< the value alone
+  proglog,  ///< the response to GET /
+};
+
+/// Consecutive records in one format.
+struct record_text {
+  record_offset first;
+  std::vector<std::size_t> ends;  ///< where each record ends in `text`
+  std::string text;
+  std::string content_type;  ///< of the first record, for read_format::bytes
+
+  /// False for all offsets after eviction.
+  [[nodiscard]] bool has(record_offset offset) const {
+    return offset >= first && offset.since(first) < ends.size();
+  }
+  /// @pre has(offset)
+  [[nodiscard]] std::string_view of(record_offset offset) const;
+};
+
+/// Owner: one gateway thread. Must outlive the texts that it returns. A text stays in the cache
+/// only while a response refers to it.
+class record_cache {
+public:
+  using text_ptr = std::shared_ptr<const record_text>;
+
+  /// The newest text is kept even if it is larger than `bytes_max`.
+  explicit record_cache(std::uint64_t bytes_max) : bytes_max_(bytes_max) {}
+  record_cache(const record_cache&) = delete;
+  record_cache& operator=(const record_cache&) = delete;
+
+  /// A text that has the record at `offset`, or null.
+  [[nodiscard]] text_ptr find(const std::string& stream, read_format format, record_offset offset);
+
+  /// A text that has the record at `reply.start`. If there is none, formats between one and
+  /// `records_max` records of the reply, and evicts the oldest texts. corruption: a frame is
+  /// malformed. @pre the reply has frames.
+  [[nodiscard]] result<text_ptr> add(const std::string& stream, read_format format,
+                                     const read_reply& reply, std::uint64_t records_max);
+
+  [[nodiscard]] std::uint64_t size_bytes() const { return size_bytes_; }
+
+private:
+  struct entry;
+  using key = std::tuple<std::string, read_format, record_offset>;
+
+  void evict(entry& old);
+
+  const std::uint64_t bytes_max_;
+  std::uint64_t size_bytes_ = 0;
+  std::map<key, entry*> by_first_;
+  std::list<entry*> by_age_;  // oldest first
+};
+
+}  // namespace cairn::net
