@@ -31,12 +31,11 @@ set_source_files_properties(replica/replica_sessions.cpp PROPERTIES SKIP_UNITY_B
 
 cairn_library(actors
   SRCS
-    events/actor_journal.cpp
+    events/actor_stats.cpp
     events/node_events.cpp
     events/raft_chronicle.cpp
     events/raft_peers.cpp
     log/log_actor.cpp
-    log/log_actor_events.cpp
     log/maintenance_actor.cpp
     log/raft_actor.cpp
     log/raft_actor_peers.cpp

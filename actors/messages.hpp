@@ -348,7 +348,7 @@ struct actor_report {
   std::uint64_t mailbox = 0;
   std::uint64_t processed = 0;
   std::uint64_t restarts = 0;
-  std::uint64_t busy_ns = 0;        ///< spent in handlers; see actor_journal.hpp
+  std::uint64_t busy_ns = 0;        ///< spent in handlers; see actor_stats.hpp
   std::vector<std::string> events;  ///< newest last
 };
 

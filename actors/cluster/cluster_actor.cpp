@@ -22,7 +22,7 @@ constexpr std::size_t k_invitations_max = 256;
 cluster_state::cluster_state(caf::event_based_actor* self, cluster_actor_config config)
     : self_(self),
       config_(std::move(config)),
-      journal_(*config_.env, "cluster", "cluster", config_.parent),
+      stats_(*config_.env, "cluster", "cluster", config_.parent),
       requests_(*config_.hub),
       members_(std::make_shared<raft::configuration>()) {
   if (!config_.view) config_.view = std::make_shared<cluster_view>();
@@ -40,20 +40,20 @@ caf::behavior cluster_state::make_behavior() {
   self_->delayed_send(self_, config_.tick, cluster_tick{});
   return {
       [this](cluster_tick) {
-        const auto busy = journal_.enter();
+        const auto busy = stats_.enter();
         tick();
         self_->delayed_send(self_, config_.tick, cluster_tick{});
       },
       [this](const raft_changed& told) {
-        const auto busy = journal_.enter();
+        const auto busy = stats_.enter();
         raft_told(told);
       },
       [this](const link_changed& changed) {
-        const auto busy = journal_.enter();
+        const auto busy = stats_.enter();
         link(changed);
       },
       [this](const peer_envelope& envelope) {
-        const auto busy = journal_.enter();
+        const auto busy = stats_.enter();
         if (envelope.kind == peer_kind::answer) {
           requests_.receive(envelope);
         } else {
@@ -61,22 +61,22 @@ caf::behavior cluster_state::make_behavior() {
         }
       },
       [this](const change_cluster& wish) {
-        const auto busy = journal_.enter();
+        const auto busy = stats_.enter();
         return change(wish);
       },
       [this](const serves_clients& where) {
-        const auto busy = journal_.enter();
+        const auto busy = stats_.enter();
         config_.self.http = where.http;
         announced_ = false;
         next_announce_ns_ = now_ns();
       },
       [this](ask_cluster) {
-        const auto busy = journal_.enter();
+        const auto busy = stats_.enter();
         return report();
       },
       [this](describe) {
-        const auto busy = journal_.enter();
-        return journal_.report(
+        const auto busy = stats_.enter();
+        return stats_.report(
             self_->id(), self_->mailbox().size(),
             fmt::format("{} members, {} links, leader {}, {} operations{}",
                         current_members(*members_, context_).size(), linked_.size(),
@@ -124,10 +124,6 @@ void cluster_state::raft_told(const raft_changed& told) {
     update_links();
   }
   if (lead_.leader != before) {
-    journal_.note(
-        lead_.leader == raft::k_nobody
-            ? fmt::format("no leader in term {}", lead_.term.value())
-            : fmt::format("node {} is the leader in term {}", leader_name(), lead_.term.value()));
     if (lead_.leader == raft::k_nobody) {
       leaderless_since_ns_ = std::max<std::uint64_t>(now_ns(), 1);
     } else {
@@ -153,10 +149,7 @@ void cluster_state::update_links() {
   }
   for (const auto& [node, address] : connected_) {
     // A node may have rejoined under its old name with a new number.
-    if (!wanted.contains(node)) {
-      config_.hub->forget(node);
-      journal_.note(fmt::format("node {} is no longer a member", node));
-    }
+    if (!wanted.contains(node)) config_.hub->forget(node);
   }
   connected_ = std::move(wanted);
 }
@@ -236,12 +229,11 @@ void cluster_state::announced(const proto::cluster_answer& answer) {
   if (answer.code == errc::not_found) return set_removed(answer.detail);
   const auto reason = "the cluster does not accept this node as a member: " + answer.detail;
   if (config_.view->unready() == reason) return;
-  log_error(log_component::cluster)
+  events_.error(event_kind::fault)
       .say(
           "{}. This node still serves reads, is not ready (see /readyz) and keeps retrying. If its "
           "data directory was replaced, join with a new --node-id.",
           reason);
-  journal_.note(reason);
   config_.view->set_unready(reason);
 }
 
@@ -261,12 +253,12 @@ void cluster_state::tell_member() {
 
 void cluster_state::set_removed(const std::string& why) {
   removed_ = why;
-  log_warning(log_component::cluster)
+  events_.warning(event_kind::node)
+      .field("state", "removed")
       .say(
           "this node was removed from its cluster. It still serves reads of its existing records; "
           "stop it when you no longer need them. {}",
           why);
-  journal_.note("removed from the cluster");
   config_.view->set_unready("this node was removed from its cluster");
   for (const auto& [node, address] : connected_)
     config_.hub->forget(node);
@@ -280,13 +272,7 @@ void cluster_state::asked(const peer_envelope& envelope) {
   const auto request = proto::decode_cluster_request(envelope.head.span());
   if (request) return take(envelope.sender, *request);
   if (request.code() != errc::unsupported) {
-    log_warning(log_component::cluster)
-        .sparsely()
-        .field("peer", wire::clean_text(envelope.sender))
-        .say(
-            "ignoring an invalid request of another node: {}. Check that all nodes run the same "
-            "version.",
-            request.error().detail);
+    report_ignored_message(events_, envelope.sender, request.error().detail);
   }
 }
 

@@ -12,7 +12,8 @@
 #include "actors/cluster/cluster_view.hpp"
 #include "actors/cluster/peer_requests.hpp"
 #include "actors/cluster/roster.hpp"
-#include "actors/events/actor_journal.hpp"
+#include "actors/events/actor_stats.hpp"
+#include "actors/events/node_events.hpp"
 #include "actors/messages.hpp"
 #include "actors/type_ids.hpp"
 
@@ -44,6 +45,7 @@ struct cluster_actor_config {
   /// Called once, when the leader knows this node and its log is not empty; must not block. May be
   /// empty.
   std::function<void()> on_member;
+  node_events_ptr events{};  ///< may be null
   std::chrono::milliseconds tick{200};
   std::chrono::milliseconds answer_timeout{2'000};
   /// After this long without a leader, ask the other members.
@@ -130,7 +132,8 @@ private:
 
   caf::event_based_actor* self_;
   cluster_actor_config config_;
-  actor_journal journal_;
+  actor_stats stats_;
+  event_source events_{config_.events, log_component::cluster, "cluster"};
   peer_requests requests_;
 
   // Latest state from the RaftActor.

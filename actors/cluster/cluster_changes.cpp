@@ -152,9 +152,9 @@ void cluster_state::admit_node(const raft_report& group, const proto::announce_r
   auto admitted = admit(*group.members, ask.node, ask.cluster_id);
   if (!admitted) {
     if (admitted.code() == errc::unavailable) return retry_later(admitted.error().detail);
-    log_warning(log_component::cluster)
+    events_.warning(event_kind::fault)
         .sparsely()
-        .field("peer", ask.node.node_id)
+        .field("node", ask.node.node_id)
         .field("address", ask.node.peer)
         .field("code", to_string(admitted.code()))
         .say("refused to let node {} join: {}", ask.node.node_id, admitted.error().detail);
@@ -169,7 +169,6 @@ void cluster_state::admit_node(const raft_report& group, const proto::announce_r
         .field("number", number)
         .field("address", node.peer)
         .say("node {} {}", node.node_id, what);
-    journal_.note(fmt::format("node {} {}", node.node_id, what));
     complete_ok(number);
   });
 }
@@ -197,7 +196,6 @@ void cluster_state::remove_node(const raft_report& group, const proto::remove_re
   }
   propose(*std::move(change), [this, node = ask.node_id] {
     log_info(log_component::cluster).field("peer", node).say("removing node {}", node);
-    journal_.note(fmt::format("removing node {}", node));
     complete_ok();
   });
 }
@@ -243,7 +241,6 @@ void cluster_state::promote(const raft_report& group, const promotion_request& a
     log_info(log_component::cluster)
         .field("peer", node)
         .say("node {} has caught up and is now a voter", node);
-    journal_.note(fmt::format("node {} is now a voter", node));
     complete_ok();
   });
 }

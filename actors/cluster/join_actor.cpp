@@ -12,7 +12,7 @@ namespace cairn::actors {
 join_state::join_state(caf::event_based_actor* self, join_actor_config config)
     : self_(self),
       config_(std::move(config)),
-      journal_(*config_.env, "join", "join", config_.parent),
+      stats_(*config_.env, "join", "join", config_.parent),
       requests_(*config_.hub) {}
 
 caf::behavior join_state::make_behavior() {
@@ -30,13 +30,13 @@ caf::behavior join_state::make_behavior() {
   self_->delayed_send(self_, config_.tick, cluster_tick{});
   return {
       [this](cluster_tick) {
-        const auto busy = journal_.enter();
+        const auto busy = stats_.enter();
         if (done_) return;
         tick();
         self_->delayed_send(self_, config_.tick, cluster_tick{});
       },
       [this](const link_changed& link) {
-        const auto busy = journal_.enter();
+        const auto busy = stats_.enter();
         if (link.up) {
           if (linked_.insert(link.node).second) to_ask_.push_front(link.node);
         } else {
@@ -45,7 +45,7 @@ caf::behavior join_state::make_behavior() {
         }
       },
       [this](const peer_envelope& envelope) {
-        const auto busy = journal_.enter();
+        const auto busy = stats_.enter();
         if (envelope.kind == peer_kind::answer) {
           requests_.receive(envelope);
         } else {
@@ -53,8 +53,8 @@ caf::behavior join_state::make_behavior() {
         }
       },
       [this](describe) {
-        const auto busy = journal_.enter();
-        return journal_.report(self_->id(), self_->mailbox().size(), progress_);
+        const auto busy = stats_.enter();
+        return stats_.report(self_->id(), self_->mailbox().size(), progress_);
       },
   };
 }
@@ -91,7 +91,6 @@ void join_state::answered(const std::string& node, const proto::cluster_answer& 
                    .number = answer.number});
   }
   const auto why = answer.code == errc::none ? "invalid answer" : answer.detail;
-  journal_.note(fmt::format("{}: {}", node, why));
   if (answer.final) {
     return finish({.code = answer.code, .detail = why, .cluster_id = {}, .number = 0});
   }
@@ -131,7 +130,6 @@ void join_state::progress(const std::string& what) {
     log_debug(log_component::cluster).say("joining: {}", what);
   } else {
     log_info(log_component::cluster).sparsely().say("joining: {}", what);
-    journal_.note(what);
     progress_ = what;
     if (config_.on_progress) config_.on_progress(what);
   }

@@ -3,7 +3,7 @@
 // the node or refuses it for good. A member may also invite it.
 
 #include "actors/cluster/peer_requests.hpp"
-#include "actors/events/actor_journal.hpp"
+#include "actors/events/actor_stats.hpp"
 #include "actors/messages.hpp"
 #include "actors/type_ids.hpp"
 
@@ -60,7 +60,7 @@ private:
 
   caf::event_based_actor* self_;
   join_actor_config config_;
-  actor_journal journal_;
+  actor_stats stats_;
   peer_requests requests_;
   std::set<std::string> linked_;
   std::deque<std::string> to_ask_;  // in this round

@@ -31,7 +31,7 @@ swim::config closed(swim::config config) {
 membership_state::membership_state(caf::event_based_actor* self, membership_actor_config config)
     : self_(self),
       config_(std::move(config)),
-      journal_(*config_.env, "membership", "membership", config_.parent),
+      stats_(*config_.env, "membership", "membership", config_.parent),
       random_(*config_.env),
       core_(closed(config_.swim), cleaned(config_.self), random_, monotonic_ms()),
       started_ms_(config_.env->now_ms()) {}
@@ -44,27 +44,27 @@ caf::behavior membership_state::make_behavior() {
   carry_out();
   return {
       [this](const peer_envelope& envelope) {
-        const auto busy = journal_.enter();
+        const auto busy = stats_.enter();
         receive(envelope);
       },
       [this](caf::tick_atom, std::uint64_t generation) {
         if (generation != alarm_generation_) return;
-        const auto busy = journal_.enter();
+        const auto busy = stats_.enter();
         alarm_ms_ = 0;
         core_.tick(monotonic_ms());
         carry_out();
       },
       [this](const link_changed& change) {
-        const auto busy = journal_.enter();
+        const auto busy = stats_.enter();
         link(change);
       },
       [this](const raft_changed& told) {
-        const auto busy = journal_.enter();
+        const auto busy = stats_.enter();
         raft_told(told);
       },
       [this](describe) {
-        const auto busy = journal_.enter();
-        return journal_.report(self_->id(), self_->mailbox().size(), state_line());
+        const auto busy = stats_.enter();
+        return stats_.report(self_->id(), self_->mailbox().size(), state_line());
       },
   };
 }
@@ -85,22 +85,10 @@ void membership_state::receive(const peer_envelope& envelope) {
   carry_out();
 }
 
-// Log the 1st, 2nd, 4th, 8th ... one, so that a bad peer cannot fill the disk.
 void membership_state::refuse(const peer_envelope& envelope, const std::string& why) {
   ++counters_.refused;
   config_.view->set(counters_);
-  if ((counters_.refused & (counters_.refused - 1)) != 0) return;
-  const auto text = fmt::format("refused a message of node {}: {} ({} refused so far)",
-                                wire::clean_text(envelope.sender), why, counters_.refused);
-  journal_.note(text);
-  log_warning(log_component::membership)
-      .sparsely()
-      .field("peer", wire::clean_text(envelope.sender))
-      .field("refused", counters_.refused)
-      .say(
-          "ignoring a message of another node: {}. If this continues, check that all nodes run the "
-          "same version and belong to the same cluster.",
-          why);
+  report_ignored_message(events_, envelope.sender, why);
 }
 
 void membership_state::link(const link_changed& change) {
@@ -118,10 +106,7 @@ void membership_state::link(const link_changed& change) {
 // Nodes missing from the configuration have left.
 void membership_state::raft_told(const raft_changed& told) {
   const auto context = context_of(*told.members);
-  if (!context) {
-    journal_.note("the configuration has no names: " + context.error().detail);
-    return;
-  }
+  if (!context) return;  // the ClusterActor reports it
   std::set<std::string> next;
   for (const auto& one : current_members(*told.members, *context)) {
     if (one.node_id == config_.self.node_id) continue;
@@ -166,72 +151,37 @@ void membership_state::carry_out() {
 
 void membership_state::tell(const swim::member_changed& change) {
   since_ms_[change.node] = config_.env->now_ms();
-  tell_event(change);
-  if (change.is_new) {
-    journal_.note(fmt::format("{} is a member, {}", change.node, to_string(change.after)));
-    return;
-  }
-  const auto by =
-      change.by.empty() || change.by == config_.self.node_id ? "" : ", reported by " + change.by;
-  const auto text = fmt::format("{} is {} (was {}{})", change.node, to_string(change.after),
-                                to_string(change.before), by);
-  journal_.note(text);
-  const auto outside = this->outside();
-  if (change.after == swim::member_state::failed && !outside.empty()) {
-    log_info(log_component::membership)
-        .field("peer", change.node)
-        .say("node {} does not answer, as expected: {}", change.node, outside);
-  } else if (change.after == swim::member_state::failed) {
-    log_warning(log_component::membership)
-        .field("peer", change.node)
-        .field("by", change.by)
-        .say(
-            "node {} has failed: it no longer answers. It is still a member; the cluster works as "
-            "long as a majority answers. Restart the node or check the network; if it will not "
-            "return, remove it with 'cairn cluster remove'.",
-            change.node);
-  } else {
-    log_info(log_component::membership)
-        .field("peer", change.node)
-        .field("state", to_string(change.after))
-        .field("was", to_string(change.before))
-        .field("by", change.by)
-        .say("{}", text);
-  }
-}
-
-void membership_state::tell_event(const swim::member_changed& change) {
-  if (!config_.events || change.node == config_.self.node_id) return;
-  const std::string after(to_string(change.after));
+  if (change.node == config_.self.node_id) return;
   const auto by = change.by.empty() ? config_.self.node_id : change.by;
-  const bool bad =
-      change.after == swim::member_state::suspect || change.after == swim::member_state::failed;
-  auto text = fmt::format("{} is {}", change.node, after);
+  const bool failed = change.after == swim::member_state::failed;
+  const bool bad = failed || change.after == swim::member_state::suspect;
+  const auto expected = outside();
+  auto text = fmt::format("{} is {}", change.node, to_string(change.after));
   if (!change.is_new) text += fmt::format(" (was {})", to_string(change.before));
   if (bad) text += ", reported by " + (by == config_.self.node_id ? std::string("this node") : by);
-  if (change.after == swim::member_state::failed) {
-    const auto outside = this->outside();
-    text += outside.empty() ? "; it is still a member" : "; " + outside;
+  if (failed) {
+    text += expected.empty() ? "; it is still a member. Restart it or check the network. If it "
+                               "will not return, use 'cairn cluster remove'."
+                             : "; " + expected;
   }
-  config_.events->add(event_kind::reachability,
-                      bad ? event_severity::warning : event_severity::info, "membership",
-                      std::move(text), {{"node", change.node}, {"state", after}, {"by", by}});
+  events_
+      .at(bad && expected.empty() ? log_level::warning : log_level::info, event_kind::reachability)
+      .field("node", change.node)
+      .field("state", to_string(change.after))
+      .field("by", by)
+      .say("{}", text);
 }
 
 void membership_state::tell_event(const link_changed& change) {
-  if (!config_.events) return;
   const auto node = wire::clean_text(change.node);
-  if (change.up) {
-    config_.events->add(event_kind::link, event_severity::info, "membership",
-                        fmt::format("linked to {} at {}", node, change.address),
-                        {{"node", node}, {"state", "up"}, {"address", change.address}});
-    return;
-  }
-  config_.events->add(
-      event_kind::link, event_severity::warning, "membership",
-      fmt::format("lost the link to {}: {}", node,
-                  change.reason.empty() ? "unknown reason" : change.reason),
-      {{"node", node}, {"state", "down"}, {"address", change.address}, {"reason", change.reason}});
+  auto event = events_.at(change.up ? log_level::info : log_level::warning, event_kind::link)
+                   .field("node", node)
+                   .field("state", change.up ? "up" : "down")
+                   .field("address", change.address)
+                   .field("reason", change.reason);
+  if (change.up) return std::move(event).say("linked to {} at {}", node, change.address);
+  std::move(event).say("lost the link to {}: {}", node,
+                       change.reason.empty() ? "unknown reason" : change.reason);
 }
 
 void membership_state::tell_reachable() {

@@ -8,7 +8,7 @@
 // An idle actor wakes up a few times per second and sends one probe.
 
 #include "actors/cluster/membership_view.hpp"
-#include "actors/events/actor_journal.hpp"
+#include "actors/events/actor_stats.hpp"
 #include "actors/events/node_events.hpp"
 #include "actors/messages.hpp"
 #include "actors/peer/peer_hub.hpp"
@@ -58,7 +58,6 @@ private:
   /// Carries out the core's outputs after each input.
   void carry_out();
   void tell(const swim::member_changed& change);
-  void tell_event(const swim::member_changed& change);
   void tell_event(const link_changed& change);
   void tell_reachable();
   void publish();
@@ -78,7 +77,8 @@ private:
 
   caf::event_based_actor* self_;
   membership_actor_config config_;
-  actor_journal journal_;
+  actor_stats stats_;
+  event_source events_{config_.events, log_component::membership, "membership"};
   env_random random_;
   swim::core core_;
   std::set<std::string> members_;  // from the configuration, excluding this node

@@ -1,5 +1,7 @@
 #include "actors/events/node_events.hpp"
 
+#include "actors/wire/envelope_parts.hpp"
+
 #include <algorithm>
 
 namespace cairn::actors {
@@ -101,6 +103,16 @@ node_events::page node_events::after(std::uint64_t after, std::size_t limit) con
   return out;
 }
 
+std::vector<node_event> node_events::latest_of(std::string_view source, std::size_t limit) const {
+  std::vector<node_event> found;
+  const std::lock_guard lock(mutex_);
+  for (auto event = events_.rbegin(); event != events_.rend() && found.size() < limit; ++event) {
+    if (event->source == source) found.push_back(*event);
+  }
+  std::reverse(found.begin(), found.end());
+  return found;
+}
+
 /// @pre mutex_ is held
 void node_events::make_room() {
   const auto most =
@@ -135,6 +147,35 @@ std::uint64_t node_events::listen(std::function<void()> wake) {
 void node_events::unlisten(std::uint64_t listener) {
   const std::lock_guard lock(listeners_mutex_);
   listeners_.erase(listener);
+}
+
+std::string source_name(const std::string& kind, const std::string& name) {
+  return kind == name ? kind : kind + " " + name;
+}
+
+log_line event_source::at(log_level level, event_kind kind) const {
+  const auto severity = level >= log_level::error     ? event_severity::error
+                        : level == log_level::warning ? event_severity::warning
+                                                      : event_severity::info;
+  return {component_, level, [this, kind, severity](log_record& line) {
+            std::vector<std::pair<std::string, std::string>> fields;
+            for (log_field& field : line.fields) {
+              fields.emplace_back(field.key, field.value);
+              if (field.key == "node") field.key = "peer";  // in a log line, `node` is the writer
+            }
+            if (events_) events_->add(kind, severity, name_, line.message, std::move(fields));
+          }};
+}
+
+void report_ignored_message(const event_source& events, std::string_view sender,
+                            std::string_view why) {
+  events.warning(event_kind::fault)
+      .sparsely()
+      .field("node", wire::clean_text(sender))
+      .say(
+          "ignoring a message from another node: {}. If this continues, check that all nodes run "
+          "the same version and belong to the same cluster.",
+          why);
 }
 
 }  // namespace cairn::actors

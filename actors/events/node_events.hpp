@@ -3,6 +3,7 @@
 // console and /v1/events read them.
 
 #include "storage/base/ids.hpp"
+#include "storage/base/log_line.hpp"
 #include "storage/files/env.hpp"
 
 #include <cstdint>
@@ -27,7 +28,7 @@ enum class event_kind : std::uint8_t {
   link,          ///< to another node, up or down
   segment,       ///< rolled, trimmed
   backpressure,  ///< appends are refused because a queue is full, or accepted again
-  disk,          ///< full, or has free space again
+  disk,          ///< full or not; damage found or repaired
   fault,         ///< failures: fenced log, corruption, restarted actor
   recorder,      ///< an operator fetched the recording
 };
@@ -70,6 +71,8 @@ public:
 
   /// Returns at most `limit` events with an id above `after`, oldest first.
   [[nodiscard]] page after(std::uint64_t after, std::size_t limit) const;
+  /// The latest events of a source, at most `limit`, oldest first.
+  [[nodiscard]] std::vector<node_event> latest_of(std::string_view source, std::size_t limit) const;
   /// Id of the latest event; 0: none.
   [[nodiscard]] std::uint64_t last_id() const;
   [[nodiscard]] std::uint64_t boot() const { return boot_; }
@@ -100,5 +103,33 @@ private:
 
 /// Held by actors; null in tests that need no events.
 using node_events_ptr = std::shared_ptr<node_events>;
+
+/// The name of an actor in events: "raft default", or "cluster" if kind and name are the same.
+[[nodiscard]] std::string source_name(const std::string& kind, const std::string& name);
+
+/// Reports that something happened. One call makes both the event and the log line:
+///
+///   events_.warning(event_kind::link).field("node", id).say("lost the link to {}", id);
+///
+/// Use `sparsely()` for what can happen often. Thread-safe.
+class event_source {
+public:
+  event_source(node_events_ptr events, log_component component, std::string name)
+      : events_(std::move(events)), component_(component), name_(std::move(name)) {}
+
+  log_line at(log_level level, event_kind kind) const;
+  log_line info(event_kind kind) const { return at(log_level::info, kind); }
+  log_line warning(event_kind kind) const { return at(log_level::warning, kind); }
+  log_line error(event_kind kind) const { return at(log_level::error, kind); }
+
+private:
+  node_events_ptr events_;
+  log_component component_;
+  std::string name_;
+};
+
+/// A message of another node is invalid, or not meant for this one.
+void report_ignored_message(const event_source& events, std::string_view sender,
+                            std::string_view why);
 
 }  // namespace cairn::actors

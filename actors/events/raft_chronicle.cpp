@@ -1,25 +1,16 @@
 #include "actors/events/raft_chronicle.hpp"
 
 #include <algorithm>
+#include <bit>
 #include <fmt/format.h>
 
 namespace cairn::actors {
 namespace {
 
-using fields = std::vector<std::pair<std::string, std::string>>;
-
 /// Refusals within this time of each other belong to one episode.
 constexpr std::uint64_t k_episode_gap_ns = 2'000'000'000;
 /// Beyond this, links of nodes that have left are forgotten.
 constexpr std::size_t k_links_max = 128;
-
-bool power_of_two(std::uint64_t n) {
-  return (n & (n - 1)) == 0;
-}
-
-std::string number(std::uint64_t n) {
-  return fmt::format("{}", n);
-}
 
 // In the largest unit that gives at least 2.
 std::string span_text(std::int64_t ms) {
@@ -32,22 +23,14 @@ std::string span_text(std::int64_t ms) {
 
 }  // namespace
 
-raft_chronicle::raft_chronicle(storage::env& clock, node_events_ptr events, const raft_peers& names,
-                               std::string log, raft::node_id number, std::string self)
+raft_chronicle::raft_chronicle(storage::env& clock, event_source events, const raft_peers& names,
+                               raft::node_id number, std::string self)
     : clock_(&clock),
       events_(std::move(events)),
       names_(names),
-      log_(std::move(log)),
       number_(number),
       self_(std::move(self)),
       since_ms_(clock.now_ms()) {}
-
-void raft_chronicle::add(event_kind kind, event_severity severity, std::string text,
-                         std::vector<std::pair<std::string, std::string>> of) {
-  if (!events_) return;
-  of.emplace_back("log", log_);
-  events_->add(kind, severity, "raft " + log_, std::move(text), std::move(of));
-}
 
 std::string raft_chronicle::name(raft::node_id node) const {
   if (node == raft::k_nobody) return {};
@@ -129,31 +112,37 @@ void raft_chronicle::take(const raft::election_step& step) {
       if (!known) ended(step, about);
       return;
     case raft::election_stage::lost:
-      if (!power_of_two(about.attempts)) return;
-      add(event_kind::election, event_severity::info,
-          fmt::format("{} was not elected in term {}", candidate, step.term.value()),
-          {{"term", number(step.term.value())}, {"node", candidate}, {"outcome", "lost"}});
+      if (!std::has_single_bit(about.attempts)) return;
+      events_.info(event_kind::election)
+          .field("term", step.term.value())
+          .field("node", candidate)
+          .field("outcome", "lost")
+          .say("{} was not elected in term {}", candidate, step.term.value());
       return;
   }
 }
 
+log_line raft_chronicle::election_event(const raft::election_step& step,
+                                        const election_report& about) const {
+  using enum raft::election_cause;
+  const bool planned = step.cause == start || step.cause == only_voter || step.cause == transfer ||
+                       step.cause == leader_removed;
+  auto line = events_.at(planned ? log_level::info : log_level::warning, event_kind::election)
+                  .field("term", step.term.value())
+                  .field("cause", to_string(step.cause))
+                  .field("node", about.candidate)
+                  .field("previous", about.previous);
+  if (about.silence_ms == k_unknown) return line;
+  return std::move(line).field("silence_ms", about.silence_ms);
+}
+
 // An isolated node may try for hours, so only the 1st, 2nd, 4th, 8th ... attempt is reported.
 void raft_chronicle::stood(const raft::election_step& step, election_report& about) {
-  if (!power_of_two(about.attempts)) return;
-  const bool planned = step.cause == raft::election_cause::start ||
-                       step.cause == raft::election_cause::only_voter ||
-                       step.cause == raft::election_cause::transfer;
-  auto text = fmt::format("{} is standing for election in term {}: {}", about.candidate,
-                          step.term.value(), about.detail);
-  if (about.attempts > 1) text += fmt::format(" (attempt {})", about.attempts);
-  fields of{{"term", number(step.term.value())},
-            {"node", about.candidate},
-            {"cause", std::string(to_string(step.cause))},
-            {"attempt", number(about.attempts)}};
-  if (!about.previous.empty()) of.emplace_back("previous", about.previous);
-  if (about.silence_ms != k_unknown) of.emplace_back("silence_ms", number(about.silence_ms));
-  add(event_kind::election, planned ? event_severity::info : event_severity::warning,
-      std::move(text), std::move(of));
+  if (!std::has_single_bit(about.attempts)) return;
+  election_event(step, about)
+      .field("attempt", about.attempts)
+      .say("{} is standing for election in term {}: {}{}", about.candidate, step.term.value(),
+           about.detail, about.attempts > 1 ? fmt::format(" (attempt {})", about.attempts) : "");
 }
 
 void raft_chronicle::ended(const raft::election_step& step, const election_report& about) {
@@ -163,16 +152,7 @@ void raft_chronicle::ended(const raft::election_step& step, const election_repor
     text +=
         fmt::format(", {} is standing for election in term {}", about.candidate, step.term.value());
   }
-  text += ": " + about.detail;
-  fields of{{"term", number(step.term.value())}, {"cause", std::string(to_string(step.cause))}};
-  if (!about.candidate.empty()) of.emplace_back("node", about.candidate);
-  if (!about.previous.empty()) of.emplace_back("previous", about.previous);
-  if (about.silence_ms != k_unknown) of.emplace_back("silence_ms", number(about.silence_ms));
-  const bool planned = step.cause == raft::election_cause::start ||
-                       step.cause == raft::election_cause::transfer ||
-                       step.cause == raft::election_cause::leader_removed;
-  add(event_kind::election, planned ? event_severity::info : event_severity::warning,
-      std::move(text), std::move(of));
+  election_event(step, about).say("{}: {}", text, about.detail);
 }
 
 std::string raft_chronicle::why(const raft::election_step& step, std::uint64_t silence_ms) const {
@@ -223,19 +203,22 @@ void raft_chronicle::lead(const raft::leadership& now) {
   if (before.leader == now.leader && before.term == now.term) return;
   leader_since_ms_ = clock_->now_ms();
   const auto leader = name(now.leader);
-  fields of{{"term", number(now.term.value())}, {"leader", leader}};
-  auto text = fmt::format("{} is the leader in term {}", leader, now.term.value());
+  std::string previous;
+  std::string_view cause;
   if (!elections_.empty() && elections_.back().leader.empty()) {
     auto& election = elections_.back();
     election.leader = leader;
     election.term = now.term;
-    if (!election.previous.empty()) {
-      text += fmt::format(" (previously {})", election.previous);
-      of.emplace_back("previous", election.previous);
-    }
-    of.emplace_back("cause", std::string(to_string(election.cause)));
+    previous = election.previous;
+    cause = to_string(election.cause);
   }
-  add(event_kind::leader, event_severity::info, std::move(text), std::move(of));
+  events_.info(event_kind::leader)
+      .field("term", now.term.value())
+      .field("leader", leader)
+      .field("previous", previous)
+      .field("cause", cause)
+      .say("{} is the leader in term {}{}", leader, now.term.value(),
+           previous.empty() ? "" : " (previously " + previous + ")");
 }
 
 // --- members -------------------------------------------------------------------------------------
@@ -261,22 +244,27 @@ void raft_chronicle::members(const raft::configuration& before, const raft::conf
     say(fmt::format("the voters are now {}", names_of(after.voters)));
   }
   if (text.empty()) return;  // only an address has changed
-  add(event_kind::membership, event_severity::info, std::move(text),
-      {{"voters", names_of(after.voters)},
-       {"learners", names_of(after.learners)},
-       {"joint", after.joint() ? "true" : "false"}});
+  events_.info(event_kind::membership)
+      .field("voters", names_of(after.voters))
+      .field("learners", names_of(after.learners))
+      .field("joint", after.joint())
+      .say("{}", text);
 }
 
 // --- what goes wrong -----------------------------------------------------------------------------
 
 void raft_chronicle::disk_full(bool full, const std::string& reason) {
   if (full) {
-    add(event_kind::disk, event_severity::error,
-        "the disk is full: appends are refused until space is freed; reads still work",
-        {{"state", "full"}, {"reason", reason}});
+    events_.error(event_kind::disk)
+        .sparsely()
+        .field("state", "full")
+        .field("reason", reason)
+        .say("the disk is full: appends are refused, reads still work. Free or add disk space.");
   } else {
-    add(event_kind::disk, event_severity::info,
-        "the disk has free space again: appends are accepted", {{"state", "room"}});
+    events_.info(event_kind::disk)
+        .sparsely()
+        .field("state", "room")
+        .say("the disk has free space again: appends are accepted");
   }
 }
 
@@ -287,20 +275,22 @@ void raft_chronicle::backpressure(std::uint64_t refused, std::uint64_t queued_by
   const auto now_ns = clock_->monotonic_ns();
   if (more && refusing_.begun_ns == 0) {
     refusing_ = {now_ns, now_ns, before};
-    add(event_kind::backpressure, event_severity::warning,
-        fmt::format("appends are refused because the queue is full ({} of {} bytes)", queued_bytes,
-                    queued_bytes_max),
-        {{"state", "begun"},
-         {"queued_bytes", number(queued_bytes)},
-         {"queued_bytes_max", number(queued_bytes_max)}});
+    events_.warning(event_kind::backpressure)
+        .field("state", "begun")
+        .field("queued_bytes", queued_bytes)
+        .field("queued_bytes_max", queued_bytes_max)
+        .say("appends are refused because the queue is full ({} of {} bytes)", queued_bytes,
+             queued_bytes_max);
   } else if (more) {
     refusing_.last_ns = now_ns;
   } else if (refusing_.begun_ns != 0 && now_ns - refusing_.last_ns >= k_episode_gap_ns) {
     const auto took_ms = (refusing_.last_ns - refusing_.begun_ns) / 1'000'000;
     const auto count = refused - refusing_.before;
-    add(event_kind::backpressure, event_severity::info,
-        fmt::format("appends are accepted again; {} were refused within {} ms", count, took_ms),
-        {{"state", "ended"}, {"refused", number(count)}, {"took_ms", number(took_ms)}});
+    events_.info(event_kind::backpressure)
+        .field("state", "ended")
+        .field("refused", count)
+        .field("took_ms", took_ms)
+        .say("appends are accepted again; {} were refused within {} ms", count, took_ms);
     refusing_ = {};
   }
 }
@@ -313,22 +303,21 @@ void raft_chronicle::clocks(const std::vector<wrong_clock>& before,
   };
   for (const wrong_clock& one : now) {
     if (holds(before, one.node)) continue;
-    fault(event_severity::warning,
-          fmt::format("the clock of {} is {} {} those of most nodes. Records still get correct "
-                      "timestamps; correct the clock, for example with NTP",
-                      one.node, span_text(one.ahead_ms), one.ahead_ms > 0 ? "ahead of" : "behind"),
-          {{"node", one.node}, {"clock_ahead_ms", fmt::format("{}", one.ahead_ms)}});
+    events_.warning(event_kind::fault)
+        .field("node", one.node)
+        .field("clock_ahead_ms", one.ahead_ms)
+        .say(
+            "the clock of {} is {} {} those of most nodes. Records still get correct "
+            "timestamps; correct the clock, for example with NTP",
+            one.node, span_text(one.ahead_ms), one.ahead_ms > 0 ? "ahead of" : "behind");
   }
   for (const wrong_clock& one : before) {
     if (holds(now, one.node)) continue;
-    fault(event_severity::info, fmt::format("the clock of {} is correct again", one.node),
-          {{"node", one.node}, {"clock_ahead_ms", "0"}});
+    events_.info(event_kind::fault)
+        .field("node", one.node)
+        .field("clock_ahead_ms", 0)
+        .say("the clock of {} is correct again", one.node);
   }
-}
-
-void raft_chronicle::fault(event_severity severity, const std::string& text,
-                           std::vector<std::pair<std::string, std::string>> of) {
-  add(event_kind::fault, severity, text, std::move(of));
 }
 
 // --- reports -------------------------------------------------------------------------------------

@@ -20,10 +20,10 @@ class raft_chronicle {
 public:
   static constexpr std::size_t k_elections_max = 8;
 
-  /// `clock` and `names` must outlive this; `events` may be null. `self`: this node's id, used
+  /// `clock` and `names` must outlive this. `self`: this node's id, used
   /// until its number has a name.
-  raft_chronicle(storage::env& clock, node_events_ptr events, const raft_peers& names,
-                 std::string log, raft::node_id number, std::string self);
+  raft_chronicle(storage::env& clock, event_source events, const raft_peers& names,
+                 raft::node_id number, std::string self);
 
   /// Call for every envelope of the group received from a node.
   void heard(raft::node_id from) { heard_ns_[from] = clock_->monotonic_ns(); }
@@ -43,8 +43,6 @@ public:
                     std::uint64_t queued_bytes_max);
   /// For leaders: wrong clocks before and now.
   void clocks(const std::vector<wrong_clock>& before, const std::vector<wrong_clock>& now);
-  void fault(event_severity severity, const std::string& text,
-             std::vector<std::pair<std::string, std::string>> fields = {});
 
   /// Adds times, names and elections to a report.
   void fill(raft_report& report, raft::node_id vote) const;
@@ -71,13 +69,11 @@ private:
   [[nodiscard]] std::string name(raft::node_id number) const;
   [[nodiscard]] std::string names_of(const raft::node_set& nodes) const;
   [[nodiscard]] std::uint64_t silence_ms(raft::node_id node) const;
-  void add(event_kind kind, event_severity severity, std::string text,
-           std::vector<std::pair<std::string, std::string>> fields);
+  log_line election_event(const raft::election_step& step, const election_report& about) const;
 
   storage::env* clock_;
-  node_events_ptr events_;
+  const event_source events_;
   const raft_peers& names_;
-  const std::string log_;
   const raft::node_id number_;
   const std::string self_;
   std::map<raft::node_id, std::uint64_t> heard_ns_;

@@ -14,7 +14,7 @@ namespace cairn::actors {
 inspect_state::inspect_state(caf::event_based_actor* self, inspect_actor_config config)
     : self_(self),
       config_(std::move(config)),
-      journal_(*config_.env, "inspect", "inspect", config_.parent) {}
+      stats_(*config_.env, "inspect", "inspect", config_.parent) {}
 
 inspect_state::~inspect_state() {
   if (listener_ != 0) config_.events->unlisten(listener_);
@@ -38,7 +38,7 @@ caf::behavior inspect_state::make_behavior() {
   }
   return {
       [this](const inspect_question& question) -> caf::result<inspect_reply> {
-        const auto busy = journal_.enter();
+        const auto busy = stats_.enter();
         asker from;
         from.promise = self_->make_response_promise();
         auto promise = from.promise;
@@ -46,28 +46,28 @@ caf::behavior inspect_state::make_behavior() {
         return promise;
       },
       [this](const peer_envelope& envelope) {
-        const auto busy = journal_.enter();
+        const auto busy = stats_.enter();
         receive(envelope);
       },
       [this](const link_changed& change) {
-        const auto busy = journal_.enter();
+        const auto busy = stats_.enter();
         link_told(change);
       },
       [this](const inspect_done& done) {
-        const auto busy = journal_.enter();
+        const auto busy = stats_.enter();
         finish(done.ticket, *done.reply.what, done.reply.body);
       },
       [this](inspect_wake) {
-        const auto busy = journal_.enter();
+        const auto busy = stats_.enter();
         wake_events();
       },
       [this](const inspect_alarm& rung) {
-        const auto busy = journal_.enter();
+        const auto busy = stats_.enter();
         alarm(rung.generation);
       },
       [this](describe) {
-        const auto busy = journal_.enter();
-        return journal_.report(self_->id(), self_->mailbox().size(), state_line());
+        const auto busy = stats_.enter();
+        return stats_.report(self_->id(), self_->mailbox().size(), state_line());
       },
   };
 }
@@ -106,14 +106,8 @@ void inspect_state::receive_answer(const peer_envelope& envelope) {
 // Log the 1st, 2nd, 4th, 8th ... one, so that a bad peer cannot fill the disk.
 void inspect_state::refuse(const peer_envelope& envelope, const std::string& why) {
   ++refused_;
-  if ((refused_ & (refused_ - 1)) != 0) return;
-  const auto text = fmt::format("dropped a message of {}: {} ({} so far)",
-                                wire::clean_text(envelope.sender), wire::clean_text(why), refused_);
-  journal_.note(text);
-  log_warning(log_component::inspect)
-      .sparsely()
-      .field("peer", wire::clean_text(envelope.sender))
-      .say("{}. Check that all nodes and consoles run the same version.", text);
+  report_ignored_message({config_.events, log_component::inspect, "inspect"}, envelope.sender,
+                         wire::clean_text(why));
 }
 
 void inspect_state::link_told(const link_changed& change) {

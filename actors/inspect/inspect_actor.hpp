@@ -11,7 +11,7 @@
 
 #include "actors/cluster/cluster_view.hpp"
 #include "actors/cluster/membership_view.hpp"
-#include "actors/events/actor_journal.hpp"
+#include "actors/events/actor_stats.hpp"
 #include "actors/events/node_events.hpp"
 #include "actors/inspect/inspect_type_ids.hpp"
 #include "actors/log/segment_directory.hpp"
@@ -146,7 +146,7 @@ private:
 
   caf::event_based_actor* self_;
   inspect_actor_config config_;
-  actor_journal journal_;
+  actor_stats stats_;
   std::map<std::string, link_state> links_;
   std::map<std::uint64_t, open_question> open_;
   std::uint64_t last_ticket_ = 0;

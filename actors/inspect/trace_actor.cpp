@@ -29,30 +29,30 @@ shared_bytes record_of(std::uint64_t id) {
 trace_state::trace_state(caf::event_based_actor* self, trace_actor_config config)
     : self_(self),
       config_(std::move(config)),
-      journal_(*config_.env, "trace", config_.log, config_.parent) {}
+      stats_(*config_.env, "trace", config_.log, config_.parent) {}
 
 caf::behavior trace_state::make_behavior() {
   return {
       [this](const trace_question& question) {
-        journal_.count();
+        stats_.count();
         take(question);
       },
       [this](const trace_through& way) {
-        journal_.count();
+        stats_.count();
         inspect_ = way.inspect;
       },
       [this](const append_outcomes& outcomes) {
-        journal_.count();
+        stats_.count();
         appended(outcomes);
       },
-      [this](const log_advanced&) { journal_.count(); },
+      [this](const log_advanced&) { stats_.count(); },
       [this](const trace_alarm& alarm) {
-        journal_.count();
+        stats_.count();
         if (open_.contains(alarm.ticket)) look(alarm.ticket);
       },
       [this](describe) {
-        journal_.count();
-        return journal_.report(self_->id(), self_->mailbox().size(), state_line());
+        stats_.count();
+        return stats_.report(self_->id(), self_->mailbox().size(), state_line());
       },
   };
 }

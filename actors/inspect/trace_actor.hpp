@@ -5,7 +5,7 @@
 //
 // Traces use only measurements that are always taken.
 
-#include "actors/events/actor_journal.hpp"
+#include "actors/events/actor_stats.hpp"
 #include "actors/inspect/inspect_actor.hpp"
 #include "actors/inspect/trace_steps.hpp"
 #include "actors/log/raft_view.hpp"
@@ -66,7 +66,7 @@ private:
 
   caf::event_based_actor* self_;
   trace_actor_config config_;
-  actor_journal journal_;
+  actor_stats stats_;
   caf::actor inspect_;
   std::map<std::uint64_t, open_trace> open_;  // by ticket, which is also the id of the append
   std::uint64_t last_ticket_ = 0;

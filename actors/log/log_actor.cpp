@@ -16,7 +16,7 @@ log_state::log_state(caf::event_based_actor* self, std::unique_ptr<log_store> st
     : self_(self),
       store_(std::move(store)),
       config_(std::move(config)),
-      journal_(store_->env(), "log", store_->config().name, config_.parent) {}
+      stats_(store_->env(), "log", store_->config().name, config_.parent) {}
 
 caf::behavior log_state::make_behavior() {
   self_->set_down_handler([this](const caf::down_msg& down) { segment_down(down); });
@@ -26,8 +26,6 @@ caf::behavior log_state::make_behavior() {
     config_.directory->clear();
     self_->quit(end.reason);
   });
-  journal_.note(fmt::format("opened with offsets [{}, {})", store_->range().lowest.value(),
-                            store_->log().next_offset().value()));
   refresh_segments();
   opened_ = true;
   self_->send(config_.maintenance, watch_log{caf::actor{self_}});
@@ -38,36 +36,36 @@ caf::behavior log_state::make_behavior() {
       [this](const save_sessions& request) { save(request); },
       [this](load_entries& wanted) { return load(wanted); },
       [this](const attach_raft& attached) {
-        const auto busy = journal_.enter();
+        const auto busy = stats_.enter();
         raft_ = attached.raft;
       },
       [this](chores_done) {
-        const auto busy = journal_.enter();
+        const auto busy = stats_.enter();
         chores_running_ = false;
         start_chores();
       },
       [this](apply_retention) {
-        const auto busy = journal_.enter();
+        const auto busy = stats_.enter();
         apply_retention_now();
         refresh_segments();
         fence_if_needed();
         start_chores();
       },
       [this](const trim_log& decided) {
-        const auto busy = journal_.enter();
+        const auto busy = stats_.enter();
         trim(decided.begin);
         refresh_segments();
         fence_if_needed();
         start_chores();
       },
       [this](ask_log) {
-        const auto busy = journal_.enter();
+        const auto busy = stats_.enter();
         return report();
       },
       [this](close_log) { return close(); },
       [this](describe) {
-        const auto busy = journal_.enter();
-        return journal_.report(self_->id(), self_->mailbox().size(), state_line());
+        const auto busy = stats_.enter();
+        return stats_.report(self_->id(), self_->mailbox().size(), state_line());
       },
   };
 }
@@ -75,7 +73,7 @@ caf::behavior log_state::make_behavior() {
 // --- for the RaftActor ---------------------------------------------------------------------------
 
 void log_state::write(const persist& request) {
-  const auto busy = journal_.enter();
+  const auto busy = stats_.enter();
   auto promise = self_->make_response_promise<persisted>();
   persisted answer;
   answer.ticket = request.batch->ticket;
@@ -97,7 +95,7 @@ void log_state::write(const persist& request) {
 }
 
 void log_state::reserve(const reserve_room& request) {
-  const auto busy = journal_.enter();
+  const auto busy = stats_.enter();
   auto promise = self_->make_response_promise<room_reserved>();
   room_reserved answer;
   if (const auto reserved = store_->reserve(request.bytes); !reserved) {
@@ -111,7 +109,7 @@ void log_state::reserve(const reserve_room& request) {
 }
 
 void log_state::save(const save_sessions& request) {
-  const auto busy = journal_.enter();
+  const auto busy = stats_.enter();
   auto promise = self_->make_response_promise<sessions_saved>();
   trim({});  // what is decided and not done would be forgotten at a restart
   const auto saved = closed_ ? status(error{errc::unavailable, "the log is closed"})
@@ -122,9 +120,8 @@ void log_state::save(const save_sessions& request) {
         .field("log", store_->config().name)
         .field("code", to_string(saved.code()))
         .say(
-            "saving what is known of idempotency keys and producers failed: {}. It is tried again "
-            "by itself; until then retention keeps the segments that it needs. If this goes on, "
-            "look at the disk's space.",
+            "cannot save idempotency keys and producers: {}. The node retries; until then, "
+            "retention keeps the segments that contain them. Check the free disk space.",
             saved.error().detail);
   }
   promise.deliver(sessions_saved{saved.code()});
@@ -146,8 +143,11 @@ void log_state::trim(record_offset begin) {
   const auto trimmed = store_->trim(begin);
   if (store_->take_sessions_wanted() && raft_) self_->send(raft_, sessions_wanted{});
   if (!trimmed) return;
-  journal_.note(fmt::format("trimmed to offset {}", trimmed->lowest.value()));
-  tell_trimmed(*trimmed);
+  events_.info(event_kind::segment)
+      .sparsely()
+      .field("what", "trimmed")
+      .field("lowest_offset", trimmed->lowest.value())
+      .say("retention removed the records below offset {}", trimmed->lowest.value());
   if (raft_) self_->send(raft_, *trimmed);
 }
 
@@ -160,7 +160,7 @@ void log_state::apply_retention_now() {
 }
 
 caf::result<caf::message> log_state::load(load_entries& wanted) {
-  const auto busy = journal_.enter();
+  const auto busy = stats_.enter();
   ++loads_;
   const auto& request = wanted.request;
   if (request.first <= store_->publisher().published()) {
@@ -172,12 +172,11 @@ caf::result<caf::message> log_state::load(load_entries& wanted) {
 }
 
 log_closed log_state::close() {
-  const auto busy = journal_.enter();
+  const auto busy = stats_.enter();
   store_->gate().set_closing();
   if (closed_) return {};
   closed_ = true;
   const auto closed = store_->close();
-  journal_.note(closed.ok() ? "closed" : "closed with an error: " + closed.error().detail);
   if (closed.ok()) return {};
   return {.code = closed.code(), .detail = closed.error().detail};
 }
@@ -185,7 +184,6 @@ log_closed log_state::close() {
 void log_state::fence_if_needed() {
   if (!store_->fenced() || fence_reported_) return;
   fence_reported_ = true;
-  journal_.note(store_->fence_reason());
   self_->send(config_.node, log_fenced{store_->fence_reason()});
 }
 
@@ -220,7 +218,14 @@ bool log_state::refresh_segments() {
     }
   }
   store_->gate().segment_count.store(segments_.size(), std::memory_order_relaxed);
-  if (rolled && opened_) tell_rolled(now.back());
+  if (rolled && opened_) {
+    events_.info(event_kind::segment)
+        .sparsely()
+        .field("what", "rolled")
+        .field("base_offset", now.back().base_offset.value())
+        .field("segments", segments_.size())
+        .say("started a new segment at offset {}", now.back().base_offset.value());
+  }
   return rolled;
 }
 
@@ -269,17 +274,11 @@ void log_state::segment_down(const caf::down_msg& down) {
   segments_.erase(found);
   config_.directory->remove(base);
   if (segment == now.end()) return;
-  journal_.note(fmt::format("restarting segment {} for the {}. time", base.value(), restarts));
-  log_warning(log_component::log)
+  events_.warning(event_kind::fault)
       .sparsely()
-      .field("log", store_->config().name)
       .field("segment", base.value())
       .field("restarts", restarts)
-      .say(
-          "the actor of a segment ended after a failed read and is started again: reads of this "
-          "segment that were under way have failed, later ones are tried anew. Its own line says "
-          "what was wrong.");
-  tell_restart(base, restarts, down.reason);
+      .say("restarting the actor of segment {}: {}", base.value(), caf::to_string(down.reason));
   store_->gate().segment_restarts.fetch_add(1, std::memory_order_relaxed);
   start_segment(*segment, restarts);
 }

@@ -9,8 +9,7 @@
 // restarted when a read faults. A failed write or sync is not restarted: the log is fenced, and the
 // NodeActor ends the node.
 
-#include "actors/events/actor_journal.hpp"
-#include "actors/events/event_pace.hpp"
+#include "actors/events/actor_stats.hpp"
 #include "actors/events/node_events.hpp"
 #include "actors/log/segment_directory.hpp"
 #include "actors/messages.hpp"
@@ -69,11 +68,6 @@ private:
   void stop_segment(log_index base_index);
   void segment_down(const caf::down_msg& down);
 
-  // log_actor_events.cpp
-  void tell_rolled(const storage::segment_summary& begun);
-  void tell_trimmed(const log_trimmed& trimmed);
-  void tell_restart(log_index base_index, std::uint64_t restarts, const caf::error& why);
-
   void start_chores();
   [[nodiscard]] log_report report() const;
   [[nodiscard]] std::string state_line() const;
@@ -81,7 +75,9 @@ private:
   caf::event_based_actor* self_;
   std::unique_ptr<log_store> store_;
   log_actor_config config_;
-  actor_journal journal_;
+  actor_stats stats_;
+  event_source events_{config_.events, log_component::log,
+                       source_name("log", store_->config().name)};
   caf::actor raft_;
   bool chores_running_ = false;
   bool closed_ = false;
@@ -89,8 +85,6 @@ private:
   std::map<log_index, child> segments_;  // by base index
   std::uint64_t writes_ = 0;
   std::uint64_t loads_ = 0;
-  event_pace rolls_;
-  event_pace trims_;
   bool opened_ = false;
 };
 

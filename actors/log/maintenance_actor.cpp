@@ -7,28 +7,28 @@ namespace cairn::actors {
 maintenance_state::maintenance_state(caf::event_based_actor* self, maintenance_actor_config config)
     : self_(self),
       config_(std::move(config)),
-      journal_(*config_.env, "maintenance", "maintenance", config_.parent) {}
+      stats_(*config_.env, "maintenance", "maintenance", config_.parent) {}
 
 caf::behavior maintenance_state::make_behavior() {
   return {
       [this](const watch_log& watched) {
-        const auto busy = journal_.enter();
+        const auto busy = stats_.enter();
         log_ = watched.log;
         self_->delayed_send(self_, config_.retention_interval, apply_retention{});
       },
       [this](run_chores) {
-        const auto busy = journal_.enter();
+        const auto busy = stats_.enter();
         run();
       },
       [this](apply_retention) {
-        const auto busy = journal_.enter();
+        const auto busy = stats_.enter();
         self_->send(log_, apply_retention{});
         self_->delayed_send(self_, config_.retention_interval, apply_retention{});
       },
       [this](describe) {
-        const auto busy = journal_.enter();
-        return journal_.report(self_->id(), self_->mailbox().size(),
-                               fmt::format("{} chores done", chores_));
+        const auto busy = stats_.enter();
+        return stats_.report(self_->id(), self_->mailbox().size(),
+                             fmt::format("{} chores done", chores_));
       },
   };
 }

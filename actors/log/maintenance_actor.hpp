@@ -2,7 +2,7 @@
 // MaintenanceActor: runs the chores that storage has set aside (filling space with zeros, sealing
 // old segments), and reminds the LogActor of retention now and then. apps/ spawns it detached.
 
-#include "actors/events/actor_journal.hpp"
+#include "actors/events/actor_stats.hpp"
 #include "actors/messages.hpp"
 #include "actors/type_ids.hpp"
 #include "storage/log/background_work.hpp"
@@ -33,7 +33,7 @@ private:
 
   caf::event_based_actor* self_;
   maintenance_actor_config config_;
-  actor_journal journal_;
+  actor_stats stats_;
   caf::actor log_;
   std::uint64_t chores_ = 0;
 };

@@ -10,10 +10,9 @@ namespace cairn::actors {
 raft_state::raft_state(caf::event_based_actor* self, raft_actor_config config)
     : self_(self),
       config_(std::move(config)),
-      journal_(*config_.env, "raft", config_.log_name, config_.parent),
+      stats_(*config_.env, "raft", config_.log_name, config_.parent),
       replica_(config_.replica, config_.boot, *config_.random),
-      chronicle_(*config_.env, config_.events, peers_, config_.log_name, config_.replica.core.self,
-                 config_.node_id),
+      chronicle_(*config_.env, events_, peers_, config_.replica.core.self, config_.node_id),
       times_(config_.observer->times()) {
   replica_.set_time({config_.env->monotonic_ns(), config_.env->now_ms()});
   members_ = std::make_shared<const raft::configuration>(replica_.members());
@@ -21,7 +20,7 @@ raft_state::raft_state(caf::event_based_actor* self, raft_actor_config config)
 }
 
 caf::behavior raft_state::make_behavior() {
-  journal_.own_thread();
+  stats_.own_thread();
   self_->monitor(config_.log);
   self_->set_down_handler([this](const caf::down_msg& message) { down(message); });
   self_->set_exit_handler([this](const caf::exit_msg& end) { self_->quit(end.reason); });
@@ -47,7 +46,7 @@ caf::behavior raft_state::make_behavior() {
 
 // Before every input: the time it is judged by, and one flush for all that is in the mailbox.
 void raft_state::entered() {
-  journal_.count();
+  stats_.count();
   now_ns_ = config_.env->monotonic_ns();
   replica_.set_time({now_ns_, config_.env->now_ms()});
   if (flush_queued_) return;
@@ -76,8 +75,8 @@ caf::message_handler raft_state::client_handlers() {
       [this](ask_log) { return self_->delegate(config_.log, ask_log{}); },
       [this](close_log) { return close(); },
       [this](describe) {
-        journal_.count();
-        return journal_.report(self_->id(), self_->mailbox().size(), state_line());
+        stats_.count();
+        return stats_.report(self_->id(), self_->mailbox().size(), state_line());
       },
       [this](flush_group) { flush(); },
       [this](raft_tick) { tick(); },
@@ -123,14 +122,14 @@ caf::message_handler raft_state::storage_handlers() {
 caf::message_handler raft_state::group_handlers() {
   return {
       [this](const watch_raft& request) {
-        journal_.count();
+        stats_.count();
         watchers_.push_back(request.who);
         self_->send(request.who, changed());
       },
       [this](const change_members& wanted) { return change(wanted); },
       [this](const transfer_lead& wanted) { return transfer(wanted); },
       [this](ask_raft) {
-        journal_.count();
+        stats_.count();
         return report();
       },
   };
@@ -237,20 +236,6 @@ void raft_state::answer_clients(replica_effects& out) {
     config_.gate->release_appends(out.released_appends, out.released_bytes);
   }
   if (out.disk_full) {
-    if (*out.disk_full) {
-      log_error(log_component::log)
-          .sparsely()
-          .field("log", config_.log_name)
-          .say(
-              "the disk is full ({}), so appends are refused here. Reads go on, and appends are "
-              "taken again as soon as there is room: free some, add some, or trim the log.",
-              replica_.no_room());
-    } else {
-      log_info(log_component::log)
-          .sparsely()
-          .field("log", config_.log_name)
-          .say("the disk has room again: appends are taken");
-    }
     config_.gate->set_disk_full(*out.disk_full);
     chronicle_.disk_full(*out.disk_full, replica_.no_room());
   }
@@ -300,16 +285,14 @@ void raft_state::take_changes(const replica_effects& out) {
           .sparsely()
           .field("log", config_.log_name)
           .say(
-              "the names in the group's configuration cannot be read, so nodes that it adds cannot "
-              "be reached from here. See that all nodes run the same version.");
+              "cannot read the node names in the configuration, so new members are unreachable "
+              "from this node. Check that all nodes run the same version.");
     }
     chronicle_.members(*before, *members_);
   }
   if (out.lead) {
     lead_ = *out.lead;
     chronicle_.lead(lead_);
-    log_lead();
-    journal_.note(lead_line());
   }
   config_.view->set({lead_, peers_.name_of(lead_.leader)});
   for (const caf::actor& who : watchers_)
@@ -326,7 +309,6 @@ void raft_state::count_sessions() {
 void raft_state::report_fence() {
   if (fence_reported_ || replica_.fence_reason().empty()) return;
   fence_reported_ = true;
-  journal_.note(replica_.fence_reason());
   config_.gate->fence(replica_.fence_reason());
   self_->send(config_.node, log_fenced{replica_.fence_reason()});
 }
@@ -373,7 +355,6 @@ caf::result<log_closed> raft_state::close() {
 void raft_state::finish_close() {
   if (!closing_ || log_closing_ || !(replica_.drained() || replica_.core().fenced())) return;
   log_closing_ = true;
-  journal_.note("closing");
   if (const auto last = replica_.last_checkpoint()) save(*last);
   const auto tell = [this](const log_closed& closed) {
     closed_ = closed;

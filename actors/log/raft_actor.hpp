@@ -7,7 +7,8 @@
 // by then: so what came during a write is one group, and one batch of effects answers many
 // messages. Ticks have priority, so that a burst of work does not look like a silent leader.
 
-#include "actors/events/actor_journal.hpp"
+#include "actors/events/actor_stats.hpp"
+#include "actors/events/node_events.hpp"
 #include "actors/events/raft_chronicle.hpp"
 #include "actors/events/raft_peers.hpp"
 #include "actors/log/raft_view.hpp"
@@ -90,7 +91,6 @@ private:
   [[nodiscard]] raft_report report() const;
   void tell_clocks();
   [[nodiscard]] std::string why_refused() const;
-  [[nodiscard]] std::string lead_line() const;
   [[nodiscard]] std::string state_line() const;
 
   // raft_actor_times.cpp
@@ -112,8 +112,6 @@ private:
   void refuse(const peer_envelope& envelope, const std::string& why);
   void tell_message(std::string_view what, const raft::message& m) const;
   void report_failed_load(const loaded& read);
-  [[nodiscard]] static bool worth_an_event(std::uint64_t count);
-  void log_lead() const;
   void send_messages(std::vector<raft::message>& messages);
   void send_appends(const std::vector<outgoing_appends>& batches);
   void send_outcomes(const std::vector<outgoing_outcomes>& batches);
@@ -122,11 +120,11 @@ private:
   void watch_flow();
   void take_notices(const std::vector<raft::notice>& notices);
   void stop_serving(const raft::notice& why);
-  void tell_stalled_commit();
 
   caf::event_based_actor* self_;
   raft_actor_config config_;
-  actor_journal journal_;
+  actor_stats stats_;
+  event_source events_{config_.events, log_component::raft, source_name("raft", config_.log_name)};
   replica replica_;
   raft_peers peers_;
   raft_chronicle chronicle_;
@@ -158,9 +156,6 @@ private:
   std::optional<log_closed> closed_;  // how closing went
 
   std::uint64_t groups_ = 0;
-  std::uint64_t refused_ = 0;  // envelopes and messages
-  std::uint64_t dropped_ = 0;  // envelopes that no link took
-  std::uint64_t failed_loads_ = 0;
 };
 
 using raft_actor = caf::stateful_actor<raft_state>;

@@ -7,26 +7,6 @@
 #include <fmt/format.h>
 
 namespace cairn::actors {
-void raft_state::log_lead() const {
-  const std::string leader = peers_.name_of(lead_.leader);
-  log_info(log_component::raft)
-      .sparsely()
-      .field("log", config_.log_name)
-      .field("term", lead_.term.value())
-      .field("leader", leader)
-      .field("role", name_of(lead_.as))
-      .say("{}", lead_.leader == raft::k_nobody ? "no leader is known"
-                                                : fmt::format("node {} leads", leader));
-}
-
-std::string raft_state::lead_line() const {
-  if (lead_.leader == raft::k_nobody) {
-    return fmt::format("term {}: {}, no leader is known", lead_.term.value(), name_of(lead_.as));
-  }
-  return fmt::format("term {}: node {} {} leads", lead_.term.value(), lead_.leader.value(),
-                     peers_.name_of(lead_.leader));
-}
-
 void raft_state::tell_clocks() {
   std::vector<wrong_clock> now;
   for (const clock_difference& one : replica_.wrong_clocks())

@@ -9,7 +9,7 @@ namespace cairn::actors {
 caf::message_handler raft_state::times_handlers() {
   return {
       [this](const ask_timeline& question) {
-        journal_.count();
+        stats_.count();
         return timeline(question);
       },
   };

@@ -48,15 +48,15 @@ read_outcome read_log(const storage::log_reader& reader, const segment_read& req
 reader_state::reader_state(caf::event_based_actor* self, reader_actor_config config)
     : self_(self),
       config_(std::move(config)),
-      journal_(*config_.env, "reader", config_.name, config_.parent) {}
+      stats_(*config_.env, "reader", config_.name, config_.parent) {}
 
 caf::behavior reader_state::make_behavior() {
   return {
       [this](const cold_read& work) { return read(work); },
       [this](const load_entries& work) { return load(work); },
       [this](describe) {
-        const auto busy = journal_.enter();
-        return journal_.report(
+        const auto busy = stats_.enter();
+        return stats_.report(
             self_->id(), self_->mailbox().size(),
             fmt::format("{} bytes read from the disk, {} faults", read_bytes_, faults_));
       },
@@ -64,16 +64,13 @@ caf::behavior reader_state::make_behavior() {
 }
 
 read_outcome reader_state::read(const cold_read& work) {
-  const auto busy = journal_.enter();
+  const auto busy = stats_.enter();
   auto outcome = read_log(*config_.reader, work.request, false);
   cold_read_done done{.code = outcome.code, .detail = outcome.detail, .size_bytes = 0};
   for (const auto& frame : outcome.frames)
     done.size_bytes += frame.payload.size();
   read_bytes_ += done.size_bytes;
-  if (outcome.code == errc::corruption || outcome.code == errc::io_error) {
-    ++faults_;
-    journal_.note(outcome.detail);
-  }
+  if (outcome.code == errc::corruption || outcome.code == errc::io_error) ++faults_;
   config_.gate->cold_reads.remove(1);
   config_.observer->cold_read(done.code, done.size_bytes);
   self_->send(work.segment, std::move(done));
@@ -94,16 +91,13 @@ loaded load_answer(const raft::load_request& request, result<std::vector<raft::e
 }
 
 loaded reader_state::load(const load_entries& work) {
-  const auto busy = journal_.enter();
+  const auto busy = stats_.enter();
   const auto& wanted = work.request;
   auto answer = load_answer(wanted, read_raft_entries(*config_.reader, wanted.first, wanted.last,
                                                       wanted.bytes_max, true));
   for (const auto& entry : answer.entries)
     read_bytes_ += entry.payload.size();
-  if (answer.code == errc::corruption || answer.code == errc::io_error) {
-    ++faults_;
-    journal_.note(answer.detail);
-  }
+  if (answer.code == errc::corruption || answer.code == errc::io_error) ++faults_;
   return answer;
 }
 

@@ -2,7 +2,7 @@
 // ReaderActor: reads that may wait for the disk. apps/ spawns a few of them detached; a scheduler
 // thread must not run one.
 
-#include "actors/events/actor_journal.hpp"
+#include "actors/events/actor_stats.hpp"
 #include "actors/messages.hpp"
 #include "actors/replica/log_gate.hpp"
 #include "actors/replica/log_observer.hpp"
@@ -37,7 +37,7 @@ private:
 
   caf::event_based_actor* self_;
   reader_actor_config config_;
-  actor_journal journal_;
+  actor_stats stats_;
   std::uint64_t read_bytes_ = 0;
   std::uint64_t faults_ = 0;
 };

@@ -1,7 +1,5 @@
 #include "actors/log/segment_actor.hpp"
 
-#include "storage/base/log_line.hpp"
-
 #include <caf/result.hpp>
 #include <fmt/format.h>
 
@@ -10,32 +8,29 @@ namespace cairn::actors {
 segment_state::segment_state(caf::event_based_actor* self, segment_actor_config config)
     : self_(self),
       config_(std::move(config)),
-      journal_(*config_.env, "segment",
-               fmt::format("{}/{:020}", config_.log, config_.segment.base_index.value()),
-               config_.parent, config_.restarts) {
-  if (config_.restarts > 0) journal_.note("restarted after a fault");
-}
+      stats_(*config_.env, "segment",
+             fmt::format("{}/{:020}", config_.log, config_.segment.base_index.value()),
+             config_.parent, config_.restarts) {}
 
 caf::behavior segment_state::make_behavior() {
   return {
       [this](segment_read& request) { return read(request); },
       [this](const cold_read_done& done) { finish(done); },
       [this](const segment_sealed& sealed) {
-        const auto busy = journal_.enter();
+        const auto busy = stats_.enter();
         config_.segment.next_offset = sealed.next_offset;
         config_.segment.size_bytes = sealed.size_bytes;
         config_.segment.sealed = true;
-        journal_.note(fmt::format("sealed at offset {}", sealed.next_offset.value()));
       },
       [this](describe) {
-        const auto busy = journal_.enter();
-        return journal_.report(self_->id(), self_->mailbox().size(), state_line());
+        const auto busy = stats_.enter();
+        return stats_.report(self_->id(), self_->mailbox().size(), state_line());
       },
   };
 }
 
 caf::result<caf::message> segment_state::read(segment_read& request) {
-  const auto busy = journal_.enter();
+  const auto busy = stats_.enter();
   const bool room = in_flight_ < config_.gate->segment_reads_max;
   if (!room || !config_.gate->cold_reads.try_add(1)) {
     read_outcome refused;
@@ -45,26 +40,16 @@ caf::result<caf::message> segment_state::read(segment_read& request) {
     return caf::make_message(std::move(refused));
   }
   ++in_flight_;
-  const auto& reader = config_.readers[journal_.processed() % config_.readers.size()];
+  const auto& reader = config_.readers[stats_.processed() % config_.readers.size()];
   return self_->delegate(reader, cold_read{std::move(request), caf::actor{self_}});
 }
 
 void segment_state::finish(const cold_read_done& done) {
-  const auto busy = journal_.enter();
+  const auto busy = stats_.enter();
   --in_flight_;
   ++reads_;
   read_bytes_ += done.size_bytes;
   if (done.code != errc::corruption && done.code != errc::io_error) return;
-  log_error(log_component::log)
-      .sparsely()
-      .field("log", config_.log)
-      .field("segment", config_.segment.base_index.value())
-      .field("code", to_string(done.code))
-      .say(
-          "a read failed: {}. Whoever asked gets an error; other segments and appends go on. Check "
-          "the disk (dmesg, smartctl), and the data with 'cairn verify' while the node is stopped: "
-          "another node has the same records.",
-          done.detail);
   self_->quit(caf::make_error(done.code, done.detail));
 }
 

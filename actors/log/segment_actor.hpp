@@ -4,7 +4,7 @@
 // its segment, passes them to a ReaderActor, and fails when the disk gives back something wrong:
 // the LogActor then starts a new one, and the count of restarts shows it.
 
-#include "actors/events/actor_journal.hpp"
+#include "actors/events/actor_stats.hpp"
 #include "actors/messages.hpp"
 #include "actors/replica/log_gate.hpp"
 #include "actors/type_ids.hpp"
@@ -42,7 +42,7 @@ private:
 
   caf::event_based_actor* self_;
   segment_actor_config config_;
-  actor_journal journal_;
+  actor_stats stats_;
   std::uint64_t in_flight_ = 0;
   std::uint64_t reads_ = 0;
   std::uint64_t read_bytes_ = 0;

@@ -17,7 +17,7 @@ bool must_live(const std::string& kind) {
 }  // namespace
 
 node_state::node_state(caf::event_based_actor* self, node_actor_config config)
-    : self_(self), config_(std::move(config)), journal_(*config_.env, "node", config_.node_id, 0) {}
+    : self_(self), config_(std::move(config)), stats_(*config_.env, "node", config_.node_id, 0) {}
 
 caf::behavior node_state::make_behavior() {
   self_->set_down_handler([this](const caf::down_msg& message) { down(message); });
@@ -25,31 +25,28 @@ caf::behavior node_state::make_behavior() {
     ending_ = true;
     self_->quit(end.reason);
   });
-  journal_.note("started");
   return {
       [this](const actor_started& facts) { started(facts); },
       [this](const actor_stopped& stopped) {
-        const auto busy = journal_.enter();
+        const auto busy = stats_.enter();
         actors_.erase(stopped.id);
       },
       [this](const list_actors& request) { return list(request); },
       [this](const list_alarm& alarm) { finish(alarm.list); },
       [this](const log_fenced& fenced) {
-        const auto busy = journal_.enter();
+        const auto busy = stats_.enter();
         fatal(fenced.reason);
       },
       [this](describe) {
-        const auto busy = journal_.enter();
+        const auto busy = stats_.enter();
         return own_report();
       },
   };
 }
 
 void node_state::started(const actor_started& facts) {
-  const auto busy = journal_.enter();
+  const auto busy = stats_.enter();
   self_->monitor(facts.who);
-  // Thousands of segments at a start would displace all other events.
-  if (facts.kind != "segment") journal_.note(fmt::format("{} {} started", facts.kind, facts.name));
   actors_.insert_or_assign(facts.who.id(), known_actor{facts.who, facts});
 }
 
@@ -59,8 +56,6 @@ void node_state::down(const caf::down_msg& message) {
   const auto facts = std::move(found->second.facts);
   actors_.erase(found);
   if (!message.reason || message.reason == caf::exit_reason::user_shutdown) return;
-  journal_.note(
-      fmt::format("{} {} ended: {}", facts.kind, facts.name, caf::to_string(message.reason)));
   if (must_live(facts.kind)) {
     fatal(fmt::format("{} {} ended: {}", facts.kind, facts.name, caf::to_string(message.reason)));
   }
@@ -69,28 +64,34 @@ void node_state::down(const caf::down_msg& message) {
 void node_state::fatal(const std::string& reason) {
   if (ending_) return;
   ending_ = true;
-  journal_.note("the node must stop: " + reason);
-  if (config_.events) {
-    config_.events->add(event_kind::fault, event_severity::error, "node " + config_.node_id,
-                        "this node must stop: " + reason, {{"reason", reason}});
-  }
-  log_critical(log_component::node).say("the node must stop: {}", reason);
+  events_.at(log_level::critical, event_kind::fault)
+      .field("reason", reason)
+      .say("the node must stop: {}", reason);
   if (config_.on_fatal) config_.on_fatal(reason);
 }
 
 // --- describing ----------------------------------------------------------------------------------
 
 actor_report node_state::own_report() {
-  return journal_.report(
+  return stats_.report(
       self_->id(), self_->mailbox().size(),
       fmt::format("{}, {} actors", ending_ ? "stopping" : "running", actors_.size() + 1));
 }
 
+void node_state::add_events(actor_report& report) const {
+  constexpr std::size_t k_shown = 16;
+  if (!config_.events) return;
+  for (const auto& event :
+       config_.events->latest_of(source_name(report.kind, report.name), k_shown))
+    report.events.push_back(utc_text(event.time_ms) + " " + event.text);
+}
+
 caf::result<actor_list> node_state::list(const list_actors& request) {
-  const auto busy = journal_.enter();
+  const auto busy = stats_.enter();
   actor_list answer;
   if (request.actor == self_->id()) {
     answer.actors.push_back(own_report());
+    add_events(answer.actors.back());
     return answer;
   }
   const auto one = actors_.find(request.actor);
@@ -137,7 +138,7 @@ void node_state::ask(std::uint64_t gathering_id, std::uint64_t actor_id, const k
   self_->request<caf::message_priority::high>(actor.who, caf::infinite, describe{})
       .then(
           [this, gathering_id, actor_id](actor_report& report) {
-            const auto busy = journal_.enter();
+            const auto busy = stats_.enter();
             const auto found = gatherings_.find(gathering_id);
             if (found == gatherings_.end()) return;  // too late
             found->second.reports[actor_id] = std::move(report);
@@ -164,7 +165,7 @@ void node_state::finish(std::uint64_t gathering_id) {
   actor_list answer;
   answer.actors.reserve(gathering.reports.size());
   for (auto& [id, report] : gathering.reports) {
-    if (!gathering.with_events) report.events.clear();
+    if (gathering.with_events) add_events(report);
     answer.actors.push_back(std::move(report));
   }
   if (answer.actors.empty()) {

@@ -5,7 +5,7 @@
 // Concurrent requests for all actors share their answers, so each actor is asked only once at a
 // time.
 
-#include "actors/events/actor_journal.hpp"
+#include "actors/events/actor_stats.hpp"
 #include "actors/events/node_events.hpp"
 #include "actors/messages.hpp"
 #include "actors/type_ids.hpp"
@@ -59,10 +59,12 @@ private:
   void down(const caf::down_msg& message);
   void fatal(const std::string& reason);
   [[nodiscard]] actor_report own_report();
+  void add_events(actor_report& report) const;
 
   caf::event_based_actor* self_;
   node_actor_config config_;
-  actor_journal journal_;
+  actor_stats stats_;
+  event_source events_{config_.events, log_component::node, source_name("node", config_.node_id)};
   std::map<std::uint64_t, known_actor> actors_;
   std::map<std::uint64_t, pending_list> gatherings_;
   std::uint64_t next_gathering_ = 1;

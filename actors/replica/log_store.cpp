@@ -276,10 +276,9 @@ status log_store::fence(const char* attempted, const error& cause) {
         .field("log", config_.name)
         .field("code", to_string(cause.code))
         .say(
-            "{} failed: {}. Nobody can say which of the last writes are on disk, so it is not "
-            "tried again: waiting appends are answered as unknown, later ones refused, and this "
-            "node ends. What was acknowledged before is safe. Check the disk (dmesg, smartctl), "
-            "then start the node again: it recovers by scanning the log.",
+            "{} failed: {}. The node must stop, because the state of its last writes is unknown. "
+            "Acknowledged records are safe. Check the disk (dmesg, smartctl), then start the node "
+            "again.",
             attempted, cause.detail);
   }
   return error{cause.code == errc::disk_full ? errc::io_error : cause.code, fence_reason_};
@@ -331,8 +330,8 @@ void log_store::report_trim(const char* attempted, const status& outcome) {
       .field("log", config_.name)
       .field("code", to_string(outcome.code()))
       .say(
-          "{} failed: {}. It is tried again by itself; until then old segments take up their "
-          "space. If this goes on, look at the directory's permissions and the disk.",
+          "{} failed: {}. The node retries; until then, old segments stay on disk. If this "
+          "continues, check the disk and the permissions of the data directory.",
           attempted, outcome.error().detail);
 }
 

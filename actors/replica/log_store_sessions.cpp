@@ -49,8 +49,8 @@ result<session_table> log_store::stored_sessions(log_index& saved) {
     log_warning(log_component::storage)
         .field("log", config_.name)
         .say(
-            "what was saved of idempotency keys and producers cannot be used: {}. It is made anew "
-            "from the log, which takes a moment and loses nothing.",
+            "cannot load idempotency keys and producers: {}. Rebuilding them from the log; nothing "
+            "is lost.",
             kept.error().detail);
     return table;
   }

@@ -202,11 +202,9 @@ int end_node(std::optional<std::string> failure, running_node& node, net::gatewa
   if (failure) {
     gateway.stop(k_fenced_drain_ms);
     data.remove_ports();
-    log_critical(log_component::node).say("stopping after a failure: {}", *failure);
     report_recorder_dump(node.config.data_dir, actors.recorder(), *failure);
     end_process(node.log, k_exit_failed);
   }
-  log_info(log_component::node).say("stopping: finishing pending requests");
   depart_from_cluster(node.config, actors);
   gateway.stop(k_drain_ms);
   const auto closed = actors.stop(k_close_ms);
@@ -226,23 +224,6 @@ int end_node(std::optional<std::string> failure, running_node& node, net::gatewa
       .field("next_offset", actors.reader()->end_offset().value())
       .say("stopped");
   return k_exit_ok;
-}
-
-void report_recovery(const storage::recovery_report& report) {
-  for (const auto& warning : report.warnings)
-    log_warning(log_component::storage).field("log", k_log_name).say("recovery: {}", warning);
-  if (report.clean) return;
-  log_warning(log_component::storage)
-      .field("log", k_log_name)
-      .field("scanned_bytes", report.scanned_bytes)
-      .field("torn_bytes", report.torn_bytes)
-      .field("rebuilt_indexes", report.rebuilt_indexes)
-      .field("removed_files", report.removed_files)
-      .say(
-          "recovered from an unclean shutdown: removed {} bytes of an unacknowledged write, "
-          "rebuilt {} indexes and deleted {} leftover files. All acknowledged records are intact; "
-          "no action is needed.",
-          report.torn_bytes, report.rebuilt_indexes, report.removed_files);
 }
 
 /// What the InspectActor needs to know about the process.
@@ -309,10 +290,6 @@ std::optional<int> become_member(running_node& node, data_directory& data, liste
   if (auto bound = data.bind(outcome->cluster_id, outcome->number); !bound) {
     return failed("cannot write to the data directory", bound.error());
   }
-  log_info(log_component::node)
-      .field("cluster_id", outcome->cluster_id)
-      .field("number", outcome->number)
-      .say("joined cluster {} as member {}", outcome->cluster_id, outcome->number);
   node.lifecycle.joined(outcome->cluster_id, outcome->number);
   node.cluster_id->set(outcome->cluster_id);
   return std::nullopt;
@@ -355,7 +332,6 @@ int run_member(running_node& node, data_directory& data, const listen_address& h
   auto actors = node_actors::start(node.system, *node.env, std::move(parts), recovery);
   if (!actors) return failed("cannot open the log", actors.error());
   node.lifecycle.started(recovery, (*actors)->reader()->end_offset().value());
-  report_recovery(recovery);
   if (data.identity().number == 1) {
     // The first node starts the log, so it is no longer empty.
     if (auto begun = data.log_begun(); !begun) {
@@ -388,14 +364,7 @@ int run_member(running_node& node, data_directory& data, const listen_address& h
   caf::anon_send((*actors)->cluster(), actors::serves_clients{advertised(config, listening)});
   bool told = write_ports(data, config, listening.port, *node.hub).ok();
   const auto took = std::chrono::duration_cast<milliseconds>(clock::now() - node.begun);
-  log_info(log_component::node)
-      .field("version", k_version)
-      .field("lowest_offset", (*actors)->reader()->lowest_offset().value())
-      .field("next_offset", (*actors)->reader()->end_offset().value())
-      .field("took_ms", took.count())
-      .say("cairnd {}: node {} serves http://{}, peers at {}, data in {}", k_version,
-           config.node_id, to_text(listening), self.peer, config.data_dir);
-  node.lifecycle.serving(to_text(listening), self.peer);
+  node.lifecycle.serving(to_text(listening), self.peer, config.data_dir, took.count());
   while (node.end.wait_for_wake(k_look_ms)) {
     node.lifecycle.check_readiness(backend.unready_reasons());
     node.lifecycle.check_connections((*gateway)->connections(), config.http_limits.max_connections);

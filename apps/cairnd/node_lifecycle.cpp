@@ -7,48 +7,52 @@
 namespace cairn::apps {
 
 using actors::event_kind;
-using actors::event_severity;
 
 node_lifecycle::node_lifecycle(actors::node_events_ptr events, std::string node_id,
                                std::string version)
-    : events_(std::move(events)), node_id_(std::move(node_id)), version_(std::move(version)) {}
+    : events_(std::move(events), log_component::node, actors::source_name("node", node_id)),
+      node_id_(std::move(node_id)),
+      version_(std::move(version)) {}
 
-void node_lifecycle::report(event_severity severity, std::string text,
-                            std::vector<std::pair<std::string, std::string>> fields) {
-  fields.emplace_back("node", node_id_);
-  events_->add(event_kind::node, severity, "node " + node_id_, std::move(text), std::move(fields));
+log_line node_lifecycle::report(log_level level, std::string_view state) const {
+  return events_.at(level, event_kind::node).field("state", state);
 }
 
 void node_lifecycle::started(const storage::recovery_report& recovery, std::uint64_t next_offset) {
-  for (const auto& warning : recovery.warnings) {
-    events_->add(event_kind::fault, event_severity::warning, "node " + node_id_,
-                 "recovery: " + warning, {{"node", node_id_}});
-  }
-  auto text =
-      fmt::format("{} started (version {}); next offset {}", node_id_, version_, next_offset);
-  if (!recovery.clean) {
-    text += fmt::format(
-        "; it was not shut down cleanly: scanned {} bytes, removed {} bytes of an unacknowledged "
-        "write",
-        recovery.scanned_bytes, recovery.torn_bytes);
-  }
-  report(recovery.clean ? event_severity::info : event_severity::warning, std::move(text),
-         {{"state", "started"},
-          {"version", version_},
-          {"clean", recovery.clean ? "true" : "false"},
-          {"next_offset", fmt::format("{}", next_offset)}});
+  for (const auto& warning : recovery.warnings)
+    events_.warning(event_kind::fault).say("recovery: {}", warning);
+  auto event = report(recovery.clean ? log_level::info : log_level::warning, "started")
+                   .field("version", version_)
+                   .field("clean", recovery.clean)
+                   .field("next_offset", next_offset);
+  if (recovery.clean) return std::move(event).say("{} started", node_id_);
+  std::move(event)
+      .field("scanned_bytes", recovery.scanned_bytes)
+      .field("torn_bytes", recovery.torn_bytes)
+      .field("rebuilt_indexes", recovery.rebuilt_indexes)
+      .field("removed_files", recovery.removed_files)
+      .say(
+          "{} started and recovered from an unclean shutdown. All acknowledged records are intact; "
+          "no action is needed.",
+          node_id_);
 }
 
 void node_lifecycle::joined(const std::string& cluster_id, std::uint64_t number) {
-  report(event_severity::info, fmt::format("{} joined cluster {}", node_id_, cluster_id),
-         {{"state", "joined"}, {"cluster_id", cluster_id}, {"number", fmt::format("{}", number)}});
+  report(log_level::info, "joined")
+      .field("cluster_id", cluster_id)
+      .field("number", number)
+      .say("{} joined cluster {} as member {}", node_id_, cluster_id, number);
 }
 
-void node_lifecycle::serving(const std::string& http, const std::string& peer) {
-  report(
-      event_severity::info,
-      fmt::format("{} listens at {} for clients and at {} for other nodes", node_id_, http, peer),
-      {{"state", "listening"}, {"http", http}, {"peer", peer}});
+void node_lifecycle::serving(const std::string& http, const std::string& peer,
+                             const std::string& data_dir, std::int64_t took_ms) {
+  report(log_level::info, "listening")
+      .field("version", version_)
+      .field("http", http)
+      .field("peer", peer)
+      .field("took_ms", took_ms)
+      .say("cairnd {}: node {} serves http://{}, peers at {}, data in {}", version_, node_id_, http,
+           peer, data_dir);
 }
 
 void node_lifecycle::check_readiness(const std::vector<std::string>& unready) {
@@ -57,34 +61,30 @@ void node_lifecycle::check_readiness(const std::vector<std::string>& unready) {
   std::erase_if(known, [](char c) { return c >= '0' && c <= '9'; });
   if (reported_ == known) return;
   reported_ = std::move(known);
-  if (unready.empty()) {
-    return report(event_severity::info, node_id_ + " is ready", {{"state", "ready"}});
-  }
-  report(event_severity::warning, fmt::format("{} is not ready: {}", node_id_, reasons),
-         {{"state", "not ready"}, {"reason", reasons}});
+  if (unready.empty()) return report(log_level::info, "ready").say("{} is ready", node_id_);
+  report(log_level::warning, "not ready")
+      .field("reason", reasons)
+      .say("{} is not ready: {}", node_id_, reasons);
 }
 
 void node_lifecycle::check_connections(std::uint64_t connected, std::uint64_t connected_max) {
   // Hysteresis, so that single clients that come and go cause no events.
   const bool crowded = connected >= (crowded_ ? connected_max - connected_max / 8 : connected_max);
   if (std::exchange(crowded_, crowded) == crowded) return;
-  if (!crowded) {
-    return report(event_severity::info, node_id_ + " accepts new clients again",
-                  {{"state", "room"}});
-  }
-  report(event_severity::warning,
-         fmt::format("{} refuses new clients: {} are connected, which is the limit", node_id_,
-                     connected_max),
-         {{"state", "crowded"}, {"connections_max", fmt::format("{}", connected_max)}});
+  if (!crowded)
+    return report(log_level::info, "room").say("{} accepts new clients again", node_id_);
+  report(log_level::warning, "crowded")
+      .field("connections_max", connected_max)
+      .say("{} refuses new clients: {} are connected, which is the limit", node_id_, connected_max);
 }
 
 void node_lifecycle::stopping(const std::optional<std::string>& failure) {
-  if (failure) {
-    return report(event_severity::error,
-                  fmt::format("{} is stopping after a failure: {}", node_id_, *failure),
-                  {{"state", "ending"}, {"reason", *failure}});
-  }
-  report(event_severity::info, node_id_ + " is stopping", {{"state", "ending"}});
+  if (!failure)
+    return report(log_level::info, "ending")
+        .say("{} is stopping: finishing pending requests", node_id_);
+  report(log_level::critical, "ending")
+      .field("reason", *failure)
+      .say("{} is stopping after a failure: {}", node_id_, *failure);
 }
 
 }  // namespace cairn::apps

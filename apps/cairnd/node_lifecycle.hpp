@@ -19,7 +19,8 @@ public:
 
   void started(const storage::recovery_report& recovery, std::uint64_t next_offset);
   void joined(const std::string& cluster_id, std::uint64_t number);
-  void serving(const std::string& http, const std::string& peer);
+  void serving(const std::string& http, const std::string& peer, const std::string& data_dir,
+               std::int64_t took_ms);
   /// Call periodically with the reasons why the node is not ready. Reports an event when they
   /// change, ignoring numbers.
   void check_readiness(const std::vector<std::string>& unready);
@@ -30,10 +31,9 @@ public:
   void stopping(const std::optional<std::string>& failure);
 
 private:
-  void report(actors::event_severity severity, std::string text,
-              std::vector<std::pair<std::string, std::string>> fields);
+  log_line report(log_level level, std::string_view state) const;
 
-  actors::node_events_ptr events_;
+  actors::event_source events_;
   std::string node_id_;
   std::string version_;
   std::optional<std::string> reported_;  // latest reasons without digits; "" means ready

@@ -1,6 +1,6 @@
 #include "apps/gateway/waiting_backend.hpp"
 
-#include "actors/events/actor_journal.hpp"
+#include "actors/events/actor_stats.hpp"
 #include "actors/type_ids.hpp"
 #include "apps/gateway/inspect_port.hpp"
 #include "apps/gateway/port_failure.hpp"

@@ -1,6 +1,6 @@
 #include "apps/logging/log_format.hpp"
 
-#include "actors/events/actor_journal.hpp"
+#include "actors/events/actor_stats.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>

@@ -224,7 +224,8 @@ void node_actors::spawn_cluster() {
                                    .self = config_.self,
                                    .hints = config_.hints,
                                    .view = cluster_view_,
-                                   .on_member = config_.on_member});
+                                   .on_member = config_.on_member,
+                                   .events = config_.events});
   introduce(cluster_, "cluster", "cluster");
 }
 

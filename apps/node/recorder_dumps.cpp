@@ -152,13 +152,12 @@ actors::inspect_handler recorder_hook(std::shared_ptr<const actors::flight_recor
     facts.set_inputs(extent.inputs);
     facts.set_first_ms(extent.first_ms);
     facts.set_last_ms(env.now_ms());
-    if (events) {
-      events->add(
-          actors::event_kind::recorder, actors::event_severity::info, "recorder",
-          fmt::format("an operator fetched the flight recorder's latest {} steps", extent.inputs),
-          {{"inputs", fmt::format("{}", extent.inputs)},
-           {"bytes", fmt::format("{}", bytes.size())}});
-    }
+    actors::event_source(events, log_component::inspect, "recorder")
+        .info(actors::event_kind::recorder)
+        .sparsely()
+        .field("inputs", extent.inputs)
+        .field("bytes", bytes.size())
+        .say("an operator fetched the flight recorder's latest {} steps", extent.inputs);
     done(std::move(answer), bytes);
   };
 }

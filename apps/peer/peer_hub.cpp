@@ -252,8 +252,6 @@ void hub::lane_ready(const link_ptr& which) {
   }
   if (which->role == peer_role::observer)
     return say(observer_came_, fmt::format("observer {} connected", which->node));
-  config_.log(fmt::format("linked to node {} at {} ({})", which->node, which->address,
-                          which->dialled ? "dialled" : "accepted"));
 }
 
 /// A line about an observer.
@@ -293,8 +291,9 @@ void hub::end_link(const link_ptr& which, const std::string& reason) {
                             fmt::format("disconnected observer {}: {}", which->node, reason))
                       : say(observer_went_, fmt::format("observer {} disconnected", which->node));
   }
-  config_.log(fmt::format("{} to node {} at {} ended: {}", was_up ? "link" : "unfinished link",
-                          which->node, which->address, reason));
+  if (was_up) return;  // the watchers report it
+  config_.log(fmt::format("unfinished link to node {} at {} ended: {}", which->node, which->address,
+                          reason));
 }
 
 /// @pre mutex_ is held, so that watchers see changes in order

@@ -124,6 +124,7 @@ void tell_log_repeats() {
     due = all.repeats.due(now_ms);
   }
   for (auto& held : due) {
+    if (!log_enabled(held.last_passed.component, held.last_passed.level)) continue;
     held.last_passed.message = with_count(std::move(held.last_passed.message), held.count);
     sink->take(held.last_passed);
   }
@@ -156,7 +157,8 @@ void log_line::add(std::string_view key, std::string value, bool bare) {
 
 void log_line::finish(std::string message) {
   cut(message, k_log_message_bytes_max);
-  line_.message = std::move(message);
+  line_.message = held_before_ > 0 ? with_count(message, held_before_) : message;
+  if (observer_) observer_(line_);
   auto& all = state();
   std::shared_ptr<log_sink> sink;
   {
@@ -164,12 +166,12 @@ void log_line::finish(std::string message) {
     sink = all.sink;
     if (place_ != 0) {
       auto kept = line_;
+      kept.message = std::move(message);
       cut(kept.message, k_log_value_bytes_max);
       all.repeats.passed(place_, std::move(kept));
     }
   }
-  if (held_before_ > 0) line_.message = with_count(std::move(line_.message), held_before_);
-  if (sink) sink->take(line_);
+  if (sink && log_enabled(line_.component, line_.level)) sink->take(line_);
 }
 
 }  // namespace cairn

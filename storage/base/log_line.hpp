@@ -11,6 +11,7 @@
 
 #include <cstdint>
 #include <fmt/format.h>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <source_location>
@@ -90,7 +91,9 @@ void tell_log_repeats();
 /// with say().
 class [[nodiscard]] log_line {
 public:
-  log_line(log_component component, log_level level) : on_(log_enabled(component, level)) {
+  /// `observer` gets the finished line before the sink does, whatever the level is set to.
+  log_line(log_component component, log_level level, std::function<void(log_record&)> observer = {})
+      : on_(observer || log_enabled(component, level)), observer_(std::move(observer)) {
     line_.component = component;
     line_.level = level;
   }
@@ -123,6 +126,7 @@ private:
   void finish(std::string message);
 
   bool on_;
+  std::function<void(log_record&)> observer_;
   std::uint64_t place_ = 0;        // 0: not limited
   std::uint64_t held_before_ = 0;  // of this place, not told yet
   log_record line_;

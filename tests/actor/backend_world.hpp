@@ -103,6 +103,7 @@ public:
     config.limits = limits;
     config.observer = observer;
     config.detached = false;
+    config.events = std::make_shared<actors::node_events>(env, 1);
     config.on_fatal = [this](const std::string& reason) { fatal_reasons.push_back(reason); };
     auto started = apps::node_actors::start(system, env, std::move(config), recovery);
     CAIRN_CHECK(started.ok(), "{}", started.error().detail);

@@ -52,6 +52,7 @@ public:
   void change(const link_changed& x) {
     const std::lock_guard lock(mutex_);
     links_.push_back(x);
+    if (!x.up) lines_.push_back(x.reason);  // a node logs it as an event
     up_[x.node] = x.up;
     changed_.notify_all();
   }

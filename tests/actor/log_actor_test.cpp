@@ -4,6 +4,7 @@
 #include "actors/log/maintenance_actor.hpp"
 #include "actors/log/reader_actor.hpp"
 #include "tests/actor/backend_world.hpp"
+#include "tests/support/log_capture.hpp"
 
 #include <doctest/doctest.h>
 
@@ -206,30 +207,24 @@ TEST_CASE("log actor: after a roll it tells the RaftActor what has expired") {
   CHECK(world.directory->size() == world.gate->segment_count.load());
 }
 
-TEST_CASE("log actor: rolls and removals are events, one a second of each") {
+TEST_CASE("log actor: new and removed segments are events, at a limited rate") {
+  cairn::testing::log_capture lines;
   log_world world({.bytes = 5'000});
-  CHECK(world.events->last_id() == 0);
-  CHECK(world.write(30, 700).code == errc::none);
-  auto page = world.events->after(0, 100);
-  REQUIRE(page.events.size() == 1);
-  CHECK(page.events[0].kind == event_kind::segment);
-  CHECK(page.events[0].source == "log default");
-  CHECK(page.events[0].text.find("a new segment begins at offset ") == 0);
-  REQUIRE(world.publisher->publish(log_index(31)).ok());
-  for (std::uint64_t i = 1; i <= 5; ++i) {
+  const auto count = [&](std::string_view what) {
+    return std::ranges::count_if(
+        world.events->latest_of("log default", 100),
+        [&](const auto& event) { return event.fields.at(0).second == what; });
+  };
+  for (int i = 0; i < 10; ++i)
     CHECK(world.write(30, 700).code == errc::none);
-    world.raft->send(world.log, trim_log{record_offset(i)});
-    world.run();
-  }
-  page = world.events->after(1, 100);
-  REQUIRE(page.events.size() == 1);
-  CHECK(page.events[0].text.find("retention has removed everything below offset ") == 0);
-  world.env.advance_ms(1'000);
+  CHECK(count("rolled") == 5);
+  REQUIRE(world.publisher->publish(log_index(31)).ok());
+  world.raft->send(world.log, trim_log{record_offset(1)});
+  world.run();
+  CHECK(count("trimmed") == 1);
+  lines.advance(10'000);
   CHECK(world.write(30, 700).code == errc::none);
-  page = world.events->after(2, 100);
-  REQUIRE(page.events.size() >= 1);
-  CHECK(page.events[0].text.find("(5 more began before it since the last event)") !=
-        std::string::npos);
+  CHECK(count("rolled") == 6);
 }
 
 TEST_CASE("log actor: a full disk refuses room and batches, and both work again later") {

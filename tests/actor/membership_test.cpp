@@ -214,10 +214,8 @@ TEST_CASE("membership: a node that is gone is suspected at once, then failed, an
   CHECK(world.state("n1", "n3") == member_state::failed);
   world.run_for(60'000);
   CHECK(world.nodes_["n2"].view->get()->members.size() == 3);
-  const auto events = world.described("n1").events;
-  CHECK(std::any_of(events.begin(), events.end(), [](const std::string& line) {
-    return line.find("n3 is failed (was suspect") != std::string::npos;
-  }));
+  // One when it became suspect, one when it failed.
+  CHECK(world.nodes_["n1"].events->count(event_kind::reachability, event_severity::warning) == 2);
 }
 
 TEST_CASE("membership: who was removed itself does not say that the others have failed") {

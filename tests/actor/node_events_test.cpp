@@ -1,7 +1,7 @@
 #include "actors/events/node_events.hpp"
 
-#include "actors/events/event_pace.hpp"
 #include "storage/sim/sim_env.hpp"
+#include "tests/support/log_capture.hpp"
 
 #include <doctest/doctest.h>
 
@@ -97,11 +97,18 @@ TEST_CASE("a kind that never ends pushes out its own events, not those of others
   }
 }
 
-TEST_CASE("events that come too fast are told now and then, with how many were kept back") {
-  actors::event_pace pace;
-  CHECK(pace.admit(5) == 0);
-  for (std::uint64_t i = 0; i < 40; ++i)
-    CHECK_FALSE(pace.admit(6 + i).has_value());
-  CHECK(pace.admit(5 + actors::event_pace::k_gap_ns) == 40);
-  CHECK_FALSE(pace.admit(6 + actors::event_pace::k_gap_ns).has_value());
+TEST_CASE("one call makes an event and a log line, and the log level silences only the line") {
+  testing::sim_env env(1);
+  const auto events = std::make_shared<node_events>(env, 1);
+  const actors::event_source raft(events, log_component::raft, "raft default");
+  const actors::event_source log(events, log_component::log, "log default");
+  testing::log_capture lines;
+  set_log_level(log_component::log, log_level::off);
+  raft.warning(event_kind::election).field("term", 3).say("first");
+  log.error(event_kind::disk).say("second");
+  CHECK(lines.lines().size() == 1);
+  CHECK(events->count(event_kind::disk, event_severity::error) == 1);
+  const auto of_raft = events->latest_of("raft default", 10);
+  REQUIRE(of_raft.size() == 1);
+  CHECK(of_raft[0].fields.at(0).second == "3");
 }

@@ -1,4 +1,4 @@
-#include "actors/events/actor_journal.hpp"
+#include "actors/events/actor_stats.hpp"
 #include "actors/log/segment_actor.hpp"
 #include "actors/node/node_actor.hpp"
 #include "apps/metrics/process_facts.hpp"
@@ -170,10 +170,13 @@ TEST_CASE("describe: an actor that does not exist is not found, and a node's eve
   world.ask_actors(nobody, 999'999);
   world.run();
   CHECK(nobody.code() == errc::not_found);
+  for (const char* source : {"node n1", "log default"})
+    world.node->config().events->add(actors::event_kind::node, actors::event_severity::info, source,
+                                     "text");
   const auto node = world.describe(world.node->node().id());
   REQUIRE(node.size() == 1);
   CHECK(node[0].kind == "node");
-  CHECK_FALSE(node[0].events.empty());
+  CHECK(node[0].events.size() == 1);
 }
 
 TEST_CASE("describe: a port that has gone is not listed") {
@@ -225,35 +228,16 @@ TEST_CASE("describe: the mailbox counts what waits, and a description does not w
 
 TEST_CASE("describe: time in handlers counts as busy, and only that") {
   sim_env env;
-  actors::actor_journal journal(env, "kind", "name", 0);
+  actors::actor_stats stats(env, "kind", "name", 0);
   {
-    const auto busy = journal.enter();
+    const auto busy = stats.enter();
     env.advance_ms(7);
   }
   env.advance_ms(100);
-  journal.count();
-  const auto report = journal.report(1, 0, "idle");
+  stats.count();
+  const auto report = stats.report(1, 0, "idle");
   CHECK(report.processed == 2);
   CHECK(report.busy_ns == 7'000'000);
-}
-
-TEST_CASE("describe: an actor's events are bounded in number and length") {
-  sim_env env;
-  actors::actor_journal journal(env, "kind", "name", 0);
-  for (int i = 0; i < 100; ++i)
-    journal.note(std::string(1'000, 'e'));
-  const auto report = journal.report(1, 0, "idle");
-  CHECK(report.events.size() == actors::actor_journal::k_events_max);
-  for (const auto& event : report.events)
-    CHECK(event.size() == actors::actor_journal::k_event_bytes_max);
-  // The time before it has an odd number of bytes, so a cut at 256 would be within a letter.
-  std::string letters;
-  for (int i = 0; i < 500; ++i)
-    letters += "\xc3\xa9";
-  journal.note(letters);
-  const auto cut = journal.report(1, 0, "idle").events.back();
-  CHECK(cut.size() >= actors::actor_journal::k_event_bytes_max - 1);
-  CHECK(cut.ends_with("\xc3\xa9"));
 }
 
 TEST_CASE("describe: an actor that does not answer is listed as busy after a second") {

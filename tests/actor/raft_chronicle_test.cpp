@@ -66,7 +66,8 @@ struct history_of_two {
   testing::sim_env env;
   node_events_ptr events = std::make_shared<node_events>(env, 1);
   raft_peers names;
-  raft_chronicle chronicle{env, events, names, "default", raft::node_id(2), "n2"};
+  raft_chronicle chronicle{
+      env, {events, log_component::raft, "raft default"}, names, raft::node_id(2), "n2"};
   std::uint64_t seen = 0;
 };
 
@@ -93,7 +94,7 @@ TEST_CASE("chronicle: an election after a silence reports its length and the sta
   CHECK(n2.field(event, "silence_ms") == "812");
   CHECK(n2.field(event, "previous") == "n1");
   CHECK(n2.field(event, "term") == "5");
-  CHECK(n2.field(event, "log") == "default");
+  CHECK(event.source == "raft default");
   n2.step(election_stage::asks, 5, election_cause::no_heartbeat, 1);
   CHECK(n2.fresh() == 0);
   n2.lead(raft::role::leader, 5, 2);

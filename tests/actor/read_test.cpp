@@ -218,7 +218,7 @@ TEST_CASE("read: a fault restarts the segment's actor and the client gets the er
     if (actor.kind != "segment") continue;
     ++segments;
     CHECK(actor.restarts == 1);
-    const auto one = world.describe(actor.id);
+    const auto one = world.describe(actor.parent);
     REQUIRE(one.size() == 1);
     CHECK_FALSE(one[0].events.empty());
   }

@@ -88,7 +88,6 @@ class Events(Case):
                                         and data["node"] == leader.node_id
                                         and data["fields"]["state"] == "started"][1:], 30, "started again")[0]
             self.assertEqual(again["fields"]["clean"], "false")
-            self.assertIn("it was not shut down cleanly", again["text"])
             watchers[0].wait("reachability", node=leader.node_id, state="alive")
 
             # Who connects again, to the same node (ids are its own), goes on where it was.
@@ -117,7 +116,7 @@ class Events(Case):
             self.assertIn(f"{leader.node_id} is ready", texts)
             self.assertTrue(any("n2 joined as a learner" in text for text in texts), texts)
             self.assertTrue(any("n2 was promoted to voter" in text for text in texts), texts)
-            self.assertTrue(any("a new segment begins at offset" in text for text in texts), texts)
+            self.assertTrue(any("started a new segment at offset" in text for text in texts), texts)
             self.assertEqual([event["id"] for event in told],
                              sorted((event["id"] for event in told), key=lambda text: int(text.rsplit(".", 1)[1])))
             # Another node tells the same about it, and says nothing when there is no such node.

@@ -169,7 +169,7 @@ class JsonLog(Case):
         for node in nodes:
             seen |= self.judge(node)
         self.note(f"components that spoke: {', '.join(sorted(seen))}")
-        self.assertLessEqual({"node", "raft", "cluster", "membership", "peer", "gateway", "storage"}, seen)
+        self.assertLessEqual({"node", "raft", "cluster", "membership", "peer", "gateway"}, seen)
 
     def judge(self, node):
         text = node.log.read_bytes().decode()

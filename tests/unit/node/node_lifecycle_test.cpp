@@ -58,9 +58,10 @@ TEST_CASE("node lifecycle: the event for a start after a kill says what recovery
   CHECK(page.events[0].text == "recovery: rebuilt an index");
   CHECK(page.events[1].kind == actors::event_kind::node);
   CHECK(page.events[1].severity == actors::event_severity::warning);
-  CHECK(page.events[1].text ==
-        "n1 started (version 0.1.0); next offset 12; it was not shut down cleanly: scanned 4096 "
-        "bytes, removed 17 bytes of an unacknowledged write");
+  const std::map fields(page.events[1].fields.begin(), page.events[1].fields.end());
+  CHECK(fields.at("scanned_bytes") == "4096");
+  CHECK(fields.at("torn_bytes") == "17");
+  CHECK(fields.at("next_offset") == "12");
 }
 
 TEST_CASE("node lifecycle: a node reports why it stops") {
@@ -68,7 +69,7 @@ TEST_CASE("node lifecycle: a node reports why it stops") {
   n1.lifecycle.stopping("the log is fenced");
   CHECK(n1.last() == "n1 is stopping after a failure: the log is fenced");
   n1.lifecycle.stopping(std::nullopt);
-  CHECK(n1.last() == "n1 is stopping");
+  CHECK(n1.events->count(actors::event_kind::node, actors::event_severity::info) == 1);
 }
 
 TEST_CASE("node lifecycle: refusing new clients is reported once, and accepting them again once") {

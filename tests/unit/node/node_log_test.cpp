@@ -1,6 +1,6 @@
 #include "apps/logging/node_log.hpp"
 
-#include "actors/events/actor_journal.hpp"
+#include "actors/events/actor_stats.hpp"
 #include "storage/base/check.hpp"
 
 #include <array>

@@ -1,5 +1,5 @@
 #pragma once
-// An actor's statistics and latest events, for operators.
+// An actor's message count and busy time, for operators.
 
 #include "actors/messages.hpp"
 #include "storage/files/env.hpp"
@@ -7,42 +7,38 @@
 #include <cstdint>
 #include <optional>
 #include <string>
-#include <string_view>
-#include <vector>
 
 namespace cairn::actors {
 
 /// CPU time used by the calling thread.
 [[nodiscard]] std::uint64_t thread_cpu_ns();
 
-/// Owner: its actor. Allocates nothing until the first event.
+/// Owner: its actor.
 ///
 /// Busy time is measured in one of two ways that do not slow down appends:
 /// - for most actors, the time spent in handlers, including waits for the disk. This costs about 50
 ///   ns per message;
 /// - for the RaftActor and the gateway's ports, which handle many short messages on their own
 ///   thread and never wait, the CPU time of that thread, read on request.
-///
-/// Keeps at most k_events_max events of k_event_bytes_max each (4 KiB).
-class actor_journal {
+class actor_stats {
 public:
   /// Exists while the actor is in a handler.
   class busy_scope {
   public:
-    explicit busy_scope(actor_journal& journal)
-        : journal_(journal), begun_ns_(journal.clock_->monotonic_ns()) {}
-    ~busy_scope() { journal_.busy_ns_ += journal_.clock_->monotonic_ns() - begun_ns_; }
+    explicit busy_scope(actor_stats& stats)
+        : stats_(stats), begun_ns_(stats.clock_->monotonic_ns()) {}
+    ~busy_scope() { stats_.busy_ns_ += stats_.clock_->monotonic_ns() - begun_ns_; }
     busy_scope(const busy_scope&) = delete;
     busy_scope& operator=(const busy_scope&) = delete;
 
   private:
-    actor_journal& journal_;
+    actor_stats& stats_;
     std::uint64_t begun_ns_;
   };
 
-  /// `clock` provides the time of events and must outlive the journal.
-  actor_journal(storage::env& clock, std::string kind, std::string name, std::uint64_t parent,
-                std::uint64_t restarts = 0);
+  /// `clock` must outlive this.
+  actor_stats(storage::env& clock, std::string kind, std::string name, std::uint64_t parent,
+              std::uint64_t restarts = 0);
 
   /// Counts a message.
   void count() { ++processed_; }
@@ -54,19 +50,12 @@ public:
   /// The actor owns the calling thread: from now on use its CPU time as busy time.
   void own_thread() { thread_since_ns_ = thread_cpu_ns(); }
 
-  /// Adds an event with the current time; drops the oldest beyond `k_events_max`. Truncates lines
-  /// to k_event_bytes_max.
-  void note(std::string_view event);
-
   /// Creates a report; `state` is one line. Call on the actor's thread.
   [[nodiscard]] actor_report report(std::uint64_t id, std::uint64_t mailbox,
                                     std::string state) const;
 
   [[nodiscard]] std::uint64_t processed() const { return processed_; }
   [[nodiscard]] std::uint64_t restarts() const { return restarts_; }
-
-  static constexpr std::size_t k_events_max = 16;
-  static constexpr std::size_t k_event_bytes_max = 256;
 
 private:
   storage::env* clock_;
@@ -77,7 +66,6 @@ private:
   std::uint64_t processed_ = 0;
   std::uint64_t busy_ns_ = 0;
   std::optional<std::uint64_t> thread_since_ns_;  // CPU time of the thread when the actor got it
-  std::vector<std::string> events_;               // oldest first
 };
 
 /// `2026-01-31T12:00:00.123Z`.

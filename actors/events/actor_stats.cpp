@@ -1,12 +1,12 @@
-#include "actors/events/actor_journal.hpp"
+#include "actors/events/actor_stats.hpp"
 
 #include <ctime>
 #include <fmt/format.h>
 
 namespace cairn::actors {
 
-actor_journal::actor_journal(storage::env& clock, std::string kind, std::string name,
-                             std::uint64_t parent, std::uint64_t restarts)
+actor_stats::actor_stats(storage::env& clock, std::string kind, std::string name,
+                         std::uint64_t parent, std::uint64_t restarts)
     : clock_(&clock),
       kind_(std::move(kind)),
       name_(std::move(name)),
@@ -20,20 +20,7 @@ std::uint64_t thread_cpu_ns() {
          static_cast<std::uint64_t>(time.tv_nsec);
 }
 
-void actor_journal::note(std::string_view event) {
-  if (events_.size() == k_events_max) events_.erase(events_.begin());
-  auto line = fmt::format("{} {}", utc_text(clock_->now_ms()), event);
-  if (line.size() > k_event_bytes_max) {
-    auto size = k_event_bytes_max;
-    while (size > 0 && (static_cast<unsigned char>(line[size]) & 0xc0U) == 0x80U)
-      --size;  // do not split a character
-    line.resize(size);
-  }
-  events_.push_back(std::move(line));
-}
-
-actor_report actor_journal::report(std::uint64_t id, std::uint64_t mailbox,
-                                   std::string state) const {
+actor_report actor_stats::report(std::uint64_t id, std::uint64_t mailbox, std::string state) const {
   const auto thread_ns = thread_since_ns_ ? thread_cpu_ns() - *thread_since_ns_ : 0;
   return {.id = id,
           .kind = kind_,
@@ -44,7 +31,7 @@ actor_report actor_journal::report(std::uint64_t id, std::uint64_t mailbox,
           .processed = processed_,
           .restarts = restarts_,
           .busy_ns = busy_ns_ + thread_ns,
-          .events = events_};
+          .events = {}};
 }
 
 std::string utc_text(unix_ms time_ms) {
