@@ -42,6 +42,7 @@ cairn_library(actors
     log/raft_actor_report.cpp
     log/raft_actor_times.cpp
     log/reader_actor.cpp
+    log/repair_actor.cpp
     log/segment_actor.cpp
     node/node_actor.cpp
     peer/peer_frame.cpp

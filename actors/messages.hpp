@@ -24,6 +24,7 @@
 //   SegmentActor                segment_read -> read_outcome, cold_read_done, segment_sealed
 //   ReaderActor                 cold_read -> read_outcome, load_entries -> loaded
 //   MaintenanceActor            watch_log, run_chores
+//   RepairActor                 await_repair -> repair_result, raft_changed, peer_envelope
 //   NodeActor                   actor_started, actor_stopped, list_actors -> actor_list, log_fenced
 //   InspectActor                inspect_question -> inspect_reply (inspect/inspect_messages.hpp),
 //                               peer_envelope, link_changed
@@ -102,10 +103,8 @@ struct cold_read {
   caf::actor segment;
 };
 
-/// Tells the segment how its cold read went. The port gets the read_outcome itself.
+/// Tells the segment that its cold read is finished. The port gets the read_outcome itself.
 struct cold_read_done {
-  errc code = errc::none;
-  std::string detail;
   std::uint64_t size_bytes = 0;
 };
 

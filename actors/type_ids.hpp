@@ -74,6 +74,8 @@ CAF_ADD_TYPE_ID(cairn, (cairn::actors::sessions_saved))
 CAF_ADD_TYPE_ID(cairn, (cairn::actors::sessions_wanted))
 CAF_ADD_TYPE_ID(cairn, (cairn::actors::ask_timeline))
 CAF_ADD_TYPE_ID(cairn, (cairn::actors::entry_timeline))
+CAF_ADD_TYPE_ID(cairn, (cairn::actors::await_repair))
+CAF_ADD_TYPE_ID(cairn, (cairn::actors::repair_result))
 
 CAF_END_TYPE_ID_BLOCK(cairn)
 
@@ -137,6 +139,8 @@ CAF_ALLOW_UNSAFE_MESSAGE_TYPE(cairn::actors::sessions_saved)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(cairn::actors::sessions_wanted)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(cairn::actors::ask_timeline)
 CAF_ALLOW_UNSAFE_MESSAGE_TYPE(cairn::actors::entry_timeline)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(cairn::actors::await_repair)
+CAF_ALLOW_UNSAFE_MESSAGE_TYPE(cairn::actors::repair_result)
 
 // caf::error carries our codes one to one.
 CAF_ERROR_CODE_ENUM(cairn::errc)

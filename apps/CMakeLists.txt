@@ -34,6 +34,7 @@ cairn_library(node
     node/data_directory.cpp
     node/inspect_hooks.cpp
     node/node_actors.cpp
+    node/node_repair.cpp
     node/recorder_dumps.cpp
   DEPS cairn::actors cairn::cluster_actors cairn::inspect_actor cairn::net
     cairn::peer_hub CLI11::CLI11

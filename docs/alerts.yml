@@ -65,6 +65,19 @@ groups:
         annotations:
           summary: "A write or sync failed on {{ $labels.instance }}; the node is stopping"
           what_to_do: "Check the disk (dmesg, smartctl) before you restart the node."
+      - alert: CairnDamagedOnDisk
+        expr: cairn_log_damaged_entries > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has {{ $value }} damaged entries that no other member could replace"
+          what_to_do: "Start the members that are down: one of them may have a good copy. The node's events of kind disk name the records."
+      - alert: CairnDiskReturnsWrongBytes
+        expr: increase(cairn_log_repaired_entries_total[1d]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} repaired {{ $value }} damaged entries in a day"
+          what_to_do: "Nothing is lost. Check the disk (dmesg, smartctl) and replace it if this happens again."
       - alert: CairnDescriptorsRunOut
         expr: process_open_fds{job="cairn"} / process_max_fds{job="cairn"} > 0.8
         labels: {severity: warning}

@@ -14,6 +14,7 @@ cairn_library(storage
     files/whole_file.cpp
     log/background_work.cpp
     log/config_file.cpp
+    log/damaged_log.cpp
     log/durable_mark.cpp
     log/hard_state.cpp
     log/log_publisher.cpp

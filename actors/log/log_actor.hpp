@@ -6,7 +6,7 @@
 // they want is published, so that they never keep a write waiting.
 //
 // Supervises the SegmentActors: one per segment, made and ended as the log rolls and is trimmed,
-// restarted when a read faults. A failed write or sync is not restarted: the log is fenced, and the
+// restarted when one fails. A failed write or sync is not restarted: the log is fenced, and the
 // NodeActor ends the node.
 
 #include "actors/events/actor_stats.hpp"

@@ -97,7 +97,7 @@ caf::message_handler raft_state::storage_handlers() {
       },
       [this](loaded& read) {
         entered();
-        if (read.code != errc::none) report_failed_load(read);
+        if (read.code != errc::none) load_failed(read);
         replica_.loaded(read.peer, read.request, std::move(read.entries));
       },
       [this](const trim_wanted& wanted) {

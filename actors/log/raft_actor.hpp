@@ -36,8 +36,9 @@ struct raft_actor_config {
   storage::env* env = nullptr;  ///< outlives the actor
   peer_hub* hub = nullptr;      ///< likewise; null: there are no other nodes
   std::uint64_t parent = 0;
-  caf::actor node;  ///< NodeActor
-  caf::actor log;   ///< LogActor; this actor ends when that does
+  caf::actor node;    ///< NodeActor
+  caf::actor log;     ///< LogActor; this actor ends when that does
+  caf::actor repair;  ///< RepairActor; may be null
   std::string log_name = "default";
   std::string cluster_id;  ///< envelopes of another cluster are dropped
   replica_config replica;
@@ -111,7 +112,7 @@ private:
   void receive_outcomes(const peer_envelope& envelope);
   void refuse(const peer_envelope& envelope, const std::string& why);
   void tell_message(std::string_view what, const raft::message& m) const;
-  void report_failed_load(const loaded& read);
+  void load_failed(const loaded& read);
   void send_messages(std::vector<raft::message>& messages);
   void send_appends(const std::vector<outgoing_appends>& batches);
   void send_outcomes(const std::vector<outgoing_outcomes>& batches);
@@ -137,6 +138,7 @@ private:
   std::uint64_t flush_asked_ns_ = 0;
   std::uint32_t flow_ticks_ = 0;                          // since watch_flow() looked
   std::map<raft::node_id, std::uint64_t> arrived_bytes_;  // as it saw them then
+  bool awaiting_repair_ = false;
   bool fence_reported_ = false;
   caf::actor_clock::time_point next_tick_;
 

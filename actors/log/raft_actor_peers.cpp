@@ -83,7 +83,20 @@ void raft_state::tell_message(std::string_view what, const raft::message& m) con
       .say("{} {}", what, describe_message(m, names));
 }
 
-void raft_state::report_failed_load(const loaded& read) {
+// The core asks for the entries again by itself.
+void raft_state::load_failed(const loaded& read) {
+  if (config_.repair && (read.code == errc::corruption || read.code == errc::io_error)) {
+    if (std::exchange(awaiting_repair_, true)) return;
+    return self_->request(config_.repair, caf::infinite, await_repair{})
+        .then(
+            [this](const repair_result& left) {
+              awaiting_repair_ = false;
+              entered();
+              // Another member has a good copy, but this disk cannot store it.
+              if (left.code == errc::io_error) replica_.hand_over();
+            },
+            [](const caf::error&) {});  // the node is stopping
+  }
   events_.warning(event_kind::fault)
       .sparsely()
       .field("node", peers_.name_of(read.peer))

@@ -66,13 +66,13 @@ caf::behavior reader_state::make_behavior() {
 read_outcome reader_state::read(const cold_read& work) {
   const auto busy = stats_.enter();
   auto outcome = read_log(*config_.reader, work.request, false);
-  cold_read_done done{.code = outcome.code, .detail = outcome.detail, .size_bytes = 0};
+  cold_read_done done;
   for (const auto& frame : outcome.frames)
     done.size_bytes += frame.payload.size();
   read_bytes_ += done.size_bytes;
   if (outcome.code == errc::corruption || outcome.code == errc::io_error) ++faults_;
   config_.gate->cold_reads.remove(1);
-  config_.observer->cold_read(done.code, done.size_bytes);
+  config_.observer->cold_read(outcome.code, done.size_bytes);
   self_->send(work.segment, std::move(done));
   return outcome;
 }

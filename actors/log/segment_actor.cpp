@@ -49,8 +49,6 @@ void segment_state::finish(const cold_read_done& done) {
   --in_flight_;
   ++reads_;
   read_bytes_ += done.size_bytes;
-  if (done.code != errc::corruption && done.code != errc::io_error) return;
-  self_->quit(caf::make_error(done.code, done.detail));
 }
 
 std::string segment_state::state_line() const {

@@ -1,8 +1,7 @@
 #pragma once
 // SegmentActor: one per segment of a log. Event-based and idle unless somebody reads its segment
 // from the disk, so that ten thousand of them cost memory only. It bounds the reads that wait for
-// its segment, passes them to a ReaderActor, and fails when the disk gives back something wrong:
-// the LogActor then starts a new one, and the count of restarts shows it.
+// its segment and passes them to a ReaderActor.
 
 #include "actors/events/actor_stats.hpp"
 #include "actors/messages.hpp"

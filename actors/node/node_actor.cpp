@@ -11,7 +11,7 @@ namespace {
 /// The node cannot work without these actors. Segments are restarted by their log.
 bool must_live(const std::string& kind) {
   return kind == "log" || kind == "raft" || kind == "cluster" || kind == "reader" ||
-         kind == "maintenance";
+         kind == "maintenance" || kind == "repair";
 }
 
 }  // namespace

@@ -100,6 +100,10 @@ public:
   std::atomic<std::uint64_t> size_bytes{0};
   std::atomic<std::uint64_t> segment_count{0};
   std::atomic<std::uint64_t> segment_restarts{0};
+  // Likewise; written by the RepairActor.
+  std::atomic<std::uint64_t> checked_bytes{0};
+  std::atomic<std::uint64_t> repaired_entries{0};
+  std::atomic<std::uint64_t> damaged_entries{0};
   // Likewise; written by the RaftActor.
   std::atomic<std::uint64_t> session_keys{0};
   std::atomic<std::uint64_t> session_producers{0};

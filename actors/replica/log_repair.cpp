@@ -13,9 +13,11 @@ namespace {
 constexpr std::uint64_t k_second_ns = 1'000'000'000;
 /// Passes over a small log begin no more often, unless the interval is shorter.
 constexpr std::uint64_t k_pass_ns_min = 3600 * k_second_ns;
-/// A segment in which a check has changed nothing is not checked again for the next reader.
+/// Reads that keep failing on known damage cause a check of its segment at most this often.
 constexpr std::uint64_t k_checked_ns = 5 * k_second_ns;
 constexpr std::size_t k_checked_max = 1024;
+
+constexpr const char* k_silent = "a member that may have a good copy is down or behind";
 
 repair_event event_of(repair_event::kind what, const storage::damaged_range& range) {
   repair_event event;
@@ -33,29 +35,30 @@ repair_event event_of(repair_event::kind what, const storage::damaged_range& ran
 
 std::string affected(const repair_event& event) {
   const std::uint64_t first = event.first_offset.value();
+  if (event.entries == 0) return "a file header";
   if (event.records == 0) return fmt::format("entry {}", event.first_index.value());
   if (event.records == 1) return fmt::format("record {}", first);
   return fmt::format("records {} to {}", first, first + event.records - 1);
 }
 
-log_repair::log_repair(storage::log_scrubber scrubber,
-                       std::shared_ptr<const storage::log_reader> reader,
-                       const repair_config& config, std::uint64_t random)
+log_repair::log_repair(storage::log_scrubber scrubber, const repair_config& config,
+                       std::uint64_t random)
     : scrubber_(std::move(scrubber)),
-      reader_(std::move(reader)),
       config_(config),
       scrub_next_(random % (scrubber_.last_index().value() + 1)) {}
 
 void log_repair::set_peers(std::vector<raft::node_id> peers) {
   if (peers == peers_) return;
   peers_ = std::move(peers);
-  for (damage& known : damage_)
+  for (damage& known : damage_) {
     known.next_peer = 0;
+    known.retry_at_ns = now_ns_;
+  }
 }
 
 bool log_repair::busy() const {
   return !suspects_.empty() || (check_ && urgent_) ||
-         std::ranges::any_of(damage_, [](const damage& d) { return !d.stuck; });
+         std::ranges::any_of(damage_, [](const damage& d) { return d.verdict == errc::none; });
 }
 
 std::uint64_t log_repair::due_ns() const {
@@ -75,15 +78,18 @@ repair_counts log_repair::counts() const {
   return counts;
 }
 
-error log_repair::verdict(record_offset from) const {
-  const auto found = std::ranges::find_if(
-      damage_, [from](const damage& d) { return d.stuck && d.range.end_offset > from; });
-  if (found == damage_.end()) return {errc::none, {}};
-  return {found->write_failed ? errc::io_error
-          : found->silent     ? errc::unavailable
-                              : errc::corruption,
-          fmt::format("{}: damaged on this node ({}, position {}): {}", affected(found->found),
-                      found->found.file, found->found.position_bytes, found->why)};
+repair_result log_repair::verdict(std::optional<record_offset> from) const {
+  const damage* found = nullptr;
+  for (const damage& d : damage_) {
+    if (d.verdict == errc::none || (from && d.range.end_offset <= *from)) continue;
+    if (found == nullptr || d.range.first_index() < found->range.first_index()) found = &d;
+  }
+  if (found == nullptr) return {};
+  const repair_event left = event_of(repair_event::kind::stuck, found->range);
+  return {found->verdict,
+          fmt::format("cannot repair {} ({}, byte {}): {}", affected(left), left.file,
+                      left.position_bytes, found->reported),
+          left.first_offset};
 }
 
 // --- checking ------------------------------------------------------------------------------------
@@ -142,7 +148,7 @@ void log_repair::pace_scrub(std::uint64_t read_bytes) {
 void log_repair::finish_check() {
   const log_index base = check_->where()->header.base_index;
   const auto& found = check_->damage();
-  // What was known of this segment and is not found any more has been mended, or was never on disk.
+  // Forget damage that this check did not confirm.
   std::erase_if(damage_, [&](const damage& known) {
     return known.range.where->header.base_index == base &&
            std::ranges::none_of(found, [&](const storage::damaged_range& range) {
@@ -152,12 +158,14 @@ void log_repair::finish_check() {
   });
   for (const storage::damaged_range& range : found)
     keep(range);
-  if (urgent_) {
-    if (checked_.size() >= k_checked_max) checked_.clear();
-    checked_[base] = now_ns_;
-  } else {
-    scrub_next_ = check_->end_index();
+  if (scrubber_.restore_header(*check_->where())) {
+    repair_event& event = out_.events.emplace_back();
+    event.what = repair_event::kind::repaired;
+    event.file = check_->where()->store_path;
   }
+  if (checked_.size() >= k_checked_max) checked_.clear();
+  if (!found.empty()) checked_[base] = now_ns_;
+  if (!urgent_) scrub_next_ = check_->end_index();
   check_.reset();
 }
 
@@ -171,10 +179,13 @@ void log_repair::keep(const storage::damaged_range& range) {
 }
 
 bool log_repair::work() {
+  // Release the files of segments that retention has removed.
+  std::erase_if(damage_, [this](const damage& d) { return scrubber_.removed(*d.range.where); });
+  if (check_ && scrubber_.removed(*check_->where())) check_.reset();
   if (open_.id != 0 && now_ns_ >= open_.give_up_ns) {
     damage* const asked = find(open_.first);
     open_ = {};
-    if (asked != nullptr) ask_another(*asked, "not every member answers", true);
+    if (asked != nullptr) ask_another(*asked, k_silent, true);
   }
   for (damage& known : damage_) {
     if (!known.stuck || now_ns_ < known.retry_at_ns) continue;
@@ -189,7 +200,7 @@ bool log_repair::work() {
   const bool done = check_->step(k_step_bytes);
   const std::uint64_t read = check_->read_bytes() - before;
   counts_.checked_bytes += read;
-  if (!urgent_) pace_scrub(read);
+  if (!urgent_ && check_->damage().empty()) pace_scrub(read);
   if (!done) return urgent_;
   finish_check();
   ask_next();
@@ -206,14 +217,17 @@ log_repair::damage* log_repair::find(log_index first) {
 
 void log_repair::ask_next() {
   while (open_.id == 0) {
-    const auto next = std::ranges::find_if(damage_, [](const damage& d) { return !d.stuck; });
-    if (next == damage_.end()) return;
+    // New damage first, then the retry that has waited longest.
+    const auto next = std::ranges::min_element(
+        damage_, {}, [](const damage& d) { return std::pair(d.stuck, d.retry_at_ns); });
+    if (next == damage_.end() || next->stuck) return;
     if (next->next_peer >= peers_.size()) {
       put_aside(*next);
       continue;
     }
-    open_ = {++last_id_, peers_[next->next_peer], next->range.first_index(),
-             now_ns_ + config_.answer_timeout_ns};
+    if (next->next_peer == 0) next->first_peer = helpful_peer_;
+    open_ = {++last_id_, peers_[(next->first_peer + next->next_peer) % peers_.size()],
+             next->range.first_index(), now_ns_ + config_.answer_timeout_ns};
     out_.requests.push_back(
         {open_.peer, {open_.id, next->range.first_index(), next->range.end_index}});
   }
@@ -222,14 +236,16 @@ void log_repair::ask_next() {
 void log_repair::ask_another(damage& of, std::string why, bool silent) {
   ++of.next_peer;
   of.silent = of.silent || silent;
-  // That somebody was not heard matters more than what the others said.
+  // A silent member matters most: it may have a good copy.
   if (silent || !of.silent) of.why = std::move(why);
 }
 
 void log_repair::put_aside(damage& of) {
-  if (peers_.empty()) of.why = "there is no other member that could have a copy";
+  if (peers_.empty()) of.why = "this is the only copy";
   of.stuck = true;
-  of.retry_at_ns = now_ns_ + config_.retry_ns;
+  of.verdict = of.write_failed ? errc::io_error : of.silent ? errc::unavailable : errc::corruption;
+  of.retry_at_ns = now_ns_ + (of.silent ? config_.answer_timeout_ns : config_.retry_ns);
+  if (std::exchange(of.reported, of.why) == of.why) return;
   repair_event event = event_of(repair_event::kind::stuck, of.range);
   event.detail = of.why;
   out_.events.push_back(std::move(event));
@@ -239,7 +255,7 @@ void log_repair::request_dropped(std::uint64_t id) {
   if (open_.id != id) return;
   damage* const asked = find(open_.first);
   open_ = {};
-  if (asked != nullptr) ask_another(*asked, "not every member can be reached", true);
+  if (asked != nullptr) ask_another(*asked, k_silent, true);
   ask_next();
 }
 
@@ -248,7 +264,7 @@ void log_repair::receive(raft::node_id from, const wire::repair_answer& answer) 
   damage* const asked = find(open_.first);
   open_ = {};
   if (asked != nullptr && answer.entries.empty()) {
-    ask_another(*asked, "no member has a good copy: " + answer.detail, answer.later);
+    ask_another(*asked, answer.later ? k_silent : "no member has a good copy", answer.later);
   } else if (asked != nullptr) {
     take_entries(*asked, from, answer.entries);
   }
@@ -270,11 +286,12 @@ void log_repair::take_entries(damage& of, raft::node_id from,
     const bool theirs = done.code() == errc::invalid_argument;
     if (theirs) return ask_another(of, done.error().detail, false);
     of.write_failed = true;
-    of.why = "the disk does not take the copy of another member: " + done.error().detail;
+    of.why = "cannot write the good copy:  " + done.error().detail;
     of.next_peer = peers_.size();  // others would not help
     return;
   }
   checked_.erase(base);
+  helpful_peer_ = (of.first_peer + of.next_peer) % std::max<std::size_t>(peers_.size(), 1);
   counts_.repaired_entries += of.range.first_index().since(first);
   if (!of.range.done()) {
     of.next_peer = 0;  // each may have a part of it

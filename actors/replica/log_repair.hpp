@@ -11,11 +11,11 @@
 // One range of damaged entries is fetched at a time. Each member is asked in turn. When none has a
 // good copy, the damage stays known, and they are asked again after a pause.
 
+#include "actors/replica/messages.hpp"
 #include "actors/wire/repair_codec.hpp"
 #include "storage/log/log_reader.hpp"
 #include "storage/log/log_scrubber.hpp"
 
-#include <atomic>
 #include <cstdint>
 #include <deque>
 #include <map>
@@ -31,7 +31,8 @@ struct repair_config {
   /// k_scrub_bytes_per_s_min. 0: only segments in which readers have met damage are checked.
   std::uint64_t scrub_interval_ns = 7 * 24 * 3600 * std::uint64_t{1'000'000'000};
   std::uint64_t answer_timeout_ns = 2'000'000'000;
-  /// Before members are asked again for what none of them had.
+  /// Pause before asking again when no member had a good copy. If one was silent, the pause is
+  /// answer_timeout_ns.
   std::uint64_t retry_ns = 30'000'000'000;
 };
 
@@ -59,24 +60,11 @@ struct repair_effects {
   std::vector<repair_event> events;
 };
 
-/// Since the start, but for the last.
+/// Totals since the start.
 struct repair_counts {
   std::uint64_t checked_bytes = 0;
   std::uint64_t repaired_entries = 0;
   std::uint64_t damaged_entries = 0;  ///< known and not repaired yet
-};
-
-/// The same for metrics. Thread-safe.
-struct repair_gauges {
-  std::atomic<std::uint64_t> checked_bytes{0};
-  std::atomic<std::uint64_t> repaired_entries{0};
-  std::atomic<std::uint64_t> damaged_entries{0};
-
-  void set(const repair_counts& counts) {
-    checked_bytes.store(counts.checked_bytes, std::memory_order_relaxed);
-    repaired_entries.store(counts.repaired_entries, std::memory_order_relaxed);
-    damaged_entries.store(counts.damaged_entries, std::memory_order_relaxed);
-  }
 };
 
 /// Owner: one thread, which may wait for the disk.
@@ -88,13 +76,12 @@ public:
 
   /// `random` decides where the first scrub begins: a node that is restarted often still gets
   /// everywhere.
-  log_repair(storage::log_scrubber scrubber, std::shared_ptr<const storage::log_reader> reader,
-             const repair_config& config, std::uint64_t random);
+  log_repair(storage::log_scrubber scrubber, const repair_config& config, std::uint64_t random);
 
   void set_time(std::uint64_t monotonic_ns) { now_ns_ = monotonic_ns; }
   /// The other members of the group.
   void set_peers(std::vector<raft::node_id> peers);
-  /// A reader has met damage: its segment is checked now, and known damage is tried again.
+  /// A reader has met damage: its segment is checked now.
   void look();
   void receive(raft::node_id from, const wire::repair_answer& answer);
   void request_dropped(std::uint64_t id);
@@ -105,22 +92,23 @@ public:
   /// When work() has something to do next, should nothing happen until then.
   [[nodiscard]] std::uint64_t due_ns() const;
 
-  /// Damage is being looked for or replaced: who waits for a repair should wait on.
+  /// A check or a repair is in progress, so verdict() is not final.
   [[nodiscard]] bool busy() const;
-  /// Why records from `from` on cannot be read here. corruption: no member has a good copy.
-  /// unavailable: a member that may have one has not answered. io_error: the disk does not take it.
-  /// none: no damage is known there.
-  [[nodiscard]] error verdict(record_offset from) const;
+  [[nodiscard]] repair_result verdict(std::optional<record_offset> from) const;
   [[nodiscard]] repair_counts counts() const;
 
 private:
   struct damage {
     storage::damaged_range range;  // what is left of it
     repair_event found;
-    std::size_t next_peer = 0;  // in peers_
-    bool silent = false;        // one that was asked has not answered
+    std::size_t first_peer = 0;  // in peers_
+    std::size_t next_peer = 0;   // counted from first_peer
+    bool silent = false;         // one that was asked has not answered
     bool write_failed = false;
-    std::string why;  // the last refusal
+    std::string why;       // the last refusal
+    std::string reported;  // the reason in the latest event
+    errc verdict =
+        errc::none;  // of the latest round through all members; none: the first is under way
     bool stuck = false;
     std::uint64_t retry_at_ns = 0;
   };
@@ -144,7 +132,6 @@ private:
   void pace_scrub(std::uint64_t read_bytes);
 
   const storage::log_scrubber scrubber_;
-  const std::shared_ptr<const storage::log_reader> reader_;
   const repair_config config_;
   std::uint64_t now_ns_ = 0;
   std::vector<raft::node_id> peers_;
@@ -152,7 +139,7 @@ private:
 
   // Checking. Segments are named by their base index.
   std::deque<log_index> suspects_;              // to be checked now
-  std::map<log_index, std::uint64_t> checked_;  // lately, because of a reader, and not mended since
+  std::map<log_index, std::uint64_t> checked_;  // time of the latest check that found damage
   std::unique_ptr<storage::segment_check> check_;
   bool urgent_ = false;   // check_ is of a suspect
   log_index scrub_next_;  // where the pass continues
@@ -162,6 +149,8 @@ private:
   // Replacing. One question at a time, about the first that is not stuck.
   std::deque<damage> damage_;
   question open_;
+  std::size_t helpful_peer_ =
+      0;  // sent the latest copy. Asked first, so that a silent one delays us once
   std::uint64_t last_id_ = 0;
 
   repair_counts counts_;
@@ -171,7 +160,7 @@ private:
 [[nodiscard]] wire::repair_answer answer_repair(const storage::log_reader& reader,
                                                 const wire::repair_request& request);
 
-/// "records 120 to 124", or "entry 7" if it has no records.
+/// "records 120 to 124", "entry 7" if it has no records, or "a file header".
 [[nodiscard]] std::string affected(const repair_event& event);
 
 }  // namespace cairn::actors

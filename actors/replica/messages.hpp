@@ -97,4 +97,18 @@ struct log_trimmed {
   unix_ms start_timestamp_ms = 0;  ///< of the entry at `start`; 0: not known
 };
 
+/// A read has met damage. Answered with repair_result when everything is repaired that can be.
+struct await_repair {
+  std::optional<record_offset> from;  ///< where the read starts; nullopt: anywhere
+};
+
+/// The first damage at or after `from` that remains. none: read again. corruption: no member has a
+/// good copy. unavailable: a member that may have one does not answer. io_error: the copy cannot be
+/// written. overloaded: too many reads are waiting.
+struct repair_result {
+  errc code = errc::none;
+  std::string detail{};
+  record_offset first_damaged{};
+};
+
 }  // namespace cairn::actors

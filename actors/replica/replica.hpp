@@ -221,6 +221,8 @@ public:
   void change_membership(std::uint64_t request, std::vector<raft::member_change> changes,
                          shared_bytes context);
   void transfer(std::uint64_t request, raft::node_id target);
+  /// Transfers leadership to any suitable voter, because of trouble with this disk. Rate-limited.
+  void hand_over();
 
   // --- the end ----------------------------------------------------------------------------------
 
@@ -353,7 +355,6 @@ private:
   void ask_for_room();
   void disk_is_full(std::uint64_t refused_bytes);
   void room_is_found(std::uint64_t reserved_bytes);
-  void hand_over();
   void propose(std::vector<waiting_item> group);
   [[nodiscard]] bool propose_frame(const storage::frame_input& frame);
   void count_proposed(proposed_entry& entry, const append_item& item);

@@ -93,6 +93,10 @@ node_actors_config actors_config(const node_config& config, const data_directory
   out.limits = config.limits;
   out.readers = config.readers;
   out.retention_interval = milliseconds(config.retention_check_ms);
+  out.scrub_interval = milliseconds(config.scrub_interval_ms);
+  out.pause = [&end](milliseconds time) {
+    return end.wait_for_wake(static_cast<int>(time.count()));
+  };
   out.on_fatal = [&end](const std::string& reason) { end.fail(reason); };
   out.on_member = [&end] { end.wake(); };
   out.observer = std::move(observer);

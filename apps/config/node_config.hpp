@@ -50,6 +50,7 @@ struct node_config {
   storage::log_config log;
   actors::retention_config retention;
   std::uint64_t retention_check_ms = 30'000;
+  std::uint64_t scrub_interval_ms = 7 * 86'400'000;
   std::uint64_t max_record_bytes = k_mib_bytes;
   actors::log_limits limits;
   std::uint64_t recorder_bytes = 4 * k_mib_bytes;  ///< 0: no recording

@@ -220,6 +220,10 @@ std::vector<node_option> log_options() {
              return ms;
            },
            [](node_config & c) -> auto& { return c.retention_check_ms; })},
+      {"scrub-interval", "TIME", "7d",
+       "check the whole log for damage at least this often; 0: never",
+       parsed(
+           parse_milliseconds, [](node_config & c) -> auto& { return c.scrub_interval_ms; })},
       {"max-record-bytes", "SIZE", "1MiB", "largest record accepted; larger ones get 413",
        parsed(
            bytes(1, 16 * k_mib_bytes),

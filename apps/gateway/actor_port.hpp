@@ -52,7 +52,8 @@ private:
   /// over.
   struct open_read {
     actors::segment_read request;
-    bool earliest = false;  // starts at the lowest offset, whatever that is when its turn comes
+    bool earliest = false;      // starts at the lowest offset, whatever that is when its turn comes
+    std::uint32_t repairs = 0;  // that it has waited for
     std::optional<time_point> wait_until;  // for a record, if there is none
     net::completion<net::read_reply> done;
   };
@@ -87,6 +88,7 @@ private:
   void queue_read(net::request_id id);
   void run_reads();
   void read_cold(net::request_id id);
+  void read_after_repair(net::request_id id, error cause);
   void take_outcome(net::request_id id, actors::read_outcome outcome);
   void fail_read(net::request_id id, errc code, std::string detail);
   void finish_read(net::request_id id, net::outcome<net::read_reply> outcome);

@@ -13,6 +13,8 @@ namespace {
 
 /// How long a linearizable read waits for a leader's word.
 constexpr std::uint64_t k_barrier_ns = 10'000'000'000;
+/// A read that still fails after this many repairs gives up.
+constexpr std::uint32_t k_repairs_max = 8;
 /// One poll() reads no more than this, so that a crowd of readers does not delay appends.
 constexpr std::size_t k_poll_reads_max = 128;
 constexpr std::uint64_t k_poll_bytes_max = 2 * k_mib_bytes;
@@ -108,6 +110,9 @@ void actor_port::take_outcome(net::request_id id, actors::read_outcome outcome) 
     return fail_read(id, errc::unavailable, gate.closed_reason());
   }
   if (outcome.code == errc::would_block) return read_cold(id);
+  if (outcome.code == errc::corruption || outcome.code == errc::io_error) {
+    return read_after_repair(id, {outcome.code, std::move(outcome.detail)});
+  }
   if (outcome.code != errc::none) return fail_read(id, outcome.code, std::move(outcome.detail));
   if (outcome.frames.empty() && reads_.at(id).wait_until) {
     return wait_for_records(id, outcome.start);
@@ -136,6 +141,23 @@ void actor_port::read_cold(net::request_id id) {
   ask(segment, caf::make_message(request), id, [this, id](caf::message& message) {
     take_outcome(id, outcome_of<actors::read_outcome>(message));
   });
+}
+
+void actor_port::read_after_repair(net::request_id id, error cause) {
+  open_read& read = reads_.at(id);
+  if (++read.repairs > k_repairs_max) return fail_read(id, cause.code, std::move(cause.detail));
+  ask(backend_.actors().repair(), caf::make_message(actors::await_repair{read.request.from}), id,
+      [this, id](caf::message& message) {
+        auto left = outcome_of<actors::repair_result>(message);
+        if (left.code == errc::none) return queue_read(id);
+        actors::segment_read& request = reads_.at(id).request;
+        if (request.by_time || left.first_damaged <= request.from) {
+          return fail_read(id, left.code, std::move(left.detail));
+        }
+        // The records before the damage are still good.
+        request.records_max = std::min(request.records_max, left.first_damaged.since(request.from));
+        queue_read(id);
+      });
 }
 
 // --- waiting -------------------------------------------------------------------------------------

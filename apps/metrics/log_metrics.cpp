@@ -138,6 +138,13 @@ void collect_log(const node_metric_sources& from, metric_families& to) {
   log.gauge("cairn_log_segments", "Segments of the log", as_double(gate.segment_count.load()));
   log.counter("cairn_log_segment_restarts_total", "Segment actors restarted after a fault",
               as_double(gate.segment_restarts.load()));
+  log.counter("cairn_log_checked_bytes_total", "Bytes of the log read to look for damage",
+              as_double(gate.checked_bytes.load()));
+  log.counter("cairn_log_repaired_entries_total",
+              "Damaged entries replaced with a copy from another member",
+              as_double(gate.repaired_entries.load()));
+  log.gauge("cairn_log_damaged_entries", "Damaged entries that are not repaired yet",
+            as_double(gate.damaged_entries.load()));
   log.gauge("cairn_log_session_keys", "Idempotency keys remembered",
             as_double(gate.session_keys.load()));
   log.gauge("cairn_log_session_producers", "Producers remembered",

@@ -62,18 +62,33 @@ result<std::unique_ptr<node_actors>> node_actors::start(caf::actor_system& syste
                                                         storage::recovery_report& report) {
   if (!config.observer) config.observer = std::make_shared<actors::log_observer>();
   std::unique_ptr<node_actors> node(new node_actors(system, env, std::move(config)));
-  auto store =
-      actors::log_store::open(env, node->config_.log, node->gate_, node->config_.observer, report);
-  if (!store) return store.error();
-  if (auto begun = node->begin_group(**store); !begun) return begun.error();
+  for (;;) {
+    std::vector<log_index> suspects;
+    const status opened = node->open_and_spawn(report, suspects);
+    if (opened) return node;
+    if (auto repaired = node->repair_log(suspects, opened.error()); !repaired)
+      return repaired.error();
+  }
+}
+
+status node_actors::open_and_spawn(storage::recovery_report& report,
+                                   std::vector<log_index>& suspects) {
+  auto store = actors::log_store::open(env_, config_.log, gate_, config_.observer, report);
+  if (!store) {
+    suspects = {report.last_segment};
+    return store.error();
+  }
+  if (auto begun = begin_group(**store); !begun) return begun;
   auto boot = (*store)->boot_state();
-  if (!boot) return boot.error();
   auto sessions = (*store)->load_sessions();
-  if (!sessions) return sessions.error();
-  node->reader_ = (*store)->reader();
-  node->spawn(std::move(*store), *std::move(boot),
-              std::make_shared<actors::session_boot>(*std::move(sessions)));
-  return node;
+  if (!boot || !sessions) {
+    suspects = (*store)->log().scrubber().take_suspects();
+    return boot ? sessions.error() : boot.error();
+  }
+  reader_ = (*store)->reader();
+  spawn(std::move(*store), *std::move(boot),
+        std::make_shared<actors::session_boot>(*std::move(sessions)));
+  return {};
 }
 
 node_actors::node_actors(caf::actor_system& system, storage::env& env, node_actors_config config)
@@ -142,6 +157,8 @@ void node_actors::spawn(std::unique_ptr<actors::log_store> store, raft::boot_sta
                                        .parent = node_.id(),
                                        .work = store->log().background(),
                                        .retention_interval = config_.retention_interval});
+  repair_ = spawn_blocking<actors::repair_actor>("repair", config_.log.name,
+                                                 repair_config(store->log().scrubber(), reader_));
   const auto publisher = store->publisher();
   log_ = spawn_blocking<actors::log_actor>("log", config_.log.name, std::move(store),
                                            actors::log_actor_config{.parent = node_.id(),
@@ -151,6 +168,7 @@ void node_actors::spawn(std::unique_ptr<actors::log_store> store, raft::boot_sta
                                                                     .directory = directory_,
                                                                     .events = config_.events});
   spawn_raft(publisher, std::move(boot), std::move(sessions));
+  caf::anon_send(raft_, actors::watch_raft{repair_});
   if (config_.hub != nullptr) {
     spawn_cluster();
     spawn_membership();
@@ -174,6 +192,7 @@ void node_actors::spawn_raft(const storage::log_publisher& publisher, raft::boot
   raft.parent = node_.id();
   raft.node = node_;
   raft.log = log_;
+  raft.repair = repair_;
   raft.log_name = config_.log.name;
   raft.cluster_id = config_.cluster_id;
   raft.boot = std::move(boot);
@@ -308,6 +327,7 @@ status node_actors::stop(std::chrono::milliseconds deadline) {
   caf::anon_send_exit(raft_, caf::exit_reason::user_shutdown);
   caf::anon_send_exit(log_, caf::exit_reason::user_shutdown);
   caf::anon_send_exit(maintenance_, caf::exit_reason::user_shutdown);
+  caf::anon_send_exit(repair_, caf::exit_reason::user_shutdown);
   for (const auto& reader : readers_) {
     caf::anon_send_exit(reader, caf::exit_reason::user_shutdown);
   }

@@ -6,6 +6,7 @@
 #include "actors/events/node_events.hpp"
 #include "actors/inspect/inspect_actor.hpp"
 #include "actors/log/raft_view.hpp"
+#include "actors/log/repair_actor.hpp"
 #include "actors/log/segment_directory.hpp"
 #include "actors/peer/peer_hub.hpp"
 #include "actors/recorder/flight_recorder.hpp"
@@ -56,6 +57,10 @@ struct node_actors_config {
   actors::log_limits limits;
   std::uint32_t readers = 2;
   std::chrono::milliseconds retention_interval{30'000};
+  std::chrono::milliseconds scrub_interval{0};  ///< see repair_config
+  /// Pauses start() while it waits for other members to repair the log. False: give up. May be
+  /// empty.
+  std::function<bool(std::chrono::milliseconds)> pause;
   /// Called once, from any thread, when the node must stop; must not block.
   std::function<void(const std::string& reason)> on_fatal;
   /// Called once, from any thread, when the log is no longer empty; must not block. May be empty.
@@ -72,9 +77,9 @@ struct node_actors_config {
 /// The running actors and what they share with the gateway. Created and stopped by one thread.
 class node_actors {
 public:
-  /// Opens the log (see log_store::open for errors), creates the Raft group if this is its first
-  /// node, and spawns the actors. corruption: the log is empty but the node is not new. `system`
-  /// and `env` must outlive the result.
+  /// Opens the log (see log_store::open for errors), after repairing it if needed, creates the Raft
+  /// group if this is its first node, and spawns the actors. corruption: the log is empty but the
+  /// node is not new. `system` and `env` must outlive the result.
   [[nodiscard]] static result<std::unique_ptr<node_actors>> start(caf::actor_system& system,
                                                                   storage::env& env,
                                                                   node_actors_config config,
@@ -95,6 +100,7 @@ public:
   [[nodiscard]] const caf::actor& writer() const { return raft_; }
   /// The ClusterActor, which accepts membership changes; null without a hub.
   [[nodiscard]] const caf::actor& cluster() const { return cluster_; }
+  [[nodiscard]] const caf::actor& repair() const { return repair_; }
   /// The InspectActor, which answers operators.
   [[nodiscard]] const caf::actor& inspect() const { return inspect_; }
   [[nodiscard]] const std::shared_ptr<actors::raft_view>& raft_view() const { return raft_view_; }
@@ -118,6 +124,15 @@ public:
 
 private:
   node_actors(caf::actor_system& system, storage::env& env, node_actors_config config);
+  /// If it fails, `suspects` names the segments that may be damaged.
+  [[nodiscard]] status open_and_spawn(storage::recovery_report& report,
+                                      std::vector<log_index>& suspects);
+  // node_repair.cpp
+  /// Ok: something was repaired, so try again. Otherwise `why`, with the reason added.
+  [[nodiscard]] status repair_log(const std::vector<log_index>& suspects, const error& why);
+  [[nodiscard]] actors::repair_actor_config repair_config(
+      storage::log_scrubber scrubber, std::shared_ptr<const storage::log_reader> reader) const;
+
   [[nodiscard]] status begin_group(actors::log_store& store) const;
   void spawn(std::unique_ptr<actors::log_store> store, raft::boot_state boot,
              std::shared_ptr<actors::session_boot> sessions);
@@ -150,6 +165,7 @@ private:
   std::shared_ptr<actors::membership_view> membership_view_ =
       std::make_shared<actors::membership_view>();
   caf::actor maintenance_;
+  caf::actor repair_;
   std::vector<caf::actor> readers_;
   bool stopped_ = false;
 };

@@ -15,6 +15,7 @@ cairn_library(sim
     world_clients.cpp
     world_faults.cpp
     world_machines.cpp
+    world_rot.cpp
     world_retention.cpp
     world_sessions.cpp
   DEPS

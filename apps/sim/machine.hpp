@@ -1,6 +1,7 @@
 #pragma once
 // One simulated machine: a disk that stays, and a process on it that comes and goes.
 
+#include "actors/replica/log_repair.hpp"
 #include "actors/replica/log_store.hpp"
 #include "actors/replica/replica.hpp"
 #include "apps/sim/durable_log.hpp"
@@ -18,6 +19,14 @@ namespace cairn::sim {
 inline const std::string k_log_directory = "/data/log";
 /// The wall clock's time at the start of a run.
 inline constexpr unix_ms k_epoch_ms = 1'700'000'000'000;
+
+/// A bit on a disk that is not what was written, in a committed entry.
+struct rotten_bit {
+  log_index entry;
+  std::string path;
+  std::uint64_t position = 0;
+  unsigned bit = 0;
+};
 
 struct machine {
   struct generator final : raft::random_source {
@@ -37,17 +46,19 @@ struct machine {
   testing::sim_env disk;
   durable_log durable;
   raft::hard_state durable_state;
-  log_index sure_to;        // entries up to here must be found by the next start
-  log_index durable_start;  // of the last snapshot installed, or of the log when it was opened
-  bool flipped = false;     // a bit of the disk is not what was written
-  bool ruined = false;      // and keeps the node from starting
+  log_index sure_to;            // entries up to here must be found by the next start
+  log_index durable_start;      // of the last snapshot installed, or of the log when it was opened
+  bool flipped = false;         // a bit of the disk is not what was written
+  bool ruined = false;          // and keeps the node from starting
+  std::vector<rotten_bit> rot;  // not repaired yet
   generator random;
 
   // A life of the process.
   std::uint64_t life = 0;  // counts starts and ends; what belongs to an earlier life is void
   std::unique_ptr<actors::log_store> store;
   std::unique_ptr<actors::replica> replica;
-  raft::core_status status;  // after the last drive
+  std::unique_ptr<actors::log_repair> repair;  // null in runs without rot
+  raft::core_status status;                    // after the last drive
   bool drive_due = false;
   term_id relay_term;  // the term in which its first commit, as leader, cuts it off
   bool paused = false;

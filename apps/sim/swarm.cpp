@@ -118,6 +118,13 @@ void draw_large_loss(swarm& s, testing::sim_random& random) {
   s.large_loss_ms = dice(random).sometimes(4, 2000, 10'000);
 }
 
+// Likewise. Removed members, trims and ruined disks could take the last good copy, and after a
+// failed sync the simulator would not know which bits are still wrong.
+void draw_rot(swarm& s, testing::sim_random& random) {
+  if (s.member_ms != 0 || s.trim_ms != 0 || s.bit_flip_ms != 0 || s.sync_error_ms != 0) return;
+  s.rot_ms = dice(random).sometimes(2, 50, 2000);
+}
+
 }  // namespace
 
 swarm swarm::draw(testing::sim_random& random, std::uint64_t nodes) {
@@ -130,6 +137,7 @@ swarm swarm::draw(testing::sim_random& random, std::uint64_t nodes) {
   draw_identities(s, random);
   draw_clocks(s, random);
   draw_large_loss(s, random);
+  draw_rot(s, random);
   return s;
 }
 
@@ -155,6 +163,7 @@ std::string swarm::text() const {
   interval("disk-full", disk_full_ms);
   interval("disk-hang", disk_hang_ms);
   interval("bit-flip", bit_flip_ms);
+  interval("rot", rot_ms);
   interval("clock-jump", clock_jump_ms);
   interval("members", member_ms);
   interval("transfer", transfer_ms);

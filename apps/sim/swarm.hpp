@@ -38,6 +38,7 @@ struct swarm {
   std::uint64_t disk_full_ms = 0;
   std::uint64_t disk_hang_ms = 0;  ///< a disk stands still for some seconds
   std::uint64_t bit_flip_ms = 0;   ///< on the disk of a machine that is down
+  std::uint64_t rot_ms = 0;        ///< under a running node, while another one has a good copy
   std::uint64_t clock_jump_ms = 0;
   /// The clocks of so many machines, fewer than half of the voters, are wrong by up to a year or in
   /// 1970, from the start or later. 0: any clock jumps by up to an hour.

@@ -128,6 +128,7 @@ run_report world::run() {
   plan(fault_kind::disk_full, swarm_.disk_full_ms);
   plan(fault_kind::disk_hang, swarm_.disk_hang_ms);
   plan(fault_kind::bit_flip, swarm_.bit_flip_ms);
+  plan(fault_kind::rot, swarm_.rot_ms);
   plan(fault_kind::clock_jump, swarm_.clock_jump_ms);
   plan(fault_kind::members, swarm_.member_ms);
   plan(fault_kind::transfer, swarm_.transfer_ms);
@@ -210,7 +211,7 @@ bool world::converged() const {
   for (const raft::node_id node : first.members().members()) {
     const machine& m = *machines_[node.value() - 1];
     if (m.ruined) continue;
-    if (!m.up() || m.writing) return false;
+    if (!m.up() || m.writing || !m.rot.empty()) return false;
     if (m.status.visible != first.commit_index() || m.status.leader != first.leader()) return false;
     if (m.replica->range().next != truth_.end()) return false;
   }

@@ -68,6 +68,7 @@ private:
     disk_full,
     disk_hang,
     bit_flip,
+    rot,
     clock_jump,
     members,
     transfer,
@@ -185,6 +186,16 @@ private:
   void check_stamps(std::uint64_t index, const raft::persist_batch& batch);
   void check_trim(std::uint64_t index, record_offset begin);
   void wait_for_expiry();
+
+  // world_rot.cpp
+  void rot();
+  [[nodiscard]] bool has_good_copy(log_index entry, std::uint64_t but) const;
+  void begin_repair(std::uint64_t index);
+  void repair_later(std::uint64_t index);
+  void drive_repair(std::uint64_t index);
+  void deliver_repair(const packet& p, machine& m);
+  /// Puts the rotten bits right, or wrong again.
+  void flip_rot(machine& m);
 
   // world_clients.cpp
   void client_soon(std::uint64_t id);

@@ -85,7 +85,9 @@ void world::check_persisted(std::uint64_t index, const raft::persist_batch& batc
   if (batch.install) m.durable_start = batch.install->last.index;
   log_index known = m.durable.last();
   if (batch.install || batch.truncate_from) {
+    flip_rot(m);
     m.durable.reload();
+    flip_rot(m);
     known = log_index(0);
   } else {
     m.durable.follow();

@@ -270,6 +270,12 @@ void world::finish_read(std::uint64_t call, std::optional<record_offset> end) {
   read.where = fmt::format("node {}", m.node.value());
   auto records =
       read_records(m, record_offset(read.from), record_offset(*read.end), k_read_records_max);
+  if (!records && !m.rot.empty()) {
+    // The answer waits until the damage is mended, or the client gives up.
+    m.repair->look();
+    return on_machine(open.machine, 20 * k_ns_per_ms,
+                      [this, call, end](machine&) { finish_read(call, end); });
+  }
   if (records) {
     read.records = std::move(*records);
     read.responded = ++history_time_;
@@ -291,7 +297,7 @@ std::optional<std::vector<seen_record>> world::read_records(machine& m, record_o
   if (!frames) {
     const errc code = frames.code();
     const bool excused = code == errc::offset_trimmed || code == errc::io_error ||
-                         (code == errc::corruption && m.flipped);
+                         (code == errc::corruption && (m.flipped || !m.rot.empty()));
     if (!excused) fail(m.node.value() - 1, "a read failed: " + frames.error().detail);
     return std::nullopt;
   }

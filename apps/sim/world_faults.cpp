@@ -43,6 +43,8 @@ void world::happen(fault_kind kind) {
       return hang_disk();
     case fault_kind::bit_flip:
       return flip_bit();
+    case fault_kind::rot:
+      return rot();
     case fault_kind::clock_jump:
       return jump_clock();
     case fault_kind::members:

@@ -160,6 +160,8 @@ void world::deliver(const packet& p) {
         for (raft::message& message : batch->messages)
           m.replica->receive(from, std::move(message));
       }
+    } else if (p.kind == actors::peer_kind::request || p.kind == actors::peer_kind::answer) {
+      return deliver_repair(p, m);
     } else if (p.kind == actors::peer_kind::append) {
       auto appends = wire::decode_appends(p.head, p.body);
       if (!appends) wrong = appends.error().detail;
@@ -270,6 +272,7 @@ void world::start(std::uint64_t index) {
   m.disk_free_ns = 0;
   m.links.assign(machines_.size(), false);
   tick(index);
+  begin_repair(index);
   drive_soon(index);
   links_changed();
 }
@@ -291,7 +294,10 @@ void world::end(std::uint64_t index, testing::crash_keep keep) {
     m.disk.stop_at(m.disk.operations() + 1 + random_.below(6));
     static_cast<void>(m.store->write(*m.writing));
   }
+  flip_rot(m);  // the repair at startup is not simulated
+  m.rot.clear();
   m.disk.crash(keep);
+  m.repair.reset();
   m.replica.reset();
   m.store.reset();
   m.writing.reset();

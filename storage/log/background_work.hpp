@@ -11,8 +11,6 @@
 
 namespace cairn::storage {
 
-class log_scrubber;
-
 /// Thread-safe. Chores are hints: dropping one costs speed, never data.
 class background_work {
 public:
@@ -20,13 +18,6 @@ public:
     luxury,  ///< dropped by finish()
     tidy,    ///< run by finish(), so that the next start finds less to do
   };
-
-  /// Null: the chores are of no log.
-  explicit background_work(std::shared_ptr<const log_scrubber> scrubber = nullptr)
-      : scrubber_(std::move(scrubber)) {}
-
-  /// Looks for damage in the log that the chores are of: work for the same thread.
-  [[nodiscard]] const std::shared_ptr<const log_scrubber>& scrubber() const { return scrubber_; }
 
   /// Adds a chore; the oldest is dropped when `k_chores_max` wait.
   void add(kind what, std::function<void()> chore);
@@ -40,7 +31,6 @@ public:
 
 private:
   static constexpr std::size_t k_chores_max = 64;
-  const std::shared_ptr<const log_scrubber> scrubber_;
   mutable std::mutex mutex_;
   std::mutex running_;
   struct chore_entry {

@@ -1,6 +1,7 @@
 #include "storage/log/log_scrubber.hpp"
 
 #include "storage/log/log_shared.hpp"
+#include "storage/log/segmented_log.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -19,7 +20,7 @@ check_limit published_part(const log_shared& shared, const segment& part, const 
   const bool whole = next != nullptr && next->header.base_index == extent.next_index;
   extent.next_offset = whole ? next->header.base_offset
                              : record_offset(shared.visible_end.load(std::memory_order_acquire));
-  return {extent, whole};
+  return {extent, whole && !shared.unopened};
 }
 
 }  // namespace
@@ -49,9 +50,22 @@ std::vector<log_index> log_scrubber::take_suspects() const {
 }
 
 status log_scrubber::replace(damaged_range& range, std::span<const frame_input> entries) const {
+  if (shared_->unopened) {
+    range.committed = shared_->unopened->committed;
+    if (range.loose_end) range.end_bytes = k_segment_bytes_max;
+  }
   auto done = replace_frames(shared_->environment, range, entries);
-  if (done && range.done() && range.where->sealed) range.where->index_suspect = true;
+  if (done && range.where->sealed) range.where->index_suspect = true;
   return done;
+}
+
+bool log_scrubber::restore_header(segment& part) const {
+  return restore_store_header(shared_->environment, part);
+}
+
+bool log_scrubber::removed(const segment& part) const {
+  const auto list = shared_->segments();
+  return list->empty() || part.header.base_index < list->front()->header.base_index;
 }
 
 log_index log_scrubber::last_index() const {

@@ -27,8 +27,13 @@ public:
   /// Base indexes of segments in which readers have met damage since the last call.
   [[nodiscard]] std::vector<log_index> take_suspects() const;
 
-  /// As storage::replace_frames(). When `range` is done, the segment's index is checked, too.
+  /// As storage::replace_frames(). The segment's index is rebuilt at the next read.
   [[nodiscard]] status replace(damaged_range& range, std::span<const frame_input> entries) const;
+
+  /// As storage::restore_store_header().
+  [[nodiscard]] bool restore_header(segment& part) const;
+  /// True if the segment is no longer part of the log.
+  [[nodiscard]] bool removed(const segment& part) const;
 
   /// Of what is published.
   [[nodiscard]] log_index last_index() const;

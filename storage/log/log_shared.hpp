@@ -68,7 +68,8 @@ public:
       auto handles = acquire(target, cached_only);
       auto done = handles ? read(**handles) : status(handles.error());
       if (done.code() != errc::corruption && done.code() != errc::io_error) return done;
-      if (again || !handles || done.code() == errc::io_error || !target->sealed) {
+      if (again || !handles || done.code() == errc::io_error || !target->sealed ||
+          (*handles)->around_damage) {
         suspects.add(target->header.base_index);
         return done;
       }
@@ -140,6 +141,11 @@ struct log_shared {
   /// The last entry that readers see. Never falls. Written under the lock of `unpublished`.
   std::atomic<std::uint64_t> visible_index{0};
   unpublished_entries unpublished;
+  /// Set for a damaged_log: its files may be padded or cut, and its last entries uncommitted.
+  struct unopened_log {
+    log_index committed;
+  };
+  std::optional<unopened_log> unopened;
   /// Remembers what was published while the log is open, else null. Guarded likewise.
   durable_mark* mark = nullptr;
 

@@ -156,6 +156,7 @@ result<std::shared_ptr<segment>> load_sealed_segment(env& env, const std::string
                                                      const store_header& header,
                                                      const store_header& next,
                                                      recovery_report& report) {
+  report.last_segment = header.base_index;
   auto loaded = std::make_shared<segment>(header, directory);
   loaded->sealed = true;
   auto store = env.open(loaded->store_path, open_mode::read_write);
@@ -261,6 +262,7 @@ result<std::shared_ptr<segment>> load_active_segment(env& env, const std::string
                                                      const std::optional<durable_mark::mark>& mark,
                                                      std::uint64_t index_bytes,
                                                      recovery_report& report) {
+  report.last_segment = header.base_index;
   auto loaded = std::make_shared<segment>(header, directory);
   auto handles = std::make_shared<segment_handles>();
   auto store = env.open(loaded->store_path, open_mode::read_write);
@@ -289,10 +291,7 @@ result<std::shared_ptr<segment>> load_active_segment(env& env, const std::string
         std::max(tail->durable_bytes, mark_is_ours ? mark->position_bytes : 0);
     if (durable > end && !planted(45)) {
       return damage(loaded->store_path, end,
-                    fmt::format("everything below position {} had been synced, so this is damage "
-                                "to stored records and not a write cut short; the log does not "
-                                "open with a hole",
-                                durable));
+                    fmt::format("the file had been synced up to position {}", durable));
     }
     std::uint64_t torn_end = tail->frames_end_bytes;
     if (scan->stopped_at_data && !header.recycled) {

@@ -37,7 +37,7 @@ segmented_log::segmented_log(env& env, std::string directory, const log_config& 
       spares_(std::make_shared<spare_segments>(env, directory_,
                                                std::min(config.segment_bytes, config.prefill_bytes),
                                                config.spare_segments_max)),
-      background_(std::make_shared<background_work>(std::make_shared<log_scrubber>(shared_))) {}
+      background_(std::make_shared<background_work>()) {}
 
 segmented_log::~segmented_log() {
   background_->stop();
@@ -200,6 +200,10 @@ std::shared_ptr<log_reader> segmented_log::reader() const {
 
 log_publisher segmented_log::publisher() const {
   return log_publisher(shared_);
+}
+
+log_scrubber segmented_log::scrubber() const {
+  return log_scrubber(shared_);
 }
 
 std::shared_ptr<background_work> segmented_log::background() const {

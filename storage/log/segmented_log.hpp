@@ -32,6 +32,7 @@ namespace cairn::storage {
 inline constexpr std::uint64_t k_segment_bytes_max = 4 * k_gib_bytes - 1;
 
 class log_reader;
+class log_scrubber;
 class background_work;
 struct log_shared;
 class segment;
@@ -71,6 +72,8 @@ struct recovery_report {
   std::uint64_t rebuilt_indexes = 0;  ///< made anew from their stores
   std::uint64_t removed_files = 0;    ///< left-overs of an interrupted roll or trim
   std::vector<std::string> warnings;  ///< one sentence each, naming file and position
+  /// Base index of the segment that was loaded last. If opening has failed, look for damage there.
+  log_index last_segment;
 };
 
 /// Entries from `first` up to the next run, or the end of the log, have this term.
@@ -205,6 +208,9 @@ public:
 
   /// For the thread that learns what is committed. Thread-safe; may outlive the log.
   [[nodiscard]] log_publisher publisher() const;
+
+  /// For the thread that looks for damage. Thread-safe; may outlive the log.
+  [[nodiscard]] log_scrubber scrubber() const;
 
   /// Work that makes later appends faster (zero-filled spare segments, sealing old ones). Run it on
   /// any other thread; nothing breaks if nobody does. Thread-safe.

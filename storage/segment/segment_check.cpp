@@ -159,13 +159,19 @@ result<frame_header> header_for(const damaged_range& range, const frame_input& e
 status check_remains(const damaged_range& range, file& store, frame_header& header) {
   frame_header_bytes bytes{};
   const auto count = store.pread(bytes, range.before.end_bytes);
-  if (!count) return {};  // not even readable
   const auto old =
-      decode_frame_header(byte_span(bytes).first(*count), range.where->header.identity);
-  if (!old) return {};
+      decode_frame_header(byte_span(bytes).first(count ? *count : 0), range.where->header.identity);
+  if (!old) {
+    // A committed entry on top of stale ones would hide them from Raft's log matching. A neighbour
+    // of the same term rules that out.
+    const bool same_leader = header.term == range.before.last_term ||
+                             (range.behind && header.term == range.behind->term);
+    if (header.index <= range.committed || same_leader) return {};
+    return misfit(range, "cannot verify that the copy is the damaged entry");
+  }
   header.durable_bytes = old->durable_bytes;
   if (*old == header) return {};
-  return misfit(range, "the copy is another entry than the damaged one was");
+  return misfit(range, "the copy differs from the damaged entry");
 }
 
 }  // namespace
@@ -205,6 +211,19 @@ status replace_frames(env& env, damaged_range& range, std::span<const frame_inpu
   if (auto s = (*store)->sync_data(); !s) return s;
   range = std::move(left);
   return {};
+}
+
+bool restore_store_header(env& env, segment& part) {
+  const std::lock_guard lock(part.handles_mutex);
+  if (part.removed) return false;
+  auto store = env.open(part.store_path, open_mode::read_write);
+  if (!store) return false;
+  std::array<std::byte, k_store_header_bytes> found{};
+  std::array<std::byte, k_store_header_bytes> good{};
+  encode_store_header(part.header, good);
+  if ((*store)->pread(found, 0).ok() && found == good) return false;
+  const byte_span piece(good);
+  return (*store)->pwrite({&piece, 1}, 0).ok() && (*store)->sync_data().ok();
 }
 
 }  // namespace cairn::storage

@@ -29,6 +29,8 @@ struct damaged_range {
   std::optional<frame_header> behind;  ///< that entry; nothing at the end of what is checked
   /// Nothing stands behind the damage: it ends at `end_bytes` or before.
   bool loose_end = false;
+  /// Later entries may be uncommitted here, and so differ from those of other members.
+  log_index committed{~std::uint64_t{0}};
 
   [[nodiscard]] log_index first_index() const { return before.next_index; }
   [[nodiscard]] record_offset first_offset() const { return before.next_offset; }
@@ -91,5 +93,8 @@ private:
 /// io_error, disk_full: not done, or in part; the frames are damaged as before.
 [[nodiscard]] status replace_frames(env& env, damaged_range& range,
                                     std::span<const frame_input> entries);
+
+/// Rewrites the file header from memory if it is damaged. True: it was, and is durable now.
+[[nodiscard]] bool restore_store_header(env& env, segment& part);
 
 }  // namespace cairn::storage

@@ -199,15 +199,24 @@ TEST_CASE("read: an idle port with nobody waiting sets no timer and is told of n
   CHECK(wakes == 0);
 }
 
-TEST_CASE("read: a fault restarts the segment's actor and the client gets the error") {
+TEST_CASE("read: a read error that does not repeat is invisible to the client") {
   backend_world world;
   world.append_now("unlucky");
   world.env.set_reads_cached(false);
   world.env.fail(sim_op::read, 1, errc::io_error);
-  read_answer failed;
-  world.read(failed, 0);
+  read_answer got;
+  world.read(got, 0);
   world.run();
-  CHECK(failed.code() == errc::io_error);
+  CHECK(got.ok());
+  CHECK(world.observer->cold_reads == std::vector{errc::io_error, errc::none});
+}
+
+TEST_CASE("read: the log restarts a segment's actor that has failed") {
+  backend_world world;
+  world.append_now("a");
+  world.env.set_reads_cached(false);
+  caf::anon_send_exit(world.node->directory()->find(record_offset(0)), caf::exit_reason::kill);
+  world.run();
   CHECK(world.node->gate()->segment_restarts.load() == 1);
   read_answer again;
   world.read(again, 0);

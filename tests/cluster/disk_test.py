@@ -4,6 +4,7 @@
 from rig.case import ClusterCase, main, wait_until
 from rig.cluster import Cluster
 from rig.disks import Images, Shims
+from rig.replicas import places_in, stores_of
 
 from harness.history import check
 from harness.http import NotSent, Unknown
@@ -163,65 +164,18 @@ class PowerCut(ClusterCase):
 
 class Rot(ClusterCase):
     args = ("--segment-bytes", "65536")
-    expected_answers = frozenset({("GET", 500)})  # what is damaged is refused, as corruption
 
     def test_a_flipped_bit_in_a_sealed_segment_of_a_follower(self):
-        """It is never served and never spread; the log is never shortened; a new node can take its place."""
+        """It is never served and never spread, and the follower repairs it."""
         self.begin()
         self.load.wait_progress(400, "enough for several segments")
         follower = self.rng.choice(self.cluster.followers())
         self.kill(follower)
-        self.flip_a_bit(follower)
+        place = self.rng.choice(places_in(self.rng.choice(stores_of(follower)[:-1])))
+        place.flip(self.rng.randrange(place.size))
         self.load.wait_progress(50, "appends without it")
-        follower.spawn()
-        started = self.starts_or_refuses(follower)
-        if started:
-            self.load.open(follower)  # what it serves goes through the checker
-            self.load.wait_progress(100, "appends beside the damaged one")
-            self.load.shut(follower)
-        self.note(f"{follower.node_id} with a flipped bit {'serves' if started else 'refuses to start'}")
-        follower.kill()
-        answer = self.cluster.remove(follower.node_id)
-        self.assertEqual(answer.status // 100, 2, answer)
-        new = self.cluster.make()
-        self.cluster.forget(follower)
-        self.load.doors.pop(follower.node_id).stop()
-        new.start()
-        self.cluster.wait_voters([node.node_id for node in self.cluster])
-        self.load.open(new)
+        self.restart(follower)
         self.conclude()
-        damaged = self.load.samples.get(("GET", 500))
-        if damaged:
-            self.assertEqual(damaged.json()["code"], "corruption", damaged)
-
-    def flip_a_bit(self, node):
-        stores = sorted(node.directory.rglob("*.store"))
-        self.assertGreater(len(stores), 2, "no sealed segment")
-        sealed = self.rng.choice(stores[:-1])
-        with open(sealed, "r+b") as file:
-            size = sealed.stat().st_size
-            at = self.rng.randrange(size // 4, size * 3 // 4)
-            file.seek(at)
-            byte = file.read(1)[0] ^ (1 << self.rng.randrange(8))
-            file.seek(at)
-            file.write(bytes([byte]))
-        self.note(f"a bit at {at} of {size} in {sealed.name} of {node.node_id}")
-
-    def starts_or_refuses(self, node):
-        def decided():
-            if not node.alive():
-                return "refused"
-            try:
-                node.wait_listening(1)
-                with node.client(5) as client:
-                    return client.get("/readyz").status == 200 and "serves"
-            except (AssertionError, NotSent, Unknown):
-                return None
-        found = wait_until(decided, 60, f"{node.node_id} starts or refuses")
-        if found == "refused":
-            self.assertNotIn(node.process.returncode, (0, -6, -11), node.output())
-            self.assertRegex(node.output(), r"(?i)(corrupt|damag|checksum)")
-        return found == "serves"
 
 
 if __name__ == "__main__":

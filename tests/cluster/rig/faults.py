@@ -7,14 +7,17 @@ machine lacks is left out, and said. How long each lasts is drawn; no verdict de
 import contextlib
 import os
 import shutil
+import socket
 import unittest
 
 from harness.case import wait_until
+from harness.workload import RECORDS
 
 from .clocks import Clocks, together
-from .cluster import Cluster
+from .cluster import STREAM, Cluster
 from .disks import Images, Shims, sync_directory
 from .network import Network, faulty
+from .replicas import places_of
 
 
 class Faults:
@@ -65,9 +68,10 @@ class Faults:
     def all(self):
         """Names of the faults that are possible here."""
         names = ["kill_leader", "kill_follower", "kill_all", "kill_two", "pause_leader", "pause_follower",
-                 "restart_one"]
+                 "restart_one", "rot", "rot_and_kill", "stalled_readers"]
         if self.network:
-            names += ["leader_alone", "follower_alone", "nobody_hears", "one_way", "chain", "cut_one_pair"]
+            names += ["leader_alone", "follower_alone", "nobody_hears", "one_way", "chain", "cut_one_pair",
+                      "large_packets_lost"]
             if os.path.exists(os.environ.get("CAIRN_NFQDELAY", "")):
                 names += ["bad_links"]
         if self.shims:
@@ -178,6 +182,19 @@ class Faults:
             self.network.ring()
             self.moment(4)
 
+    def large_packets_lost(self):
+        with faulty(self.network):
+            self.network.lose_large(self.number(self.leader()))
+            self.moment(8)
+
+    def stalled_readers(self):
+        request = f"GET {RECORDS} HTTP/1.1\r\nHost: localhost\r\nAccept: text/event-stream\r\n\r\n".encode()
+        address = self.some().http_address
+        with contextlib.ExitStack() as clients:
+            for _ in range(200):
+                clients.enter_context(socket.create_connection(address, 30)).sendall(request)
+            self.moment()
+
     def bad_links(self):
         with faulty(self.network):
             for node in self.case.cluster:
@@ -232,9 +249,26 @@ class Faults:
         ballast.unlink()
         sync_directory(ballast.parent)  # else the next power cut brings it back
 
+    def rot(self, killed=()):
+        """Another committed frame on each node. Reading it must succeed, at the latest when the others are back."""
+        nodes = list(self.case.cluster)
+        end = min(wait_until(lambda: (node.ask(STREAM) or {}).get("next_offset"), 60, "records") for node in nodes)
+        places = [places_of(node) for node in nodes]
+        committed = [offset for offset in places[0] if offset < end][-self.rng.choice((50, 1 << 30)):]
+        offsets = self.rng.sample(committed, min(len(nodes), len(committed)))
+        for known, offset in zip(places, offsets):
+            known[offset].flip(self.rng.randrange(self.rng.choice((64, known[offset].size))))
+        self.kill_and_restart(killed)
+        for node, offset in zip(nodes, offsets):
+            wait_until(lambda: node.ask(f"{RECORDS}/{offset}"), 60, f"{node.node_id} repairs record {offset}")
+
+    def rot_and_kill(self):
+        self.rot(self.rng.choice(([self.some()], list(self.case.cluster))))
+
     def clock_jump(self):
         node = self.some()
-        self.clocks.set(node, self.rng.choice(("+1h", "-1h", "+1d", "-1d", "-5s", "+0s x2", "+0s")))
+        self.clocks.set(node, self.rng.choice(("+1h", "-1h", "+1d", "-1d", "-5s", "+0s x2", "+0s",
+                                               "+365d", "-365d")))
         self.moment(1)
 
 

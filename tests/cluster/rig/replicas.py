@@ -1,8 +1,10 @@
 """What replicas hold on their disks, frame by frame, read without the product's code (docs/formats/segment.md)."""
 
 import hashlib
+import os
 import struct
-from dataclasses import dataclass
+from dataclasses import dataclass, field
+from pathlib import Path
 
 FILE_HEADER_BYTES = 64
 # Without the header's checksum, which belongs to the file, and the durable position, which is that of each node.
@@ -22,6 +24,8 @@ class Frame:
     timestamp: int
     stated_checksum: int
     content: bytes  # a digest of the payload, calculated here
+    size: int = field(default=0, compare=False)
+    position: int = field(default=0, compare=False)
 
     @property
     def next_offset(self):
@@ -50,9 +54,40 @@ def frames_in(data, index, offset):
         if (frame_index, base) != (index, offset) or at + 64 + size > len(data) or kind == 0:
             return
         content = hashlib.blake2b(memoryview(data)[at + 64:at + 64 + size], digest_size=16).digest()
-        yield Frame(index, term, kind, codec, base, count, timestamp, checksum, content)
+        yield Frame(index, term, kind, codec, base, count, timestamp, checksum, content, 64 + size, at)
         index, offset = index + 1, offset + count
         at = (at + 64 + size + 7) // 8 * 8
+
+
+@dataclass(frozen=True)
+class Place:
+    """Where a frame with records is on one disk."""
+
+    path: Path
+    position: int
+    size: int  # of header and payload
+    offset: int  # of its first record
+
+    def flip(self, byte):
+        with open(self.path, "r+b") as file:
+            old = os.pread(file.fileno(), 1, self.position + byte)
+            os.pwrite(file.fileno(), bytes([old[0] ^ 0x55]), self.position + byte)
+            os.fdatasync(file.fileno())
+
+
+def places_in(path):
+    data = path.read_bytes()
+    frames = frames_in(data, *struct.unpack_from("<QQ", data, 24))
+    return [Place(path, frame.position, frame.size, frame.base_offset) for frame in frames if frame.count]
+
+
+def stores_of(node):
+    return sorted(node.directory.rglob("*.store"))
+
+
+def places_of(node):
+    """By the offset of the frame's first record."""
+    return {place.offset: place for path in stores_of(node) for place in places_in(path)}
 
 
 def differences(replicas, end):

@@ -59,8 +59,7 @@ struct member {
       if (name.ends_with(".store")) stores.push_back("/log/" + name);
     }
     REQUIRE(stores.size() > 4);
-    repair = std::make_unique<log_repair>(*store->log().background()->scrubber(), store->reader(),
-                                          config, 0);
+    repair = std::make_unique<log_repair>(store->log().scrubber(), config, 0);
   }
 
   [[nodiscard]] errc read(std::uint64_t offset) const {
@@ -272,4 +271,14 @@ TEST_CASE("repair: a node without others says so") {
   m.repair->look();
   group.settle();
   CHECK(m.repair->verdict({}).code == errc::corruption);
+}
+TEST_CASE("repair: scrubbing restores a damaged file header, which would prevent the next start") {
+  trio group({.scrub_interval_ns = k_second_ns});
+  member& m = group[0];
+  const auto good = m.env.bytes(m.stores[1]);
+  m.env.flip_bit(m.stores[1], 20);
+  for (int i = 0; i < 40; ++i)
+    group.wait(1);
+  CHECK((m.env.bytes(m.stores[1]) == good));
+  CHECK(m.events.size() == 1);
 }

@@ -36,7 +36,7 @@ struct sound_log {
   }
 
   std::vector<storage::damaged_range> damage(log_index from = log_index(1)) {
-    auto check = h.log().background()->scrubber()->check(from);
+    auto check = h.log().scrubber().check(from);
     REQUIRE(check.ok());
     REQUIRE(*check != nullptr);
     while (!(*check)->step(100)) {
@@ -61,7 +61,7 @@ struct sound_log {
     std::vector<storage::frame_input> frames;
     for (auto index = range.first_index(); index < range.end_index; index = index.next())
       frames.push_back(copy(index));
-    return h.log().background()->scrubber()->replace(range, frames);
+    return h.log().scrubber().replace(range, frames);
   }
 
   /// What differs on purpose: "durable bytes" of rewritten frames whose header was lost.
@@ -79,7 +79,7 @@ TEST_CASE("segment check: a sound log has no damage, in no segment") {
   sound_log log;
   for (const auto& part : log.h.log().segments())
     CHECK(log.damage(part.base_index).empty());
-  CHECK(*log.h.log().background()->scrubber()->check(log.h.log().next_index()) == nullptr);
+  CHECK(*log.h.log().scrubber().check(log.h.log().next_index()) == nullptr);
 }
 
 TEST_CASE("segment check: each flipped byte is found and mended, and the log reads as before") {
@@ -127,7 +127,7 @@ TEST_CASE("segment check: neighbours are one range, and may be replaced one afte
   const auto first = damage[0].first_index();
   REQUIRE(damage[0].end_index > first.next());
   const std::vector one{log.copy(first)};
-  REQUIRE(log.h.log().background()->scrubber()->replace(damage[0], one).ok());
+  REQUIRE(log.h.log().scrubber().replace(damage[0], one).ok());
   CHECK(damage[0].first_index() == first.next());
   CHECK_FALSE(damage[0].done());
   REQUIRE(log.mend(damage[0]).ok());
@@ -155,7 +155,7 @@ TEST_CASE("segment check: a copy that does not fit changes nothing") {
   const auto refused = [&](auto spoil) {
     auto frame = log.copy(range.first_index());
     spoil(frame);
-    const auto mended = log.h.log().background()->scrubber()->replace(range, {&frame, 1});
+    const auto mended = log.h.log().scrubber().replace(range, {&frame, 1});
     CHECK(mended.code() == errc::invalid_argument);
     CHECK(mended.error().detail.find(log.stores[0]) != std::string::npos);
     CHECK(log.env.bytes(log.stores[0]) == damaged);

@@ -1,0 +1,76 @@
+// Repairs a log that does not open, before the other actors start.
+
+#include "actors/cluster/roster.hpp"
+#include "apps/node/node_actors.hpp"
+#include "storage/log/damaged_log.hpp"
+
+#include <caf/scoped_actor.hpp>
+#include <caf/send.hpp>
+
+namespace cairn::apps {
+
+namespace {
+
+constexpr std::chrono::milliseconds k_repair_pause{100};
+/// For members that may have a good copy. They may be starting, too.
+constexpr std::chrono::seconds k_repair_patience{30};
+
+}  // namespace
+
+actors::repair_actor_config node_actors::repair_config(
+    storage::log_scrubber scrubber, std::shared_ptr<const storage::log_reader> reader) const {
+  const auto interval_ns = std::chrono::nanoseconds(config_.scrub_interval).count();
+  return {.env = &env_,
+          .hub = config_.hub,
+          .parent = node_ ? node_.id() : 0,
+          .cluster_id = config_.cluster_id,
+          .log_name = config_.log.name,
+          .self = raft::node_id(config_.self.number),
+          .scrubber = std::move(scrubber),
+          .reader = std::move(reader),
+          .repair = {.scrub_interval_ns = static_cast<std::uint64_t>(interval_ns)},
+          .gate = gate_,
+          .events = config_.events};
+}
+
+status node_actors::repair_log(const std::vector<log_index>& suspects, const error& why) {
+  const bool damage = why.code == errc::corruption || why.code == errc::io_error;
+  if (!damage || suspects.empty() || config_.hub == nullptr || !config_.pause) return why;
+  auto log =
+      storage::read_damaged_log(env_, config_.log.directory, config_.log.log.log_id, suspects);
+  if (!log || log->configs.empty()) return why;
+  auto members = raft::decode_configuration(log->configs.back().payload);
+  if (!members || members->members().size() < 2) return why;
+  const auto context = actors::context_of(*members);
+  if (!context) return why;
+  log_warning(log_component::log)
+      .say("{}. Asking the other members for a good copy, for up to {} s.", why.detail,
+           k_repair_patience.count());
+  for (const auto& member : actors::current_members(*members, *context)) {
+    if (member.number != config_.self.number) config_.hub->connect(member.node_id, member.peer);
+  }
+  if (!config_.pause(k_repair_pause)) return why;  // usually enough for the links
+
+  const std::uint64_t repaired_before = gate_->repaired_entries;
+  auto config = repair_config(log->scrubber, log->reader);
+  config.repair.scrub_interval_ns = 0;
+  const auto repair = system_.spawn<actors::repair_actor, caf::detached>(std::move(config));
+  caf::anon_send(repair, actors::raft_changed{
+                             {}, std::make_shared<const raft::configuration>(*std::move(members))});
+  caf::scoped_actor self{system_};
+  actors::repair_result left;
+  auto pauses = k_repair_patience / k_repair_pause;
+  do {
+    self->request(repair, caf::infinite, actors::await_repair{})
+        .receive([&](const actors::repair_result& answer) { left = answer; },
+                 [&](const caf::error& failed) {
+                   left = {errc::internal, caf::to_string(failed)};
+                 });
+  } while (left.code == errc::unavailable && --pauses > 0 && config_.pause(k_repair_pause));
+  caf::anon_send_exit(repair, caf::exit_reason::user_shutdown);
+  self->wait_for(repair);
+  if (gate_->repaired_entries > repaired_before) return {};
+  return left.code == errc::none ? why : error{why.code, left.detail};
+}
+
+}  // namespace cairn::apps

@@ -1,0 +1,120 @@
+// Bytes that rot under running nodes, several at once, and come back from the others.
+
+#include "actors/wire/repair_codec.hpp"
+#include "apps/sim/world.hpp"
+
+#include <algorithm>
+
+namespace cairn::sim {
+namespace {
+
+constexpr std::uint64_t k_look_ns = 200 * k_ns_per_ms;
+constexpr actors::repair_config k_repair{.scrub_interval_ns = 5 * k_ns_per_s,
+                                         .answer_timeout_ns = k_ns_per_s,
+                                         .retry_ns = 2 * k_ns_per_s};
+
+}  // namespace
+
+bool world::has_good_copy(log_index entry, std::uint64_t but) const {
+  for (std::uint64_t i = 0; i < machines_.size(); ++i) {
+    const machine& m = *machines_[i];
+    if (i == but || m.durable.find(entry) == nullptr || m.status.visible < entry) continue;
+    if (std::ranges::none_of(m.rot, [&](const auto& bit) { return bit.entry == entry; })) {
+      return true;
+    }
+  }
+  return false;
+}
+
+void world::rot() {
+  const std::uint64_t index = any_machine();
+  machine& m = *machines_[index];
+  if (!m.up() || m.paused || !m.repair) return;
+  const auto scrubber = m.store->log().scrubber();
+  if (scrubber.last_index().value() == 0) return;
+  const log_index wanted(1 + random_.below(scrubber.last_index().value()));
+  const bool rotten = std::ranges::any_of(m.rot, [&](const auto& b) { return b.entry == wanted; });
+  if (rotten || !has_good_copy(wanted, index)) return;
+  auto check = scrubber.check(wanted);
+  if (!check || !*check) return;
+  while (!(*check)->step(k_mib_bytes)) {
+  }
+  // With damage in the segment already, entries are not counted one by one.
+  if (!(*check)->damage().empty()) return;
+  const auto& part = *(*check)->where();
+  const std::uint64_t number = wanted.since(part.header.base_index);
+  if (number >= (*check)->entries().size()) return;
+  const auto entries = std::span((*check)->entries()).subspan(number);
+  const std::uint64_t begin = entries[0].position;
+  // In the header or in the payload; never in the padding, which means nothing.
+  const bool payload = entries.size() > 1 && entries[1].position > begin + 80;
+  const std::uint64_t size = storage::k_frame_header_bytes + (payload ? 8 : 0);
+  m.rot.push_back({wanted, part.store_path, begin + random_.below(size),
+                   static_cast<unsigned>(random_.below(8))});
+  const rotten_bit& bit = m.rot.back();
+  m.disk.flip_bit(bit.path, bit.position, bit.bit);
+  note(index, "a bit rots: entry, position", wanted.value(), bit.position);
+}
+
+void world::flip_rot(machine& m) {
+  for (const rotten_bit& bit : m.rot) {
+    if (m.disk.exists(bit.path)) m.disk.flip_bit(bit.path, bit.position, bit.bit);
+  }
+}
+
+void world::begin_repair(std::uint64_t index) {
+  if (swarm_.rot_ms == 0) return;
+  machine& m = *machines_[index];
+  m.repair = std::make_unique<actors::log_repair>(m.store->log().scrubber(), k_repair, index);
+  std::vector<raft::node_id> others;
+  for (const auto& other : machines_) {
+    if (other->node != m.node) others.push_back(other->node);
+  }
+  m.repair->set_peers(std::move(others));
+  repair_later(index);
+}
+
+void world::repair_later(std::uint64_t index) {
+  on_machine(index, k_look_ns, [this, index](machine&) {
+    drive_repair(index);
+    repair_later(index);
+  });
+}
+
+void world::drive_repair(std::uint64_t index) {
+  machine& m = *machines_[index];
+  m.repair->set_time(m.disk.monotonic_ns());
+  m.repair->look();
+  while (m.repair->work()) {
+  }
+  const actors::repair_effects out = m.repair->take();
+  for (const actors::repair_event& event : out.events) {
+    note(index, actors::affected(event), static_cast<std::uint64_t>(event.what),
+         event.first_index.value(), event.entries);
+    if (event.what != actors::repair_event::kind::repaired) continue;
+    std::erase_if(m.rot, [&](const rotten_bit& bit) {
+      return bit.entry >= event.first_index && bit.entry < event.first_index.plus(event.entries);
+    });
+  }
+  for (const auto& [to, request] : out.requests) {
+    wire::envelope_parts parts = wire::encode_repair(request);
+    net_.send({index, to.value() - 1, parts.kind, std::move(parts.head), std::move(parts.body)});
+  }
+}
+
+void world::deliver_repair(const packet& p, machine& m) {
+  if (!m.repair) return;
+  if (p.kind == actors::peer_kind::request) {
+    const auto request = wire::decode_repair(p.head, p.body);
+    if (!request) return fail(p.to, "a repair request does not decode: " + request.error().detail);
+    auto parts = wire::encode_repair_answer(actors::answer_repair(*m.store->reader(), *request));
+    return net_.send({p.to, p.from, parts.kind, std::move(parts.head), std::move(parts.body)});
+  }
+  const auto answer = wire::decode_repair_answer(p.head, p.body);
+  if (!answer) return fail(p.to, "a repair answer does not decode: " + answer.error().detail);
+  m.repair->set_time(m.disk.monotonic_ns());
+  m.repair->receive(raft::node_id(p.from + 1), *answer);
+  drive_repair(p.to);
+}
+
+}  // namespace cairn::sim

@@ -1,0 +1,34 @@
+#pragma once
+// Access to a log that does not open because frames are damaged: enough to repair it, and to give
+// other members the entries that they need for their own repair.
+
+#include "storage/base/ids.hpp"
+#include "storage/base/result.hpp"
+#include "storage/files/env.hpp"
+#include "storage/log/config_file.hpp"
+#include "storage/log/log_reader.hpp"
+#include "storage/log/log_scrubber.hpp"
+
+#include <cstdint>
+#include <memory>
+#include <span>
+#include <string>
+#include <vector>
+
+namespace cairn::storage {
+
+struct damaged_log {
+  /// For all durable entries, committed or not.
+  log_scrubber scrubber;
+  /// What is known to be committed.
+  std::shared_ptr<const log_reader> reader;
+  std::vector<stored_config> configs;  ///< ascending
+};
+
+/// `suspects`: base indexes of the segments to check. The log must not be open. corruption,
+/// io_error: a file header or metadata file is unusable.
+[[nodiscard]] result<damaged_log> read_damaged_log(env& env, const std::string& directory,
+                                                   std::uint64_t log_id,
+                                                   std::span<const log_index> suspects);
+
+}  // namespace cairn::storage
