@@ -43,6 +43,7 @@
 
 #include <caf/actor.hpp>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <string>
 #include <vector>
@@ -281,8 +282,9 @@ struct raft_report {
   std::uint64_t open_appends = 0;
   std::uint64_t queued_bytes = 0;
   std::uint64_t queued_bytes_max = 0;
-  std::vector<election_report> elections{};  ///< the last few, newest last
-  std::vector<wrong_clock> wrong_clocks{};   ///< as the leader knows them
+  std::vector<election_report> elections{};                         ///< the last few, newest last
+  std::map<raft::election_cause, std::uint64_t> election_counts{};  ///< since the start
+  std::vector<wrong_clock> wrong_clocks{};                          ///< as the leader knows them
 };
 
 // --- the cluster ---------------------------------------------------------------------------------

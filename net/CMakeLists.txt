@@ -26,7 +26,7 @@ cairn_library(net_http
     http/json_out.cpp http/problem.cpp http/query.cpp http/request.cpp http/request_parser.cpp
     http/response_reader.cpp http/rfc3339.cpp http/router.cpp http/status.cpp http/target.cpp
     http/trace_context.cpp http/web_access.cpp
-  DEPS cairn::base fmt::fmt)
+  DEPS cairn::base fmt::fmt simdjson::simdjson)
 
 cairn_library(net
   SRCS server/gateway.cpp server/exchange.cpp server/http_metrics.cpp server/listener.cpp

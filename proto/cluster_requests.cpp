@@ -145,7 +145,7 @@ result<cluster_answer> decode_cluster_answer(byte_span bytes) {
   if (!wire::parse(bytes, message)) return bad("not a ClusterAnswer");
   if (message.code() > k_errc_max) return bad(fmt::format("code is {}", message.code()));
   cluster_answer out{.id = message.id(),
-                     .code = static_cast<errc>(message.code()),
+                     .code = errc_of(message.code()),
                      .detail = message.detail(),
                      .final = message.final(),
                      .cluster_id = message.cluster_id(),

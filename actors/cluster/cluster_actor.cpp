@@ -228,13 +228,13 @@ void cluster_state::announced(const proto::cluster_answer& answer) {
   if (!answer.final) return;
   if (answer.code == errc::not_found) return set_removed(answer.detail);
   const auto reason = "the cluster does not accept this node as a member: " + answer.detail;
-  if (config_.view->unready() == reason) return;
+  if (*config_.view->unready.get() == reason) return;
   events_.error(event_kind::fault)
       .say(
           "{}. This node still serves reads, is not ready (see /readyz) and keeps retrying. If its "
           "data directory was replaced, join with a new --node-id.",
           reason);
-  config_.view->set_unready(reason);
+  config_.view->unready.set(reason);
 }
 
 // Report this only when the configuration is durable here, because the data directory then records
@@ -259,7 +259,7 @@ void cluster_state::set_removed(const std::string& why) {
           "this node was removed from its cluster. It still serves reads of its existing records; "
           "stop it when you no longer need them. {}",
           why);
-  config_.view->set_unready("this node was removed from its cluster");
+  config_.view->unready.set("this node was removed from its cluster");
   for (const auto& [node, address] : connected_)
     config_.hub->forget(node);
   connected_.clear();

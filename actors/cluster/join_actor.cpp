@@ -2,6 +2,7 @@
 
 #include "actors/wire/envelope_parts.hpp"
 #include "storage/base/log_line.hpp"
+#include "storage/base/text.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>
@@ -114,7 +115,7 @@ void join_state::asked(const peer_envelope& envelope) {
     // Strangers may send many invitations, so log only the first.
     const bool first = std::find(to_ask_.begin(), to_ask_.end(), envelope.sender) == to_ask_.end();
     if (first) {
-      const auto sender = wire::clean_text(envelope.sender);
+      const auto sender = clean_text(envelope.sender);
       log_info(log_component::cluster).field("peer", sender).say("invited by node {}", sender);
       to_ask_.push_front(envelope.sender);
       linked_.insert(envelope.sender);

@@ -3,6 +3,7 @@
 #include "actors/cluster/roster.hpp"
 #include "actors/wire/swim_codec.hpp"
 #include "storage/base/log_line.hpp"
+#include "storage/base/text.hpp"
 
 #include <algorithm>
 #include <chrono>
@@ -15,7 +16,7 @@ namespace {
 // Cleaned like on the wire (wire/swim_codec.hpp), so that all nodes see the same text.
 swim::member_info cleaned(swim::member_info info) {
   for (auto* text : {&info.peer, &info.http, &info.grpc, &info.version, &info.zone}) {
-    *text = wire::clean_text(*text);
+    *text = clean_text(*text);
     if (text->size() > swim::k_text_bytes_max) text->resize(swim::k_text_bytes_max);
   }
   return info;
@@ -87,7 +88,7 @@ void membership_state::receive(const peer_envelope& envelope) {
 
 void membership_state::refuse(const peer_envelope& envelope, const std::string& why) {
   ++counters_.refused;
-  config_.view->set(counters_);
+  config_.view->counters.set(counters_);
   report_ignored_message(events_, envelope.sender, why);
 }
 
@@ -173,7 +174,7 @@ void membership_state::tell(const swim::member_changed& change) {
 }
 
 void membership_state::tell_event(const link_changed& change) {
-  const auto node = wire::clean_text(change.node);
+  const auto node = clean_text(change.node);
   auto event = events_.at(change.up ? log_level::info : log_level::warning, event_kind::link)
                    .field("node", node)
                    .field("state", change.up ? "up" : "down")
@@ -200,7 +201,7 @@ void membership_state::tell_reachable() {
 void membership_state::publish() {
   counters_.core = core_.counted();
   counters_.health_score = core_.health_score();
-  config_.view->set(counters_);
+  config_.view->counters.set(counters_);
   if (published_version_ == core_.members().version()) return;
   published_version_ = core_.members().version();
   membership_report report;

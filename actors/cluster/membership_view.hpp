@@ -3,11 +3,10 @@
 
 #include "actors/swim/core.hpp"
 #include "storage/base/ids.hpp"
+#include "storage/base/latest.hpp"
 
 #include <memory>
-#include <mutex>
 #include <string>
-#include <utility>
 #include <vector>
 
 namespace cairn::actors {
@@ -43,32 +42,8 @@ struct membership_counters {
 };
 
 /// Thread-safe.
-class membership_view {
-public:
-  void set(membership_report report) {
-    auto next = std::make_shared<const membership_report>(std::move(report));
-    const std::lock_guard lock(mutex_);
-    report_ = std::move(next);
-  }
-  /// Never null.
-  [[nodiscard]] std::shared_ptr<const membership_report> get() const {
-    const std::lock_guard lock(mutex_);
-    return report_;
-  }
-
-  void set(const membership_counters& counters) {
-    const std::lock_guard lock(mutex_);
-    counters_ = counters;
-  }
-  [[nodiscard]] membership_counters counters() const {
-    const std::lock_guard lock(mutex_);
-    return counters_;
-  }
-
-private:
-  mutable std::mutex mutex_;
-  std::shared_ptr<const membership_report> report_ = std::make_shared<const membership_report>();
-  membership_counters counters_;
+struct membership_view : latest<membership_report> {
+  latest<membership_counters> counters;
 };
 
 }  // namespace cairn::actors

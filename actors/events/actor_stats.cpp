@@ -34,14 +34,4 @@ actor_report actor_stats::report(std::uint64_t id, std::uint64_t mailbox, std::s
           .events = {}};
 }
 
-std::string utc_text(unix_ms time_ms) {
-  const auto ms = (time_ms % 1000 + 1000) % 1000;
-  const std::time_t seconds = (time_ms - ms) / 1000;
-  std::tm parts{};
-  if (gmtime_r(&seconds, &parts) == nullptr) return fmt::format("{} ms", time_ms);
-  return fmt::format("{:04}-{:02}-{:02}T{:02}:{:02}:{:02}.{:03}Z", parts.tm_year + 1900,
-                     parts.tm_mon + 1, parts.tm_mday, parts.tm_hour, parts.tm_min, parts.tm_sec,
-                     ms);
-}
-
 }  // namespace cairn::actors

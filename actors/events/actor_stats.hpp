@@ -68,7 +68,4 @@ private:
   std::optional<std::uint64_t> thread_since_ns_;  // CPU time of the thread when the actor got it
 };
 
-/// `2026-01-31T12:00:00.123Z`.
-[[nodiscard]] std::string utc_text(unix_ms time_ms);
-
 }  // namespace cairn::actors

@@ -1,6 +1,6 @@
 #include "actors/events/node_events.hpp"
 
-#include "actors/wire/envelope_parts.hpp"
+#include "storage/base/text.hpp"
 
 #include <algorithm>
 
@@ -171,7 +171,7 @@ void report_ignored_message(const event_source& events, std::string_view sender,
                             std::string_view why) {
   events.warning(event_kind::fault)
       .sparsely()
-      .field("node", wire::clean_text(sender))
+      .field("node", clean_text(sender))
       .say(
           "ignoring a message from another node: {}. If this continues, check that all nodes run "
           "the same version and belong to the same cluster.",

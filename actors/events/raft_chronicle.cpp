@@ -79,6 +79,7 @@ election_report& raft_chronicle::record_of(const raft::election_step& step) {
   }
   if (elections_.size() == k_elections_max) elections_.pop_front();
   auto& fresh = elections_.emplace_back();
+  ++election_counts_[step.cause];
   fresh.term = step.term;
   fresh.time_ms = clock_->now_ms();
   fresh.cause = step.cause;
@@ -343,6 +344,7 @@ void raft_chronicle::fill(raft_report& report, raft::node_id vote) const {
   }
   const bool follows = report.lead.leader != raft::k_nobody && report.lead.leader != number_;
   report.last_contact_ms = follows ? silence_ms(report.lead.leader) : k_unknown;
+  report.election_counts = election_counts_;
   report.elections.assign(elections_.begin(), elections_.end());
 }
 

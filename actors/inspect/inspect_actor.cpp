@@ -3,6 +3,7 @@
 #include "actors/inspect/inspect_question.hpp"
 #include "actors/wire/envelope_parts.hpp"
 #include "storage/base/log_line.hpp"
+#include "storage/base/text.hpp"
 
 #include <algorithm>
 #include <caf/send.hpp>
@@ -107,7 +108,7 @@ void inspect_state::receive_answer(const peer_envelope& envelope) {
 void inspect_state::refuse(const peer_envelope& envelope, const std::string& why) {
   ++refused_;
   report_ignored_message({config_.events, log_component::inspect, "inspect"}, envelope.sender,
-                         wire::clean_text(why));
+                         clean_text(why));
 }
 
 void inspect_state::link_told(const link_changed& change) {
@@ -160,7 +161,7 @@ void inspect_state::pass_on(std::uint64_t ticket) {
     return fail(
         ticket, errc::not_found,
         fmt::format("the question for node {} reached {} after it was already forwarded once",
-                    wire::clean_text(node), config_.node_id));
+                    clean_text(node), config_.node_id));
   }
   const auto link = links_.find(node);
   const bool up = link != links_.end() && link->second.up;
@@ -169,7 +170,7 @@ void inspect_state::pass_on(std::uint64_t ticket) {
                                   [&](const auto& one) { return one.node == node; });
   if (!member && !up) {
     return fail(ticket, errc::not_found,
-                fmt::format("unknown node '{}'; {}", wire::clean_text(node), members_line()));
+                fmt::format("unknown node '{}'; {}", clean_text(node), members_line()));
   }
   auto question = open.what;
   question.set_id(ticket);

@@ -2,6 +2,7 @@
 
 #include "actors/recorder/describe.hpp"
 #include "actors/wire/envelope_parts.hpp"
+#include "storage/base/text.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>
@@ -9,8 +10,6 @@
 
 namespace cairn::actors {
 namespace {
-
-using wire::clean_text;
 
 std::string node_of(const cluster_report& cluster, raft::node_id number) {
   if (number == raft::k_nobody) return {};

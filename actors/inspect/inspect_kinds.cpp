@@ -3,6 +3,7 @@
 #include "actors/inspect/inspect_facts.hpp"
 #include "actors/inspect/inspect_question.hpp"
 #include "actors/wire/envelope_parts.hpp"
+#include "storage/base/text.hpp"
 
 #include <caf/send.hpp>
 #include <fmt/format.h>
@@ -43,7 +44,7 @@ void inspect_state::answer_here(std::uint64_t ticket) {
 bool inspect_state::needs_log(std::uint64_t ticket) {
   const auto& log = open_.at(ticket).what.log();
   if (!log.empty() && log != config_.log) {
-    fail(ticket, errc::not_found, fmt::format("unknown log '{}'", wire::clean_text(log)));
+    fail(ticket, errc::not_found, fmt::format("unknown log '{}'", clean_text(log)));
     return true;
   }
   if (config_.raft) return false;
@@ -78,12 +79,12 @@ void inspect_state::node_facts(std::uint64_t ticket) {
     for (auto& why : config_.gate->unready_reasons(now_ns()))
       facts.add_unready(std::move(why));
   }
-  if (auto why = config_.cluster ? config_.cluster->unready() : std::string(); !why.empty()) {
+  if (auto why = config_.cluster ? *config_.cluster->unready.get() : std::string(); !why.empty()) {
     facts.add_unready(std::move(why));
   }
   for (const auto& [node, link] : links_) {
     auto& one = *facts.add_links();
-    one.set_node(wire::clean_text(node));
+    one.set_node(clean_text(node));
     one.set_up(link.up);
     one.set_address(link.address);
     one.set_since_ms(link.since_ms);

@@ -1,6 +1,7 @@
 // Converts the RaftActor's report for operators.
 #include "actors/inspect/inspect_facts.hpp"
 #include "actors/wire/envelope_parts.hpp"
+#include "storage/base/text.hpp"
 
 #include <algorithm>
 #include <array>
@@ -8,8 +9,6 @@
 namespace cairn::actors {
 
 namespace {
-
-using wire::clean_text;
 
 std::string_view role_of(const raft_report& report) {
   constexpr std::array<std::string_view, 4> names{"follower", "pre-candidate", "candidate",

@@ -161,7 +161,7 @@ void trace_state::seen(std::uint64_t ticket, const entry_timeline& timeline) {
 // The record is stored; without the leader's answer the trace has fewer steps.
 void trace_state::ask_leader(std::uint64_t ticket) {
   open_trace& open = open_.at(ticket);
-  const std::string leader = config_.view->get().leader;
+  const std::string leader = config_.view->get()->leader;
   const auto now_ns = config_.env->monotonic_ns();
   const auto left_ms = (open.give_up_ns - std::min(open.give_up_ns, now_ns)) / 1'000'000;
   const auto merge = [this, ticket, leader](const v1::InspectAnswer* answer,

@@ -144,7 +144,7 @@ void raft_state::tick() {
   watch_flow();
   chronicle_.backpressure(config_.gate->refused_appends(), config_.gate->queued_bytes(),
                           config_.gate->queued_bytes_max());
-  config_.view->set_report(std::make_shared<const raft_report>(report()));
+  config_.view->report.set(report());
   if (closing_ && !log_closing_ && config_.env->monotonic_ns() >= close_by_ns_) {
     replica_.abandon("the node is shutting down");
   }

@@ -1,6 +1,7 @@
 #include "actors/node/node_actor.hpp"
 
 #include "storage/base/log_line.hpp"
+#include "storage/base/text.hpp"
 
 #include <fmt/format.h>
 

@@ -3,6 +3,7 @@
 #include "actors/wire/head.hpp"
 #include "proto/append_stamp.hpp"
 #include "proto/cairn/v1/peer.pb.h"
+#include "storage/base/text.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>

@@ -72,12 +72,4 @@ status check_sizes(const shared_bytes& head, const shared_bytes& body) {
   return {};
 }
 
-std::string clean_text(std::string_view text) {
-  std::string clean(text.substr(0, k_detail_bytes_max));
-  for (char& c : clean) {
-    if (c < ' ' || c > '~') c = '?';
-  }
-  return clean;
-}
-
 }  // namespace cairn::wire

@@ -79,8 +79,4 @@ private:
 /// invalid_argument: the head or the body is beyond its limit.
 [[nodiscard]] status check_sizes(const shared_bytes& head, const shared_bytes& body);
 
-/// `text` as a Protobuf string that a peer takes: cut to k_detail_bytes_max, UTF-8, without
-/// control characters (others are replaced by '?').
-[[nodiscard]] std::string clean_text(std::string_view text);
-
 }  // namespace cairn::wire

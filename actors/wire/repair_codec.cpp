@@ -3,6 +3,7 @@
 #include "actors/raft/messages.hpp"
 #include "actors/wire/entry_codec.hpp"
 #include "actors/wire/head.hpp"
+#include "storage/base/text.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>

@@ -2,6 +2,7 @@
 
 #include "actors/wire/head.hpp"
 #include "proto/cairn/v1/peer.pb.h"
+#include "storage/base/text.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>

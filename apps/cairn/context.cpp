@@ -1,5 +1,7 @@
 #include "apps/cairn/context.hpp"
 
+#include "storage/files/write_all.hpp"
+
 #include <algorithm>
 #include <array>
 #include <cerrno>
@@ -123,16 +125,10 @@ void output::write(std::string_view text) {
 }
 
 void output::flush() {
-  std::string_view rest = buffer_;
-  while (!rest.empty()) {
-    const auto written = ::write(descriptor_, rest.data(), rest.size());
-    if (written < 0 && errno == EINTR) continue;
-    if (written < 0) {
-      // Reached only if the parent process made us ignore SIGPIPE.
-      if (errno != EPIPE) print_error(fmt::format("standard output: {}", std::strerror(errno)));
-      std::_Exit(exit_failed);
-    }
-    rest.remove_prefix(static_cast<std::size_t>(written));
+  if (const int code = write_all(descriptor_, buffer_); code != 0) {
+    // EPIPE happens only if the parent process made us ignore SIGPIPE.
+    if (code != EPIPE) print_error(fmt::format("standard output: {}", std::strerror(code)));
+    std::_Exit(exit_failed);
   }
   buffer_.clear();
 }

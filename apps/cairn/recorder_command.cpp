@@ -1,6 +1,8 @@
 #include "actors/recorder/dump.hpp"
 #include "apps/cairn/commands.hpp"
 #include "apps/cairn/replay_printer.hpp"
+#include "storage/base/text.hpp"
+#include "storage/files/write_all.hpp"
 
 #include <cerrno>
 #include <cstring>
@@ -34,16 +36,7 @@ std::string write_file(const std::string& path, const std::string& bytes, bool f
     return errno == EEXIST ? "file exists; use --force to replace it"
                            : std::string(std::strerror(errno));
   }
-  std::size_t done = 0;
-  int code = 0;
-  while (done < bytes.size() && code == 0) {
-    const ssize_t got = ::write(file, bytes.data() + done, bytes.size() - done);
-    if (got > 0) {
-      done += static_cast<std::size_t>(got);
-    } else if (got == 0 || errno != EINTR) {
-      code = got == 0 ? EIO : errno;
-    }
-  }
+  int code = write_all(file, bytes);
   if (::close(file) != 0 && code == 0) code = errno;
   if (code == 0) return {};
   if (!force) ::unlink(path.c_str());
@@ -76,8 +69,8 @@ int run_save(const recorder_options& options, const global_options& global) {
   std::uint64_t steps = 0;
   for (const actors::dump_chunk& chunk : dump->chunks)
     steps += chunk.steps.size();
-  fmt::print("{}: {} steps of node {} since {} UTC, {}\n", options.file, with_commas(steps),
-             dump->head.identity.node, utc_text(dump->chunks.front().began_ms * 1000),
+  fmt::print("{}: {} steps of node {} since {}, {}\n", options.file, with_commas(steps),
+             dump->head.identity.node, utc_text(dump->chunks.front().began_ms),
              human_bytes(static_cast<double>(bytes->size())));
   return exit_ok;
 }

@@ -1,6 +1,7 @@
 #include "apps/cairn/replay_printer.hpp"
 
 #include "proto/cluster_context.hpp"
+#include "storage/base/text.hpp"
 
 #include <algorithm>
 #include <array>
@@ -52,15 +53,6 @@ std::string since_text(std::uint64_t us) {
 
 }  // namespace
 
-std::string utc_text(std::int64_t unix_us) {
-  const std::time_t seconds = static_cast<std::time_t>(unix_us / 1'000'000);
-  std::tm utc{};
-  gmtime_r(&seconds, &utc);
-  std::array<char, 32> text{};
-  std::strftime(text.data(), text.size(), "%Y-%m-%d %H:%M:%S", &utc);
-  return fmt::format("{}.{:03}", text.data(), unix_us % 1'000'000 / 1000);
-}
-
 void node_names::learn(const raft::core& core) {
   for (const auto& item : core.configs().items()) {
     const auto context = proto::decode_cluster_context(item.config.context.span());
@@ -83,9 +75,9 @@ void replay_printer::head(const actors::replay& run) {
   const actors::dump_chunk& first = dump_.chunks.front();
   out_.write(fmt::format("node {}, log {}, cluster {}, cairnd {}\n", head.identity.node,
                          head.identity.log, head.identity.cluster_id, head.identity.version));
-  out_.write(fmt::format("written {} UTC: {}\n", utc_text(head.written_ms * 1000), head.reason));
-  out_.write(fmt::format("{} steps, starting at {} UTC; a tick is {} ms\n",
-                         with_commas(run.step_count()), utc_text(first.began_ms * 1000),
+  out_.write(fmt::format("written {}: {}\n", utc_text(head.written_ms), head.reason));
+  out_.write(fmt::format("{} steps, starting at {}; a tick is {} ms\n",
+                         with_commas(run.step_count()), utc_text(first.began_ms),
                          head.identity.tick_ns / 1'000'000));
   out_.write(fmt::format("initial state: {}\n\n", state_line(run.core().status(), names_)));
 }
@@ -122,7 +114,8 @@ void replay_printer::print(const actors::replay_step& step,
   }
   const std::string what = step.recorded->in ? actors::describe_input(*step.recorded->in, names_)
                                              : std::string("(continued)");
-  out_.write(fmt::format("{:>7}  {}  {:>11}  {}\n", step.number, utc_text(step.unix_us).substr(11),
+  out_.write(fmt::format("{:>7}  {}  {:>11}  {}\n", step.number,
+                         utc_text(step.unix_us / 1000).substr(11, 12),
                          since_text(step.since_last_us), what));
   for (const actors::explained_change& change : why)
     out_.write(fmt::format("           => {}\n", change.text));
@@ -187,7 +180,8 @@ void replay_printer::nothing_shown(std::uint64_t step_count, std::optional<std::
   if (first_us) {
     const std::string_view what =
         show_ == replay_show::elections ? "is about leadership" : "changed anything";
-    why = fmt::format("no step from {} to {} UTC {}", utc_text(*first_us), utc_text(last_us), what);
+    why = fmt::format("no step from {} to {} {}", utc_text(*first_us / 1000),
+                      utc_text(last_us / 1000), what);
   }
   const std::string text = step_count == 0 ? fmt::format("nothing to show: {}\n", there)
                                            : fmt::format("nothing to show: {}; {}\n", why, there);

@@ -61,7 +61,4 @@ private:
   bool shown_ = false;
 };
 
-/// "2026-11-23 07:25:01.512".
-[[nodiscard]] std::string utc_text(std::int64_t unix_us);
-
 }  // namespace cairn::cli

@@ -57,14 +57,14 @@ int failed(const char* what, const error& why) {
   return why.code == errc::invalid_argument ? k_exit_bad_configuration : k_exit_failed;
 }
 
-result<std::unique_ptr<node_peer_hub>> start_hub(const node_config& config,
-                                                 const data_directory& data,
-                                                 std::shared_ptr<const shared_text> cluster_id,
-                                                 std::shared_ptr<node_registry> registry) {
+result<std::unique_ptr<node_peer_hub>> start_hub(
+    const node_config& config, const data_directory& data,
+    std::shared_ptr<const latest<std::string>> cluster_id,
+    std::shared_ptr<node_registry> registry) {
   peer_hub_config hub;
   hub.node_id = config.node_id;
   hub.data_id = data.identity().data_id;
-  hub.cluster_id = [cluster_id] { return cluster_id->get(); };
+  hub.cluster_id = [cluster_id] { return *cluster_id->get(); };
   hub.listen_host = config.peer.host;
   hub.listen_port = config.peer.port;
   if (!config.advertise_host.empty()) hub.advertise = advertised(config, config.peer);
@@ -190,8 +190,9 @@ struct running_node {
   end_signal end;
   std::unique_ptr<storage::env> env = storage::make_posix_env();
   unix_ms started_ms = env->now_ms();
-  std::shared_ptr<shared_text> cluster_id = std::make_shared<shared_text>();
-  std::shared_ptr<shared_text> http = std::make_shared<shared_text>();  ///< where it listens
+  std::shared_ptr<latest<std::string>> cluster_id = std::make_shared<latest<std::string>>();
+  std::shared_ptr<latest<std::string>> http =
+      std::make_shared<latest<std::string>>();  ///< where it listens
   actors::node_events_ptr events = std::make_shared<actors::node_events>(*env, env->random_u64());
   std::shared_ptr<node_registry> registry = std::make_shared<node_registry>();
   node_lifecycle lifecycle{events, config.node_id, std::string(k_version)};
@@ -316,8 +317,8 @@ net::gateway_config gateway_of_member(const running_node& node, std::uint16_t po
   auto http = gateway_of(node.config, node.registry);
   http.port = port;
   http.web.members = [own = node.http, view = std::move(view)] {
-    std::vector<std::string> addresses{own->get()};  // not in the cluster's configuration yet
-    const auto now = view->get();                    // another thread may replace it meanwhile
+    std::vector<std::string> addresses{*own->get()};  // not in the cluster's configuration yet
+    const auto now = view->get();                     // another thread may replace it meanwhile
     for (const auto& member : now->members)
       addresses.push_back(member.http);
     return addresses;

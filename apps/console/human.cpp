@@ -1,5 +1,7 @@
 #include "apps/console/human.hpp"
 
+#include "storage/base/text.hpp"
+
 #include <array>
 #include <ctime>
 #include <fmt/format.h>
@@ -7,13 +9,6 @@
 namespace cairn::console {
 
 namespace {
-
-std::tm utc_of(std::int64_t time_ms) {
-  const std::time_t seconds = static_cast<std::time_t>(time_ms / 1000);
-  std::tm parts{};
-  ::gmtime_r(&seconds, &parts);
-  return parts;
-}
 
 std::string two_units(std::uint64_t number, std::uint64_t per, const char* large,
                       const char* small) {
@@ -77,16 +72,12 @@ std::string age_text(std::int64_t time_ms, std::int64_t now_ms) {
 
 std::string time_text(std::int64_t time_ms) {
   if (time_ms <= 0) return "-";
-  const auto parts = utc_of(time_ms);
-  return fmt::format("{:04}-{:02}-{:02} {:02}:{:02}:{:02} UTC", parts.tm_year + 1900,
-                     parts.tm_mon + 1, parts.tm_mday, parts.tm_hour, parts.tm_min, parts.tm_sec);
+  return utc_text(time_ms).replace(19, 5, " UTC").replace(10, 1, " ");
 }
 
 std::string clock_text(std::int64_t time_ms) {
   if (time_ms <= 0) return "-";
-  const auto parts = utc_of(time_ms);
-  return fmt::format("{:02}:{:02}:{:02}.{:03}", parts.tm_hour, parts.tm_min, parts.tm_sec,
-                     time_ms % 1000);
+  return utc_text(time_ms).substr(11, 12);
 }
 
 std::string time_and_age(std::int64_t time_ms, std::int64_t now_ms) {

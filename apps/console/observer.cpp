@@ -4,6 +4,7 @@
 #include "actors/type_ids.hpp"
 #include "apps/console/observer_state.hpp"
 #include "apps/peer/peer_hub.hpp"
+#include "storage/base/text.hpp"
 
 #include <algorithm>
 #include <caf/actor_system.hpp>
@@ -57,23 +58,8 @@ bool repeatable(const v1::InspectRequest& x) {
   return !x.has_trace();
 }
 
-/// Cleans text from another process for a terminal.
-std::string printable(const std::string& text) {
-  std::string out = text.substr(0, 2'000);
-  std::replace_if(
-      out.begin(), out.end(),
-      [](char c) { return static_cast<unsigned char>(c) < ' ' || c == '\x7f'; }, '?');
-  return out;
-}
-
 error interrupted() {
   return {errc::unavailable, "interrupted"};
-}
-
-errc code_of(std::uint32_t number) {
-  // Codes of later versions are unknown here and become `internal`.
-  const auto code = static_cast<errc>(number);
-  return number > UINT8_MAX || to_string(code) == "internal" ? errc::internal : code;
 }
 
 }  // namespace
@@ -196,7 +182,7 @@ std::optional<std::string> observer::impl::dial(const std::string& address, cloc
     case observer_state::dialled::linked:
       return std::nullopt;
     case observer_state::dialled::failed:
-      return printable(state.reason(address));
+      return clean_text(state.reason(address));
     case observer_state::dialled::late:
       break;
   }
@@ -310,7 +296,7 @@ void observer::impl::hear(const observer_state::node& via, waiting& one) {
       if (got.code() == 0) {
         *one.to = std::move(got);
       } else {
-        *one.to = error{code_of(got.code()), printable(got.detail())};
+        *one.to = error{errc_of(got.code()), clean_text(got.detail())};
       }
       return;
     case observer_state::heard::late:

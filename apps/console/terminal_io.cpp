@@ -1,6 +1,7 @@
 #include "apps/console/terminal_io.hpp"
 
 #include "apps/cairn/context.hpp"
+#include "storage/files/write_all.hpp"
 
 #include <algorithm>
 #include <cerrno>
@@ -55,14 +56,9 @@ void handle(int signal, void (*handler)(int)) {
   ::sigaction(signal, &action, nullptr);
 }
 
-void write_all(int descriptor, std::string_view text) {
-  while (!text.empty()) {
-    const auto written = ::write(descriptor, text.data(), text.size());
-    if (written < 0 && errno == EINTR) continue;
-    // The reader of the pipe has exited.
-    if (written < 0) std::_Exit(cli::exit_failed);
-    text.remove_prefix(static_cast<std::size_t>(written));
-  }
+void write_or_exit(int descriptor, std::string_view text) {
+  // The reader of the pipe has exited.
+  if (write_all(descriptor, text) != 0) std::_Exit(cli::exit_failed);
 }
 
 }  // namespace
@@ -88,11 +84,11 @@ terminal_io::~terminal_io() {
 }
 
 void terminal_io::out(std::string_view text) {
-  write_all(STDOUT_FILENO, text);
+  write_or_exit(STDOUT_FILENO, text);
 }
 
 void terminal_io::err(std::string_view text) {
-  write_all(STDERR_FILENO, text);
+  write_or_exit(STDERR_FILENO, text);
 }
 
 screen terminal_io::on() {

@@ -24,7 +24,8 @@ const std::string& actor_backend::node_id() const {
 
 std::vector<std::string> actor_backend::unready_reasons() const {
   auto reasons = actors_.gate()->unready_reasons(actors_.env().monotonic_ns());
-  if (auto why = actors_.cluster_view()->unready(); !why.empty()) reasons.push_back(std::move(why));
+  if (auto why = *actors_.cluster_view()->unready.get(); !why.empty())
+    reasons.push_back(std::move(why));
   return reasons;
 }
 

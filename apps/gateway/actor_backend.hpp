@@ -27,7 +27,7 @@ public:
   [[nodiscard]] std::optional<record_offset> next_offset(std::string_view log) const override;
 
   /// Node id of the leader; empty: unknown.
-  [[nodiscard]] std::string leader() const { return actors_.raft_view()->get().leader; }
+  [[nodiscard]] std::string leader() const { return actors_.raft_view()->get()->leader; }
   [[nodiscard]] node_actors& actors() const { return actors_; }
   [[nodiscard]] const net::log_settings& settings() const { return facts_.settings; }
   [[nodiscard]] const std::string& log_name() const { return actors_.config().log.name; }

@@ -1,7 +1,7 @@
 #include "apps/logging/last_words.hpp"
 
-#include "actors/events/actor_stats.hpp"
 #include "storage/base/check.hpp"
+#include "storage/base/text.hpp"
 
 #include <chrono>
 #include <csignal>
@@ -28,7 +28,7 @@ void put(char* at, int digits, unsigned value) noexcept {
   }
 }
 
-/// Overwrites a time in the format of actors::utc_text(): "2026-01-31T12:00:00.000Z".
+/// Overwrites a time in the format of utc_text(): "2026-01-31T12:00:00.000Z".
 void put_now(char* at) noexcept {
   using namespace std::chrono;
   timespec now{};
@@ -55,7 +55,7 @@ last_words::last_words(log_format format, std::string_view node_id) {
       {SIGFPE, fmt::format("SIGFPE, {}", k_ours)},
       {SIGILL, fmt::format("SIGILL, {}", k_ours)},
   }};
-  const auto placeholder = actors::utc_text(0);
+  const auto placeholder = utc_text(0);
   for (std::size_t i = 0; i < all.size(); ++i) {
     log_record told;
     told.level = log_level::critical;

@@ -1,6 +1,6 @@
 #include "apps/logging/log_format.hpp"
 
-#include "actors/events/actor_stats.hpp"
+#include "storage/base/text.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>
@@ -59,7 +59,7 @@ bool is_word(std::string_view text) {
 }
 
 std::string time_text(unix_ms time_ms) {
-  return actors::utc_text(time_ms);
+  return utc_text(time_ms);
 }
 
 template <class Enum>

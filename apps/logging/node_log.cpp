@@ -2,6 +2,7 @@
 
 #include "apps/logging/last_words.hpp"
 #include "storage/base/check.hpp"
+#include "storage/files/write_all.hpp"
 
 #include <algorithm>
 #include <array>

@@ -75,11 +75,12 @@ void collect_clocks(const node_metric_sources& from, const actors::raft_report& 
     nodes.sample(ahead, wrong.node, static_cast<double>(wrong.ahead_ms) / 1e3);
 }
 
-void collect_elections(const node_metric_sources& from, metric_families& to) {
+void collect_elections(const node_metric_sources& from, const actors::raft_report& report,
+                       metric_families& to) {
   auto& all =
       add_family(to, "cairn_raft_elections_total",
                  "Elections seen by this node, one per term, by cause", MetricType::Counter);
-  const auto counts = from.raft->elections();
+  const auto counts = report.election_counts;
   for (auto cause = raft::election_cause::start; cause <= raft::election_cause::only_voter;
        cause = static_cast<raft::election_cause>(static_cast<int>(cause) + 1)) {
     const auto found = counts.find(cause);
@@ -169,7 +170,7 @@ void collect_log(const node_metric_sources& from, metric_families& to) {
 
 void collect_group(const node_metric_sources& from, metric_families& to) {
   singles group(to, {{"log", from.log}});
-  const auto facts = from.raft->get();
+  const auto facts = *from.raft->get();
   group.gauge("cairn_raft_term", "Current Raft term", as_double(facts.lead.term.value()));
   group.gauge("cairn_raft_leads", "1 while this node is the leader",
               facts.lead.as == raft::role::leader ? 1 : 0);
@@ -192,8 +193,8 @@ void collect_group(const node_metric_sources& from, metric_families& to) {
               as_double(cluster->members.size()));
   whole.gauge("cairn_cluster_members_linked", "Members with a link to this node, including itself",
               as_double(linked));
-  const auto report = from.raft->report();
-  if (!report) return;
+  const auto report = from.raft->report.get();
+  if (!report->members) return;
   group.gauge("cairn_raft_last_index", "Index of the last entry in this node's log",
               as_double(report->last.value()));
   group.gauge("cairn_raft_durable_index", "Index of the last entry on this node's disk",
@@ -204,7 +205,7 @@ void collect_group(const node_metric_sources& from, metric_families& to) {
   collect_peers(from, *report, names, to);
   collect_contacts(from, *report, to);
   collect_clocks(from, *report, to);
-  collect_elections(from, to);
+  collect_elections(from, *report, to);
 }
 
 void collect_stages(const node_metric_sources& from, metric_families& to) {

@@ -2,38 +2,21 @@
 // Facts about the process for the InspectActor.
 
 #include "actors/inspect/inspect_actor.hpp"
+#include "storage/base/latest.hpp"
 #include "storage/files/env.hpp"
 
 #include <cstdint>
 #include <functional>
 #include <memory>
-#include <mutex>
 #include <string>
 
 namespace cairn::apps {
-
-/// A text that one thread sets and others read.
-class shared_text {
-public:
-  void set(std::string text) {
-    const std::lock_guard lock(mutex_);
-    text_ = std::move(text);
-  }
-  [[nodiscard]] std::string get() const {
-    const std::lock_guard lock(mutex_);
-    return text_;
-  }
-
-private:
-  mutable std::mutex mutex_;
-  std::string text_;  // guarded by mutex_
-};
 
 /// Sources of the facts.
 struct process_sources {
   std::string data_dir;
   std::string peer;  ///< where other nodes reach it
-  std::shared_ptr<const shared_text>
+  std::shared_ptr<const latest<std::string>>
       http;  ///< where clients reach it; empty until the gateway listens
   unix_ms started_ms = 0;
   std::function<std::uint32_t()> observers;  ///< number of linked consoles

@@ -2,6 +2,8 @@
 
 #include "storage/base/check_hook.hpp"
 #include "storage/base/log_line.hpp"
+#include "storage/base/text.hpp"
+#include "storage/files/write_all.hpp"
 
 #include <algorithm>
 #include <array>
@@ -36,12 +38,10 @@ error failed(const std::string& path, int code) {
 
 // Names sort by time.
 std::string name_of(std::time_t now, int attempt) {
-  std::tm utc{};
-  gmtime_r(&now, &utc);
-  std::array<char, 32> text{};
-  std::strftime(text.data(), text.size(), "%Y%m%dT%H%M%SZ", &utc);
-  return attempt == 0 ? fmt::format("{}{}{}", k_prefix, text.data(), k_suffix)
-                      : fmt::format("{}{}_{:02}{}", k_prefix, text.data(), attempt, k_suffix);
+  std::string text = utc_text(now * 1000).erase(19, 4);
+  std::erase_if(text, [](char c) { return c == '-' || c == ':'; });
+  return attempt == 0 ? fmt::format("{}{}{}", k_prefix, text, k_suffix)
+                      : fmt::format("{}{}_{:02}{}", k_prefix, text, attempt, k_suffix);
 }
 
 // Newest first.
@@ -77,16 +77,6 @@ void remove_oldest(const std::string& directory, const std::string& written) {
   }
 }
 
-int write_all(int file, byte_span bytes) {
-  while (!bytes.empty()) {
-    const ssize_t done = ::write(file, bytes.data(), bytes.size());
-    if (done < 0 && errno == EINTR) continue;
-    if (done <= 0) return done < 0 ? errno : EIO;
-    bytes = bytes.subspan(static_cast<std::size_t>(done));
-  }
-  return 0;
-}
-
 }  // namespace
 
 result<std::string> write_recorder_dump(const std::string& directory,
@@ -99,7 +89,7 @@ result<std::string> write_recorder_dump(const std::string& directory,
     const int file = ::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, k_mode);
     if (file < 0 && errno == EEXIST) continue;
     if (file < 0) return failed(path, errno);
-    int code = write_all(file, bytes);
+    int code = write_all(file, as_text(bytes));
     if (code == 0 && ::fsync(file) != 0) code = errno;
     ::close(file);
     if (code != 0) {

@@ -5,6 +5,7 @@
 #include "net/records/append_body.hpp"
 #include "net/records/proglog_json.hpp"
 #include "net/records/record_format.hpp"
+#include "storage/base/text.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>
@@ -71,7 +72,7 @@ void append_receipt_json(std::string& out, std::string_view stream, const append
   out += ",\"count\":";
   append_number(out, receipt.count);
   out += ",\"timestamp\":\"";
-  append_rfc3339(out, receipt.timestamp_ms);
+  append_utc(out, receipt.timestamp_ms);
   out += "\",\"position\":";
   append_number(out, receipt.offset.value());  // with one stream, positions are its offsets
   out += ",\"term\":";

@@ -1,6 +1,7 @@
 #include "net/handlers/append_identity.hpp"
 
 #include "net/http/query.hpp"
+#include "storage/base/text.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>

@@ -1,8 +1,8 @@
 // Who is in the cluster, and who leads: requests that change it.
 #include "net/handlers/handlers.hpp"
 #include "net/http/json_out.hpp"
-#include "net/records/ascii.hpp"
 #include "net/records/string_fields.hpp"
+#include "storage/base/text.hpp"
 
 #include <algorithm>
 #include <array>

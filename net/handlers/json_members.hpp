@@ -4,6 +4,7 @@
 #include "net/http/json_out.hpp"
 #include "net/records/record_format.hpp"
 #include "storage/base/ids.hpp"
+#include "storage/base/text.hpp"
 
 #include <cstdint>
 #include <optional>
@@ -53,7 +54,7 @@ inline void time_member(std::string& out, std::string_view name, unix_ms time_ms
     out += "null";
   } else {
     out += '"';
-    append_rfc3339(out, time_ms);
+    append_utc(out, time_ms);
     out += '"';
   }
 }

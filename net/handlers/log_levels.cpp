@@ -2,9 +2,9 @@
 #include "net/handlers/handlers.hpp"
 #include "net/handlers/inspect.hpp"
 #include "net/http/json_out.hpp"
-#include "net/records/ascii.hpp"
 #include "net/records/string_fields.hpp"
 #include "storage/base/log_line.hpp"
+#include "storage/base/text.hpp"
 
 #include <array>
 #include <fmt/format.h>

@@ -1,6 +1,7 @@
 #include "net/http/accept.hpp"
 
 #include "net/http/request.hpp"
+#include "storage/base/text.hpp"
 
 #include <algorithm>
 #include <array>

@@ -1,5 +1,7 @@
 #include "net/http/field_line.hpp"
 
+#include "storage/base/text.hpp"
+
 #include <algorithm>
 #include <array>
 

@@ -36,11 +36,6 @@ struct header_field {
   std::string_view value;
 };
 
-/// Case-insensitive comparison of ASCII text, for field names and tokens.
-[[nodiscard]] bool iequals(std::string_view a, std::string_view b);
-/// Removes spaces and tabs at both ends.
-[[nodiscard]] std::string_view trimmed(std::string_view text);
-
 struct request_head {
   http_method method = http_method::other;
   std::string_view method_text;

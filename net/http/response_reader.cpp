@@ -2,6 +2,7 @@
 
 #include "net/http/field_line.hpp"
 #include "net/http/query.hpp"
+#include "storage/base/text.hpp"
 
 #include <algorithm>
 

@@ -1,10 +1,12 @@
 #include "net/http/target.hpp"
 
 #include "net/http/request.hpp"
+#include "storage/base/text.hpp"
 
 #include <algorithm>
 #include <cstdint>
 #include <fmt/format.h>
+#include <simdjson.h>
 
 namespace cairn::net {
 
@@ -74,31 +76,7 @@ bool percent_decode(std::string_view text, std::string& out) {
 }
 
 bool is_utf8(std::string_view text) {
-  std::size_t i = 0;
-  const auto byte = [&](std::size_t at) { return static_cast<std::uint8_t>(text[at]); };
-  while (i < text.size()) {
-    const unsigned first = byte(i);
-    if (first < 0x80) {
-      ++i;
-      continue;
-    }
-    const std::size_t length = first < 0xc2   ? 0
-                               : first < 0xe0 ? 2
-                               : first < 0xf0 ? 3
-                               : first < 0xf5 ? 4
-                                              : 0;
-    if (length == 0 || i + length > text.size()) return false;
-    for (std::size_t k = 1; k < length; ++k) {
-      if ((byte(i + k) & 0xc0U) != 0x80U) return false;
-    }
-    const unsigned second = byte(i + 1);
-    if ((first == 0xe0 && second < 0xa0) || (first == 0xed && second > 0x9f) ||
-        (first == 0xf0 && second < 0x90) || (first == 0xf4 && second > 0x8f)) {
-      return false;
-    }
-    i += length;
-  }
-  return true;
+  return simdjson::validate_utf8(text.data(), text.size());
 }
 
 std::optional<problem> parse_target(std::string_view target, request_target& out) {

@@ -1,5 +1,7 @@
 #include "net/http/web_access.hpp"
 
+#include "storage/base/text.hpp"
+
 #include <algorithm>
 #include <arpa/inet.h>
 #include <fmt/format.h>

@@ -1,6 +1,7 @@
 #include "net/peer/hello.hpp"
 
 #include "storage/base/bytes.hpp"
+#include "storage/base/text.hpp"
 
 #include <algorithm>
 #include <cstring>
@@ -196,14 +197,7 @@ result<peer_refusal_note> decode_refusal(std::string_view body) {
   // Codes of later versions are unknown here.
   const bool known = why < k_peer_refusals;
   return peer_refusal_note{known ? static_cast<peer_refusal>(why) : peer_refusal::policy,
-                           printable(reason, k_reason_bytes_max)};
-}
-
-std::string printable(std::string_view text, std::size_t most) {
-  std::string out(text.substr(0, most));
-  std::replace_if(
-      out.begin(), out.end(), [](char c) { return c < ' ' || c > '~'; }, '?');
-  return out;
+                           clean_text(reason, k_reason_bytes_max)};
 }
 
 }  // namespace cairn::net

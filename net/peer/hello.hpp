@@ -94,8 +94,4 @@ struct peer_frame_header {
 [[nodiscard]] result<peer_hello> decode_hello(std::string_view body);
 [[nodiscard]] result<peer_refusal_note> decode_refusal(std::string_view body);
 
-/// Makes external text safe for a log line: at most `most` bytes; replaces everything but printable
-/// ASCII by '?'.
-[[nodiscard]] std::string printable(std::string_view text, std::size_t most = 200);
-
 }  // namespace cairn::net

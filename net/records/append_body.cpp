@@ -1,8 +1,8 @@
 #include "net/records/append_body.hpp"
 
-#include "net/records/ascii.hpp"
 #include "net/records/json_text.hpp"
 #include "net/records/record_limits.hpp"
+#include "storage/base/text.hpp"
 
 #include <algorithm>
 #include <cstring>
@@ -42,7 +42,7 @@ status check_headers(std::span<const proto::header_view> headers) {
           fmt::format("invalid header name \"{}\": use letters, digits and !#$%&'*+-.^_`|~", name)};
     }
     for (std::size_t j = 0; j < i; ++j) {
-      if (same_but_for_case(headers[j].name, name)) {
+      if (iequals(headers[j].name, name)) {
         return error{errc::invalid_argument, fmt::format("duplicate header \"{}\"", name)};
       }
     }

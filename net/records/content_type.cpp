@@ -1,5 +1,5 @@
 #include "net/records/append_body.hpp"
-#include "net/records/ascii.hpp"
+#include "storage/base/text.hpp"
 
 #include <algorithm>
 #include <array>
@@ -26,21 +26,15 @@ constexpr std::string_view k_understood =
     "supported are application/json, application/x-ndjson, application/vnd.cairn.records+json, "
     "text/plain and application/octet-stream";
 
-std::string_view trim(std::string_view text) {
-  const auto first = text.find_first_not_of(" \t");
-  if (first == std::string_view::npos) return {};
-  return text.substr(first, text.find_last_not_of(" \t") - first + 1);
-}
-
 content_class refuse(std::string detail) {
   return {std::nullopt, std::move(detail), false};
 }
 
 // Removes one `; name=value` (RFC 9110, section 5.6.6) from the front of `rest`. False: malformed.
 bool take_parameter(std::string_view& rest, std::string_view& name, std::string& value) {
-  rest = trim(rest);
+  rest = trimmed(rest);
   if (!rest.starts_with(';')) return false;
-  rest = trim(rest.substr(1));
+  rest = trimmed(rest.substr(1));
   const auto equals = rest.find_first_of("=;\" \t");
   if (equals == 0 || equals == std::string_view::npos || rest[equals] != '=') return false;
   name = rest.substr(0, equals);
@@ -67,15 +61,15 @@ content_class apply_charset(content_class found, std::string_view parameters) {
   bool seen = false;
   std::string_view name;
   std::string value;
-  while (!trim(parameters).empty()) {
+  while (!trimmed(parameters).empty()) {
     if (!take_parameter(parameters, name, value)) {
       return refuse(fmt::format("malformed parameter in Content-Type: \"{}\"", parameters));
     }
-    if (!same_but_for_case(name, "charset") || found.format == body_format::bytes) continue;
+    if (!iequals(name, "charset") || found.format == body_format::bytes) continue;
     if (seen) return refuse("duplicate charset in Content-Type");
     seen = true;
-    found.must_be_ascii = same_but_for_case(value, "us-ascii");
-    if (!same_but_for_case(value, "utf-8") && !found.must_be_ascii) {
+    found.must_be_ascii = iequals(value, "us-ascii");
+    if (!iequals(value, "utf-8") && !found.must_be_ascii) {
       return refuse(fmt::format("unsupported charset \"{}\": use utf-8 or us-ascii", value));
     }
   }
@@ -85,17 +79,16 @@ content_class apply_charset(content_class found, std::string_view parameters) {
 }  // namespace
 
 content_class classify_content_type(std::string_view content_type) {
-  const auto sent = trim(content_type);
+  const auto sent = trimmed(content_type);
   if (sent.empty()) return refuse(fmt::format("missing Content-Type; {}", k_understood));
   if (sent.size() > k_content_type_bytes_max) {
     return refuse(fmt::format("Content-Type has {} bytes; the limit is {}", sent.size(),
                               k_content_type_bytes_max));
   }
   const auto semicolon = sent.find(';');
-  const auto name = trim(sent.substr(0, semicolon));
-  const auto known =
-      std::find_if(k_known_types.begin(), k_known_types.end(),
-                   [&](const known_type& type) { return same_but_for_case(type.name, name); });
+  const auto name = trimmed(sent.substr(0, semicolon));
+  const auto known = std::find_if(k_known_types.begin(), k_known_types.end(),
+                                  [&](const known_type& type) { return iequals(type.name, name); });
   if (known == k_known_types.end()) {
     return refuse(fmt::format("unsupported Content-Type \"{}\"; {}", name, k_understood));
   }

@@ -1,20 +1,17 @@
 #include "net/records/record_format.hpp"
 
 #include "net/records/base64.hpp"
+#include "storage/base/text.hpp"
 
 #include <algorithm>
 #include <boost/json/serialize.hpp>
 #include <charconv>
-#include <chrono>
 #include <cstring>
 #include <simdjson.h>
 
 namespace cairn::net {
 
 namespace {
-
-constexpr std::int64_t k_year_0000_ms = -62'167'219'200'000;
-constexpr std::int64_t k_year_9999_end_ms = 253'402'300'799'999;
 
 bool is_utf8(byte_span bytes) {
   const auto text = as_text(bytes);
@@ -98,45 +95,7 @@ void append_value(std::string& out, const proto::record_view& record) {
   }
 }
 
-char* put_digits(char* to, unsigned number, int digits) {
-  for (int i = digits - 1; i >= 0; --i) {
-    to[i] = static_cast<char>('0' + number % 10);
-    number /= 10;
-  }
-  return to + digits;
-}
-
-std::array<char, 24> rfc3339(unix_ms timestamp_ms) {
-  namespace chrono = std::chrono;
-  const chrono::sys_time<chrono::milliseconds> moment{
-      chrono::milliseconds(std::clamp(timestamp_ms, k_year_0000_ms, k_year_9999_end_ms))};
-  const auto day = chrono::floor<chrono::days>(moment);
-  const chrono::year_month_day date(day);
-  const chrono::hh_mm_ss time(moment - day);
-  std::array<char, 24> text;
-  char* to = put_digits(text.data(), static_cast<unsigned>(static_cast<int>(date.year())), 4);
-  *to++ = '-';
-  to = put_digits(to, static_cast<unsigned>(date.month()), 2);
-  *to++ = '-';
-  to = put_digits(to, static_cast<unsigned>(date.day()), 2);
-  *to++ = 'T';
-  to = put_digits(to, static_cast<unsigned>(time.hours().count()), 2);
-  *to++ = ':';
-  to = put_digits(to, static_cast<unsigned>(time.minutes().count()), 2);
-  *to++ = ':';
-  to = put_digits(to, static_cast<unsigned>(time.seconds().count()), 2);
-  *to++ = '.';
-  to = put_digits(to, static_cast<unsigned>(time.subseconds().count()), 3);
-  *to = 'Z';
-  return text;
-}
-
 }  // namespace
-
-void append_rfc3339(std::string& out, unix_ms timestamp_ms) {
-  const auto text = rfc3339(timestamp_ms);
-  out.append(text.data(), text.size());
-}
 
 void append_json_string(std::string& out, std::string_view text) {
   if (is_plain(text)) {
@@ -149,11 +108,12 @@ void append_json_string(std::string& out, std::string_view text) {
 }
 
 void record_formatter::append_timestamp(std::string& out, unix_ms timestamp_ms) {
-  if (timestamp_ms != cached_ms_ || cached_text_[0] == '\0') {
-    cached_text_ = rfc3339(timestamp_ms);
+  if (timestamp_ms != cached_ms_ || cached_text_.empty()) {
+    cached_text_.clear();
+    append_utc(cached_text_, timestamp_ms);
     cached_ms_ = timestamp_ms;
   }
-  out.append(cached_text_.data(), cached_text_.size());
+  out += cached_text_;
 }
 
 void record_formatter::append_json(std::string& out, record_offset offset, unix_ms timestamp_ms,

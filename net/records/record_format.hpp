@@ -38,12 +38,8 @@ private:
   void append_timestamp(std::string& out, unix_ms timestamp_ms);
 
   unix_ms cached_ms_ = -1;
-  std::array<char, 24> cached_text_{};
+  std::string cached_text_;
 };
-
-/// Appends `timestamp_ms` as RFC 3339 in UTC with milliseconds, such as 2026-11-22T21:14:00.123Z.
-/// Years outside 0000-9999 are clamped.
-void append_rfc3339(std::string& out, unix_ms timestamp_ms);
 
 /// Appends `text` as a JSON string with its quotes. @pre `text` is UTF-8.
 void append_json_string(std::string& out, std::string_view text);

@@ -52,4 +52,9 @@ std::string_view to_string(errc code) {
   return "internal";
 }
 
+errc errc_of(std::uint32_t number) {
+  const auto code = static_cast<errc>(number);
+  return number > UINT8_MAX || to_string(code) == to_string(errc::internal) ? errc::internal : code;
+}
+
 }  // namespace cairn

@@ -42,4 +42,7 @@ enum class errc : std::uint8_t {
 /// document.
 [[nodiscard]] std::string_view to_string(errc code);
 
+/// The code with this number, or `internal` if this version does not know it.
+[[nodiscard]] errc errc_of(std::uint32_t number);
+
 }  // namespace cairn

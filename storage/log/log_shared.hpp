@@ -2,6 +2,7 @@
 // What a log's writer and its readers share.
 
 #include "storage/base/ids.hpp"
+#include "storage/base/latest.hpp"
 #include "storage/base/result.hpp"
 #include "storage/files/env.hpp"
 #include "storage/segment/frame.hpp"
@@ -158,19 +159,11 @@ struct log_shared {
   [[nodiscard]] status show_to(record_offset end);
 
   /// Segments in offset order, the last one active. Immutable: a change makes a new list.
-  [[nodiscard]] std::shared_ptr<const segment_list> segments() const {
-    const std::lock_guard lock(mutex_);
-    return segments_;
-  }
-  void set_segments(segment_list list) {
-    auto next = std::make_shared<const segment_list>(std::move(list));
-    const std::lock_guard lock(mutex_);
-    segments_.swap(next);
-  }
+  [[nodiscard]] std::shared_ptr<const segment_list> segments() const { return segments_.get(); }
+  void set_segments(segment_list list) { segments_.set(std::move(list)); }
 
 private:
-  mutable std::mutex mutex_;
-  std::shared_ptr<const segment_list> segments_ = std::make_shared<const segment_list>();
+  latest<segment_list> segments_;
 };
 
 }  // namespace cairn::storage

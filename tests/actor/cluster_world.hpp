@@ -141,7 +141,7 @@ public:
   std::shared_ptr<const cluster_report> seen_by(const std::string& id) {
     return nodes_.at(id).view->get();
   }
-  std::string unready(const std::string& id) { return nodes_.at(id).view->unready(); }
+  std::string unready(const std::string& id) { return *nodes_.at(id).view->unready.get(); }
   std::vector<std::string> names(const raft::node_set& set) {
     std::vector<std::string> out;
     for (const auto number : set)

@@ -23,7 +23,7 @@ TEST_CASE("inspect: a node tells its facts, its links and why it does not serve"
   world.start("n1", [](inspect_actor_config& config) {
     config.hooks.node_facts = [](v1::NodeFacts& facts) { facts.set_pid(42); };
   });
-  world.at("n1").cluster->set_unready("it was removed");
+  world.at("n1").cluster->unready.set("it was removed");
   world.start("n2");
   const auto answer = world.answer("n1", ask_facts());
   CHECK(answer.code() == 0);

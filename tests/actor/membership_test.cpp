@@ -186,10 +186,10 @@ TEST_CASE("membership: everybody sees everybody, with what each says about itsel
 TEST_CASE("membership: an idle node sends a handful of messages a second") {
   members_world world(3);
   world.run_for(10'000);
-  const auto before = world.nodes_["n1"].view->counters();
+  const auto before = *world.nodes_["n1"].view->counters.get();
   const auto processed = world.described("n1").processed;
   world.run_for(60'000);
-  const auto after = world.nodes_["n1"].view->counters();
+  const auto after = *world.nodes_["n1"].view->counters.get();
   CHECK(after.sent - before.sent < 60 * 3);
   CHECK(after.sent - before.sent > 60);
   CHECK(world.described("n1").processed - processed < 60 * 6);
@@ -280,7 +280,7 @@ TEST_CASE("membership: the configuration says who is a member, gossip does not")
   CHECK(world.state("n1", "n3") == member_state::left);
   world.run_for(5'000);
   CHECK(world.state("n1", "n3") == member_state::left);
-  CHECK(world.nodes_["n1"].view->counters().refused > 0);
+  CHECK(world.nodes_["n1"].view->counters.get()->refused > 0);
   // Let in again.
   world.reconfigure(configuration_of({1, 2, 3}), "n1");
   world.run_for(5'000);
@@ -293,7 +293,7 @@ TEST_CASE(
   world.run_for(3'000);
   auto& from = world.network_.hub("n2");
   auto& stranger = world.network_.hub("evil");
-  const auto refused = [&] { return world.nodes_["n1"].view->counters().refused; };
+  const auto refused = [&] { return world.nodes_["n1"].view->counters.get()->refused; };
   CHECK(refused() == 0);
   const swim::message lie{swim::gossip{}, {gone("n3", 1)}};
   CHECK(stranger.send("n1", peer_lane::control, envelope_of(lie)));
@@ -317,7 +317,7 @@ TEST_CASE(
     for (const auto* about : {"n1", "n2", "n3"})
       CHECK(world.state(at, about) == member_state::alive);
   }
-  CHECK(world.nodes_["n1"].view->counters().core.claims_refused == 1);
+  CHECK(world.nodes_["n1"].view->counters.get()->core.claims_refused == 1);
   CHECK(world.nodes_["n1"].view->get()->members.size() == 3);
 }
 

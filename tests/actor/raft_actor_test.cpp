@@ -21,7 +21,7 @@ TEST_CASE("raft actor: three elect one, and what it takes is on all of them") {
   for (std::uint64_t n = 1; n <= 3; ++n) {
     CHECK(trio[n].log->end() == record_offset(5));
     CHECK(trio[n].log->published == log_index(trio[n].log->entries.size()));
-    CHECK(trio[n].view->get().leader == trio[leader].name);
+    CHECK(trio[n].view->get()->leader == trio[leader].name);
   }
 }
 
@@ -278,7 +278,7 @@ TEST_CASE("raft actor: closing finishes what is under way, then the log") {
 TEST_CASE("raft actor: envelopes of strangers, of other clusters and garbage change nothing") {
   raft_trio trio(3);
   const auto leader = trio.elect();
-  const auto term = trio[leader].view->get().lead.term;
+  const auto term = trio[leader].view->get()->lead.term;
   actors::peer_envelope bad;
   bad.cluster_id = "another";
   bad.sender = "n2";
@@ -294,7 +294,7 @@ TEST_CASE("raft actor: envelopes of strangers, of other clusters and garbage cha
   caf::anon_send(trio[1].raft, bad);
   trio.pass(1'000);
   CHECK(trio.leads(leader));
-  CHECK(trio[leader].view->get().lead.term == term);
+  CHECK(trio[leader].view->get()->lead.term == term);
 }
 
 }  // namespace cairn::testing

@@ -164,7 +164,7 @@ public:
     std::uint64_t found = 0;
     CHECK(until([&] {
       for (auto& [number, n] : nodes_) {
-        if (number != except && n.raft && n.view->get().lead.as == raft::role::leader) {
+        if (number != except && n.raft && n.view->get()->lead.as == raft::role::leader) {
           found = number;
         }
       }

@@ -192,7 +192,7 @@ public:
     return 0;
   }
   [[nodiscard]] bool leads(std::uint64_t number) {
-    return nodes_.at(number).view->get().lead.as == raft::role::leader;
+    return nodes_.at(number).view->get()->lead.as == raft::role::leader;
   }
   std::uint64_t other_than(std::uint64_t a, std::uint64_t b = 0) {
     for (auto& [number, n] : nodes_) {

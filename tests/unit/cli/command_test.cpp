@@ -381,8 +381,8 @@ TEST_CASE("cairn replay: says that no step was shown, and what there is") {
                        count + "\n"));
   const auto quiet = run(replay + "--show elections --from 1000 --until 1,001");
   CHECK(quiet.code == exit_ok);
-  CHECK(says(quiet, "nothing to show: no step from 1970-01-01 00:00:"));
-  CHECK(says(quiet, " UTC is about leadership; the recording has steps 1 to " + count + "\n"));
+  CHECK(says(quiet, "nothing to show: no step from 1970-01-01T00:00:"));
+  CHECK(says(quiet, "Z is about leadership; the recording has steps 1 to " + count + "\n"));
   CHECK(run(replay + "--from 200000 -o json 2>/dev/null").text.empty());
   CHECK(says(run(replay + "--from 200000 -o json"), "nothing to show"));
 }

@@ -1,5 +1,7 @@
 #include "apps/cairn/line_source.hpp"
 
+#include "storage/base/text.hpp"
+
 #include <array>
 #include <csignal>
 #include <doctest/doctest.h>

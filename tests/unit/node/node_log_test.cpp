@@ -2,6 +2,7 @@
 
 #include "actors/events/actor_stats.hpp"
 #include "storage/base/check.hpp"
+#include "storage/base/text.hpp"
 
 #include <array>
 #include <cerrno>
@@ -295,9 +296,9 @@ TEST_CASE("node log: a crash gives the queue a moment, and stays that crash") {
 TEST_CASE("node log: a mapped file that was cut short is named as what it is, and when") {
   for (const auto format : {log_format::json, log_format::text}) {
     small_pipe pipe;
-    const auto before = actors::utc_text(std::chrono::duration_cast<std::chrono::milliseconds>(
-                                             std::chrono::system_clock::now().time_since_epoch())
-                                             .count());
+    const auto before = utc_text(std::chrono::duration_cast<std::chrono::milliseconds>(
+                                     std::chrono::system_clock::now().time_since_epoch())
+                                     .count());
     const int how = in_child(pipe, format, [] {
       FILE* const file = std::tmpfile();
       void* const page = mmap(nullptr, 4096, PROT_READ | PROT_WRITE, MAP_SHARED, fileno(file), 0);

@@ -1,5 +1,6 @@
 // A leader whose entries do not get through although its heartbeats do.
 
+#include "storage/base/text.hpp"
 #include "tests/unit/raft/group.hpp"
 
 #include <algorithm>

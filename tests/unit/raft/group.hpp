@@ -3,6 +3,7 @@
 
 #include "actors/raft/core.hpp"
 #include "actors/raft/invariants.hpp"
+#include "storage/base/text.hpp"
 #include "storage/sim/sim_random.hpp"
 
 #include <doctest/doctest.h>

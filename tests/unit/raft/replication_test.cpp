@@ -1,5 +1,6 @@
 // The leader's side of the log, proposals and sleep, one test per claim.
 
+#include "storage/base/text.hpp"
 #include "tests/unit/raft/group.hpp"
 
 namespace cairn::raft {

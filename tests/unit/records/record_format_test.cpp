@@ -1,5 +1,7 @@
 #include "net/records/record_format.hpp"
 
+#include "storage/base/text.hpp"
+
 #include <boost/json/parse.hpp>
 #include <boost/json/value.hpp>
 #include <doctest/doctest.h>
@@ -103,7 +105,7 @@ TEST_CASE("record line: ends with a line feed and follows what is there") {
 TEST_CASE("timestamp: RFC 3339 with milliseconds, also before 1970 and beyond the years") {
   const auto text = [](unix_ms moment) {
     std::string out;
-    append_rfc3339(out, moment);
+    append_utc(out, moment);
     return out;
   };
   CHECK(text(0) == "1970-01-01T00:00:00.000Z");
