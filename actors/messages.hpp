@@ -15,12 +15,11 @@
 //   RaftActor                   trim_wanted, log_trimmed, sessions_wanted, and the answers above;
 //                               read_barrier
 //   ->
-//                               barrier_passed, peer_envelope, link_changed, watch_raft,
-//                               change_members -> raft_request_done,
-//                               transfer_lead -> raft_request_done, ask_raft -> raft_report,
+//                               barrier_answer, peer_envelope, link_changed, watch_raft,
+//                               change_members -> request_answer,
+//                               transfer_lead -> request_answer, ask_raft -> raft_report,
 //                               ask_timeline -> entry_timeline
-//   ClusterActor                raft_changed, link_changed, ask_cluster -> cluster_report,
-//                               change_cluster -> cluster_change_done
+//   ClusterActor                raft_changed, link_changed, change_cluster -> cluster_change_done
 //   SegmentActor                segment_read -> read_outcome, cold_read_done, segment_sealed
 //   ReaderActor                 cold_read -> read_outcome, load_entries -> loaded
 //   MaintenanceActor            watch_log, run_chores
@@ -40,6 +39,7 @@
 #include "storage/base/bytes.hpp"
 #include "storage/base/errc.hpp"
 #include "storage/base/ids.hpp"
+#include "storage/base/read.hpp"
 
 #include <caf/actor.hpp>
 #include <cstdint>
@@ -72,16 +72,10 @@ struct log_advanced {
   log_range range;
 };
 
-/// Before a linearizable read: what is the end of the log? Answered with barrier_passed.
+/// Before a linearizable read: what is the end of the log? Answered with barrier_answer.
 struct read_barrier {
   std::uint64_t deadline_ns = 0;  ///< env::monotonic_ns(); later it is not waited for a leader
 };
-struct barrier_passed {
-  errc code = errc::none;  ///< none, unavailable, overloaded
-  std::string detail;
-  record_offset end;  ///< committed at a moment after the question, and visible here
-};
-
 /// A port's own alarm: the first of its waiting reads runs out of time.
 struct wait_alarm {
   std::uint64_t generation = 0;
@@ -109,22 +103,11 @@ struct cold_read_done {
   std::uint64_t size_bytes = 0;
 };
 
-struct read_frame {
-  record_offset base_offset;
-  std::uint32_t record_count = 0;
-  unix_ms timestamp_ms = 0;
-  term_id term;
-  log_index index;
-  shared_bytes payload;
-};
-
 /// Answer to a segment_read.
 struct read_outcome {
   errc code = errc::none;
   std::string detail;
-  record_offset start;
-  std::vector<read_frame> frames;
-  log_range range;
+  read_reply reply{};
 };
 
 // --- between a RaftActor and its LogActor: also replica/messages.hpp
@@ -196,11 +179,6 @@ struct change_members {
 /// Hand the lead to `target`. Answered once it leads, or with unavailable, invalid_argument.
 struct transfer_lead {
   raft::node_id target;
-};
-
-struct raft_request_done {
-  errc code = errc::none;
-  std::string detail;
 };
 
 /// Not known, or never.
@@ -326,7 +304,6 @@ struct serves_clients {
 /// A ClusterActor's and a JoinActor's own alarm.
 struct cluster_tick {};
 
-struct ask_cluster {};
 struct cluster_report {
   std::string cluster_id;  ///< empty: not a member yet
   std::string node;
@@ -379,18 +356,11 @@ struct list_alarm {
 };
 
 struct ask_log {};
-struct segment_report {
-  log_index base_index;  ///< names the segment, as its files
-  record_offset base_offset;
-  record_offset next_offset;
-  std::uint64_t size_bytes = 0;
-  bool sealed = false;
-};
 struct log_report {
   log_range range;
   std::uint64_t size_bytes = 0;
   term_id term;
-  std::vector<segment_report> segments;
+  std::vector<segment_info> segments;
 };
 
 /// The log takes no more writes because the disk's state is unknown; the node must end.

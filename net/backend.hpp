@@ -10,6 +10,7 @@
 #include "storage/base/bytes.hpp"
 #include "storage/base/errc.hpp"
 #include "storage/base/ids.hpp"
+#include "storage/base/read.hpp"
 
 #include <chrono>
 #include <cstdint>
@@ -29,12 +30,6 @@ namespace cairn::net {
 
 using steady_time = std::chrono::steady_clock::time_point;
 
-/// The committed range of a log, [lowest, next).
-struct log_bounds {
-  record_offset lowest;
-  record_offset next;
-};
-
 /// Why a request was not answered as asked: a code to react to, a sentence that names the input,
 /// and the facts that a problem document carries. For appends `errc::outcome_unknown` means "may
 /// have happened", and sequence_too_old and producer_fenced leave open whether an earlier attempt
@@ -42,7 +37,7 @@ struct log_bounds {
 struct failure {
   errc code = errc::internal;
   std::string detail{};
-  std::optional<log_bounds> bounds{};
+  std::optional<log_range> bounds{};
   std::string leader{};                         ///< node id, empty when unknown or of no matter
   std::uint32_t retry_after_ms = 0;             ///< 0: no hint
   std::optional<std::uint64_t> expected_seq{};  ///< of a producer: the number that would be taken
@@ -103,31 +98,6 @@ struct read_request {
   bool linearizable = false;  ///< learn the end from the leader first
 };
 
-/// One stored batch. The record at `base_offset + i` is the i-th of the payload.
-struct record_frame {
-  record_offset base_offset;
-  std::uint32_t record_count = 0;
-  unix_ms timestamp_ms = 0;  ///< of all of its records
-  term_id term;
-  log_index index;
-  shared_bytes payload;  ///< cairn.v1.RecordBatch, checksum verified
-};
-
-/// Frames in offset order without gaps. The first may begin before `start`: skip those records.
-/// `frames` is empty when `start == bounds.next` (nothing there yet, also after waiting).
-struct read_reply {
-  record_offset start;  ///< the offset that the request's start turned out to mean
-  std::vector<record_frame> frames;
-  log_bounds bounds;  ///< committed range known here when the frames were taken
-};
-
-struct segment_info {
-  record_offset base_offset;
-  record_offset next_offset;
-  std::uint64_t size_bytes = 0;
-  bool sealed = false;
-};
-
 struct replica_info {
   std::string node;
   std::string role;                           ///< voter, learner
@@ -150,7 +120,7 @@ struct log_settings {
 struct log_description {
   std::string log;
   log_settings settings;
-  log_bounds bounds;
+  log_range bounds;
   std::uint64_t size_bytes = 0;
   term_id term;
   std::string leader;
@@ -195,9 +165,6 @@ struct inspect_answer {
   std::shared_ptr<const v1::InspectAnswer> what;  ///< never null; its code is none
   shared_bytes body{};                            ///< of a recorder's dump
 };
-
-/// Names one read or append of a port while it is unanswered. Never reused.
-using request_id = std::uint64_t;
 
 /// A gateway thread's connection to the node. All calls come from that thread. Every accepted
 /// request is completed exactly once, inside poll(), unless it was cancelled; none is completed

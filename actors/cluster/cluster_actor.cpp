@@ -70,10 +70,6 @@ caf::behavior cluster_state::make_behavior() {
         announced_ = false;
         next_announce_ns_ = now_ns();
       },
-      [this](ask_cluster) {
-        const auto busy = stats_.enter();
-        return report();
-      },
       [this](describe) {
         const auto busy = stats_.enter();
         return stats_.report(

@@ -251,7 +251,7 @@ void cluster_state::propose(roster_change change, std::function<void()> done) {
                 change_members{.changes = std::move(change.changes),
                                .context = proto::encode(change.context)})
       .then(
-          [this, done = std::move(done)](const raft_request_done& outcome) {
+          [this, done = std::move(done)](const request_answer& outcome) {
             if (!running_) return;
             switch (outcome.code) {
               case errc::none:
@@ -280,7 +280,7 @@ void cluster_state::hand_over(const raft_report& group, raft::node_id target,
       .say("transferring leadership to node {}", name_of(target));
   self_->request(config_.raft, caf::infinite, transfer_lead{target})
       .then(
-          [this, done = std::move(done)](const raft_request_done& outcome) {
+          [this, done = std::move(done)](const request_answer& outcome) {
             if (!running_) return;
             if (outcome.code == errc::none) return done();
             if (std::holds_alternative<proto::transfer_request>(running_->what)) {

@@ -7,23 +7,13 @@
 
 CAF_BEGIN_TYPE_ID_BLOCK(cairn_inspect, caf::id_block::cairn::end)
 
-CAF_ADD_TYPE_ID(cairn_inspect, (cairn::actors::inspect_question))
-CAF_ADD_TYPE_ID(cairn_inspect, (cairn::actors::inspect_reply))
-CAF_ADD_TYPE_ID(cairn_inspect, (cairn::actors::inspect_done))
-CAF_ADD_TYPE_ID(cairn_inspect, (cairn::actors::inspect_wake))
-CAF_ADD_TYPE_ID(cairn_inspect, (cairn::actors::inspect_alarm))
-CAF_ADD_TYPE_ID(cairn_inspect, (cairn::actors::trace_question))
-CAF_ADD_TYPE_ID(cairn_inspect, (cairn::actors::trace_through))
-CAF_ADD_TYPE_ID(cairn_inspect, (cairn::actors::trace_alarm))
+CAIRN_LOCAL_MESSAGE(cairn_inspect, actors::inspect_question)
+CAIRN_LOCAL_MESSAGE(cairn_inspect, actors::inspect_reply)
+CAIRN_LOCAL_MESSAGE(cairn_inspect, actors::inspect_done)
+CAIRN_LOCAL_MESSAGE(cairn_inspect, actors::inspect_wake)
+CAIRN_LOCAL_MESSAGE(cairn_inspect, actors::inspect_alarm)
+CAIRN_LOCAL_MESSAGE(cairn_inspect, actors::trace_question)
+CAIRN_LOCAL_MESSAGE(cairn_inspect, actors::trace_through)
+CAIRN_LOCAL_MESSAGE(cairn_inspect, actors::trace_alarm)
 
 CAF_END_TYPE_ID_BLOCK(cairn_inspect)
-
-// Only for use within a process: serialization fails.
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(cairn::actors::inspect_question)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(cairn::actors::inspect_reply)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(cairn::actors::inspect_done)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(cairn::actors::inspect_wake)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(cairn::actors::inspect_alarm)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(cairn::actors::trace_question)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(cairn::actors::trace_through)
-CAF_ALLOW_UNSAFE_MESSAGE_TYPE(cairn::actors::trace_alarm)

@@ -229,7 +229,7 @@ bool log_state::refresh_segments() {
   return rolled;
 }
 
-void log_state::start_segment(const storage::segment_summary& segment, std::uint64_t restarts) {
+void log_state::start_segment(const segment_info& segment, std::uint64_t restarts) {
   // Storage seals in the background; for people a segment is sealed once it takes no more writes.
   const bool sealed = segment.sealed || segment.base_index != store_->log().active_base_index();
   segment_actor_config config{.env = &store_->env(),
@@ -239,11 +239,8 @@ void log_state::start_segment(const storage::segment_summary& segment, std::uint
                               .gate = store_->shared_gate(),
                               .reader = store_->log().reader(),
                               .readers = config_.readers,
-                              .segment = {.base_index = segment.base_index,
-                                          .base_offset = segment.base_offset,
-                                          .next_offset = segment.next_offset,
-                                          .size_bytes = segment.size_bytes,
-                                          .sealed = sealed}};
+                              .segment = segment};
+  config.segment.sealed = sealed;
   auto actor = self_->spawn<segment_actor, caf::monitored + caf::lazy_init>(std::move(config));
   config_.directory->put(segment.base_index, segment.base_offset, actor);
   self_->send(config_.node, actor_started{.who = actor,
@@ -292,18 +289,10 @@ void log_state::start_chores() {
 }
 
 log_report log_state::report() const {
-  log_report report{.range = store_->range(),
-                    .size_bytes = store_->log().size_bytes(),
-                    .term = store_->term(),
-                    .segments = {}};
-  for (const auto& segment : store_->log().segments()) {
-    report.segments.push_back({.base_index = segment.base_index,
-                               .base_offset = segment.base_offset,
-                               .next_offset = segment.next_offset,
-                               .size_bytes = segment.size_bytes,
-                               .sealed = segment.sealed});
-  }
-  return report;
+  return {.range = store_->range(),
+          .size_bytes = store_->log().size_bytes(),
+          .term = store_->term(),
+          .segments = store_->log().segments()};
 }
 
 std::string log_state::state_line() const {

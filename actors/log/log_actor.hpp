@@ -64,7 +64,7 @@ private:
   // Segments.
   /// Makes the children match the log's segments. True when a new segment has begun.
   bool refresh_segments();
-  void start_segment(const storage::segment_summary& segment, std::uint64_t restarts);
+  void start_segment(const segment_info& segment, std::uint64_t restarts);
   void stop_segment(log_index base_index);
   void segment_down(const caf::down_msg& down);
 

@@ -65,9 +65,9 @@ caf::message_handler raft_state::client_handlers() {
         entered();
         replica_.await(token_of(request.port), request.beyond);
       },
-      [this](const read_barrier& request) -> caf::result<barrier_passed> {
+      [this](const read_barrier& request) -> caf::result<barrier_answer> {
         entered();
-        auto promise = self_->make_response_promise<barrier_passed>();
+        auto promise = self_->make_response_promise<barrier_answer>();
         barriers_.emplace(++last_request_, promise);
         replica_.barrier(self_->id(), last_request_, request.deadline_ns);
         return promise;
@@ -263,13 +263,12 @@ void raft_state::answer_requests(const replica_effects& out) {
   for (const barrier_answer& answer : out.barriers) {
     auto found = barriers_.extract(answer.id);
     if (found.empty()) continue;
-    found.mapped().deliver(
-        barrier_passed{.code = answer.code, .detail = answer.detail, .end = answer.end});
+    found.mapped().deliver(answer);
   }
   for (const request_answer& answer : out.requests) {
     auto found = requests_.extract(answer.id);
     if (found.empty()) continue;
-    found.mapped().deliver(raft_request_done{.code = answer.code, .detail = answer.detail});
+    found.mapped().deliver(answer);
   }
 }
 
@@ -315,17 +314,17 @@ void raft_state::report_fence() {
 
 // --- the group -----------------------------------------------------------------------------------
 
-caf::result<raft_request_done> raft_state::change(const change_members& wanted) {
+caf::result<request_answer> raft_state::change(const change_members& wanted) {
   entered();
-  auto promise = self_->make_response_promise<raft_request_done>();
+  auto promise = self_->make_response_promise<request_answer>();
   requests_.emplace(++last_request_, promise);
   replica_.change_membership(last_request_, wanted.changes, wanted.context);
   return promise;
 }
 
-caf::result<raft_request_done> raft_state::transfer(const transfer_lead& wanted) {
+caf::result<request_answer> raft_state::transfer(const transfer_lead& wanted) {
   entered();
-  auto promise = self_->make_response_promise<raft_request_done>();
+  auto promise = self_->make_response_promise<request_answer>();
   requests_.emplace(++last_request_, promise);
   replica_.transfer(last_request_, wanted.target);
   return promise;

@@ -84,8 +84,8 @@ private:
   void down(const caf::down_msg& message);
   caf::result<log_closed> close();
   void finish_close();
-  caf::result<raft_request_done> change(const change_members& wanted);
-  caf::result<raft_request_done> transfer(const transfer_lead& wanted);
+  caf::result<request_answer> change(const change_members& wanted);
+  caf::result<request_answer> transfer(const transfer_lead& wanted);
   [[nodiscard]] raft_changed changed() const;
 
   // raft_actor_report.cpp
@@ -144,8 +144,8 @@ private:
 
   std::map<client_token, caf::actor_addr> ports_;
   std::uint64_t last_request_ = 0;
-  std::map<std::uint64_t, caf::typed_response_promise<barrier_passed>> barriers_;
-  std::map<std::uint64_t, caf::typed_response_promise<raft_request_done>> requests_;
+  std::map<std::uint64_t, caf::typed_response_promise<barrier_answer>> barriers_;
+  std::map<std::uint64_t, caf::typed_response_promise<request_answer>> requests_;
   std::vector<caf::actor> watchers_;
   std::shared_ptr<const raft::configuration> members_;
   raft::leadership lead_;

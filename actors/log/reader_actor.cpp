@@ -6,42 +6,30 @@
 
 namespace cairn::actors {
 
-namespace {
-
-read_outcome failed(const storage::log_reader& reader, const error& cause) {
-  read_outcome outcome;
-  outcome.code = cause.code;
-  outcome.detail = cause.detail;
-  outcome.range = {.lowest = reader.lowest_offset(), .next = reader.end_offset()};
-  return outcome;
-}
-
-}  // namespace
-
 read_outcome read_log(const storage::log_reader& reader, const segment_read& request,
                       bool cached_only) {
   auto start = request.from;
   if (request.by_time) {
     auto found = reader.find_time(request.time_ms, cached_only);
-    if (!found) return failed(reader, found.error());
+    if (!found) return {found.code(), found.error().detail};
     start = *found;
   }
   auto frames = reader.read(start, {.bytes_max = request.bytes_max,
                                     .records_max = request.records_max,
                                     .cached_only = cached_only});
-  if (!frames) return failed(reader, frames.error());
+  if (!frames) return {frames.code(), frames.error().detail};
   read_outcome outcome;
-  outcome.start = start;
-  outcome.frames.reserve(frames->size());
+  outcome.reply.start = start;
+  outcome.reply.frames.reserve(frames->size());
   for (auto& frame : *frames) {
-    outcome.frames.push_back({.base_offset = frame.header.base_offset,
-                              .record_count = frame.header.record_count,
-                              .timestamp_ms = frame.header.timestamp_ms,
-                              .term = frame.header.term,
-                              .index = frame.header.index,
-                              .payload = std::move(frame.payload)});
+    outcome.reply.frames.push_back({.base_offset = frame.header.base_offset,
+                                    .record_count = frame.header.record_count,
+                                    .timestamp_ms = frame.header.timestamp_ms,
+                                    .term = frame.header.term,
+                                    .index = frame.header.index,
+                                    .payload = std::move(frame.payload)});
   }
-  outcome.range = {.lowest = reader.lowest_offset(), .next = reader.end_offset()};
+  outcome.reply.bounds = {.lowest = reader.lowest_offset(), .next = reader.end_offset()};
   return outcome;
 }
 
@@ -67,7 +55,7 @@ read_outcome reader_state::read(const cold_read& work) {
   const auto busy = stats_.enter();
   auto outcome = read_log(*config_.reader, work.request, false);
   cold_read_done done;
-  for (const auto& frame : outcome.frames)
+  for (const auto& frame : outcome.reply.frames)
     done.size_bytes += frame.payload.size();
   read_bytes_ += done.size_bytes;
   if (outcome.code == errc::corruption || outcome.code == errc::io_error) ++faults_;

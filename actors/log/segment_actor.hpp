@@ -24,7 +24,7 @@ struct segment_actor_config {
   std::shared_ptr<log_gate> gate;
   std::shared_ptr<const storage::log_reader> reader;  ///< for the end of an active segment
   std::vector<caf::actor> readers;                    ///< ReaderActors, at least one
-  segment_report segment;
+  segment_info segment;
 };
 
 class segment_state {

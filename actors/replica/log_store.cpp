@@ -348,7 +348,7 @@ std::optional<record_offset> log_store::find_expired(const retention_time& now) 
   }
   // After all clocks were wrong for a while, entries from then are from the future. They expire by
   // the log's time, which has continued from them, and older ones by what clocks say.
-  const auto is_old = [&](const storage::segment_summary& segment) {
+  const auto is_old = [&](const segment_info& segment) {
     const unix_ms newest_ms = segment.last_timestamp_ms;
     const unix_ms time_ms = newest_ms > now.settled_ms ? now.log_ms : now.settled_ms;
     return keep.ms != 0 && now.settled_ms != 0 &&

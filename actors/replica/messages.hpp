@@ -97,6 +97,26 @@ struct log_trimmed {
   unix_ms start_timestamp_ms = 0;  ///< of the entry at `start`; 0: not known
 };
 
+/// Names whoever asks on this node, such as a port. The driver's choice, never 0.
+using client_token = std::uint64_t;
+
+/// A linearizable read may begin: everything below `end` was committed at a moment after it was
+/// asked for, and is visible here.
+struct barrier_answer {
+  client_token client = 0;
+  std::uint64_t id = 0;
+  errc code = errc::none;  ///< none, unavailable, overloaded
+  std::string detail;
+  record_offset end;
+};
+
+/// What became of a change of membership or a transfer of the lead.
+struct request_answer {
+  std::uint64_t id = 0;
+  errc code = errc::none;  ///< none, unavailable, invalid_argument, too_large, outcome_unknown
+  std::string detail;
+};
+
 /// A read has met damage. Answered with repair_result when everything is repaired that can be.
 struct await_repair {
   std::optional<record_offset> from;  ///< where the read starts; nullopt: anywhere

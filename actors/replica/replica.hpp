@@ -51,9 +51,6 @@
 
 namespace cairn::actors {
 
-/// Names whoever asks on this node, such as a port. The driver's choice, never 0.
-using client_token = std::uint64_t;
-
 struct replica_time {
   std::uint64_t monotonic_ns = 0;  ///< env::monotonic_ns()
   unix_ms wall_ms = 0;             ///< env::now_ms()
@@ -101,23 +98,6 @@ struct outgoing_appends {
 struct outgoing_outcomes {
   raft::node_id to;
   wire::forwarded_outcomes outcomes;
-};
-
-/// A linearizable read may begin: everything below `end` was committed at a moment after it was
-/// asked for, and is visible here.
-struct barrier_answer {
-  client_token client = 0;
-  std::uint64_t id = 0;
-  errc code = errc::none;  ///< none, unavailable, overloaded
-  std::string detail;
-  record_offset end;
-};
-
-/// What became of a change of membership or a transfer of the lead.
-struct request_answer {
-  std::uint64_t id = 0;
-  errc code = errc::none;  ///< none, unavailable, invalid_argument, too_large, outcome_unknown
-  std::string detail;
 };
 
 /// What is to be done. Taken once; nothing in it comes again.

@@ -46,26 +46,25 @@ actor_port::~actor_port() {
 
 // --- answers that need nobody else ---------------------------------------------------------------
 
-void actor_port::complete_later(net::request_id id, std::function<void()> completion) {
+void actor_port::complete_later(request_id id, std::function<void()> completion) {
   ready_.emplace_back(id, std::move(completion));
   if (ready_.size() == 1 && !polling_) inbox_->wake();
 }
 
 template <class T>
-void actor_port::answer_later(net::request_id id, net::completion<T> done,
-                              net::outcome<T> outcome) {
+void actor_port::answer_later(request_id id, net::completion<T> done, net::outcome<T> outcome) {
   complete_later(id, [done = std::move(done), outcome = std::move(outcome)]() mutable {
     done(std::move(outcome));
   });
 }
 
 // Used in actor_port_reads.cpp.
-template void actor_port::answer_later(net::request_id, net::completion<net::read_reply>,
-                                       net::outcome<net::read_reply>);
+template void actor_port::answer_later(request_id, net::completion<read_reply>,
+                                       net::outcome<read_reply>);
 // Used in actor_port_cluster.cpp.
-template void actor_port::answer_later(net::request_id, net::completion<net::log_description>,
+template void actor_port::answer_later(request_id, net::completion<net::log_description>,
                                        net::outcome<net::log_description>);
-template void actor_port::answer_later(net::request_id, net::completion<net::cluster_changed>,
+template void actor_port::answer_later(request_id, net::completion<net::cluster_changed>,
                                        net::outcome<net::cluster_changed>);
 
 void actor_port::run_ready() {
@@ -102,8 +101,8 @@ std::optional<net::failure> actor_port::refusal(const net::append_request& reque
   return std::nullopt;
 }
 
-net::request_id actor_port::append(net::append_request request,
-                                   net::completion<net::append_receipt> done) {
+request_id actor_port::append(net::append_request request,
+                              net::completion<net::append_receipt> done) {
   const auto id = next_id_++;
   if (auto refused = refusal(request)) {
     answer_later<net::append_receipt>(id, std::move(done), std::move(*refused));
@@ -154,7 +153,7 @@ void actor_port::receive_appends(append_outcomes& outcomes) {
                                .replayed = outcome.replayed});
     } else {
       auto failure = make_failure(outcome.code, std::move(outcome.detail));
-      failure.bounds = bounds_of(outcomes.range);
+      failure.bounds = outcomes.range;
       if (outcome.code == errc::unavailable || outcome.code == errc::outcome_unknown) {
         failure.leader = backend_.leader();
       }
@@ -198,8 +197,8 @@ void actor_port::answer_describe(caf::mailbox_element& message) {
       nullptr);
 }
 
-net::request_id actor_port::ask(const caf::actor& whom, caf::message question, net::request_id id,
-                                response_handler handler) {
+request_id actor_port::ask(const caf::actor& whom, caf::message question, request_id id,
+                           response_handler handler) {
   const auto mid = companion_ptr_->new_request_id(caf::message_priority::normal);
   questions_.emplace(mid.response_id().integer_value(), std::pair{id, std::move(handler)});
   // If `whom` has ended, CAF puts an error into our inbox instead of a response.
@@ -238,7 +237,7 @@ void actor_port::poll() {
   if (!ready_.empty() || !queued_reads_.empty()) inbox_->wake();
 }
 
-void actor_port::cancel(net::request_id id) {
+void actor_port::cancel(request_id id) {
   if (appends_.erase(id) > 0) return;
   std::erase_if(ready_, [&](const auto& entry) { return entry.first == id; });
   if (reads_.contains(id)) {

@@ -31,17 +31,16 @@ public:
   actor_port(const actor_port&) = delete;
   actor_port& operator=(const actor_port&) = delete;
 
-  net::request_id append(net::append_request request,
-                         net::completion<net::append_receipt> done) override;
-  net::request_id read(net::read_request request, net::completion<net::read_reply> done) override;
-  net::request_id describe_log(std::string log,
-                               net::completion<net::log_description> done) override;
-  net::request_id list_logs(net::completion<std::vector<net::log_description>> done) override;
-  net::request_id inspect(v1::InspectRequest question, std::chrono::milliseconds deadline,
-                          net::completion<net::inspect_answer> done) override;
-  net::request_id change_cluster(net::cluster_change change,
-                                 net::completion<net::cluster_changed> done) override;
-  void cancel(net::request_id id) override;
+  request_id append(net::append_request request,
+                    net::completion<net::append_receipt> done) override;
+  request_id read(net::read_request request, net::completion<read_reply> done) override;
+  request_id describe_log(std::string log, net::completion<net::log_description> done) override;
+  request_id list_logs(net::completion<std::vector<net::log_description>> done) override;
+  request_id inspect(v1::InspectRequest question, std::chrono::milliseconds deadline,
+                     net::completion<net::inspect_answer> done) override;
+  request_id change_cluster(net::cluster_change change,
+                            net::completion<net::cluster_changed> done) override;
+  void cancel(request_id id) override;
   void flush() override;
   void poll() override;
 
@@ -55,24 +54,24 @@ private:
     bool earliest = false;      // starts at the lowest offset, whatever that is when its turn comes
     std::uint32_t repairs = 0;  // that it has waited for
     std::optional<time_point> wait_until;  // for a record, if there is none
-    net::completion<net::read_reply> done;
+    net::completion<read_reply> done;
   };
   /// Gets the response to a message, or the error that CAF or the actor gave instead.
   using response_handler = std::function<void(caf::message&)>;
 
   // Answers that need nobody else.
-  void complete_later(net::request_id id, std::function<void()> completion);
+  void complete_later(request_id id, std::function<void()> completion);
   template <class T>
-  void answer_later(net::request_id id, net::completion<T> done, net::outcome<T> outcome);
+  void answer_later(request_id id, net::completion<T> done, net::outcome<T> outcome);
   void run_ready();
 
   // Messages.
-  net::request_id ask(const caf::actor& whom, caf::message question, net::request_id id,
-                      response_handler handler);
+  request_id ask(const caf::actor& whom, caf::message question, request_id id,
+                 response_handler handler);
   void receive(caf::mailbox_element& message);
   void receive_appends(append_outcomes& outcomes);
   void answer_describe(caf::mailbox_element& message);
-  void describe_storage(net::request_id id, const actors::raft_report& group,
+  void describe_storage(request_id id, const actors::raft_report& group,
                         net::completion<net::log_description> done);
   void writer_down();
 
@@ -84,20 +83,20 @@ private:
   [[nodiscard]] std::optional<net::failure> refusal(const net::append_request& request) const;
 
   // Reads (actor_port_reads.cpp).
-  void read_after_barrier(net::request_id id, bool from_end);
-  void queue_read(net::request_id id);
+  void read_after_barrier(request_id id, bool from_end);
+  void queue_read(request_id id);
   void run_reads();
-  void read_cold(net::request_id id);
-  void read_after_repair(net::request_id id, error cause);
-  void take_outcome(net::request_id id, actors::read_outcome outcome);
-  void fail_read(net::request_id id, errc code, std::string detail);
-  void finish_read(net::request_id id, net::outcome<net::read_reply> outcome);
-  void wait_for_records(net::request_id id, record_offset end);
+  void read_cold(request_id id);
+  void read_after_repair(request_id id, error cause);
+  void take_outcome(request_id id, actors::read_outcome outcome);
+  void fail_read(request_id id, errc code, std::string detail);
+  void finish_read(request_id id, net::outcome<read_reply> outcome);
+  void wait_for_records(request_id id, record_offset end);
   void await_commit(record_offset beyond);
   void log_grew(const log_range& range);
   void alarm(std::uint64_t generation);
   void set_alarm();
-  void stop_waiting(net::request_id id);
+  void stop_waiting(request_id id);
   [[nodiscard]] bool serves(const std::string& log) const;
   [[nodiscard]] log_range range() const;
 
@@ -107,19 +106,19 @@ private:
   caf::actor_companion* companion_ptr_;
   request_id next_id_ = 1;
 
-  std::deque<std::pair<net::request_id, std::function<void()>>> ready_;
+  std::deque<std::pair<request_id, std::function<void()>>> ready_;
   bool polling_ = false;
 
   actors::append_batch gathered_;
   std::uint64_t gathered_bytes_ = 0;
-  std::unordered_map<net::request_id, open_append> appends_;
+  std::unordered_map<request_id, open_append> appends_;
   bool writer_down_ = false;
 
-  std::unordered_map<std::uint64_t, std::pair<net::request_id, response_handler>> questions_;
+  std::unordered_map<std::uint64_t, std::pair<request_id, response_handler>> questions_;
 
-  std::unordered_map<net::request_id, open_read> reads_;
-  std::deque<net::request_id> queued_reads_;  // may contain cancelled ones
-  std::set<std::pair<time_point, net::request_id>> waiting_;
+  std::unordered_map<request_id, open_read> reads_;
+  std::deque<request_id> queued_reads_;  // may contain cancelled ones
+  std::set<std::pair<time_point, request_id>> waiting_;
   std::optional<record_offset> awaiting_beyond_;  // what the writer was asked to tell us
   std::uint64_t alarm_generation_ = 0;
   std::optional<time_point> alarm_at_;

@@ -60,8 +60,7 @@ actors::change_cluster::action action_of(net::cluster_change::action what) {
 
 }  // namespace
 
-net::request_id actor_port::describe_log(std::string log,
-                                         net::completion<net::log_description> done) {
+request_id actor_port::describe_log(std::string log, net::completion<net::log_description> done) {
   const auto id = next_id_++;
   if (!serves(log)) {
     answer_later<net::log_description>(id, std::move(done), unknown_log(log));
@@ -78,7 +77,7 @@ net::request_id actor_port::describe_log(std::string log,
              });
 }
 
-void actor_port::describe_storage(net::request_id id, const actors::raft_report& group,
+void actor_port::describe_storage(request_id id, const actors::raft_report& group,
                                   net::completion<net::log_description> done) {
   net::log_description log_now;
   log_now.log = backend_.log_name();
@@ -96,19 +95,14 @@ void actor_port::describe_storage(net::request_id id, const actors::raft_report&
           return;
         }
         const auto& report = *std::get<actors::log_report*>(response);
-        log_now.bounds = bounds_of(report.range);
+        log_now.bounds = report.range;
         log_now.size_bytes = report.size_bytes;
-        for (const auto& segment : report.segments) {
-          log_now.segments.push_back({.base_offset = segment.base_offset,
-                                      .next_offset = segment.next_offset,
-                                      .size_bytes = segment.size_bytes,
-                                      .sealed = segment.sealed});
-        }
+        log_now.segments = report.segments;
         done(std::move(log_now));
       });
 }
 
-net::request_id actor_port::list_logs(net::completion<std::vector<net::log_description>> done) {
+request_id actor_port::list_logs(net::completion<std::vector<net::log_description>> done) {
   return describe_log(backend_.log_name(),
                       [done = std::move(done)](net::outcome<net::log_description> outcome) {
                         if (auto* failure = std::get_if<net::failure>(&outcome)) {
@@ -121,15 +115,15 @@ net::request_id actor_port::list_logs(net::completion<std::vector<net::log_descr
                       });
 }
 
-net::request_id actor_port::inspect(v1::InspectRequest question, std::chrono::milliseconds deadline,
-                                    net::completion<net::inspect_answer> done) {
+request_id actor_port::inspect(v1::InspectRequest question, std::chrono::milliseconds deadline,
+                               net::completion<net::inspect_answer> done) {
   return ask(backend_.actors().inspect(), inspect_message(std::move(question), deadline),
              next_id_++,
              [done = std::move(done)](caf::message& message) { done(inspect_outcome(message)); });
 }
 
-net::request_id actor_port::change_cluster(net::cluster_change change,
-                                           net::completion<net::cluster_changed> done) {
+request_id actor_port::change_cluster(net::cluster_change change,
+                                      net::completion<net::cluster_changed> done) {
   const auto id = next_id_++;
   const auto& cluster = backend_.actors().cluster();
   const auto refuse = [&](errc code, std::string detail) {

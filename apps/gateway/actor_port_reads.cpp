@@ -19,28 +19,12 @@ constexpr std::uint32_t k_repairs_max = 8;
 constexpr std::size_t k_poll_reads_max = 128;
 constexpr std::uint64_t k_poll_bytes_max = 2 * k_mib_bytes;
 
-net::read_reply reply_of(actors::read_outcome outcome) {
-  net::read_reply reply{.start = outcome.start,
-                        .frames = {},
-                        .bounds = {.lowest = outcome.range.lowest, .next = outcome.range.next}};
-  reply.frames.reserve(outcome.frames.size());
-  for (auto& frame : outcome.frames) {
-    reply.frames.push_back({.base_offset = frame.base_offset,
-                            .record_count = frame.record_count,
-                            .timestamp_ms = frame.timestamp_ms,
-                            .term = frame.term,
-                            .index = frame.index,
-                            .payload = std::move(frame.payload)});
-  }
-  return reply;
-}
-
 }  // namespace
 
-net::request_id actor_port::read(net::read_request request, net::completion<net::read_reply> done) {
+request_id actor_port::read(net::read_request request, net::completion<read_reply> done) {
   const auto id = next_id_++;
   if (!serves(request.log)) {
-    answer_later<net::read_reply>(id, std::move(done), unknown_log(request.log));
+    answer_later<read_reply>(id, std::move(done), unknown_log(request.log));
     return id;
   }
   open_read& read = reads_[id];
@@ -64,18 +48,18 @@ net::request_id actor_port::read(net::read_request request, net::completion<net:
 }
 
 // After the barrier, everything that was acknowledged before this read is visible.
-void actor_port::read_after_barrier(net::request_id id, bool from_end) {
+void actor_port::read_after_barrier(request_id id, bool from_end) {
   const actors::read_barrier barrier{backend_.actors().env().monotonic_ns() + k_barrier_ns};
   ask(backend_.actors().writer(), caf::make_message(barrier), id,
       [this, id, from_end](caf::message& message) {
-        auto passed = outcome_of<actors::barrier_passed>(message);
+        auto passed = outcome_of<actors::barrier_answer>(message);
         if (passed.code != errc::none) return fail_read(id, passed.code, std::move(passed.detail));
         if (from_end) reads_.at(id).request.from = passed.end;
         queue_read(id);
       });
 }
 
-void actor_port::queue_read(net::request_id id) {
+void actor_port::queue_read(request_id id) {
   queued_reads_.push_back(id);
   if (queued_reads_.size() == 1 && !polling_) inbox_->wake();
 }
@@ -95,7 +79,7 @@ void actor_port::run_reads() {
       last = found->second.request;
       outcome = actors::read_log(*backend_.actors().reader(), *last, true);
       std::uint64_t bytes = 0;
-      for (const auto& frame : outcome.frames)
+      for (const auto& frame : outcome.reply.frames)
         bytes += frame.payload.size();
       if (bytes > 0) backend_.actors().observer().cached_read(bytes);
       read_bytes += bytes;
@@ -105,7 +89,7 @@ void actor_port::run_reads() {
   }
 }
 
-void actor_port::take_outcome(net::request_id id, actors::read_outcome outcome) {
+void actor_port::take_outcome(request_id id, actors::read_outcome outcome) {
   if (const auto& gate = *backend_.actors().gate(); gate.reads_fenced()) {
     return fail_read(id, errc::unavailable, gate.closed_reason());
   }
@@ -114,25 +98,25 @@ void actor_port::take_outcome(net::request_id id, actors::read_outcome outcome) 
     return read_after_repair(id, {outcome.code, std::move(outcome.detail)});
   }
   if (outcome.code != errc::none) return fail_read(id, outcome.code, std::move(outcome.detail));
-  if (outcome.frames.empty() && reads_.at(id).wait_until) {
-    return wait_for_records(id, outcome.start);
+  if (outcome.reply.frames.empty() && reads_.at(id).wait_until) {
+    return wait_for_records(id, outcome.reply.start);
   }
-  finish_read(id, reply_of(std::move(outcome)));
+  finish_read(id, std::move(outcome.reply));
 }
 
-void actor_port::fail_read(net::request_id id, errc code, std::string detail) {
+void actor_port::fail_read(request_id id, errc code, std::string detail) {
   auto failure = make_failure(code, std::move(detail));
-  failure.bounds = bounds_of(range());
+  failure.bounds = range();
   if (code == errc::unavailable) failure.leader = backend_.leader();
   finish_read(id, std::move(failure));
 }
 
-void actor_port::finish_read(net::request_id id, net::outcome<net::read_reply> outcome) {
+void actor_port::finish_read(request_id id, net::outcome<read_reply> outcome) {
   ++completed_;
   reads_.extract(id).mapped().done(std::move(outcome));
 }
 
-void actor_port::read_cold(net::request_id id) {
+void actor_port::read_cold(request_id id) {
   const actors::segment_read& request = reads_.at(id).request;
   // The start of a search by time is not known yet, so it counts for the lowest segment.
   const auto segment =
@@ -143,7 +127,7 @@ void actor_port::read_cold(net::request_id id) {
   });
 }
 
-void actor_port::read_after_repair(net::request_id id, error cause) {
+void actor_port::read_after_repair(request_id id, error cause) {
   open_read& read = reads_.at(id);
   if (++read.repairs > k_repairs_max) return fail_read(id, cause.code, std::move(cause.detail));
   ask(backend_.actors().repair(), caf::make_message(actors::await_repair{read.request.from}), id,
@@ -162,7 +146,7 @@ void actor_port::read_after_repair(net::request_id id, error cause) {
 
 // --- waiting -------------------------------------------------------------------------------------
 
-void actor_port::wait_for_records(net::request_id id, record_offset end) {
+void actor_port::wait_for_records(request_id id, record_offset end) {
   if (auto& readers = backend_.actors().gate()->waiting_readers; !readers.try_add(1)) {
     return fail_read(id, errc::overloaded,
                      fmt::format("{} reads are already waiting for new records", readers.max()));
@@ -220,7 +204,7 @@ void actor_port::alarm(std::uint64_t generation) {
   set_alarm();
 }
 
-void actor_port::stop_waiting(net::request_id id) {
+void actor_port::stop_waiting(request_id id) {
   if (const auto& until = reads_.at(id).wait_until) {
     backend_.actors().gate()->waiting_readers.remove(waiting_.erase({*until, id}));
   }

@@ -12,10 +12,6 @@
 
 namespace cairn::apps {
 
-inline net::log_bounds bounds_of(const log_range& range) {
-  return {.lowest = range.lowest, .next = range.next};
-}
-
 /// When a client may try again, by why it was refused.
 inline std::uint32_t retry_hint_ms(errc code) {
   switch (code) {

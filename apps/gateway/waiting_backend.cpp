@@ -45,20 +45,20 @@ public:
   waiting_port(const waiting_port&) = delete;
   waiting_port& operator=(const waiting_port&) = delete;
 
-  net::request_id append(net::append_request, net::completion<net::append_receipt> done) override {
+  request_id append(net::append_request, net::completion<net::append_receipt> done) override {
     return refuse(std::move(done));
   }
-  net::request_id read(net::read_request, net::completion<net::read_reply> done) override {
+  request_id read(net::read_request, net::completion<read_reply> done) override {
     return refuse(std::move(done));
   }
-  net::request_id describe_log(std::string, net::completion<net::log_description> done) override {
+  request_id describe_log(std::string, net::completion<net::log_description> done) override {
     return refuse(std::move(done));
   }
-  net::request_id list_logs(net::completion<std::vector<net::log_description>> done) override {
+  request_id list_logs(net::completion<std::vector<net::log_description>> done) override {
     return refuse(std::move(done));
   }
-  net::request_id inspect(v1::InspectRequest question, std::chrono::milliseconds deadline,
-                          net::completion<net::inspect_answer> done) override {
+  request_id inspect(v1::InspectRequest question, std::chrono::milliseconds deadline,
+                     net::completion<net::inspect_answer> done) override {
     if (companion_ptr_ == nullptr) return refuse(std::move(done));
     const auto mid = companion_ptr_->new_request_id(caf::message_priority::normal);
     questions_.emplace(mid.response_id().integer_value(), std::pair{++last_id_, std::move(done)});
@@ -67,12 +67,12 @@ public:
                   inspect_message(std::move(question), deadline), nullptr);
     return last_id_;
   }
-  net::request_id change_cluster(net::cluster_change,
-                                 net::completion<net::cluster_changed> done) override {
+  request_id change_cluster(net::cluster_change,
+                            net::completion<net::cluster_changed> done) override {
     return refuse(std::move(done));
   }
 
-  void cancel(net::request_id id) override {
+  void cancel(request_id id) override {
     std::erase_if(ready_, [&](const auto& one) { return one.first == id; });
     std::erase_if(questions_, [&](const auto& one) { return one.second.first == id; });
   }
@@ -114,10 +114,10 @@ private:
     if (!question.empty()) question.mapped().second(inspect_outcome(message.content()));
   }
   template <class T>
-  net::request_id refuse(net::completion<T> done) {
+  request_id refuse(net::completion<T> done) {
     return later([this, done = std::move(done)] { done(backend_.why()); });
   }
-  net::request_id later(std::function<void()> completion) {
+  request_id later(std::function<void()> completion) {
     ready_.emplace_back(++last_id_, std::move(completion));
     if (ready_.size() == 1 && !polling_) wake_();
     return last_id_;
@@ -129,11 +129,10 @@ private:
   std::function<void()> wake_;
   caf::actor companion_;
   caf::actor_companion* companion_ptr_ = nullptr;  // null: nobody answers operators
-  std::unordered_map<std::uint64_t,
-                     std::pair<net::request_id, net::completion<net::inspect_answer>>>
+  std::unordered_map<std::uint64_t, std::pair<request_id, net::completion<net::inspect_answer>>>
       questions_;
-  std::deque<std::pair<net::request_id, std::function<void()>>> ready_;
-  net::request_id last_id_ = 0;
+  std::deque<std::pair<request_id, std::function<void()>>> ready_;
+  request_id last_id_ = 0;
   bool polling_ = false;
 };
 

@@ -182,14 +182,14 @@ std::uint64_t segmented_log::size_bytes() const {
   return sealed_bytes_ + (active_ ? active_->extent.end_bytes : 0);
 }
 
-std::vector<segment_summary> segmented_log::segments() const {
-  std::vector<segment_summary> out;
+std::vector<segment_info> segmented_log::segments() const {
+  std::vector<segment_info> out;
   const auto list = shared_->segments();
   out.reserve(list->size());
   for (const auto& part : *list) {
     out.push_back({part->header.base_index, part->header.base_offset, part->extent.next_offset,
-                   part->extent.end_bytes, part->extent.first_timestamp_ms,
-                   part->extent.last_timestamp_ms, part->sealed.load()});
+                   part->extent.end_bytes, part->sealed.load(), part->extent.first_timestamp_ms,
+                   part->extent.last_timestamp_ms});
   }
   return out;
 }

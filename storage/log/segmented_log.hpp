@@ -11,6 +11,7 @@
 
 #include "storage/base/bytes.hpp"
 #include "storage/base/ids.hpp"
+#include "storage/base/read.hpp"
 #include "storage/base/result.hpp"
 #include "storage/base/units.hpp"
 #include "storage/files/env.hpp"
@@ -91,18 +92,6 @@ struct log_origin {
   shared_bytes configuration;     ///< in force there; empty: none is known
   shared_bytes state;             ///< the driver's, at most k_start_state_bytes_max
   unix_ms last_timestamp_ms = 0;  ///< of that entry: none behind it is older; 0: not known
-};
-
-/// One segment, as people want to see it.
-struct segment_summary {
-  log_index base_index;  ///< names the segment; no two have the same
-  record_offset base_offset;
-  record_offset next_offset;  ///< base_offset if no entry has records
-  std::uint64_t size_bytes = 0;
-  // Of the first and the last entry; 0 while there is none.
-  unix_ms first_timestamp_ms = 0;
-  unix_ms last_timestamp_ms = 0;
-  bool sealed = false;
 };
 
 class segmented_log {
@@ -194,7 +183,7 @@ public:
   [[nodiscard]] result<std::vector<stored_term_run>> term_runs() const;
   [[nodiscard]] std::uint64_t size_bytes()
       const;  ///< of all frames and headers; not what is reserved ahead
-  [[nodiscard]] std::vector<segment_summary> segments() const;
+  [[nodiscard]] std::vector<segment_info> segments() const;
   /// Both are cheap, unlike segments(): the log actor looks after each group whether the log
   /// rolled.
   [[nodiscard]] std::size_t segment_count() const;

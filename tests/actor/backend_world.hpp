@@ -40,7 +40,7 @@ template <class T>
 struct answer {
   std::size_t calls = 0;
   std::optional<net::outcome<T>> outcome;
-  net::request_id id = 0;
+  request_id id = 0;
 
   net::completion<T> completion() {
     return [this](net::outcome<T> got) {
@@ -78,7 +78,7 @@ inline std::vector<actors::actor_report> reports_of(const net::inspect_answer& f
 }
 
 using append_answer = answer<net::append_receipt>;
-using read_answer = answer<net::read_reply>;
+using read_answer = answer<read_reply>;
 
 struct testing_settings : apps::actor_settings {
   testing_settings() { set("caf.scheduler.policy", "testing"); }

@@ -196,10 +196,10 @@ private:
           [this, number](const change_members& change) { return carry_out(number, change); },
           [this, number](const transfer_lead& transfer) {
             if (number != leader_ || absent.contains(transfer.target.value())) {
-              return raft_request_done{errc::unavailable, "the target did not take over"};
+              return request_answer{0, errc::unavailable, "the target did not take over"};
             }
             set_leader(transfer.target.value());
-            return raft_request_done{};
+            return request_answer{};
           },
       };
     });
@@ -239,15 +239,15 @@ private:
     }
     return out;
   }
-  raft_request_done carry_out(raft::node_id number, const change_members& change) {
-    if (number != leader_) return {errc::unavailable, "not the leader"};
+  request_answer carry_out(raft::node_id number, const change_members& change) {
+    if (number != leader_) return {0, errc::unavailable, "not the leader"};
     if (!change_failures.empty()) {
       const auto code = change_failures.front();
       change_failures.erase(change_failures.begin());
-      if (code != errc::none) return {code, "as told"};
+      if (code != errc::none) return {0, code, "as told"};
     }
     auto next = raft::changed(config_, change.changes);
-    if (!next) return {next.code(), next.error().detail};
+    if (!next) return {0, next.code(), next.error().detail};
     next->context = change.context;
     if (next->joint()) next = raft::joint_left(*next);
     replace(*next);

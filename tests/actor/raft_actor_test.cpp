@@ -125,14 +125,14 @@ TEST_CASE("raft actor: a linearizable read waits for a quorum's word") {
   trio.append(*client, leader, 1);
   trio.run();
   const auto deadline_ns = trio.env.monotonic_ns() + 60'000'000'000;
-  const auto passed = trio.ask<actors::barrier_passed>(follower, actors::read_barrier{deadline_ns});
+  const auto passed = trio.ask<actors::barrier_answer>(follower, actors::read_barrier{deadline_ns});
   trio.run();
   REQUIRE(passed->has_value());
   CHECK((*passed)->code == errc::none);
   CHECK((*passed)->end == record_offset(1));
   trio.network.isolate(trio[leader].name);
   trio.run();
-  const auto refused = trio.ask<actors::barrier_passed>(leader, actors::read_barrier{deadline_ns});
+  const auto refused = trio.ask<actors::barrier_answer>(leader, actors::read_barrier{deadline_ns});
   trio.pass(200);
   CHECK_FALSE(refused->has_value());
   trio.pass(3'000);
@@ -161,7 +161,7 @@ TEST_CASE("raft actor: the lead is handed over, and who watches is told") {
   const auto leader = trio.elect();
   const auto target = trio.other_than(leader);
   const auto done =
-      trio.ask<actors::raft_request_done>(leader, actors::transfer_lead{raft::node_id(target)});
+      trio.ask<actors::request_answer>(leader, actors::transfer_lead{raft::node_id(target)});
   trio.pass(200);
   REQUIRE(done->has_value());
   CHECK((*done)->code == errc::none);
@@ -172,7 +172,7 @@ TEST_CASE("raft actor: the lead is handed over, and who watches is told") {
   CHECK((*report)->peers.size() == 2);
   CHECK((*report)->peers[0].replicating);
   CHECK((*report)->members->voters.size() == 3);
-  const auto refused = trio.ask<actors::raft_request_done>(leader, actors::change_members{});
+  const auto refused = trio.ask<actors::request_answer>(leader, actors::change_members{});
   trio.run();
   REQUIRE(refused->has_value());
   CHECK((*refused)->code == errc::unavailable);

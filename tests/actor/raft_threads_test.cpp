@@ -180,7 +180,7 @@ public:
     for (std::uint64_t i = 1; i <= 3; ++i)
       context.members.push_back(member_of(i));
     CHECK(until([&] {
-      const auto done = ask<actors::raft_request_done>(
+      const auto done = ask<actors::request_answer>(
           1, actors::change_members{{{what, raft::node_id(number)}}, proto::encode(context)});
       return done.code == errc::none;
     }));
@@ -256,7 +256,7 @@ TEST_CASE("replicas on threads: a group grows, loses its leader, and gets it bac
   CHECK(group.append(second, 50)[errc::none].size() == 50);
   const std::uint64_t third = 6 - first - second;
   CHECK(group.append(third, 50)[errc::none].size() == 50);
-  const auto passed = group.ask<actors::barrier_passed>(third, actors::read_barrier{UINT64_MAX});
+  const auto passed = group.ask<actors::barrier_answer>(third, actors::read_barrier{UINT64_MAX});
   CHECK(passed.code == errc::none);
   CHECK(passed.end == record_offset(1'600));
   CHECK(group[third].reader->end_offset() == record_offset(1'600));

@@ -153,8 +153,8 @@ void follow(net::backend& backend, std::uint64_t records) {
     request.offset = record_offset{next};
     request.wait = std::chrono::milliseconds(5'000);
     request.max_records = 1'000;
-    loop.port().read(std::move(request), [&, self](net::outcome<net::read_reply> outcome) {
-      auto* reply = std::get_if<net::read_reply>(&outcome);
+    loop.port().read(std::move(request), [&, self](net::outcome<read_reply> outcome) {
+      auto* reply = std::get_if<read_reply>(&outcome);
       if (reply == nullptr) {
         ++failures;
         return;
@@ -237,11 +237,11 @@ TEST_CASE("threads: a read from the disk works from the first moment after a sta
   port_loop loop(*node.backend);
   net::read_request request;
   request.log = "default";
-  std::optional<net::outcome<net::read_reply>> got;
-  loop.port().read(request, [&](net::outcome<net::read_reply> outcome) { got = outcome; });
+  std::optional<net::outcome<read_reply>> got;
+  loop.port().read(request, [&](net::outcome<read_reply> outcome) { got = outcome; });
   CHECK(loop.run_until([&] { return got.has_value(); }));
-  REQUIRE(std::holds_alternative<net::read_reply>(*got));
-  CHECK(std::get<net::read_reply>(*got).bounds.next == record_offset{10});
+  REQUIRE(std::holds_alternative<read_reply>(*got));
+  CHECK(std::get<read_reply>(*got).bounds.next == record_offset{10});
 }
 
 TEST_CASE("threads: while the disk hangs, refusals and descriptions are still answered") {

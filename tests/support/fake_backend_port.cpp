@@ -132,7 +132,7 @@ private:
     log.bounds = node_->bounds;
     log.term = term_id(3);
     log.leader = node_->node_id;
-    log.segments.push_back({node_->bounds.lowest, node_->bounds.next, 4096, false});
+    log.segments.push_back({log_index(1), node_->bounds.lowest, node_->bounds.next, 4096, false});
     log.replicas.push_back({node_->node_id, "voter", "leader", node_->bounds.next, 0, true});
     return log;
   }

@@ -20,10 +20,7 @@ using net::append_request;
 using net::completion;
 using net::failure;
 using net::outcome;
-using net::read_reply;
 using net::read_request;
-using net::record_frame;
-using net::request_id;
 
 inline constexpr std::string_view k_fake_log = "default";
 
@@ -76,7 +73,7 @@ struct fake_backend::state {
   std::vector<record_frame> frames;
   std::map<hash128, known_append> keys;
   std::map<hash128, known_producer> producers;
-  net::log_bounds bounds;
+  log_range bounds;
   std::uint64_t max_record_bytes = 1024 * 1024;
   std::vector<std::string> unready;
   std::optional<failure> append_failure;

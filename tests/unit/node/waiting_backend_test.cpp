@@ -17,7 +17,7 @@ public:
   }
 
   /// A request that notes its number and does `then` once it is answered.
-  net::request_id ask(
+  request_id ask(
       int number, std::function<void()> then = [] {}) {
     return port->describe_log("default", [this, number, then = std::move(then)](
                                              net::outcome<net::log_description> outcome) {
@@ -51,7 +51,7 @@ TEST_CASE("waiting node: every request is refused once, with the next poll") {
 
 TEST_CASE("waiting node: what an answer cancels is not answered any more") {
   waiting_node node;
-  net::request_id second = 0;
+  request_id second = 0;
   node.ask(1, [&] { node.port->cancel(second); });
   second = node.ask(2);
   node.ask(3);
