@@ -11,6 +11,12 @@ using namespace storage;
 
 namespace {
 
+/// Removes older segments, so that their files are recycled.
+void keep_segments(storage::segmented_log& log, std::size_t count) {
+  if (log.segment_count() <= count) return;
+  must(log.trim_prefix(log.segments()[log.segment_count() - count].base_offset));
+}
+
 /// pwrite and fdatasync with nothing around them, over and over a file that was filled with zeros
 /// and synced before.
 class bare_file {
@@ -120,7 +126,7 @@ void measure_appends(env& env, const scratch_dir& scratch, const storage_options
       });
       bare.rewind();
       run_round(on_bare_unaligned, appends, [&] { bare.write(payload.span(), stride); });
-      must(log.log().trim_to_bytes(2 * config.segment_bytes));
+      keep_segments(log.log(), 2);
     }
     report(into, name, c.batch_bytes, on_bare, on_log, c.ratio_wanted);
     into.add(name + ", log / bare at the log's stride", ratio(on_bare_unaligned, on_log), "");
@@ -159,7 +165,7 @@ void measure_sustained_appends(env& env, const scratch_dir& scratch, const stora
         run_round(i == 0 ? first_log : on_log, appends, [&] {
           log.append(payload);
           log.commit();
-          must(log.log().trim_to_bytes(3 * config.segment_bytes));
+          keep_segments(log.log(), 3);
         });
       }
       log.finish_background_work();

@@ -122,7 +122,6 @@ void membership_state::raft_told(const raft_changed& told) {
   for (const auto& node : members_) {
     if (next.count(node) != 0) continue;
     core_.retire(monotonic_ms(), node);
-    told_reachable_.erase(node);
   }
   members_ = std::move(next);
   carry_out();
@@ -145,7 +144,6 @@ void membership_state::carry_out() {
   }
   for (const auto& change : out.changes)
     tell(change);
-  tell_reachable();
   publish();
   arm();
 }
@@ -183,19 +181,6 @@ void membership_state::tell_event(const link_changed& change) {
   if (change.up) return std::move(event).say("linked to {} at {}", node, change.address);
   std::move(event).say("lost the link to {}: {}", node,
                        change.reason.empty() ? "unknown reason" : change.reason);
-}
-
-void membership_state::tell_reachable() {
-  if (!config_.on_reachable) return;
-  for (const auto& node : members_) {
-    const auto* known = core_.members().find(node);
-    const bool reachable =
-        known != nullptr && known->state == swim::member_state::alive && linked_.count(node) != 0;
-    const auto told = told_reachable_.try_emplace(node, true).first;
-    if (told->second == reachable) continue;
-    told->second = reachable;
-    config_.on_reachable(node, reachable);
-  }
 }
 
 void membership_state::publish() {

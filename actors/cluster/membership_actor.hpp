@@ -29,10 +29,7 @@ struct membership_actor_config {
   storage::env* env = nullptr;  ///< outlives the actor
   peer_hub* hub = nullptr;      ///< outlives the actor
   std::uint64_t parent = 0;
-  caf::actor raft;  ///< provides the configuration (raft_changed)
-  /// Tells the RaftActor when a member becomes reachable or unreachable. Initially all are
-  /// considered reachable. Called on this actor's thread; must not block.
-  std::function<void(const std::string& node, bool reachable)> on_reachable;
+  caf::actor raft;         ///< provides the configuration (raft_changed)
   std::string cluster_id;  ///< messages of other clusters are refused
   swim::member_info self;  ///< announced to others
   std::shared_ptr<membership_view> view;
@@ -59,7 +56,6 @@ private:
   void carry_out();
   void tell(const swim::member_changed& change);
   void tell_event(const link_changed& change);
-  void tell_reachable();
   void publish();
   void arm();
   [[nodiscard]] std::uint64_t monotonic_ms() { return config_.env->monotonic_ns() / 1'000'000; }
@@ -84,7 +80,6 @@ private:
   std::set<std::string> members_;  // from the configuration, excluding this node
   std::set<std::string> linked_;
   std::map<std::string, unix_ms> since_ms_;
-  std::map<std::string, bool> told_reachable_;
   unix_ms started_ms_;
   std::uint64_t published_version_ = 0;
   std::uint64_t alarm_generation_ = 0;

@@ -9,66 +9,6 @@
 #include <fmt/ranges.h>
 
 namespace cairn::actors {
-namespace {
-
-std::string node_of(const cluster_report& cluster, raft::node_id number) {
-  if (number == raft::k_nobody) return {};
-  if (number.value() == cluster.number) return cluster.node;
-  for (const auto& member : cluster.members) {
-    if (member.number == number.value()) return member.node;
-  }
-  return {};  // the ClusterActor has not reported the latest configuration yet
-}
-
-bool linked_to(const cluster_report& cluster, raft::node_id number) {
-  return std::any_of(cluster.members.begin(), cluster.members.end(), [&](const auto& member) {
-    return member.number == number.value() && member.linked;
-  });
-}
-
-const char* role_in(const raft::configuration& group, raft::node_id number) {
-  if (raft::holds(group.voters, number)) return "voter";
-  if (raft::holds(group.learners, number)) return "learner";
-  return "outgoing";
-}
-
-void fill_peer(const raft_report& report, const cluster_report& cluster, raft::node_id number,
-               v1::RaftPeer& out) {
-  out.set_node(clean_text(node_of(cluster, number)));
-  out.set_number(number.value());
-  out.set_role(role_in(*report.members, number));
-  out.set_linked(linked_to(cluster, number));
-  const auto known = std::find_if(report.peers.begin(), report.peers.end(),
-                                  [&](const auto& peer) { return peer.node == number; });
-  if (known == report.peers.end()) return;
-  out.set_state(known->replicating ? "replicate" : "probe");
-  out.set_match_index(known->match.value());
-  out.set_match_offset(known->match_offset.value());
-  out.set_active(known->active);
-}
-
-std::vector<raft::node_id> others_of(const raft_report& report) {
-  std::vector<raft::node_id> all;
-  const auto& group = *report.members;
-  for (const auto* part : {&group.voters, &group.outgoing, &group.learners})
-    all.insert(all.end(), part->begin(), part->end());
-  std::sort(all.begin(), all.end());
-  all.erase(std::unique(all.begin(), all.end()), all.end());
-  std::erase(all, report.self);
-  return all;
-}
-
-void fill_gate(const log_gate& gate, std::uint64_t now_ns, v1::RaftState& out) {
-  const auto reasons = gate.unready_reasons(now_ns);
-  out.set_fenced(out.fenced() || gate.fenced());
-  out.set_disk_full(gate.disk_full());
-  if (gate.fenced()) out.set_fence_reason(gate.closed_reason());
-  if (gate.disk_full()) out.set_disk_full_reason(fmt::format("{}", fmt::join(reasons, "; ")));
-  out.set_refuses(fmt::format("{}", fmt::join(reasons, "; ")));
-  out.set_queued_bytes(gate.queued_bytes());
-}
-
-}  // namespace
 
 void fill_actors(std::vector<actor_report>& reports, std::uint64_t after, v1::ActorList& out) {
   std::sort(reports.begin(), reports.end(),
@@ -116,28 +56,6 @@ void fill_members(const cluster_report& cluster, const membership_report& gossip
     one.set_zone(member.zone);
   }
   if (out.members().empty()) *out.add_members() = self;
-}
-
-void fill_raft(const raft_report& report, const cluster_report& cluster, const log_gate* gate,
-               std::uint64_t now_ns, v1::RaftState& out) {
-  out.set_node(clean_text(cluster.node));
-  out.set_number(report.self.value());
-  out.set_voter(raft::holds(report.members->voters, report.self));
-  const bool learner = !out.voter() && report.lead.as == raft::role::follower;
-  out.set_role(learner ? "learner" : std::string(name_of(report.lead.as)));
-  out.set_term(report.lead.term.value());
-  out.set_leader(clean_text(node_of(cluster, report.lead.leader)));
-  out.set_commit_index(report.commit.value());
-  out.set_last_index(report.last.value());
-  out.set_durable_index(report.durable.value());
-  out.set_next_offset(report.next_offset.value());
-  out.set_joint(report.members->joint());
-  out.set_quiesced(report.quiesced);
-  out.set_fenced(report.fenced);
-  for (const auto number : others_of(report))
-    fill_peer(report, cluster, number, *out.add_peers());
-  if (gate != nullptr) fill_gate(*gate, now_ns, out);
-  if (!report.node.empty()) fill_raft_facts(report, out);
 }
 
 void fill_log(const log_report& report, const segment_directory* segments, v1::LogState& out) {

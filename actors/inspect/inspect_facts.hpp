@@ -23,11 +23,8 @@ void fill_members(const cluster_report& cluster, const membership_report& gossip
                   const v1::MemberState& self, v1::MemberList& out);
 
 /// A replica of the log. `cluster` maps numbers to names. `gate` may be null.
-void fill_raft(const raft_report& report, const cluster_report& cluster, const log_gate* gate,
-               std::uint64_t now_ns, v1::RaftState& out);
-
-/// Details known only to the RaftActor: names, times, peers, queues, elections.
-void fill_raft_facts(const raft_report& report, v1::RaftState& out);
+void fill_raft(const raft_report& report, const log_gate* gate, std::uint64_t now_ns,
+               v1::RaftState& out);
 
 /// The stored log. `segments` provides the ids of their actors and may be null.
 void fill_log(const log_report& report, const segment_directory* segments, v1::LogState& out);

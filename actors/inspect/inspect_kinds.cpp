@@ -158,7 +158,7 @@ void inspect_state::raft(std::uint64_t ticket) {
                            answer what;
                            auto& state = *what.mutable_raft();
                            state.set_log(config_.log);
-                           fill_raft(report, *cluster(), config_.gate.get(), now_ns(), state);
+                           fill_raft(report, config_.gate.get(), now_ns(), state);
                            if (state.node().empty()) state.set_node(config_.node_id);
                            return what;
                          });

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <array>
+#include <fmt/ranges.h>
 
 namespace cairn::actors {
 
@@ -56,6 +57,10 @@ void fill_election(const election_report& election, v1::Election& out) {
 }
 
 void fill_positions(const raft_report& report, v1::RaftState& out) {
+  out.set_commit_index(report.commit.value());
+  out.set_last_index(report.last.value());
+  out.set_durable_index(report.durable.value());
+  out.set_next_offset(report.next_offset.value());
   out.set_first_index(report.first.value());
   out.set_applied_index(report.applied.value());
   out.set_applied_offset(report.applied_offset.value());
@@ -63,7 +68,13 @@ void fill_positions(const raft_report& report, v1::RaftState& out) {
 
 }  // namespace
 
-void fill_raft_facts(const raft_report& report, v1::RaftState& out) {
+void fill_raft(const raft_report& report, const log_gate* gate, std::uint64_t now_ns,
+               v1::RaftState& out) {
+  out.set_number(report.self.value());
+  out.set_voter(raft::holds(report.members->voters, report.self));
+  out.set_term(report.lead.term.value());
+  out.set_joint(report.members->joint());
+  out.set_quiesced(report.quiesced);
   out.set_node(clean_text(report.node));
   out.set_role(std::string(role_of(report)));
   out.set_voted_for(clean_text(report.voted_for));
@@ -71,15 +82,21 @@ void fill_raft_facts(const raft_report& report, v1::RaftState& out) {
   out.set_since_ms(report.since_ms);
   out.set_leader_since_ms(report.leader_since_ms);
   fill_positions(report, out);
-  out.clear_peers();
   for (const auto& member : report.others)
     fill_peer(member, report, *out.add_peers());
   out.set_last_contact_ms(report.last_contact_ms);
   out.set_election_timeout_ms(report.election_timeout_ms);
   out.set_heartbeat_ms(report.heartbeat_ms);
-  if (!report.fence_reason.empty()) out.set_fence_reason(report.fence_reason);
-  if (!report.disk_full_reason.empty()) out.set_disk_full_reason(report.disk_full_reason);
-  if (!report.refuses.empty()) out.set_refuses(report.refuses);
+  out.set_disk_full(!report.disk_full_reason.empty());
+  out.set_disk_full_reason(report.disk_full_reason);
+  // Storage may know of a failed or stuck write before Raft does.
+  const bool fenced = gate != nullptr && gate->fenced();
+  out.set_fenced(report.fenced || fenced);
+  out.set_fence_reason(fenced && report.fence_reason.empty() ? gate->closed_reason()
+                                                             : report.fence_reason);
+  out.set_refuses(gate == nullptr || !report.refuses.empty()
+                      ? report.refuses
+                      : fmt::format("{}", fmt::join(gate->unready_reasons(now_ns), "; ")));
   out.set_waiting_appends(report.waiting_appends);
   out.set_open_appends(report.open_appends);
   out.set_queued_bytes(report.queued_bytes);

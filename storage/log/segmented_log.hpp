@@ -149,10 +149,6 @@ public:
   /// active one stays. invalid_argument beyond the published end; at or below the lowest offset the
   /// offset stays and only segments that were in use before go.
   [[nodiscard]] status trim_prefix(record_offset offset);
-  /// Trims whole sealed segments, oldest first, while the log is larger than `size_bytes_max`.
-  [[nodiscard]] status trim_to_bytes(std::uint64_t size_bytes_max);
-  /// Trims whole sealed segments whose newest record is older than `before_ms`.
-  [[nodiscard]] status trim_older_than(unix_ms before_ms);
 
   /// From now on no trim removes entries from `first_held` on, whatever else would let it.
   void hold_from(log_index first_held) { first_held_ = first_held; }

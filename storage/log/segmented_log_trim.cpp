@@ -68,28 +68,6 @@ std::size_t segmented_log::count_below(record_offset offset) {
   return static_cast<std::size_t>(keep - list->begin());
 }
 
-status segmented_log::trim_to_bytes(std::uint64_t size_bytes_max) {
-  std::uint64_t size = size_bytes();
-  record_offset lowest = lowest_offset();
-  const auto all = shared_->segments();
-  for (const auto& part : *all) {
-    if (size <= size_bytes_max || !may_go(*part)) break;
-    size -= part->extent.end_bytes;
-    lowest = part->extent.next_offset;
-  }
-  return trim_prefix(lowest);
-}
-
-status segmented_log::trim_older_than(unix_ms before_ms) {
-  record_offset lowest = lowest_offset();
-  const auto all = shared_->segments();
-  for (const auto& part : *all) {
-    if (part->extent.last_timestamp_ms >= before_ms || !may_go(*part)) break;
-    lowest = part->extent.next_offset;
-  }
-  return trim_prefix(lowest);
-}
-
 status segmented_log::remove_front(std::size_t count) {
   if (count == 0) return {};
   segment_list list = *shared_->segments();

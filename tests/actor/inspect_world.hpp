@@ -185,6 +185,8 @@ private:
             raft_report report;
             report.self = raft::node_id(1);
             report.lead = {raft::role::leader, term_id(3), raft::node_id(1)};
+            report.node = report.leader = "n1";
+            report.others = {{raft::node_id(2), "n2", "voter"}, {raft::node_id(3), "n3", "voter"}};
             report.commit = log_index(10);
             report.last = log_index(12);
             report.next_offset = record_offset(99);
@@ -194,6 +196,7 @@ private:
                                     .match_offset = record_offset(98),
                                     .replicating = true,
                                     .active = true,
+                                    .state = raft::send_state::replicate,
                                     .next = log_index(12)});
             return report;
           },

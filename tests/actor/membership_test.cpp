@@ -71,7 +71,6 @@ public:
   void start(std::uint64_t number) {
     const auto id = fmt::format("n{}", number);
     auto& one = nodes_[id];
-    one.reachable.clear();
     if (one.raft) caf::anon_send_exit(one.raft, caf::exit_reason::kill);
     one.view = std::make_shared<membership_view>();
     one.events = std::make_shared<node_events>(env_, 1);
@@ -84,9 +83,6 @@ public:
     config.env = &env_;
     config.hub = &network_.hub(id);
     config.raft = one.raft;
-    config.on_reachable = [&one](const std::string& peer, bool reachable) {
-      one.reachable[peer] = reachable;
-    };
     config.cluster_id = "c";
     config.self = {id, number, member_of(number).peer, member_of(number).http, "", "0.1.0", "z"};
     config.view = one.view;
@@ -138,7 +134,6 @@ public:
     caf::actor actor;
     caf::actor raft;
     std::shared_ptr<membership_view> view;
-    std::map<std::string, bool> reachable;
     node_events_ptr events;
     std::string outside;
   };
@@ -178,7 +173,6 @@ TEST_CASE("membership: everybody sees everybody, with what each says about itsel
       CHECK(one.info.version == "0.1.0");
       CHECK(one.info.peer == member_of(one.info.number).peer);
     }
-    CHECK(world.nodes_[at].reachable.empty());  // nobody was ever doubted
     CHECK(world.described(at).state.find("3 alive, 0 suspect") == 0);
   }
 }
@@ -199,10 +193,9 @@ TEST_CASE("membership: an idle node sends a handful of messages a second") {
 TEST_CASE("membership: a node that is gone is suspected at once, then failed, and stays listed") {
   members_world world(3);
   world.run_for(5'000);
-  CHECK(world.nodes_["n1"].reachable.count("n3") == 0);  // never doubted
   world.stop("n3");
   world.run_for(50);
-  CHECK(world.nodes_["n1"].reachable["n3"] == false);  // the link is down
+  CHECK(world.status("n1", "n3").linked == false);  // the link is down
   world.run_for(1'500);
   CHECK(world.state("n1", "n3") == member_state::suspect);
   CHECK(world.state("n2", "n3") == member_state::suspect);
@@ -246,7 +239,7 @@ TEST_CASE("membership: a node that comes back is alive again, and reachable") {
   for (const auto* at : {"n1", "n2"}) {
     CHECK(world.state(at, "n3") == member_state::alive);
     CHECK(world.status(at, "n3").incarnation > 1);
-    CHECK(world.nodes_[at].reachable["n3"] == true);
+    CHECK(world.status(at, "n3").linked == true);
   }
   CHECK(world.state("n3", "n1") == member_state::alive);
 }
@@ -258,10 +251,10 @@ TEST_CASE("membership: a broken link alone makes nobody a suspect, only unreacha
   world.run_for(20'000);
   CHECK(world.state("n1", "n3") == member_state::alive);
   CHECK_FALSE(world.status("n1", "n3").linked);
-  CHECK(world.nodes_["n1"].reachable["n3"] == false);
+  CHECK(world.status("n1", "n3").linked == false);
   world.network_.heal();
   world.run_for(1'000);
-  CHECK(world.nodes_["n1"].reachable["n3"] == true);
+  CHECK(world.status("n1", "n3").linked == true);
 }
 
 TEST_CASE("membership: the configuration says who is a member, gossip does not") {

@@ -28,7 +28,8 @@ bool play(log_harness& h) {
   h.check_everything();
   if (!h.close() || !h.open()) return false;
   if (!h.append(3, 6000) || !h.sync() || !h.truncate_some(9)) return false;
-  if (!h.append(2, 10) || !h.acknowledge() || !h.trim_to_bytes(9000)) return false;
+  if (!h.append(2, 10) || !h.acknowledge() || !h.trim_to(h.log().segments().back().base_offset))
+    return false;
   h.work();
   if (!h.append(2, 10) || !h.reserve(3000)) return false;
   return h.append(2, 10) && h.acknowledge() && h.close();

@@ -231,32 +231,6 @@ bool log_harness::trim_to(record_offset offset) {
   return true;
 }
 
-bool log_harness::trim_to_bytes(std::uint64_t bytes) {
-  // Whatever it may reach: the base of the active segment.
-  lowest_in_flight_ = published_;
-  if (failed(log_->trim_to_bytes(bytes))) return false;
-  lowest_in_flight_.reset();
-  take_trim();
-  // Only whole sealed segments, and only what readers may have seen.
-  const auto parts = log_->segments();
-  if (parts.size() > 1 && front_is_visible()) {
-    REQUIRE(log_->size_bytes() <= bytes);
-  }
-  return true;
-}
-
-bool log_harness::trim_older_than(unix_ms before) {
-  lowest_in_flight_ = published_;
-  if (failed(log_->trim_older_than(before))) return false;
-  lowest_in_flight_.reset();
-  take_trim();
-  const auto parts = log_->segments();
-  if (parts.size() > 1 && front_is_visible()) {
-    REQUIRE(parts.front().last_timestamp_ms >= before);
-  }
-  return true;
-}
-
 bool log_harness::reserve(std::uint64_t bytes) {
   const auto before = log_->next_offset();
   const auto got = log_->reserve(bytes);

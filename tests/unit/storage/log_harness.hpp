@@ -75,8 +75,6 @@ public:
   /// Removes up to `entries_max` entries that are not published.
   bool truncate_some(std::size_t entries_max);
   bool trim_to(record_offset offset);
-  bool trim_to_bytes(std::uint64_t bytes);
-  bool trim_older_than(unix_ms before);
   /// Asks for room; what it promises is checked by the next append.
   bool reserve(std::uint64_t bytes);
   /// Runs what waits in the background.

@@ -43,14 +43,13 @@ void take_step(sim_env& env, log_harness& h, unsigned action, std::uint64_t argu
       REQUIRE(h.trim_to(record_offset(low + argument % (span + 1))));
       return;
     }
-    case 10:
-      if (argument % 2 == 0) {
-        REQUIRE(h.trim_to_bytes(argument % 30000));
-      } else if (!h.entries().empty()) {
-        const auto& some = h.entries()[argument % h.entries().size()];
-        REQUIRE(h.trim_older_than(some.timestamp_ms));
-      }
+    case 10: {  // to the start of a segment, as retention does
+      const auto parts = h.log().segments();
+      if (parts.empty()) return;
+      REQUIRE(h.trim_to(
+          std::min(parts[argument % parts.size()].base_offset, h.log().reader()->end_offset())));
       return;
+    }
     case 11:
       REQUIRE(h.close());
       return;

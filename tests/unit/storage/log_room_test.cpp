@@ -100,7 +100,8 @@ TEST_CASE("publisher: another thread publishes while the writer appends, rolls a
       must(log->sync());
     }
     durable = i;
-    if (i % 100 == 0) must(log->trim_to_bytes(20'000));
+    if (i % 100 == 0)
+      must(log->trim_prefix(record_offset(log->reader()->end_offset().value() / 2)));
     while (log->background()->run_one()) {
     }
   }

@@ -165,8 +165,8 @@ TEST_CASE("segmented log: a trimmed prefix is gone and stays gone") {
   log = open_log(env, report);
   CHECK(log->lowest_offset().value() == 101);
   check_all(*log, 101, 200);
-  REQUIRE(log->trim_to_bytes(5000).ok());
-  CHECK(log->size_bytes() <= 5000 + 4096);
+  REQUIRE(log->trim_prefix(log->segments().back().base_offset).ok());
+  CHECK(log->size_bytes() <= 4096);
   fill(*log, 200, 150);
   check_all(*log, log->lowest_offset().value(), 350);
 }
