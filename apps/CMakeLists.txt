@@ -9,7 +9,6 @@ cairn_library(node
     cairnd/end_signal.cpp
     cairnd/file_shares.cpp
     cairnd/node.cpp
-    cairnd/node_join.cpp
     cairnd/node_parts.cpp
     cairnd/node_lifecycle.cpp
     config/config_values.cpp
@@ -19,8 +18,6 @@ cairn_library(node
     gateway/actor_port.cpp
     gateway/actor_port_cluster.cpp
     gateway/actor_port_reads.cpp
-    gateway/inspect_port.cpp
-    gateway/waiting_backend.cpp
     logging/last_words.cpp
     logging/log_format.cpp
     logging/log_level_hook.cpp

@@ -128,17 +128,6 @@ struct log_description {
   std::vector<replica_info> replicas;
 };
 
-struct member_info {
-  std::string id;
-  std::string state;  ///< alive, suspect, failed, left
-  std::string http;
-  std::string grpc;
-  std::string peer;
-  std::string version;
-  std::uint64_t incarnation = 0;
-  std::string zone;
-};
-
 /// A change of who is in the cluster, or of who leads a log.
 struct cluster_change {
   enum class action : std::uint8_t {

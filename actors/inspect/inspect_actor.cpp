@@ -58,6 +58,7 @@ caf::behavior inspect_state::make_behavior() {
         const auto busy = stats_.enter();
         finish(done.ticket, *done.reply.what, done.reply.body);
       },
+      [this](const inspect_log_opened& opened) { config_ = *opened.config; },
       [this](inspect_wake) {
         const auto busy = stats_.enter();
         wake_events();
@@ -306,8 +307,8 @@ std::shared_ptr<const cluster_report> inspect_state::cluster() const {
   return std::make_shared<const cluster_report>();
 }
 
-std::string inspect_state::not_member() const {
-  if (config_.not_member) return config_.not_member();
+std::string inspect_state::why_no_log() const {
+  if (config_.why_no_log) return config_.why_no_log();
   return fmt::format("node {} is not a member of a cluster yet", config_.node_id);
 }
 

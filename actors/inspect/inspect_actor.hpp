@@ -67,8 +67,8 @@ struct inspect_actor_config {
   v1::MemberState self;     ///< this node
   v1::LogState log_limits;  ///< settings of the log; the rest is filled in
   inspect_hooks hooks;
-  /// Returns why this node is not a member yet; used if `raft` is null.
-  std::function<std::string()> not_member;
+  /// Returns why this node has no log yet; used if `raft` is null.
+  std::function<std::string()> why_no_log;
 };
 
 class inspect_state {
@@ -139,7 +139,7 @@ private:
                  Then then);
 
   [[nodiscard]] std::shared_ptr<const cluster_report> cluster() const;
-  [[nodiscard]] std::string not_member() const;
+  [[nodiscard]] std::string why_no_log() const;
   [[nodiscard]] std::string members_line() const;
   [[nodiscard]] std::uint64_t now_ns() const { return config_.env->monotonic_ns(); }
   [[nodiscard]] std::string state_line() const;

@@ -48,7 +48,7 @@ bool inspect_state::needs_log(std::uint64_t ticket) {
     return true;
   }
   if (config_.raft) return false;
-  fail(ticket, errc::unavailable, not_member());
+  fail(ticket, errc::unavailable, why_no_log());
   return true;
 }
 
@@ -74,7 +74,7 @@ void inspect_state::node_facts(std::uint64_t ticket) {
   facts.set_node(config_.node_id);
   facts.set_cluster_id(config_.cluster_id);
   facts.set_now_ms(config_.env->now_ms());
-  if (!config_.raft) facts.add_unready(not_member());
+  if (!config_.raft) facts.add_unready(why_no_log());
   if (config_.gate) {
     for (auto& why : config_.gate->unready_reasons(now_ns()))
       facts.add_unready(std::move(why));
@@ -139,7 +139,7 @@ void inspect_state::wake_events() {
 // --- known to others -----------------------------------------------------------------------------
 
 void inspect_state::actors(std::uint64_t ticket, const v1::AskActors& ask) {
-  if (!config_.node) return fail(ticket, errc::unavailable, not_member());
+  if (!config_.node) return fail(ticket, errc::unavailable, why_no_log());
   ask_actor<actor_list>(ticket, config_.node, "the NodeActor", list_actors{ask.actor()},
                         [after = ask.after()](actor_list& list) {
                           if (list.code != errc::none) {

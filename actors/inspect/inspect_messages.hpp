@@ -57,4 +57,10 @@ struct trace_alarm {
   std::uint64_t ticket = 0;
 };
 
+struct inspect_actor_config;
+/// The node has opened its log: the same configuration, with the log's parts added.
+struct inspect_log_opened {
+  std::shared_ptr<const inspect_actor_config> config;
+};
+
 }  // namespace cairn::actors

@@ -3,7 +3,6 @@
 #include "actors/type_ids.hpp"
 #include "apps/cairnd/end_signal.hpp"
 #include "apps/cairnd/file_shares.hpp"
-#include "apps/cairnd/node_join.hpp"
 #include "apps/cairnd/node_lifecycle.hpp"
 #include "apps/cairnd/node_parts.hpp"
 #include "apps/config/version.hpp"
@@ -73,14 +72,10 @@ result<std::unique_ptr<node_peer_hub>> start_hub(
 }
 
 node_actors_config actors_config(const node_config& config, const data_directory& data,
-                                 node_peer_hub& hub, proto::cluster_member self,
-                                 std::shared_ptr<actors::log_observer> observer, end_signal& end) {
+                                 node_peer_hub& hub, end_signal& end) {
   node_actors_config out;
   out.node_id = config.node_id;
-  out.cluster_id = data.identity().cluster_id;
-  out.self = std::move(self);
   out.version = k_version;
-  out.fresh = data.identity().fresh;
   out.hub = &hub;
   for (const auto& address : config.join)
     out.hints.push_back(to_text(address));
@@ -94,12 +89,8 @@ node_actors_config actors_config(const node_config& config, const data_directory
   out.readers = config.readers;
   out.retention_interval = milliseconds(config.retention_check_ms);
   out.scrub_interval = milliseconds(config.scrub_interval_ms);
-  out.pause = [&end](milliseconds time) {
-    return end.wait_for_wake(static_cast<int>(time.count()));
-  };
   out.on_fatal = [&end](const std::string& reason) { end.fail(reason); };
   out.on_member = [&end] { end.wake(); };
-  out.observer = std::move(observer);
   out.recorder = {config.recorder_bytes, config.data_dir};
   return out;
 }
@@ -178,7 +169,11 @@ void depart_from_cluster(const node_config& config, node_actors& actors) {
 struct running_node {
   running_node(const node_config& its_config, node_log& its_log)
       : config(its_config), log(its_log) {}
-  ~running_node() {
+  ~running_node() { stop(); }
+  /// Idempotent.
+  void stop() {
+    gateway.reset();
+    if (actors) (void)actors->stop(k_close_ms);
     if (hub) hub->stop();
   }
   running_node(const running_node&) = delete;
@@ -193,50 +188,25 @@ struct running_node {
   std::shared_ptr<latest<std::string>> cluster_id = std::make_shared<latest<std::string>>();
   std::shared_ptr<latest<std::string>> http =
       std::make_shared<latest<std::string>>();  ///< where it listens
-  actors::node_events_ptr events = std::make_shared<actors::node_events>(*env, env->random_u64());
+  cairn::actors::node_events_ptr events =
+      std::make_shared<cairn::actors::node_events>(*env, env->random_u64());
   std::shared_ptr<node_registry> registry = std::make_shared<node_registry>();
   node_lifecycle lifecycle{events, config.node_id, std::string(k_version)};
   std::unique_ptr<node_peer_hub> hub;
   actor_settings settings;
   caf::actor_system system{settings};
+  std::optional<node_actors> actors;
+  std::optional<actor_backend> backend;
+  std::unique_ptr<net::gateway> gateway;
+  bool ports_written = false;
 };
 
-int end_node(std::optional<std::string> failure, running_node& node, net::gateway& gateway,
-             node_actors& actors, const data_directory& data) {
-  const auto begun = clock::now();
-  if (failure) {
-    gateway.stop(k_fenced_drain_ms);
-    data.remove_ports();
-    report_recorder_dump(node.config.data_dir, actors.recorder(), *failure);
-    end_process(node.log, k_exit_failed);
-  }
-  depart_from_cluster(node.config, actors);
-  gateway.stop(k_drain_ms);
-  const auto closed = actors.stop(k_close_ms);
-  data.remove_ports();
-  if (!closed) {
-    log_critical(log_component::node)
-        .field("code", to_string(closed.code()))
-        .say(
-            "could not close the log: {}. Acknowledged records are safe; the next start will scan "
-            "the log to recover.",
-            closed.error().detail);
-    end_process(node.log, k_exit_failed);
-  }
-  const auto took = std::chrono::duration_cast<milliseconds>(clock::now() - begun);
-  log_info(log_component::node)
-      .field("took_ms", took.count())
-      .field("next_offset", actors.reader()->end_offset().value())
-      .say("stopped");
-  return k_exit_ok;
-}
-
 /// What the InspectActor needs to know about the process.
-actors::inspect_actor_config inspect_of(const running_node& node, const net::member_info& shown) {
+actors::inspect_actor_config inspect_of(const running_node& node,
+                                        const proto::cluster_member& self) {
   actors::inspect_actor_config out;
-  out.node_id = shown.id;
   out.events = node.events;
-  out.self = member_state_of(shown);
+  out.self = member_state_of(self);
   out.log_limits = log_limits_of(node.config);
   out.hooks.metrics = metrics_hook(node.registry);
   out.hooks.log_level = log_level_hook();
@@ -253,53 +223,6 @@ actors::inspect_actor_config inspect_of(const running_node& node, const net::mem
   return out;
 }
 
-/// Waits until this node is a member, then returns nullopt and sets the port of `http`. Otherwise
-/// returns the exit code.
-std::optional<int> become_member(running_node& node, data_directory& data, listen_address& http) {
-  auto self = member_of(node.config, data, *node.hub, http);
-  auto outcome = join_cluster(
-      node.config,
-      {.system = node.system,
-       .env = *node.env,
-       .hub = *node.hub,
-       .end = node.end,
-       .self = self,
-       .shown = shown_of(self),
-       .inspect = inspect_of(node, shown_of(self)),
-       .http = gateway_of(node.config, std::make_shared<prometheus::Registry>()),
-       .on_listening = [&](std::uint16_t port) {
-         node.http->set(to_text({node.config.http.host, port}));
-         (void)write_ports(data, node.config, port, *node.hub);
-         log_info(log_component::node)
-             .field("version", k_version)
-             .say("cairnd {}: node {} is waiting to join a cluster, peers at {}, http://{}",
-                  k_version, node.config.node_id, self.peer,
-                  to_text({node.config.http.host, port}));
-       }});
-  if (!outcome) return failed("cannot serve HTTP", outcome.error());
-  if (!outcome->member) data.remove_ports();
-  if (outcome->ended) {
-    const auto failure = node.end.wait();
-    if (!failure) return k_exit_ok;
-    log_critical(log_component::node).say("stopping after a failure: {}", *failure);
-    return k_exit_failed;
-  }
-  if (!outcome->member) {
-    log_critical(log_component::node)
-        .field("code", to_string(outcome->refused.code))
-        .say("cannot join the cluster: {}", outcome->refused.detail);
-    return k_exit_bad_configuration;
-  }
-  http.port = outcome->http_port;
-  // Durable before it acts as a member: it must never return under another number.
-  if (auto bound = data.bind(outcome->cluster_id, outcome->number); !bound) {
-    return failed("cannot write to the data directory", bound.error());
-  }
-  node.lifecycle.joined(outcome->cluster_id, outcome->number);
-  node.cluster_id->set(outcome->cluster_id);
-  return std::nullopt;
-}
-
 void remember_log_begun(data_directory& data) {
   const auto begun = data.log_begun();
   if (begun) return;
@@ -312,31 +235,116 @@ void remember_log_begun(data_directory& data) {
           begun.error().detail);
 }
 
-net::gateway_config gateway_of_member(const running_node& node, std::uint16_t port,
-                                      std::shared_ptr<actors::cluster_view> view) {
+/// Has port 0 if the system is to choose one and has not done so yet.
+listen_address http_address(const running_node& node) {
+  return {node.config.http.host, node.gateway ? node.gateway->port() : node.config.http.port};
+}
+
+/// Idempotent. Called when the log is open, or earlier if the node has to wait for other nodes.
+status start_gateway(running_node& node, const data_directory& data) {
+  if (node.gateway) return {};
   auto http = gateway_of(node.config, node.registry);
-  http.port = port;
-  http.web.members = [own = node.http, view = std::move(view)] {
+  http.web.members = [own = node.http, view = node.actors->cluster_view()] {
     std::vector<std::string> addresses{*own->get()};  // not in the cluster's configuration yet
-    const auto now = view->get();                     // another thread may replace it meanwhile
+    const auto now = view->get();
     for (const auto& member : now->members)
       addresses.push_back(member.http);
     return addresses;
   };
-  return http;
+  auto gateway = net::gateway::start(std::move(http), *node.backend);
+  if (!gateway) return gateway.error();
+  node.gateway = *std::move(gateway);
+  node.http->set(to_text(http_address(node)));
+  node.ports_written = write_ports(data, node.config, node.gateway->port(), *node.hub).ok();
+  return {};
 }
 
-int run_member(running_node& node, data_directory& data, const listen_address& http) {
-  const auto& config = node.config;
-  const auto observer = make_log_metrics(*node.registry, k_log_name);
-  auto self = member_of(config, data, *node.hub, http);
-  storage::recovery_report recovery;
-  auto parts = actors_config(config, data, *node.hub, self, observer, node.end);
-  parts.inspect = inspect_of(node, shown_of(self));
+void start_actors(running_node& node, const data_directory& data) {
+  auto parts = actors_config(node.config, data, *node.hub, node.end);
+  parts.observer = make_log_metrics(*node.registry, k_log_name);
+  parts.inspect = inspect_of(node, member_of(node.config, data, *node.hub, http_address(node)));
   parts.events = node.events;
-  auto actors = node_actors::start(node.system, *node.env, std::move(parts), recovery);
-  if (!actors) return failed("cannot open the log", actors.error());
-  node.lifecycle.started(recovery, (*actors)->reader()->end_offset().value());
+  parts.pause = [&node, &data](milliseconds time) {
+    return start_gateway(node, data).ok() && node.end.wait_for_wake(static_cast<int>(time.count()));
+  };
+  node.actors.emplace(node.system, *node.env, std::move(parts));
+  node.backend.emplace(*node.actors, settings_of(node.config));
+}
+
+/// Waits until this node is a member and returns nullopt. Otherwise returns the exit code.
+std::optional<int> become_member(running_node& node, data_directory& data) {
+  if (auto up = start_gateway(node, data); !up) return failed("cannot serve HTTP", up.error());
+  log_info(log_component::node)
+      .field("version", k_version)
+      .say("cairnd {}: node {} is waiting to join a cluster, peers at {}, http://{}", k_version,
+           node.config.node_id, node.hub->address(), *node.http->get());
+  const auto answer = std::make_shared<latest<actors::joined>>();
+  node.actors->join(member_of(node.config, data, *node.hub, http_address(node)),
+                    [answer, &end = node.end](const actors::joined& outcome) {
+                      answer->set(outcome);
+                      end.wake();
+                    });
+  if (!node.end.wait_for_wake()) {
+    const auto failure = node.end.wait();
+    node.lifecycle.stopping(failure);
+    return failure ? k_exit_failed : k_exit_ok;
+  }
+  const auto outcome = answer->get();
+  if (outcome->code != errc::none) {
+    failed("cannot join the cluster", {outcome->code, outcome->detail});
+    return k_exit_bad_configuration;
+  }
+  // Durable before it acts as a member: it must never return under another number.
+  if (auto bound = data.bind(outcome->cluster_id, outcome->number); !bound) {
+    return failed("cannot write to the data directory", bound.error());
+  }
+  node.lifecycle.joined(outcome->cluster_id, outcome->number);
+  node.cluster_id->set(outcome->cluster_id);
+  return std::nullopt;
+}
+
+int end_node(running_node& node, const data_directory& data) {
+  const auto failure = node.end.wait();
+  const auto begun = clock::now();
+  node.lifecycle.stopping(failure);
+  if (!failure) depart_from_cluster(node.config, *node.actors);
+  node.gateway->stop(failure ? k_fenced_drain_ms : k_drain_ms);
+  data.remove_ports();
+  if (failure) {
+    report_recorder_dump(node.config.data_dir, node.actors->recorder(), *failure);
+    end_process(node.log, k_exit_failed);
+  }
+  if (const auto closed = node.actors->stop(k_close_ms); !closed) {
+    log_critical(log_component::node)
+        .field("code", to_string(closed.code()))
+        .say(
+            "could not close the log: {}. Acknowledged records are safe; the next start will scan "
+            "the log to recover.",
+            closed.error().detail);
+    end_process(node.log, k_exit_failed);
+  }
+  const auto took = std::chrono::duration_cast<milliseconds>(clock::now() - begun);
+  log_info(log_component::node)
+      .field("took_ms", took.count())
+      .field("next_offset", node.actors->reader()->end_offset().value())
+      .say("stopped");
+  return k_exit_ok;
+}
+
+int serve(running_node& node, data_directory& data) {
+  const auto& config = node.config;
+  start_actors(node, data);
+  if (!data.identity().is_member()) {
+    if (const auto code = become_member(node, data)) return *code;
+  }
+  node_actors& actors = *node.actors;
+  storage::recovery_report recovery;
+  const node_membership member{data.identity().cluster_id,
+                               member_of(config, data, *node.hub, http_address(node)),
+                               data.identity().fresh};
+  if (auto opened = actors.open_log(member, recovery); !opened)
+    return failed("cannot open the log", opened.error());
+  node.lifecycle.started(recovery, actors.reader()->end_offset().value());
   if (data.identity().number == 1) {
     // The first node starts the log, so it is no longer empty.
     if (auto begun = data.log_begun(); !begun) {
@@ -348,37 +356,28 @@ int run_member(running_node& node, data_directory& data, const listen_address& h
                                     .data_dir = config.data_dir,
                                     .log = k_log_name,
                                     .node_id = config.node_id,
-                                    .gate = (*actors)->gate(),
-                                    .reader = (*actors)->reader(),
-                                    .raft = (*actors)->raft_view(),
-                                    .cluster = (*actors)->cluster_view(),
-                                    .times = observer->times(),
+                                    .gate = actors.gate(),
+                                    .reader = actors.reader(),
+                                    .raft = actors.raft_view(),
+                                    .cluster = actors.cluster_view(),
+                                    .times = actors.observer().times(),
                                     .events = node.events,
                                     .system = &node.system});
   add_node_log_metrics(*node.registry, node.log);
-  actor_backend backend(**actors, {.settings = settings_of(config)});
-  auto gateway =
-      net::gateway::start(gateway_of_member(node, http.port, (*actors)->cluster_view()), backend);
-  if (!gateway) {
-    const auto code = failed("cannot serve HTTP", gateway.error());
-    (void)(*actors)->stop(k_close_ms);
-    return code;
-  }
-  const listen_address listening{config.http.host, (*gateway)->port()};
-  node.http->set(to_text(listening));
-  caf::anon_send((*actors)->cluster(), actors::serves_clients{advertised(config, listening)});
-  bool told = write_ports(data, config, listening.port, *node.hub).ok();
+  if (auto up = start_gateway(node, data); !up) return failed("cannot serve HTTP", up.error());
+  caf::anon_send(actors.cluster(), actors::serves_clients{advertised(config, http_address(node))});
   const auto took = std::chrono::duration_cast<milliseconds>(clock::now() - node.begun);
-  node.lifecycle.serving(to_text(listening), self.peer, config.data_dir, took.count());
+  node.lifecycle.serving(*node.http->get(), member.self.peer, config.data_dir, took.count());
   while (node.end.wait_for_wake(k_look_ms)) {
-    node.lifecycle.check_readiness(backend.unready_reasons());
-    node.lifecycle.check_connections((*gateway)->connections(), config.http_limits.max_connections);
-    if (!told) told = write_ports(data, config, listening.port, *node.hub).ok();
+    node.lifecycle.check_readiness(node.backend->unready_reasons());
+    node.lifecycle.check_connections(node.gateway->connections(),
+                                     config.http_limits.max_connections);
+    if (!node.ports_written) {
+      node.ports_written = write_ports(data, config, node.gateway->port(), *node.hub).ok();
+    }
     remember_log_begun(data);
   }
-  auto failure = node.end.wait();
-  node.lifecycle.stopping(failure);
-  return end_node(std::move(failure), node, **gateway, **actors, data);
+  return end_node(node, data);
 }
 
 }  // namespace
@@ -426,11 +425,10 @@ int run_node(const node_config& wanted) {
   auto hub = start_hub(config, *data, node.cluster_id, node.registry);
   if (!hub) return failed("cannot listen for other nodes (--peer)", hub.error());
   node.hub = *std::move(hub);
-  auto http = config.http;
-  if (!identity.is_member()) {
-    if (const auto code = become_member(node, *data, http)) return *code;
-  }
-  return run_member(node, *data, http);
+  const int code = serve(node, *data);
+  node.stop();  // while the data directory is still locked
+  data->remove_ports();
+  return code;
 }
 
 }  // namespace cairn::apps

@@ -28,19 +28,6 @@ net::log_settings settings_of(const node_config& config) {
   return settings;
 }
 
-net::member_info shown_of(const proto::cluster_member& self) {
-  net::member_info shown;
-  shown.id = self.node_id;
-  shown.state = "alive";
-  shown.http = self.http;
-  shown.grpc = self.grpc;
-  shown.peer = self.peer;
-  shown.version = k_version;
-  shown.incarnation = 1;
-  shown.zone = self.zone;
-  return shown;
-}
-
 net::gateway_config gateway_of(const node_config& config,
                                std::shared_ptr<prometheus::Registry> registry) {
   net::gateway_config http;
@@ -53,17 +40,17 @@ net::gateway_config gateway_of(const node_config& config,
   return http;
 }
 
-v1::MemberState member_state_of(const net::member_info& shown) {
+v1::MemberState member_state_of(const proto::cluster_member& self) {
   v1::MemberState out;
-  out.set_id(shown.id);
-  out.set_state(shown.state);
-  out.set_incarnation(shown.incarnation);
+  out.set_id(self.node_id);
+  out.set_state("alive");
+  out.set_incarnation(1);
   out.set_linked(true);
-  out.set_peer(shown.peer);
-  out.set_http(shown.http);
-  out.set_grpc(shown.grpc);
-  out.set_version(shown.version);
-  out.set_zone(shown.zone);
+  out.set_peer(self.peer);
+  out.set_http(self.http);
+  out.set_grpc(self.grpc);
+  out.set_version(std::string(k_version));
+  out.set_zone(self.zone);
   return out;
 }
 

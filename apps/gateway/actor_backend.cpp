@@ -6,16 +6,11 @@
 
 namespace cairn::apps {
 
-actor_backend::actor_backend(node_actors& actors, node_facts facts)
-    : actors_(actors), facts_(std::move(facts)) {}
+actor_backend::actor_backend(node_actors& actors, net::log_settings settings)
+    : actors_(actors), settings_(std::move(settings)) {}
 
 std::unique_ptr<net::backend_port> actor_backend::open_port(std::function<void()> wake) {
-  std::uint32_t number = 0;
-  {
-    const std::lock_guard lock(mutex_);
-    number = ports_++;
-  }
-  return std::make_unique<actor_port>(*this, fmt::format("gateway-{}", number), std::move(wake));
+  return std::make_unique<actor_port>(*this, fmt::format("gateway-{}", ports_++), std::move(wake));
 }
 
 const std::string& actor_backend::node_id() const {
@@ -23,6 +18,7 @@ const std::string& actor_backend::node_id() const {
 }
 
 std::vector<std::string> actor_backend::unready_reasons() const {
+  if (!actors_.has_log()) return {actors_.why_no_log()};
   auto reasons = actors_.gate()->unready_reasons(actors_.env().monotonic_ns());
   if (auto why = *actors_.cluster_view()->unready.get(); !why.empty())
     reasons.push_back(std::move(why));
@@ -31,11 +27,11 @@ std::vector<std::string> actor_backend::unready_reasons() const {
 
 std::optional<std::uint64_t> actor_backend::max_record_bytes(std::string_view log) const {
   if (log != log_name()) return std::nullopt;
-  return facts_.settings.max_record_bytes;
+  return settings_.max_record_bytes;
 }
 
 std::optional<record_offset> actor_backend::next_offset(std::string_view log) const {
-  if (log != log_name()) return std::nullopt;
+  if (log != log_name() || !actors_.has_log()) return std::nullopt;
   return actors_.reader()->end_offset();
 }
 

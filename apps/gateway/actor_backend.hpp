@@ -4,21 +4,16 @@
 #include "apps/node/node_actors.hpp"
 #include "net/backend.hpp"
 
+#include <atomic>
 #include <memory>
-#include <mutex>
 #include <string>
 
 namespace cairn::apps {
 
-/// What a node says about itself and its log that does not change while it runs.
-struct node_facts {
-  net::log_settings settings;
-};
-
 /// Thread-safe. `actors` outlives it, and it outlives its ports.
 class actor_backend : public net::backend {
 public:
-  actor_backend(node_actors& actors, node_facts facts);
+  actor_backend(node_actors& actors, net::log_settings settings);
 
   [[nodiscard]] std::unique_ptr<net::backend_port> open_port(std::function<void()> wake) override;
   [[nodiscard]] const std::string& node_id() const override;
@@ -29,14 +24,13 @@ public:
   /// Node id of the leader; empty: unknown.
   [[nodiscard]] std::string leader() const { return actors_.raft_view()->get()->leader; }
   [[nodiscard]] node_actors& actors() const { return actors_; }
-  [[nodiscard]] const net::log_settings& settings() const { return facts_.settings; }
+  [[nodiscard]] const net::log_settings& settings() const { return settings_; }
   [[nodiscard]] const std::string& log_name() const { return actors_.config().log.name; }
 
 private:
   node_actors& actors_;
-  mutable std::mutex mutex_;
-  const node_facts facts_;
-  std::uint32_t ports_ = 0;
+  const net::log_settings settings_;
+  std::atomic<std::uint32_t> ports_ = 0;
 };
 
 }  // namespace cairn::apps

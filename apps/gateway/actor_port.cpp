@@ -29,7 +29,6 @@ actor_port::actor_port(actor_backend& backend, std::string name, std::function<v
   companion_ptr_->on_enqueue(
       [inbox = inbox_](caf::mailbox_element_ptr message) { inbox->put(std::move(message)); });
   gathered_.port = companion_;
-  companion_ptr_->monitor(backend_.actors().writer());
   const auto& node = backend_.actors().node();
   caf::anon_send(node,
                  actors::actor_started{
@@ -82,7 +81,7 @@ void actor_port::run_ready() {
 // --- appends -------------------------------------------------------------------------------------
 
 std::optional<net::failure> actor_port::refusal(const net::append_request& request) const {
-  if (!serves(request.log)) return unknown_log(request.log);
+  if (auto missing = missing_log(request.log)) return missing;
   const auto bytes = request.batch.payload.size();
   if (bytes > storage::k_frame_payload_bytes_max) {
     return make_failure(errc::too_large, fmt::format("a batch of {} bytes is over the limit of {}",
@@ -129,6 +128,7 @@ request_id actor_port::append(net::append_request request,
 void actor_port::flush() {
   if (gathered_.items.empty()) return;
   gathered_bytes_ = 0;
+  if (!std::exchange(watches_writer_, true)) companion_ptr_->monitor(backend_.actors().writer());
   caf::anon_send(backend_.actors().writer(),
                  std::exchange(gathered_, actors::append_batch{.port = companion_, .items = {}}));
 }
@@ -247,8 +247,11 @@ void actor_port::cancel(request_id id) {
   std::erase_if(questions_, [&](const auto& question) { return question.second.first == id; });
 }
 
-bool actor_port::serves(const std::string& log) const {
-  return log == backend_.log_name();
+std::optional<net::failure> actor_port::missing_log(const std::string& stream) const {
+  if (stream != backend_.log_name())
+    return make_failure(errc::not_found, fmt::format("stream '{}' does not exist", stream));
+  if (backend_.actors().has_log()) return std::nullopt;
+  return make_failure(errc::unavailable, backend_.actors().why_no_log());
 }
 
 log_range actor_port::range() const {

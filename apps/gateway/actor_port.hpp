@@ -97,7 +97,8 @@ private:
   void alarm(std::uint64_t generation);
   void set_alarm();
   void stop_waiting(request_id id);
-  [[nodiscard]] bool serves(const std::string& log) const;
+  /// Why this node cannot serve the stream at all, if so.
+  [[nodiscard]] std::optional<net::failure> missing_log(const std::string& stream) const;
   [[nodiscard]] log_range range() const;
 
   actor_backend& backend_;
@@ -112,6 +113,7 @@ private:
   actors::append_batch gathered_;
   std::uint64_t gathered_bytes_ = 0;
   std::unordered_map<request_id, open_append> appends_;
+  bool watches_writer_ = false;
   bool writer_down_ = false;
 
   std::unordered_map<std::uint64_t, std::pair<request_id, response_handler>> questions_;

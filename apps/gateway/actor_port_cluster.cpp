@@ -1,8 +1,9 @@
 // What a port says about its log, its cluster and its actors, and changes of the cluster.
 
+#include "actors/inspect/inspect_question.hpp"
+#include "actors/inspect/inspect_type_ids.hpp"
 #include "apps/config/config_values.hpp"
 #include "apps/gateway/actor_port.hpp"
-#include "apps/gateway/inspect_port.hpp"
 #include "apps/gateway/port_failure.hpp"
 
 #include <algorithm>
@@ -58,12 +59,31 @@ actors::change_cluster::action action_of(net::cluster_change::action what) {
   return actors::change_cluster::action::move_leader;
 }
 
+caf::message inspect_message(v1::InspectRequest question, std::chrono::milliseconds deadline) {
+  question.set_id(0);
+  question.set_forwarded(false);
+  question.set_deadline_ms(static_cast<std::uint32_t>(
+      std::clamp<std::int64_t>(deadline.count(), 1, actors::k_inspect_deadline_ms_max)));
+  return caf::make_message(
+      actors::inspect_question{std::make_shared<const v1::InspectRequest>(std::move(question))});
+}
+
+net::outcome<net::inspect_answer> inspect_outcome(caf::message& response) {
+  auto got = response_of<actors::inspect_reply>(response);
+  if (auto* failure = std::get_if<net::failure>(&got)) return std::move(*failure);
+  auto& reply = *std::get<actors::inspect_reply*>(got);
+  if (reply.what->code() != 0) {
+    return make_failure(errc_of(reply.what->code()), reply.what->detail());
+  }
+  return net::inspect_answer{.what = reply.what, .body = reply.body};
+}
+
 }  // namespace
 
 request_id actor_port::describe_log(std::string log, net::completion<net::log_description> done) {
   const auto id = next_id_++;
-  if (!serves(log)) {
-    answer_later<net::log_description>(id, std::move(done), unknown_log(log));
+  if (auto missing = missing_log(log)) {
+    answer_later<net::log_description>(id, std::move(done), *std::move(missing));
     return id;
   }
   return ask(backend_.actors().writer(), caf::make_message(actors::ask_raft{}), id,
@@ -125,11 +145,13 @@ request_id actor_port::inspect(v1::InspectRequest question, std::chrono::millise
 request_id actor_port::change_cluster(net::cluster_change change,
                                       net::completion<net::cluster_changed> done) {
   const auto id = next_id_++;
-  const auto& cluster = backend_.actors().cluster();
   const auto refuse = [&](errc code, std::string detail) {
     answer_later<net::cluster_changed>(id, std::move(done), make_failure(code, std::move(detail)));
     return id;
   };
+  if (auto missing = missing_log(backend_.log_name()))
+    return refuse(missing->code, missing->detail);
+  const auto& cluster = backend_.actors().cluster();
   if (!cluster) return refuse(errc::unsupported, "this node is not part of a cluster");
   if (change.what == net::cluster_change::action::add_member) {
     const auto peer = parse_address(change.peer);

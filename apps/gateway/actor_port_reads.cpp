@@ -23,8 +23,8 @@ constexpr std::uint64_t k_poll_bytes_max = 2 * k_mib_bytes;
 
 request_id actor_port::read(net::read_request request, net::completion<read_reply> done) {
   const auto id = next_id_++;
-  if (!serves(request.log)) {
-    answer_later<read_reply>(id, std::move(done), unknown_log(request.log));
+  if (auto missing = missing_log(request.log)) {
+    answer_later<read_reply>(id, std::move(done), *std::move(missing));
     return id;
   }
   open_read& read = reads_[id];

@@ -34,10 +34,6 @@ inline net::failure make_failure(errc code, std::string detail) {
   return failure;
 }
 
-inline net::failure unknown_log(const std::string& log) {
-  return make_failure(errc::not_found, fmt::format("there is no log '{}'", log));
-}
-
 /// The response as a T, or why there is none.
 template <class T>
 std::variant<T*, net::failure> response_of(caf::message& message) {

@@ -33,8 +33,8 @@ const char* name_of(MetricType type) {
   }
 }
 
-v1::MetricSample& add_sample(v1::MetricFamily& to, const ClientMetric& from, const char* suffix,
-                             double value) {
+v1::MetricSample& copy_sample(v1::MetricFamily& to, const ClientMetric& from, const char* suffix,
+                              double value) {
   v1::MetricSample& made = *to.add_samples();
   made.set_suffix(suffix);
   for (const auto& label : from.label)
@@ -46,13 +46,13 @@ v1::MetricSample& add_sample(v1::MetricFamily& to, const ClientMetric& from, con
 // As in the text format.
 void add_histogram(v1::MetricFamily& to, const ClientMetric& from) {
   for (const auto& bucket : from.histogram.bucket) {
-    auto& made = add_sample(to, from, "_bucket", static_cast<double>(bucket.cumulative_count));
+    auto& made = copy_sample(to, from, "_bucket", static_cast<double>(bucket.cumulative_count));
     (*made.mutable_labels())["le"] = bucket.upper_bound == std::numeric_limits<double>::infinity()
                                          ? "+Inf"
                                          : fmt::format("{}", bucket.upper_bound);
   }
-  add_sample(to, from, "_sum", from.histogram.sample_sum);
-  add_sample(to, from, "_count", static_cast<double>(from.histogram.sample_count));
+  copy_sample(to, from, "_sum", from.histogram.sample_sum);
+  copy_sample(to, from, "_count", static_cast<double>(from.histogram.sample_count));
 }
 
 }  // namespace
@@ -89,7 +89,8 @@ void add_times(prometheus::MetricFamily& to, const metric_labels& labels,
 
 metric_families node_registry::Collect() const {
   metric_families all = prometheus::Registry::Collect();
-  for (const source& made : sources_)
+  const auto sources = sources_.get();
+  for (const source& made : *sources)
     made(all);
   // The help of a family without samples would only confuse readers.
   std::erase_if(all, [](const auto& family) { return family.metric.empty(); });
@@ -110,7 +111,7 @@ v1::MetricList to_metric_list(const metric_families& families, std::string_view 
         add_histogram(made, metric);
       } else {
         const bool counts = family.type == MetricType::Counter;
-        add_sample(made, metric, "", counts ? metric.counter.value : metric.gauge.value);
+        copy_sample(made, metric, "", counts ? metric.counter.value : metric.gauge.value);
       }
     }
   }

@@ -4,6 +4,7 @@
 
 #include "actors/replica/append_times.hpp"
 #include "proto/cairn/v1/inspect.pb.h"
+#include "storage/base/latest.hpp"
 
 #include <functional>
 #include <map>
@@ -34,15 +35,19 @@ class node_registry : public prometheus::Registry {
 public:
   using source = std::function<void(metric_families& to)>;
 
-  /// `source` must be thread-safe: each Collect() calls it on its own thread. Call before the
-  /// first.
-  void add_source(source made) { sources_.push_back(std::move(made)); }
+  /// `source` must be thread-safe: each Collect() calls it on its own thread. Add all sources from
+  /// one thread.
+  void add_source(source made) {
+    auto all = *sources_.get();
+    all.push_back(std::move(made));
+    sources_.set(std::move(all));
+  }
 
   /// All families, ordered by name.
   [[nodiscard]] metric_families Collect() const override;
 
 private:
-  std::vector<source> sources_;
+  latest<std::vector<source>> sources_;
 };
 
 /// The families whose name contains `pattern`, for v1::AskMetrics.

@@ -56,19 +56,59 @@ actor_settings::actor_settings() {
   set("caf.metrics-filters.actors.includes", std::vector<std::string>{"cairn.*"});
 }
 
-result<std::unique_ptr<node_actors>> node_actors::start(caf::actor_system& system,
-                                                        storage::env& env,
-                                                        node_actors_config config,
-                                                        storage::recovery_report& report) {
-  if (!config.observer) config.observer = std::make_shared<actors::log_observer>();
-  std::unique_ptr<node_actors> node(new node_actors(system, env, std::move(config)));
+node_actors::node_actors(caf::actor_system& system, storage::env& env, node_actors_config config)
+    : system_(system),
+      env_(env),
+      config_(std::move(config)),
+      gate_(std::make_shared<actors::log_gate>(config_.limits)),
+      directory_(std::make_shared<actors::segment_directory>()) {
+  if (!config_.observer) config_.observer = std::make_shared<actors::log_observer>();
+  why_no_log_->set(fmt::format("node {} is not a member of a cluster yet", config_.node_id));
+  node_ = system_.spawn<actors::node_actor>(actors::node_actor_config{.env = &env_,
+                                                                      .node_id = config_.node_id,
+                                                                      .on_fatal = config_.on_fatal,
+                                                                      .events = config_.events});
+  spawn_inspect();
+}
+
+node_actors::~node_actors() {
+  (void)stop(std::chrono::seconds(5));
+}
+
+void node_actors::join(proto::cluster_member self,
+                       std::function<void(const actors::joined&)> done) {
+  join_ = system_.spawn<actors::join_actor>(actors::join_actor_config{
+      .env = &env_,
+      .hub = config_.hub,
+      .parent = node_.id(),
+      .self = std::move(self),
+      .addresses = config_.hints,
+      .on_done = std::move(done),
+      .on_progress = [why = why_no_log_, start = why_no_log()](const std::string& step) {
+        why->set(start + ": " + step);
+      }});
+  introduce(join_, "join", "join");
+}
+
+// Waits, because the ClusterActor takes over its routes.
+void node_actors::end_join() {
+  if (!join_) return;
+  caf::anon_send_exit(join_, caf::exit_reason::user_shutdown);
+  caf::scoped_actor(system_, true)->wait_for(std::exchange(join_, {}));
+}
+
+status node_actors::open_log(node_membership member, storage::recovery_report& report) {
+  end_join();
+  member_ = std::move(member);
+  why_no_log_->set("the log is being opened");
   for (;;) {
     std::vector<log_index> suspects;
-    const status opened = node->open_and_spawn(report, suspects);
-    if (opened) return node;
-    if (auto repaired = node->repair_log(suspects, opened.error()); !repaired)
-      return repaired.error();
+    const status opened = open_and_spawn(report, suspects);
+    if (opened) break;
+    if (auto repaired = repair_log(suspects, opened.error()); !repaired) return repaired;
   }
+  has_log_ = true;
+  return {};
 }
 
 status node_actors::open_and_spawn(storage::recovery_report& report,
@@ -91,30 +131,19 @@ status node_actors::open_and_spawn(storage::recovery_report& report,
   return {};
 }
 
-node_actors::node_actors(caf::actor_system& system, storage::env& env, node_actors_config config)
-    : system_(system),
-      env_(env),
-      config_(std::move(config)),
-      gate_(std::make_shared<actors::log_gate>(config_.limits)),
-      directory_(std::make_shared<actors::segment_directory>()) {}
-
-node_actors::~node_actors() {
-  (void)stop(std::chrono::seconds(5));
-}
-
 // Number 1 created the cluster. Nodes that join get their log from the others.
 status node_actors::begin_group(actors::log_store& store) const {
   if (!store.blank()) return {};
-  if (!config_.fresh) {
+  if (!member_.fresh) {
     return error{
         errc::corruption,
         fmt::format("{}: the log is empty, but node {} is a member of cluster {}, so its data has "
                     "been lost. Run 'cairn cluster remove {}', empty the data directory and let "
                     "the node join again",
-                    config_.log.directory, config_.node_id, config_.cluster_id, config_.node_id)};
+                    config_.log.directory, config_.node_id, member_.cluster_id, config_.node_id)};
   }
-  if (config_.self.number != 1) return {};
-  return store.bootstrap(actors::bootstrap_configuration(config_.cluster_id, config_.self));
+  if (member_.self.number != 1) return {};
+  return store.bootstrap(actors::bootstrap_configuration(member_.cluster_id, member_.self));
 }
 
 template <class Actor, class... Args>
@@ -136,10 +165,6 @@ void node_actors::introduce(const caf::actor& who, const char* kind, const std::
 
 void node_actors::spawn(std::unique_ptr<actors::log_store> store, raft::boot_state boot,
                         std::shared_ptr<actors::session_boot> sessions) {
-  node_ = system_.spawn<actors::node_actor>(actors::node_actor_config{.env = &env_,
-                                                                      .node_id = config_.node_id,
-                                                                      .on_fatal = config_.on_fatal,
-                                                                      .events = config_.events});
   for (std::uint32_t i = 0; i < config_.readers; ++i) {
     const auto name = fmt::format("reader-{}", i);
     readers_.push_back(spawn_blocking<actors::reader_actor>(
@@ -173,7 +198,7 @@ void node_actors::spawn(std::unique_ptr<actors::log_store> store, raft::boot_sta
     spawn_cluster();
     spawn_membership();
   }
-  spawn_inspect();
+  spawn_tracer();
   if (!config_.detached) return;
   // Once the LogActor answers, reads can find its segments.
   caf::scoped_actor self{system_};
@@ -194,7 +219,7 @@ void node_actors::spawn_raft(const storage::log_publisher& publisher, raft::boot
   raft.log = log_;
   raft.repair = repair_;
   raft.log_name = config_.log.name;
-  raft.cluster_id = config_.cluster_id;
+  raft.cluster_id = member_.cluster_id;
   raft.boot = std::move(boot);
   raft.random = std::make_shared<env_random>(env_);
   raft.gate = gate_;
@@ -211,7 +236,7 @@ void node_actors::spawn_raft(const storage::log_publisher& publisher, raft::boot
   raft.replica.tick_ns = static_cast<std::uint64_t>(tick.count());
   raft.replica.sessions = std::move(sessions);
   auto& core = raft.replica.core;
-  core.self = raft::node_id(config_.self.number);
+  core.self = raft::node_id(member_.self.number);
   core.heartbeat_ticks = k_heartbeat_ticks;
   core.election_ticks =
       static_cast<std::uint32_t>(std::chrono::nanoseconds(config_.election) / tick);
@@ -220,7 +245,7 @@ void node_actors::spawn_raft(const storage::log_publisher& publisher, raft::boot
   if (config_.recorder.ring_bytes != 0) {
     recorder_ = std::make_shared<actors::flight_recorder>(
         config_.recorder.ring_bytes, actors::recorder_identity{.node = config_.node_id,
-                                                               .cluster_id = config_.cluster_id,
+                                                               .cluster_id = member_.cluster_id,
                                                                .log = config_.log.name,
                                                                .version = config_.version,
                                                                .core = core,
@@ -238,9 +263,9 @@ void node_actors::spawn_cluster() {
                                    .hub = config_.hub,
                                    .parent = node_.id(),
                                    .raft = raft_,
-                                   .cluster_id = config_.cluster_id,
+                                   .cluster_id = member_.cluster_id,
                                    .log = config_.log.name,
-                                   .self = config_.self,
+                                   .self = member_.self,
                                    .hints = config_.hints,
                                    .view = cluster_view_,
                                    .on_member = config_.on_member,
@@ -255,14 +280,14 @@ void node_actors::spawn_membership() {
   membership.hub = config_.hub;
   membership.parent = node_.id();
   membership.raft = raft_;
-  membership.cluster_id = config_.cluster_id;
-  membership.self = {.node_id = config_.self.node_id,
-                     .number = config_.self.number,
-                     .peer = config_.self.peer,
-                     .http = config_.self.http,
-                     .grpc = config_.self.grpc,
+  membership.cluster_id = member_.cluster_id;
+  membership.self = {.node_id = member_.self.node_id,
+                     .number = member_.self.number,
+                     .peer = member_.self.peer,
+                     .http = member_.self.http,
+                     .grpc = member_.self.grpc,
                      .version = config_.version,
-                     .zone = config_.self.zone};
+                     .zone = member_.self.zone};
   membership.view = membership_view_;
   membership.events = config_.events;
   membership.outside = [view = cluster_view_] { return *view->unready.get(); };
@@ -271,7 +296,23 @@ void node_actors::spawn_membership() {
 }
 
 void node_actors::spawn_inspect() {
-  auto inspect = config_.inspect;
+  auto& inspect = config_.inspect;
+  inspect.env = &env_;
+  inspect.hub = config_.hub;
+  inspect.parent = node_.id();
+  inspect.node_id = config_.node_id;
+  inspect.node = node_;
+  inspect.log = config_.log.name;
+  inspect.cluster = cluster_view_;
+  inspect.membership = membership_view_;
+  inspect.gate = gate_;
+  inspect.segments = directory_;
+  inspect.why_no_log = [why = why_no_log_] { return *why->get(); };
+  inspect_ = system_.spawn<actors::inspect_actor>(inspect);
+  introduce(inspect_, "inspect", "inspect");
+}
+
+void node_actors::spawn_tracer() {
   tracer_ =
       system_.spawn<actors::trace_actor>(actors::trace_actor_config{.env = &env_,
                                                                     .parent = node_.id(),
@@ -281,53 +322,42 @@ void node_actors::spawn_inspect() {
                                                                     .gate = gate_,
                                                                     .view = raft_view_});
   introduce(tracer_, "trace", config_.log.name);
-  inspect.hooks.trace = actors::trace_hook(tracer_);
-  inspect.env = &env_;
-  inspect.hub = config_.hub;
-  inspect.parent = node_.id();
-  inspect.node_id = config_.node_id;
-  inspect.cluster_id = config_.cluster_id;
-  inspect.node = node_;
-  inspect.raft = raft_;
-  inspect.log = config_.log.name;
-  inspect.cluster = cluster_view_;
-  inspect.membership = membership_view_;
-  inspect.gate = gate_;
-  inspect.segments = directory_;
-  inspect.hooks.recorder = recorder_hook(recorder_, env_, config_.events);
-  inspect_ = system_.spawn<actors::inspect_actor>(std::move(inspect));
-  introduce(inspect_, "inspect", "inspect");
   caf::anon_send(tracer_, actors::trace_through{inspect_});
+  auto inspect = std::make_shared<actors::inspect_actor_config>(config_.inspect);
+  inspect->cluster_id = member_.cluster_id;
+  inspect->self.set_http(member_.self.http);
+  inspect->raft = raft_;
+  inspect->hooks.trace = actors::trace_hook(tracer_);
+  inspect->hooks.recorder = recorder_hook(recorder_, env_, config_.events);
+  caf::anon_send(inspect_, actors::inspect_log_opened{std::move(inspect)});
+}
+
+status node_actors::close_log(std::chrono::milliseconds deadline) {
+  gate_->set_closing();
+  status outcome;
+  caf::scoped_actor self{system_};
+  self->request(raft_, deadline, actors::close_log{})
+      .receive(
+          [&](const actors::log_closed& closed) {
+            if (closed.code != errc::none) outcome = error{closed.code, closed.detail};
+          },
+          [&](const caf::error& why) {
+            outcome =
+                error{errc::unavailable, fmt::format("closing the log took more than {} ms: {}",
+                                                     deadline.count(), caf::to_string(why))};
+          });
+  return outcome;
 }
 
 status node_actors::stop(std::chrono::milliseconds deadline) {
-  if (stopped_ || !log_) return {};
-  stopped_ = true;
-  gate_->set_closing();
-  status outcome;
-  {
-    caf::scoped_actor self{system_};
-    self->request(raft_, deadline, actors::close_log{})
-        .receive(
-            [&](const actors::log_closed& closed) {
-              if (closed.code != errc::none) outcome = error{closed.code, closed.detail};
-            },
-            [&](const caf::error& why) {
-              outcome =
-                  error{errc::unavailable, fmt::format("closing the log took more than {} ms: {}",
-                                                       deadline.count(), caf::to_string(why))};
-            });
-  }
+  if (std::exchange(stopped_, true)) return {};
+  const status outcome = has_log_ ? close_log(deadline) : status();
+  end_join();
   // The root first, or it would treat the end of the others as a failure.
-  caf::anon_send_exit(node_, caf::exit_reason::user_shutdown);
-  if (cluster_) caf::anon_send_exit(cluster_, caf::exit_reason::user_shutdown);
-  if (membership_) caf::anon_send_exit(membership_, caf::exit_reason::user_shutdown);
-  caf::anon_send_exit(inspect_, caf::exit_reason::user_shutdown);
-  caf::anon_send_exit(tracer_, caf::exit_reason::user_shutdown);
-  caf::anon_send_exit(raft_, caf::exit_reason::user_shutdown);
-  caf::anon_send_exit(log_, caf::exit_reason::user_shutdown);
-  caf::anon_send_exit(maintenance_, caf::exit_reason::user_shutdown);
-  caf::anon_send_exit(repair_, caf::exit_reason::user_shutdown);
+  for (const auto& actor :
+       {node_, cluster_, membership_, inspect_, tracer_, raft_, log_, maintenance_, repair_}) {
+    if (actor) caf::anon_send_exit(actor, caf::exit_reason::user_shutdown);
+  }
   for (const auto& reader : readers_) {
     caf::anon_send_exit(reader, caf::exit_reason::user_shutdown);
   }

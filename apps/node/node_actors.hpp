@@ -2,6 +2,7 @@
 // Spawns the actors of a node and ends them. The only place that gives actors threads of their own.
 
 #include "actors/cluster/cluster_view.hpp"
+#include "actors/cluster/join_actor.hpp"
 #include "actors/cluster/membership_view.hpp"
 #include "actors/events/node_events.hpp"
 #include "actors/inspect/inspect_actor.hpp"
@@ -18,6 +19,7 @@
 #include "storage/files/env.hpp"
 #include "storage/log/log_reader.hpp"
 
+#include <atomic>
 #include <caf/actor.hpp>
 #include <caf/actor_system.hpp>
 #include <caf/actor_system_config.hpp>
@@ -42,15 +44,18 @@ struct recorder_settings {
   std::string dumps;             ///< directory for dumps after a failed check; empty: none
 };
 
-struct node_actors_config {
-  std::string node_id = "n1";
+/// What a node knows once it is a member.
+struct node_membership {
   std::string cluster_id = "c1";
   proto::cluster_member self;  ///< with its number, from 1
-  std::string version;         ///< of the program; announced to other nodes
-  /// See node_identity::fresh. An empty log is refused otherwise.
-  bool fresh = true;
+  bool fresh = true;           ///< see node_identity::fresh. An empty log is refused otherwise
+};
+
+struct node_actors_config {
+  std::string node_id = "n1";
+  std::string version;              ///< of the program; announced to other nodes
   actors::peer_hub* hub = nullptr;  ///< outlives the actors; null: single node
-  std::vector<std::string> hints;   ///< addresses to try if no leader is known
+  std::vector<std::string> hints;   ///< addresses for joining, or if no leader is known
   std::chrono::milliseconds heartbeat{100};
   std::chrono::milliseconds election{500};
   actors::log_store_config log;
@@ -58,7 +63,7 @@ struct node_actors_config {
   std::uint32_t readers = 2;
   std::chrono::milliseconds retention_interval{30'000};
   std::chrono::milliseconds scrub_interval{0};  ///< see repair_config
-  /// Pauses start() while it waits for other members to repair the log. False: give up. May be
+  /// Pauses open_log() while it waits for other members to repair the log. False: give up. May be
   /// empty.
   std::function<bool(std::chrono::milliseconds)> pause;
   /// Called once, from any thread, when the node must stop; must not block.
@@ -74,19 +79,26 @@ struct node_actors_config {
   bool detached = true;
 };
 
-/// The running actors and what they share with the gateway. Created and stopped by one thread.
+/// The running actors and what they share with the gateway. One thread calls the non-const
+/// functions; the others are thread-safe.
 class node_actors {
 public:
-  /// Opens the log (see log_store::open for errors), after repairing it if needed, creates the Raft
-  /// group if this is its first node, and spawns the actors. corruption: the log is empty but the
-  /// node is not new. `system` and `env` must outlive the result.
-  [[nodiscard]] static result<std::unique_ptr<node_actors>> start(caf::actor_system& system,
-                                                                  storage::env& env,
-                                                                  node_actors_config config,
-                                                                  storage::recovery_report& report);
+  /// Spawns the actors that need no log. `system` and `env` must outlive this.
+  node_actors(caf::actor_system& system, storage::env& env, node_actors_config config);
   ~node_actors();
   node_actors(const node_actors&) = delete;
   node_actors& operator=(const node_actors&) = delete;
+
+  /// Starts to join a cluster. `done` is called once, from any thread, and must not block.
+  void join(proto::cluster_member self, std::function<void(const actors::joined&)> done);
+
+  /// Opens the log, after repairing it if needed, creates the Raft group if this is its first node,
+  /// and spawns the other actors. Errors as log_store::open; corruption also if the log is empty
+  /// but the node is not new.
+  [[nodiscard]] status open_log(node_membership member, storage::recovery_report& report);
+  /// Until this is true, do not call writer(), cluster(), repair(), recorder() or reader().
+  [[nodiscard]] bool has_log() const { return has_log_; }
+  [[nodiscard]] std::string why_no_log() const { return *why_no_log_->get(); }
 
   /// Writes pending appends, closes the log and ends all actors. Idempotent. unavailable: not
   /// within `deadline`; otherwise the errors of closing the log.
@@ -123,7 +135,6 @@ public:
   [[nodiscard]] actors::log_observer& observer() const { return *config_.observer; }
 
 private:
-  node_actors(caf::actor_system& system, storage::env& env, node_actors_config config);
   /// If it fails, `suspects` names the segments that may be damaged.
   [[nodiscard]] status open_and_spawn(storage::recovery_report& report,
                                       std::vector<log_index>& suspects);
@@ -143,15 +154,22 @@ private:
   void spawn_cluster();
   void spawn_membership();
   void spawn_inspect();
+  void spawn_tracer();
+  void end_join();
+  [[nodiscard]] status close_log(std::chrono::milliseconds deadline);
   void introduce(const caf::actor& who, const char* kind, const std::string& name);
 
   caf::actor_system& system_;
   storage::env& env_;
   node_actors_config config_;
+  node_membership member_;
+  std::atomic<bool> has_log_ = false;
+  std::shared_ptr<latest<std::string>> why_no_log_ = std::make_shared<latest<std::string>>();
   std::shared_ptr<actors::log_gate> gate_;
   std::shared_ptr<actors::segment_directory> directory_;
   std::shared_ptr<storage::log_reader> reader_;
   caf::actor node_;
+  caf::actor join_;
   caf::actor log_;
   caf::actor raft_;
   caf::actor cluster_;

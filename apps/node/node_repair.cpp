@@ -22,10 +22,10 @@ actors::repair_actor_config node_actors::repair_config(
   const auto interval_ns = std::chrono::nanoseconds(config_.scrub_interval).count();
   return {.env = &env_,
           .hub = config_.hub,
-          .parent = node_ ? node_.id() : 0,
-          .cluster_id = config_.cluster_id,
+          .parent = node_.id(),
+          .cluster_id = member_.cluster_id,
           .log_name = config_.log.name,
-          .self = raft::node_id(config_.self.number),
+          .self = raft::node_id(member_.self.number),
           .scrubber = std::move(scrubber),
           .reader = std::move(reader),
           .repair = {.scrub_interval_ns = static_cast<std::uint64_t>(interval_ns)},
@@ -43,11 +43,12 @@ status node_actors::repair_log(const std::vector<log_index>& suspects, const err
   if (!members || members->members().size() < 2) return why;
   const auto context = actors::context_of(*members);
   if (!context) return why;
+  why_no_log_->set("the log is being repaired: " + why.detail);
   log_warning(log_component::log)
       .say("{}. Asking the other members for a good copy, for up to {} s.", why.detail,
            k_repair_patience.count());
   for (const auto& member : actors::current_members(*members, *context)) {
-    if (member.number != config_.self.number) config_.hub->connect(member.node_id, member.peer);
+    if (member.number != member_.self.number) config_.hub->connect(member.node_id, member.peer);
   }
   if (!config_.pause(k_repair_pause)) return why;  // usually enough for the links
 

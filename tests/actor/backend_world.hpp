@@ -91,7 +91,8 @@ public:
       : system(settings) {
     apps::node_actors_config config;
     config.log.directory = "/data/logs/default";
-    config.self = {.number = 1,
+    apps::node_membership member;
+    member.self = {.number = 1,
                    .node_id = "n1",
                    .data_id = "d1",
                    .peer = "127.0.0.1:1",
@@ -105,12 +106,11 @@ public:
     config.detached = false;
     config.events = std::make_shared<actors::node_events>(env, 1);
     config.on_fatal = [this](const std::string& reason) { fatal_reasons.push_back(reason); };
-    auto started = apps::node_actors::start(system, env, std::move(config), recovery);
+    node = std::make_unique<apps::node_actors>(system, env, std::move(config));
+    const auto started = node->open_log(member, recovery);
     CAIRN_CHECK(started.ok(), "{}", started.error().detail);
-    node = std::move(*started);
-    apps::node_facts facts;
-    facts.settings.max_record_bytes = k_mib_bytes;
-    backend = std::make_unique<apps::actor_backend>(*node, facts);
+    backend = std::make_unique<apps::actor_backend>(
+        *node, net::log_settings{.max_record_bytes = k_mib_bytes});
     port = backend->open_port([this] { ++wakes; });
     run();
   }

@@ -156,7 +156,7 @@ TEST_CASE("inspect: a node that is no member yet says so, and tells what it can"
       answer.mutable_log_levels()->add_levels()->set_component("all");
       done(answer, {});
     };
-    config.not_member = [] { return std::string("n1 waits to be let in"); };
+    config.why_no_log = [] { return std::string("n1 waits to be let in"); };
   });
   node.reports->push_back(report_of(5, "join", "waiting"));
   const auto facts = world.answer("n1", ask_facts());

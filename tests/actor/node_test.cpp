@@ -387,5 +387,22 @@ TEST_CASE("hung disk: a write that does not return makes the node unready") {
   CHECK(gate.unready_reasons(actors::log_gate::k_hung_write_ns + 2).empty());
 }
 
+TEST_CASE("node: without a log, requests are refused as unavailable and operators get answers") {
+  backend_world world;
+  apps::node_actors waiting(world.system, world.env, {});
+  apps::actor_backend backend(waiting, {});
+  auto of_member = std::exchange(world.port, backend.open_port([] {}));
+  append_answer appended;
+  read_answer read;
+  world.append(appended, "a");
+  world.read(read, 0);
+  world.run();
+  CHECK(appended.code() == errc::unavailable);
+  CHECK(read.code() == errc::unavailable);
+  CHECK(backend.unready_reasons().size() == 1);
+  CHECK(world.describe().size() == 3);  // node, inspect, gateway
+  world.port = std::move(of_member);
+}
+
 }  // namespace
 }  // namespace cairn::testing

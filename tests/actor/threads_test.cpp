@@ -76,7 +76,8 @@ struct real_node {
   real_node(storage::env& env, const std::string& path) : system(settings) {
     apps::node_actors_config config;
     config.log.directory = path.empty() ? directory.file("log") : path;
-    config.self = {.number = 1,
+    apps::node_membership member;
+    member.self = {.number = 1,
                    .node_id = "n1",
                    .data_id = "d1",
                    .peer = "127.0.0.1:1",
@@ -85,10 +86,10 @@ struct real_node {
                    .zone = {}};
     config.log.log.segment_bytes = 256 * k_kib_bytes;
     config.log.log.prefill_bytes = 256 * k_kib_bytes;
-    auto started = apps::node_actors::start(system, env, std::move(config), recovery);
+    actors = std::make_unique<apps::node_actors>(system, env, std::move(config));
+    const auto started = actors->open_log(member, recovery);
     CAIRN_CHECK(started.ok(), "{}", started.error().detail);
-    actors = std::move(*started);
-    backend = std::make_unique<apps::actor_backend>(*actors, apps::node_facts{});
+    backend = std::make_unique<apps::actor_backend>(*actors, net::log_settings{});
   }
 
   static storage::env* posix_env() {

@@ -8,7 +8,6 @@ cairn_test(node_tests
     node_log_test.cpp
     node_lifecycle_test.cpp
     recorder_dumps_test.cpp
-    waiting_backend_test.cpp
   DEPS cairn::node cairn::console cairn::sim_env LABELS unit)
 
 cairn_test(large_block_tests
