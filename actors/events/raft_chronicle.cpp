@@ -1,5 +1,7 @@
 #include "actors/events/raft_chronicle.hpp"
 
+#include "actors/recorder/describe.hpp"
+
 #include <algorithm>
 #include <bit>
 #include <fmt/format.h>
@@ -157,44 +159,17 @@ void raft_chronicle::ended(const raft::election_step& step, const election_repor
 }
 
 std::string raft_chronicle::why(const raft::election_step& step, std::uint64_t silence_ms) const {
-  const auto previous = step.previous == number_ ? std::string("this node") : name(step.previous);
-  switch (step.cause) {
-    case raft::election_cause::start:
-      return "no leader found since this node started";
-    case raft::election_cause::no_heartbeat: {
-      auto text = silence_ms == k_unknown ? fmt::format("no message from the leader {}", previous)
-                                          : fmt::format("no message from the leader {} for {} ms",
-                                                        previous, silence_ms);
-      const auto link = links_.find(previous);
-      if (link == links_.end()) return text;
-      if (link->second.up) return text + ", although the link to it is up";
-      const auto ago_ms = (clock_->monotonic_ns() - link->second.since_ns) / 1'000'000;
-      text += fmt::format("; the link to it closed {} ms ago", ago_ms);
-      return link->second.reason.empty() ? text : text + " (" + link->second.reason + ")";
-    }
-    case raft::election_cause::link_closed: {
-      const auto link = links_.find(previous);
-      const bool known = link != links_.end() && !link->second.reason.empty();
-      return fmt::format("the link to the leader {} closed{}", previous,
-                         known ? " (" + link->second.reason + ")" : "");
-    }
-    case raft::election_cause::transfer:
-      return fmt::format("{} transferred leadership", previous.empty() ? "the leader" : previous);
-    case raft::election_cause::lost_quorum:
-      return "this node was the leader, but no quorum answered within the election timeout";
-    case raft::election_cause::commit_stalled:
-      return "this node was the leader; its heartbeats reached a majority, but its entries did not";
-    case raft::election_cause::disk_stalled:
-      return "this node was the leader, but its disk did not complete a write";
-    case raft::election_cause::higher_term:
-      return fmt::format("another node is already in term {}", step.term.value());
-    case raft::election_cause::leader_removed:
-      return fmt::format("{} is no longer a voter",
-                         previous.empty() ? std::string("the leader") : "the leader " + previous);
-    case raft::election_cause::only_voter:
-      return "it is the only voter";
+  const auto previous = name(step.previous);
+  auto text = explain_cause(step.cause, previous,
+                            silence_ms == k_unknown ? "" : fmt::format("{} ms", silence_ms));
+  const auto link = links_.find(previous);
+  if (link == links_.end()) return text;
+  if (step.cause == raft::election_cause::no_heartbeat) {
+    if (link->second.up) return text + ", although the link to it is up";
+    const auto ago_ms = (clock_->monotonic_ns() - link->second.since_ns) / 1'000'000;
+    text += fmt::format("; the link to it closed {} ms ago", ago_ms);
   }
-  return {};
+  return link->second.reason.empty() ? text : text + " (" + link->second.reason + ")";
 }
 
 void raft_chronicle::lead(const raft::leadership& now) {

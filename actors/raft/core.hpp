@@ -59,6 +59,10 @@ public:
   /// What is to be done now. Proposals and reads that came in since the last call leave in common
   /// messages: step all that is there before taking.
   [[nodiscard]] ready take_ready();
+  /// What take_ready() would report about elections now.
+  [[nodiscard]] const std::vector<election_step>& pending_elections() const {
+    return out_.elections;
+  }
 
   [[nodiscard]] role as() const { return role_; }
   [[nodiscard]] term_id term() const { return term_; }

@@ -234,4 +234,34 @@ std::vector<std::string> describe_output(const raft::ready& out, const node_name
   return lines;
 }
 
+std::string explain_cause(raft::election_cause cause, std::string_view previous,
+                          std::string_view silence) {
+  const auto leader = previous.empty() ? "the leader" : fmt::format("the leader {}", previous);
+  switch (cause) {
+    using enum raft::election_cause;
+    case start:
+      return "no leader was found after startup";
+    case no_heartbeat:
+      return fmt::format("no message from {}{}{}", leader, silence.empty() ? "" : " for ", silence);
+    case link_closed:
+      return fmt::format("the link to {} closed", leader);
+    case transfer:
+      return leader + " transferred leadership";
+    case lost_quorum:
+      return leader + " lost contact with a majority";
+    case commit_stalled:
+      return fmt::format("the heartbeats of {} reached a majority, but its entries did not",
+                         leader);
+    case disk_stalled:
+      return fmt::format("a disk write of {} was stuck", leader);
+    case higher_term:
+      return "another node was already in a higher term";
+    case leader_removed:
+      return leader + " is no longer a voter";
+    case only_voter:
+      return "it is the only voter";
+  }
+  return {};
+}
+
 }  // namespace cairn::actors

@@ -14,6 +14,12 @@ class explainer {
 public:
   explainer(const replay_step& step, const raft::core_config& config, const node_namer& name)
       : before_(step.before), after_(step.after), config_(config), name_(name) {
+    if (const auto& election = step.election) {
+      cause_ =
+          ": " + explain_cause(election->cause,
+                               election->previous == raft::k_nobody ? "" : name(election->previous),
+                               fmt::format("{} ticks", election->silent_ticks));
+    }
     if (step.recorded->in) {
       message_ = std::get_if<raft::message>(&*step.recorded->in);
       ticked_ = std::holds_alternative<raft::tick>(*step.recorded->in);
@@ -55,17 +61,8 @@ private:
     return text.empty() ? "nobody" : text;
   }
 
-  [[nodiscard]] std::string silence() const {
-    const std::uint32_t ticks = before_.election_elapsed_ticks + 1;
-    if (before_.leader != raft::k_nobody) {
-      return fmt::format("{} ticks without a message from {}, the leader of term {}", ticks,
-                         name_(before_.leader), before_.term.value());
-    }
-    return fmt::format("{} ticks without a leader in term {}", ticks, before_.term.value());
-  }
-
   [[nodiscard]] std::string no_winner() const {
-    return fmt::format("its election for term {} had no winner in {} ticks", before_.term.value(),
+    return fmt::format(": its election for term {} had no winner in {} ticks", before_.term.value(),
                        before_.election_elapsed_ticks + 1);
   }
 
@@ -108,8 +105,8 @@ private:
     }
     switch (after_.as) {
       case role::pre_candidate:
-        say("becomes a pre-candidate: {} ({}). Starts a pre-vote for term {}",
-            before_.as == role::candidate ? no_winner() : silence(), timeout(),
+        say("becomes a pre-candidate{} ({}). Starts a pre-vote for term {}",
+            before_.as == role::candidate ? no_winner() : cause_, timeout(),
             after_.term.value() + 1);
         return;
       case role::candidate:
@@ -122,20 +119,13 @@ private:
   }
 
   void becomes_candidate() {
-    if (body<raft::timeout_now_request>() != nullptr) {
-      say("becomes a candidate for term {}: the leader {} asked it to take over",
-          after_.term.value(), name_(message_->from));
-      return;
-    }
-    if (before_.as == role::pre_candidate) {
+    if (body<raft::vote_response>() != nullptr) {
       const auto yes = voters_for_us();
       say("becomes a candidate for term {}: {} would vote for it ({})", after_.term.value(),
           names(yes), of_voters(yes.size()));
       return;
     }
-    // Its own vote is enough to win the pre-vote.
-    say("becomes a candidate for term {}: {} ({}); it needs no other votes", after_.term.value(),
-        silence(), timeout());
+    say("becomes a candidate for term {}{}", after_.term.value(), cause_);
   }
 
   void becomes_leader() {
@@ -153,7 +143,12 @@ private:
       say("is no longer {}: {} has term {}, higher than {}", was, sender(), after_.term.value(),
           before_.term.value());
     } else if (before_.as == role::leader) {
-      steps_down();
+      std::vector<raft::node_id> silent;
+      for (const auto& [node, peer] : before_.peers) {
+        if (!peer.heard) silent.push_back(node);
+      }
+      say("steps down{}{}", cause_,
+          ticked_ && !silent.empty() ? fmt::format(" (silent: {})", names(silent)) : "");
     } else if (after_.leader != raft::k_nobody) {
       say("is no longer {}: {} is the leader of term {} and sent {}", was, name_(after_.leader),
           after_.term.value(), a_message());
@@ -164,22 +159,6 @@ private:
                                                             "longer get a quorum",
                                                             name_(message_->from))
                                               : std::string());
-    }
-  }
-
-  void steps_down() {
-    if (ticked_ && before_.stall_ticks + 1 >= config_.disk_stall_ticks) {
-      say("steps down: its disk has not completed a write for {} ticks", config_.disk_stall_ticks);
-    } else if (ticked_) {
-      std::vector<raft::node_id> silent;
-      for (const raft::node_id node : before_.config.voters) {
-        const auto peer = before_.peers.find(node);
-        if (peer != before_.peers.end() && !peer->second.heard) silent.push_back(node);
-      }
-      say("steps down: no quorum has answered within {} ticks{}", config_.election_ticks,
-          silent.empty() ? std::string() : fmt::format(" (silent: {})", names(silent)));
-    } else {
-      say("steps down: it is not in the configuration that is now committed");
     }
   }
 
@@ -358,6 +337,7 @@ private:
   const raft::core_status& after_;
   const raft::core_config& config_;
   const node_namer& name_;
+  std::string cause_;  // of an election that this step starts, with ": " before it
   const raft::message* message_ = nullptr;
   bool ticked_ = false;
   change_topic topic_ = change_topic::election;

@@ -71,7 +71,10 @@ replay_step replay::step() {
   random_.missed = false;
   std::uint32_t fingerprint = 0;
   if (what->in) {
+    const auto& elections = core_->pending_elections();
+    const std::size_t known = elections.size();
     core_->step(*what->in);
+    if (elections.size() > known) step.election = elections[known];
     fingerprint = core_->fingerprint();
   } else {
     step.out = core_->take_ready();

@@ -21,7 +21,8 @@ struct replay_step {
   const recorded_step* recorded = nullptr;
   raft::core_status before;
   raft::core_status after;
-  std::optional<raft::ready> out;  ///< result of take_ready()
+  std::optional<raft::election_step> election;  ///< the first that this input caused
+  std::optional<raft::ready> out;               ///< result of take_ready()
   /// How the result differs from the recording; empty: it matches.
   std::string mismatch;
   /// The core was still running this step when the dump was written.

@@ -64,57 +64,6 @@ std::vector<told_election> elections_in(const situation& seen) {
   return all;
 }
 
-std::string previous_text(const v1::Election& what) {
-  return what.previous().empty() ? std::string("a leader")
-                                 : fmt::format("the previous leader {}", what.previous());
-}
-
-std::string cause_text(const told_election& told) {
-  const auto& what = *told.what;
-  const auto& who = is_witness(told) ? what.candidate() : told.by->node;
-  const auto& cause = what.cause();
-  if (cause == "no-heartbeat" && is_witness(told)) {
-    return fmt::format("{} stood for election; {} had not heard from {} for {} either", who,
-                       told.by->node, previous_text(what), duration_text(what.silence_ms()));
-  }
-  if (cause == "no-heartbeat") {
-    return fmt::format(
-        "{} stood for election because it had not heard from {} for {} (election timeout: {} to "
-        "{})",
-        who, previous_text(what), duration_text(what.silence_ms()),
-        duration_text(told.by->raft.election_timeout_ms()),
-        duration_text(2 * told.by->raft.election_timeout_ms()));
-  }
-  if (cause == "link-closed" && is_witness(told)) {
-    return fmt::format("{} stood for election; the link from {} to {} had closed too", who,
-                       told.by->node, previous_text(what));
-  }
-  if (cause == "link-closed") {
-    return fmt::format("{} stood for election because its link to {} had closed", who,
-                       previous_text(what));
-  }
-  if (cause == "transfer") {
-    return fmt::format("{} stood for election because {} transferred leadership to it", who,
-                       what.previous().empty() ? "the leader" : what.previous());
-  }
-  if (cause == "start") {
-    return fmt::format("{} stood for election after its start, because it knew no leader", who);
-  }
-  if (cause == "only-voter") return fmt::format("{} was the only voter and elected itself", who);
-  if (cause == "lost-quorum") {
-    return fmt::format("{} stepped down because it had lost contact with a majority", who);
-  }
-  if (cause == "commit-stalled") {
-    return fmt::format(
-        "{} stepped down because its heartbeats reached a majority but its entries did not", who);
-  }
-  if (cause == "leader-removed") return fmt::format("{} stepped down because it was removed", who);
-  if (cause == "higher-term") {
-    return fmt::format("{} learned of the new term from another node", who);
-  }
-  return fmt::format("{} reports no known cause ({})", who, cause.empty() ? "none" : cause);
-}
-
 std::string winner_of(const situation& seen, std::uint64_t term) {
   for (const auto& one : seen.nodes) {
     if (one.silent || one.no_raft) continue;
@@ -192,13 +141,13 @@ void explain_election(const situation& seen, std::vector<finding>& into) {
   const auto& last = told_best(all, winner);
   into.push_back(
       {k_topic_election, weight::note,
-       fmt::format("The latest election was for term {}, at {}: {}. {}.", last.what->term(),
-                   time_and_age(last.what->time_ms(), seen.now_ms), cause_text(last),
+       fmt::format("The latest election was for term {}, at {}. {}.", last.what->term(),
+                   time_and_age(last.what->time_ms(), seen.now_ms),
                    winner.empty() ? std::string("It has no winner yet") : winner + " won")});
-  if (!last.what->detail().empty() && last.what->cause() != "only-voter") {
-    into.push_back({k_topic_election, weight::note,
-                    fmt::format("{} reports: {}", last.by->node, last.what->detail())});
-  }
+  into.push_back(
+      {k_topic_election, weight::note,
+       fmt::format("The cause, according to {}: {}.", last.by->node,
+                   last.what->detail().empty() ? last.what->cause() : last.what->detail())});
   for (const auto& one : all) {
     const bool stood = rank_of(one) >= k_rank_stood && one.by != last.by;
     if (one.what->term() != last.what->term() || !stood) continue;

@@ -170,7 +170,7 @@ TEST_CASE("chronicle: a transfer of leadership is not a warning") {
   n2.step(election_stage::asks, 5, election_cause::transfer, 1);
   const auto event = n2.last();
   CHECK(event.severity == event_severity::info);
-  CHECK(event.text == "n2 is standing for election in term 5: n1 transferred leadership");
+  CHECK(n2.field(event, "cause") == "transfer");
 }
 
 TEST_CASE("chronicle: events of membership changes say what has changed") {

@@ -361,7 +361,7 @@ class Kills(ConsoleCase):
             said = wait_until(explained, 30, lambda: self.say("explain", first=new))
             flat = " ".join(said.split())
             self.assertIn(f"{new.node_id} has been the leader since", flat)
-            self.assertIn(f"its link to the previous leader {old.node_id} had closed", flat)
+            self.assertIn(f"the link to the leader {old.node_id} closed", flat)
             self.assertIn(f"{new.node_id} won.", flat)
             self.assertIn(f"{old.node_id} is", flat)
 

@@ -42,7 +42,7 @@ class Recorder(Case):
             other = self.saved(cluster, voter, "voter.dump")
 
             story = self.replay(file, "--show", "elections")
-            self.assertIn(f"ticks without a message from {old.node_id}, the leader of term", story)
+            self.assertIn(f"the link to the leader {old.node_id} closed", story)
             self.assertIn("becomes a pre-candidate", story)
             self.assertRegex(story, r"becomes the leader of term \d+: n\d and n\d voted for it \(2 of 3 voters")
             self.assertIn("outputs match the recording", story)

@@ -38,8 +38,7 @@ TEST_CASE("explain: the new leader's recording says why the old one was replaced
   REQUIRE(second != first);
   const std::uint64_t third = 6 - first - second;
   const std::string story = election_story(trio.recorder(second));
-  CHECK(tells(story, fmt::format("ticks without a message from n{}, the leader of term {}", first,
-                                 trio.core(first).term().value())));
+  CHECK(tells(story, fmt::format("no message from the leader n{} for ", first)));
   CHECK(tells(story, "becomes a pre-candidate"));
   const auto [low, high] = std::minmax(second, third);
   CHECK(tells(story, fmt::format("becomes the leader of term {}: n{} and n{} voted for it (2 of 3 "
@@ -78,10 +77,10 @@ TEST_CASE("explain: a leader without answers names the silent nodes") {
   }
   trio.tick_all(80);
   REQUIRE(trio.core(leader).as() != raft::role::leader);
-  const std::string story = election_story(trio.recorder(leader));
-  CHECK(tells(story, "steps down: no quorum has answered within 10 ticks (silent: n"));
-  CHECK(tells(story, "without a leader in term"));
-  CHECK(tells(story, "repeats its pre-vote"));
+  const std::string lines = election_lines(trio.recorder(leader));
+  CHECK(tells(lines, "lost contact with a majority (silent: n"));
+  CHECK(tells(lines, "becomes a pre-candidate"));
+  CHECK(tells(lines, "repeats its pre-vote"));
 }
 
 TEST_CASE("explain: both recordings show a transfer of leadership") {
@@ -93,7 +92,7 @@ TEST_CASE("explain: both recordings show a transfer of leadership") {
   CHECK(tells(election_story(trio.recorder(first)),
               fmt::format("transfers leadership to n{}", target)));
   CHECK(tells(election_story(trio.recorder(target)),
-              fmt::format("the leader n{} asked it to take over", first)));
+              fmt::format("the leader n{} transferred leadership", first)));
 }
 
 TEST_CASE("explain: the reason of a refused vote is given") {
