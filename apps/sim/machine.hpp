@@ -56,6 +56,7 @@ struct machine {
   // A life of the process.
   std::uint64_t life = 0;  // counts starts and ends; what belongs to an earlier life is void
   std::unique_ptr<actors::log_store> store;
+  std::shared_ptr<actors::flight_recorder> recorder;  // usually null
   std::unique_ptr<actors::replica> replica;
   std::unique_ptr<actors::log_repair> repair;  // null in runs without rot
   raft::core_status status;                    // after the last drive

@@ -36,9 +36,10 @@ struct swarm {
 
   std::uint64_t sync_error_ms = 0;  ///< a sync or a write fails once
   std::uint64_t disk_full_ms = 0;
-  std::uint64_t disk_hang_ms = 0;  ///< a disk stands still for some seconds
-  std::uint64_t bit_flip_ms = 0;   ///< on the disk of a machine that is down
-  std::uint64_t rot_ms = 0;        ///< under a running node, while another one has a good copy
+  std::uint64_t disk_hang_ms = 0;    ///< a disk stands still for some seconds
+  std::uint64_t bit_flip_ms = 0;     ///< on the disk of a machine that is down
+  std::uint64_t recorder_bytes = 0;  ///< not 0: each core is recorded, and replayed when it stops
+  std::uint64_t rot_ms = 0;          ///< under a running node, while another one has a good copy
   std::uint64_t clock_jump_ms = 0;
   /// The clocks of so many machines, fewer than half of the voters, are wrong by up to a year or in
   /// 1970, from the start or later. 0: any clock jumps by up to an hour.

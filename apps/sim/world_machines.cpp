@@ -1,5 +1,6 @@
 // Machines that start, work and fall: what carries out the effects of a replica.
 
+#include "actors/recorder/replay.hpp"
 #include "actors/wire/append_codec.hpp"
 #include "actors/wire/raft_codec.hpp"
 #include "apps/sim/world.hpp"
@@ -265,6 +266,11 @@ void world::start(std::uint64_t index) {
   if (!failure_.empty()) return;
   actors::replica_config config = replica_config(index);
   config.sessions = std::make_shared<actors::session_boot>(*std::move(sessions));
+  if (swarm_.recorder_bytes != 0) {
+    config.recorder = m.recorder = std::make_shared<actors::flight_recorder>(
+        swarm_.recorder_bytes,
+        actors::recorder_identity{"n", "c", "default", "sim", config.core, config.tick_ns});
+  }
   m.replica = std::make_unique<actors::replica>(config, boot, m.random);
   set_clocks(m);
   m.status = m.replica->core().status();
@@ -282,6 +288,11 @@ void world::end(std::uint64_t index, testing::crash_keep keep) {
   machine& m = *machines_[index];
   if (!m.up()) return;
   note(index, keep == testing::crash_keep::all ? "is killed" : "loses power");
+  if (m.recorder) {
+    const auto dump = actors::decode_dump(m.recorder->dump("simulation", 0));
+    const std::string wrong = dump ? actors::first_mismatch(*dump) : dump.error().detail;
+    if (!wrong.empty()) fail(index, "the recording does not replay: " + wrong);
+  }
   m.sure_to = m.durable.last();
   // In the middle of a write, or between two attempts: any part of it may have been done.
   if (const auto& begun = m.writing ? m.writing : m.unfinished) {

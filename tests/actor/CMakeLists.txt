@@ -8,7 +8,6 @@ cairn_test(actor_tests
     append_test.cpp
     cluster_actor_test.cpp
     cluster_limits_test.cpp
-    fake_hub_test.cpp
     log_actor_test.cpp
     log_store_test.cpp
     node_test.cpp

@@ -1,19 +1,4 @@
-# Deterministic simulation: a world of cores, without storage code.
-cairn_library(raft_world SRCS raft_faults.cpp raft_truth.cpp raft_world.cpp DEPS cairn::raft cairn::recorder)
-
-cairn_test(raft_world_tests
-  SRCS raft_world_test.cpp
-  DEPS cairn::raft_world LABELS sim TIMEOUT 300)
-
-# Seeds that once failed are always run, and besides them the first of all.
-set(raft_seed_count 300)
-if(CAIRN_SANITIZE)
-  set(raft_seed_count 60)
-endif()
-target_compile_definitions(raft_world_tests PRIVATE
-  CAIRN_RAFT_SEED_COUNT=${raft_seed_count}
-  CAIRN_SEEDS_FILE="${PROJECT_SOURCE_DIR}/tests/data/seeds.txt")
-
+# Runs the first seeds, and those that once failed.
 cairn_test(cluster_sim_tests
   SRCS cluster_test.cpp
   DEPS cairn::sim SANITIZE address LABELS sim TIMEOUT 900)
@@ -26,7 +11,7 @@ target_compile_definitions(cluster_sim_tests PRIVATE
   CAIRN_SEEDS_FILE="${PROJECT_SOURCE_DIR}/tests/data/seeds.txt")
 
 # Known bugs that can be switched on (storage/base/planted_bug.hpp, docs/protocol/raft.md), which the
-# simulators must find. The sources that have one are compiled once more; as objects they come before
+# simulator must find. The sources that have one are compiled once more; as objects they come before
 # the archives, of which the linker then takes all other sources. Not under sanitizers, where it would
 # prove nothing more.
 if(NOT CAIRN_SANITIZE)
@@ -43,16 +28,12 @@ if(NOT CAIRN_SANITIZE)
     target_compile_definitions(${library} PUBLIC CAIRN_PLANTED_BUGS)
     target_link_libraries(${library} PUBLIC cairn::base PRIVATE cairn_warnings)
   endforeach()
-  cairn_test(raft_planted_tests
-    SRCS raft_planted_test.cpp
-    DEPS planted_raft cairn::raft_world LABELS sim TIMEOUT 600)
   cairn_test(planted_bug_tests
     SRCS planted_bug_test.cpp
     DEPS planted_raft planted_storage planted_replica cairn::sim
     LABELS sim TIMEOUT 900)
 else()
   set_property(GLOBAL APPEND PROPERTY cairn_registered_tests
-    ${CMAKE_CURRENT_SOURCE_DIR}/raft_planted_test.cpp
     ${CMAKE_CURRENT_SOURCE_DIR}/planted_bug_test.cpp)
 endif()
 

@@ -85,4 +85,14 @@ TEST_CASE("cluster: the same seed gives the same run") {
   CHECK(sim::run_seed(1).report.trace_hash != sim::run_seed(2).report.trace_hash);
 }
 
+TEST_CASE("cluster: the recording of a core replays exactly") {
+  for (std::uint64_t seed = 1; seed <= CAIRN_CLUSTER_SEED_COUNT / 2; ++seed) {
+    const sim::seed_result result = sim::run_seed(seed, 0, [seed](sim::swarm& s) {
+      s.recorder_bytes = std::uint64_t{8 * 1024} << (seed % 5);
+      s.kill_ms = 3000;
+    });
+    CHECK_MESSAGE(result.ok(), sim::failure_text(seed, 0, result));
+  }
+}
+
 }  // namespace cairn::testing

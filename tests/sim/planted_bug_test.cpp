@@ -36,6 +36,7 @@ void calm(sim::swarm& s) {
   s.power_cut_ms = s.kill_ms = s.pause_ms = s.partition_ms = s.isolate_ms = s.clog_ms = 0;
   s.sync_error_ms = s.disk_full_ms = s.disk_hang_ms = s.bit_flip_ms = s.clock_jump_ms = 0;
   s.member_ms = s.transfer_ms = s.trim_ms = s.coup_percent = s.identity_percent = 0;
+  s.rot_ms = 0;
   s.net = calm_swarm.net;
   s.disk_delay_us = calm_swarm.disk_delay_us;
   s.fault_ms = 10'000;
