@@ -12,7 +12,7 @@ cairn_library(replica
     replica/entry_times.cpp
     replica/log_clock.cpp
     replica/log_control.cpp
-    replica/log_gate.cpp
+    replica/admission_control.cpp
     replica/log_repair.cpp
     replica/log_store.cpp
     replica/log_store_sessions.cpp

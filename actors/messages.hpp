@@ -17,7 +17,7 @@
 //   ->
 //                               barrier_answer, peer_envelope, link_changed, watch_raft,
 //                               change_members -> request_answer,
-//                               transfer_lead -> request_answer, ask_raft -> raft_report,
+//                               request_transfer -> request_answer, ask_raft -> raft_report,
 //                               ask_timeline -> entry_timeline
 //   ClusterActor                raft_changed, link_changed, change_cluster -> cluster_change_done
 //   SegmentActor                segment_read -> read_outcome, cold_read_done, segment_sealed
@@ -177,7 +177,7 @@ struct change_members {
 };
 
 /// Hand the lead to `target`. Answered once it leads, or with unavailable, invalid_argument.
-struct transfer_lead {
+struct request_transfer {
   raft::node_id target;
 };
 

@@ -100,8 +100,8 @@ void cluster_state::tick() {
 
 void cluster_state::raft_told(const raft_changed& told) {
   const bool led = leads();
-  const auto before = lead_.leader;
-  lead_ = told.lead;
+  const auto before = leadership_.leader;
+  leadership_ = told.lead;
   // Compare contents, because another leader may have replaced a configuration at the same index.
   if (*told.members != *members_) {
     members_ = told.members;
@@ -119,8 +119,8 @@ void cluster_state::raft_told(const raft_changed& told) {
     }
     update_links();
   }
-  if (lead_.leader != before) {
-    if (lead_.leader == raft::k_nobody) {
+  if (leadership_.leader != before) {
+    if (leadership_.leader == raft::k_nobody) {
       leaderless_since_ns_ = std::max<std::uint64_t>(now_ns(), 1);
     } else {
       leaderless_since_ns_ = 0;
@@ -321,7 +321,7 @@ caf::result<cluster_change_done> cluster_state::change(const change_cluster& wis
                             .detail = answer.detail,
                             .changed = answer.number == 0,
                             .leader = answer.leader.empty() ? leader_name() : answer.leader,
-                            .term = lead_.term});
+                            .term = leadership_.term});
   };
   submit(std::move(op));
   return promise;
@@ -347,7 +347,7 @@ void cluster_state::add(const change_cluster& wish, caf::response_promise promis
   const auto known = std::find_if(members.begin(), members.end(),
                                   [&](const auto& member) { return member.node_id == wish.node; });
   if (known != members.end()) {
-    cluster_change_done done{.changed = false, .leader = leader_name(), .term = lead_.term};
+    cluster_change_done done{.changed = false, .leader = leader_name(), .term = leadership_.term};
     if (known->peer != wish.peer) {
       done.code = errc::already_exists;
       done.detail = fmt::format("node {} is already a member, at {}", wish.node, known->peer);
@@ -374,14 +374,14 @@ void cluster_state::tick_invitations() {
       return member.node_id == one.node;
     });
     if (is_member) {
-      finish({.changed = true, .leader = leader_name(), .term = lead_.term});
+      finish({.changed = true, .leader = leader_name(), .term = leadership_.term});
       continue;
     }
     if (now_ns() >= one.deadline_ns) {
       finish({.code = one.invited ? errc::outcome_unknown : errc::unavailable,
               .detail = one.last_reason,
               .leader = leader_name(),
-              .term = lead_.term});
+              .term = leadership_.term});
       continue;
     }
     if (!one.invited && linked_.contains(one.node)) {
@@ -417,7 +417,7 @@ cluster_report cluster_state::report() const {
   out.node = config_.self.node_id;
   out.number = config_.self.number;
   out.leader = leader_name();
-  out.term = lead_.term;
+  out.term = leadership_.term;
   auto members = current_members(*members_, context_);
   if (members.empty()) members.push_back(config_.self);
   std::sort(members.begin(), members.end(),

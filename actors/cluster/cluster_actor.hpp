@@ -104,8 +104,8 @@ private:
   void publish();
   [[nodiscard]] cluster_report report() const;
   [[nodiscard]] std::string name_of(raft::node_id number) const;
-  [[nodiscard]] std::string leader_name() const { return name_of(lead_.leader); }
-  [[nodiscard]] bool leads() const { return lead_.as == raft::role::leader; }
+  [[nodiscard]] std::string leader_name() const { return name_of(leadership_.leader); }
+  [[nodiscard]] bool leads() const { return leadership_.as == raft::role::leader; }
   [[nodiscard]] std::uint64_t now_ns() const { return config_.env->monotonic_ns(); }
 
   // cluster_changes.cpp: operations
@@ -117,7 +117,7 @@ private:
   void execute_on(const raft_report& group);
   void admit_node(const raft_report& group, const proto::announce_request& ask);
   void remove_node(const raft_report& group, const proto::remove_request& ask);
-  void move_lead(const raft_report& group, const proto::transfer_request& ask);
+  void move_leadership(const raft_report& group, const proto::transfer_request& ask);
   void promote(const raft_report& group, const promotion_request& ask);
   void propose(roster_change change, std::function<void()> done);
   void hand_over(const raft_report& group, raft::node_id target, std::function<void()> done);
@@ -128,7 +128,7 @@ private:
   void promote_learners();
   void sweep_operations();
   [[nodiscard]] static proto::cluster_answer refusal(errc code, std::string detail, bool final);
-  [[nodiscard]] static raft::node_id best_heir(const raft_report& group);
+  [[nodiscard]] static raft::node_id best_successor(const raft_report& group);
 
   caf::event_based_actor* self_;
   cluster_actor_config config_;
@@ -137,7 +137,7 @@ private:
   peer_requests requests_;
 
   // Latest state from the RaftActor.
-  raft::leadership lead_;
+  raft::leadership leadership_;
   std::shared_ptr<const raft::configuration> members_;
   proto::cluster_context context_;         // of members_; empty before the first entry
   std::uint64_t leaderless_since_ns_ = 0;  // 0: there is a leader

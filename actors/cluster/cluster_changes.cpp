@@ -142,7 +142,7 @@ void cluster_state::execute_on(const raft_report& group) {
   } else if (const auto* gone = std::get_if<proto::remove_request>(&running_->what)) {
     remove_node(group, *gone);
   } else if (const auto* lead = std::get_if<proto::transfer_request>(&running_->what)) {
-    move_lead(group, *lead);
+    move_leadership(group, *lead);
   } else {
     promote(group, std::get<promotion_request>(running_->what));
   }
@@ -180,10 +180,10 @@ void cluster_state::remove_node(const raft_report& group, const proto::remove_re
     return failed(change.code(), change.error().detail);
   }
   if (change->changes.front().node == group.self) {
-    const auto heir = best_heir(group);
-    if (heir == raft::k_nobody)
+    const auto successor = best_successor(group);
+    if (successor == raft::k_nobody)
       return retry_later("no other voter is available to take over leadership");
-    return hand_over(group, heir, [this] {
+    return hand_over(group, successor, [this] {
       // The new leader does the rest.
       auto op = std::move(*running_);
       running_.reset();
@@ -200,13 +200,13 @@ void cluster_state::remove_node(const raft_report& group, const proto::remove_re
   });
 }
 
-void cluster_state::move_lead(const raft_report& group, const proto::transfer_request& ask) {
+void cluster_state::move_leadership(const raft_report& group, const proto::transfer_request& ask) {
   if (ask.log != config_.log) {
     return failed(errc::not_found, fmt::format("unknown log '{}'", ask.log));
   }
   raft::node_id target;
   if (ask.node_id.empty()) {
-    target = best_heir(group);
+    target = best_successor(group);
     if (target == raft::k_nobody) {
       return complete(
           refusal(errc::unavailable, "no other voter is available to take over leadership", true));
@@ -278,7 +278,7 @@ void cluster_state::hand_over(const raft_report& group, raft::node_id target,
       .field("term", group.lead.term.value())
       .field("peer", name_of(target))
       .say("transferring leadership to node {}", name_of(target));
-  self_->request(config_.raft, caf::infinite, transfer_lead{target})
+  self_->request(config_.raft, caf::infinite, request_transfer{target})
       .then(
           [this, done = std::move(done)](const request_answer& outcome) {
             if (!running_) return;
@@ -295,7 +295,7 @@ void cluster_state::hand_over(const raft_report& group, raft::node_id target,
 }
 
 // Finds the voter that lags least.
-raft::node_id cluster_state::best_heir(const raft_report& group) {
+raft::node_id cluster_state::best_successor(const raft_report& group) {
   raft::node_id best;
   log_index best_match;
   for (const auto& peer : group.peers) {

@@ -173,7 +173,7 @@ std::string raft_chronicle::why(const raft::election_step& step, std::uint64_t s
 }
 
 void raft_chronicle::lead(const raft::leadership& now) {
-  const auto before = std::exchange(lead_, now);
+  const auto before = std::exchange(leadership_, now);
   if (before.as != now.as) since_ms_ = clock_->now_ms();
   if (now.leader == raft::k_nobody) return;
   if (before.leader == now.leader && before.term == now.term) return;

@@ -80,7 +80,7 @@ private:
   std::map<std::string, link_state> links_;
   std::deque<election_report> elections_;
   std::map<raft::election_cause, std::uint64_t> election_counts_;
-  raft::leadership lead_;
+  raft::leadership leadership_;
   unix_ms since_ms_;
   unix_ms leader_since_ms_ = 0;
   episode refusing_;

@@ -17,7 +17,7 @@
 #include "actors/log/segment_directory.hpp"
 #include "actors/messages.hpp"
 #include "actors/peer/peer_hub.hpp"
-#include "actors/replica/log_gate.hpp"
+#include "actors/replica/admission_control.hpp"
 #include "proto/cairn/v1/inspect.pb.h"
 #include "storage/base/result.hpp"
 
@@ -62,7 +62,7 @@ struct inspect_actor_config {
   node_events_ptr events;                 ///< may be null
   std::shared_ptr<cluster_view> cluster;  ///< may be null, like the next three
   std::shared_ptr<membership_view> membership;
-  std::shared_ptr<log_gate> gate;
+  std::shared_ptr<admission_control> admission;
   std::shared_ptr<segment_directory> segments;
   v1::MemberState self;     ///< this node
   v1::LogState log_limits;  ///< settings of the log; the rest is filled in

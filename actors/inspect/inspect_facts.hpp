@@ -6,7 +6,7 @@
 #include "actors/events/node_events.hpp"
 #include "actors/log/segment_directory.hpp"
 #include "actors/messages.hpp"
-#include "actors/replica/log_gate.hpp"
+#include "actors/replica/admission_control.hpp"
 #include "proto/cairn/v1/inspect.pb.h"
 
 #include <string>
@@ -22,8 +22,8 @@ void fill_actors(std::vector<actor_report>& reports, std::uint64_t after, v1::Ac
 void fill_members(const cluster_report& cluster, const membership_report& gossip,
                   const v1::MemberState& self, v1::MemberList& out);
 
-/// A replica of the log. `cluster` maps numbers to names. `gate` may be null.
-void fill_raft(const raft_report& report, const log_gate* gate, std::uint64_t now_ns,
+/// A replica of the log. `cluster` maps numbers to names. `admission` may be null.
+void fill_raft(const raft_report& report, const admission_control* admission, std::uint64_t now_ns,
                v1::RaftState& out);
 
 /// The stored log. `segments` provides the ids of their actors and may be null.

@@ -75,8 +75,8 @@ void inspect_state::node_facts(std::uint64_t ticket) {
   facts.set_cluster_id(config_.cluster_id);
   facts.set_now_ms(config_.env->now_ms());
   if (!config_.raft) facts.add_unready(why_no_log());
-  if (config_.gate) {
-    for (auto& why : config_.gate->unready_reasons(now_ns()))
+  if (config_.admission) {
+    for (auto& why : config_.admission->unready_reasons(now_ns()))
       facts.add_unready(std::move(why));
   }
   if (auto why = config_.cluster ? *config_.cluster->unready.get() : std::string(); !why.empty()) {
@@ -158,7 +158,7 @@ void inspect_state::raft(std::uint64_t ticket) {
                            answer what;
                            auto& state = *what.mutable_raft();
                            state.set_log(config_.log);
-                           fill_raft(report, config_.gate.get(), now_ns(), state);
+                           fill_raft(report, config_.admission.get(), now_ns(), state);
                            if (state.node().empty()) state.set_node(config_.node_id);
                            return what;
                          });

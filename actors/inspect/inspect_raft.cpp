@@ -68,7 +68,7 @@ void fill_positions(const raft_report& report, v1::RaftState& out) {
 
 }  // namespace
 
-void fill_raft(const raft_report& report, const log_gate* gate, std::uint64_t now_ns,
+void fill_raft(const raft_report& report, const admission_control* admission, std::uint64_t now_ns,
                v1::RaftState& out) {
   out.set_number(report.self.value());
   out.set_voter(raft::holds(report.members->voters, report.self));
@@ -90,13 +90,13 @@ void fill_raft(const raft_report& report, const log_gate* gate, std::uint64_t no
   out.set_disk_full(!report.disk_full_reason.empty());
   out.set_disk_full_reason(report.disk_full_reason);
   // Storage may know of a failed or stuck write before Raft does.
-  const bool fenced = gate != nullptr && gate->fenced();
+  const bool fenced = admission != nullptr && admission->fenced();
   out.set_fenced(report.fenced || fenced);
-  out.set_fence_reason(fenced && report.fence_reason.empty() ? gate->closed_reason()
+  out.set_fence_reason(fenced && report.fence_reason.empty() ? admission->closed_reason()
                                                              : report.fence_reason);
-  out.set_refuses(gate == nullptr || !report.refuses.empty()
+  out.set_refuses(admission == nullptr || !report.refuses.empty()
                       ? report.refuses
-                      : fmt::format("{}", fmt::join(gate->unready_reasons(now_ns), "; ")));
+                      : fmt::format("{}", fmt::join(admission->unready_reasons(now_ns), "; ")));
   out.set_waiting_appends(report.waiting_appends);
   out.set_open_appends(report.open_appends);
   out.set_queued_bytes(report.queued_bytes);

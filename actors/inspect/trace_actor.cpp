@@ -81,15 +81,15 @@ void trace_state::take(const trace_question& question) {
 // Like actor_port.
 void trace_state::append(std::uint64_t ticket) {
   open_trace& open = open_.at(ticket);
-  log_gate& gate = *config_.gate;
-  if (const auto closed = gate.closed_reason(); !closed.empty()) {
+  admission_control& admission = *config_.admission;
+  if (const auto closed = admission.closed_reason(); !closed.empty()) {
     return fail(ticket, errc::unavailable, closed);
   }
   auto payload = record_of(config_.env->random_u64());
-  if (!gate.admit_append(payload.size())) {
+  if (!admission.admit_append(payload.size())) {
     return fail(ticket, errc::overloaded,
                 fmt::format("the queue is full: {} appends with {} bytes are waiting",
-                            gate.queued_appends(), gate.queued_bytes()));
+                            admission.queued_appends(), admission.queued_bytes()));
   }
   open.ends.node = config_.node_id;
   open.ends.received_ns = config_.env->monotonic_ns();

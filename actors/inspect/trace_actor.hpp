@@ -10,7 +10,7 @@
 #include "actors/inspect/trace_steps.hpp"
 #include "actors/log/raft_view.hpp"
 #include "actors/messages.hpp"
-#include "actors/replica/log_gate.hpp"
+#include "actors/replica/admission_control.hpp"
 
 #include <caf/event_based_actor.hpp>
 #include <caf/stateful_actor.hpp>
@@ -26,7 +26,7 @@ struct trace_actor_config {
   std::string node_id;
   std::string log = "default";
   caf::actor raft;
-  std::shared_ptr<log_gate> gate;
+  std::shared_ptr<admission_control> admission;
   std::shared_ptr<raft_view> view;
 };
 

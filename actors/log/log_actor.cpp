@@ -153,9 +153,9 @@ void log_state::trim(record_offset begin) {
 
 void log_state::apply_retention_now() {
   trim({});  // segments may have waited for a checkpoint
-  const log_gate& gate = store_->gate();
+  const admission_control& admission = store_->admission();
   const auto begin = store_->find_expired(
-      {.log_ms = gate.log_time_ms.load(), .settled_ms = gate.settled_time_ms.load()});
+      {.log_ms = admission.log_time_ms.load(), .settled_ms = admission.settled_time_ms.load()});
   if (begin && raft_) self_->send(raft_, trim_wanted{*begin});
 }
 
@@ -173,7 +173,7 @@ caf::result<caf::message> log_state::load(load_entries& wanted) {
 
 log_closed log_state::close() {
   const auto busy = stats_.enter();
-  store_->gate().set_closing();
+  store_->admission().set_closing();
   if (closed_) return {};
   closed_ = true;
   const auto closed = store_->close();
@@ -217,7 +217,7 @@ bool log_state::refresh_segments() {
                                                       .size_bytes = segment.size_bytes});
     }
   }
-  store_->gate().segment_count.store(segments_.size(), std::memory_order_relaxed);
+  store_->admission().segment_count.store(segments_.size(), std::memory_order_relaxed);
   if (rolled && opened_) {
     events_.info(event_kind::segment)
         .sparsely()
@@ -236,7 +236,7 @@ void log_state::start_segment(const segment_info& segment, std::uint64_t restart
                               .log = store_->config().name,
                               .parent = self_->id(),
                               .restarts = restarts,
-                              .gate = store_->shared_gate(),
+                              .admission = store_->shared_admission(),
                               .reader = store_->log().reader(),
                               .readers = config_.readers,
                               .segment = segment};
@@ -276,7 +276,7 @@ void log_state::segment_down(const caf::down_msg& down) {
       .field("segment", base.value())
       .field("restarts", restarts)
       .say("restarting the actor of segment {}: {}", base.value(), caf::to_string(down.reason));
-  store_->gate().segment_restarts.fetch_add(1, std::memory_order_relaxed);
+  store_->admission().segment_restarts.fetch_add(1, std::memory_order_relaxed);
   start_segment(*segment, restarts);
 }
 

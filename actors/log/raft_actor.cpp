@@ -127,7 +127,7 @@ caf::message_handler raft_state::group_handlers() {
         self_->send(request.who, changed());
       },
       [this](const change_members& wanted) { return change(wanted); },
-      [this](const transfer_lead& wanted) { return transfer(wanted); },
+      [this](const request_transfer& wanted) { return transfer(wanted); },
       [this](ask_raft) {
         stats_.count();
         return report();
@@ -142,8 +142,8 @@ void raft_state::tick() {
   entered();
   replica_.tick(behind);
   watch_flow();
-  chronicle_.backpressure(config_.gate->refused_appends(), config_.gate->queued_bytes(),
-                          config_.gate->queued_bytes_max());
+  chronicle_.backpressure(config_.admission->refused_appends(), config_.admission->queued_bytes(),
+                          config_.admission->queued_bytes_max());
   config_.view->report.set(report());
   if (closing_ && !log_closing_ && config_.env->monotonic_ns() >= close_by_ns_) {
     replica_.abandon("the node is shutting down");
@@ -180,8 +180,8 @@ void raft_state::flush() {
   now_ns_ = config_.env->monotonic_ns();
   replica_.set_time({now_ns_, config_.env->now_ms()});
   replica_effects out = replica_.take();
-  config_.gate->log_time_ms.store(replica_.log_time(), std::memory_order_relaxed);
-  config_.gate->settled_time_ms.store(replica_.settled_time(), std::memory_order_relaxed);
+  config_.admission->log_time_ms.store(replica_.log_time(), std::memory_order_relaxed);
+  config_.admission->settled_time_ms.store(replica_.settled_time(), std::memory_order_relaxed);
   time_taken(out, now_ns_);
   carry_out(out);
   count_sessions();
@@ -225,7 +225,7 @@ bool raft_state::publish(const replica_effects& out) {
                              out.publish_last.value(), end->value(), out.publish->value())
                : end.error().detail;
   fence_reported_ = true;
-  config_.gate->fence(why);
+  config_.admission->fence(why);
   self_->send(config_.node, log_fenced{why});
   return false;
 }
@@ -233,16 +233,16 @@ bool raft_state::publish(const replica_effects& out) {
 void raft_state::answer_clients(replica_effects& out) {
   if (out.proposed_appends > 0) config_.observer->proposed(out.proposed_appends);
   if (out.released_appends > 0) {
-    config_.gate->release_appends(out.released_appends, out.released_bytes);
+    config_.admission->release_appends(out.released_appends, out.released_bytes);
   }
   if (out.disk_full) {
-    config_.gate->set_disk_full(*out.disk_full);
+    config_.admission->set_disk_full(*out.disk_full);
     chronicle_.disk_full(*out.disk_full, replica_.no_room());
   }
   for (client_outcomes& answers : out.outcomes) {
     for (const append_outcome& outcome : answers.outcomes.items) {
       if (outcome.code != errc::none) config_.observer->append_failed(outcome.code, 1);
-      if (outcome.code == errc::overloaded) config_.gate->count_refused();
+      if (outcome.code == errc::overloaded) config_.admission->count_refused();
     }
     const auto port = ports_.find(answers.client);
     if (port == ports_.end()) continue;
@@ -290,25 +290,25 @@ void raft_state::take_changes(const replica_effects& out) {
     chronicle_.members(*before, *members_);
   }
   if (out.lead) {
-    lead_ = *out.lead;
-    chronicle_.lead(lead_);
+    leadership_ = *out.lead;
+    chronicle_.lead(leadership_);
   }
-  config_.view->set({lead_, peers_.name_of(lead_.leader)});
+  config_.view->set({leadership_, peers_.name_of(leadership_.leader)});
   for (const caf::actor& who : watchers_)
     self_->send(who, changed());
 }
 
 void raft_state::count_sessions() {
   const session_counts counts = replica_.sessions().counts();
-  config_.gate->session_keys.store(counts.keys, std::memory_order_relaxed);
-  config_.gate->session_producers.store(counts.producers, std::memory_order_relaxed);
-  config_.gate->replayed_appends.store(counts.replays, std::memory_order_relaxed);
+  config_.admission->session_keys.store(counts.keys, std::memory_order_relaxed);
+  config_.admission->session_producers.store(counts.producers, std::memory_order_relaxed);
+  config_.admission->replayed_appends.store(counts.replays, std::memory_order_relaxed);
 }
 
 void raft_state::report_fence() {
   if (fence_reported_ || replica_.fence_reason().empty()) return;
   fence_reported_ = true;
-  config_.gate->fence(replica_.fence_reason());
+  config_.admission->fence(replica_.fence_reason());
   self_->send(config_.node, log_fenced{replica_.fence_reason()});
 }
 
@@ -322,7 +322,7 @@ caf::result<request_answer> raft_state::change(const change_members& wanted) {
   return promise;
 }
 
-caf::result<request_answer> raft_state::transfer(const transfer_lead& wanted) {
+caf::result<request_answer> raft_state::transfer(const request_transfer& wanted) {
   entered();
   auto promise = self_->make_response_promise<request_answer>();
   requests_.emplace(++last_request_, promise);
@@ -331,14 +331,14 @@ caf::result<request_answer> raft_state::transfer(const transfer_lead& wanted) {
 }
 
 raft_changed raft_state::changed() const {
-  return {.lead = lead_, .members = members_};
+  return {.lead = leadership_, .members = members_};
 }
 
 // --- the end -------------------------------------------------------------------------------------
 
 caf::result<log_closed> raft_state::close() {
   entered();
-  config_.gate->set_closing();
+  config_.admission->set_closing();
   if (closed_) return *closed_;
   auto promise = self_->make_response_promise<log_closed>();
   closers_.push_back(promise);

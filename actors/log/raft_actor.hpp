@@ -14,8 +14,8 @@
 #include "actors/log/raft_view.hpp"
 #include "actors/messages.hpp"
 #include "actors/peer/peer_hub.hpp"
+#include "actors/replica/admission_control.hpp"
 #include "actors/replica/entry_times.hpp"
-#include "actors/replica/log_gate.hpp"
 #include "actors/replica/log_observer.hpp"
 #include "actors/replica/replica.hpp"
 #include "actors/type_ids.hpp"
@@ -44,7 +44,7 @@ struct raft_actor_config {
   replica_config replica;
   raft::boot_state boot;
   std::shared_ptr<raft::random_source> random;
-  std::shared_ptr<log_gate> gate;
+  std::shared_ptr<admission_control> admission;
   std::shared_ptr<log_observer> observer;
   std::shared_ptr<raft_view> view;
   std::string node_id;     ///< this node's
@@ -85,7 +85,7 @@ private:
   caf::result<log_closed> close();
   void finish_close();
   caf::result<request_answer> change(const change_members& wanted);
-  caf::result<request_answer> transfer(const transfer_lead& wanted);
+  caf::result<request_answer> transfer(const request_transfer& wanted);
   [[nodiscard]] raft_changed changed() const;
 
   // raft_actor_report.cpp
@@ -148,7 +148,7 @@ private:
   std::map<std::uint64_t, caf::typed_response_promise<request_answer>> requests_;
   std::vector<caf::actor> watchers_;
   std::shared_ptr<const raft::configuration> members_;
-  raft::leadership lead_;
+  raft::leadership leadership_;
   std::vector<wrong_clock> wrong_clocks_;
 
   bool closing_ = false;

@@ -93,7 +93,7 @@ void raft_state::load_failed(const loaded& read) {
               awaiting_repair_ = false;
               entered();
               // Another member has a good copy, but this disk cannot store it.
-              if (left.code == errc::io_error) replica_.hand_over();
+              if (left.code == errc::io_error) replica_.yield_leadership();
             },
             [](const caf::error&) {});  // the node is stopping
   }
@@ -114,7 +114,7 @@ void raft_state::refuse(const peer_envelope& envelope, const std::string& why) {
 // The process keeps running, so that operators can ask it why and copy its data.
 void raft_state::stop_serving(const raft::notice& why) {
   fence_reported_ = true;
-  config_.gate->fence(std::string(why.detail), true);
+  config_.admission->fence(std::string(why.detail), true);
   events_.at(log_level::critical, event_kind::fault)
       .field("reason", why.detail)
       .field("term", replica_.core().term().value())

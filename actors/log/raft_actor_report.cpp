@@ -18,12 +18,12 @@ void raft_state::tell_clocks() {
 
 // Why an append that came now would be refused; empty: it would not.
 std::string raft_state::why_refused() const {
-  if (config_.gate->closing()) return config_.gate->closed_reason();
+  if (config_.admission->closing()) return config_.admission->closed_reason();
   if (auto why = replica_.why_refused(); !why.empty()) return why;
-  if (!config_.gate->full()) return {};
+  if (!config_.admission->full()) return {};
   return fmt::format("the queue is full: {} appends with {} of {} bytes wait",
-                     config_.gate->queued_appends(), config_.gate->queued_bytes(),
-                     config_.gate->queued_bytes_max());
+                     config_.admission->queued_appends(), config_.admission->queued_bytes(),
+                     config_.admission->queued_bytes_max());
 }
 
 raft_report raft_state::report() const {
@@ -65,8 +65,8 @@ raft_report raft_state::report() const {
   report.refuses = why_refused();
   report.waiting_appends = replica_.waiting_count();
   report.open_appends = replica_.open_count();
-  report.queued_bytes = config_.gate->queued_bytes();
-  report.queued_bytes_max = config_.gate->queued_bytes_max();
+  report.queued_bytes = config_.admission->queued_bytes();
+  report.queued_bytes_max = config_.admission->queued_bytes_max();
   report.wrong_clocks = wrong_clocks_;
   chronicle_.fill(report, status.vote);
   if (config_.hub == nullptr) return report;

@@ -59,7 +59,7 @@ read_outcome reader_state::read(const cold_read& work) {
     done.size_bytes += frame.payload.size();
   read_bytes_ += done.size_bytes;
   if (outcome.code == errc::corruption || outcome.code == errc::io_error) ++faults_;
-  config_.gate->cold_reads.remove(1);
+  config_.admission->cold_reads.remove(1);
   config_.observer->cold_read(outcome.code, done.size_bytes);
   self_->send(work.segment, std::move(done));
   return outcome;

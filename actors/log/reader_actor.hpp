@@ -4,7 +4,7 @@
 
 #include "actors/events/actor_stats.hpp"
 #include "actors/messages.hpp"
-#include "actors/replica/log_gate.hpp"
+#include "actors/replica/admission_control.hpp"
 #include "actors/replica/log_observer.hpp"
 #include "actors/type_ids.hpp"
 #include "storage/log/log_reader.hpp"
@@ -19,7 +19,7 @@ struct reader_actor_config {
   storage::env* env = nullptr;  ///< outlives the actor
   std::string name;
   std::uint64_t parent = 0;
-  std::shared_ptr<log_gate> gate;
+  std::shared_ptr<admission_control> admission;
   std::shared_ptr<log_observer> observer;
   std::shared_ptr<const storage::log_reader> reader;
 };

@@ -68,7 +68,7 @@ status repair_state::receive(const peer_envelope& envelope) {
   if (!from || envelope.cluster_id != config_.cluster_id)
     return error{errc::invalid_argument, "unknown sender"};
   // This log contradicts that of the cluster: entries must not be copied in either direction.
-  if (config_.gate->reads_fenced()) return {};
+  if (config_.admission->reads_fenced()) return {};
   if (envelope.kind == peer_kind::request) {
     const auto request = wire::decode_repair(envelope.head, envelope.body);
     if (!request) return request.error();
@@ -107,9 +107,9 @@ void repair_state::drive() {
   }
   const repair_counts counts = repair_.counts();
   const repair_counts before = std::exchange(published_, counts);
-  config_.gate->checked_bytes += counts.checked_bytes - before.checked_bytes;
-  config_.gate->repaired_entries += counts.repaired_entries - before.repaired_entries;
-  config_.gate->damaged_entries = counts.damaged_entries;
+  config_.admission->checked_bytes += counts.checked_bytes - before.checked_bytes;
+  config_.admission->repaired_entries += counts.repaired_entries - before.repaired_entries;
+  config_.admission->damaged_entries = counts.damaged_entries;
   if (!repair_.busy()) {
     for (auto& [request, promise] : std::exchange(waiting_, {}))
       promise.deliver(repair_.verdict(request.from));

@@ -5,7 +5,7 @@
 #include "actors/events/actor_stats.hpp"
 #include "actors/events/node_events.hpp"
 #include "actors/events/raft_peers.hpp"
-#include "actors/replica/log_gate.hpp"
+#include "actors/replica/admission_control.hpp"
 #include "actors/replica/log_repair.hpp"
 #include "actors/type_ids.hpp"
 
@@ -28,7 +28,7 @@ struct repair_actor_config {
   storage::log_scrubber scrubber;
   std::shared_ptr<const storage::log_reader> reader;  ///< for the requests of other members
   repair_config repair;
-  std::shared_ptr<log_gate> gate;
+  std::shared_ptr<admission_control> admission;
   node_events_ptr events;  ///< may be null
 };
 

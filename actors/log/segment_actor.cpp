@@ -31,12 +31,12 @@ caf::behavior segment_state::make_behavior() {
 
 caf::result<caf::message> segment_state::read(segment_read& request) {
   const auto busy = stats_.enter();
-  const bool room = in_flight_ < config_.gate->segment_reads_max;
-  if (!room || !config_.gate->cold_reads.try_add(1)) {
+  const bool room = in_flight_ < config_.admission->segment_reads_max;
+  if (!room || !config_.admission->cold_reads.try_add(1)) {
     read_outcome refused;
     refused.code = errc::overloaded;
     refused.detail = fmt::format("{} reads wait for the disk already",
-                                 room ? config_.gate->cold_reads.count() : in_flight_);
+                                 room ? config_.admission->cold_reads.count() : in_flight_);
     return caf::make_message(std::move(refused));
   }
   ++in_flight_;

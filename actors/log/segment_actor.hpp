@@ -5,7 +5,7 @@
 
 #include "actors/events/actor_stats.hpp"
 #include "actors/messages.hpp"
-#include "actors/replica/log_gate.hpp"
+#include "actors/replica/admission_control.hpp"
 #include "actors/type_ids.hpp"
 #include "storage/log/log_reader.hpp"
 
@@ -21,7 +21,7 @@ struct segment_actor_config {
   std::string log;
   std::uint64_t parent = 0;
   std::uint64_t restarts = 0;
-  std::shared_ptr<log_gate> gate;
+  std::shared_ptr<admission_control> admission;
   std::shared_ptr<const storage::log_reader> reader;  ///< for the end of an active segment
   std::vector<caf::actor> readers;                    ///< ReaderActors, at least one
   segment_info segment;

@@ -73,15 +73,15 @@ struct ticket {
 class plane;
 
 /// A channel's reference to its plane, which may end first.
-struct plane_gate {
+struct plane_inlet {
   std::mutex mutex;
   plane* owner = nullptr;  // guarded by mutex; null: the plane has ended
 };
 
 class channel : public peer_channel, public std::enable_shared_from_this<channel> {
 public:
-  channel(std::shared_ptr<plane_gate> gate, peer_attachment what, const peer_plane_config& limits)
-      : gate_(std::move(gate)),
+  channel(std::shared_ptr<plane_inlet> inlet, peer_attachment what, const peer_plane_config& limits)
+      : inlet_(std::move(inlet)),
         what_(std::move(what)),
         frame_bytes_max_(what_.role == peer_role::observed ? limits.observer_frame_bytes_max
                                                            : limits.frame_bytes_max),
@@ -95,7 +95,7 @@ public:
 private:
   friend class plane;
 
-  const std::shared_ptr<plane_gate> gate_;
+  const std::shared_ptr<plane_inlet> inlet_;
   peer_attachment what_;  // middleman's thread
   const std::size_t frame_bytes_max_;
   const std::size_t waiting_bytes_max_;
@@ -152,7 +152,7 @@ private:
   caf::actor published_;
   caf::actor_companion* companion_ = nullptr;  // kept by published_
   std::string transport_;
-  const std::shared_ptr<plane_gate> gate_ = std::make_shared<plane_gate>();
+  const std::shared_ptr<plane_inlet> inlet_ = std::make_shared<plane_inlet>();
   bool ended_ = false;                       // middleman's thread
   std::set<std::shared_ptr<channel>> open_;  // middleman's thread
 };
@@ -181,11 +181,10 @@ bool channel::send(peer_envelope envelope) {
 }
 
 void channel::close(std::string reason) {
-  const std::lock_guard lock(gate_->mutex);
-  if (gate_->owner == nullptr) return;
-  gate_->owner->post([owner = gate_->owner, self = shared_from_this(), reason = std::move(reason)] {
-    owner->close_now(*self, reason);
-  });
+  const std::lock_guard lock(inlet_->mutex);
+  if (inlet_->owner == nullptr) return;
+  inlet_->owner->post([owner = inlet_->owner, self = shared_from_this(),
+                       reason = std::move(reason)] { owner->close_now(*self, reason); });
 }
 
 // --- plane: begin and end ------------------------------------------------------------------------
@@ -205,14 +204,14 @@ void plane::begin() {
   const auto node = serialized(system_, system_.node());
   CAIRN_CHECK(node.size() == k_caf_node_bytes, "a CAF node id of {} bytes", node.size());
   transport_ = node + serialized(system_, std::uint64_t{published_.id()});
-  const std::lock_guard lock(gate_->mutex);
-  gate_->owner = this;
+  const std::lock_guard lock(inlet_->mutex);
+  inlet_->owner = this;
 }
 
 void plane::stop() {
   {
-    const std::lock_guard lock(gate_->mutex);
-    if (std::exchange(gate_->owner, nullptr) == nullptr) return;
+    const std::lock_guard lock(inlet_->mutex);
+    if (std::exchange(inlet_->owner, nullptr) == nullptr) return;
   }
   companion_->on_enqueue(nullptr);
   const auto ended = std::make_shared<std::latch>(1);
@@ -262,9 +261,9 @@ std::string plane::handshake_of(const caf::node_id& node, caf::actor_id actor, b
 
 std::shared_ptr<peer_channel> plane::attach(peer_attachment what) {
   const int descriptor = what.descriptor;
-  auto c = std::make_shared<channel>(gate_, std::move(what), config_);
-  const std::lock_guard lock(gate_->mutex);
-  if (gate_->owner == nullptr) {
+  auto c = std::make_shared<channel>(inlet_, std::move(what), config_);
+  const std::lock_guard lock(inlet_->mutex);
+  if (inlet_->owner == nullptr) {
     ::close(descriptor);
     return c;
   }

@@ -82,8 +82,8 @@ void flight_recorder::done(std::uint32_t fingerprint) {
 
 void flight_recorder::settled(const raft::core& core) {
   const raft::leadership lead{core.as(), core.term(), core.leader()};
-  if (lead != lead_) {
-    lead_ = lead;
+  if (lead != leadership_) {
+    leadership_ = lead;
     if (!blind_) kept_ = current_;
   }
   if (pause_ > 0) {

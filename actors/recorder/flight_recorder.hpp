@@ -104,8 +104,8 @@ private:
   mutable std::atomic<std::uint32_t> copying_{
       0};  // number of running dump() calls; no chunk starts meanwhile
   std::size_t current_ = k_chunks - 1;
-  std::size_t kept_ = k_chunks;  // the chunk with the latest change of lead_; k_chunks: none
-  raft::leadership lead_;
+  std::size_t kept_ = k_chunks;  // the chunk with the latest change of leadership_; k_chunks: none
+  raft::leadership leadership_;
   std::uint64_t sequence_ = 0;
   bool blind_ = true;  // record nothing until the next image
   std::uint32_t pause_ = 0;

@@ -43,7 +43,7 @@ std::optional<raft::node_id> parse_vote(const std::string& text) {
 // --- opening -------------------------------------------------------------------------------------
 
 result<std::unique_ptr<log_store>> log_store::open(storage::env& env, log_store_config config,
-                                                   std::shared_ptr<log_gate> gate,
+                                                   std::shared_ptr<admission_control> admission,
                                                    std::shared_ptr<log_observer> observer,
                                                    storage::recovery_report& report) {
   if (auto made = env.make_directories(config.directory); !made) return made.error();
@@ -58,22 +58,23 @@ result<std::unique_ptr<log_store>> log_store::open(storage::env& env, log_store_
                              config.directory, hard_state->current().term.value(),
                              (*log)->last_term().value())};
   }
-  return std::unique_ptr<log_store>(new log_store(env, std::move(config), std::move(gate),
+  return std::unique_ptr<log_store>(new log_store(env, std::move(config), std::move(admission),
                                                   std::move(observer), std::move(*hard_state),
                                                   std::move(*log)));
 }
 
-log_store::log_store(storage::env& env, log_store_config config, std::shared_ptr<log_gate> gate,
+log_store::log_store(storage::env& env, log_store_config config,
+                     std::shared_ptr<admission_control> admission,
                      std::shared_ptr<log_observer> observer, storage::hard_state_file hard_state,
                      std::unique_ptr<storage::segmented_log> log)
     : env_(env),
       config_(std::move(config)),
-      gate_(std::move(gate)),
+      admission_(std::move(admission)),
       observer_(std::move(observer)),
       hard_state_(std::move(hard_state)),
       log_(std::move(log)),
       reader_(log_->reader()) {
-  gate_->size_bytes.store(log_->size_bytes(), std::memory_order_relaxed);
+  admission_->size_bytes.store(log_->size_bytes(), std::memory_order_relaxed);
 }
 
 result<raft::boot_state> log_store::boot_state() const {
@@ -164,7 +165,7 @@ status log_store::write(const raft::persist_batch& batch) {
   }
   commit_facts facts;
   const auto begun = env_.monotonic_ns();
-  gate_->write_begins(begun);
+  admission_->write_begins(begun);
   auto done = carry_out(batch, facts);
   const auto written = env_.monotonic_ns();
   if (done) {
@@ -172,12 +173,12 @@ status log_store::write(const raft::persist_batch& batch) {
     if (!done) done = fence("sync", done.error());
   }
   const auto ended = env_.monotonic_ns();
-  gate_->write_ended();
+  admission_->write_ended();
   if (!done) return done;
   next_step_ = step::sync;
   last_write_ = {begun, written, ended};
   if (facts.frames == 0) return {};
-  gate_->size_bytes.store(log_->size_bytes(), std::memory_order_relaxed);
+  admission_->size_bytes.store(log_->size_bytes(), std::memory_order_relaxed);
   facts.write_ns = written - begun;
   facts.sync_ns = ended - written;
   observer_->committed(facts);
@@ -271,7 +272,7 @@ status log_store::fence(const char* attempted, const error& cause) {
   if (fence_reason_.empty()) {
     fence_reason_ = fmt::format("log {} is fenced: a failed {} leaves unknown what is on disk ({})",
                                 config_.name, attempted, cause.detail);
-    gate_->fence(fence_reason_);
+    admission_->fence(fence_reason_);
     log_critical(log_component::log)
         .field("log", config_.name)
         .field("code", to_string(cause.code))
@@ -336,7 +337,7 @@ void log_store::report_trim(const char* attempted, const status& outcome) {
 }
 
 std::optional<record_offset> log_store::find_expired(const retention_time& now) {
-  if (fenced() || gate_->closing()) return std::nullopt;
+  if (fenced() || admission_->closing()) return std::nullopt;
   const auto& keep = config_.retention;
   if (keep.segment_ms == 0 && keep.ms == 0 && keep.bytes == 0) return std::nullopt;
   const auto segments = log_->segments();
@@ -373,7 +374,7 @@ std::optional<log_trimmed> log_store::trim(record_offset begin) {
   const auto before = log_->first_index();
   const auto lowest_before = log_->lowest_offset();
   report_trim("trimming", log_->trim_prefix(std::min(begin_, reader_->end_offset())));
-  gate_->size_bytes.store(log_->size_bytes(), std::memory_order_relaxed);
+  admission_->size_bytes.store(log_->size_bytes(), std::memory_order_relaxed);
   if (log_->first_index() == before && log_->lowest_offset() == lowest_before) return std::nullopt;
   const auto start = log_->start();
   return log_trimmed{.start = {start.index, start.term},

@@ -7,7 +7,7 @@
 // store is fenced for good and the node has to end.
 
 #include "actors/raft/core.hpp"
-#include "actors/replica/log_gate.hpp"
+#include "actors/replica/admission_control.hpp"
 #include "actors/replica/log_observer.hpp"
 #include "actors/replica/messages.hpp"
 #include "actors/replica/replica_sessions.hpp"
@@ -51,7 +51,7 @@ public:
   /// it. Errors as segmented_log::open and hard_state_file::open; corruption also when they cannot
   /// belong together. `env` outlives the store.
   [[nodiscard]] static result<std::unique_ptr<log_store>> open(
-      storage::env& env, log_store_config config, std::shared_ptr<log_gate> gate,
+      storage::env& env, log_store_config config, std::shared_ptr<admission_control> admission,
       std::shared_ptr<log_observer> observer, storage::recovery_report& report);
 
   log_store(const log_store&) = delete;
@@ -127,20 +127,22 @@ public:
   [[nodiscard]] const log_store_config& config() const { return config_; }
   [[nodiscard]] const storage::segmented_log& log() const { return *log_; }
   [[nodiscard]] storage::env& env() { return env_; }
-  [[nodiscard]] log_gate& gate() { return *gate_; }
+  [[nodiscard]] admission_control& admission() { return *admission_; }
   [[nodiscard]] log_observer& observer() { return *observer_; }
-  [[nodiscard]] const std::shared_ptr<log_gate>& shared_gate() const { return gate_; }
+  [[nodiscard]] const std::shared_ptr<admission_control>& shared_admission() const {
+    return admission_;
+  }
 
 private:
-  log_store(storage::env& env, log_store_config config, std::shared_ptr<log_gate> gate,
-            std::shared_ptr<log_observer> observer, storage::hard_state_file hard_state,
-            std::unique_ptr<storage::segmented_log> log);
+  log_store(storage::env& env, log_store_config config,
+            std::shared_ptr<admission_control> admission, std::shared_ptr<log_observer> observer,
+            storage::hard_state_file hard_state, std::unique_ptr<storage::segmented_log> log);
 
   status fence(const char* attempted, const error& cause);
 
   storage::env& env_;
   log_store_config config_;
-  std::shared_ptr<log_gate> gate_;
+  std::shared_ptr<admission_control> admission_;
   std::shared_ptr<log_observer> observer_;
   storage::hard_state_file hard_state_;
   std::unique_ptr<storage::segmented_log> log_;

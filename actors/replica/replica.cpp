@@ -77,8 +77,8 @@ void replica::tick(bool behind) {
 
 replica_effects replica::take() {
   retry_persist();
-  // A new leader, a snapshot that is at hand, or the fate of a twin, is something to go on with at
-  // once.
+  // A new leader, a snapshot that is at hand, or the fate of a duplicate, is something to go on
+  // with at once.
   for (bool more = true; more;) {
     take_up_again();
     propose_trim();
@@ -129,12 +129,12 @@ bool replica::take_ready() {
   take_notices(ready.notices);
   move_to_end(out_.notices, ready.notices);
   move_to_end(out_.elections, ready.elections);
-  if (ready.lead) take_lead(*ready.lead);
+  if (ready.lead) take_leadership(*ready.lead);
   give_snapshots(ready.snapshots);
   return ready.lead.has_value() || !ready.snapshots.empty();
 }
 
-void replica::take_lead(const raft::leadership& lead) {
+void replica::take_leadership(const raft::leadership& lead) {
   out_.lead = lead;
   ask_again_ = true;
   judge_again_ = true;

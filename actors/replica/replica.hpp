@@ -24,8 +24,8 @@
 //   anything else           nothing was stored and nothing will be
 //
 // Appends with an identity (proto/append_stamp.hpp) are judged by the leader before anything else
-// about them, once it knows what is committed. One whose twin is under way is put aside until that
-// is decided.
+// about them, once it knows what is committed. One whose duplicate is under way is put aside until
+// that is decided.
 //
 // A leader proposes only what fits the room that storage has reserved (reserve, room_reserved), so
 // a full disk refuses whole appends; and it hands the lead over, since another node may have room.
@@ -202,7 +202,7 @@ public:
                          shared_bytes context);
   void transfer(std::uint64_t request, raft::node_id target);
   /// Transfers leadership to any suitable voter, because of trouble with this disk. Rate-limited.
-  void hand_over();
+  void yield_leadership();
 
   // --- the end ----------------------------------------------------------------------------------
 
@@ -262,8 +262,8 @@ private:
   struct waiting_item {
     origin from;
     append_item item;
-    std::uint64_t held_until_ns = 0;  // without a leader
-    bool twin_under_way = false;      // when it was last judged: it may be stored by now
+    std::uint64_t held_until_ns = 0;   // without a leader
+    bool duplicate_in_flight = false;  // when it was last judged: it may be stored by now
   };
   /// An append that is an entry by now, or is judged.
   struct open_item {
@@ -313,7 +313,7 @@ private:
   // replica.cpp
   void elect_sole_voter();
   [[nodiscard]] bool take_ready();
-  void take_lead(const raft::leadership& lead);
+  void take_leadership(const raft::leadership& lead);
   void take_notices(const std::vector<raft::notice>& notices);
   void take_requests(const raft::proposal_answer& answer);
   void give_snapshots(const std::vector<raft::snapshot_needed>& wanted);
@@ -418,7 +418,7 @@ private:
   std::uint64_t room_pause_ticks_ = 0;   // before more is reserved ahead of need
   std::string no_room_;                  // why there is no more, if so
   std::uint64_t room_missed_bytes_ = 0;  // the disk is full until so much is reserved; 0: it is not
-  std::uint64_t next_hand_over_ns_ = 0;
+  std::uint64_t next_transfer_ns_ = 0;
   std::string fence_reason_;
   std::string close_reason_;
 

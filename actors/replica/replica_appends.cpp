@@ -17,7 +17,7 @@ constexpr std::uint64_t k_room_pause_ticks = 20;
 /// What is refused together counts as one need up to so many times the room in stock.
 constexpr std::uint64_t k_room_missed_factor = 8;
 /// Between two attempts to hand the lead over because the disk is full: every disk may be.
-constexpr std::uint64_t k_hand_over_pause_ticks = 100;
+constexpr std::uint64_t k_transfer_pause_ticks = 100;
 
 shared_bytes joined(const std::vector<shared_bytes>& pieces) {
   if (pieces.size() == 1) return pieces.front();
@@ -167,22 +167,22 @@ void replica::room_reserved(errc code, const std::string& detail, const write_ro
   }
   if (reason != errc::disk_full) return;
   disk_is_full(refused_bytes);
-  hand_over();
+  yield_leadership();
 }
 
 // A full disk is this node's trouble, not the group's.
-void replica::hand_over() {
-  if (!leads() || transfer_ || now_.monotonic_ns < next_hand_over_ns_) return;
-  raft::node_id heir;
+void replica::yield_leadership() {
+  if (!leads() || transfer_ || now_.monotonic_ns < next_transfer_ns_) return;
+  raft::node_id successor;
   log_index most;
   for (const auto& [node, peer] : core_.status().peers) {
     if (!peer.active || !members().is_voter(node) || peer.match <= most) continue;
-    heir = node;
+    successor = node;
     most = peer.match;
   }
-  if (heir == raft::k_nobody) return;
-  next_hand_over_ns_ = now_.monotonic_ns + k_hand_over_pause_ticks * config_.tick_ns;
-  transfer(k_own_request, heir);
+  if (successor == raft::k_nobody) return;
+  next_transfer_ns_ = now_.monotonic_ns + k_transfer_pause_ticks * config_.tick_ns;
+  transfer(k_own_request, successor);
 }
 
 void replica::propose(std::vector<waiting_item> group) {

@@ -38,10 +38,10 @@ bool replica::becomes_entry(waiting_item& item) {
   const session_judgement judged = sessions_.judge(stamp_in(item.item));
   switch (judged.verdict) {
     case session_verdict::append:
-      item.twin_under_way = false;  // it is gone
+      item.duplicate_in_flight = false;  // it is gone
       return true;
     case session_verdict::wait:
-      item.twin_under_way = judged.same_under_way;
+      item.duplicate_in_flight = judged.same_under_way;
       put_aside(std::move(item));
       return false;
     case session_verdict::replay:

@@ -38,12 +38,12 @@ using clock = std::chrono::steady_clock;
 constexpr const char* k_log_name = "default";
 
 // Shutdown takes at most the sum of these and node_log's timeouts; we promise 10 s.
-constexpr milliseconds k_hand_over_ms{2'000};
+constexpr milliseconds k_transfer_ms{2'000};
 constexpr milliseconds k_drain_ms{4'000};
 constexpr milliseconds k_close_ms{3'500};
 /// Interval for readiness checks and for retries of ports.json.
 constexpr int k_look_ms = 1'000;
-static_assert(k_hand_over_ms + k_drain_ms + k_close_ms + node_log::k_end_patience +
+static_assert(k_transfer_ms + k_drain_ms + k_close_ms + node_log::k_end_patience +
                   node_log::k_give_up_patience <
               milliseconds(10'000));
 /// After a failed write: time for pending responses.
@@ -131,7 +131,7 @@ std::string departure_failed(bool leaving, const std::string& why) {
 }
 
 /// Before shutdown: transfers leadership, or leaves the cluster with --leave. Bounded by
-/// k_hand_over_ms; if it fails, the other nodes elect a leader.
+/// k_transfer_ms; if it fails, the other nodes elect a leader.
 void depart_from_cluster(const node_config& config, node_actors& actors) {
   const auto report = actors.cluster_view()->get();
   if (!actors.cluster() || report->members.size() < 2) return;
@@ -142,9 +142,9 @@ void depart_from_cluster(const node_config& config, node_actors& actors) {
                            : actors::change_cluster::action::move_leader;
   if (config.leave) wish.node = config.node_id;
   wish.log = k_log_name;
-  wish.timeout_ms = static_cast<std::uint32_t>(k_hand_over_ms.count());
+  wish.timeout_ms = static_cast<std::uint32_t>(k_transfer_ms.count());
   caf::scoped_actor self{actors.system()};
-  self->request(actors.cluster(), k_hand_over_ms, std::move(wish))
+  self->request(actors.cluster(), k_transfer_ms, std::move(wish))
       .receive(
           [&](const actors::cluster_change_done& done) {
             if (done.code != errc::none) {
@@ -356,7 +356,7 @@ int serve(running_node& node, data_directory& data) {
                                     .data_dir = config.data_dir,
                                     .log = k_log_name,
                                     .node_id = config.node_id,
-                                    .gate = actors.gate(),
+                                    .admission = actors.admission(),
                                     .reader = actors.reader(),
                                     .raft = actors.raft_view(),
                                     .cluster = actors.cluster_view(),

@@ -2,7 +2,7 @@
 // A node's settings, from flags, environment variables and a TOML file, in this order of
 // precedence. One table (node_options.cpp) defines all three.
 
-#include "actors/replica/log_gate.hpp"
+#include "actors/replica/admission_control.hpp"
 #include "actors/replica/log_store.hpp"
 #include "net/http/web_access.hpp"
 #include "net/limits.hpp"

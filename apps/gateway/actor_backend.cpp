@@ -19,7 +19,7 @@ const std::string& actor_backend::node_id() const {
 
 std::vector<std::string> actor_backend::unready_reasons() const {
   if (!actors_.has_log()) return {actors_.why_no_log()};
-  auto reasons = actors_.gate()->unready_reasons(actors_.env().monotonic_ns());
+  auto reasons = actors_.admission()->unready_reasons(actors_.env().monotonic_ns());
   if (auto why = *actors_.cluster_view()->unready.get(); !why.empty())
     reasons.push_back(std::move(why));
   return reasons;

@@ -37,7 +37,7 @@ actor_port::actor_port(actor_backend& backend, std::string name, std::function<v
 
 actor_port::~actor_port() {
   flush();  // appends that were taken happen all the same
-  backend_.actors().gate()->waiting_readers.remove(waiting_.size());
+  backend_.actors().admission()->waiting_readers.remove(waiting_.size());
   companion_ptr_->on_enqueue(nullptr);
   inbox_->close();
   caf::anon_send(backend_.actors().node(), actors::actor_stopped{companion_.id()});
@@ -87,15 +87,15 @@ std::optional<net::failure> actor_port::refusal(const net::append_request& reque
     return make_failure(errc::too_large, fmt::format("a batch of {} bytes is over the limit of {}",
                                                      bytes, storage::k_frame_payload_bytes_max));
   }
-  auto& gate = *backend_.actors().gate();
-  if (auto closed = gate.closed_reason(); !closed.empty() || writer_down_) {
+  auto& admission = *backend_.actors().admission();
+  if (auto closed = admission.closed_reason(); !closed.empty() || writer_down_) {
     return make_failure(errc::unavailable, closed.empty() ? "the log has ended" : closed);
   }
-  if (!gate.admit_append(bytes)) {
+  if (!admission.admit_append(bytes)) {
     backend_.actors().observer().append_failed(errc::overloaded, 1);
     return make_failure(errc::overloaded,
                         fmt::format("{} appends with {} bytes wait for the disk already",
-                                    gate.queued_appends(), gate.queued_bytes()));
+                                    admission.queued_appends(), admission.queued_bytes()));
   }
   return std::nullopt;
 }

@@ -39,7 +39,7 @@ request_id actor_port::read(net::read_request request, net::completion<read_repl
   if (request.wait.count() > 0) {
     read.wait_until = backend_.actors().system().clock().now() + request.wait;
   }
-  if (request.linearizable && !backend_.actors().gate()->reads_fenced()) {
+  if (request.linearizable && !backend_.actors().admission()->reads_fenced()) {
     read_after_barrier(id, from_end);
   } else {
     queue_read(id);
@@ -90,8 +90,8 @@ void actor_port::run_reads() {
 }
 
 void actor_port::take_outcome(request_id id, actors::read_outcome outcome) {
-  if (const auto& gate = *backend_.actors().gate(); gate.reads_fenced()) {
-    return fail_read(id, errc::unavailable, gate.closed_reason());
+  if (const auto& admission = *backend_.actors().admission(); admission.reads_fenced()) {
+    return fail_read(id, errc::unavailable, admission.closed_reason());
   }
   if (outcome.code == errc::would_block) return read_cold(id);
   if (outcome.code == errc::corruption || outcome.code == errc::io_error) {
@@ -147,7 +147,7 @@ void actor_port::read_after_repair(request_id id, error cause) {
 // --- waiting -------------------------------------------------------------------------------------
 
 void actor_port::wait_for_records(request_id id, record_offset end) {
-  if (auto& readers = backend_.actors().gate()->waiting_readers; !readers.try_add(1)) {
+  if (auto& readers = backend_.actors().admission()->waiting_readers; !readers.try_add(1)) {
     return fail_read(id, errc::overloaded,
                      fmt::format("{} reads are already waiting for new records", readers.max()));
   }
@@ -206,7 +206,7 @@ void actor_port::alarm(std::uint64_t generation) {
 
 void actor_port::stop_waiting(request_id id) {
   if (const auto& until = reads_.at(id).wait_until) {
-    backend_.actors().gate()->waiting_readers.remove(waiting_.erase({*until, id}));
+    backend_.actors().admission()->waiting_readers.remove(waiting_.erase({*until, id}));
   }
 }
 

@@ -127,41 +127,42 @@ void collect_peers(const node_metric_sources& from, const actors::raft_report& r
 
 void collect_log(const node_metric_sources& from, metric_families& to) {
   singles log(to, {{"log", from.log}});
-  const auto& gate = *from.gate;
+  const auto& admission = *from.admission;
   log.gauge("cairn_log_queued_appends", "Appends accepted but not yet answered",
-            as_double(gate.queued_appends()));
+            as_double(admission.queued_appends()));
   log.gauge("cairn_log_queued_bytes", "Payload bytes accepted but not yet answered",
-            as_double(gate.queued_bytes()));
+            as_double(admission.queued_bytes()));
   log.gauge("cairn_log_waiting_readers", "Reads waiting for new records",
-            as_double(gate.waiting_readers.count()));
+            as_double(admission.waiting_readers.count()));
   log.gauge("cairn_log_cold_reads", "Reads waiting for the disk",
-            as_double(gate.cold_reads.count()));
-  log.gauge("cairn_log_segments", "Segments of the log", as_double(gate.segment_count.load()));
+            as_double(admission.cold_reads.count()));
+  log.gauge("cairn_log_segments", "Segments of the log", as_double(admission.segment_count.load()));
   log.counter("cairn_log_segment_restarts_total", "Segment actors restarted after a fault",
-              as_double(gate.segment_restarts.load()));
+              as_double(admission.segment_restarts.load()));
   log.counter("cairn_log_checked_bytes_total", "Bytes of the log read to look for damage",
-              as_double(gate.checked_bytes.load()));
+              as_double(admission.checked_bytes.load()));
   log.counter("cairn_log_repaired_entries_total",
               "Damaged entries replaced with a copy from another member",
-              as_double(gate.repaired_entries.load()));
+              as_double(admission.repaired_entries.load()));
   log.gauge("cairn_log_damaged_entries", "Damaged entries that are not repaired yet",
-            as_double(gate.damaged_entries.load()));
+            as_double(admission.damaged_entries.load()));
   log.gauge("cairn_log_session_keys", "Idempotency keys remembered",
-            as_double(gate.session_keys.load()));
+            as_double(admission.session_keys.load()));
   log.gauge("cairn_log_session_producers", "Producers remembered",
-            as_double(gate.session_producers.load()));
+            as_double(admission.session_producers.load()));
   log.counter("cairn_log_replayed_appends_total",
               "Retried appends that this node answered with the original receipt",
-              as_double(gate.replayed_appends.load()));
-  log.gauge("cairn_log_size_bytes", "Size of the log on disk", as_double(gate.size_bytes.load()));
+              as_double(admission.replayed_appends.load()));
+  log.gauge("cairn_log_size_bytes", "Size of the log on disk",
+            as_double(admission.size_bytes.load()));
   log.gauge("cairn_log_lowest_offset", "Offset of the oldest record kept",
             as_double(from.reader->lowest_offset().value()));
   log.gauge("cairn_log_next_offset", "Offset of the next record, as seen by readers",
             as_double(from.reader->end_offset().value()));
   log.gauge("cairn_log_fenced", "1 after a failed write or sync; the log then rejects all writes",
-            gate.fenced() ? 1 : 0);
+            admission.fenced() ? 1 : 0);
   log.gauge("cairn_log_disk_full", "1 while appends are refused because the disk is full",
-            gate.disk_full() ? 1 : 0);
+            admission.disk_full() ? 1 : 0);
   const auto free = from.env->free_bytes(from.data_dir);
   if (!free) return;
   singles(to, {}).gauge("cairn_disk_free_bytes",

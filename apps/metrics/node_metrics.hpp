@@ -5,7 +5,7 @@
 #include "actors/events/node_events.hpp"
 #include "actors/inspect/inspect_actor.hpp"
 #include "actors/log/raft_view.hpp"
-#include "actors/replica/log_gate.hpp"
+#include "actors/replica/admission_control.hpp"
 #include "actors/replica/log_observer.hpp"
 #include "apps/metrics/metric_families.hpp"
 #include "storage/files/env.hpp"
@@ -28,7 +28,7 @@ struct node_metric_sources {
   std::string data_dir;
   std::string log;
   std::string node_id;
-  std::shared_ptr<actors::log_gate> gate;
+  std::shared_ptr<actors::admission_control> admission;
   std::shared_ptr<storage::log_reader> reader;
   std::shared_ptr<actors::raft_view> raft;
   std::shared_ptr<actors::cluster_view> cluster;

@@ -60,7 +60,7 @@ node_actors::node_actors(caf::actor_system& system, storage::env& env, node_acto
     : system_(system),
       env_(env),
       config_(std::move(config)),
-      gate_(std::make_shared<actors::log_gate>(config_.limits)),
+      admission_(std::make_shared<actors::admission_control>(config_.limits)),
       directory_(std::make_shared<actors::segment_directory>()) {
   if (!config_.observer) config_.observer = std::make_shared<actors::log_observer>();
   why_no_log_->set(fmt::format("node {} is not a member of a cluster yet", config_.node_id));
@@ -113,7 +113,7 @@ status node_actors::open_log(node_membership member, storage::recovery_report& r
 
 status node_actors::open_and_spawn(storage::recovery_report& report,
                                    std::vector<log_index>& suspects) {
-  auto store = actors::log_store::open(env_, config_.log, gate_, config_.observer, report);
+  auto store = actors::log_store::open(env_, config_.log, admission_, config_.observer, report);
   if (!store) {
     suspects = {report.last_segment};
     return store.error();
@@ -172,7 +172,7 @@ void node_actors::spawn(std::unique_ptr<actors::log_store> store, raft::boot_sta
         actors::reader_actor_config{.env = &env_,
                                     .name = name,
                                     .parent = node_.id(),
-                                    .gate = gate_,
+                                    .admission = admission_,
                                     .observer = config_.observer,
                                     .reader = reader_}));
   }
@@ -222,7 +222,7 @@ void node_actors::spawn_raft(const storage::log_publisher& publisher, raft::boot
   raft.cluster_id = member_.cluster_id;
   raft.boot = std::move(boot);
   raft.random = std::make_shared<env_random>(env_);
-  raft.gate = gate_;
+  raft.admission = admission_;
   raft.observer = config_.observer;
   raft.view = raft_view_;
   raft.node_id = config_.node_id;
@@ -305,7 +305,7 @@ void node_actors::spawn_inspect() {
   inspect.log = config_.log.name;
   inspect.cluster = cluster_view_;
   inspect.membership = membership_view_;
-  inspect.gate = gate_;
+  inspect.admission = admission_;
   inspect.segments = directory_;
   inspect.why_no_log = [why = why_no_log_] { return *why->get(); };
   inspect_ = system_.spawn<actors::inspect_actor>(inspect);
@@ -319,7 +319,7 @@ void node_actors::spawn_tracer() {
                                                                     .node_id = config_.node_id,
                                                                     .log = config_.log.name,
                                                                     .raft = raft_,
-                                                                    .gate = gate_,
+                                                                    .admission = admission_,
                                                                     .view = raft_view_});
   introduce(tracer_, "trace", config_.log.name);
   caf::anon_send(tracer_, actors::trace_through{inspect_});
@@ -333,7 +333,7 @@ void node_actors::spawn_tracer() {
 }
 
 status node_actors::close_log(std::chrono::milliseconds deadline) {
-  gate_->set_closing();
+  admission_->set_closing();
   status outcome;
   caf::scoped_actor self{system_};
   self->request(raft_, deadline, actors::close_log{})

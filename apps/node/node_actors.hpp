@@ -11,7 +11,7 @@
 #include "actors/log/segment_directory.hpp"
 #include "actors/peer/peer_hub.hpp"
 #include "actors/recorder/flight_recorder.hpp"
-#include "actors/replica/log_gate.hpp"
+#include "actors/replica/admission_control.hpp"
 #include "actors/replica/log_observer.hpp"
 #include "actors/replica/log_store.hpp"
 #include "apps/node/recorder_dumps.hpp"
@@ -127,7 +127,9 @@ public:
   [[nodiscard]] const std::shared_ptr<actors::membership_view>& membership_view() const {
     return membership_view_;
   }
-  [[nodiscard]] const std::shared_ptr<actors::log_gate>& gate() const { return gate_; }
+  [[nodiscard]] const std::shared_ptr<actors::admission_control>& admission() const {
+    return admission_;
+  }
   [[nodiscard]] const std::shared_ptr<storage::log_reader>& reader() const { return reader_; }
   [[nodiscard]] const std::shared_ptr<actors::segment_directory>& directory() const {
     return directory_;
@@ -165,7 +167,7 @@ private:
   node_membership member_;
   std::atomic<bool> has_log_ = false;
   std::shared_ptr<latest<std::string>> why_no_log_ = std::make_shared<latest<std::string>>();
-  std::shared_ptr<actors::log_gate> gate_;
+  std::shared_ptr<actors::admission_control> admission_;
   std::shared_ptr<actors::segment_directory> directory_;
   std::shared_ptr<storage::log_reader> reader_;
   caf::actor node_;

@@ -29,7 +29,7 @@ actors::repair_actor_config node_actors::repair_config(
           .scrubber = std::move(scrubber),
           .reader = std::move(reader),
           .repair = {.scrub_interval_ns = static_cast<std::uint64_t>(interval_ns)},
-          .gate = gate_,
+          .admission = admission_,
           .events = config_.events};
 }
 
@@ -52,7 +52,7 @@ status node_actors::repair_log(const std::vector<log_index>& suspects, const err
   }
   if (!config_.pause(k_repair_pause)) return why;  // usually enough for the links
 
-  const std::uint64_t repaired_before = gate_->repaired_entries;
+  const std::uint64_t repaired_before = admission_->repaired_entries;
   auto config = repair_config(log->scrubber, log->reader);
   config.repair.scrub_interval_ns = 0;
   const auto repair = system_.spawn<actors::repair_actor, caf::detached>(std::move(config));
@@ -70,7 +70,7 @@ status node_actors::repair_log(const std::vector<log_index>& suspects, const err
   } while (left.code == errc::unavailable && --pauses > 0 && config_.pause(k_repair_pause));
   caf::anon_send_exit(repair, caf::exit_reason::user_shutdown);
   self->wait_for(repair);
-  if (gate_->repaired_entries > repaired_before) return {};
+  if (admission_->repaired_entries > repaired_before) return {};
   return left.code == errc::none ? why : error{why.code, left.detail};
 }
 

@@ -52,7 +52,7 @@ actors::log_store_config world::store_config() const {
 result<std::unique_ptr<actors::log_store>> world::open_store(testing::sim_env& disk) const {
   storage::recovery_report report;
   return actors::log_store::open(disk, store_config(),
-                                 std::make_shared<actors::log_gate>(actors::log_limits{}),
+                                 std::make_shared<actors::admission_control>(actors::log_limits{}),
                                  std::make_shared<actors::log_observer>(), report);
 }
 

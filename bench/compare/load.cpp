@@ -45,7 +45,7 @@ std::uint32_t at_share(std::vector<std::uint32_t>& sorted, double share) {
   return sorted[static_cast<std::size_t>(share * static_cast<double>(sorted.size() - 1))];
 }
 
-std::string to_json(load_figures& figures, const shared_state& shared) {
+std::string to_json(load_metrics& figures, const shared_state& shared) {
   std::sort(figures.took_us.begin(), figures.took_us.end());
   boost::json::array cpu(figures.server_cpu_s.begin(), figures.server_cpu_s.end());
   return boost::json::serialize(boost::json::object{

@@ -77,7 +77,7 @@ public:
   load_loop(const load_loop&) = delete;
   load_loop& operator=(const load_loop&) = delete;
 
-  result<load_figures> run() {
+  result<load_metrics> run() {
     epoll_ = epoll_create1(EPOLL_CLOEXEC);
     if (epoll_ < 0) return failure_of("epoll_create1");
     chunk_.resize(k_read_bytes);
@@ -89,11 +89,11 @@ public:
       if (auto went = step(); !went) return went.error();
     }
     if (!counting_) start_counting();
-    figures_.seconds = seconds_between(counted_from_, last_answer_);
+    metrics_.seconds = seconds_between(counted_from_, last_answer_);
     for (std::size_t i = 0; i < plan_.server_pids.size(); ++i)
-      figures_.server_cpu_s[i] = cpu_seconds_of(plan_.server_pids[i]) - figures_.server_cpu_s[i];
-    figures_.own_cpu_s = own_cpu_seconds() - figures_.own_cpu_s;
-    return std::move(figures_);
+      metrics_.server_cpu_s[i] = cpu_seconds_of(plan_.server_pids[i]) - metrics_.server_cpu_s[i];
+    metrics_.own_cpu_s = own_cpu_seconds() - metrics_.own_cpu_s;
+    return std::move(metrics_);
   }
 
 private:
@@ -166,8 +166,8 @@ private:
     counting_ = true;
     counted_from_ = now_;
     for (int pid : plan_.server_pids)
-      figures_.server_cpu_s.push_back(cpu_seconds_of(pid));
-    figures_.own_cpu_s = own_cpu_seconds();
+      metrics_.server_cpu_s.push_back(cpu_seconds_of(pid));
+    metrics_.own_cpu_s = own_cpu_seconds();
   }
 
   status receive(connection& one) {
@@ -195,17 +195,17 @@ private:
 
   void note(connection& one, const heard& all) {
     if (counting_) {
-      figures_.records += all.records;
-      figures_.requests += all.answers;
-      figures_.refusals += all.refusals;
+      metrics_.records += all.records;
+      metrics_.requests += all.answers;
+      metrics_.refusals += all.refusals;
     }
-    if (all.refusals > 0 && figures_.refusal.empty()) figures_.refusal = all.refusal.substr(0, 500);
+    if (all.refusals > 0 && metrics_.refusal.empty()) metrics_.refusal = all.refusal.substr(0, 500);
     if (all.answers > 0 || all.records > 0) last_answer_ = now_;
     for (std::uint32_t i = 0; i < all.answers && !one.asked.empty(); ++i) {
       if (counting_) {
         const auto took =
             std::chrono::duration_cast<std::chrono::microseconds>(now_ - one.asked.front());
-        figures_.took_us.push_back(static_cast<std::uint32_t>(took.count()));
+        metrics_.took_us.push_back(static_cast<std::uint32_t>(took.count()));
       }
       one.asked.pop_front();
       --unanswered_;
@@ -243,12 +243,12 @@ private:
   bool counting_ = false;
   std::uint64_t asked_ = 0;
   std::uint64_t unanswered_ = 0;
-  load_figures figures_;
+  load_metrics metrics_;
 };
 
 }  // namespace
 
-result<load_figures> run_load(const load_plan& plan, shared_state& shared) {
+result<load_metrics> run_load(const load_plan& plan, shared_state& shared) {
   return load_loop(plan, shared).run();
 }
 

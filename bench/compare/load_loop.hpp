@@ -23,7 +23,7 @@ struct load_plan {
 };
 
 /// What was seen after the warm-up.
-struct load_figures {
+struct load_metrics {
   double seconds = 0;
   std::uint64_t requests = 0;
   std::uint64_t records = 0;
@@ -36,6 +36,6 @@ struct load_figures {
 
 /// Runs the load to its end. Fails when a server cannot be reached, breaks a connection, does not
 /// speak its protocol, or answers nothing for 30 s.
-[[nodiscard]] result<load_figures> run_load(const load_plan& plan, shared_state& shared);
+[[nodiscard]] result<load_metrics> run_load(const load_plan& plan, shared_state& shared);
 
 }  // namespace cairn::bench

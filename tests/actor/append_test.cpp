@@ -208,8 +208,8 @@ TEST_CASE(
   for (std::uint64_t i = 0; i < 20; ++i)
     CHECK(append(i) == record_offset(i));
   CHECK(append(3) == record_offset(3));
-  CHECK(world.node->gate()->session_keys.load() == 20);
-  CHECK(world.node->gate()->replayed_appends.load() == 1);
+  CHECK(world.node->admission()->session_keys.load() == 20);
+  CHECK(world.node->admission()->replayed_appends.load() == 1);
   read_answer got;
   world.read(got, 0);
   world.run();

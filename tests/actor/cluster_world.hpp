@@ -194,7 +194,7 @@ private:
           },
           [this, number](ask_raft) { return report(number); },
           [this, number](const change_members& change) { return carry_out(number, change); },
-          [this, number](const transfer_lead& transfer) {
+          [this, number](const request_transfer& transfer) {
             if (number != leader_ || absent.contains(transfer.target.value())) {
               return request_answer{0, errc::unavailable, "the target did not take over"};
             }

@@ -18,14 +18,14 @@ namespace {
 class log_world {
 public:
   explicit log_world(retention_config retention = {}) : system(settings), raft(system) {
-    gate = std::make_shared<log_gate>(log_limits{});
+    admission = std::make_shared<admission_control>(log_limits{});
     directory = std::make_shared<segment_directory>();
     auto observer = std::make_shared<counting_observer>();
     storage::recovery_report report;
     auto opened = log_store::open(
         env,
         {.name = "default", .directory = "/log", .log = small_segments(), .retention = retention},
-        gate, observer, report);
+        admission, observer, report);
     REQUIRE_MESSAGE(opened.ok(), opened.error().detail);
     raft::configuration alone;
     alone.voters = {raft::node_id(1)};
@@ -36,7 +36,7 @@ public:
     reader = system.spawn<reader_actor>(reader_actor_config{.env = &env,
                                                             .name = "reader-0",
                                                             .parent = 1,
-                                                            .gate = gate,
+                                                            .admission = admission,
                                                             .observer = observer,
                                                             .reader = (*opened)->reader()});
     maintenance = system.spawn<maintenance_actor>(
@@ -124,7 +124,7 @@ public:
   node_events_ptr events = std::make_shared<node_events>(env, 1);
   caf::actor_system system;
   caf::scoped_actor raft;
-  std::shared_ptr<log_gate> gate;
+  std::shared_ptr<admission_control> admission;
   std::shared_ptr<segment_directory> directory;
   std::optional<storage::log_publisher> publisher;
   caf::actor reader, maintenance, log;
@@ -204,7 +204,7 @@ TEST_CASE("log actor: after a roll it tells the RaftActor what has expired") {
   REQUIRE(world.publisher->publish(log_index(11)).ok());
   CHECK(world.write(10, 700).code == errc::none);
   CHECK(world.count<trim_wanted>() == 1);
-  CHECK(world.directory->size() == world.gate->segment_count.load());
+  CHECK(world.directory->size() == world.admission->segment_count.load());
 }
 
 TEST_CASE("log actor: new and removed segments are events, at a limited rate") {
@@ -249,7 +249,7 @@ TEST_CASE("log actor: a failed sync is answered, reported to the node, and final
   CHECK(world.count<log_fenced>() == 1);
   CHECK(world.write(1, 100).code == errc::io_error);
   CHECK(world.count<log_fenced>() == 0);
-  CHECK(world.gate->fenced());
+  CHECK(world.admission->fenced());
 }
 
 TEST_CASE("log actor: an install ends the segment actors of the old log") {

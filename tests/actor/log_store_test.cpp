@@ -28,7 +28,8 @@ log_store_config store_config(retention_config retention = {}) {
 
 result<std::unique_ptr<log_store>> try_open(storage::env& env, retention_config retention = {}) {
   storage::recovery_report report;
-  return log_store::open(env, store_config(retention), std::make_shared<log_gate>(log_limits{}),
+  return log_store::open(env, store_config(retention),
+                         std::make_shared<admission_control>(log_limits{}),
                          std::make_shared<log_observer>(), report);
 }
 
@@ -363,15 +364,15 @@ TEST_CASE("log store: whether the disk counts as full is not its to say") {
   auto store = open_store(env);
   must(store->bootstrap(group_of({raft::node_id(1)})));
   batch_maker make(boot_of(*store));
-  store->gate().set_disk_full(true);
+  store->admission().set_disk_full(true);
   must(store->write(make.of(1, 1)));  // a small write that squeezes in
-  CHECK(store->gate().disk_full());
+  CHECK(store->admission().disk_full());
   must(store->reserve(1000));
-  CHECK(store->gate().disk_full());
-  store->gate().set_disk_full(false);
+  CHECK(store->admission().disk_full());
+  store->admission().set_disk_full(false);
   env.set_capacity_bytes(env.used_bytes());
   CHECK(store->reserve(9000).code() == errc::disk_full);
-  CHECK_FALSE(store->gate().disk_full());  // nobody's append has been refused
+  CHECK_FALSE(store->admission().disk_full());  // nobody's append has been refused
 }
 
 TEST_CASE("log store: a failed write, sync or save is never tried again") {
@@ -396,7 +397,7 @@ TEST_CASE("log store: a failed write, sync or save is never tried again") {
     batch.state = raft::hard_state{term_id(2), raft::node_id(1)};
     CHECK(store->write(batch).code() == errc::io_error);
     CHECK(store->fenced());
-    CHECK(store->gate().fenced());
+    CHECK(store->admission().fenced());
     const auto operations = env.operations();
     CHECK(store->write(batch).code() == errc::io_error);
     CHECK(store->reserve(100).code() == errc::io_error);

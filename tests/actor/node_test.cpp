@@ -63,7 +63,7 @@ TEST_CASE("fence: appends that were under way to a fenced log are refused, not u
   world.port->flush();
   world.scheduler().run();  // fenced now, but this port has not heard of it
   auto other = world.backend->open_port([] {});
-  CHECK(world.node->gate()->fenced());
+  CHECK(world.node->admission()->fenced());
   append_answer second;
   world.append(second, "y", 1, {}, other.get());
   other->flush();
@@ -267,7 +267,7 @@ TEST_CASE("describe: ten thousand segments are listed, and cost memory only") {
     config.env = &world.env;
     config.log = "default";
     config.parent = world.node->writer().id();
-    config.gate = world.node->gate();
+    config.admission = world.node->admission();
     config.reader = world.node->reader();
     config.segment = {.base_index = log_index{i + 1},
                       .base_offset = record_offset{i},
@@ -379,12 +379,12 @@ TEST_CASE("shutdown: an append that never reached the log completes as unknown w
 }
 
 TEST_CASE("hung disk: a write that does not return makes the node unready") {
-  actors::log_gate gate{{}};
-  gate.write_begins(1);
-  CHECK(gate.unready_reasons(2).empty());
-  CHECK(gate.unready_reasons(actors::log_gate::k_hung_write_ns + 2).size() == 1);
-  gate.write_ended();
-  CHECK(gate.unready_reasons(actors::log_gate::k_hung_write_ns + 2).empty());
+  actors::admission_control admission{{}};
+  admission.write_begins(1);
+  CHECK(admission.unready_reasons(2).empty());
+  CHECK(admission.unready_reasons(actors::admission_control::k_hung_write_ns + 2).size() == 1);
+  admission.write_ended();
+  CHECK(admission.unready_reasons(actors::admission_control::k_hung_write_ns + 2).empty());
 }
 
 TEST_CASE("node: without a log, requests are refused as unavailable and operators get answers") {

@@ -259,9 +259,9 @@ TEST_CASE("peer hub: what cannot be linked is refused with a reason on both side
   SUBCASE("another node with the same id") {
     auto other = hub_world::settings("n1");
     other.data_id = "other";
-    auto twin = world.start(other);
-    twin->hub->connect("", n1->hub->address());
-    CHECK(twin->got.wait_line("choose a different --node-id"));
+    auto duplicate = world.start(other);
+    duplicate->hub->connect("", n1->hub->address());
+    CHECK(duplicate->got.wait_line("choose a different --node-id"));
     CHECK(n1->got.wait_line("another node has the id n1"));
   }
   SUBCASE("another node than the one that was meant") {
@@ -276,9 +276,9 @@ TEST_CASE("peer hub: what cannot be linked is refused with a reason on both side
     REQUIRE(n1->got.wait_up("n2"));
     auto other = hub_world::settings("n2");
     other.data_id = "other";
-    auto twin = world.start(other);
-    twin->hub->connect("n1", n1->hub->address());
-    CHECK(twin->got.wait_line("another node with the id n2 is linked"));
+    auto duplicate = world.start(other);
+    duplicate->hub->connect("n1", n1->hub->address());
+    CHECK(duplicate->got.wait_line("another node with the id n2 is linked"));
     CHECK(n1->hub->send("n2", peer_lane::control, text_envelope("x")));
     CHECK(n2->got.wait_count(1));
     CHECK(n1->got.changes().size() == 1);

@@ -16,7 +16,7 @@ TEST_CASE("raft actor: three elect one, and what it takes is on all of them") {
   CHECK(client->answers[5].offset == record_offset(4));
   CHECK(client->replicas == 3);
   CHECK(client->durable_on >= 2);
-  CHECK(trio[leader].gate->queued_appends() == 0);
+  CHECK(trio[leader].admission->queued_appends() == 0);
   trio.pass(200);
   for (std::uint64_t n = 1; n <= 3; ++n) {
     CHECK(trio[n].log->end() == record_offset(5));
@@ -50,7 +50,7 @@ TEST_CASE("raft actor: a follower's append goes to the leader and comes back wit
   CHECK(client->answers[2].offset == record_offset(1));
   CHECK(client->answers[3].code == errc::expected_offset_missed);
   CHECK(client->replicas == 3);
-  CHECK(trio[follower].gate->queued_appends() == 0);
+  CHECK(trio[follower].admission->queued_appends() == 0);
   CHECK(trio[follower].log->published >= client->answers[2].index);
 }
 
@@ -86,7 +86,7 @@ TEST_CASE("raft actor: a link that is lost on the way leaves the outcome unknown
   trio.run();
   REQUIRE(client->answers.size() == 1);
   CHECK(client->answers[1].code == errc::outcome_unknown);
-  CHECK(trio[follower].gate->queued_appends() == 0);
+  CHECK(trio[follower].admission->queued_appends() == 0);
 }
 
 TEST_CASE("raft actor: appends that no link takes wait, and are taken once there is one") {
@@ -161,7 +161,7 @@ TEST_CASE("raft actor: the lead is handed over, and who watches is told") {
   const auto leader = trio.elect();
   const auto target = trio.other_than(leader);
   const auto done =
-      trio.ask<actors::request_answer>(leader, actors::transfer_lead{raft::node_id(target)});
+      trio.ask<actors::request_answer>(leader, actors::request_transfer{raft::node_id(target)});
   trio.pass(200);
   REQUIRE(done->has_value());
   CHECK((*done)->code == errc::none);
@@ -246,7 +246,7 @@ TEST_CASE("raft actor: a failed write fences the log and answers everything") {
   trio.run();
   REQUIRE(client->answers.size() == 1);
   CHECK(client->answers[1].code == errc::outcome_unknown);
-  CHECK(trio[1].gate->fenced());
+  CHECK(trio[1].admission->fenced());
   trio.append(*client, 1, 2);
   trio.run();
   CHECK(client->answers[2].code == errc::unavailable);

@@ -42,7 +42,7 @@ class real_group {
 public:
   struct node {
     temporary_directory directory;
-    std::shared_ptr<actors::log_gate> gate;
+    std::shared_ptr<actors::admission_control> admission;
     std::shared_ptr<actors::raft_view> view = std::make_shared<actors::raft_view>();
     std::shared_ptr<storage::log_reader> reader;
     std::vector<caf::actor> others;
@@ -66,14 +66,14 @@ public:
 
   void start(std::uint64_t number) {
     node& n = nodes_.at(number);
-    n.gate = std::make_shared<actors::log_gate>(actors::log_limits{});
+    n.admission = std::make_shared<actors::admission_control>(actors::log_limits{});
     const auto observer = std::make_shared<actors::log_observer>();
     actors::log_store_config config;
     config.directory = n.directory.file("log");
     config.log.segment_bytes = 256 * k_kib_bytes;
     config.log.prefill_bytes = 256 * k_kib_bytes;
     storage::recovery_report report;
-    auto store = actors::log_store::open(*env_, config, n.gate, observer, report);
+    auto store = actors::log_store::open(*env_, config, n.admission, observer, report);
     REQUIRE(store.ok());
     if (number == 1 && (*store)->blank()) {
       REQUIRE((*store)->bootstrap(actors::bootstrap_configuration("c", member_of(1))).ok());
@@ -91,7 +91,7 @@ public:
         actors::reader_actor_config{.env = env_.get(),
                                     .name = "reader",
                                     .parent = 0,
-                                    .gate = n.gate,
+                                    .admission = n.admission,
                                     .observer = observer,
                                     .reader = n.reader});
     n.others = {sink, maintenance, reads};
@@ -107,7 +107,7 @@ public:
     raft.replica.sessions = std::make_shared<actors::session_boot>(*std::move(sessions));
     raft.boot = *std::move(boot);
     raft.random = std::make_shared<seeded>(number);
-    raft.gate = n.gate;
+    raft.admission = n.admission;
     raft.observer = observer;
     raft.view = n.view;
     raft.publish = [publisher = (*store)->publisher()](log_index last) {
@@ -198,7 +198,7 @@ public:
       item.payload = shared_bytes::copy_of(as_byte_span(std::string(size_bytes, 'r')));
       item.record_count = 1;
       item.deadline_ns = env_->monotonic_ns() + 20'000'000'000;
-      REQUIRE(nodes_.at(to).gate->admit_append(size_bytes));
+      REQUIRE(nodes_.at(to).admission->admit_append(size_bytes));
       self_->send(nodes_.at(to).raft, std::move(batch));
     }
     std::map<errc, std::vector<std::uint64_t>> answers;

@@ -100,8 +100,8 @@ public:
     std::string name;
     std::uint64_t number = 0;
     std::shared_ptr<trio_log> log = std::make_shared<trio_log>();
-    std::shared_ptr<actors::log_gate> gate =
-        std::make_shared<actors::log_gate>(actors::log_limits{});
+    std::shared_ptr<actors::admission_control> admission =
+        std::make_shared<actors::admission_control>(actors::log_limits{});
     std::shared_ptr<actors::raft_view> view = std::make_shared<actors::raft_view>();
     actors::node_events_ptr events;
     std::shared_ptr<actors::log_observer> observer = std::make_shared<actors::log_observer>();
@@ -148,7 +148,7 @@ public:
     config.replica.core.quiesce_after_ticks = 0;
     config.boot = boot(*n.log);
     config.random = std::make_shared<trio_random>(number);
-    config.gate = n.gate;
+    config.admission = n.admission;
     config.observer = n.observer;
     config.view = n.view;
     config.node_id = n.name;
@@ -238,7 +238,7 @@ public:
     item.expected_offset = record_offset(expected);
     item.deadline_ns = env.monotonic_ns() + 10'000'000'000;
     item.received_ns = env.monotonic_ns();
-    CHECK(nodes_.at(to).gate->admit_append(item.payload.size()));
+    CHECK(nodes_.at(to).admission->admit_append(item.payload.size()));
     actors::append_batch batch;
     batch.port = from.handle;
     batch.items.push_back(std::move(item));

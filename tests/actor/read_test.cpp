@@ -67,7 +67,7 @@ TEST_CASE("read: what is not in the page cache comes from a reader by way of the
   REQUIRE(got.ok());
   CHECK(got.value().frames.at(0).payload.text() == "cold");
   CHECK(world.observer->cold_reads == std::vector<errc>{errc::none});
-  CHECK(world.node->gate()->cold_reads.count() == 0);
+  CHECK(world.node->admission()->cold_reads.count() == 0);
 }
 
 TEST_CASE("read: more cold reads than a segment may have waiting are refused") {
@@ -92,13 +92,13 @@ TEST_CASE("read: a waiting reader is woken by a commit, once") {
   world.read(got, 0, milliseconds(10'000));
   world.run();
   CHECK(got.calls == 0);
-  CHECK(world.node->gate()->waiting_readers.count() == 1);
+  CHECK(world.node->admission()->waiting_readers.count() == 1);
   world.append_now("a");
   world.append_now("b");
   CHECK(got.calls == 1);
   REQUIRE(got.ok());
   CHECK(got.value().frames.at(0).payload.text() == "a");
-  CHECK(world.node->gate()->waiting_readers.count() == 0);
+  CHECK(world.node->admission()->waiting_readers.count() == 0);
 }
 
 TEST_CASE("read: a reader that waits in another port is woken too") {
@@ -151,7 +151,7 @@ TEST_CASE("read: waiting ends empty-handed when the time is over, each reader at
   world.scheduler().advance_time(milliseconds(1'000));
   world.run();
   CHECK(later.calls == 1);
-  CHECK(world.node->gate()->waiting_readers.count() == 0);
+  CHECK(world.node->admission()->waiting_readers.count() == 0);
   world.append_now("a");
   CHECK(sooner.calls == 1);
   CHECK(later.calls == 1);
@@ -217,7 +217,7 @@ TEST_CASE("read: the log restarts a segment's actor that has failed") {
   world.env.set_reads_cached(false);
   caf::anon_send_exit(world.node->directory()->find(record_offset(0)), caf::exit_reason::kill);
   world.run();
-  CHECK(world.node->gate()->segment_restarts.load() == 1);
+  CHECK(world.node->admission()->segment_restarts.load() == 1);
   read_answer again;
   world.read(again, 0);
   world.run();

@@ -34,7 +34,7 @@ struct session_world {
     config.retention = retention;
     config.log.segment_bytes = 4 * k_kib_bytes;
     config.log.prefill_bytes = 2 * k_kib_bytes;
-    auto opened = log_store::open(env, config, std::make_shared<log_gate>(log_limits{}),
+    auto opened = log_store::open(env, config, std::make_shared<admission_control>(log_limits{}),
                                   std::make_shared<log_observer>(), report);
     REQUIRE_MESSAGE(opened.ok(), opened.error().detail);
     store = std::move(*opened);

@@ -51,7 +51,8 @@ class trace_world : public inspect_world {
 public:
   struct member {
     std::shared_ptr<played_group> group = std::make_shared<played_group>();
-    std::shared_ptr<log_gate> gate = std::make_shared<log_gate>(log_limits{});
+    std::shared_ptr<admission_control> admission =
+        std::make_shared<admission_control>(log_limits{});
     std::shared_ptr<raft_view> view = std::make_shared<raft_view>();
     caf::actor raft;
     caf::actor tracer;
@@ -100,7 +101,7 @@ public:
                                                               .node_id = id,
                                                               .log = "default",
                                                               .raft = one.raft,
-                                                              .gate = one.gate,
+                                                              .admission = one.admission,
                                                               .view = one.view});
     const auto& started = start(
         id, [&](inspect_actor_config& config) { config.hooks.trace = trace_hook(one.tracer); });
@@ -146,7 +147,7 @@ TEST_CASE("trace: a leader appends a record through the queue and tells its way 
   CHECK(n1.group->items[0].record_count == 1);
   CHECK(n1.group->items[0].received_ns > 0);
   CHECK(n1.group->items[0].payload.text().find("cairn_trace") != std::string::npos);
-  CHECK(n1.gate->queued_appends() == 1);  // it is the RaftActor that lets go of it
+  CHECK(n1.admission->queued_appends() == 1);  // it is the RaftActor that lets go of it
 
   const v1::Trace& trace = answer.trace();
   CHECK(trace.offset() == 42);
@@ -252,7 +253,7 @@ TEST_CASE("trace: what is refused is said, and nothing is appended when the log 
   auto answer = world.answer("n1", trace_question_for(""));
   CHECK(code_of(answer) == errc::disk_full);
   CHECK(answer.detail() == "no room");
-  n1.gate->fence("the disk is broken");
+  n1.admission->fence("the disk is broken");
   answer = world.answer("n1", trace_question_for(""));
   CHECK(code_of(answer) == errc::unavailable);
   CHECK(n1.group->items.size() == 1);

@@ -41,11 +41,11 @@ class Recorder(Case):
             [voter] = [node for node in cluster.live() if node is not new]
             other = self.saved(cluster, voter, "voter.dump")
 
-            story = self.replay(file, "--show", "elections")
-            self.assertIn(f"the link to the leader {old.node_id} closed", story)
-            self.assertIn("becomes a pre-candidate", story)
-            self.assertRegex(story, r"becomes the leader of term \d+: n\d and n\d voted for it \(2 of 3 voters")
-            self.assertIn("outputs match the recording", story)
+            lines = self.replay(file, "--show", "elections")
+            self.assertIn(f"the link to the leader {old.node_id} closed", lines)
+            self.assertIn("becomes a pre-candidate", lines)
+            self.assertRegex(lines, r"becomes the leader of term \d+: n\d and n\d voted for it \(2 of 3 voters")
+            self.assertIn("outputs match the recording", lines)
             self.assertIn(f"votes for {new.node_id} in term", self.replay(other, "--show", "elections"))
             self.assertNotIn(b"secret", file.read_bytes())
 

@@ -49,8 +49,9 @@ raft::persist_batch all_entries() {
 struct member {
   explicit member(std::uint64_t number, repair_config config) : env(number) {
     storage::recovery_report report;
-    auto opened = log_store::open(env, store_config(), std::make_shared<log_gate>(log_limits{}),
-                                  std::make_shared<log_observer>(), report);
+    auto opened =
+        log_store::open(env, store_config(), std::make_shared<admission_control>(log_limits{}),
+                        std::make_shared<log_observer>(), report);
     REQUIRE(opened.ok());
     store = std::move(*opened);
     REQUIRE(store->write(all_entries()).ok());

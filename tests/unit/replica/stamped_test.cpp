@@ -62,7 +62,8 @@ TEST_CASE("stamped: a frame holds either appends with a stamp or appends without
   CHECK(proto::is_stamped(host.writing->entries[1].payload.span()));
 }
 
-TEST_CASE("stamped: a twin in the same group waits, and is answered with the first one's receipt") {
+TEST_CASE(
+    "stamped: a duplicate in the same group waits, and is answered with the first one's receipt") {
   replica_host host(1, 1);
   host.run();
   host.hold_writes = true;
@@ -84,7 +85,7 @@ TEST_CASE("stamped: a twin in the same group waits, and is answered with the fir
   CHECK(host.it.drained());
 }
 
-TEST_CASE("stamped: when the time of a waiting twin runs out, what became of it is unknown") {
+TEST_CASE("stamped: when the time of a waiting duplicate runs out, what became of it is unknown") {
   replica_group group(3);
   replica_host& leader = group.elect();
   leader.it.append(1, {keyed(1, "k")});

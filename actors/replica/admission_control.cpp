@@ -1,17 +1,17 @@
-#include "actors/replica/log_gate.hpp"
+#include "actors/replica/admission_control.hpp"
 
 #include <fmt/format.h>
 
 namespace cairn::actors {
 
-log_gate::log_gate(const log_limits& limits)
+admission_control::admission_control(const log_limits& limits)
     : waiting_readers(limits.waiting_readers_max),
       cold_reads(limits.cold_reads_max),
       segment_reads_max(limits.segment_reads_max),
       appends_(limits.queued_appends_max),
       bytes_(limits.queued_bytes_max) {}
 
-bool log_gate::admit_append(std::uint64_t bytes) {
+bool admission_control::admit_append(std::uint64_t bytes) {
   if (appends_.try_add(1)) {
     if (bytes_.try_add_or_alone(bytes)) return true;
     appends_.remove(1);
@@ -20,12 +20,12 @@ bool log_gate::admit_append(std::uint64_t bytes) {
   return false;
 }
 
-void log_gate::release_appends(std::uint64_t count, std::uint64_t bytes) {
+void admission_control::release_appends(std::uint64_t count, std::uint64_t bytes) {
   appends_.remove(count);
   bytes_.remove(bytes);
 }
 
-void log_gate::fence(std::string reason, bool reads_too) {
+void admission_control::fence(std::string reason, bool reads_too) {
   const std::lock_guard lock(mutex_);
   if (reads_too) reads_fenced_.store(true, std::memory_order_release);
   if (fenced_.load(std::memory_order_relaxed)) return;
@@ -33,7 +33,7 @@ void log_gate::fence(std::string reason, bool reads_too) {
   fenced_.store(true, std::memory_order_release);
 }
 
-std::string log_gate::closed_reason() const {
+std::string admission_control::closed_reason() const {
   if (fenced()) {
     const std::lock_guard lock(mutex_);
     return fence_reason_;
@@ -41,7 +41,7 @@ std::string log_gate::closed_reason() const {
   return closing() ? "the node is shutting down" : "";
 }
 
-std::vector<std::string> log_gate::unready_reasons(std::uint64_t now_ns) const {
+std::vector<std::string> admission_control::unready_reasons(std::uint64_t now_ns) const {
   std::vector<std::string> reasons;
   if (auto closed = closed_reason(); !closed.empty()) reasons.push_back(std::move(closed));
   if (disk_full()) {

@@ -51,9 +51,9 @@ private:
 };
 
 /// Thread-safe.
-class log_gate {
+class admission_control {
 public:
-  explicit log_gate(const log_limits& limits);
+  explicit admission_control(const log_limits& limits);
 
   /// Takes room in the append queue. False, and nothing is taken, when it is full. An append that
   /// is larger than the whole queue is admitted when nothing else waits.
