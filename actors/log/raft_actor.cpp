@@ -135,6 +135,14 @@ caf::message_handler raft_state::group_handlers() {
   };
 }
 
+// Only metrics read it, so an idle node builds it rarely.
+void raft_state::publish_report() {
+  constexpr std::uint32_t k_idle_ticks = 20;
+  if (report_due_ticks_-- > 0) return;
+  report_due_ticks_ = k_idle_ticks;
+  config_.view->report.set(report());
+}
+
 void raft_state::tick() {
   // Ticks overtake what is in the mailbox. Whoever has not been read yet must not count as silent.
   const bool behind =
@@ -144,7 +152,7 @@ void raft_state::tick() {
   watch_flow();
   chronicle_.backpressure(config_.admission->refused_appends(), config_.admission->queued_bytes(),
                           config_.admission->queued_bytes_max());
-  config_.view->report.set(report());
+  publish_report();
   if (closing_ && !log_closing_ && config_.env->monotonic_ns() >= close_by_ns_) {
     replica_.abandon("the node is shutting down");
   }
@@ -191,6 +199,7 @@ void raft_state::flush() {
 
 void raft_state::carry_out(replica_effects& out) {
   if (!publish(out)) return;
+  if (out.persist || out.publish || out.lead || out.clocks_changed) report_due_ticks_ = 0;
   if (out.persist) {
     ++groups_;
     self_->send(config_.log, persist{std::move(out.persist)});

@@ -69,6 +69,7 @@ private:
   [[nodiscard]] caf::message_handler storage_handlers();
   [[nodiscard]] caf::message_handler group_handlers();
   void entered();
+  void publish_report();
   void tick();
   void schedule_tick();
   void flush();
@@ -138,6 +139,7 @@ private:
   std::uint64_t flush_asked_ns_ = 0;
   std::uint32_t flow_ticks_ = 0;                          // since watch_flow() looked
   std::map<raft::node_id, std::uint64_t> arrived_bytes_;  // as it saw them then
+  std::uint32_t report_due_ticks_ = 0;
   bool awaiting_repair_ = false;
   bool fence_reported_ = false;
   caf::actor_clock::time_point next_tick_;
