@@ -53,6 +53,3 @@ if(TARGET cairnd)
 endif()
 
 cairn_require_all_tests_registered()
-
-# Its files use the same names for different things.
-set_target_properties(storage_bench PROPERTIES UNITY_BUILD OFF)

@@ -19,7 +19,7 @@ struct open_case {
   std::size_t frame_bytes;
 };
 
-constexpr open_case k_cases[] = {
+constexpr open_case k_open_cases[] = {
     {"64 MiB segments, 4 KiB frames", 64 * k_mib_bytes, 4 * k_kib_bytes},
     {"one segment, 4 KiB frames", 2 * k_gib_bytes, 4 * k_kib_bytes},
     {"one segment, 64 KiB frames", 2 * k_gib_bytes, 64 * k_kib_bytes},
@@ -98,7 +98,7 @@ void measure_opens(env& env, const scratch_dir& scratch, const storage_options& 
                    results& into) {
   const std::uint64_t size_bytes = options.smoke ? 4 * k_mib_bytes : k_gib_bytes;
   const std::size_t rounds = options.smoke ? 1 : std::min<std::size_t>(options.rounds, 5);
-  for (const auto& c : k_cases) {
+  for (const auto& c : k_open_cases) {
     const std::string name = fmt::format("open 1 GiB, {}", c.name);
     progress("{}", name);
     log_config config;

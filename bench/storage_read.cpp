@@ -20,7 +20,7 @@ struct read_case {
 
 // One record in a frame is what single appends leave, sixteen of 256 B what a group of them does,
 // 256 what a bulk load does.
-constexpr read_case k_cases[] = {
+constexpr read_case k_read_cases[] = {
     {"256 B frames", 256, 1},
     {"4 KiB frames", 4 * k_kib_bytes, 16},
     {"64 KiB frames", 64 * k_kib_bytes, 256},
@@ -95,7 +95,7 @@ void measure_reads(env& env, const scratch_dir& scratch, const storage_options& 
   const std::uint64_t size_bytes = options.smoke ? 2 * k_mib_bytes : 512 * k_mib_bytes;
   const std::size_t calls = options.smoke ? 100 : 100'000;
   const std::size_t rounds = options.smoke ? 1 : options.rounds;
-  for (const auto& c : k_cases) {
+  for (const auto& c : k_read_cases) {
     progress("read {}", c.name);
     bench_log log(env, scratch.path("log"), {});
     fill(log, c, size_bytes);

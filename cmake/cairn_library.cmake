@@ -39,6 +39,8 @@ function(cairn_test name)
   add_executable(${name} ${arg_SRCS} ${main})
   set_source_files_properties(${main} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)  # doctest's own code
   target_link_libraries(${name} PRIVATE ${arg_DEPS} doctest::doctest cairn_warnings)
+  # Optimising a test takes longer than it saves. The code under test is optimised as usual.
+  target_compile_options(${name} PRIVATE -Og)
   if(arg_PCH AND NOT CMAKE_UNITY_BUILD)
     target_precompile_headers(${name} PRIVATE ${arg_PCH})
   endif()

@@ -40,7 +40,7 @@ cairn_library(storage
     segment/store_header.cpp
   DEPS cairn::base)
 
-# Its files use the same names for different things, and include little: each is compiled by itself.
-set_target_properties(cairn_storage PROPERTIES UNITY_BUILD OFF)
+# The planted-bug build replaces them.
+set_source_files_properties(log/recovery.cpp log/segmented_log.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 
 add_subdirectory(sim)

@@ -2,6 +2,3 @@
 cairn_library(recorder
   SRCS describe.cpp dump.cpp explain.cpp flight_recorder.cpp replay.cpp
   DEPS cairn::raft)
-
-# Its files use the same names for different things, and include little: each is compiled by itself.
-set_target_properties(cairn_recorder PROPERTIES UNITY_BUILD OFF)

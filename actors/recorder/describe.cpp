@@ -131,7 +131,7 @@ struct input_text {
   std::string operator()(const raft::wake&) const { return "wake up the group"; }
 };
 
-std::string_view name_of(raft::notice_kind kind) {
+std::string_view notice_name(raft::notice_kind kind) {
   constexpr std::array<std::string_view, 9> k_names = {
       "message refused",    "entries lost",           "history differs",
       "the disk stalls",    "no quorum answers",      "commits stall",
@@ -229,7 +229,7 @@ std::vector<std::string> describe_output(const raft::ready& out, const node_name
   }
   for (const raft::notice& n : out.notices) {
     lines.push_back(
-        fmt::format("notice: {}{}{}", name_of(n.kind), n.detail.empty() ? "" : ": ", n.detail));
+        fmt::format("notice: {}{}{}", notice_name(n.kind), n.detail.empty() ? "" : ": ", n.detail));
   }
   return lines;
 }

@@ -10,6 +10,3 @@ cairn_require_all_tests_registered()
 # On this one file, so that the objects of all others are the same in every checkout (ccache).
 set_source_files_properties(command_test.cpp PROPERTIES
   COMPILE_DEFINITIONS CAIRN_BIN_DIR="${PROJECT_BINARY_DIR}/bin")
-
-# Its files use the same names for different things.
-set_target_properties(cli_tests PROPERTIES UNITY_BUILD OFF)

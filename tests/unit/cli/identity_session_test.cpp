@@ -40,8 +40,8 @@ std::vector<std::string> numbers(std::uint64_t first, std::uint64_t end) {
 }
 
 // One run of the command over the lines, in batches of ten.
-append_outcome run(const fake_node& node, const std::vector<std::string>& lines,
-                   const identity_settings& settings) {
+append_outcome run_session(const fake_node& node, const std::vector<std::string>& lines,
+                           const identity_settings& settings) {
   const testing::temporary_directory directory;
   const auto path = directory.path() + "/lines";
   {
@@ -73,7 +73,7 @@ TEST_CASE("identity session: a producer's lines are stored once, whatever become
         append_fault::other_writer, append_fault::drop_after, append_fault::drop_after}) {
     node.add_fault(fault);
   }
-  const auto outcome = run(node, numbers(0, 95), of_producer("p"));
+  const auto outcome = run_session(node, numbers(0, 95), of_producer("p"));
   CHECK(outcome.code == exit_ok);
   CHECK(outcome.stored_count + outcome.found_count == 95);
   auto values = node.values();
@@ -83,9 +83,9 @@ TEST_CASE("identity session: a producer's lines are stored once, whatever become
 
 TEST_CASE("identity session: the same command again goes on where the first one ended") {
   fake_node node;
-  CHECK(run(node, numbers(0, 80), of_producer("p")).stored_count == 80);
+  CHECK(run_session(node, numbers(0, 80), of_producer("p")).stored_count == 80);
   const int before = node.append_count();
-  const auto again = run(node, numbers(0, 120), of_producer("p"));
+  const auto again = run_session(node, numbers(0, 120), of_producer("p"));
   CHECK(again.code == exit_ok);
   CHECK(again.found_count == 80);
   CHECK(again.stored_count == 40);
@@ -96,34 +96,34 @@ TEST_CASE("identity session: the same command again goes on where the first one 
 
 TEST_CASE("identity session: another input under a producer's name is refused") {
   fake_node node;
-  CHECK(run(node, numbers(0, 30), of_producer("p")).code == exit_ok);
-  const auto other = run(node, numbers(5, 60), of_producer("p"));
+  CHECK(run_session(node, numbers(0, 30), of_producer("p")).code == exit_ok);
+  const auto other = run_session(node, numbers(5, 60), of_producer("p"));
   CHECK(other.code == exit_failed);
   REQUIRE(other.failure.has_value());
   CHECK(other.failure->code == errc::key_reused);
   CHECK(other.failure->detail.find("lines 1 to 10 differ from what was first stored") !=
         std::string::npos);
   // Also when the first batches are forgotten.
-  CHECK(run(node, numbers(100, 200), of_producer("q")).code == exit_ok);
-  const auto late = run(node, numbers(101, 300), of_producer("q"));
+  CHECK(run_session(node, numbers(100, 200), of_producer("q")).code == exit_ok);
+  const auto late = run_session(node, numbers(101, 300), of_producer("q"));
   CHECK(late.failure.has_value());
   CHECK(late.failure->code == errc::key_reused);
   CHECK(node.values().size() == 130);
   // A new epoch begins another input.
-  CHECK(run(node, numbers(5, 60), of_producer("p", 1)).stored_count == 55);
+  CHECK(run_session(node, numbers(5, 60), of_producer("p", 1)).stored_count == 55);
 }
 
 TEST_CASE("identity session: a key stands for the whole input, which is stored once") {
   fake_node node;
   node.add_fault(append_fault::drop_after);
-  const auto first = run(node, numbers(0, 10), of_key("k"));
+  const auto first = run_session(node, numbers(0, 10), of_key("k"));
   CHECK(first.code == exit_ok);
   CHECK(first.found_count == 10);
   CHECK(first.first_offset == 0);
-  const auto again = run(node, numbers(0, 10), of_key("k"));
+  const auto again = run_session(node, numbers(0, 10), of_key("k"));
   CHECK(again.code == exit_ok);
   CHECK(again.found_count == 10);
-  const auto other = run(node, numbers(1, 10), of_key("k"));
+  const auto other = run_session(node, numbers(1, 10), of_key("k"));
   CHECK(other.failure.has_value());
   CHECK(other.failure->code == errc::key_reused);
   CHECK(node.values() == numbers(0, 10));
@@ -131,7 +131,7 @@ TEST_CASE("identity session: a key stands for the whole input, which is stored o
 
 TEST_CASE("identity session: a key with more than one append can hold is refused first") {
   fake_node node;
-  const auto outcome = run(node, numbers(0, 11), of_key("k"));
+  const auto outcome = run_session(node, numbers(0, 11), of_key("k"));
   CHECK(outcome.code == exit_failed);
   CHECK(outcome.failure.has_value());
   CHECK(outcome.failure->code == errc::too_large);
@@ -144,11 +144,11 @@ TEST_CASE("identity session: what stays unanswered is called unknown, and is set
     node.add_fault(append_fault::drop_after);
   auto settings = of_producer("p");
   settings.retry_s = 0;
-  const auto cut = run(node, numbers(0, 30), settings);
+  const auto cut = run_session(node, numbers(0, 30), settings);
   CHECK(cut.code == exit_unknown);
   CHECK(cut.unknown_count == 10);
   CHECK(cut.next_line == 1);
-  CHECK(run(node, numbers(0, 30), of_producer("p")).code == exit_ok);
+  CHECK(run_session(node, numbers(0, 30), of_producer("p")).code == exit_ok);
   CHECK(node.values() == numbers(0, 30));
 }
 

@@ -53,7 +53,7 @@ configuration of_three() {
   return config;
 }
 
-bool says(const error& what, std::string_view text) {
+bool mentions(const error& what, std::string_view text) {
   return what.detail.find(text) != std::string::npos;
 }
 
@@ -120,7 +120,7 @@ TEST_CASE("roster: a wiped node under its old id is refused, with what to do") {
   const auto refused = admit(of_three(), node("n2", "another-disk"), "");
   REQUIRE_FALSE(refused.ok());
   CHECK(refused.code() == errc::already_exists);
-  CHECK(says(refused.error(), "cairn cluster remove n2"));
+  CHECK(mentions(refused.error(), "cairn cluster remove n2"));
 }
 
 TEST_CASE("roster: data of another cluster, a copied directory and a false number are refused") {
@@ -129,10 +129,10 @@ TEST_CASE("roster: data of another cluster, a copied directory and a false numbe
   stranger.number = 1;
   const auto other = admit(config, stranger, "another-cluster");
   CHECK(other.code() == errc::already_exists);
-  CHECK(says(other.error(), "another-cluster"));
+  CHECK(mentions(other.error(), "another-cluster"));
   const auto copy = admit(config, node("n9", "data-n2"), "");
   CHECK(copy.code() == errc::already_exists);
-  CHECK(says(copy.error(), "copy of that of node n2"));
+  CHECK(mentions(copy.error(), "copy of that of node n2"));
   auto liar = node("n2");
   liar.number = 3;
   CHECK(admit(config, liar, k_cluster).code() == errc::already_exists);
@@ -157,7 +157,7 @@ TEST_CASE(
   back.number = 2;
   const auto refused = admit(config, back, k_cluster);
   CHECK(refused.code() == errc::not_found);
-  CHECK(says(refused.error(), "removed"));
+  CHECK(mentions(refused.error(), "removed"));
   CHECK(admit(config, node("n2"), "").code() == errc::not_found);  // its meta.toml was lost
   const auto fresh = admit(config, node("n2", "new-disk"), "");
   REQUIRE(fresh.ok());
@@ -172,7 +172,7 @@ TEST_CASE("roster: nobody unknown and not the last voter can be removed") {
   CHECK(removal(config, "n7").code() == errc::not_found);
   const auto last = removal(joined(config, node("n2")), "n1");
   CHECK(last.code() == errc::invalid_argument);
-  CHECK(says(last.error(), "last voter"));
+  CHECK(mentions(last.error(), "last voter"));
 }
 
 TEST_CASE("roster: a full cluster lets nobody in") {

@@ -20,6 +20,3 @@ cairn_test(http_tests
 add_subdirectory(peer)
 
 cairn_require_all_tests_registered()
-
-# Its files use the same names for different things.
-set_target_properties(gateway_tests PROPERTIES UNITY_BUILD OFF)

@@ -42,10 +42,6 @@ std::string post(std::string_view lines, std::string_view body) {
                      k_records, lines, body);
 }
 
-std::string get(std::string_view target, std::string_view lines = {}) {
-  return fmt::format("GET {} HTTP/1.1\r\nHost: t\r\n{}\r\n", target, lines);
-}
-
 TEST_CASE("gateway: ambiguous lengths and codings are refused and end the connection [1-6]") {
   gateway_fixture f;
   const std::vector<bad_case> cases{

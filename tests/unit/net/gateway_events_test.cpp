@@ -16,10 +16,6 @@ using net::inspect_answer;
 
 constexpr std::uint64_t k_boot = 0x1f;
 
-std::string get(std::string_view target, std::string_view lines = {}) {
-  return fmt::format("GET {} HTTP/1.1\r\nHost: t\r\n{}\r\n", target, lines);
-}
-
 v1::Event event(std::uint64_t id, const std::string& kind, const std::string& text) {
   v1::Event out;
   out.set_id(id);

@@ -5,6 +5,7 @@
 #include "tests/support/fake_backend.hpp"
 #include "tests/support/raw_http.hpp"
 
+#include <fmt/format.h>
 #include <memory>
 #include <prometheus/registry.h>
 #include <string>
@@ -50,5 +51,9 @@ struct gateway_fixture {
 
 inline constexpr std::string_view k_events = "Accept: text/event-stream\r\n";
 inline constexpr std::string_view k_records = "/v1/streams/default/records";
+
+inline std::string get(std::string_view target, std::string_view lines = {}) {
+  return fmt::format("GET {} HTTP/1.1\r\nHost: t\r\n{}\r\n", target, lines);
+}
 
 }  // namespace cairn::test

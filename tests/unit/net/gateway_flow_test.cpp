@@ -12,7 +12,7 @@ namespace {
 
 using std::chrono::milliseconds;
 
-std::string post(std::string_view body, std::string_view lines = {}) {
+std::string append_request(std::string_view body, std::string_view lines = {}) {
   return fmt::format(
       "POST {} HTTP/1.1\r\nHost: t\r\nContent-Type: text/plain\r\nContent-Length: {}\r\n"
       "{}\r\n{}",
@@ -24,7 +24,7 @@ TEST_CASE("gateway: 1,000 pipelined requests are answered in order [22]") {
   raw_client client = f.connect();
   std::string all;
   for (int i = 0; i < 1000; ++i)
-    all += post(fmt::format("v{}", i));
+    all += append_request(fmt::format("v{}", i));
   auto sending = std::async(std::launch::async, [&] { return client.send(all); });
   for (int i = 0; i < 1000; ++i) {
     const auto answer = client.receive();
@@ -61,7 +61,7 @@ TEST_CASE("gateway: reading pauses at max_pipelined and goes on") {
   raw_client client = f.connect();
   std::string all;
   for (int i = 0; i < 50; ++i)
-    all += post("x");
+    all += append_request("x");
   client.send(all);
   REQUIRE(f.node.wait_for_held(4));
   CHECK(f.is_alive());  // a round of the loop later there are still no more
@@ -213,7 +213,7 @@ TEST_CASE("gateway: a client may end its side before the answer comes") {
   gateway_fixture f;
   f.node.hold();
   raw_client client = f.connect();
-  client.send(post("x"));
+  client.send(append_request("x"));
   client.end_sending();
   REQUIRE(f.node.wait_for_held(1));
   f.node.release_all();
@@ -286,7 +286,7 @@ TEST_CASE("gateway: HTTP/1.0 gets its answer and the connection closes unless it
 TEST_CASE("gateway: Connection: close is honoured and what comes behind is not carried out") {
   gateway_fixture f;
   raw_client client = f.connect();
-  client.send(post("a", "Connection: close\r\n") + post("b"));
+  client.send(append_request("a", "Connection: close\r\n") + append_request("b"));
   CHECK(client.receive().header("connection") == "close");
   CHECK(client.is_closed());
   CHECK(f.is_alive());
@@ -318,7 +318,7 @@ TEST_CASE("gateway: large bodies arrive whole, with a length and in chunks") {
 TEST_CASE("gateway: a request may come in any pieces") {
   gateway_fixture f;
   raw_client client = f.connect();
-  const std::string request = "\r\n" + post("hello");
+  const std::string request = "\r\n" + append_request("hello");
   for (const char c : request)
     client.send(std::string_view(&c, 1));
   CHECK(client.receive().status == 201);
@@ -331,7 +331,7 @@ TEST_CASE("gateway: stopping closes idle connections and lets running requests f
   CHECK(idle.get("/livez").status == 200);
   raw_client busy = f.connect();
   f.node.hold();
-  busy.send(post("x"));
+  busy.send(append_request("x"));
   REQUIRE(f.node.wait_for_held(1));
   auto stopping = std::async(std::launch::async, [&] { f.server->stop(std::chrono::seconds(20)); });
   CHECK(idle.is_closed());
@@ -347,7 +347,7 @@ TEST_CASE("gateway: stopping does not wait longer than its deadline") {
   gateway_fixture f;
   f.node.hold();
   raw_client busy = f.connect();
-  busy.send(post("x"));
+  busy.send(append_request("x"));
   REQUIRE(f.node.wait_for_held(1));
   f.server->stop(milliseconds(20));
   CHECK(busy.is_closed());

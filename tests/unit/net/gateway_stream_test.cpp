@@ -10,10 +10,6 @@ namespace {
 
 using std::chrono::milliseconds;
 
-std::string get(std::string_view target, std::string_view lines = {}) {
-  return fmt::format("GET {} HTTP/1.1\r\nHost: t\r\n{}\r\n", target, lines);
-}
-
 std::string event(int offset, std::string_view value) {
   return fmt::format(
       "id: {0}\ndata: {{\"offset\":{0},\"timestamp\":\"2023-11-14T22:13:20.{0:03}Z\","

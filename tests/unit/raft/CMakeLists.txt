@@ -26,6 +26,3 @@ target_compile_definitions(raft_script_tests PRIVATE
   CAIRN_RAFT_SCRIPTS="${PROJECT_SOURCE_DIR}/tests/data/raft")
 
 cairn_require_all_tests_registered()
-
-# Its files use the same names for different things, and include little: each is compiled by itself.
-set_target_properties(raft_tests PROPERTIES UNITY_BUILD OFF)

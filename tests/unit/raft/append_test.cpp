@@ -10,12 +10,6 @@ using testing::config_of;
 using testing::nodes;
 using testing::raft_node;
 
-configuration three() {
-  configuration c;
-  c.voters = nodes({1, 2, 3});
-  return c;
-}
-
 // Entries of one record each in a log that begins with entry 1 at offset 0.
 append_request append(std::uint64_t prev_index, std::uint64_t prev_term,
                       const std::vector<std::uint64_t>& terms, std::uint64_t commit = 0) {

@@ -14,12 +14,6 @@ using testing::nodes;
 using testing::raft_group;
 using testing::raft_node;
 
-configuration three() {
-  configuration c;
-  c.voters = nodes({1, 2, 3});
-  return c;
-}
-
 vote_request asking(std::uint64_t index, std::uint64_t term, bool pre = false) {
   return {{log_index(index), term_id(term)}, pre, false};
 }

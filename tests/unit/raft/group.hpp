@@ -232,3 +232,13 @@ private:
 }
 
 }  // namespace cairn::testing
+
+namespace cairn::raft {
+
+inline configuration three() {
+  configuration c;
+  c.voters = testing::nodes({1, 2, 3});
+  return c;
+}
+
+}  // namespace cairn::raft

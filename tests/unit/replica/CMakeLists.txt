@@ -15,6 +15,3 @@ cairn_test(repair_tests
   DEPS cairn::replica cairn::sim_env LABELS unit)
 
 cairn_require_all_tests_registered()
-
-# Its files use the same names for different things.
-set_target_properties(replica_tests PROPERTIES UNITY_BUILD OFF)

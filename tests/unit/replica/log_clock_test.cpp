@@ -14,7 +14,7 @@ const raft::node_id k_self{1};
 const raft::node_id k_second{2};
 const raft::node_id k_third{3};
 
-raft::configuration group_of(std::size_t voters) {
+raft::configuration voters_up_to(std::size_t voters) {
   raft::configuration config;
   for (std::size_t i = 1; i <= voters; ++i)
     config.voters.push_back(raft::node_id(i));
@@ -24,7 +24,7 @@ raft::configuration group_of(std::size_t voters) {
 // True time passes for all nodes alike; each has its own error.
 struct clocks {
   clocks(std::size_t voters, unix_ms newest_ms)
-      : members(group_of(voters)), log(k_self, newest_ms) {
+      : members(voters_up_to(voters)), log(k_self, newest_ms) {
     pass(0);
   }
 

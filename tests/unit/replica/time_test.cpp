@@ -7,7 +7,7 @@ using namespace cairn::testing;
 
 namespace {
 
-constexpr unix_ms k_year = 365LL * 24 * 3'600'000;
+constexpr unix_ms k_year_ms = 365LL * 24 * 3'600'000;
 
 std::size_t decisions_in(const replica_host& host) {
   std::size_t found = 0;
@@ -23,7 +23,7 @@ std::size_t decisions_in(const replica_host& host) {
 TEST_CASE("time: a leader whose clock is a year ahead stamps the time of the others") {
   replica_group group(3);
   replica_host& leader = group.elect();
-  leader.clock_error_ms = k_year;
+  leader.clock_error_ms = k_year_ms;
   group.tick(100);
   leader.it.append(1, {item_of(1)});
   group.deliver();

@@ -3,7 +3,6 @@ cairn_test(storage_env_tests
     posix_env_test.cpp
     segmented_log_test.cpp
     verify_test.cpp
-    sim_env_faults_test.cpp
     sim_env_test.cpp
   DEPS cairn::storage cairn::sim_env SANITIZE address LABELS unit)
 
@@ -37,9 +36,3 @@ cairn_require_all_tests_registered()
 # On this one file, so that the objects of all others are the same in every checkout (ccache).
 set_source_files_properties(log_scale_test.cpp PROPERTIES
   COMPILE_DEFINITIONS CAIRN_TEST_DATA_DIR="${PROJECT_SOURCE_DIR}/tests/data")
-
-# Its files use the same names for different things, and include little: each is compiled by itself.
-set_target_properties(storage_env_tests PROPERTIES UNITY_BUILD OFF)
-
-# Its files use the same names for different things.
-set_target_properties(storage_log_tests PROPERTIES UNITY_BUILD OFF)

@@ -13,7 +13,7 @@ using storage::segmented_log;
 
 namespace {
 
-result<std::unique_ptr<segmented_log>> open_log(sim_env& env) {
+result<std::unique_ptr<segmented_log>> open_cut_log(sim_env& env) {
   storage::log_config config = small_config();
   config.segment_bytes = 64 * 1024;
   config.publish_on_open = false;
@@ -24,7 +24,7 @@ result<std::unique_ptr<segmented_log>> open_log(sim_env& env) {
 // Each entry is synced, so each says of all before it that they were durable.
 std::unique_ptr<segmented_log> log_of_twenty(sim_env& env) {
   REQUIRE(env.make_directories("/log").ok());
-  auto log = open_log(env);
+  auto log = open_cut_log(env);
   REQUIRE(log.ok());
   for (std::uint64_t i = 1; i <= 20; ++i) {
     storage::frame_input frame;
@@ -39,7 +39,7 @@ std::unique_ptr<segmented_log> log_of_twenty(sim_env& env) {
 }
 
 void must_open(sim_env& env, std::uint64_t seed) {
-  const auto log = open_log(env);
+  const auto log = open_cut_log(env);
   REQUIRE_MESSAGE(log.ok(), fmt::format("seed {}: {}", seed, log.ok() ? "" : log.error().detail));
   CHECK((*log)->next_index() >= log_index(5));
   CHECK((*log)->next_index() <= log_index(21));

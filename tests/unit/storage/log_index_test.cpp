@@ -27,13 +27,13 @@ std::vector<index_entry> some_entries(std::size_t count, sim_random& random) {
   return entries;
 }
 
-byte_span bytes_of(const std::vector<index_entry>& entries) {
+byte_span index_bytes_of(const std::vector<index_entry>& entries) {
   return std::as_bytes(std::span(entries));
 }
 
 /// Three sealed segments and an active one, everything published and read once.
-struct open_log {
-  open_log() : h(env, small_config(), 3) {
+struct indexed_log {
+  indexed_log() : h(env, small_config(), 3) {
     REQUIRE(h.open());
     for (int i = 0; i < 3; ++i) {
       REQUIRE(h.append(6, 300));
@@ -60,7 +60,7 @@ TEST_CASE("index: a search in a file answers as one in memory does") {
     CAPTURE(count);
     sim_env env(1);
     const auto entries = some_entries(count, random);
-    env.put_file("/index", bytes_of(entries));
+    env.put_file("/index", index_bytes_of(entries));
     const auto file = sealed_index::open(env, "/index", count);
     REQUIRE(file.ok());
     for (const std::uint64_t shown : {count, count / 2, std::size_t{0}}) {
@@ -92,7 +92,7 @@ TEST_CASE("index: a search that cannot read its file says so, and waits for no d
   sim_random random(1);
   sim_env env(1);
   const auto entries = some_entries(1000, random);
-  env.put_file("/index", bytes_of(entries));
+  env.put_file("/index", index_bytes_of(entries));
   const auto file = sealed_index::open(env, "/index", entries.size());
   REQUIRE(file.ok());
   env.set_reads_cached(false);
@@ -109,7 +109,7 @@ TEST_CASE("index: a search that cannot read its file says so, and waits for no d
 }
 
 TEST_CASE("index: that of a sealed segment is never mapped") {
-  open_log log;
+  indexed_log log;
   REQUIRE(log.h.close());
   REQUIRE(log.h.open());
   log.env.fail(sim_op::map, 1, errc::io_error, ".index");
@@ -132,7 +132,7 @@ TEST_CASE("index: whatever happens to it under an open log, reads go on and it i
   };
   for (std::size_t i = 0; i < damages.size(); ++i) {
     CAPTURE(i);
-    open_log log;
+    indexed_log log;
     std::vector<std::vector<std::byte>> before;
     for (const auto& path : log.indexes) {
       before.push_back(log.env.bytes(path));

@@ -15,7 +15,7 @@ using storage::segmented_log;
 namespace {
 
 /// As a replica opens it.
-std::unique_ptr<segmented_log> open_log(storage::env& env) {
+std::unique_ptr<segmented_log> open_shown_log(storage::env& env) {
   auto config = small_config();
   config.publish_on_open = false;
   storage::recovery_report report;
@@ -25,7 +25,7 @@ std::unique_ptr<segmented_log> open_log(storage::env& env) {
 }
 
 /// One record each, three in a segment. Durable on return.
-void append(segmented_log& log, std::size_t count) {
+void append_entries(segmented_log& log, std::size_t count) {
   for (std::size_t i = 0; i < count; ++i) {
     storage::frame_input frame;
     frame.term = term_id(1);
@@ -57,19 +57,19 @@ TEST_CASE("shown: a killed replica shows what it has shown, wherever in the log 
   for (std::uint64_t last = 0; last <= 10; ++last) {
     CAPTURE(last);
     sim_env env(1);
-    auto log = open_log(env);
-    append(*log, 10);
+    auto log = open_shown_log(env);
+    append_entries(*log, 10);
     if (last > 0) publish(*log, last);
     log.reset();
     env.kill();
-    log = open_log(env);
+    log = open_shown_log(env);
     check_shown(*log, last);
     if (last < 10) publish(*log, last + 1);
-    append(*log, 3);
+    append_entries(*log, 3);
     publish(*log, 12);
     log.reset();
     env.kill();
-    check_shown(*open_log(env), 12);
+    check_shown(*open_shown_log(env), 12);
   }
 }
 
@@ -78,14 +78,14 @@ TEST_CASE("shown: after a power cut a replica shows what it has shown, or less")
   for (std::uint64_t seed = 1; seed <= 50; ++seed) {
     CAPTURE(seed);
     sim_env env(seed);
-    auto log = open_log(env);
-    append(*log, 4);
+    auto log = open_shown_log(env);
+    append_entries(*log, 4);
     publish(*log, 3);
-    append(*log, 4);
+    append_entries(*log, 4);
     publish(*log, 6);
     log.reset();
     env.crash();
-    log = open_log(env);
+    log = open_shown_log(env);
     const auto shown = log->publisher().published().value();
     CHECK((shown == 0 || shown == 3 || shown == 6));
     check_shown(*log, shown);
@@ -96,20 +96,20 @@ TEST_CASE("shown: after a power cut a replica shows what it has shown, or less")
 
 TEST_CASE("shown: a graceful end changes nothing about it") {
   sim_env env(1);
-  auto log = open_log(env);
-  append(*log, 5);
+  auto log = open_shown_log(env);
+  append_entries(*log, 5);
   publish(*log, 4);
   REQUIRE(log->close().ok());
   log.reset();
   env.crash();  // close() makes the page durable
-  check_shown(*open_log(env), 4);
+  check_shown(*open_shown_log(env), 4);
 }
 
 TEST_CASE(
     "shown: a log that has lost its end shows what is left, and not what comes in its place") {
   sim_env env(1);
-  auto log = open_log(env);
-  append(*log, 5);
+  auto log = open_shown_log(env);
+  append_entries(*log, 5);
   publish(*log, 5);
   log.reset();
   {
@@ -117,18 +117,18 @@ TEST_CASE(
     REQUIRE(mark.ok());
     (*mark)->set_published(log_index(9));  // as if four more had been there
   }
-  log = open_log(env);
+  log = open_shown_log(env);
   check_shown(*log, 5);
-  append(*log, 4);
+  append_entries(*log, 4);
   log.reset();
   env.kill();
-  check_shown(*open_log(env), 5);
+  check_shown(*open_shown_log(env), 5);
 }
 
 TEST_CASE("shown: of a log that began anew, nothing of the old one") {
   sim_env env(1);
-  auto log = open_log(env);
-  append(*log, 5);
+  auto log = open_shown_log(env);
+  append_entries(*log, 5);
   publish(*log, 5);
   REQUIRE(log->install({.index = log_index(50),
                         .term = term_id(4),
@@ -138,19 +138,19 @@ TEST_CASE("shown: of a log that began anew, nothing of the old one") {
               .ok());
   log.reset();
   env.kill();
-  log = open_log(env);
+  log = open_shown_log(env);
   CHECK(log->publisher().published() == log_index(50));
   CHECK(log->reader()->end_offset() == record_offset(70));
 }
 
 TEST_CASE("shown: a publisher that outlives its log remembers nothing") {
   sim_env env(1);
-  auto log = open_log(env);
-  append(*log, 5);
+  auto log = open_shown_log(env);
+  append_entries(*log, 5);
   publish(*log, 2);
   const auto publisher = log->publisher();
   log.reset();
   static_cast<void>(publisher.publish(log_index(5)));
   env.kill();
-  check_shown(*open_log(env), 2);
+  check_shown(*open_shown_log(env), 2);
 }

@@ -17,7 +17,7 @@ namespace {
 
 constexpr int k_seeds = 200;
 
-status write(file& to, std::string_view text, std::uint64_t position) {
+status write_text(file& to, std::string_view text, std::uint64_t position) {
   const std::array pieces{as_byte_span(text)};
   return to.pwrite(pieces, position);
 }
@@ -26,7 +26,7 @@ std::string text_of(const std::vector<std::byte>& bytes) {
   return std::string(as_text(bytes));
 }
 
-std::string read(file& from, std::uint64_t position, std::size_t size) {
+std::string read_text(file& from, std::uint64_t position, std::size_t size) {
   std::string text(size, '?');
   const auto got = from.pread(std::as_writable_bytes(std::span(text)), position);
   REQUIRE(got.ok());
@@ -43,7 +43,7 @@ std::unique_ptr<file> must_open(sim_env& env, const std::string& path, open_mode
 /// A file that survives, with `text` in it.
 std::unique_ptr<file> durable_file(sim_env& env, const std::string& path, std::string_view text) {
   auto f = must_open(env, path, open_mode::create);
-  REQUIRE(write(*f, text, 0).ok());
+  REQUIRE(write_text(*f, text, 0).ok());
   REQUIRE(f->sync_data().ok());
   REQUIRE(env.sync_directory("/").ok());
   return f;
@@ -54,15 +54,15 @@ std::unique_ptr<file> durable_file(sim_env& env, const std::string& path, std::s
 TEST_CASE("sim env: what was written is read back, and a read stops at the end of the file") {
   sim_env env;
   auto f = must_open(env, "/a", open_mode::create);
-  REQUIRE(write(*f, "hello world", 0).ok());
-  REQUIRE(write(*f, "!", 10000).ok());
+  REQUIRE(write_text(*f, "hello world", 0).ok());
+  REQUIRE(write_text(*f, "!", 10000).ok());
   CHECK(*f->size_bytes() == 10001);
-  CHECK(read(*f, 6, 5) == "world");
-  CHECK(read(*f, 9999, 10) == std::string("\0!", 2));
-  CHECK(read(*f, 10001, 10).empty());
+  CHECK(read_text(*f, 6, 5) == "world");
+  CHECK(read_text(*f, 9999, 10) == std::string("\0!", 2));
+  CHECK(read_text(*f, 10001, 10).empty());
   CHECK(env.open("/b", open_mode::read).code() == errc::not_found);
   CHECK(env.open("/no/b", open_mode::create).code() == errc::io_error);
-  CHECK(write(*must_open(env, "/a", open_mode::read), "x", 0).code() == errc::io_error);
+  CHECK(write_text(*must_open(env, "/a", open_mode::read), "x", 0).code() == errc::io_error);
   CHECK(*must_open(env, "/a", open_mode::create)->size_bytes() == 0);
 }
 
@@ -70,9 +70,9 @@ TEST_CASE("sim env: positions beyond 4 GiB cost no memory") {
   sim_env env;
   auto f = must_open(env, "/a", open_mode::create);
   const std::uint64_t far = (std::uint64_t{5} << 30U) + 7;
-  REQUIRE(write(*f, "far", far).ok());
+  REQUIRE(write_text(*f, "far", far).ok());
   CHECK(*f->size_bytes() == far + 3);
-  CHECK(read(*f, far - 2, 10) == std::string("\0\0far", 5));
+  CHECK(read_text(*f, far - 2, 10) == std::string("\0\0far", 5));
   CHECK(env.used_bytes() == k_sim_page_bytes);
 }
 
@@ -91,8 +91,8 @@ TEST_CASE("sim env: an unsynced write survives by sector, in any order") {
   for (int seed = 0; seed < k_seeds; ++seed) {
     sim_env env(static_cast<std::uint64_t>(seed));
     auto f = durable_file(env, "/a", std::string(4 * k_sim_sector_bytes, '.'));
-    REQUIRE(write(*f, std::string(2 * k_sim_sector_bytes, '1'), 0).ok());
-    REQUIRE(write(*f, std::string(2 * k_sim_sector_bytes, '2'), 2 * k_sim_sector_bytes).ok());
+    REQUIRE(write_text(*f, std::string(2 * k_sim_sector_bytes, '1'), 0).ok());
+    REQUIRE(write_text(*f, std::string(2 * k_sim_sector_bytes, '2'), 2 * k_sim_sector_bytes).ok());
     env.crash();
     const auto after = text_of(env.bytes("/a"));
     REQUIRE(after.size() == 4 * k_sim_sector_bytes);
@@ -116,8 +116,8 @@ TEST_CASE("sim env: a sector written twice holds the old, the first or the secon
   for (int seed = 0; seed < k_seeds; ++seed) {
     sim_env env(static_cast<std::uint64_t>(seed));
     auto f = durable_file(env, "/a", "...");
-    REQUIRE(write(*f, "111", 0).ok());
-    REQUIRE(write(*f, "2", 1).ok());
+    REQUIRE(write_text(*f, "111", 0).ok());
+    REQUIRE(write_text(*f, "2", 1).ok());
     env.crash();
     const auto after = text_of(env.bytes("/a"));
     // The second write without the first is impossible: they are in one sector of one page.
@@ -133,7 +133,7 @@ TEST_CASE("sim env: a change of size can survive without its data, and data with
   for (int seed = 0; seed < k_seeds; ++seed) {
     sim_env env(static_cast<std::uint64_t>(seed));
     auto f = durable_file(env, "/a", "abc");
-    REQUIRE(write(*f, std::string(2000, 'x'), 3).ok());
+    REQUIRE(write_text(*f, std::string(2000, 'x'), 3).ok());
     env.crash();
     const auto after = text_of(env.bytes("/a"));
     REQUIRE((after.size() == 3 || after.size() == 2003));
@@ -174,7 +174,7 @@ TEST_CASE("sim env: a name is durable after sync_directory only, whatever its fi
   for (int seed = 0; seed < k_seeds; ++seed) {
     sim_env env(static_cast<std::uint64_t>(seed));
     auto f = must_open(env, "/a", open_mode::create);
-    REQUIRE(write(*f, "text", 0).ok());
+    REQUIRE(write_text(*f, "text", 0).ok());
     REQUIRE(f->sync_data().ok());
     CHECK_FALSE(env.durable_bytes("/a").has_value());
     env.crash();
@@ -261,7 +261,7 @@ TEST_CASE("sim env: stores through a mapping survive by page unless synced") {
     bytes[0] = std::byte{'a'};
     bytes[k_sim_page_bytes - 1] = std::byte{'a'};
     bytes[k_sim_page_bytes] = std::byte{'b'};
-    CHECK(read(*f, 0, 1) == "a");
+    CHECK(read_text(*f, 0, 1) == "a");
     env.crash();
     bytes[1] = std::byte{'z'};  // the memory of a dead mapping is still there, for nobody
     const auto after = text_of(env.bytes("/a"));
@@ -285,7 +285,7 @@ TEST_CASE(
     REQUIRE(second.ok());
     (*mapped)->bytes()[7] = std::byte{'m'};
     CHECK((*second)->bytes()[7] == std::byte{'m'});
-    REQUIRE(write(*f, "w", 8).ok());
+    REQUIRE(write_text(*f, "w", 8).ok());
     CHECK((*mapped)->bytes()[8] == std::byte{'w'});
   }
   REQUIRE(f->sync_data().ok());
@@ -306,7 +306,7 @@ TEST_CASE("sim env: a file can be cut under a mapping, what is behind its end is
   REQUIRE(f->allocate(0, 300).ok());
   CHECK((*mapped)->bytes()[150] == std::byte{});
   (*mapped)->bytes()[150] = std::byte{'y'};
-  CHECK(read(*f, 149, 3) == std::string("\0y\0", 3));
+  CHECK(read_text(*f, 149, 3) == std::string("\0y\0", 3));
 }
 
 TEST_CASE("sim env: after a crash every open file, mapping and lock is dead") {
@@ -316,7 +316,7 @@ TEST_CASE("sim env: after a crash every open file, mapping and lock is dead") {
   REQUIRE(lock.ok());
   CHECK(env.lock_directory("/").code() == errc::locked);
   env.crash();
-  CHECK(write(*f, "x", 0).code() == errc::io_error);
+  CHECK(write_text(*f, "x", 0).code() == errc::io_error);
   CHECK(f->sync_data().code() == errc::io_error);
   CHECK(f->size_bytes().code() == errc::io_error);
   CHECK(f->truncate(0).code() == errc::io_error);
@@ -335,10 +335,10 @@ TEST_CASE("sim env: after a crash every open file, mapping and lock is dead") {
 TEST_CASE("sim env: a killed process loses nothing that it has written") {
   sim_env env;
   auto f = must_open(env, "/a", open_mode::create);
-  REQUIRE(write(*f, "text", 0).ok());
+  REQUIRE(write_text(*f, "text", 0).ok());
   env.kill();
   CHECK(text_of(env.bytes("/a")) == "text");
-  CHECK(write(*f, "x", 0).code() == errc::io_error);
+  CHECK(write_text(*f, "x", 0).code() == errc::io_error);
 }
 
 TEST_CASE("sim env: the same seed and calls give the same disk") {
@@ -349,7 +349,7 @@ TEST_CASE("sim env: the same seed and calls give the same disk") {
     for (int round = 0; round < 5; ++round) {
       for (const std::string name : {"/a", "/b", "/c"}) {
         auto f = must_open(env, name, open_mode::create);
-        REQUIRE(write(*f, std::string(random.below(5000), 'x'), random.below(3000)).ok());
+        REQUIRE(write_text(*f, std::string(random.below(5000), 'x'), random.below(3000)).ok());
         if (random.coin()) REQUIRE(f->sync_data().ok());
         if (random.coin()) REQUIRE(env.sync_directory("/").ok());
       }
@@ -367,14 +367,14 @@ TEST_CASE("sim env: the same seed and calls give the same disk") {
 TEST_CASE("sim env: a clone of the crashed disk leaves the original alone") {
   sim_env env;
   auto f = durable_file(env, "/a", "old");
-  REQUIRE(write(*f, "new", 0).ok());
+  REQUIRE(write_text(*f, "new", 0).ok());
   auto kept = env.clone_crashed(7, crash_keep::all);
   auto lost = env.clone_durable();
   CHECK(text_of(kept->bytes("/a")) == "new");
   CHECK(text_of(lost->bytes("/a")) == "old");
   CHECK(text_of(*env.durable_bytes("/a")) == "old");
-  REQUIRE(write(*must_open(*lost, "/a", open_mode::read_write), "xxx", 0).ok());
-  CHECK(read(*f, 0, 3) == "new");
+  REQUIRE(write_text(*must_open(*lost, "/a", open_mode::read_write), "xxx", 0).ok());
+  CHECK(read_text(*f, 0, 3) == "new");
   REQUIRE(f->sync_data().ok());
   CHECK(text_of(*env.durable_bytes("/a")) == "new");
   CHECK(text_of(kept->bytes("/a")) == "new");
@@ -383,7 +383,7 @@ TEST_CASE("sim env: a clone of the crashed disk leaves the original alone") {
 TEST_CASE("sim env: readers on other threads see whole writes") {
   sim_env env;
   auto f = must_open(env, "/a", open_mode::create);
-  REQUIRE(write(*f, std::string(5000, 'a'), 0).ok());
+  REQUIRE(write_text(*f, std::string(5000, 'a'), 0).ok());
   bool torn = false;
   std::thread reader([&] {
     for (int i = 0; i < 200; ++i) {
@@ -393,7 +393,7 @@ TEST_CASE("sim env: readers on other threads see whole writes") {
     }
   });
   for (int i = 0; i < 200; ++i)
-    CHECK(write(*f, std::string(5000, static_cast<char>('a' + i % 26)), 0).ok());
+    CHECK(write_text(*f, std::string(5000, static_cast<char>('a' + i % 26)), 0).ok());
   reader.join();
   CHECK_FALSE(torn);
 }

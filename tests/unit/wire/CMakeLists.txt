@@ -3,6 +3,3 @@ cairn_test(wire_tests
   DEPS cairn::wire rapidcheck LABELS unit)
 
 cairn_require_all_tests_registered()
-
-# Its files use the same names for different things, and include little: each is compiled by itself.
-set_target_properties(wire_tests PROPERTIES UNITY_BUILD OFF)

@@ -12,14 +12,6 @@ namespace {
 
 using testing::shown;
 
-shared_bytes bytes(std::string_view text) {
-  return shared_bytes::copy_of(as_byte_span(text));
-}
-
-bool says(const std::string& text, std::string_view part) {
-  return text.find(part) != std::string::npos;
-}
-
 template <class Spoil>
 std::string append_refusal(Spoil spoil) {
   v1::ForwardedAppends head;

@@ -14,10 +14,6 @@ namespace {
 
 using testing::shown;
 
-shared_bytes bytes(std::string_view text) {
-  return shared_bytes::copy_of(as_byte_span(text));
-}
-
 raft::message with_entries(std::size_t count, std::size_t payload_bytes) {
   raft::append_request append;
   append.prev = {log_index(9), term_id(2)};
@@ -46,10 +42,6 @@ std::string refusal(const v1::RaftBatch& head, std::string_view body = "aaaa") {
   REQUIRE_FALSE(batch.ok());
   CHECK(batch.code() == errc::invalid_argument);
   return batch.error().detail;
-}
-
-bool says(const std::string& text, std::string_view part) {
-  return text.find(part) != std::string::npos;
 }
 
 }  // namespace

@@ -1,16 +1,13 @@
 #include "actors/wire/repair_codec.hpp"
 
 #include "proto/cairn/v1/peer.pb.h"
+#include "tests/unit/wire/shown.hpp"
 
 #include <doctest/doctest.h>
 #include <string>
 
 namespace cairn::wire {
 namespace {
-
-shared_bytes bytes(std::string_view text) {
-  return shared_bytes::copy_of(as_byte_span(text));
-}
 
 raft::entry entry(std::uint64_t index, std::uint64_t term, std::string_view payload) {
   raft::entry e;

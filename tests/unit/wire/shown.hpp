@@ -114,3 +114,15 @@ inline std::string shown(const swim::message& m) {
 }
 
 }  // namespace cairn::testing
+
+namespace cairn::wire {
+
+inline shared_bytes bytes(std::string_view text) {
+  return shared_bytes::copy_of(as_byte_span(text));
+}
+
+inline bool says(const std::string& text, std::string_view part) {
+  return text.find(part) != std::string::npos;
+}
+
+}  // namespace cairn::wire

@@ -13,10 +13,6 @@ namespace {
 
 using testing::shown;
 
-shared_bytes bytes(std::string_view text) {
-  return shared_bytes::copy_of(as_byte_span(text));
-}
-
 template <class Spoil>
 std::string refusal(Spoil spoil) {
   v1::SwimMessage head;
@@ -31,10 +27,6 @@ std::string refusal(Spoil spoil) {
   REQUIRE_FALSE(m.ok());
   CHECK(m.code() == errc::invalid_argument);
   return m.error().detail;
-}
-
-bool says(const std::string& text, std::string_view part) {
-  return text.find(part) != std::string::npos;
 }
 
 }  // namespace
