@@ -1,6 +1,6 @@
 #pragma once
-// Everything that actors say to each other: plain structs of values, ids and immutable shared
-// bytes. type_ids.hpp declares them to CAF. Only peer_envelope crosses processes.
+// Messages between actors: plain structs of values, ids and immutable shared bytes. type_ids.hpp
+// declares them to CAF. Only peer_envelope crosses processes.
 //
 // Handles are dynamically typed (caf::actor), because a gateway port is an actor_companion and has
 // no behaviour that a typed handle could check. Who takes what:
@@ -13,9 +13,8 @@
 //                               load_entries -> loaded, attach_raft, ask_log, close_log,
 //                               apply_retention, trim_log
 //   RaftActor                   trim_wanted, log_trimmed, sessions_wanted, and the answers above;
-//                               read_barrier
-//   ->
-//                               barrier_answer, peer_envelope, link_changed, watch_raft,
+//                               read_barrier -> barrier_answer,
+//                               peer_envelope, link_changed, watch_raft,
 //                               change_members -> request_answer,
 //                               request_transfer -> request_answer, ask_raft -> raft_report,
 //                               ask_timeline -> entry_timeline
@@ -61,8 +60,8 @@ struct append_batch {
 
 // --- reads ---------------------------------------------------------------------------------------
 
-/// Asks for one log_advanced as soon as the committed end is beyond `beyond`. One request a port is
-/// kept; a later one replaces it.
+/// Asks for one log_advanced once the committed end passes `beyond`. Each port has one request; a
+/// later one replaces it.
 struct await_commit {
   caf::actor port;
   record_offset beyond;
@@ -74,9 +73,9 @@ struct log_advanced {
 
 /// Before a linearizable read: what is the end of the log? Answered with barrier_answer.
 struct read_barrier {
-  std::uint64_t deadline_ns = 0;  ///< env::monotonic_ns(); later it is not waited for a leader
+  std::uint64_t deadline_ns = 0;  ///< env::monotonic_ns(); ends the wait for a leader
 };
-/// A port's own alarm: the first of its waiting reads runs out of time.
+/// A port's timer for the earliest deadline of its waiting reads.
 struct wait_alarm {
   std::uint64_t generation = 0;
 };
@@ -140,7 +139,7 @@ struct chores_done {
 /// Roll by age, and see what has expired.
 struct apply_retention {};
 
-/// Carry out what waits. The RaftActor sends it to itself behind all that is in its mailbox.
+/// Process the pending work. The RaftActor queues this at the end of its own mailbox.
 struct flush_group {};
 
 /// A RaftActor's own clock.
@@ -157,26 +156,27 @@ struct log_closed {
 // --- between a RaftActor and the ClusterActor
 // -----------------------------------------------------
 
-/// Tell `who` how the group stands, now and after each change: raft_changed.
+/// Sends raft_changed to `who` now and after each change.
 struct watch_raft {
   caf::actor who;
 };
 
-/// Sent as soon as the core says so: a configuration is in force from the moment it is appended.
+/// Sent as soon as the core says so: a configuration is in effect from the moment it is appended.
 struct raft_changed {
   raft::leadership lead;
-  std::shared_ptr<const raft::configuration> members;  ///< in force; never null
+  std::shared_ptr<const raft::configuration> members;  ///< in effect; never null
 };
 
 /// Change the group, see raft::change_membership. Answered once the change is committed, or with
-/// unavailable (not the leader, a change is under way, a learner lags), invalid_argument,
-/// too_large: nothing was done; outcome_unknown: the lead was lost meanwhile.
+/// unavailable (not the leader, a change is in progress, a learner lags), invalid_argument,
+/// too_large: nothing was done; outcome_unknown: leadership was lost meanwhile.
 struct change_members {
   std::vector<raft::member_change> changes;
   shared_bytes context;
 };
 
-/// Hand the lead to `target`. Answered once it leads, or with unavailable, invalid_argument.
+/// Transfer leadership to `target`. Answered once it leads, or with unavailable or
+/// invalid_argument.
 struct request_transfer {
   raft::node_id target;
 };
@@ -190,7 +190,7 @@ struct raft_peer_report {
   log_index match;
   record_offset match_offset;  ///< everything below is on the peer's disk
   bool replicating = false;    ///< entries flow: the logs are known to agree up to `match`
-  bool active = false;         ///< heard of since the last quorum check
+  bool active = false;         ///< heard from since the last quorum check
   raft::send_state state = raft::send_state::probe;
   log_index next;  ///< is sent next
   std::uint64_t in_flight_bytes = 0;
@@ -201,10 +201,10 @@ struct raft_peer_report {
 struct raft_member_report {
   raft::node_id node;
   std::string name;  ///< node id; empty: not known
-  std::string role;  ///< voter, learner, outgoing (leaves with the change under way)
+  std::string role;  ///< voter, learner, outgoing (leaves with the change in progress)
   bool linked = false;
-  std::uint64_t last_contact_ms = k_unknown;  ///< ago: anything of this log's group
-  std::uint64_t stuck_ms = 0;  ///< nothing of what is on its way there in bulk has arrived since
+  std::uint64_t last_contact_ms = k_unknown;  ///< since its last message for this log
+  std::uint64_t stuck_ms = 0;                 ///< since the bulk lane last delivered pending data
 };
 
 /// Why there was an election, as this node saw it.
@@ -215,7 +215,7 @@ struct election_report {
   std::string leader;                    ///< who won, a node id; empty: nobody yet
   std::string previous;                  ///< who led before; empty: not known
   std::string candidate;                 ///< who asked for votes, as far as this node knows
-  std::uint64_t silence_ms = k_unknown;  ///< nothing had come from `previous` for so long
+  std::uint64_t silence_ms = k_unknown;  ///< since the last message from `previous`
   std::uint64_t attempts = 0;            ///< of this node
   std::string detail;                    ///< one sentence
 };
@@ -240,17 +240,17 @@ struct raft_report {
   bool quiesced = false;
   bool fenced = false;
 
-  // For people.
+  // For diagnostics.
   std::string node;             ///< this one; empty: its number has no name yet
   std::string leader;           ///< node id; empty: nobody is known
   std::string voted_for;        ///< likewise
   unix_ms since_ms = 0;         ///< in this role
   unix_ms leader_since_ms = 0;  ///< `leader` has led since then, as far as this node knows
   log_index first{};            ///< of the entries kept
-  log_index applied{};          ///< readers see what is before and in it
+  log_index applied{};          ///< last entry visible to readers
   record_offset applied_offset{};
   std::vector<raft_member_report> others{};   ///< all members but this node, ascending
-  std::uint64_t last_contact_ms = k_unknown;  ///< with the leader, ago; a follower's
+  std::uint64_t last_contact_ms = k_unknown;  ///< on a follower: since the leader's last message
   std::uint64_t election_timeout_ms = 0;      ///< as set; a wait is up to twice that
   std::uint64_t heartbeat_ms = 0;
   std::string fence_reason{};
@@ -267,7 +267,7 @@ struct raft_report {
 
 // --- the cluster ---------------------------------------------------------------------------------
 
-/// A change of members or of the lead, as clients ask for it.
+/// A client's request for a membership change or leadership transfer.
 struct change_cluster {
   enum class action : std::uint8_t { add_member, remove_member, move_leader };
   action what = action::add_member;

@@ -23,7 +23,7 @@ cairn_executable(peer_link_bench
 add_test(NAME peer_link_bench_smoke COMMAND peer_link_bench 50 8)
 set_tests_properties(peer_link_bench_smoke PROPERTIES LABELS bench TIMEOUT 120)
 
-# Questions as the console puts them, at a cluster that runs.
+# Latency of console queries on a running cluster.
 cairn_executable(inspect_bench
   SRCS inspect_latency.cpp
   DEPS cairn::console_link)

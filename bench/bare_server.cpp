@@ -1,6 +1,6 @@
-// bare_server: a Beast server on one thread that reads a request and answers a constant, the bar
-// that node_bench holds cairnd against. The answer has the status, headers and size of a receipt
-// for one record; nothing else of cairnd is in here.
+// bare_server: a Beast server on one thread that reads a request and answers a constant, as the
+// baseline for node_bench. The answer has the status, headers and size of a receipt for one record;
+// nothing else of cairnd is in here.
 
 #include <boost/asio.hpp>
 #include <boost/beast/core.hpp>

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A follower is stopped under full load and goes on: the leader's memory meanwhile, and how fast it catches up.
+"""Pauses a follower under full load. Measures the leader's memory during the pause, and the catch-up speed.
 
 usage: catch_up.py [--seconds S] [--work append|batch] [--bytes B] [--keep-loading] [--bin DIR] [--dir DIR]
 
@@ -64,10 +64,10 @@ def finished_load(process):
     said = process.communicate()[0]
     if process.returncode != 0:
         raise clusters.Trouble("the load generator failed")
-    figures = json.loads(said)
-    if figures["refusals"]:
-        say(f"  refused: {figures['refusals']}, the first: {figures['refusal'][:200]}")
-    return figures["records"] / figures["seconds"]
+    results = json.loads(said)
+    if results["refusals"]:
+        say(f"  refused: {results['refusals']}, the first: {results['refusal'][:200]}")
+    return results["records"] / results["seconds"]
 
 
 def measure(options, cluster):

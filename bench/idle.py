@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""What a cluster costs that nobody asks anything: share of a core, wake-ups and memory of each node.
+"""Measures an idle cluster: CPU use, wake-ups and memory of each node.
 
 usage: idle.py [--bin DIR] [--dir DIR] [--nodes N] [--seconds S] [--settle S]
 """

@@ -1,4 +1,4 @@
--- A request for wrk and its figures as one line that a program can read. Arguments: METHOD PATH TYPE FILE.
+-- A request for wrk and its results as one line that a program can read. Arguments: METHOD PATH TYPE FILE.
 -- A path with %d gets a new random number between LOW and HIGH, the fifth and sixth argument, for each request.
 
 local method, path, low, high
@@ -27,7 +27,7 @@ end
 function done(summary, latency, requests)
   local e = summary.errors
   io.write(string.format(
-    "FIGURES {\"requests\": %d, \"micros\": %d, \"bytes\": %d, \"p50_us\": %d, \"p99_us\": %d, \"errors\": %d}\n",
+    "RESULTS {\"requests\": %d, \"micros\": %d, \"bytes\": %d, \"p50_us\": %d, \"p99_us\": %d, \"errors\": %d}\n",
     summary.requests, summary.duration, summary.bytes, latency:percentile(50), latency:percentile(99),
     e.connect + e.read + e.write + e.status + e.timeout))
 end

@@ -111,11 +111,11 @@ def start_node(bin_dir, work):
 
 
 def load(server, connections, seconds, arguments):
-    """One run of wrk. Its figures, and the server's processor time for each request."""
+    """One run of wrk. Its metrics, and the server's processor time for each request."""
     for patience in (1, 4, 16):  # a machine so busy that not one answer came in time
-        figures = run_wrk(server, connections, seconds * patience, arguments)
-        if figures:
-            return figures
+        metrics = run_wrk(server, connections, seconds * patience, arguments)
+        if metrics:
+            return metrics
     server.die(f"answered nothing at {connections} connections")
 
 
@@ -126,17 +126,17 @@ def run_wrk(server, connections, seconds, arguments):
     before = server.cpu_seconds()
     ran = subprocess.run(command, capture_output=True, text=True, check=False)
     spent = server.cpu_seconds() - before
-    line = next((x for x in ran.stdout.splitlines() if x.startswith("FIGURES ")), None)
+    line = next((x for x in ran.stdout.splitlines() if x.startswith("RESULTS ")), None)
     if line is None:
-        server.die(f"under wrk gave no figures:\n{ran.stdout}{ran.stderr}")
-    figures = json.loads(line[len("FIGURES "):])
-    if not figures["requests"] and not figures["errors"]:
+        server.die(f"under wrk gave no metrics:\n{ran.stdout}{ran.stderr}")
+    metrics = json.loads(line[len("RESULTS "):])
+    if not metrics["requests"] and not metrics["errors"]:
         return None
-    if figures["errors"]:
-        server.die(f"at {connections} connections: {figures}")
-    figures["per_s"] = figures["requests"] / figures["micros"] * 1e6
-    figures["cpu_us"] = spent / figures["requests"] * 1e6
-    return figures
+    if metrics["errors"]:
+        server.die(f"at {connections} connections: {metrics}")
+    metrics["per_s"] = metrics["requests"] / metrics["micros"] * 1e6
+    metrics["cpu_us"] = spent / metrics["requests"] * 1e6
+    return metrics
 
 
 def fdatasync_samples_us(path, count):
@@ -283,7 +283,7 @@ def parse():
     parser.add_argument("--rounds", type=int, default=3, help="alternating rounds; medians are reported")
     parser.add_argument("--connections", default="1,16,64,256")
     parser.add_argument("--only", default="idle,single,bulk,read")
-    parser.add_argument("--json", type=Path, help="also write the figures to this file")
+    parser.add_argument("--json", type=Path, help="also write the metrics to this file")
     parser.add_argument("--smoke", action="store_true", help="a second each: proves that it runs, measures nothing")
     options = parser.parse_args()
     if options.smoke:
@@ -323,7 +323,7 @@ def main():
             for server in servers:
                 server.stop()
     if options.smoke:
-        print("smoke run: the figures mean nothing")
+        print("smoke run: the metrics mean nothing")
     results.print()
     if options.json:
         options.json.write_text(json.dumps(results.rows, indent=2) + "\n")

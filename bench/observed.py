@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""What it costs to be looked at: appends with a console's `top` and scrapes of /metrics, and without.
+"""Measures the cost of monitoring: appends with a console's `top` and scrapes of /metrics, and without.
 
 usage: observed.py [--rounds N] [--seconds S] [--bytes B] [--connections C] [--bin DIR] [--dir DIR]
 
@@ -94,9 +94,9 @@ def load(options, cluster, seconds):
     done = subprocess.run(load_command(options, cluster, seconds), stdout=subprocess.PIPE, text=True)
     if done.returncode != 0:
         raise clusters.Trouble("the load generator failed")
-    figures = json.loads(done.stdout)
+    results = json.loads(done.stdout)
     spent = sum(report.cpu_seconds(cluster.pids())) - before
-    return figures["records"] / figures["seconds"], spent / figures["records"] * 1e6
+    return results["records"] / results["seconds"], spent / results["records"] * 1e6
 
 
 def one(options, kind, normal, blind):

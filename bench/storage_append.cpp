@@ -27,7 +27,7 @@ public:
     must(file_->sync_data());
   }
 
-  /// Writes `piece` `stride_bytes` behind the one before, from the front again at the end.
+  /// Writes `piece` `stride_bytes` after the one before, from the front again at the end.
   void write(byte_span piece, std::uint64_t stride_bytes) {
     if (position_ + piece.size() > size_bytes_) position_ = 0;
     must(file_->pwrite({&piece, 1}, position_));

@@ -1,5 +1,5 @@
 #pragma once
-// The parts of storage_bench. Each measures one thing and adds its figures.
+// The parts of storage_bench. Each measures one thing and adds its results.
 
 #include "bench/support/results.hpp"
 #include "bench/support/scratch_dir.hpp"

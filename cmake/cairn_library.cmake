@@ -1,8 +1,8 @@
 # cairn_library(name SRCS a.cpp ... DEPS x ... [PCH <header> ...])
 #
-# PCH is for builds that compile file by file: joined files read their headers once as they are.
-# A static library cairn_<name> (alias cairn::<name>) whose DEPS are the whole truth: the link test takes
-# every object of it and must link with the declared dependencies alone.
+# PCH is for builds that compile file by file: unity builds already read each header once. A static library
+# cairn_<name> (alias cairn::<name>) whose DEPS must be complete: the link test takes every object of it and
+# must link with the declared dependencies alone.
 function(cairn_library name)
   cmake_parse_arguments(PARSE_ARGV 1 arg "" "" "SRCS;DEPS;PCH")
   add_library(cairn_${name} STATIC ${arg_SRCS})

@@ -4,7 +4,7 @@ target_compile_options(cairn_warnings INTERFACE
   -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wold-style-cast -Wnon-virtual-dtor
   -Woverloaded-virtual)
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
-  # g++ builds what is shipped; clang, which has other opinions, only the tests under a sanitizer. The
+  # g++ builds what is shipped; clang has different warnings and builds only the tests under a sanitizer. The
   # exceptions are false positives of g++ 12 through inlined standard containers.
   target_compile_options(cairn_warnings INTERFACE -Werror -Wno-error=maybe-uninitialized
     -Wno-error=stringop-overflow -Wno-error=array-bounds -Wno-error=restrict)

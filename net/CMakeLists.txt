@@ -11,7 +11,7 @@ add_subdirectory(client)
 add_subdirectory(peer)
 add_subdirectory(records)
 
-# openapi.json stands in the program, so that a node can answer with it wherever it runs.
+# openapi.json is embedded, so a node needs no file to serve it.
 set(openapi_source ${CMAKE_CURRENT_BINARY_DIR}/openapi_text.cpp)
 add_custom_command(
   OUTPUT ${openapi_source}

@@ -30,17 +30,17 @@ namespace cairn::net {
 
 using steady_time = std::chrono::steady_clock::time_point;
 
-/// Why a request was not answered as asked: a code to react to, a sentence that names the input,
-/// and the facts that a problem document carries. For appends `errc::outcome_unknown` means "may
-/// have happened", and sequence_too_old and producer_fenced leave open whether an earlier attempt
-/// has been stored; with every other code nothing was stored and nothing will be.
+/// Why a request failed: a code to react to, a sentence that names the input, and the facts that a
+/// problem document carries. For appends `errc::outcome_unknown` means "may have happened", and
+/// sequence_too_old and producer_fenced leave open whether an earlier attempt has been stored; with
+/// every other code nothing was stored and nothing will be.
 struct failure {
   errc code = errc::internal;
   std::string detail{};
   std::optional<log_range> bounds{};
   std::string leader{};                         ///< node id, empty when unknown or of no matter
   std::uint32_t retry_after_ms = 0;             ///< 0: no hint
-  std::optional<std::uint64_t> expected_seq{};  ///< of a producer: the number that would be taken
+  std::optional<std::uint64_t> expected_seq{};  ///< the producer's expected sequence number
 };
 
 /// A value or why there is none.
@@ -53,7 +53,7 @@ using completion = std::function<void(outcome<T>)>;
 /// Records as one serialized cairn.v1.RecordBatch (proto/record_codec.hpp makes and reads it). Two
 /// batches written one after the other are again a batch: that is how the node merges appends into
 /// one frame without touching them. An append with an identity has a stamp in front of its records
-/// (proto/append_stamp.hpp), which tells the node all there is to know about it.
+/// (proto/append_stamp.hpp).
 struct encoded_batch {
   shared_bytes payload;
   std::uint32_t record_count = 0;
@@ -128,7 +128,7 @@ struct log_description {
   std::vector<replica_info> replicas;
 };
 
-/// A change of who is in the cluster, or of who leads a log.
+/// A membership change or a leadership transfer.
 struct cluster_change {
   enum class action : std::uint8_t {
     add_member,     ///< let in the node that waits at `peer`
@@ -176,25 +176,25 @@ public:
   virtual request_id describe_log(std::string log, completion<log_description> done) = 0;
   virtual request_id list_logs(completion<std::vector<log_description>> done) = 0;
   /// Asks this node, or the member that the question names; its `id`, `forwarded` and `deadline_ms`
-  /// are filled in. Completes within `deadline`, which is at most two minutes, and a little. Fails
-  /// as the answer says: not_found (no such node, actor, log), unavailable (the node that is meant
-  /// does not answer, or this one is no member yet), unsupported, overloaded, invalid_argument.
+  /// are filled in. Completes at the latest shortly after `deadline` (at most two minutes). Errors:
+  /// not_found (no such node, actor, log), unavailable (the target node does not answer, or this
+  /// one is not a member yet), unsupported, overloaded, invalid_argument.
   virtual request_id inspect(v1::InspectRequest question, std::chrono::milliseconds deadline,
                              completion<inspect_answer> done) = 0;
 
   /// Carries out a change, wherever the leader is, and completes once it is committed. Fails with
-  /// not_found (no such node or log), invalid_argument (it makes no sense, `detail` says why),
-  /// already_exists (the id belongs to a member with other data), unavailable (no leader, another
-  /// change is under way, the node that is to come or to lead does not answer), outcome_unknown.
+  /// not_found (no such node or log), invalid_argument (`detail` says why), already_exists (the id
+  /// belongs to a member with other data), unavailable (no leader, another change is in progress,
+  /// the target node does not answer), outcome_unknown.
   virtual request_id change_cluster(cluster_change change, completion<cluster_changed> done) = 0;
 
-  /// Forgets a request, for instance because the client has gone: its completion is not called any
-  /// more. An append that has been handed over happens all the same.
+  /// Cancels a request, for example because the client has disconnected. Its completion is never
+  /// called. An append that was already submitted still runs.
   virtual void cancel(request_id id) = 0;
 
-  /// Hands over what has been requested since the last flush. The gateway calls it after each round
-  /// of socket events, so that requests which arrived together travel together. Requests may be
-  /// handed over earlier.
+  /// Submits the requests made since the last flush. The gateway calls it after each round of
+  /// socket events, so that requests which arrived together travel together. Requests may be
+  /// submitted earlier.
   virtual void flush() = 0;
 
   /// Runs the completions that have arrived.

@@ -1,6 +1,6 @@
-# Generated classes stand in a target of their own: our warnings are not for them. Their include path
-# is the one of the .proto file: #include "proto/cairn/v1/record.pb.h". The C++ namespace of
-# proto/log/v1/log.proto is proglog::v1.
+# Generated classes have their own target, without our warning flags. Their include path is the one of the
+# .proto file: #include "proto/cairn/v1/record.pb.h". The C++ namespace of proto/log/v1/log.proto is
+# proglog::v1.
 set(cairn_protos cairn/v1/cluster cairn/v1/inspect cairn/v1/peer cairn/v1/record log/v1/log)
 set(generated_dir ${PROJECT_BINARY_DIR}/generated)
 file(MAKE_DIRECTORY ${generated_dir})

@@ -186,7 +186,7 @@ result<append_stamp> next_stamp(byte_span& rest) {
   }
   const auto behind = rest.subspan(2 + size);
   if (stamp.record_bytes > behind.size()) return corrupt("its records are cut off");
-  if (is_stamped(behind)) return corrupt("another stamp stands where its records should");
+  if (is_stamped(behind)) return corrupt("expected records, found another stamp");
   rest = behind.subspan(stamp.record_bytes);
   return stamp;
 }
@@ -197,7 +197,7 @@ status check_single_stamp(byte_span payload, std::uint32_t record_count) {
   if (!payload.empty()) return corrupt("something follows its records");
   if (stamp->record_count != record_count) {
     return corrupt(
-        fmt::format("it is of {} records, the append has {}", stamp->record_count, record_count));
+        fmt::format("it counts {} records, the append has {}", stamp->record_count, record_count));
   }
   return {};
 }

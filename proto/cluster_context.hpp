@@ -1,6 +1,6 @@
 #pragma once
-// Names, numbers and addresses of a cluster's members: cairn.v1.ClusterContext, which every Raft
-// configuration carries, so that whoever knows the configuration knows how to reach its nodes.
+// Names, numbers and addresses of a cluster's members: cairn.v1.ClusterContext. Every Raft
+// configuration carries it, so a node that has the configuration can reach the members.
 
 #include "storage/base/bytes.hpp"
 #include "storage/base/result.hpp"
@@ -38,7 +38,7 @@ struct cluster_context {
   bool operator==(const cluster_context&) const = default;
 };
 
-// What a decoder takes from a stranger. Names as apps/config/config_values has them.
+// Limits for decoding untrusted input. Names follow apps/config/config_values.
 inline constexpr std::size_t k_node_id_bytes_max = 64;
 inline constexpr std::size_t k_id_bytes_max = 64;        // cluster and data ids
 inline constexpr std::size_t k_address_bytes_max = 128;  // host and port

@@ -76,7 +76,7 @@ result<invite_request> read(const cairn::v1::InviteRequest& from) {
   return out;
 }
 
-/// Puts what read() made of it into the request, or says why it could not.
+/// Stores the result of read() in the request, or returns its error.
 template <class Message>
 status take(const Message& from, cluster_request& to) {
   auto got = read(from);

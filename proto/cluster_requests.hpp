@@ -12,7 +12,7 @@
 
 namespace cairn::proto {
 
-/// "This is me": from a node that wants to become a member, or a member that has started.
+/// Sent by a node that wants to become a member, or a member that has started.
 struct announce_request {
   cluster_member node;     ///< number 0: not a member of anything yet
   std::string cluster_id;  ///< empty: likewise
@@ -35,7 +35,7 @@ struct invite_request {
 };
 
 struct cluster_request {
-  std::uint64_t id = 0;           ///< of the asker; comes back in the answer
+  std::uint64_t id = 0;           ///< chosen by the sender; echoed in the answer
   bool forwarded = false;         ///< not to be forwarded again
   std::uint32_t deadline_ms = 0;  ///< what is left of it
   std::variant<announce_request, remove_request, transfer_request, invite_request> ask;
@@ -46,7 +46,7 @@ struct cluster_answer {
   errc code = errc::none;
   std::string detail;        ///< with a code: why, for people
   bool final = false;        ///< with a code: asking again will not help
-  std::string cluster_id;    ///< of the node that answers; empty: it is no member itself
+  std::string cluster_id;    ///< of the responder; empty: not a member
   std::uint64_t number = 0;  ///< announce: the asker's
   cluster_context context;   ///< as the leader knows it; without members: unknown
   std::string leader;        ///< node id, empty: unknown

@@ -124,7 +124,7 @@ public:
 
   bool varint(std::uint64_t& out) { return in_.ReadVarint64(&out); }
 
-  // Passes over the value of an unknown field.
+  // Skips the value of an unknown field.
   bool skip_field(std::uint32_t tag) {
     std::uint64_t ignored = 0;
     byte_span ignored_block;

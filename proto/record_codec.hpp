@@ -1,10 +1,10 @@
 #pragma once
-// Records on the wire format of cairn.v1.RecordBatch, without a message object per record: the way
-// of every append and read goes through here. The generated classes (proto/cairn/v1/record.pb.h)
-// are the reference that the tests compare with, in both directions.
+// Encodes and decodes the wire format of cairn.v1.RecordBatch, without a message object per record.
+// Every append and read goes through here. The generated classes (proto/cairn/v1/record.pb.h) are
+// the reference that the tests compare with, in both directions.
 //
-// Wire format: https://protobuf.dev/programming-guides/encoding. Unknown fields are skipped, of a
-// field that comes twice the last one counts, as the generated classes do it.
+// Wire format: https://protobuf.dev/programming-guides/encoding. Unknown fields are skipped. If a
+// field occurs twice, the last one wins, as in the generated classes.
 
 #include "storage/base/bytes.hpp"
 #include "storage/base/result.hpp"
@@ -117,7 +117,7 @@ public:
 
   void reserve(std::size_t size_bytes);
 
-  /// Copies `record` behind the ones before it. @pre header names and content type are UTF-8.
+  /// Copies `record` after the ones before it. @pre header names and content type are UTF-8.
   void append(const new_record& record);
 
   /// The frequent case: a value without key, headers and content type.
@@ -126,7 +126,7 @@ public:
   [[nodiscard]] std::size_t size_bytes() const { return size_; }
   [[nodiscard]] std::uint32_t record_count() const { return record_count_; }
 
-  /// Hands out what has been appended; the encoder is empty afterwards and can be used again.
+  /// Returns the batch; the encoder is empty afterwards and can be used again.
   [[nodiscard]] encoded_records finish();
 
 private:
@@ -155,7 +155,7 @@ public:
   /// Reads the next record into `record`. False at the end, or when the batch is malformed.
   [[nodiscard]] bool next(record_view& record);
 
-  /// Passes over `count` records, looking only at their lengths. False when there are fewer, or
+  /// Skips `count` records, looking only at their lengths. False when there are fewer, or
   /// when the batch is malformed.
   [[nodiscard]] bool skip(std::uint64_t count);
 

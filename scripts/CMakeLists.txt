@@ -1,4 +1,4 @@
-# The rules of the house are part of the test run; each checker first proves that it sees a violation.
+# The style checks run as tests. Each checker first proves that it detects a violation.
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 
 foreach(checker check_layers check_tidy)

@@ -43,7 +43,7 @@ def problems_of(tests, number, part):
     file = re.match(r"`([\w/.]+)`", part)
     if not file:
         if not part.startswith("simulation"):
-            yield f"bug {number}: \"{part}\" is no test"
+            yield f"bug {number}: \"{part}\" is not a test"
         return
     path = tests / file[1]
     if not path.is_file():

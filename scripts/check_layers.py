@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Checks who includes whom.
+"""Checks the include rules between layers.
 
 usage: check_layers.py [--self-test] [ROOT]
 

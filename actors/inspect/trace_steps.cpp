@@ -11,7 +11,7 @@ std::uint64_t between(std::uint64_t from_ns, std::uint64_t to_ns) {
   return to_ns > from_ns ? to_ns - from_ns : 0;
 }
 
-std::uint64_t begin_of(const entry_way& way) {
+std::uint64_t begin_of(const entry_trace& way) {
   return way.entry.received_ns == 0 ? way.proposed_ns : way.entry.received_ns;
 }
 
@@ -52,14 +52,14 @@ std::string peer_name(const entry_timeline& timeline, std::size_t i) {
 }  // namespace
 
 bool complete(const entry_timeline& timeline) {
-  const entry_way& way = timeline.way;
+  const entry_trace& way = timeline.way;
   return way.answered_ns != 0 && way.write.synced_ns != 0 &&
          std::all_of(way.peers.begin(), way.peers.end(),
-                     [](const peer_way& peer) { return peer.acked_ns != 0; });
+                     [](const peer_trace& peer) { return peer.acked_ns != 0; });
 }
 
 void add_leader_steps(const entry_timeline& timeline, const std::string& leader, v1::Trace& out) {
-  const entry_way& way = timeline.way;
+  const entry_trace& way = timeline.way;
   steps to(out, begin_of(way));
   to.lasting(leader, "raft", "queued during the previous write", way.entry.received_ns,
              way.proposed_ns);
@@ -74,7 +74,7 @@ void add_leader_steps(const entry_timeline& timeline, const std::string& leader,
              way.write.begun_ns, way.write.written_ns);
   to.lasting(leader, "log", "synced (fdatasync)", way.write.written_ns, way.write.synced_ns);
   for (std::size_t i = 0; i < way.peers.size(); ++i) {
-    const peer_way& peer = way.peers[i];
+    const peer_trace& peer = way.peers[i];
     const std::string name = peer_name(timeline, i);
     to.moment(leader, "raft", fmt::format("sent to {}", name), peer.sent_ns);
     if (peer.acked_ns != 0) {

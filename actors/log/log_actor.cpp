@@ -111,7 +111,7 @@ void log_state::reserve(const reserve_room& request) {
 void log_state::save(const save_sessions& request) {
   const auto busy = stats_.enter();
   auto promise = self_->make_response_promise<sessions_saved>();
-  trim({});  // what is decided and not done would be forgotten at a restart
+  trim({});  // a restart would forget a pending trim
   const auto saved = closed_ ? status(error{errc::unavailable, "the log is closed"})
                              : store_->save_sessions({request.index, request.state});
   if (!saved && !store_->fenced()) {
@@ -230,7 +230,7 @@ bool log_state::refresh_segments() {
 }
 
 void log_state::start_segment(const segment_info& segment, std::uint64_t restarts) {
-  // Storage seals in the background; for people a segment is sealed once it takes no more writes.
+  // Storage seals in the background. Report a segment as sealed once it takes no more writes.
   const bool sealed = segment.sealed || segment.base_index != store_->log().active_base_index();
   segment_actor_config config{.env = &store_->env(),
                               .log = store_->config().name,

@@ -1,9 +1,9 @@
 #pragma once
 // LogActor: the only writer of a log. apps/ spawns it detached, because it waits for the disk.
 //
-// It carries out what a RaftActor asks for (persist, reserve_room, load_entries) and answers before
-// it does anything that nobody waits for. Reads for lagging peers go to a ReaderActor when what
-// they want is published, so that they never keep a write waiting.
+// It executes the RaftActor's requests (persist, reserve_room, load_entries), and answers before it
+// does background work. Reads of published entries for lagging peers go to a ReaderActor, so that
+// they never delay a write.
 //
 // Supervises the SegmentActors: one per segment, made and ended as the log rolls and is trimmed,
 // restarted when one fails. A failed write or sync is not restarted: the log is fenced, and the

@@ -34,7 +34,7 @@ caf::behavior raft_state::make_behavior() {
   }
   next_tick_ = self_->clock().now();
   schedule_tick();
-  flush();  // what the replica wants at its start, before anybody can ask what is there
+  flush();  // apply startup effects before the first request
   return client_handlers()
       .or_else(storage_handlers())
       .or_else(group_handlers())
@@ -44,7 +44,7 @@ caf::behavior raft_state::make_behavior() {
 
 // --- what comes in -------------------------------------------------------------------------------
 
-// Before every input: the time it is judged by, and one flush for all that is in the mailbox.
+// Runs before every input: sets the time and schedules one flush for the whole mailbox.
 void raft_state::entered() {
   stats_.count();
   now_ns_ = config_.env->monotonic_ns();
@@ -144,7 +144,7 @@ void raft_state::publish_report() {
 }
 
 void raft_state::tick() {
-  // Ticks overtake what is in the mailbox. Whoever has not been read yet must not count as silent.
+  // Ticks have priority in the mailbox. A peer with unread messages must not count as silent.
   const bool behind =
       flush_queued_ && config_.env->monotonic_ns() - flush_asked_ns_ >= config_.replica.tick_ns;
   entered();
@@ -159,8 +159,7 @@ void raft_state::tick() {
   schedule_tick();
 }
 
-// Ticks that were missed are not made up for: a node that did not run must not count the time of
-// others.
+// Skip missed ticks: a pause of this node must not make its peers time out.
 void raft_state::schedule_tick() {
   const std::chrono::nanoseconds length(config_.replica.tick_ns);
   next_tick_ = std::max(next_tick_, self_->clock().now() - length) + length;

@@ -1,11 +1,11 @@
 #pragma once
-// RaftActor: one replica of a log among the others. A thin adapter around actors/replica/replica:
-// it decodes, hands in, and carries out what comes back. apps/ gives it a thread of its own; it
-// never waits, the LogActor does the writing.
+// RaftActor: a thin adapter around actors/replica/replica. It decodes messages, passes them in and
+// executes the effects. apps/ gives it its own thread. It never blocks; the LogActor does the
+// writing.
 //
-// Whatever arrives queues one `flush_group` to the actor itself, behind all that is in the mailbox
-// by then: so what came during a write is one group, and one batch of effects answers many
-// messages. Ticks have priority, so that a burst of work does not look like a silent leader.
+// An input queues one `flush_group` at the end of the mailbox. So appends that arrive during a
+// write form one group, and one batch of effects answers many messages. Ticks have priority, so
+// that a burst of work does not look like a silent leader.
 
 #include "actors/events/actor_stats.hpp"
 #include "actors/events/node_events.hpp"
@@ -49,10 +49,9 @@ struct raft_actor_config {
   std::shared_ptr<raft_view> view;
   std::string node_id;     ///< this node's
   node_events_ptr events;  ///< may be null
-  /// Shows readers everything up to an entry and says which offset is behind it: storage's
-  /// log_publisher.
+  /// Publishes the log up to an entry and returns the next offset (storage's log_publisher).
   std::function<result<record_offset>(log_index last)> publish;
-  /// How long close_log waits for appends that are under way.
+  /// How long close_log waits for appends that are in flight.
   std::chrono::milliseconds drain{2'000};
 };
 
@@ -131,7 +130,7 @@ private:
   raft_peers peers_;
   raft_chronicle chronicle_;
   entry_times times_;
-  log_index writing_first_;  // of the write under way; first > last: none, or without entries
+  log_index writing_first_;  // of the write in flight; first > last: none, or without entries
   log_index writing_last_;
   log_index writing_segment_;  // of the last write
   std::uint64_t now_ns_ = 0;   // as the replica was told last

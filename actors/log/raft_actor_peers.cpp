@@ -1,4 +1,4 @@
-// The RaftActor and other nodes: envelopes in and out, links, and what the core thinks of peers.
+// The RaftActor's peer traffic: envelopes, links, and the core's notices.
 
 #include "actors/log/raft_actor.hpp"
 #include "actors/recorder/describe.hpp"
@@ -175,7 +175,7 @@ bool raft_state::send(raft::node_id to, wire::envelope_parts parts) {
                             .body = std::move(parts.body)});
 }
 
-// What goes to one node goes together, in the order in which the core gave it.
+// Batch messages by destination, in the core's order.
 void raft_state::send_messages(std::vector<raft::message>& messages) {
   if (messages.empty()) return;
   for (const raft::message& m : messages)
@@ -203,7 +203,7 @@ void raft_state::send_appends(const std::vector<outgoing_appends>& batches) {
 void raft_state::send_outcomes(const std::vector<outgoing_outcomes>& batches) {
   for (const outgoing_outcomes& batch : batches) {
     for (wire::envelope_parts& parts : wire::encode_outcomes(batch.outcomes))
-      (void)send(batch.to, std::move(parts));  // lost: the sender's time runs out, or its link
+      (void)send(batch.to, std::move(parts));  // if lost, the sender sees a timeout or link failure
   }
 }
 

@@ -1,4 +1,4 @@
-// What a RaftActor says about itself to people and to the ClusterActor.
+// The RaftActor's status reports for operators and the ClusterActor.
 
 #include "actors/log/raft_actor.hpp"
 #include "actors/recorder/describe.hpp"
@@ -11,7 +11,7 @@ void raft_state::tell_clocks() {
   std::vector<wrong_clock> now;
   for (const clock_difference& one : replica_.wrong_clocks())
     now.push_back({peers_.name_of(one.node), one.ms});
-  // Who does not lead any more says nothing about clocks, neither good nor bad.
+  // Only the leader reports clocks as wrong or corrected.
   if (replica_.leads()) chronicle_.clocks(wrong_clocks_, now);
   wrong_clocks_ = std::move(now);
 }
@@ -80,7 +80,7 @@ std::string raft_state::state_line() const {
   const log_range range = replica_.range();
   return fmt::format(
       "{}{} in term {}, leader {}, entries ({}, {}] committed to {}, offsets [{}, {}), {} voters, "
-      "{} appends waiting, {} under way, {} writes",
+      "{} appends waiting, {} in flight, {} writes",
       core.fenced() ? "fenced " : "", name_of(core.as()), core.term().value(),
       core.leader() == raft::k_nobody ? "unknown" : peers_.name_of(core.leader()),
       core.log().start().index.value(), core.log().last_index().value(),

@@ -1,4 +1,4 @@
-// The RaftActor's clockwork: tells entry_times when what happened to an entry.
+// Records the timestamps of entries in entry_times.
 
 #include "actors/log/raft_actor.hpp"
 
@@ -49,7 +49,7 @@ void raft_state::time_written(const persisted& done) {
   }
 }
 
-// The core has yet to judge the message, but what it says of an entry of this term is so.
+// The core has not checked the message yet, but it is reliable for entries of this term.
 void raft_state::time_acknowledged(const raft::message& m) {
   if (!times_.leads() || m.term != replica_.core().term()) return;
   const auto* answer = std::get_if<raft::append_response>(&m.body);
@@ -74,13 +74,13 @@ void raft_state::time_group() {
 
 entry_timeline raft_state::timeline(const ask_timeline& question) const {
   entry_timeline out;
-  auto way = times_.way_of(question.index, question.term);
+  auto way = times_.trace_of(question.index, question.term);
   if (!way) {
     out.code = errc::not_found;
-    out.detail = "this node has not proposed that entry, or too long ago to know its way";
+    out.detail = "this node has not proposed that entry, or no longer has its timestamps";
     return out;
   }
-  for (const peer_way& peer : way->peers)
+  for (const peer_trace& peer : way->peers)
     out.peers.push_back(peers_.name_of(peer.node));
   out.way = *std::move(way);
   const auto& members = replica_.members();

@@ -1,6 +1,6 @@
 #pragma once
-// What a RaftActor shares with the ports in front of it without a message: who leads, and, a few
-// times a second, how the group stands.
+// State that a RaftActor shares with gateway ports: the leader, and a group report updated a few
+// times per second.
 
 #include "actors/messages.hpp"
 #include "actors/raft/ready.hpp"

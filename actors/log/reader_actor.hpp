@@ -48,8 +48,8 @@ using reader_actor = caf::stateful_actor<reader_state>;
 [[nodiscard]] loaded load_answer(const raft::load_request& request,
                                  result<std::vector<raft::entry>> entries);
 
-/// Reads as `request` asks, waiting for the disk if `cached_only` is false. Also what a port does
-/// first, with `cached_only`: then would_block is an answer. Any thread.
+/// Executes `request` on any thread. With `cached_only`, returns would_block instead of waiting for
+/// the disk; ports try that first.
 [[nodiscard]] read_outcome read_log(const storage::log_reader& reader, const segment_read& request,
                                     bool cached_only);
 

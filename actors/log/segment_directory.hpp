@@ -1,5 +1,5 @@
 #pragma once
-// Which SegmentActor has an offset. The LogActor writes it, ports look into it.
+// Maps offsets to SegmentActors. The LogActor writes it; ports read it.
 
 #include "storage/base/ids.hpp"
 

@@ -6,8 +6,7 @@
 
 namespace cairn::raft {
 
-// One buffer of zeros serves all payloads. calloc, because nobody looks at the zeros: such memory
-// is not there before it is touched.
+// All payloads share one buffer of zeros. With calloc, untouched pages use no memory.
 void image_reader::elided(shared_bytes& payload) {
   const std::uint64_t size = number();
   if (size > k_payload_bytes_max) return fail();

@@ -1,11 +1,10 @@
 #pragma once
-// Values as bytes and back, by one list of fields for both ways, so that they cannot differ: the
-// state of a core (core::save, core::load) and the inputs and outputs of one (archive_fields.hpp).
-// Layout: docs/formats/recorder.md.
+// Serializes a core's state (core::save, core::load), inputs and outputs (archive_fields.hpp).
+// Reading and writing share one field list, so they always match. Layout: docs/formats/recorder.md.
 //
-// An archive is one of three: image_writer, image_reader, image_hash. pass(archive, x, y, ...)
-// hands values through; a struct says what it consists of in a static member or a free function
-// `fields(archive, x)`. Payloads of clients are not written, only their sizes.
+// An archive is an image_writer, image_reader or image_hash. pass(archive, x, y, ...) visits
+// values. A struct lists its fields in a static or free function `fields(archive, x)`. Only the
+// sizes of client payloads are written.
 
 #include "storage/base/bytes.hpp"
 #include "storage/base/ids.hpp"
@@ -54,7 +53,7 @@ public:
   /// The bytes of the payload are left out.
   void elided(const shared_bytes& payload) { number(payload.size()); }
 
-  /// Something did not fit: what is there is of no use.
+  /// The buffer overflowed, so its content is unusable.
   [[nodiscard]] bool full() const { return full_; }
   [[nodiscard]] std::size_t size_bytes() const { return used_; }
 
@@ -123,7 +122,7 @@ private:
   shared_bytes zeros_;
 };
 
-/// A fingerprint of the values. Payloads, timestamps and codecs are no part of it: the core passes
+/// A fingerprint of the values. Payloads, timestamps and codecs are not part of it: the core passes
 /// them through, and a core made from an image has lost those of the entries in memory.
 class image_hash {
 public:
@@ -305,7 +304,7 @@ void pass_one(Archive& archive, T& x) {
   } else if constexpr (is_variant<value>) {
     pass_variant(archive, x);
   } else if constexpr (std::is_empty_v<value>) {
-    // Its kind says all.
+    // It has no fields.
   } else if constexpr (requires { value::fields(archive, x); }) {
     value::fields(archive, x);
   } else {

@@ -1,5 +1,5 @@
 #pragma once
-// What the values of the core's contract consist of, for archives (archive.hpp).
+// Field lists of the core's inputs and outputs (see archive.hpp).
 
 #include "actors/raft/archive.hpp"
 #include "actors/raft/config.hpp"
@@ -24,7 +24,7 @@ void fields(A& a, T& x) {
   pass(a, x.first, x.term);
 }
 
-/// The payload of a config entry stays, because the core reads it; a fingerprint does without.
+/// Keeps the payload of a config entry, because the core reads it. Fingerprints skip it.
 template <class A, like<entry> T>
 void fields(A& a, T& x) {
   pass(a, x.index, x.term);

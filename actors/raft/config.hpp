@@ -11,20 +11,20 @@ namespace cairn::raft {
 struct core_config {
   node_id self;
 
-  /// A follower that has heard of no leader for [election_ticks, 2 * election_ticks) asks for
-  /// votes. A leader that has not heard of a quorum for election_ticks steps down. Must be several
-  /// times heartbeat_ticks.
+  /// A follower that has heard from no leader for [election_ticks, 2 * election_ticks) asks for
+  /// votes. A leader that has not heard from a quorum for election_ticks steps down. Must be
+  /// several times heartbeat_ticks.
   std::uint32_t election_ticks = 10;
   std::uint32_t heartbeat_ticks = 2;
-  /// A write that is not done after so many ticks counts as a hung disk: a leader steps down, and
+  /// A write that is not done after this many ticks counts as a hung disk: a leader steps down, and
   /// nobody campaigns.
   std::uint32_t disk_stall_ticks = 40;
-  /// A leader steps down when appends have waited so long for their commit and nothing that it
-  /// sends gets through to a quorum.
+  /// A leader steps down when appends wait this long for a commit and its data does not reach a
+  /// quorum.
   std::uint32_t commit_stall_ticks = 80;
-  /// An unanswered snapshot is asked for again after so many ticks.
+  /// An unanswered snapshot is asked for again after this many ticks.
   std::uint32_t snapshot_retry_ticks = 100;
-  /// An idle leader sends its group to sleep after so many ticks; 0: never.
+  /// An idle leader sends its group to sleep after this many ticks; 0: never.
   std::uint32_t quiesce_after_ticks = 20;
 
   /// Largest payload of one entry.
@@ -35,14 +35,14 @@ struct core_config {
   std::uint64_t peer_window_bytes = 4 * k_mib_bytes;
   /// Proposed and not yet committed; beyond it proposals are refused. One proposal always fits.
   std::uint64_t uncommitted_bytes_max = 64 * k_mib_bytes;
-  /// A follower drops appends while so much waits for its disk; the leader sends them again.
+  /// A follower drops appends while this much waits for its disk; the leader sends them again.
   std::uint64_t unpersisted_bytes_max = 64 * k_mib_bytes;
   /// Entries kept in memory for slow followers. Entries that are not durable stay in any case, and
   /// are bounded by the two limits above.
   std::uint64_t window_bytes_max = 16 * k_mib_bytes;
   /// Reads that wait for their round of heartbeats; beyond it reads are refused.
   std::uint32_t pending_reads_max = 4096;
-  /// A learner becomes a voter only when it lacks no more than so many entries.
+  /// A learner becomes a voter only when it lacks no more than this many entries.
   std::uint64_t promote_lag_entries_max = 1024;
 };
 

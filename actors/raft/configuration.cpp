@@ -86,7 +86,7 @@ status validate(const configuration& config) {
 
 result<configuration> changed(const configuration& from,
                               const std::vector<member_change>& changes) {
-  if (from.joint()) return invalid("a change is under way");
+  if (from.joint()) return invalid("a change is in progress");
   configuration next = from;
   node_set named;
   for (const member_change& change : changes) {
@@ -109,7 +109,7 @@ result<configuration> changed(const configuration& from,
         break;
       case member_change::action::remove:
         if (!next.contains(node)) {
-          return invalid(fmt::format("node {} is no member", node.value()));
+          return invalid(fmt::format("node {} is not a member", node.value()));
         }
         erase(next.voters, node);
         erase(next.learners, node);

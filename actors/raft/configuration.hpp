@@ -1,7 +1,7 @@
 #pragma once
-// Who is in the group: joint consensus (paper section 6; dissertation 4.3) with learners
-// (dissertation 4.2.1). A configuration is in force from the moment its entry is appended,
-// committed or not, and no longer once that entry is truncated.
+// Group membership: joint consensus (paper section 6; dissertation 4.3) with learners (dissertation
+// 4.2.1). A configuration takes effect when its entry is appended, even before it commits.
+// Truncating the entry reverts it.
 
 #include "actors/raft/types.hpp"
 #include "storage/base/result.hpp"
@@ -72,10 +72,10 @@ public:
 
   explicit config_history(item at_start);
 
-  /// The one in force.
+  /// The one in effect.
   [[nodiscard]] const item& latest() const { return items_.back(); }
   [[nodiscard]] const std::vector<item>& items() const { return items_; }
-  /// The one in force at `index`. @pre not before the start.
+  /// The one in effect at `index`. @pre not before the start.
   [[nodiscard]] const configuration& at(log_index index) const;
 
   /// @pre `index` is beyond the latest.

@@ -8,7 +8,7 @@
 namespace cairn::raft {
 namespace {
 
-// Messages may be lost at any time, so dropping what would wait beyond this is always right.
+// Raft tolerates lost messages, so it is safe to drop those above this limit.
 constexpr std::size_t k_waiting_messages_max = 4096;
 
 const append_response* accepted_append(const message& m) {
@@ -55,8 +55,8 @@ core::core(const core_config& config, const boot_state& boot, random_source& ran
               log_.last().term.value(), term_.value());
   CAIRN_CHECK(commit_ <= boot.last, "committed up to {} of a log that ends at {}", commit_.value(),
               boot.last.value());
-  // In force: a lone voter is a quorum. It became the only one by a joint configuration that was
-  // committed, so nobody without its vote can be elected and contradict its log.
+  // A single voter is a quorum. A committed joint configuration made it the only voter, so no node
+  // can be elected without its vote and contradict its log.
   if (members().voters == node_set{config_.self} && !members().joint()) commit_ = boot.last;
   told_ = {role_, term_, leader_};
   restart_election_timer();
@@ -118,7 +118,7 @@ bool core::settle_term(const message& m) {
                            std::holds_alternative<commit_notice>(m.body) ||
                            std::holds_alternative<snapshot_request>(m.body);
   if (m.term > term_) {
-    // A node that hears its leader does not let others depose it, nor take over their term.
+    // A node that hears from its leader ignores candidates and their terms.
     if (request != nullptr && !request->transfer && in_lease()) return false;
     if (request != nullptr && request->pre) return true;
     if (response != nullptr && response->pre && response->granted) return true;
@@ -127,8 +127,8 @@ bool core::settle_term(const message& m) {
     return true;
   }
   if (m.term < term_) {
-    // A sender with an old term would otherwise never learn of ours: pre-vote keeps a group with
-    // one higher term from raising its own, so that nobody could win.
+    // Tell the sender our term. With pre-vote it would never raise its own, and elections could
+    // fail forever.
     if (from_leader) send(m.from, append_response{});
     if (request != nullptr) send(m.from, vote_response{false, request->pre});
     return false;
@@ -146,7 +146,7 @@ void core::send(node_id to, message_body body, persist_ticket after) {
 
 void core::send_as(term_id term, node_id to, message_body body, persist_ticket after) {
   message m{config_.self, to, term, std::move(body)};
-  // Whatever a message is about, it shows our term.
+  // Every message carries our term.
   const bool held = !planted(13) || !std::holds_alternative<vote_response>(m.body);
   const persist_ticket needed =
       held ? std::max(after, persist_.covering_state()) : persist_ticket();
@@ -167,7 +167,7 @@ void core::release_messages() {
       ++it;
       continue;
     }
-    // What an older term promised binds nobody any more.
+    // Promises from an older term no longer apply.
     const bool current = it->what.term >= term_;
     const bool merged =
         current && !out_.messages.empty() && merge_acknowledgement(out_.messages.back(), it->what);
@@ -234,7 +234,7 @@ void core::become_follower(term_id term, node_id leader, election_cause why, nod
   follow(leader);
 }
 
-// Sets the leader, and lets go of what was asked of another one.
+// Sets the leader, and gives up requests sent to the previous one.
 void core::follow(node_id leader) {
   if (leader == leader_) return;
   leader_ = leader;
@@ -272,7 +272,7 @@ void core::restart_election_timer() {
 }
 
 // A hung disk does not stop heartbeats, only progress: without this the group would follow such a
-// leader for ever.
+// leader forever.
 void core::tick_disk() {
   if (!persist_.in_flight()) return;
   if (++stall_ticks_ != config_.disk_stall_ticks) return;

@@ -30,16 +30,16 @@ namespace cairn::raft {
 struct boot_state {
   hard_state state;
   log_position start;              ///< the entry before the first one kept
-  record_offset start_offset;      ///< of the first record behind `start`
+  record_offset start_offset;      ///< of the first record after `start`
   unix_ms start_timestamp_ms = 0;  ///< of the entry at `start`; 0: not known
-  configuration start_config;      ///< in force there; empty if nothing is known
+  configuration start_config;      ///< in effect there; empty if nothing is known
   std::vector<term_run> terms;     ///< of the entries kept
   log_index last;
-  record_offset next_offset;                  ///< of the first record behind `last`
+  record_offset next_offset;                  ///< of the first record after `last`
   std::vector<config_history::item> configs;  ///< the config entries kept, ascending
   unix_ms last_timestamp_ms = 0;              ///< of `last`, also when that is `start`
   log_index committed;             ///< known to be, and durable; not before `start` if set
-  record_offset committed_offset;  ///< of the first record behind `committed`, if that is set
+  record_offset committed_offset;  ///< of the first record after `committed`, if that is set
 };
 
 /// Owner: one thread. Nothing here fails: bad input from outside is refused with a notice or an
@@ -56,8 +56,8 @@ public:
   /// Takes one input. Effects wait for take_ready().
   void step(input in);
 
-  /// What is to be done now. Proposals and reads that came in since the last call leave in common
-  /// messages: step all that is there before taking.
+  /// Returns the pending work. Step all available inputs first, so that proposals and reads share
+  /// messages.
   [[nodiscard]] ready take_ready();
   /// What take_ready() would report about elections now.
   [[nodiscard]] const std::vector<election_step>& pending_elections() const {
@@ -69,7 +69,7 @@ public:
   [[nodiscard]] node_id leader() const { return leader_; }
   [[nodiscard]] log_index commit_index() const { return commit_; }
   [[nodiscard]] const log_view& log() const { return log_; }
-  /// The last entry that has been given out to be written.
+  /// The last entry that has been issued to be written.
   [[nodiscard]] log_index handed_index() const { return persist_.handed(); }
   [[nodiscard]] const configuration& members() const { return configs_.latest().config; }
   [[nodiscard]] const config_history& configs() const { return configs_; }
@@ -77,18 +77,18 @@ public:
   [[nodiscard]] std::uint32_t voters_with(log_index index) const;
   [[nodiscard]] bool quiesced() const { return quiesced_; }
   [[nodiscard]] bool fenced() const { return fenced_; }
-  /// A copy of what tests and people want to see.
+  /// A copy of the state for tests and diagnostics.
   [[nodiscard]] core_status status() const;
 
-  /// Writes all of the state, except what entries in memory say to clients (log_view::save). A core
-  /// that load() makes of it answers any further inputs as this one does, up to payloads, codecs
-  /// and timestamps of those entries. @pre nothing waits for take_ready().
+  /// Writes the whole state except client data in entries (log_view::save). A core restored by
+  /// load() behaves the same, apart from the payloads, codecs and timestamps of those entries. @pre
+  /// nothing waits for take_ready().
   void save(image_writer& to) const;
-  /// The core of which save() wrote the state, with the same settings; draws no random number.
-  /// Null: these bytes are not the state of any core (`from` has failed or says how far it got).
+  /// Restores a core from save(), with the same settings. Draws no random number. Returns null for
+  /// invalid bytes; `from` then has failed or shows where reading stopped.
   [[nodiscard]] static std::unique_ptr<core> load(const core_config& config, image_reader& from,
                                                   random_source& random);
-  /// Equal for equal states. In constant time but for the peers: it does not look at every entry.
+  /// Equal for equal states. The cost depends on the number of peers, not entries.
   [[nodiscard]] std::uint32_t fingerprint() const;
 
 private:
@@ -135,8 +135,8 @@ private:
 
   // core_image.cpp
   core(const core_config& config, std::uint64_t incarnation, log_view log, random_source& random);
-  /// All but settings, the incarnation, the log and what waits for take_ready(). Whoever adds a
-  /// member adds it here, and to fingerprint() if it changes often.
+  /// Everything except settings, the incarnation, the log and pending output. Add each new member
+  /// here, and to fingerprint() if it changes often.
   template <class Archive, class Self>
   static void state_fields(Archive& archive, Self& x);
 
@@ -288,13 +288,13 @@ private:
   std::uint32_t election_elapsed_ticks_ = 0;
   std::uint32_t election_timeout_ticks_ = 0;
   std::uint32_t stall_ticks_ = 0;
-  std::uint32_t rest_ticks_ = 0;  // before this node stands again, see give_way()
+  std::uint32_t rest_ticks_ = 0;  // until this node may campaign again, see give_way()
 
-  // The leader whose connection to us closed; nobody: none, or it was heard of again.
+  // The leader whose connection to us closed; nobody: none, or it was heard from again.
   node_id lost_leader_;
   std::uint32_t lost_ticks_ = 0;  // since then
 
-  // Why there is no leader, or was none last; for people.
+  // Cause of the current or latest election, for diagnostics.
   election_cause vacancy_ = election_cause::start;
   node_id previous_;
   std::uint32_t silent_ticks_ = 0;

@@ -17,7 +17,7 @@ constexpr std::string_view k_vote_forgotten =
 
 }  // namespace
 
-// A message of the current term from its leader. @returns false if it cannot be: two leaders.
+// Handles a message from this term's leader. @returns false if the term has two leaders.
 bool core::accept_leader(const message& m) {
   // Somebody voted twice, and entries of this term may differ although they look alike.
   if (role_ == role::leader && !committed_in_term()) {
@@ -84,8 +84,8 @@ bool core::take_entries(const message& m, append_request& body) {
   return true;
 }
 
-// The entries before `e` are the leader's too, so the leader's count of their records must be ours.
-// For entries that are no longer in memory storage has the last word.
+// Our entries before `e` match the leader's, so the offsets must match too. Storage checks entries
+// that are no longer in memory.
 bool core::contradicts_offsets(const entry& e) const {
   const std::optional<record_offset> mine = log_.offset_after(prior(e.index));
   if (mine) return *mine != e.base_offset;
@@ -98,8 +98,7 @@ void core::handle(const message& m, const heartbeat_request& body) {
     send(m.from, heartbeat_response{body.round, received_});
     return;
   }
-  // Asleep only if all of it is here; otherwise the timer runs on, and its pre-vote wakes the
-  // leader.
+  // Sleep only if the log is complete. Otherwise the timer fires and our pre-vote wakes the leader.
   if (log_.last() == body.last && commit_ == body.last.index) quiesced_ = true;
 }
 
@@ -107,9 +106,8 @@ void core::handle(const message& m, const commit_notice& body) {
   if (accept_leader(m)) follow_commit(body.commit);
 }
 
-// `commit` is not beyond what we have acknowledged in this term. @returns false if the log is
-// shorter: then it has lost what was durable, and counting this replica would lose what is
-// committed.
+// `commit` never exceeds what we acknowledged in this term. @returns false if the log is shorter.
+// It has then lost durable entries, and counting this replica could lose committed ones.
 bool core::follow_commit(log_index commit) {
   if (commit > log_.last_index()) {
     fence(notice_kind::entries_lost, config_.self, k_entries_lost);
@@ -132,9 +130,8 @@ bool core::still_has(const message& m, log_position acknowledged) {
   return false;
 }
 
-// No honest group gets here: a voter has forgotten entries or votes, as when a node comes back with
-// an older copy of its disk. Whose records are right nobody here can know, so this replica keeps
-// what it has and serves no more.
+// Happens only if a voter lost entries or votes, for example after a restore from an old disk
+// image. This replica cannot know which records are right, so it keeps its data and stops serving.
 void core::contradicted_by(node_id node) {
   fence(notice_kind::history_differs, node,
         "another node replaces entries that were committed, so acknowledged records were lost: a "

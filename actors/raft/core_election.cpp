@@ -8,10 +8,9 @@
 namespace cairn::raft {
 namespace {
 
-// Voters campaign, and so does a node that the last configuration takes out of the voters while
-// that configuration may not be committed (dissertation 4.2.2): it may be the only one that has the
-// entry, and then refuses its vote to all who lack it. Only the last configuration can be
-// uncommitted: none is appended before the one before it is committed.
+// Voters may campaign. So may a former voter whose removal may be uncommitted (dissertation 4.2.2).
+// It may be the only node with that entry, and would then refuse to vote for any other. Only the
+// last configuration can be uncommitted, because each waits for the previous one to commit.
 bool may_campaign(const config_history& configs, node_id self, log_index commit) {
   const config_history::item& latest = configs.latest();
   if (latest.config.is_voter(self)) return true;
@@ -31,7 +30,7 @@ bool core::only_voter() const {
   return members().voters == node_set{config_.self} && !members().joint();
 }
 
-// Of the end of our term, which `m` of a later one tells.
+// Why our term ended, based on `m` from a later term.
 election_cause core::cause_of(const message& m) const {
   const auto* request = std::get_if<vote_request>(&m.body);
   if (request != nullptr && request->transfer) return election_cause::transfer;
@@ -41,7 +40,7 @@ election_cause core::cause_of(const message& m) const {
   return in_lease() ? election_cause::higher_term : absence();
 }
 
-// Why this node takes its leader for gone.
+// Why this node considers its leader lost.
 election_cause core::absence() const {
   return lost_leader() ? election_cause::link_closed : election_cause::no_heartbeat;
 }

@@ -1,4 +1,4 @@
-// The state of a core as bytes and back: so that a run can be gone through again from its middle.
+// Serializes a core, so that a replay can start in the middle of a run.
 
 #include "actors/raft/archive_fields.hpp"
 #include "actors/raft/core.hpp"
@@ -8,7 +8,7 @@ namespace cairn::raft {
 
 namespace {
 
-// An empty history is none.
+// An empty history is invalid.
 template <class Archive, class T>
 void pass_history(Archive& archive, T& configs) {
   if constexpr (Archive::k_reads) {

@@ -29,11 +29,11 @@ void core::on(change_membership& in) {
 std::string_view core::refusal(const change_membership& in) const {
   if (fenced_) return "this replica is fenced";
   if (role_ != role::leader) return "not the leader";
-  if (transferee_ != k_nobody) return "the lead is being handed over";
+  if (transferee_ != k_nobody) return "a leadership transfer is in progress";
   // Without an entry of our own term committed, two leaders could each commit a change that the
   // other does not know of (Ongaro, raft-dev 2015-07, on single-server changes).
   if (!committed_in_term()) return "the leader has not committed anything in its term yet";
-  if (members().joint() || configs_.latest().index > commit_) return "a change is under way";
+  if (members().joint() || configs_.latest().index > commit_) return "a change is in progress";
   for (const member_change& change : in.changes) {
     if (change.what != member_change::action::add_voter || members().is_voter(change.node))
       continue;
@@ -53,7 +53,7 @@ void core::append_configuration(const configuration& next) {
   config_changed();
 }
 
-// Peers follow the configuration in force, which is the last one in the log.
+// Peers follow the configuration in effect, which is the last one in the log.
 void core::config_changed() {
   if (role_ != role::leader) return;
   std::erase_if(peers_, [this](const auto& item) { return !members().contains(item.first); });
@@ -63,7 +63,7 @@ void core::config_changed() {
     if (added) peer->second.active = true;  // time to answer until the next quorum check
   }
   if (transferee_ != k_nobody && !members().is_voter(transferee_)) {
-    abort_transfer("the target is no voter any more");
+    abort_transfer("the target is no longer a voter");
   }
 }
 
@@ -93,9 +93,10 @@ void core::on(const transfer_leadership& in) {
     note(notice_kind::transfer_aborted, in.target, why);
   };
   if (fenced_ || role_ != role::leader) return refuse_transfer("not the leader");
-  if (transferee_ != k_nobody) return refuse_transfer("the lead is being handed over already");
+  if (transferee_ != k_nobody)
+    return refuse_transfer("a leadership transfer is already in progress");
   if (in.target == config_.self) return refuse_transfer("the target leads already");
-  if (!members().is_voter(in.target)) return refuse_transfer("the target is no voter");
+  if (!members().is_voter(in.target)) return refuse_transfer("the target is not a voter");
   wake_up();
   transferee_ = in.target;
   transfer_ticks_ = 0;

@@ -1,6 +1,5 @@
-// Sleep: a group in which everybody has everything costs no messages and no timers. Whoever needs
-// it awake wakes it: a proposal or read at the leader, a message of any other kind, or the driver,
-// when a connection closes or comes back.
+// Quiescence: a fully replicated, idle group needs no messages or timers. It wakes on a proposal or
+// read at the leader, on any other kind of message, or when a connection closes or returns.
 
 #include "actors/raft/core.hpp"
 #include "actors/raft/quorum.hpp"
@@ -39,7 +38,7 @@ void core::wake_up() {
 
 void core::wake_for(const message& m) {
   if (!quiesced_) return;
-  // Late messages of the time before falling asleep must not wake anybody.
+  // Delayed messages from before the sleep must not wake the group.
   const auto* heartbeat = std::get_if<heartbeat_request>(&m.body);
   const auto* response = std::get_if<append_response>(&m.body);
   const bool late = std::holds_alternative<heartbeat_response>(m.body) ||
@@ -59,7 +58,7 @@ bool core::may_sleep() const {
   }
   if (members().joint() || membership_ || transferee_ != k_nobody) return false;
   if (!reads_.empty() || !barred_reads_.empty()) return false;
-  // A node that is known to be down is waited for by its own return, not by heartbeats.
+  // A node that is known to be down needs no heartbeats: its return wakes the group.
   for (const auto& [node, peer] : peers_) {
     if (peer.linked && peer.match() != last) return false;
   }

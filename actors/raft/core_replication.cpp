@@ -32,7 +32,7 @@ std::string_view core::refusal(const propose& in, errc& reason) const {
   reason = errc::unavailable;
   if (fenced_) return "this replica is fenced";
   if (role_ != role::leader) return "not the leader";
-  if (transferee_ != k_nobody) return "the lead is being handed over";
+  if (transferee_ != k_nobody) return "a leadership transfer is in progress";
   reason = errc::invalid_argument;
   if (in.kind != entry_kind::data && in.kind != entry_kind::control) {
     return "only data and control entries are proposed";
@@ -93,8 +93,8 @@ void core::tick_heartbeat() {
   if (!quiesced_) broadcast_heartbeat();
 }
 
-// Heartbeats may pass where larger packets are lost. They keep the followers quiet, and nothing
-// would be committed any more.
+// A network may deliver heartbeats but drop larger packets. Then nothing commits, and no follower
+// starts an election.
 void core::tick_commit() {
   if (commit_ == log_.last_index()) {
     stalled_ticks_ = 0;
@@ -109,8 +109,7 @@ void core::tick_commit() {
   if (!is_quorum(members(), [this](node_id node) { return gets_through(node); })) give_way();
 }
 
-// A slow link or a full, slow or hung disk of a follower is no reason for another leader: that one
-// would wait for it, too.
+// A slow link or a follower's full, slow or hung disk would delay a new leader too.
 bool core::gets_through(node_id node) const {
   if (node == config_.self) return true;
   const progress& peer = peers_.at(node);
@@ -121,8 +120,8 @@ void core::on(const bytes_arrived& in) {
   if (const auto found = peers_.find(in.node); found != peers_.end()) found->second.moved = true;
 }
 
-// Steps down, and asks the voter that has most of the log to stand. Our own log is longer than
-// those of the others and would win again, so this node waits before it stands itself.
+// Steps down and asks the most up-to-date voter to campaign. This node delays its own campaign,
+// because its longer log would win again.
 void core::give_way() {
   constexpr std::uint32_t k_rest_timeouts = 6;
   node_id best;
@@ -208,9 +207,9 @@ void core::on(entries_loaded& in) {
   progress& peer = found->second;
   if (peer.request != in.request || peer.state() == send_state::snapshot) return;
   peer.request = 0;
-  // What cannot be read now is not asked for again at once, but when the peer is heard of next.
+  // Retry a failed read only after the peer's next message.
   if (in.entries.empty()) return peer.pause();
-  // The log may have been trimmed, or the peer have got on, while storage was reading.
+  // The log may have been trimmed, or the peer may have advanced, during the read.
   if (in.entries.front().index != peer.next() || peer.next() <= log_.start().index ||
       !peer.may_send(config_.peer_window_bytes)) {
     return;
@@ -261,8 +260,8 @@ void core::handle(const message& m, const heartbeat_response& body) {
   if (body.received > std::max(peer.received, peer.match())) peer.moved = true;
   peer.received = std::max(peer.received, body.received);
   peer.resume();
-  // Nothing acknowledged since the last answer, though something is under way: ask where the logs
-  // agree, in case all of it was lost.
+  // Entries are in flight, but none was acknowledged since the last answer. Probe in case all were
+  // lost.
   const bool stuck = peer.state() == send_state::replicate && peer.window_bytes() > 0 &&
                      peer.match() == peer.match_at_heartbeat;
   peer.match_at_heartbeat = peer.match();
@@ -276,7 +275,7 @@ void core::handle(const message& m, const heartbeat_response& body) {
 
 log_index core::match_of(node_id node) const {
   if (node != config_.self) return peers_.at(node).match();
-  // Like every voter, we count for what is on our disk.
+  // Like every voter, the leader counts only its durable entries.
   return planted(7) ? log_.last_index() : persist_.durable();
 }
 
@@ -324,7 +323,7 @@ void core::step_down(notice_kind why) {
   become_follower(term_, k_nobody, cause, k_nobody);
 }
 
-// Answers everything that only a leader could have brought to an end.
+// Answers all requests that only a leader can complete.
 void core::leave_office() {
   for (const pending_proposal& p : proposals_) {
     out_.proposals.push_back({p.id, proposal_outcome::unknown, p.position, errc::none, {}});

@@ -59,7 +59,8 @@ std::string check_peers(const core_status& s, const core_config& config) {
     if (peer.window_bytes > config.peer_window_bytes + message_bytes_max) {
       return fmt::format("peer {}: {} bytes in flight", node.value(), peer.window_bytes);
     }
-    if (!s.config.contains(node)) return fmt::format("{} is tracked, no member", node.value());
+    if (!s.config.contains(node))
+      return fmt::format("{} is tracked but not a member", node.value());
   }
   return {};
 }

@@ -1,6 +1,6 @@
 #pragma once
-// What must hold of a core at any time, and of two states one after the other. Tests and the
-// simulator call these after every step; they judge from the outside, by status() alone.
+// Invariants of a core's state and transitions. Tests and the simulator check them after every
+// step, using only status().
 
 #include "actors/raft/config.hpp"
 #include "actors/raft/status.hpp"
@@ -12,8 +12,7 @@ namespace cairn::raft {
 /// The first invariant that `s` breaks, in words; empty if none.
 [[nodiscard]] std::string broken_invariant(const core_status& s, const core_config& config);
 
-/// The first invariant that the way from `before` to `after` breaks, within one process; empty if
-/// none.
+/// The first invariant broken between `before` and `after` in one process; empty if none.
 [[nodiscard]] std::string broken_transition(const core_status& before, const core_status& after);
 
 }  // namespace cairn::raft

@@ -21,7 +21,7 @@ struct window_run {
   }
 };
 
-// What the constructor insists on.
+// The constructor's preconditions.
 bool in_order(log_position start, const std::vector<term_run>& runs, log_index last) {
   if (last < start.index || runs.empty() != (last == start.index)) return false;
   term_run before{start.index, start.term};

@@ -25,11 +25,11 @@ public:
   [[nodiscard]] log_position start() const { return start_; }
   [[nodiscard]] log_index last_index() const { return last_; }
   [[nodiscard]] log_position last() const { return {last_, *term_of(last_)}; }
-  /// Offset of the first record behind start().
+  /// Offset of the first record after start().
   [[nodiscard]] record_offset start_offset() const { return start_offset_; }
-  /// Offset of the first record behind last().
+  /// Offset of the first record after last().
   [[nodiscard]] record_offset next_offset() const { return next_offset_; }
-  /// Likewise behind `index`. Nothing if that is neither the start, nor the end, nor in memory.
+  /// Likewise after `index`. Nothing if that is neither the start, nor the end, nor in memory.
   [[nodiscard]] std::optional<record_offset> offset_after(log_index index) const;
   /// Also for the start. Nothing outside [start, last].
   [[nodiscard]] std::optional<term_id> term_of(log_index index) const;
@@ -39,8 +39,8 @@ public:
   /// True if a log that ends at `other` may lead this one (paper 5.4.1).
   [[nodiscard]] bool not_newer_than(log_position other) const;
 
-  /// The last place at or before `limit` whose term is not above limit.term: where two logs may
-  /// agree at best. Skips whole terms at once (paper 5.3). Not before the start.
+  /// The last position at or before `limit` whose term is at most limit.term. Two logs cannot match
+  /// beyond it. Skips whole terms (paper 5.3). Never before the start.
   [[nodiscard]] log_position last_agreement(log_position limit) const;
 
   /// @pre index and offset follow the end of the log, and the term does not fall.
@@ -50,8 +50,8 @@ public:
   void truncate_from(log_index first_removed, record_offset next_offset);
   /// Empty, starting after `start` at `start_offset`.
   void reset(log_position start, record_offset start_offset);
-  /// Forgets entries up to and including `last_removed`, behind which `start_offset` is. @pre
-  /// within the log.
+  /// Forgets entries through `last_removed`; the next record has `start_offset`. @pre within the
+  /// log.
   void trim_to(log_index last_removed, record_offset start_offset);
 
   /// First entry held in memory; last_index() + 1 when none is.
@@ -68,10 +68,10 @@ public:
   /// `bytes_max`.
   void evict(log_index keep_after, std::uint64_t bytes_max);
 
-  /// Of the entries in memory only kinds, record counts and sizes, as many equal ones at once.
+  /// For entries in memory, saves only kinds, record counts and sizes, run-length encoded.
   void save(image_writer& to) const;
-  /// A log whose entries in memory have zeros for payloads. Nothing: no log looks like that, or it
-  /// has more than k_image_entries_max entries in memory.
+  /// Restores a log with zero-filled payloads. Empty if the input is invalid or has more than
+  /// k_image_entries_max entries in memory.
   [[nodiscard]] static std::optional<log_view> load(image_reader& from);
   static constexpr std::uint64_t k_image_entries_max = std::uint64_t{1} << 22U;
 

@@ -1,9 +1,8 @@
 #pragma once
-// What replicas say to each other. Plain values; the wire form is the driver's.
+// Messages between replicas. Plain values; the driver defines the wire format.
 //
-// Every message shows the term of its sender. The core lets one leave only when what it says is
-// durable (ready.hpp), so a driver may send whatever take_ready() gives it, in any order, late,
-// twice or never.
+// Every message carries its sender's term. The core releases a message only when the state it
+// reports is durable (ready.hpp). A driver may reorder, delay, duplicate or drop messages.
 
 #include "actors/raft/configuration.hpp"
 #include "actors/raft/types.hpp"
@@ -43,7 +42,7 @@ struct append_response {
   log_position hint;
 };
 
-/// Keeps the lead (paper 5.2) and carries a read round (dissertation 6.4).
+/// Keeps leadership (paper 5.2) and carries a read round (dissertation 6.4).
 struct heartbeat_request {
   log_index commit;         ///< never beyond what this follower has acknowledged
   std::uint64_t round = 0;  ///< never used twice in a term
@@ -69,9 +68,10 @@ struct commit_notice {
 struct snapshot {
   log_position last;  ///< the last entry that the snapshot stands for
   record_offset next_offset;
-  configuration config;  ///< in force at `last`
+  configuration config;  ///< in effect at `last`
   shared_bytes state;    ///< the driver's, e.g. deduplication tables
-  /// Of `last`; 0: not known. Who leads without having had that entry must not stamp older ones.
+  /// Timestamp of `last`; 0: unknown. Keeps timestamps from going back if the receiver becomes
+  /// leader.
   unix_ms last_timestamp_ms = 0;
 };
 
@@ -105,16 +105,15 @@ struct message {
   node_id to;
   term_id term;
   message_body body;
-  /// The sender's wall clock when it left; 0: not known. The driver's affair.
+  /// The sender's wall clock, set by the driver; 0: unknown.
   unix_ms clock_ms = 0;
 };
 
 /// Stable lower-case name of the body, such as "append-request": for logs and metrics.
 [[nodiscard]] std::string_view name_of(const message_body& body);
 
-/// Why no honest peer can have sent this, or an empty text: numbers beyond their limits, entries
-/// whose indexes or offsets are not contiguous or whose terms fall, a configuration that does not
-/// decode. The driver should cut a peer that sends such things.
+/// Why the message is invalid, or empty. Checks number ranges, contiguous indexes and offsets,
+/// non-decreasing terms, and configurations. The driver should disconnect a peer that fails this.
 [[nodiscard]] std::string_view malformed(const message& m);
 
 }  // namespace cairn::raft

@@ -1,10 +1,9 @@
 #pragma once
 // What has to be written, what is being written, and what is durable.
 //
-// One batch is out at a time. A truncation while it is out takes back the part of it that no longer
-// describes the log: when it comes back as done, only the rest counts. Neither the index nor even
-// (index, term) of what was written would be enough to decide that, since the same entries may have
-// been truncated and put back meanwhile, and the next write will remove them once more.
+// One batch is in flight at a time. A truncation invalidates part of it, and only the rest counts
+// as durable when it completes. Comparing (index, term) is not enough: the same entries may have
+// been truncated and appended again, and the next write will remove them once more.
 
 #include "actors/raft/archive.hpp"
 #include "actors/raft/log_view.hpp"
@@ -39,9 +38,9 @@ public:
   /// Likewise for the hard state alone.
   [[nodiscard]] persist_ticket covering_state() const;
 
-  /// The next batch, if none is out and there is something to write.
+  /// The next batch, if none is in flight and there is something to write.
   [[nodiscard]] std::optional<persist_batch> issue(const log_view& log);
-  /// @returns false if no batch with this ticket is out (a late or repeated answer).
+  /// @returns false if no batch with this ticket is in flight (a late or repeated answer).
   [[nodiscard]] bool finish(persist_ticket ticket);
 
   template <class Archive, class Self>

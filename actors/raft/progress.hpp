@@ -22,8 +22,8 @@ enum class probe_step : std::uint8_t {
   retry,    ///< the peer lives, but the answer has not come
 };
 
-/// Invariants: match < next; match never falls while its leader leads (append replies come late,
-/// twice and in any order); the window holds what was sent in state replicate beyond match.
+/// Invariants: match < next. match never decreases within a term, even with late, duplicate or
+/// reordered replies. The window holds what was sent beyond match in state replicate.
 class progress {
 public:
   explicit progress(log_index next) : next_(next) {}
@@ -40,7 +40,7 @@ public:
 
   /// Entries up to `last` of `size_bytes` were sent; none if `last` is before next().
   void sent(log_index last, std::uint64_t size_bytes);
-  /// The peer has everything up to `index`. @returns true if that is news.
+  /// The peer has everything up to `index`. @returns true if this is new information.
   bool acknowledged(log_index index);
   /// The peer refused an append after `prev`; it may agree at `agreement`. @returns false if that
   /// is an old answer, which changes nothing.
@@ -49,8 +49,8 @@ public:
   void pause() { paused_ = true; }
   /// The peer is alive: a lost probe may be sent again, and a failed read be tried again.
   void resume();
-  /// The probe has left. It is likelier late than lost: to ask again takes no entries, and a peer
-  /// that answers many heartbeats at once (it was cut off) does not get them as many times.
+  /// A probe was already sent, and is more likely late than lost. The retry carries no entries, so
+  /// a peer that answers many heartbeats at once does not get many copies.
   [[nodiscard]] bool asks_again() const {
     return state_ == send_state::probe && probe_step_ == probe_step::retry;
   }
@@ -59,14 +59,14 @@ public:
   void enter_snapshot(std::uint64_t request, log_index at_least);
 
   // Kept by the replication code; no invariant ties them together.
-  bool active = false;               ///< heard of since the last quorum check
-  bool was_active = true;            ///< heard of between the last two
+  bool active = false;               ///< heard from since the last quorum check
+  bool was_active = true;            ///< heard from between the last two
   bool linked = true;                ///< as far as the driver has said
   bool moved = false;                ///< something has reached it since commits stalled
   log_index received;                ///< it has entries up to here, durably or not
   log_index sent_commit;             ///< highest commit told
   std::uint64_t round = 0;           ///< highest heartbeat round answered
-  std::uint64_t request = 0;         ///< of the load or snapshot under way; 0: none
+  std::uint64_t request = 0;         ///< of the load or snapshot in flight; 0: none
   bool snapshot_sent = false;        ///< the snapshot has left; its answer is due
   std::uint32_t snapshot_ticks = 0;  ///< since the snapshot was asked for
   log_index match_at_heartbeat;      ///< match at the last heartbeat answered

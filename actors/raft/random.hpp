@@ -5,7 +5,8 @@
 
 namespace cairn::raft {
 
-/// Owner: whoever owns the core; it is called from step() only, and must outlive the core.
+/// Belongs to the core's owner and must outlive the core. Called only by the core's constructor and
+/// step().
 class random_source {
 public:
   virtual ~random_source() = default;

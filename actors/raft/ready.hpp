@@ -1,7 +1,7 @@
 #pragma once
 // The contract between the core and its driver: what goes in, and what comes out.
 //
-// The driving loop (the first day's reading):
+// The driving loop:
 //
 //   core.step(input);                       // as many as there are
 //   ready batch = core.take_ready();
@@ -52,7 +52,7 @@ struct change_membership {
   shared_bytes context;  ///< replaces configuration::context
 };
 
-/// Hand the lead to `target`; the outcome is a notice.
+/// Transfer leadership to `target`. A notice reports the result.
 struct transfer_leadership {
   node_id target;
 };
@@ -67,7 +67,7 @@ struct persist_done {
   persist_ticket ticket;
 };
 
-/// A write or sync has failed: nobody knows what is on disk. The core stops for good.
+/// A write or sync has failed: nobody knows what is on disk. The core stops permanently.
 struct persist_failed {};
 
 /// Answer to a load_request. Fewer entries than asked for are fine, none means a failed read.
@@ -88,7 +88,7 @@ struct snapshot_available {
 /// @pre `last_removed` is visible.
 struct log_trimmed {
   log_index last_removed;
-  record_offset start_offset;  ///< of the first record behind it
+  record_offset start_offset;  ///< of the first record after it
 };
 
 /// The connection to a node has closed, or there is one again. When the leader's closes, the leader
@@ -115,19 +115,19 @@ using input = std::variant<tick, message, propose, change_membership, transfer_l
 
 /// One write. In this order: `state`, `install`, `truncate_from`, `entries`; then one sync; then
 /// persist_done. After a crash any prefix of these steps may be on disk, a part of `entries`
-/// included. At most one batch is out at a time: what happens meanwhile becomes the next one.
+/// included. At most one batch is in flight at a time: what happens meanwhile becomes the next one.
 struct persist_batch {
   persist_ticket ticket;
   std::optional<hard_state> state;  ///< must be on disk before any entry of this batch
   std::optional<snapshot> install;  ///< drop the whole log, start again after `install->last`
-  std::optional<log_index> truncate_from;  ///< remove this entry and all behind it, first
+  std::optional<log_index> truncate_from;  ///< remove this entry and all after it, first
   std::vector<entry> entries;              ///< contiguous, to be put at the end of the log
 };
 
 enum class proposal_outcome : std::uint8_t {
   ok,        ///< committed at `position`
   not_done,  ///< nothing was appended, for `reason`
-  unknown,   ///< lost the lead (or the disk) with the entry in the log: may be committed or not
+  unknown,   ///< lost leadership (or the disk) with the entry in the log: may be committed or not
 };
 
 struct proposal_answer {
@@ -135,12 +135,12 @@ struct proposal_answer {
   proposal_outcome outcome = proposal_outcome::unknown;
   log_position position;     ///< of the entry; unset with not_done
   errc reason = errc::none;  ///< not_done: unavailable, overloaded, too_large, invalid_argument
-  std::string_view detail;   ///< not_done: why, for people; static text
+  std::string_view detail;   ///< not_done: why, for diagnostics; static text
 };
 
 struct read_answer {
   read_id id;
-  bool ok = false;  ///< false: no leader, or the lead changed; try again
+  bool ok = false;  ///< false: no leader, or leadership changed; try again
   log_index index;  ///< read when this is visible
 };
 
@@ -162,7 +162,7 @@ struct snapshot_needed {
 };
 
 enum class notice_kind : std::uint8_t {
-  message_refused,     ///< `node` sent something impossible (`detail`): count, and cut it
+  message_refused,     ///< invalid message from `node` (`detail`): count it and disconnect
   entries_lost,        ///< this replica lacks what it has acknowledged: it is fenced (`detail`)
   history_differs,     ///< `node` contradicts what is committed here: this replica is fenced
   disk_stalled,        ///< the write in flight takes longer than disk_stall_ticks
@@ -170,7 +170,7 @@ enum class notice_kind : std::uint8_t {
   commit_stalled,      ///< stepped down: heartbeats reach the others, entries do not
   removed_from_group,  ///< stepped down: the committed configuration is without this node
   transfer_done,       ///< `node` has taken over
-  transfer_aborted,    ///< the lead stays (`detail`)
+  transfer_aborted,    ///< this node stays leader (`detail`)
 };
 
 struct notice {
@@ -181,15 +181,15 @@ struct notice {
 
 /// Why there is an election.
 enum class election_cause : std::uint8_t {
-  start,           ///< this node has heard of no leader since it started
-  no_heartbeat,    ///< the leader was not heard of for an election timeout
+  start,           ///< this node has heard from no leader since it started
+  no_heartbeat,    ///< the leader was not heard from for an election timeout
   link_closed,     ///< the connection to the leader closed
-  transfer,        ///< the leader handed the lead over
-  lost_quorum,     ///< this node led, and no quorum answered it any more
+  transfer,        ///< the leader transferred leadership
+  lost_quorum,     ///< this node was leader and lost contact with a quorum
   commit_stalled,  ///< this node led, and its entries did not reach a quorum
   disk_stalled,    ///< this node led, and its disk did not finish a write
   higher_term,     ///< another node is in a later term
-  leader_removed,  ///< the leader is no voter any more
+  leader_removed,  ///< the leader is no longer a voter
   only_voter,      ///< there is nobody else to ask
 };
 /// Lower-case name with hyphens, such as "no-heartbeat".
@@ -199,17 +199,17 @@ enum class election_stage : std::uint8_t {
   vacant,  ///< this node's leader, or its term, is over
   stands,  ///< this node asks whether it would be elected: the pre-vote
   asks,    ///< this node asks for votes
-  lost,    ///< this node asked in vain, or gave way to another one
+  lost,    ///< this node lost, or yielded to another candidate
 };
 
-/// What this node sees of an election. That it was won is told by `leadership`.
+/// An election event seen by this node. `leadership` reports the winner.
 struct election_step {
   election_stage stage = election_stage::vacant;
-  term_id term;  ///< that is to get a leader
+  term_id term;  ///< of the election
   election_cause cause = election_cause::start;
   node_id previous;                ///< who led before; nobody: not known
   node_id candidate;               ///< who asks for votes; nobody: not known
-  std::uint32_t silent_ticks = 0;  ///< for so long nothing had come from `previous`
+  std::uint32_t silent_ticks = 0;  ///< since the last message from `previous`
 };
 
 /// Who leads, as far as this node knows.
@@ -220,7 +220,7 @@ struct leadership {
   bool operator==(const leadership&) const = default;
 };
 
-/// What is to be done, and may be done now. Taken once; nothing in it comes again.
+/// Work that the driver can do now. Each item is returned only once.
 struct ready {
   /// Write it; nothing else here waits for it.
   std::optional<persist_batch> persist;
@@ -238,9 +238,9 @@ struct ready {
   std::vector<load_request> loads;
   /// Then snapshot_available.
   std::vector<snapshot_needed> snapshots;
-  /// For logs, metrics and operators; message_refused and what fences a replica ask for action.
+  /// For logs, metrics and operators. The driver must act on message_refused and fencing notices.
   std::vector<notice> notices;
-  /// Oldest first; before what `lead` says. For people.
+  /// For diagnostics. Oldest first; all happened before `lead`.
   std::vector<election_step> elections;
   /// Set when it has changed.
   std::optional<leadership> lead;

@@ -15,8 +15,8 @@ struct peer_status {
   send_state state = send_state::probe;
   std::uint64_t window_bytes = 0;
   std::size_t window_messages = 0;
-  bool active = false;  ///< heard of within the last one or two election timeouts
-  bool heard = false;   ///< since the last look for a quorum
+  bool active = false;  ///< heard from within the last one or two election timeouts
+  bool heard = false;   ///< since the last quorum check
 };
 
 struct core_status {
@@ -28,7 +28,7 @@ struct core_status {
   log_position start;
   log_position last;
   record_offset start_offset;  ///< of the first record kept
-  record_offset next_offset;   ///< behind `last`
+  record_offset next_offset;   ///< after `last`
   log_index commit;
   log_index visible;  ///< the last one handed out
   log_index durable;
@@ -41,11 +41,11 @@ struct core_status {
   std::size_t proposal_count = 0;
   std::size_t read_count = 0;
   std::size_t waiting_message_count = 0;
-  std::uint32_t election_elapsed_ticks = 0;  ///< since the leader, or a candidate, was heard of
+  std::uint32_t election_elapsed_ticks = 0;  ///< since the leader, or a candidate, was heard from
   std::uint32_t election_timeout_ticks = 0;  ///< as drawn for now; a follower's
-  std::uint32_t stall_ticks = 0;             ///< of the write under way
+  std::uint32_t stall_ticks = 0;             ///< of the write in flight
   std::map<node_id, bool> votes;             ///< of a candidate
-  node_id transferee;                        ///< who is to take the lead over
+  node_id transferee;                        ///< target of the leadership transfer
   bool quiesced = false;
   bool fenced = false;
 };

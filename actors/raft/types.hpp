@@ -1,5 +1,5 @@
 #pragma once
-// Words of the Raft core. "Paper" is Ongaro and Ousterhout, "In Search of an Understandable
+// Basic types of the Raft core. "Paper" is Ongaro and Ousterhout, "In Search of an Understandable
 // Consensus Algorithm" (extended version, 2014); "dissertation" is Ongaro, "Consensus: Bridging
 // Theory and Practice" (2014).
 
@@ -10,8 +10,8 @@
 
 namespace cairn::raft {
 
-/// A replica, as a number. 0 means "nobody". Names and addresses are the driver's affair: it maps
-/// them to numbers that are unique in the group and never given to another replica.
+/// A replica's number; 0: none. The driver maps names and addresses to numbers that are unique in
+/// the group and never reused.
 using node_id = strong_u64<struct raft_node_tag>;
 /// Names one proposal to the core that took it. The driver never reuses one within a process.
 using proposal_id = strong_u64<struct raft_proposal_tag>;
@@ -58,7 +58,7 @@ struct entry {
   shared_bytes payload;
 
   [[nodiscard]] log_position position() const { return {index, term}; }
-  /// Offset of the first record behind this entry.
+  /// Offset of the first record after this entry.
   [[nodiscard]] record_offset next_offset() const { return base_offset.plus(record_count); }
   [[nodiscard]] std::uint64_t size_bytes() const { return k_entry_overhead_bytes + payload.size(); }
 };

@@ -45,7 +45,7 @@ std::vector<std::string> admission_control::unready_reasons(std::uint64_t now_ns
   std::vector<std::string> reasons;
   if (auto closed = closed_reason(); !closed.empty()) reasons.push_back(std::move(closed));
   if (disk_full()) {
-    reasons.emplace_back("the disk is full: appends are refused, reads go on");
+    reasons.emplace_back("the disk is full: appends are refused, reads still work");
   }
   const auto since = write_since_ns_.load();
   if (since != 0 && now_ns > since + k_hung_write_ns) {

@@ -1,7 +1,6 @@
 #pragma once
-// What a log's actors share with the ports in front of them without a message: the bounds of its
-// queues, and why it does not serve. All of it is atomic counters and a few words, so that a
-// refusal costs nothing and is immediate.
+// State that a log's actors share with gateway ports: queue limits, and why the log is not ready.
+// It is shared memory, mostly atomic counters, so a refusal needs no message.
 
 #include "storage/base/ids.hpp"
 #include "storage/base/units.hpp"
@@ -14,10 +13,10 @@
 
 namespace cairn::actors {
 
-/// Bounds of one log. A CAF mailbox has none, so these are what keeps memory in check.
+/// Limits of one log. CAF mailboxes are unbounded, so these limit memory use.
 struct log_limits {
   std::uint64_t queued_bytes_max = 64 * k_mib_bytes;  ///< payloads accepted but not yet answered
-  std::uint32_t queued_appends_max = 32 * 1024;       ///< the same, counted
+  std::uint32_t queued_appends_max = 32 * 1024;       ///< appends accepted but not yet answered
   std::uint32_t waiting_readers_max = 20'000;         ///< reads that wait for a commit
   std::uint32_t cold_reads_max = 256;                 ///< reads that wait for the disk
   std::uint32_t segment_reads_max = 64;               ///< the same, of one segment
@@ -34,7 +33,7 @@ public:
     count_.fetch_sub(n, std::memory_order_relaxed);
     return false;
   }
-  /// As try_add(), but what is larger than the ceiling may go alone: else it never could.
+  /// Like try_add(), but accepts any `n` when the count is 0, so that large requests can succeed.
   [[nodiscard]] bool try_add_or_alone(std::uint64_t n) {
     const auto before = count_.fetch_add(n, std::memory_order_relaxed);
     if (before == 0 || before + n <= max_) return true;
@@ -66,7 +65,7 @@ public:
   [[nodiscard]] bool full() const {
     return appends_.count() >= appends_.max() || bytes_.count() >= bytes_.max();
   }
-  /// An append was refused because there is too much under way; admit_append counts its own.
+  /// Counts an append refused for overload. admit_append() counts its own refusals.
   void count_refused() { refused_appends_.fetch_add(1, std::memory_order_relaxed); }
   [[nodiscard]] std::uint64_t refused_appends() const {
     return refused_appends_.load(std::memory_order_relaxed);
@@ -76,8 +75,8 @@ public:
   bounded_count cold_reads;
   const std::uint32_t segment_reads_max;
 
-  /// The log takes no writes any more, for this reason. The first reason stays. `reads_too`: what
-  /// it holds may not be what the cluster holds, so it answers no reads either.
+  /// Stops all writes. Only the first reason is kept. `reads_too` also stops reads, for a log that
+  /// may differ from the cluster's.
   void fence(std::string reason, bool reads_too = false);
   void set_closing() { closing_.store(true, std::memory_order_release); }
   /// Written by the RaftActor alone, which knows what has been refused.
@@ -87,11 +86,11 @@ public:
   [[nodiscard]] bool reads_fenced() const { return reads_fenced_.load(std::memory_order_acquire); }
   [[nodiscard]] bool closing() const { return closing_.load(std::memory_order_acquire); }
 
-  /// Brackets a write, so that a disk that hangs is seen from outside. 0: none under way.
+  /// Marks the start and end of a write, so that other threads can detect a hung disk.
   void write_begins(std::uint64_t now_ns) { write_since_ns_.store(now_ns); }
   void write_ended() { write_since_ns_.store(0); }
 
-  /// Why this log does not serve as it should, one sentence each.
+  /// Why this log is not ready, one sentence per reason.
   [[nodiscard]] std::vector<std::string> unready_reasons(std::uint64_t now_ns) const;
   /// Why it takes no appends at all, or empty.
   [[nodiscard]] std::string closed_reason() const;
@@ -108,8 +107,8 @@ public:
   std::atomic<std::uint64_t> session_keys{0};
   std::atomic<std::uint64_t> session_producers{0};
   std::atomic<std::uint64_t> replayed_appends{0};
-  /// What retention goes by (log_clock.hpp: now() and settled()), some ticks old at most; 0: not
-  /// known yet.
+  /// The times that retention uses (log_clock::now() and settled()). At most a few ticks old; 0:
+  /// not known yet.
   std::atomic<unix_ms> log_time_ms{0};
   std::atomic<unix_ms> settled_time_ms{0};
 

@@ -28,7 +28,7 @@ void append_plan::decide(const append_item& item, const append_position& at) {
   outcome.id = item.id;
   if (item.deadline_ns < at.now_ns) {
     outcome.code = errc::unavailable;
-    outcome.detail = "the time of the request ran out before its write began";
+    outcome.detail = "the request timed out before its write began";
   } else if (item.conditional && item.expected_offset != end_) {
     outcome.code = errc::expected_offset_missed;
     outcome.offset = end_;

@@ -1,7 +1,6 @@
 #pragma once
-// How appends that waited together become frames. A pure function of its arguments: no log, no
-// actor, no clock. With Raft this is the proposer's half of the write path: whoever leads knows
-// term, index and next offset, and hands the frames to the log.
+// Turns a group of waiting appends into frames. Pure: no log, actor or clock. The leader supplies
+// the term, index and next offset, and passes the frames to the log.
 
 #include "storage/base/append.hpp"
 #include "storage/base/units.hpp"
@@ -12,13 +11,13 @@
 
 namespace cairn::actors {
 
-/// Where and when the first frame of a group will stand.
+/// Position and time of a group's first frame.
 struct append_position {
   record_offset next_offset;
   log_index next_index;
   term_id term;
   unix_ms timestamp_ms = 0;  ///< of all frames of the group
-  std::uint64_t now_ns = 0;  ///< env::monotonic_ns(), against which deadlines are held
+  std::uint64_t now_ns = 0;  ///< env::monotonic_ns(), for deadline checks
 };
 
 /// Merging stops when a frame has this much payload. A single larger append stays one frame.
@@ -27,15 +26,15 @@ inline constexpr std::uint64_t k_merged_payload_bytes = 64 * k_kib_bytes;
 /// A group of appends, ready to be written with one write and one sync.
 class append_plan {
 public:
-  /// Decides on every item, in order: refused (deadline passed: unavailable; expected
-  /// offset is another: expected_offset_missed) or given its place. Neighbours are merged into one
-  /// frame by concatenating payloads, up to k_merged_payload_bytes; those with a stamp
-  /// (proto/append_stamp.hpp) among themselves. What stamps say is not looked at.
+  /// Places or refuses each item, in order. Refusals: unavailable (deadline passed) and
+  /// expected_offset_missed. Merges adjacent payloads into one frame, up to k_merged_payload_bytes.
+  /// Stamped appends (proto/append_stamp.hpp) merge only with each other. Does not check the
+  /// stamps.
   append_plan(const std::vector<append_item>& items, const append_position& at);
 
   /// Frames in order; empty when every item was refused.
   [[nodiscard]] const std::vector<storage::frame_input>& frames() const { return frames_; }
-  /// One per item in order; to be moved out once the group's fate is known.
+  /// One per item, in order. Move them out once the group's result is known.
   [[nodiscard]] std::vector<append_outcome>& outcomes() { return outcomes_; }
 
   [[nodiscard]] std::uint64_t accepted() const { return accepted_; }  ///< appends in frames()

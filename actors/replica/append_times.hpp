@@ -1,7 +1,6 @@
 #pragma once
-// Where the time of an append goes: counts per stage, as histograms need them. Whoever measures has
-// counters of its own and is their only writer, so that counting is a few plain additions without a
-// lock or a locked instruction; whoever looks adds up what all of them have counted.
+// Latency histograms for the stages of an append. Each thread writes only its own counters, so it
+// needs no lock or locked instruction. Readers sum the counters of all threads.
 
 #include <algorithm>
 #include <array>
@@ -17,18 +16,17 @@
 
 namespace cairn::actors {
 
-/// Parts of an append's way. Each but `forward` and `total` is counted by the leader, and per
-/// append: what a group or an entry has taken counts for each append in it.
+/// Stages of an append. The leader measures all except `forward` and `total`. The time of a group
+/// or entry counts once for each append in it.
 enum class append_stage : std::uint8_t {
-  queue,      ///< taken by the gateway (of another node's: arrived at the leader) -> an entry
+  queue,      ///< received by the gateway (if forwarded: by the leader) -> proposed
   forward,    ///< on a node that does not lead: sent to the leader -> its outcome is here
   write,      ///< the write to the store that the entry was part of
-  sync,       ///< the fdatasync behind it
-  replicate,  ///< an entry -> on the disks of so many others that with the leader's they are a
-              ///< quorum
-  commit,     ///< an entry -> known to be on a quorum
-  answer,     ///< committed -> visible here and handed to whoever asked
-  total,      ///< taken by a gateway -> its answer is there, on whichever node
+  sync,       ///< the fdatasync after the write
+  replicate,  ///< proposed -> durable on enough followers to form a quorum with the leader
+  commit,     ///< proposed -> committed
+  answer,     ///< committed -> visible here and answered
+  total,      ///< received by a gateway -> answer ready, on any node
 };
 inline constexpr std::size_t k_append_stage_count = 8;
 [[nodiscard]] std::string_view to_string(append_stage stage);
@@ -44,12 +42,12 @@ inline constexpr std::size_t k_time_bucket_count = k_time_bounds_ns.size() + 1;
 /// Index of the bucket that a duration belongs to: the first whose bound is not below it.
 [[nodiscard]] std::size_t time_bucket_of(std::uint64_t ns);
 
-/// Counts of one thread, to be handed on.
+/// One thread's counts, to be merged later.
 struct time_tally {
   std::array<std::uint32_t, k_time_bucket_count> counts{};
   std::uint64_t sum_ns = 0;
 
-  /// `weight` appends took so long each.
+  /// Records the same duration for `weight` appends.
   void add(std::uint64_t ns, std::uint32_t weight = 1) {
     counts[time_bucket_of(ns)] += weight;
     sum_ns += ns * weight;
@@ -59,7 +57,6 @@ struct time_tally {
   }
 };
 
-/// What has been counted in all.
 struct time_totals {
   std::array<std::uint64_t, k_time_bucket_count> counts{};
   std::uint64_t sum_ns = 0;
@@ -68,8 +65,7 @@ struct time_totals {
   void add(const time_totals& more);
 };
 
-/// One writer, any number of readers. A reader may find a count without its time, or the other way
-/// round: the next look has both.
+/// One writer, many readers. A reader may briefly see a count without its time, or the reverse.
 class time_counts {
 public:
   void add(std::uint64_t ns, std::uint64_t weight = 1);
@@ -99,17 +95,17 @@ private:
   std::array<time_counts, k_append_stage_count> stages_;
 };
 
-/// All that is counted for one log. Thread-safe. Memory: some 1.3 KiB a writer (the RaftActor and
-/// each thread of the gateway), some 170 bytes a peer.
+/// All histograms of one log. Thread-safe. Memory: about 1.3 KiB per writer (the RaftActor and each
+/// gateway thread) and 170 bytes per peer.
 class append_times {
 public:
-  /// Beyond so many peers that were ever known, new ones are not told apart.
+  /// Most peers that get their own counters, including former members.
   static constexpr std::size_t k_peers_max = 128;
 
-  /// Counters for one thread; they stay part of the totals for ever.
+  /// Counters for one thread; they stay part of the totals forever.
   [[nodiscard]] std::shared_ptr<stage_counts> open();
-  /// How long entries take to `node`'s disk and back, for the one thread that counts that. The same
-  /// counters each time; null beyond k_peers_max.
+  /// Counters for the round trip to `node`'s disk, for one writer thread. Returns the same counters
+  /// each time, or null beyond k_peers_max.
   [[nodiscard]] std::shared_ptr<time_counts> open_peer(const std::string& node);
 
   [[nodiscard]] std::array<time_totals, k_append_stage_count> stages() const;

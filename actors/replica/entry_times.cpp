@@ -64,7 +64,7 @@ entry_times::peer* entry_times::find_peer(raft::node_id node) {
   return found == peers_.end() ? nullptr : &*found;
 }
 
-// The elements of (after, last] that this lead has proposed, as far as the ring reaches.
+// The elements of (after, last] that were proposed in this term and are still in the ring.
 template <class F>
 void entry_times::each(log_index after, log_index last, F visit) {
   if (!leads_) return;
@@ -147,12 +147,12 @@ void entry_times::answered(log_index index, std::uint64_t now_ns) {
   answered_ = index;
 }
 
-std::optional<entry_way> entry_times::way_of(log_index index, term_id term) const {
+std::optional<entry_trace> entry_times::trace_of(log_index index, term_id term) const {
   if (ring_.empty()) return std::nullopt;
   const element& e = ring_[index.value() % k_entries_max];
   if (e.entry.index != index || e.term != term || index.value() == 0) return std::nullopt;
-  entry_way out{e.entry,        e.term,         e.proposed_ns, e.write, e.quorum_ns,
-                e.committed_ns, e.published_ns, e.answered_ns, {}};
+  entry_trace out{e.entry,        e.term,         e.proposed_ns, e.write, e.quorum_ns,
+                  e.committed_ns, e.published_ns, e.answered_ns, {}};
   for (const peer& p : peers_) {
     if (p.column >= k_peers_max) continue;
     out.peers.push_back({p.node, e.peers[p.column].sent_ns, e.peers[p.column].acked_ns});

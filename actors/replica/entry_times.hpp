@@ -1,7 +1,7 @@
 #pragma once
-// The ways of the last entries of a leader, point by point: a ring of a fixed size, an element an
-// entry, not an append. It tells append_times what each stage took, and a trace what became of its
-// entry. Pure: times are given to it. All are env::monotonic_ns() of this node.
+// Timestamps of the leader's latest entries, in a fixed-size ring with one element per entry. Feeds
+// append_times and traces. Pure: the caller supplies all times, from this node's
+// env::monotonic_ns().
 
 #include "actors/raft/configuration.hpp"
 #include "actors/raft/messages.hpp"
@@ -18,13 +18,13 @@
 
 namespace cairn::actors {
 
-/// An entry that appends have become.
+/// An entry built from appends.
 struct proposed_entry {
   log_index index;
   std::uint32_t appends = 0;
   std::uint32_t records = 0;
   std::uint64_t payload_bytes = 0;
-  std::uint64_t received_ns = 0;  ///< the earliest of its appends came; 0: not known
+  std::uint64_t received_ns = 0;  ///< arrival of its first append; 0: unknown
 };
 
 /// One write of the LogActor.
@@ -34,24 +34,24 @@ struct write_times {
   std::uint64_t synced_ns = 0;
 };
 
-/// The way of an entry to a peer. 0: not yet.
-struct peer_way {
+/// Timestamps of an entry's replication to one peer. 0: not yet.
+struct peer_trace {
   raft::node_id node;
   std::uint64_t sent_ns = 0;  ///< for the first time
   std::uint64_t acked_ns = 0;
 };
 
-/// The way of an entry. 0: not yet, or not known.
-struct entry_way {
+/// Timestamps of an entry. 0: not yet, or unknown.
+struct entry_trace {
   proposed_entry entry;
   term_id term;
   std::uint64_t proposed_ns = 0;
   write_times write;
-  std::uint64_t quorum_ns = 0;  ///< on so many others that with the leader they are a quorum
+  std::uint64_t quorum_ns = 0;  ///< durable on a quorum, counting the leader
   std::uint64_t committed_ns = 0;
   std::uint64_t published_ns = 0;
   std::uint64_t answered_ns = 0;
-  std::vector<peer_way> peers;
+  std::vector<peer_trace> peers;
 };
 
 /// Asks a RaftActor about an entry that this node has proposed in `term`. Answered with
@@ -64,33 +64,33 @@ struct ask_timeline {
 struct entry_timeline {
   errc code = errc::none;
   std::string detail;
-  entry_way way;
+  entry_trace way;
   std::vector<std::string> peers;  ///< node ids of `way.peers`; empty: not known
   std::uint32_t peers_wanted = 0;  ///< members that will acknowledge it if all is well
   std::uint32_t voters = 0;
   log_index segment;  ///< base index of the segment that the last write went to
 };
 
-/// Owner: one thread, that of the RaftActor. Memory: k_entries_max elements, at most 128
-/// KiB in all, from the first lead on.
+/// Owner: the RaftActor's thread. Memory: k_entries_max elements, at most 128 KiB, allocated when
+/// the node first becomes leader.
 class entry_times {
 public:
   static constexpr std::size_t k_entries_max = 512;
-  /// So many peers have times in the ring; of more only the quorum is known.
+  /// Most peers with timestamps in the ring. Others count only toward the quorum.
   static constexpr std::size_t k_peers_max = 7;
 
   explicit entry_times(std::shared_ptr<append_times> times);
 
-  /// This node leads in `term` a group of `members`: called when that begins and when the members
-  /// change. `name_of` says a peer's id; empty: it is not counted by name.
+  /// Call when this node becomes leader, and when the members change. `name_of` returns a peer's
+  /// id; a peer with an empty id gets no histogram.
   void lead(term_id term, raft::node_id self, const raft::configuration& members,
             const std::function<std::string(raft::node_id)>& name_of);
-  /// This node does not lead any more: what is open stays so, and is counted no further.
+  /// Call when this node loses leadership. Unfinished entries are no longer measured.
   void follow();
   [[nodiscard]] bool leads() const { return leads_; }
 
-  // The points. Those that come while nobody leads are ignored, and so are entries that the ring
-  // does not hold. Indexes of the same call never fall.
+  // Events. Ignored if this node is not the leader or the entry is not in the ring. The indexes
+  // passed to each function never decrease.
   void proposed(const std::vector<proposed_entry>& entries, std::uint64_t now_ns);
   /// [first, last] were handed to the link to `to`.
   void sent(raft::node_id to, log_index first, log_index last, std::uint64_t now_ns);
@@ -101,11 +101,11 @@ public:
   void published(log_index index, std::uint64_t now_ns);
   void answered(log_index index, std::uint64_t now_ns);
 
-  /// What a tally of the replica says.
+  /// Adds a tally from the replica.
   void count(append_stage stage, const time_tally& tally) { counts_->of(stage).add(tally); }
 
-  /// Nothing if the ring does not hold the entry, as one that this node has proposed in `term`.
-  [[nodiscard]] std::optional<entry_way> way_of(log_index index, term_id term) const;
+  /// Empty unless this node proposed the entry in `term` and it is still in the ring.
+  [[nodiscard]] std::optional<entry_trace> trace_of(log_index index, term_id term) const;
 
 private:
   struct peer_times {
@@ -139,13 +139,13 @@ private:
 
   std::shared_ptr<append_times> times_;
   std::shared_ptr<stage_counts> counts_;
-  std::vector<element> ring_;  // by index modulo its size; empty before the first lead
+  std::vector<element> ring_;  // by index modulo size; empty until first elected
   std::vector<peer> peers_;
   bool leads_ = false;
   term_id term_;
   std::uint32_t acks_needed_ = 0;  // of peers, for a quorum with this node; 0: none
   log_index newest_;               // proposed
-  log_index committed_;            // cursors: what is up to here has the point
+  log_index committed_;            // cursors: last entry that has the timestamp
   log_index published_;
   log_index answered_;
 };

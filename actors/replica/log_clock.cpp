@@ -37,7 +37,7 @@ unix_ms log_clock::time_of(const moment& reading) const {
   return reading.ms + static_cast<unix_ms>((now_ns_ - reading.at_ns) / k_ns_per_ms);
 }
 
-// A voter that was not heard lately might say anything.
+// A voter without a recent reading could have any time.
 log_clock::bounds log_clock::bounds_of(const raft::configuration& members) const {
   constexpr auto k_end = static_cast<std::uint64_t>(2 * k_time_limit_ms);
   const auto time_or = [this](raft::node_id node, std::uint64_t unknown) {

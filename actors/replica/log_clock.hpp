@@ -1,11 +1,11 @@
 #pragma once
-// The log's time: what a leader stamps entries with, and by which records and keys expire. No
-// single wall clock can move it far.
+// Log time: the leader stamps entries with it, and records and keys expire by it. A single wall
+// clock cannot move it far.
 //
-// Every Raft message carries its sender's wall clock, so a node that has been elected has heard the
-// clocks of a majority. From these readings follow two bounds: a majority says that it is at least
-// `earliest`, and a majority says that it is at most `latest`. With three clocks both are the
-// median. With two they are the lower and the higher one: nobody can say which is right.
+// Every Raft message carries its sender's wall clock, so a new leader knows the clocks of a
+// majority. This gives two bounds: a majority reads at least `earliest`, and a majority reads at
+// most `latest`. With three clocks, both are the median. With two, they are the lower and the
+// higher clock, because either may be right.
 //
 // - The estimate continues as fast as this node's monotonic clock, and is moved only as far as the
 //   bounds ask for. This is how time jumps ahead after a month without power.
@@ -40,14 +40,14 @@ struct clock_difference {
 /// Owner: one thread.
 class log_clock {
 public:
-  /// This node's wall clock is used as it is while it is no further from the estimate. Readings of
-  /// others are late by the time that a message takes.
+  /// The local wall clock is used unchanged while it is this close to the estimate. This allows for
+  /// the network delay in readings from peers.
   static constexpr unix_ms k_tolerance_ms = 1'000;
   /// A clock that differs by more is wrong.
   static constexpr unix_ms k_wrong_ms = 10'000;
   /// An older reading of another node does not count: its clock may have been corrected since.
   static constexpr std::uint64_t k_reading_ns = 10'000'000'000;
-  /// What counts as a jump of an only clock, and how long retention waits after one.
+  /// For a single voter: the size of a clock jump, and how long retention waits after one.
   static constexpr unix_ms k_jump_ms = 60'000;
   static constexpr std::uint64_t k_doubt_ns = 3'600'000'000'000;
 
@@ -57,20 +57,20 @@ public:
 
   /// This node's clocks. `monotonic_ns` never falls.
   void set_time(std::uint64_t monotonic_ns, unix_ms wall_ms);
-  /// A message of `node` has come that was sent at `wall_ms` by its wall clock.
+  /// Records that `node` sent a message at `wall_ms` by its own clock.
   void heard(raft::node_id node, unix_ms wall_ms);
   /// The log has an entry of this time.
   void stamped(unix_ms timestamp_ms);
 
-  /// What an entry gets that is written now. To be called at least every few seconds.
+  /// The timestamp for a new entry. Call at least every few seconds.
   [[nodiscard]] unix_ms now(const raft::configuration& members);
-  /// The time by which records expire that are not from the future.
+  /// The time used to expire records, except those with future timestamps.
   [[nodiscard]] unix_ms settled(const raft::configuration& members);
   /// Clocks of this node and of those it has heard that differ by more than k_wrong_ms.
   [[nodiscard]] std::vector<clock_difference> wrong(const raft::configuration& members);
 
 private:
-  /// A time, and when by the monotonic clock it was so.
+  /// A time, paired with the monotonic clock's reading at that time.
   struct moment {
     unix_ms ms = 0;
     std::uint64_t at_ns = 0;
@@ -91,7 +91,7 @@ private:
   std::map<raft::node_id, moment> readings_;  // this node's too
   moment estimate_;
   moment newest_;   // the newest entry; carried on while it is ahead of the estimate
-  moment settled_;  // the estimate, but for jumps that are doubted
+  moment settled_;  // the estimate without suspicious jumps
   std::optional<std::uint64_t> jumped_at_ns_;
 };
 

@@ -16,7 +16,7 @@ struct trim_decision {
   record_offset begin;
 };
 
-/// "The log begins at this record": what is before it has expired, on all replicas alike.
+/// Encodes a new start of the log. Earlier records expire on all replicas.
 [[nodiscard]] shared_bytes encode_trim(record_offset begin);
 /// Nothing if `e` is not such an entry.
 [[nodiscard]] std::optional<trim_decision> decode_trim(const raft::entry& e);

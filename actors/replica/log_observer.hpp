@@ -1,5 +1,5 @@
 #pragma once
-// What a log's actors tell the outside while they work: metrics in apps/, counters in tests.
+// Callbacks from a log's actors: metrics in apps/, counters in tests.
 
 #include "actors/replica/append_times.hpp"
 #include "storage/base/errc.hpp"
@@ -24,14 +24,14 @@ class log_observer {
 public:
   virtual ~log_observer() = default;
   virtual void committed(const commit_facts&) {}
-  /// So many appends became entries together.
+  /// A group of appends was proposed.
   virtual void proposed(std::uint64_t /*appends*/) {}
-  /// Appends that were refused or failed, by why.
+  /// Appends that were refused or failed, by error code.
   virtual void append_failed(errc /*code*/, std::uint64_t /*count*/) {}
   /// A read that the page cache answered.
   virtual void cached_read(std::uint64_t /*bytes*/) {}
   virtual void cold_read(errc /*code*/, std::uint64_t /*bytes*/) {}
-  /// Where the stages of appends are counted, by whoever measures them; never null.
+  /// The latency histograms for appends; never null.
   [[nodiscard]] const std::shared_ptr<append_times>& times() const { return times_; }
 
 private:

@@ -11,7 +11,7 @@ namespace cairn::actors {
 namespace {
 
 constexpr std::uint64_t k_second_ns = 1'000'000'000;
-/// Passes over a small log begin no more often, unless the interval is shorter.
+/// Minimum time between passes over a small log, unless the scrub interval is shorter.
 constexpr std::uint64_t k_pass_ns_min = 3600 * k_second_ns;
 /// Reads that keep failing on known damage cause a check of its segment at most this often.
 constexpr std::uint64_t k_checked_ns = 5 * k_second_ns;
@@ -136,7 +136,7 @@ void log_repair::begin_check() {
   pass_begun_ns_ = scrub_due_ns_;
 }
 
-// The next piece comes when this one has taken its time at the rate of a whole pass.
+// Pace the steps to match the rate of the whole pass.
 void log_repair::pace_scrub(std::uint64_t read_bytes) {
   const double interval_s = static_cast<double>(config_.scrub_interval_ns) / k_second_ns;
   const double rate = std::max(static_cast<double>(scrubber_.size_bytes()) / interval_s,
@@ -316,7 +316,7 @@ wire::repair_answer answer_repair(const storage::log_reader& reader,
                                   const wire::repair_request& request) {
   wire::repair_answer answer;
   answer.id = request.id;
-  // One at a time if need be: what is behind the first may be damaged here.
+  // Fall back to one entry: the later ones may be damaged here.
   for (const log_index end : {request.end, request.first.next()}) {
     auto entries = read_raft_entries(reader, request.first, end, wire::k_repair_bytes_wanted, true);
     if (!entries) {

@@ -1,7 +1,7 @@
 #pragma once
-// Keeps what a replica has committed readable: checks the log on disk a little at a time, and
-// replaces damaged frames by what other members have. No CAF and no thread in it, so that an actor
-// can be a thin adapter around it, and simulation can drive the same class.
+// Keeps committed entries readable. Checks the log on disk in small steps, and replaces damaged
+// frames with copies from other members. Uses no CAF and no threads, so both the actor and the
+// simulator can drive it.
 //
 //   repair.set_time(now);
 //   repair.look(); repair.receive(...);              // as many as there are
@@ -36,7 +36,7 @@ struct repair_config {
   std::uint64_t retry_ns = 30'000'000'000;
 };
 
-/// Something that people want to know.
+/// An event to report to operators.
 struct repair_event {
   enum class kind : std::uint8_t {
     damaged,   ///< found
@@ -74,8 +74,8 @@ public:
   static constexpr std::uint64_t k_step_bytes = 1 * k_mib_bytes;
   static constexpr std::size_t k_damage_max = 4096;
 
-  /// `random` decides where the first scrub begins: a node that is restarted often still gets
-  /// everywhere.
+  /// `random` picks where the first scrub starts, so that a node that restarts often still checks
+  /// its whole log.
   log_repair(storage::log_scrubber scrubber, const repair_config& config, std::uint64_t random);
 
   void set_time(std::uint64_t monotonic_ns) { now_ns_ = monotonic_ns; }
@@ -89,7 +89,7 @@ public:
   /// Reads or writes about k_step_bytes, if anything is due. True: there is more to do at once.
   bool work();
   [[nodiscard]] repair_effects take() { return std::exchange(out_, {}); }
-  /// When work() has something to do next, should nothing happen until then.
+  /// When work() is next due, if no input arrives first.
   [[nodiscard]] std::uint64_t due_ns() const;
 
   /// A check or a repair is in progress, so verdict() is not final.
@@ -105,10 +105,9 @@ private:
     std::size_t next_peer = 0;   // counted from first_peer
     bool silent = false;         // one that was asked has not answered
     bool write_failed = false;
-    std::string why;       // the last refusal
-    std::string reported;  // the reason in the latest event
-    errc verdict =
-        errc::none;  // of the latest round through all members; none: the first is under way
+    std::string why;            // the last refusal
+    std::string reported;       // the reason in the latest event
+    errc verdict = errc::none;  // of the latest round of requests; none during the first
     bool stuck = false;
     std::uint64_t retry_at_ns = 0;
   };
@@ -146,7 +145,7 @@ private:
   std::uint64_t scrub_due_ns_ = 0;
   std::uint64_t pass_begun_ns_ = 0;
 
-  // Replacing. One question at a time, about the first that is not stuck.
+  // Repairing. One request at a time, for the first range that is not stuck.
   std::deque<damage> damage_;
   question open_;
   std::size_t helpful_peer_ =
@@ -156,7 +155,7 @@ private:
   repair_counts counts_;
 };
 
-/// What a member says that is asked for entries: the committed ones among them, as many as fit.
+/// Answers a repair request with as many of the requested committed entries as fit.
 [[nodiscard]] wire::repair_answer answer_repair(const storage::log_reader& reader,
                                                 const wire::repair_request& request);
 

@@ -100,7 +100,7 @@ result<raft::boot_state> log_store::boot_state() const {
     boot.configs.push_back({stored.index, std::move(*config)});
   }
   boot.last_timestamp_ms = log_->last_timestamp_ms();
-  // What readers were shown before stays shown.
+  // Records that were visible before stay visible.
   if (const auto shown = publisher().published(); shown > boot.start.index) {
     const auto end = publisher().publish(shown);
     if (!end) return end.error();
@@ -135,7 +135,7 @@ status log_store::bootstrap(const raft::configuration& config) {
         fmt::format("a new group begins with one voter, not with {}", config.voters.size())};
   }
   const term_id term = std::max(hard_state_.current().term, k_first_term);
-  // No entry is of a term that the hard state does not know.
+  // No entry may have a higher term than the hard state.
   if (hard_state_.current().term < term) {
     if (auto s = save_state({term, raft::k_nobody}); !s) return s;
   }
@@ -203,7 +203,7 @@ status log_store::carry_out(const raft::persist_batch& batch, commit_facts& fact
                               .state = content.state,
                               .last_timestamp_ms = content.last_timestamp_ms});
       if (s.code() == errc::disk_full) return s;
-      if (!s) return fence("start of the log anew", s.error());
+      if (!s) return fence("reset of the log", s.error());
       note_unsaved(content.last.index.next(), content.last.index.next());
     }
     next_step_ = step::truncate;
@@ -347,8 +347,8 @@ std::optional<record_offset> log_store::find_expired(const retention_time& now) 
       now.log_ms - active.first_timestamp_ms >= static_cast<unix_ms>(keep.segment_ms)) {
     report_trim("rolling by age", log_->roll());
   }
-  // After all clocks were wrong for a while, entries from then are from the future. They expire by
-  // the log's time, which has continued from them, and older ones by what clocks say.
+  // Entries written while all clocks were wrong have future timestamps. They expire by log time,
+  // which continued from them. Older entries expire by clock time.
   const auto is_old = [&](const segment_info& segment) {
     const unix_ms newest_ms = segment.last_timestamp_ms;
     const unix_ms time_ms = newest_ms > now.settled_ms ? now.log_ms : now.settled_ms;

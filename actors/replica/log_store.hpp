@@ -1,10 +1,9 @@
 #pragma once
-// The one owner of a replica's log on disk: hard state, entries, retention. It carries out what a
-// raft::core asks of storage and decides nothing itself. No CAF and no thread in it; the LogActor
-// is a thin adapter around it, and simulation drives the very same class.
+// Owns a replica's log on disk: hard state, entries, retention. It executes the storage requests of
+// a raft::core. Uses no CAF and no threads, so both the LogActor and the simulator can drive it.
 //
-// Nothing is ever tried twice: after a failed write or sync nobody knows what is on disk, so the
-// store is fenced for good and the node has to end.
+// A failed write or sync is never retried, because the state of the disk is unknown. The store is
+// fenced permanently and the node must stop.
 
 #include "actors/raft/core.hpp"
 #include "actors/replica/admission_control.hpp"
@@ -23,7 +22,7 @@
 
 namespace cairn::actors {
 
-/// How long a log keeps what it has. 0: no bound.
+/// Retention limits. 0: unlimited.
 struct retention_config {
   std::uint64_t segment_ms = 0;  ///< a segment takes writes at most this long
   std::uint64_t bytes = 0;       ///< the log's size, whole segments
@@ -43,13 +42,13 @@ struct log_store_config {
   retention_config retention;
 };
 
-/// Owner: one thread at a time, the log actor's once that runs. Only what publisher() and reader()
-/// return is used from others.
+/// Owner: one thread at a time; the LogActor's once it runs. Other threads may use only the results
+/// of publisher() and reader().
 class log_store {
 public:
-  /// Opens or makes the log and its hard state (`<directory>/hard_state`) and publishes nothing of
-  /// it. Errors as segmented_log::open and hard_state_file::open; corruption also when they cannot
-  /// belong together. `env` outlives the store.
+  /// Opens or creates the log and its hard state (`<directory>/hard_state`). Publishes nothing.
+  /// Errors: those of segmented_log::open and hard_state_file::open, or corruption if the two are
+  /// inconsistent. `env` must outlive the store.
   [[nodiscard]] static result<std::unique_ptr<log_store>> open(
       storage::env& env, log_store_config config, std::shared_ptr<admission_control> admission,
       std::shared_ptr<log_observer> observer, storage::recovery_report& report);
@@ -59,41 +58,38 @@ public:
 
   /// What a core starts with. Only before the first write(). corruption, io_error.
   [[nodiscard]] result<raft::boot_state> boot_state() const;
-  /// What a replica knows of appends with an identity when it starts: from the file `sessions`, or
-  /// from what came with the snapshot that the log begins behind, and from the entries after that,
-  /// which are read. Only before the first write(). corruption: the file is damaged, and entries
-  /// that could replace it are gone; or as load(). io_error.
+  /// Loads the session state from the file `sessions` or the log's snapshot, then reads the later
+  /// entries. Call only before the first write(). Errors: corruption if the file is damaged and the
+  /// entries needed to rebuild it are gone; io_error; those of load().
   [[nodiscard]] result<session_boot> load_sessions();
 
   /// True if no configuration is known: a new log, or that of a node which ran alone before there
   /// were groups. Such a replica waits for a leader, or is told to bootstrap().
   [[nodiscard]] bool blank() const;
-  /// Makes this log the first of a new group of `config`: puts a config entry at its end, at index
-  /// 1 and in term 1 of an empty log, and behind everything that a node has written alone; durable
-  /// on return. What is there then counts as committed as soon as `config` elects a leader.
-  /// A crash on the way leaves the log blank, or bootstrapped. already_exists: it is not blank.
-  /// invalid_argument: `config` is not valid, or has not exactly one voter. disk_full: not done.
-  /// io_error: fenced.
+  /// Starts a new group by durably appending `config`: at index 1, term 1 in an empty log, or after
+  /// the entries of a node that ran alone. These count as committed once `config` elects a leader.
+  /// A crash leaves the log either blank or bootstrapped. Errors: already_exists (not blank),
+  /// invalid_argument (`config` must be valid and have exactly one voter), disk_full (not done),
+  /// io_error (fenced).
   [[nodiscard]] status bootstrap(const raft::configuration& config);
 
-  /// Carries out one batch, in the order that raft::persist_batch gives; all of it is durable on
-  /// return. disk_full: try again with the same batch, what was done of it is not done twice.
-  /// Anything else: fenced.
+  /// Writes one batch durably, in the order defined by raft::persist_batch. After disk_full, retry
+  /// the same batch; finished steps are skipped. Any other error fences the store.
   [[nodiscard]] status write(const raft::persist_batch& batch);
-  /// When the last write() that did its work began, had written, and had synced.
+  /// Start, write and sync times of the last successful write().
   [[nodiscard]] const write_times& last_write() const { return last_write_; }
 
-  /// Finds room ahead, see segmented_log::reserve, and for one control entry besides. That is not
-  /// counted in what follows: a full disk must still take the trim that makes room.
+  /// Reserves space (see segmented_log::reserve), plus room for one control entry. The functions
+  /// below exclude that extra room: a full disk must still accept the trim that frees space.
   [[nodiscard]] status reserve(std::uint64_t bytes);
   [[nodiscard]] std::uint64_t room_bytes() const;
   /// 0 also when there is no room for the control entry.
   [[nodiscard]] std::uint64_t room_frames() const;
 
-  /// Replaces the file `sessions`; durable on return. disk_full: the old one stands. Anything else:
-  /// fenced.
+  /// Durably replaces the file `sessions`. disk_full keeps the old file. Other errors fence the
+  /// store.
   [[nodiscard]] status save_sessions(const session_checkpoint& checkpoint);
-  /// Whether retention has kept entries that only a newer checkpoint lets go, since the last call.
+  /// Whether retention has needed a newer checkpoint since the last call.
   [[nodiscard]] bool take_sessions_wanted();
 
   /// Entries [first, last), as many as fit `bytes_max` but at least one, durable or not.
@@ -105,15 +101,13 @@ public:
   [[nodiscard]] storage::log_publisher publisher() const { return log_->publisher(); }
   [[nodiscard]] const std::shared_ptr<storage::log_reader>& reader() const { return reader_; }
 
-  /// Begins a new segment if the present one is too old, and says where the log should begin by the
-  /// age and size that this node is to keep, if that is further on than it does. Removes nothing:
-  /// the leader decides for all replicas.
+  /// Starts a new segment if the active one is too old. Returns a new start of the log if this
+  /// node's age and size limits require one. Removes nothing: the leader decides for all replicas.
   [[nodiscard]] std::optional<record_offset> find_expired(const retention_time& now);
-  /// By a committed decision the log begins at `begin`, also after a restart. Removes the segments
-  /// before it, but no stamped entry that the file `sessions` does not cover
-  /// (take_sessions_wanted), and nothing that is not published; the next call, or the next
-  /// checkpoint, removes the rest. Says where the log begins now if that has changed. A trim that
-  /// cannot be made durable fences the store.
+  /// Applies a committed trim: the log starts at `begin`, also after a restart. Removes earlier
+  /// segments, but keeps unpublished entries, and stamped entries that the file `sessions` does not
+  /// cover (take_sessions_wanted). The next call or checkpoint removes the rest. Returns the new
+  /// start if it changed. Fences the store if the trim cannot be made durable.
   std::optional<log_trimmed> trim(record_offset begin = {});
 
   /// Syncs and closes. Fails with what storage says; io_error if fenced.
@@ -149,7 +143,7 @@ private:
   std::shared_ptr<storage::log_reader> reader_;
   std::string fence_reason_;
 
-  /// How far the batch has got that met a full disk.
+  /// Progress of a batch that was interrupted by a full disk.
   enum class step : std::uint8_t { state, install, truncate, append, sync };
 
   [[nodiscard]] status carry_out(const raft::persist_batch& batch, commit_facts& facts);
@@ -160,7 +154,7 @@ private:
   // log_store_sessions.cpp
   [[nodiscard]] std::string sessions_path() const;
   [[nodiscard]] result<session_table> stored_sessions(log_index& saved);
-  /// Only entries before `first` may go before a checkpoint covers `last`.
+  /// Entries from `first` on must stay until a checkpoint covers `last`.
   void note_unsaved(log_index first, log_index last);
   void hold_unsaved();
 
@@ -172,9 +166,8 @@ private:
   write_times last_write_;
 };
 
-/// Entries as a core wants them, for a load_request; the payloads share one buffer for each
-/// segment. `published_only`: nothing above the published end, as any thread but the log's must
-/// read. Errors as log_store::load.
+/// Reads entries for a load_request. Payloads share one buffer per segment. `published_only` stops
+/// at the published end; all threads except the log's must set it. Errors: see log_store::load.
 [[nodiscard]] result<std::vector<raft::entry>> read_raft_entries(const storage::log_reader& reader,
                                                                  log_index first, log_index last,
                                                                  std::uint64_t bytes_max,

@@ -1,5 +1,4 @@
-// What a log's directory keeps about appends with an identity: the file "sessions", and how far the
-// log may be trimmed by what it says. docs/formats/sessions.md.
+// The file "sessions", and how it limits trimming. See docs/formats/sessions.md.
 
 #include "actors/replica/log_store.hpp"
 #include "storage/base/log_line.hpp"
@@ -13,7 +12,7 @@ namespace cairn::actors {
 namespace {
 
 constexpr std::string_view k_sessions_name = "sessions";
-/// Of entries in memory while the log is read at the start.
+/// Limit on entries in memory while reading the log at startup.
 constexpr std::uint64_t k_read_bytes = 4 * k_mib_bytes;
 
 result<session_table> parse(const shared_bytes& bytes, const std::string& where) {
@@ -28,13 +27,12 @@ std::string log_store::sessions_path() const {
   return storage::join_path(config_.directory, k_sessions_name);
 }
 
-// The newer one of the file and of what came with a snapshot.
+// Use the file or the snapshot, whichever is newer.
 result<session_table> log_store::stored_sessions(log_index& saved) {
   const auto start = log_->start();
   session_table table;
   if (!start.state.empty()) {
-    auto given =
-        parse(start.state, config_.directory + ": the snapshot that the log begins behind");
+    auto given = parse(start.state, config_.directory + ": the snapshot at the start of the log");
     if (!given) return given.error();
     table = std::move(*given);
   }
@@ -44,7 +42,7 @@ result<session_table> log_store::stored_sessions(log_index& saved) {
   if (!bytes && !damaged) return table;
   auto kept = bytes ? parse(*bytes, sessions_path()) : result<session_table>(bytes.error());
   if (!kept) {
-    // The log, or it and the snapshot, say the same, as long as nothing of it has gone.
+    // The log and the snapshot can rebuild the state, unless entries were trimmed.
     if (start.index != log_index(0) && start.state.empty()) return kept.error();
     log_warning(log_component::storage)
         .field("log", config_.name)

@@ -1,7 +1,6 @@
 #pragma once
-// What a replica asks of its log, and what the log answers. Each question is answered exactly once,
-// to whoever asked: a plain message for a plain message, a response for a request. They never leave
-// the process.
+// Messages between a replica and its log. Each is answered exactly once, to its sender: a plain
+// message for a plain message, a response for a request. They never leave the process.
 
 #include "actors/raft/ready.hpp"
 #include "actors/replica/entry_times.hpp"
@@ -17,14 +16,14 @@
 
 namespace cairn::actors {
 
-/// Carry out one write: everything in `batch`, in the order that raft::persist_batch gives, then
+/// Execute one write: everything in `batch`, in the order that raft::persist_batch gives, then
 /// one sync. One at a time.
 struct persist {
   std::shared_ptr<const raft::persist_batch> batch;
 };
 
-/// What became of a persist. `code` none: all of it is durable. disk_full: nothing of it was done;
-/// ask again later with the same batch. Anything else: the log is fenced for ever and the node
+/// The outcome of a persist. `code` none: all of it is durable. disk_full: it may be written in
+/// part; ask again later with the same batch. Anything else: the log is fenced forever and the node
 /// ends.
 struct persisted {
   raft::persist_ticket ticket;
@@ -41,9 +40,9 @@ struct reserve_room {
   std::uint64_t bytes = 0;
 };
 
-/// `code` none: there is room for what was asked. disk_full: there is not. Either way up to
-/// `room_frames` entries of `room_bytes` together will not meet a full disk, until others have used
-/// the room; configurations excepted, and what is written together with one.
+/// `code` is none if the space was reserved, otherwise disk_full. In both cases, up to
+/// `room_frames` entries with a total of `room_bytes` will fit, until other writes use the space.
+/// This excludes batches that contain a configuration.
 struct room_reserved {
   errc code = errc::none;
   std::string detail;
@@ -70,21 +69,19 @@ struct save_sessions {
   log_index index;  ///< everything up to here is in it
   shared_bytes state;
 };
-/// none, or disk_full: the one before it stands. Anything else: the log is fenced.
+/// `code`: none, or disk_full (the old file is kept). Any other code means the log is fenced.
 struct sessions_saved {
   errc code = errc::none;
 };
 /// To the RaftActor: retention waits for newer sessions.
 struct sessions_wanted {};
 
-/// To the RaftActor: by this node's settings the log should begin at `begin`. Only the leader's
-/// count.
+/// To the RaftActor: this node's retention settings ask for a trim to `begin`. Followers ignore it.
 struct trim_wanted {
   record_offset begin;
 };
 
-/// To the LogActor: by a committed decision the log begins at `begin`. Log_trimmed says what that
-/// has changed.
+/// To the LogActor: apply a committed trim to `begin`. log_trimmed reports the change.
 struct trim_log {
   record_offset begin;
 };
@@ -92,12 +89,12 @@ struct trim_log {
 /// Every entry up to and including `start` has been removed; all of them were published.
 struct log_trimmed {
   raft::log_position start;
-  record_offset start_offset;      ///< of the first record behind `start`
+  record_offset start_offset;      ///< of the first record after `start`
   record_offset lowest;            ///< what readers may still ask for; not below start_offset
   unix_ms start_timestamp_ms = 0;  ///< of the entry at `start`; 0: not known
 };
 
-/// Names whoever asks on this node, such as a port. The driver's choice, never 0.
+/// Identifies a local client, such as a port. Chosen by the driver; never 0.
 using client_token = std::uint64_t;
 
 /// A linearizable read may begin: everything below `end` was committed at a moment after it was
@@ -110,7 +107,7 @@ struct barrier_answer {
   record_offset end;
 };
 
-/// What became of a change of membership or a transfer of the lead.
+/// The result of a membership change or leadership transfer.
 struct request_answer {
   std::uint64_t id = 0;
   errc code = errc::none;  ///< none, unavailable, invalid_argument, too_large, outcome_unknown

@@ -6,7 +6,7 @@
 namespace cairn::actors {
 namespace {
 
-/// A write that found the disk full is tried again after so long.
+/// Delay before retrying a write on a full disk.
 constexpr std::uint64_t k_retry_write_ns = 200'000'000;
 
 template <class T>
@@ -38,7 +38,7 @@ replica::replica(const replica_config& config, const raft::boot_state& boot,
   elect_sole_voter();
 }
 
-// Nobody could object, so there is nothing to wait for.
+// The only voter does not need to wait for an election timeout.
 void replica::elect_sole_voter() {
   if (members().voters != raft::node_set{config_.core.self} || members().joint()) return;
   for (std::uint32_t i = 0; i <= 2 * config_.core.election_ticks; ++i) {
@@ -77,8 +77,7 @@ void replica::tick(bool behind) {
 
 replica_effects replica::take() {
   retry_persist();
-  // A new leader, a snapshot that is at hand, or the fate of a duplicate, is something to go on
-  // with at once.
+  // A new leader, an available snapshot or a resolved duplicate can create more work.
   for (bool more = true; more;) {
     take_up_again();
     propose_trim();
@@ -98,7 +97,7 @@ replica_effects replica::take() {
   return std::exchange(out_, {});
 }
 
-// @returns true if there is something to do that was not there before.
+// @returns true if there is new work.
 bool replica::take_ready() {
   follow_trims();  // first: what is visible need not stay in memory
   raft::ready ready = core_.take_ready();
@@ -110,7 +109,7 @@ bool replica::take_ready() {
   move_to_end(out_.messages, ready.messages);
   move_to_end(out_.loads, ready.loads);
   if (ready.persist) {
-    CAIRN_CHECK(!writing_, "a second write while one is under way");
+    CAIRN_CHECK(!writing_, "a second write while one is in flight");
     sessions_.given_out(*ready.persist);
     clock_.stamped(sessions_.log_time_ms());
     if (ready.persist->truncate_from || ready.persist->install) judge_again_ = true;
@@ -186,8 +185,8 @@ void replica::give_snapshots(const std::vector<raft::snapshot_needed>& wanted) {
   }
 }
 
-// Offsets of entries that were on disk at the start are not known, except at its end: what is
-// visible within them is shown once the rest is visible too, or has been replaced.
+// For entries found on disk at startup, only the end offset is known. They are published once all
+// of them are visible, or the rest has been replaced.
 void replica::publish_visible() {
   if (core_visible_ <= visible_) return;
   const auto end = core_.log().offset_after(core_visible_);
@@ -264,7 +263,7 @@ void replica::link_changed(raft::node_id node, bool up) {
   if (up) {
     forward_paused_ = false;
   } else {
-    lose_forwards(node, "the link to the leader was lost before it said what became of the append");
+    lose_forwards(node, "the link to the leader was lost before it reported the append's outcome");
   }
 }
 
@@ -286,7 +285,7 @@ void replica::take_requests(const raft::proposal_answer& answer) {
     out.detail = std::string(answer.detail);
   } else if (answer.outcome == raft::proposal_outcome::unknown) {
     out.code = errc::outcome_unknown;
-    out.detail = "the lead was lost before the change was known to be done";
+    out.detail = "leadership was lost before the change was known to be done";
   }
   changes_.erase(found);
   out_.requests.push_back(std::move(out));
@@ -296,7 +295,7 @@ void replica::transfer(std::uint64_t request, raft::node_id target) {
   if (transfer_) {
     out_.requests.push_back({.id = request,
                              .code = errc::unavailable,
-                             .detail = "the lead is being handed over already"});
+                             .detail = "a leadership transfer is already in progress"});
     return;
   }
   transfer_ = {request, target};

@@ -9,29 +9,26 @@
 //   publish(out.publish);                   // first: answers must not be ahead of readers
 //   carry out the rest, in any order
 //
-// Appends. On the leader they wait while a write of ours is under way, then all that waits becomes
-// entries at once (append_plan): no timer. On a follower they travel to the leader in batches, and
-// its outcomes come back the same way. Without a leader they are held for two of the longest
-// election timeouts. Every append gets exactly one outcome:
+// Appends. The leader queues them while a write is in flight, then proposes the whole queue
+// (append_plan) without a timer. A follower forwards them to the leader in batches. Without a
+// leader, they wait for twice the longest election timeout. Every append gets exactly one outcome:
 //   none                    committed, and visible here if that does not take longer than 2 ticks;
 //                           `replayed`: it was stored before, under the same identity
 //   expected_offset_missed  by what is committed, and confirmed by a round of heartbeats
-//   outcome_unknown         the lead, the link to the leader, the disk, or the time was lost after
-//                           the append, or another one of its identity, had become an entry, or may
-//                           have
+//   outcome_unknown         the append or a duplicate may be in the log, and then leadership or the
+//                           link to the leader was lost, the disk failed, or the deadline passed
 //   key_reused, sequence_gap, producer_fenced, sequence_too_old
 //                           by its identity (session_overlay.hpp); a gap is confirmed likewise
 //   anything else           nothing was stored and nothing will be
 //
-// Appends with an identity (proto/append_stamp.hpp) are judged by the leader before anything else
-// about them, once it knows what is committed. One whose duplicate is under way is put aside until
-// that is decided.
+// Once the leader knows what is committed, it checks an append's identity (proto/append_stamp.hpp)
+// before anything else. If a duplicate is in flight, the append waits for its result.
 //
-// A leader proposes only what fits the room that storage has reserved (reserve, room_reserved), so
-// a full disk refuses whole appends; and it hands the lead over, since another node may have room.
-// The disk counts as full from the first append or write that it has no room for until room in
-// stock, or more if more was refused, has been reserved; what squeezes in meanwhile changes
-// nothing.
+// A leader proposes only what fits the reserved space (reserve, room_reserved), so a full disk
+// refuses whole appends. It then transfers leadership, because another node may have space. The
+// disk counts as full from the first append or write that does not fit. That ends when storage
+// reserves the normal amount, or more if more was refused. Small writes that succeed meanwhile do
+// not end it.
 
 #include "actors/recorder/recorded_core.hpp"
 #include "actors/replica/append_plan.hpp"
@@ -56,7 +53,7 @@ struct replica_time {
   unix_ms wall_ms = 0;             ///< env::now_ms()
 };
 
-/// Up to so many entries of so many bytes together (storage::frame_stride_bytes) can be written.
+/// Reserved space: a number of entries and their total size (storage::frame_stride_bytes).
 struct write_room {
   std::uint64_t bytes = 0;
   std::uint64_t frames = 0;
@@ -72,17 +69,17 @@ struct replica_config {
   std::uint64_t room_wanted_bytes = 8 * k_mib_bytes;
   /// Linearizable reads that are not answered yet; likewise.
   std::size_t barriers_max = 32 * 1024;
-  /// What storage knows of appends with an identity; the replica takes it. Null: nothing.
+  /// Session state loaded by storage; the replica takes it. May be null.
   std::shared_ptr<session_boot> sessions;
-  /// A checkpoint of it is due when the last one leaves so much of the log uncovered; the second,
-  /// when that has no stamps: then it only spares the next start the reading.
+  /// A session checkpoint is due after this many log bytes. The second limit applies if those bytes
+  /// have no stamps; the checkpoint then only speeds up the next start.
   std::uint64_t checkpoint_bytes = 64 * k_mib_bytes;
   std::uint64_t idle_checkpoint_bytes = 256 * k_mib_bytes;
-  /// Writes down all that the core gets. Null: nobody does.
+  /// Records all inputs of the core. May be null.
   std::shared_ptr<flight_recorder> recorder;
 };
 
-/// What became of appends of one client.
+/// The outcome of appends of one client.
 struct client_outcomes {
   client_token client = 0;
   append_outcomes outcomes;
@@ -100,7 +97,7 @@ struct outgoing_outcomes {
   wire::forwarded_outcomes outcomes;
 };
 
-/// What is to be done. Taken once; nothing in it comes again.
+/// Work for the driver. Each effect is returned only once.
 struct replica_effects {
   std::optional<record_offset> publish;   ///< show readers the records below; do it first
   log_index publish_last;                 ///< with `publish`: the entry that ends there
@@ -118,11 +115,11 @@ struct replica_effects {
   std::vector<proposed_entry> proposed;          ///< entries that appends became
   time_tally queue;                              ///< how long these had waited
   time_tally forward;                            ///< appends answered by the leader
-  log_index answered;  ///< entries up to here were answered, to whoever wanted to know; 0: none
-  std::uint64_t proposed_appends = 0;  ///< that became entries
-  std::uint64_t released_appends = 0;  ///< in `outcomes`
-  std::uint64_t released_bytes = 0;    ///< payloads of these
-  std::vector<client_token> advanced;  ///< of await(): `range.next` is beyond it
+  log_index answered;                            ///< last entry answered; 0: none
+  std::uint64_t proposed_appends = 0;            ///< that became entries
+  std::uint64_t released_appends = 0;            ///< in `outcomes`
+  std::uint64_t released_bytes = 0;              ///< payloads of these
+  std::vector<client_token> advanced;            ///< of await(): `range.next` is beyond it
   std::vector<barrier_answer> barriers;
   std::vector<request_answer> requests;
   std::vector<raft::notice> notices;
@@ -140,7 +137,7 @@ public:
   /// `random` outlives the replica. A group whose only voter is this replica elects itself at once.
   replica(const replica_config& config, const raft::boot_state& boot, raft::random_source& random);
 
-  /// Tells the time, which holds for the inputs that follow. Never goes back.
+  /// Sets the time for the following inputs. It must not go back.
   void set_time(const replica_time& now) {
     now_ = now;
     clock_.set_time(now.monotonic_ns, now.wall_ms);
@@ -148,7 +145,7 @@ public:
   }
   /// replica_config::tick_ns have passed. `behind`: see raft::tick.
   void tick(bool behind = false);
-  /// What is to be done now. Appends become entries here.
+  /// Proposes waiting appends and returns the pending effects.
   [[nodiscard]] replica_effects take();
 
   // --- clients of this node ---------------------------------------------------------------------
@@ -157,42 +154,42 @@ public:
   /// the client; every item has records.
   void append(client_token client, std::vector<append_item> items);
   /// Asks for one `advanced` once the published end is beyond `beyond`, or an answer to an append
-  /// shows that. One request a client is kept; a later one replaces it.
+  /// shows that. One request per client is kept; a later one replaces it.
   void await(client_token client, record_offset beyond);
   /// Asks for one barrier_answer, at the latest at `deadline_ns` (monotonic).
   void barrier(client_token client, std::uint64_t id, std::uint64_t deadline_ns);
-  /// The client has gone: nothing is answered to it any more. Its appends happen all the same.
+  /// Drops all answers for a client that has gone. Its appends still run.
   void forget(client_token client);
 
   // --- other nodes ------------------------------------------------------------------------------
 
-  /// `from` is whom the link says it is.
+  /// `from` is the sender as identified by the link.
   void receive(raft::node_id from, raft::message m);
   void receive(raft::node_id from, wire::forwarded_appends appends);
   void receive(raft::node_id from, const wire::forwarded_outcomes& outcomes);
   /// These appends, taken as effects, were not sent: they are tried again.
   void appends_dropped(raft::node_id to, std::uint64_t batch);
-  /// The link to a node is up or down. Down: what was under way to it may or may not have arrived.
+  /// The link to a node is up or down. Down: what was in flight to it may or may not have arrived.
   void link_changed(raft::node_id node, bool up);
   /// More of what was sent to a node has reached its machine.
   void bytes_arrived(raft::node_id node) { core_.step(raft::bytes_arrived{node}); }
 
   // --- storage ----------------------------------------------------------------------------------
 
-  /// none: durable. disk_full: nothing of the batch was done; it is given out again later.
-  /// Anything else: nobody knows what is on disk; the replica is fenced for good.
+  /// none: durable. disk_full: the batch is issued again later. Any other code fences the replica
+  /// permanently, because the state of the disk is unknown.
   void persisted(raft::persist_ticket ticket, errc code, const std::string& detail,
                  const write_room& room);
   void room_reserved(errc code, const std::string& detail, const write_room& room);
   void loaded(raft::node_id peer, std::uint64_t request, std::vector<raft::entry> entries);
-  /// By this node's settings the log should begin at `begin`. The leader decides that for all, with
-  /// an entry; others are not asked. @pre `begin` is published.
+  /// Requests a trim to `begin`. The leader proposes it as an entry; followers ignore it. @pre
+  /// `begin` is published.
   void want_trim(record_offset begin);
   /// `start_timestamp_ms`: of the last one removed.
   void log_trimmed(log_index last_removed, record_offset start_offset, unix_ms start_timestamp_ms);
   /// Storage cannot remove old entries before there is a newer checkpoint.
   void want_checkpoint() { sessions_.want_checkpoint(); }
-  /// none: durable. Anything else: the one before it stands.
+  /// none: durable. Otherwise the previous checkpoint stays valid.
   void checkpointed(errc code) { sessions_.checkpointed(code == errc::none); }
 
   // --- the group --------------------------------------------------------------------------------
@@ -208,12 +205,12 @@ public:
 
   /// Later appends are refused, as unavailable for this reason; what waits is still carried out.
   void close(const std::string& reason);
-  /// Nothing of a client is left unanswered.
+  /// True if all client requests are answered.
   [[nodiscard]] bool drained() const;
   /// Answers all that is left: outcome_unknown where something may have been stored.
   void abandon(const std::string& reason);
 
-  /// To be made durable when all else is done, so that the next start has nothing to read.
+  /// The checkpoint to write at shutdown, so that the next start does not need to read the log.
   [[nodiscard]] std::optional<session_checkpoint> last_checkpoint() const {
     return core_.fenced() ? std::nullopt : sessions_.last_checkpoint();
   }
@@ -226,14 +223,13 @@ public:
   [[nodiscard]] log_range range() const;
   /// What an entry would be stamped with now.
   [[nodiscard]] unix_ms log_time() { return clock_.now(members()); }
-  /// What retention goes by besides.
+  /// See log_clock::settled().
   [[nodiscard]] unix_ms settled_time() { return clock_.settled(members()); }
   /// Of this node and its peers; empty unless it leads.
   [[nodiscard]] const std::vector<clock_difference>& wrong_clocks() const { return wrong_clocks_; }
   [[nodiscard]] const std::string& fence_reason() const { return fence_reason_; }
-  /// What storage said when it had no room last.
+  /// The latest out-of-space message from storage.
   [[nodiscard]] const std::string& no_room() const { return no_room_; }
-  /// Whether the disk counts as full.
   [[nodiscard]] bool disk_full() const { return room_missed_bytes_ != 0; }
   /// Why an append would be refused now; empty: it would not.
   [[nodiscard]] std::string why_refused() const;
@@ -242,11 +238,11 @@ public:
   /// Appends that wait to be proposed or sent, and those that are on their way.
   [[nodiscard]] std::size_t waiting_count() const { return waiting_.size() + aside_.size(); }
   [[nodiscard]] std::size_t open_count() const { return open_items_; }
-  /// What makes outcomes of an earlier life of this node no outcomes of this one.
+  /// Distinguishes outcomes for this process from those for an earlier run of the node.
   [[nodiscard]] std::uint64_t incarnation() const { return incarnation_; }
 
 private:
-  /// A transfer that nobody has asked for.
+  /// Marks a transfer that the replica started itself.
   static constexpr std::uint64_t k_own_request = 0;
 
   /// Who asked: a client of this node, or another node on behalf of one of its own.
@@ -289,7 +285,7 @@ private:
     std::uint64_t id = 0;
     std::uint64_t give_up_ns = 0;
   };
-  /// Conditional and numbered appends that the log up to `judged_at` speaks against.
+  /// Conditional and numbered appends that conflict with the log up to `judged_at`.
   struct pending_misses {
     log_index judged_at;
     term_id term;
@@ -388,7 +384,7 @@ private:
   replica_time now_;
   replica_effects out_;
 
-  // The core's visible index, and up to where readers know: an index whose offset is known.
+  // The core's visible index, and the published index, whose offset must be known.
   log_index core_visible_;
   log_index visible_;
   record_offset published_;
@@ -398,8 +394,8 @@ private:
   // Time.
   log_clock clock_;
   std::uint64_t clock_ticks_ = 0;
-  std::uint32_t clock_looks_ = 0;           // that have found the same suspects
-  std::vector<clock_difference> suspects_;  // at the last look
+  std::uint32_t clock_looks_ = 0;           // consecutive checks with the same suspects
+  std::vector<clock_difference> suspects_;  // at the last check
   std::vector<clock_difference> wrong_clocks_;
 
   // Trims.
@@ -410,14 +406,15 @@ private:
   record_offset trim_proposed_;             // likewise
 
   // Storage.
-  std::shared_ptr<const raft::persist_batch> writing_;  // given out, not finished
+  std::shared_ptr<const raft::persist_batch> writing_;  // issued, not finished
   std::uint64_t retry_persist_ns_ = 0;                  // 0: it is being written
   write_room room_;
-  std::uint64_t reserving_bytes_ = 0;    // 0: nothing is asked for
-  bool reserving_for_appends_ = false;   // those that do not fit are refused if it fails
-  std::uint64_t room_pause_ticks_ = 0;   // before more is reserved ahead of need
-  std::string no_room_;                  // why there is no more, if so
-  std::uint64_t room_missed_bytes_ = 0;  // the disk is full until so much is reserved; 0: it is not
+  std::uint64_t reserving_bytes_ = 0;   // 0: nothing is asked for
+  bool reserving_for_appends_ = false;  // those that do not fit are refused if it fails
+  std::uint64_t room_pause_ticks_ = 0;  // before more is reserved ahead of need
+  std::string no_room_;                 // why there is no more, if so
+  std::uint64_t room_missed_bytes_ =
+      0;  // bytes to reserve to leave the disk-full state; 0: not full
   std::uint64_t next_transfer_ns_ = 0;
   std::string fence_reason_;
   std::string close_reason_;

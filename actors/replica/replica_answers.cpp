@@ -1,4 +1,4 @@
-// How outcomes find back to who asked.
+// Routes outcomes back to clients.
 
 #include "actors/replica/replica.hpp"
 
@@ -7,8 +7,8 @@
 namespace cairn::actors {
 namespace {
 
-/// A committed append is answered when it is visible here, so that who has the answer can read the
-/// record at this node; but no later than this, because a quorum has it.
+/// Longest wait for a committed append to become visible here before it is answered. The wait lets
+/// the client read its record from this node. Answering earlier is safe: a quorum has it.
 constexpr std::uint64_t k_held_ticks = 2;
 
 }  // namespace
@@ -53,8 +53,7 @@ void replica::refuse(const waiting_item& item, errc code, std::string detail) {
   fail(std::move(out), honest(item, code), detail);
 }
 
-// Nothing was stored of this append; but it is the same one as its duplicate, of which that is not
-// known.
+// This attempt stored nothing, but its duplicate may be stored.
 errc replica::honest(const waiting_item& item, errc code) {
   const bool of_the_moment = code == errc::unavailable || code == errc::overloaded ||
                              code == errc::disk_full || code == errc::internal;

@@ -9,14 +9,13 @@
 namespace cairn::actors {
 namespace {
 
-/// Room is asked for in no smaller pieces, so that a full disk keeps a little for what a node needs
-/// besides its log.
+/// Smallest reservation, so that a full disk keeps some space for the node's other files.
 constexpr std::uint64_t k_room_least_bytes = k_mib_bytes;
 /// After a reservation ahead of need has failed.
 constexpr std::uint64_t k_room_pause_ticks = 20;
-/// What is refused together counts as one need up to so many times the room in stock.
+/// Caps the space needed for a refused group, as a multiple of the normal reserve.
 constexpr std::uint64_t k_room_missed_factor = 8;
-/// Between two attempts to hand the lead over because the disk is full: every disk may be.
+/// Pause between leadership transfers for a full disk, because all disks may be full.
 constexpr std::uint64_t k_transfer_pause_ticks = 100;
 
 shared_bytes joined(const std::vector<shared_bytes>& pieces) {
@@ -59,20 +58,20 @@ void replica::wait(waiting_item item) {
 }
 
 void replica::propose_waiting() {
-  // The disk is full below what we have promised to write: nothing can be promised.
+  // Accepted entries already do not fit on the disk, so accept no more.
   if (writing_ && retry_persist_ns_ != 0 && (leads() || core_.leader() == raft::k_nobody)) {
     return refuse_waiting(errc::disk_full, no_room_);
   }
   if (!leads() || writing_ || transfer_ || waiting_.empty()) return;
-  // The core's own entries are no part of what storage has promised: they are written first, alone.
+  // The reservation does not cover the core's own entries, so write them first, alone.
   if (core_.log().last_index() > core_.handed_index()) return;
   auto group = next_group();
   if (!group.empty() || !gaps_.empty()) propose(std::move(group));
   sessions_.end_expectations();
 }
 
-// As many of those that wait as fit the room on disk and the core's limit. What has an identity is
-// answered here, or put aside, unless it is to be stored.
+// Takes as many waiting appends as fit the reserved space and the core's limit. Stamped appends
+// that must not be stored now are answered or deferred.
 std::vector<replica::waiting_item> replica::next_group() {
   std::vector<waiting_item> group;
   std::uint64_t room_bytes = 0;
@@ -91,7 +90,7 @@ std::vector<replica::waiting_item> replica::next_group() {
     const bool first = group.empty() && open_.empty();
     if (room_bytes > room_.bytes || group.size() >= room_.frames) break;
     if (!first && open_bytes > config_.core.uncommitted_bytes_max) break;
-    // As append_plan will find: refused, it has no place among the numbers of its producer.
+    // append_plan will refuse it, so it must not use a producer sequence number.
     const bool refused =
         next.deadline_ns < now_.monotonic_ns || (next.conditional && next.expected_offset != end);
     if (!refused) {
@@ -104,8 +103,8 @@ std::vector<replica::waiting_item> replica::next_group() {
   return group;
 }
 
-// What waits and does not fit decides what is asked for; otherwise some is kept in stock. Whoever
-// has a full disk, leader or not, asks until there is room again.
+// Reserves space for waiting appends that do not fit, or refills the normal reserve. Any node with
+// a full disk retries until it has space.
 void replica::ask_for_room() {
   const bool full = room_missed_bytes_ > 0;
   if ((!leads() && !full) || reserving_bytes_ > 0 || core_.fenced()) return;
@@ -127,7 +126,7 @@ void replica::ask_for_room() {
   out_.reserve_bytes = wanted_bytes;
 }
 
-// Until there is room for what is in stock otherwise, at least: less than that is soon used up.
+// Require at least the normal reserve: less would soon run out.
 void replica::disk_is_full(std::uint64_t refused_bytes) {
   if (room_missed_bytes_ == 0) out_.disk_full = true;
   room_missed_bytes_ = std::max({room_missed_bytes_, refused_bytes, config_.room_wanted_bytes});
@@ -136,7 +135,7 @@ void replica::disk_is_full(std::uint64_t refused_bytes) {
 void replica::room_is_found(std::uint64_t reserved_bytes) {
   if (room_missed_bytes_ == 0) return;
   if (reserved_bytes < room_missed_bytes_) {
-    room_pause_ticks_ = 0;  // some of it was found: perhaps there is all of it
+    room_pause_ticks_ = 0;  // partial success: try for the rest
     return;
   }
   room_missed_bytes_ = 0;
@@ -150,7 +149,7 @@ void replica::room_reserved(errc code, const std::string& detail, const write_ro
   no_room_ = detail;
   room_pause_ticks_ = k_room_pause_ticks;
   if (!reserving_for_appends_) return;
-  // Whatever else storage says, no client could have known better.
+  // Other storage errors are not the client's fault.
   const errc reason = code == errc::disk_full ? code : errc::internal;
   std::uint64_t refused_bytes =
       std::min(asked_bytes, k_room_missed_factor * config_.room_wanted_bytes);
@@ -170,7 +169,7 @@ void replica::room_reserved(errc code, const std::string& detail, const write_ro
   yield_leadership();
 }
 
-// A full disk is this node's trouble, not the group's.
+// Another node may still have space.
 void replica::yield_leadership() {
   if (!leads() || transfer_ || now_.monotonic_ns < next_transfer_ns_) return;
   raft::node_id successor;
@@ -214,7 +213,7 @@ void replica::propose(std::vector<waiting_item> group) {
       ++open_items_;
       ++out_.proposed_appends;
     } else if (item.outcome.code == errc::none || !taken) {
-      // What it was judged by has not come to be.
+      // The entries it was checked against were not appended.
       fail(std::move(item), errc::unavailable, "the leader could not take the append");
     } else if (item.outcome.code == errc::expected_offset_missed) {
       misses.items.push_back(std::move(item));
@@ -292,7 +291,7 @@ void replica::take_proposals(const std::vector<raft::proposal_answer>& answers) 
       } else {
         fail(std::move(item), errc::outcome_unknown,
              core_.fenced() ? "the leader's disk failed before the append was known to be committed"
-                            : "the lead was lost before the append was known to be committed");
+                            : "leadership was lost before the append was known to be committed");
       }
     }
   }
@@ -304,7 +303,7 @@ void replica::sweep_waiting() {
   const bool reaches_leader = leads() || (core_.leader() != raft::k_nobody && !forward_paused_);
   for (waiting_item& item : std::exchange(waiting_, {})) {
     if (item.item.deadline_ns < now_.monotonic_ns) {
-      refuse(item, errc::unavailable, "the time of the request ran out before its write began");
+      refuse(item, errc::unavailable, "the request timed out before its write began");
     } else if (!reaches_leader && item.held_until_ns < now_.monotonic_ns) {
       refuse(item, errc::unavailable, "no leader is known that could take the append");
     } else {
@@ -320,7 +319,7 @@ void replica::sweep_open() {
       if (item.deadline_ns >= now_.monotonic_ns) return false;
       --open_items_;
       fail(std::move(item), errc::outcome_unknown,
-           "the time of the request ran out while the append was being replicated");
+           "the request timed out while the append was being replicated");
       return true;
     });
   }

@@ -1,4 +1,4 @@
-// Appends of this node's clients on their way to the leader, and those of other nodes here.
+// Forwards local appends to the leader, and receives appends from other nodes.
 
 #include "actors/replica/replica.hpp"
 
@@ -8,7 +8,7 @@
 namespace cairn::actors {
 namespace {
 
-/// A leader answers an append whose time has run out; this is how long that answer may take.
+/// Extra time to wait for the leader's answer after an append's deadline.
 constexpr std::uint64_t k_grace_ticks = 4;
 
 }  // namespace
@@ -22,11 +22,11 @@ void replica::forward_waiting() {
   std::size_t size_bytes = 0;
   for (waiting_item& item : std::exchange(waiting_, {})) {
     if (item.from.remote()) {
-      refuse(item, errc::unavailable, "this node does not lead any more");
+      refuse(item, errc::unavailable, "this node is no longer the leader");
       continue;
     }
     if (item.item.deadline_ns < now_.monotonic_ns) {
-      refuse(item, errc::unavailable, "the time of the request ran out before its write began");
+      refuse(item, errc::unavailable, "the request timed out before its write began");
       continue;
     }
     const std::size_t item_bytes = item.item.payload.size();
@@ -59,7 +59,7 @@ void replica::send_forward(raft::node_id to, std::vector<waiting_item> items) {
   out_.appends.push_back(std::move(out));
 }
 
-// They wait here again, as long as they may.
+// Queue them again until they expire.
 void replica::appends_dropped(raft::node_id to, std::uint64_t batch) {
   const auto found = forwards_.find(batch);
   if (found == forwards_.end() || found->second.to != to) return;
@@ -80,7 +80,7 @@ void replica::receive(raft::node_id from, const wire::forwarded_outcomes& answer
     if (outcome.id >= sent.items.size() || !sent.items[outcome.id]) continue;
     waiting_item item = std::move(*std::exchange(sent.items[outcome.id], {}));
     --sent.left;
-    // Nothing was stored there, so it may be tried again: whoever leads next will take it.
+    // Nothing was stored, so it is safe to retry with the next leader.
     if (outcome.code == errc::unavailable && item.held_until_ns > now_.monotonic_ns &&
         item.item.deadline_ns > now_.monotonic_ns) {
       forward_paused_ = true;
@@ -122,8 +122,8 @@ void replica::sweep_forwards() {
       if (!item) continue;
       if (!give_up && item->item.deadline_ns + grace_ns >= now_.monotonic_ns) continue;
       refuse(*item, errc::outcome_unknown,
-             give_up ? "the leader was lost before it said what became of the append"
-                     : "the time of the request ran out before the leader answered");
+             give_up ? "the leader was lost before it reported the append's outcome"
+                     : "the request timed out before the leader answered");
       item.reset();
       --sent.left;
     }

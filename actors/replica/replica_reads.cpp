@@ -1,4 +1,4 @@
-// What needs the leader's word before it is said: linearizable reads, and "another was first".
+// Answers that need confirmed leadership: linearizable reads and append conflicts.
 
 #include "actors/replica/replica.hpp"
 
@@ -81,10 +81,10 @@ void replica::settle_reads() {
   }
 }
 
-// What they were held against may not have come to be. Nothing of them was stored in any case.
+// The entries they conflicted with may be lost. These appends were not stored in either case.
 void replica::refuse_misses(pending_misses misses) {
   for (open_item& item : misses.items)
-    fail(std::move(item), errc::unavailable, "the lead was lost before the append was judged");
+    fail(std::move(item), errc::unavailable, "leadership was lost before the append was checked");
 }
 
 void replica::sweep_barriers() {

@@ -9,7 +9,7 @@
 namespace cairn::actors {
 namespace {
 
-/// A full disk is tried again after so long.
+/// Delay before retrying on a full disk.
 constexpr std::uint32_t k_pause_ticks = 20;
 
 }  // namespace
@@ -145,7 +145,7 @@ session_counts replica_sessions::counts() const {
   session_counts counts = counts_;
   counts.keys = table_.key_count();
   counts.producers = table_.producer_count();
-  counts.under_way = pending_.entries().size();
+  counts.in_flight = pending_.entries().size();
   return counts;
 }
 

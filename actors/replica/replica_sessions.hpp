@@ -1,7 +1,6 @@
 #pragma once
-// What a replica knows of appends that have an identity: the table of what is committed, the
-// overlay of what is in the log beyond that, and when the table has to be written down. Pure; a
-// part of replica, which tells it everything that it gives to storage.
+// A replica's deduplication state: a table for committed entries, an overlay for later entries, and
+// the checkpoint schedule. Pure. The replica reports every batch that it sends to storage.
 
 #include "actors/raft/ready.hpp"
 #include "actors/replica/log_control.hpp"
@@ -19,7 +18,7 @@ struct session_boot {
   session_table table;
   session_overlay pending;          ///< of every entry that the table has not applied
   log_index saved;                  ///< applied() of what is in the file; 0: no file
-  std::uint64_t unsaved_bytes = 0;  ///< of the entries behind that
+  std::uint64_t unsaved_bytes = 0;  ///< of the entries after that
   /// Where the log begins, and trims that may not be carried out yet. A checkpoint is written only
   /// once those before it are.
   std::vector<trim_decision> trims;
@@ -38,7 +37,7 @@ struct session_checkpoint {
 struct session_counts {
   std::uint64_t keys = 0;
   std::uint64_t producers = 0;
-  std::uint64_t under_way = 0;  ///< entries of the overlay
+  std::uint64_t in_flight = 0;  ///< entries of the overlay
   std::uint64_t replays = 0;    ///< appends that were answered with their first receipt
   std::uint64_t checkpoints = 0;
 };
@@ -53,8 +52,8 @@ public:
 
   /// Storage has been told to do this. @pre an install's state is acceptable().
   void given_out(const raft::persist_batch& batch);
-  /// Everything up to `visible` is committed, and durable here: those entries were given out, and
-  /// nothing that is given out later replaces them. @returns whether a judgement may change.
+  /// Entries up to `visible` are committed and durable here; no later batch replaces them. @returns
+  /// whether a verdict may change.
   bool settle(log_index visible);
   /// This node leads from now on.
   void elected();
@@ -66,15 +65,15 @@ public:
   /// The overlay has every entry up to here.
   [[nodiscard]] log_index end() const { return end_; }
   [[nodiscard]] session_judgement judge(const proto::append_stamp& stamp) const;
-  /// An append of this stamp will become an entry with those that were expected before it.
+  /// Registers a stamp that will be proposed together with those registered before it.
   void expect(const proto::append_stamp& stamp);
-  /// What was expected will come back with what is given out next, or has not come to be.
+  /// Clears the expected stamps. Those that were proposed return with the next batch.
   void end_expectations();
   void count_replay() { ++counts_.replays; }
 
   // --- keeping it -------------------------------------------------------------------------------
 
-  /// False: no state of ours, or damaged. Empty is that of a log without sessions.
+  /// False if the state is damaged or has an unknown format. Empty means no sessions.
   [[nodiscard]] static bool acceptable(const shared_bytes& state);
   [[nodiscard]] shared_bytes state() const { return table_.serialize(); }
 
@@ -86,7 +85,7 @@ public:
                                                                   std::uint64_t idle_bytes);
   void checkpointed(bool done);
   void tick();
-  /// The last words of a replica that ends well. Nothing: the last checkpoint says it all.
+  /// The checkpoint for a clean shutdown. Empty if the last one is up to date.
   [[nodiscard]] std::optional<session_checkpoint> last_checkpoint() const;
 
   [[nodiscard]] const session_table& table() const { return table_; }

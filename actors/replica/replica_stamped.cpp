@@ -1,4 +1,4 @@
-// Appends with an identity, on the leader: session_overlay.hpp judges, this carries it out.
+// Applies the verdicts of session_overlay.hpp to stamped appends on the leader.
 
 #include "actors/replica/replica.hpp"
 #include "storage/base/check.hpp"
@@ -12,14 +12,14 @@ namespace {
 proto::append_stamp stamp_in(const append_item& item) {
   byte_span rest = item.payload.span();
   const auto stamp = proto::next_stamp(rest);
-  CAIRN_CHECK(stamp.ok(), "an append was let in whose stamp is damaged");
+  CAIRN_CHECK(stamp.ok(), "an append with a damaged stamp was admitted");
   return *stamp;
 }
 
 }  // namespace
 
-// Before an entry of its own term is committed a leader does not know what of the log before it is;
-// and what it has not given to storage yet is not in the overlay.
+// A leader knows what is committed only after it commits an entry of its own term. Also, the
+// overlay lacks entries that were not yet sent to storage.
 bool replica::may_judge() const {
   const raft::log_view& log = core_.log();
   return log.term_of(core_visible_) == core_.term() && sessions_.end() == log.last_index();
@@ -28,7 +28,7 @@ bool replica::may_judge() const {
 // False: it has been answered, or put aside.
 bool replica::becomes_entry(waiting_item& item) {
   if (item.item.deadline_ns < now_.monotonic_ns) {
-    refuse(item, errc::unavailable, "the time of the request ran out before its write began");
+    refuse(item, errc::unavailable, "the request timed out before its write began");
     return false;
   }
   if (!may_judge()) {
@@ -41,7 +41,7 @@ bool replica::becomes_entry(waiting_item& item) {
       item.duplicate_in_flight = false;  // it is gone
       return true;
     case session_verdict::wait:
-      item.duplicate_in_flight = judged.same_under_way;
+      item.duplicate_in_flight = judged.same_in_flight;
       put_aside(std::move(item));
       return false;
     case session_verdict::replay:
@@ -77,8 +77,8 @@ void replica::replay(const waiting_item& item, const session_receipt& receipt) {
   answer_when_visible(std::move(out), facts_at(receipt.index));
 }
 
-// What is committed stays so: that needs nobody's word. A gap does, for somebody else may lead by
-// now and have taken what is missing.
+// A verdict based on committed entries is final. A gap needs confirmed leadership, because a newer
+// leader may have stored the missing append.
 void replica::refuse_numbered(const waiting_item& item, const session_judgement& judged) {
   open_item out{item.from, {}, item.item.payload.size(), item.item.deadline_ns};
   out.outcome.id = item.item.id;
@@ -96,7 +96,7 @@ void replica::refuse_numbered(const waiting_item& item, const session_judgement&
     case session_verdict::sequence_too_old:
       out.outcome.code = errc::sequence_too_old;
       out.outcome.expected_seq = judged.expected_seq;
-      out.outcome.detail = "this append was stored, too long ago to say where";
+      out.outcome.detail = "this append was stored, but its receipt has expired";
       return answer(out, {});
     default:
       return fail(std::move(out), errc::key_reused,
@@ -108,7 +108,7 @@ void replica::put_aside(waiting_item item) {
   aside_.push_back(std::move(item));
 }
 
-// In front of all that has come since, in their order.
+// Queue them before newer appends, in their original order.
 void replica::take_up_again() {
   if (aside_.empty() || (leads() && !judge_again_)) return;
   judge_again_ = false;
@@ -121,8 +121,7 @@ void replica::sweep_aside() {
   judge_again_ = true;
   for (waiting_item& item : std::exchange(aside_, {})) {
     if (item.item.deadline_ns < now_.monotonic_ns) {
-      refuse(item, errc::unavailable,
-             "the time of the request ran out while the same append was under way");
+      refuse(item, errc::unavailable, "the request timed out while the same append was in flight");
     } else {
       aside_.push_back(std::move(item));
     }

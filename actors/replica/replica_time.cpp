@@ -1,4 +1,4 @@
-// The log's time, whose clocks are wrong, and what has expired: the leader decides, in the log.
+// Log time, detection of wrong clocks, and trims. The leader decides trims through the log.
 
 #include "actors/replica/replica.hpp"
 #include "storage/segment/frame.hpp"
@@ -9,7 +9,7 @@ namespace cairn::actors {
 namespace {
 
 constexpr std::uint64_t k_ticks_per_look = 20;
-/// A message may have waited on its way. A clock is called wrong after so many looks in a row.
+/// Consecutive checks needed to report a wrong clock, because one message may be delayed.
 constexpr std::uint32_t k_looks_to_be_sure = 3;
 
 bool same_nodes(const std::vector<clock_difference>& a, const std::vector<clock_difference>& b) {
@@ -37,8 +37,7 @@ void replica::want_trim(record_offset begin) {
   if (leads()) trim_wanted_ = std::max(trim_wanted_, begin);
 }
 
-// Alone in its write: storage keeps room for it beside what it offers for appends. On a full disk a
-// trim is what makes room again.
+// Write the trim alone: storage reserves separate space for it, so that it can free a full disk.
 void replica::propose_trim() {
   if (!leads()) trim_wanted_ = trim_proposed_ = {};
   if (trim_wanted_ <= std::max(trim_proposed_, trim_begin_) || writing_ || transfer_) return;

@@ -34,12 +34,12 @@ public:
 
   template <class T>
   void put(T value) {
-    CAIRN_CHECK(size_ - at_ >= sizeof(T), "a table is larger than was thought");
+    CAIRN_CHECK(size_ - at_ >= sizeof(T), "a table is larger than expected");
     store_le(owner_.get() + at_, value);
     at_ += sizeof(T);
   }
   void put(const hash128& hash) {
-    CAIRN_CHECK(size_ - at_ >= hash.size(), "a table is larger than was thought");
+    CAIRN_CHECK(size_ - at_ >= hash.size(), "a table is larger than expected");
     std::memcpy(owner_.get() + at_, hash.data(), hash.size());
     at_ += hash.size();
   }
@@ -53,7 +53,7 @@ public:
   }
   [[nodiscard]] byte_span written() const { return {owner_.get(), at_}; }
   [[nodiscard]] shared_bytes finish() {
-    CAIRN_CHECK(at_ == size_, "a table is smaller than was thought");
+    CAIRN_CHECK(at_ == size_, "a table is smaller than expected");
     const byte_span view(owner_.get(), size_);
     return {std::move(owner_), view};
   }
@@ -161,7 +161,7 @@ result<session_table> session_table::parse(byte_span bytes, const session_limits
     const session_receipt receipt = in.receipt();
     const bool ordered = table.keys_.empty() || table.keys_.back().receipt.index <= receipt.index;
     if (!acceptable(receipt) || !ordered || table.key_numbers_.contains(key)) {
-      return bad("keys that cannot be");
+      return bad("invalid keys");
     }
     table.add_key({key, receipt});
   }
@@ -179,17 +179,17 @@ result<session_table> session_table::parse(byte_span bytes, const session_limits
       const auto seq = in.get<std::uint64_t>();
       const session_receipt receipt = in.receipt();
       if (!acceptable(receipt) || (j > 0 && p.receipts.back().seq >= seq)) {
-        return bad("receipts that cannot be");
+        return bad("invalid receipts");
       }
       p.receipts.push_back({seq, receipt});
     }
     if (p.receipts.back().seq != p.last_seq || table.by_id_.contains(p.id)) {
-      return bad("producers that cannot be");
+      return bad("invalid producers");
     }
     table.producers_.push_back(std::move(p));
     table.by_id_.emplace(table.producers_.back().id, std::prev(table.producers_.end()));
   }
-  if (in.left() != 0) return bad("bytes behind the last producer");
+  if (in.left() != 0) return bad("bytes after the last producer");
   return table;
 }
 

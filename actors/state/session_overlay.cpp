@@ -7,7 +7,7 @@
 namespace cairn::actors {
 namespace {
 
-/// A producer, or an epoch of one, that the log does not know begins with one of these.
+/// Highest first sequence number for a new producer or epoch.
 constexpr std::uint64_t k_first_seq_max = 1;
 
 session_judgement judge_key(const session_table& committed, const session_overlay& pending,
@@ -52,7 +52,7 @@ session_judgement judge_producer(const session_table& committed, const session_o
 
 void session_overlay::append(log_index index, std::vector<stamped_append> appends) {
   if (appends.empty()) return;
-  CAIRN_CHECK(entries_.empty() || entries_.back().index < index, "entry {} behind entry {}",
+  CAIRN_CHECK(entries_.empty() || entries_.back().index < index, "entry {} after entry {}",
               index.value(), entries_.back().index.value());
   for (const stamped_append& append : appends) {
     const proto::append_identity& who = append.identity;

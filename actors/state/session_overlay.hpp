@@ -1,6 +1,6 @@
 #pragma once
-// The identities of what is in the log and not known to be committed, and the judgement of an
-// append by them and by what is committed. Pure, like session_table.
+// Identities of uncommitted appends, and the check of a new append against them and the committed
+// state. Pure, like session_table.
 
 #include "actors/state/session_table.hpp"
 
@@ -12,8 +12,8 @@
 
 namespace cairn::actors {
 
-/// Follows the end of the log: whoever appends and truncates there does it here as well.
-/// Owner: one thread.
+/// Mirrors the end of the log: callers that append or truncate must update this too. Owner: one
+/// thread.
 class session_overlay {
 public:
   struct entry {
@@ -31,14 +31,14 @@ public:
   /// @returns whether there was anything.
   bool settle(log_index commit, session_table& table);
 
-  /// An append of this key is under way.
+  /// An append of this key is in flight.
   [[nodiscard]] bool has_key(const hash128& key) const { return keys_.contains(key); }
   struct place {
     std::uint64_t epoch = 0;
     std::uint64_t seq = 0;
     auto operator<=>(const place&) const = default;
   };
-  /// Of the appends under way of this producer the last one. Nothing: none.
+  /// This producer's last append in flight, if any.
   [[nodiscard]] std::optional<place> last_of(const hash128& producer) const;
   [[nodiscard]] bool has(const hash128& producer, const place& at) const;
 
@@ -60,8 +60,8 @@ private:
 enum class session_verdict : std::uint8_t {
   append,  ///< it is the next one: store it
   replay,  ///< it is stored already: answer with the first receipt
-  /// The same append, or one that decides about it, is under way: judge again once that is
-  /// committed or gone.
+  /// A duplicate, or an append that affects the verdict, is in flight. Check again once it is
+  /// committed or truncated.
   wait,
   key_reused,        ///< another body is stored under this key or number
   sequence_gap,      ///< an append before this one is missing
@@ -73,12 +73,12 @@ struct session_judgement {
   session_verdict verdict = session_verdict::append;
   const session_receipt* receipt = nullptr;  ///< of replay; the table's
   std::uint64_t expected_seq = 0;            ///< of sequence_gap, sequence_too_old
-  bool same_under_way = false;               ///< of wait: it is this very append that is
+  bool same_in_flight = false;               ///< for wait: a duplicate of this append is in flight
 };
 
-/// What to do with an append of this stamp, if it came behind everything in `pending`.
-/// `log_time_ms`: timestamp of the newest entry. What is said by `pending` alone is only ever
-/// append, wait or sequence_gap: it may still go.
+/// Decides what to do with a stamped append that follows everything in `pending`. `log_time_ms` is
+/// the newest entry's timestamp. Pending entries may be truncated, so on their own they yield only
+/// append, wait or sequence_gap.
 [[nodiscard]] session_judgement judge(const session_table& committed,
                                       const session_overlay& pending,
                                       const proto::append_stamp& stamp, unix_ms log_time_ms);

@@ -57,8 +57,8 @@ void session_table::advance(log_index index) {
   applied_ = std::max(applied_, index);
 }
 
-// A leader that judges as it should never stores a key twice. Whatever is in the log, the first
-// receipt stays: that is what the first client was told.
+// A correct leader never stores a key twice. If it happens, keep the first receipt, because the
+// first client received it.
 void session_table::apply_key(const stamped_append& append) {
   if (key_numbers_.contains(append.identity.hash)) return;
   add_key({append.identity.hash, append.receipt});
@@ -83,7 +83,7 @@ void session_table::forget_older(unix_ms log_time_ms) {
   }
 }
 
-// Likewise: what does not continue its producer's numbers is no part of them.
+// Likewise, ignore an append that does not continue its producer's sequence.
 void session_table::apply_producer(const stamped_append& append) {
   const proto::append_identity& who = append.identity;
   auto known = by_id_.find(who.hash);

@@ -1,12 +1,12 @@
 #pragma once
 // Which appends the log holds already: the state behind Idempotency-Key and Cairn-Producer-*.
 //
-// A function of the stamps in the committed prefix of the log (proto/append_stamp.hpp), hence the
-// same on every replica, whoever leads. No clock: time is what the entries say. Everything is
-// bounded: the newest keys, by number and by age, and the producers that were used last. What the
-// bounds push out is forgotten, and an append under such a name is a new one.
+// It depends only on the stamps in the committed log (proto/append_stamp.hpp), so it is the same on
+// every replica. Time comes from the entries. The table is bounded: it keeps the newest keys, by
+// count and age, and the most recently used producers. An append with an evicted identity counts as
+// new.
 //
-// It knows nothing of what is not committed; that is session_overlay's.
+// session_overlay covers uncommitted entries.
 
 #include "proto/append_stamp.hpp"
 #include "storage/base/bytes.hpp"
@@ -34,7 +34,7 @@ struct session_limits {
 /// What session_table::serialize() never exceeds.
 inline constexpr std::uint64_t k_session_bytes_max = 8 * k_mib_bytes;
 
-/// What the first answer to an append said, and which body it was for.
+/// The first answer to an append, and which body it was for.
 struct session_receipt {
   std::uint64_t body_hash = 0;
   record_offset offset;  ///< of its first record
@@ -46,7 +46,7 @@ struct session_receipt {
   bool operator==(const session_receipt&) const = default;
 };
 
-/// An append with an identity, where it stands in the log.
+/// An append with an identity, and its place in the log.
 struct stamped_append {
   proto::append_identity identity;
   session_receipt receipt;
@@ -54,7 +54,7 @@ struct stamped_append {
   bool operator==(const stamped_append&) const = default;
 };
 
-/// Where an entry stands, for stamps_of().
+/// An entry's place in the log, for stamps_of().
 struct entry_place {
   log_index index;
   term_id term;
@@ -63,8 +63,8 @@ struct entry_place {
   std::uint32_t record_count = 0;
 };
 
-/// The stamped appends of a data entry, in order; none of most entries, which costs one comparison.
-/// None as well if the stamps do not fit the entry: every replica comes to the same conclusion.
+/// The stamped appends of a data entry, in order. An entry without stamps costs one comparison.
+/// Stamps that do not match the entry are ignored, on every replica.
 [[nodiscard]] std::vector<stamped_append> stamps_of(const entry_place& at, byte_span payload);
 
 /// Owner: one thread.
@@ -94,9 +94,8 @@ public:
 
   /// All entries up to here are in the table, or forgotten.
   [[nodiscard]] log_index applied() const { return applied_; }
-  /// The entry at `index` is committed, and `appends` are its stamps. Nothing happens if it has
-  /// been applied: a state may be newer than what a log begins with. Entries without stamps need
-  /// not be told one by one.
+  /// Applies the stamps of the committed entry at `index`. Ignores entries already applied, because
+  /// a saved state may be newer than the log's start. Callers may skip entries without stamps.
   void apply(log_index index, std::span<const stamped_append> appends);
   /// Every entry up to `index` has been applied, or has no stamps.
   void advance(log_index index);
@@ -136,7 +135,7 @@ private:
   std::deque<key_entry> keys_;   // in the order of the log
   std::uint64_t forgotten_ = 0;  // keys that have left keys_ at its front
   std::unordered_map<hash128, std::uint64_t, hash_of> key_numbers_;  // counts from the first key
-  producer_list producers_;  // the one that was used last is last
+  producer_list producers_;                                          // most recently used last
   std::unordered_map<hash128, producer_list::iterator, hash_of> by_id_;
 };
 

@@ -24,7 +24,7 @@ core::core(const config& settings, member_info self, random_source& random, std:
   CAIRN_CHECK(!self_.empty(), "a member without a name");
   CAIRN_CHECK(config_.probe_timeout_ms < config_.probe_interval_ms, "probe timeout of {} ms",
               config_.probe_timeout_ms);
-  // Not 0: that is what others believe who only know this member from a list.
+  // Not 0: peers assume 0 for a member that they know only from a list.
   members_.add({std::make_shared<const member_info>(std::move(self)),
                 member_state::alive,
                 1,
@@ -32,9 +32,8 @@ core::core(const config& settings, member_info self, random_source& random, std:
                 {}});
 }
 
-// Brings the clock up to date. When a driver calls much later than it was asked to, then this
-// member did not run, or too slowly: answers may lie unread. That time does not count, so that
-// nobody is judged by it (Lifeguard IV, "slow message processing").
+// Advances the clock. A very late call means that this member was stalled and may have unread
+// answers. That time does not count toward timeouts (Lifeguard IV, "slow message processing").
 void core::run(std::uint64_t now_ms) {
   const auto now = now_ms < lost_ms_ ? 0 : now_ms - lost_ms_;
   if (!leaving_ && now > std::max(clock_ms_, wake()) + config_.probe_interval_ms) {
@@ -135,7 +134,7 @@ std::uint64_t core::wake() const {
   return wake;
 }
 
-// Repairs what news did not reach, however seldom that is.
+// Covers the rare updates that gossip missed.
 void core::sync_with_somebody() {
   next_sync_ms_ = clock_ms_ + full_sync_interval_ms(config_, members_.active());
   for (const auto& node : some_alive(1, self_))
@@ -143,7 +142,8 @@ void core::sync_with_somebody() {
   forget_left();
 }
 
-// A partition may heal without any link breaking. One that failed is told so and can object.
+// A partition may heal without a link change. Tell the failed member, so that it can refute the
+// claim.
 void core::ask_failed() {
   next_ask_failed_ms_ = clock_ms_ + config_.failed_probe_interval_ms;
   const auto failed = members_.count(member_state::failed);

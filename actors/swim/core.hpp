@@ -1,23 +1,21 @@
 #pragma once
-// Who is there? SWIM with suspicion (SWIM 3 and 4) and Lifeguard's local health. Pure: no clock,
-// thread, socket or random device; the driver tells the time, carries messages and asks back when
-// next_wake_ms() has come.
+// Failure detection: SWIM with suspicion (SWIM 3 and 4) and Lifeguard's local health. Pure: no
+// clock, thread, socket or random device. The driver supplies the time, carries messages and calls
+// tick() at next_wake_ms().
 //
 //   core.receive(now, from, message);       // inputs, as they come
 //   core.tick(now);                         // at next_wake_ms(), or whenever
 //   outputs out = core.take();              // after each of them
 //   send(out.messages); tell(out.changes);
 //
-// What it says is an opinion: it never adds or removes a voter. Differences from the papers:
-//  - failed members stay listed, and are asked now and then whether they are back;
-//  - a failure overrides only within its incarnation (member_table.hpp), so that they can come
-//  back;
-//  - whoever is believed not to be alive is told so with every message to it, so that it can object
-//    at once (Lifeguard's buddy system, IV-C, there for pings of suspects);
-//  - everything that is known is exchanged when a link comes up and now and then, because links
-//  here
-//    carry large messages; a failure that is heard of that way only makes a suspect;
-//  - time in which this member did not run does not count (no answer could be read).
+// The result is advisory: it never adds or removes a voter. Differences from the papers:
+// - Failed members stay listed and are probed periodically.
+// - A failure overrides only within its incarnation (member_table.hpp), so members can return.
+// - Every message to a member not considered alive says so, so that it can refute at once.
+//   Lifeguard's buddy system (IV-C) does this only for pings of suspects.
+// - Members exchange their full state periodically and when a link comes up, because our links
+//   carry large messages. A failure learned this way only makes the member suspect.
+// - Time during which this member was stalled does not count: it could not read answers.
 
 #include "actors/swim/config.hpp"
 #include "actors/swim/dissemination.hpp"
@@ -39,13 +37,13 @@ struct outgoing {
   message what;
 };
 
-/// A member has got another state, or is new (`before` equals `after` then).
+/// A member changed state, or is new (then `before` equals `after`).
 struct member_changed {
   std::string node;
   member_state before = member_state::alive;
   member_state after = member_state::alive;
   std::uint64_t incarnation = 0;
-  std::string by;  ///< who suspected it or gave it up
+  std::string by;  ///< who suspected it or declared it failed
   bool is_new = false;
 };
 
@@ -73,13 +71,13 @@ public:
 
   /// Time has passed.
   void tick(std::uint64_t now_ms);
-  /// @pre malformed(m) has nothing against it, and `from` is who the link says.
+  /// @pre malformed(m) accepts it, and `from` is who the link says.
   void receive(std::uint64_t now_ms, const std::string& from, const message& m);
-  /// A member that the driver knows of from elsewhere; taken for alive until it fails to answer. If
-  /// it is known already, its state stays. @pre not null.
+  /// Adds a member that the driver knows. It counts as alive until it fails to answer. A known
+  /// member keeps its state. @pre not null.
   void introduce(std::uint64_t now_ms, info_ptr info);
-  /// The driver knows that this member is none any more: it has left, whatever it says itself,
-  /// until it is introduced again. No effect if unknown.
+  /// Marks a member as left, regardless of its own claims, until it is introduced again. No effect
+  /// if unknown.
   void retire(std::uint64_t now_ms, const std::string& node);
   /// Hint. Up: both compare all they know. Down: probe at once, through others.
   void link_changed(std::uint64_t now_ms, const std::string& node, bool up);

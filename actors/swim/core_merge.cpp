@@ -1,4 +1,4 @@
-// What is said about members: SWIM 4.2, with the suspicion of Lifeguard IV-B.
+// Merges claims about members: SWIM 4.2, with the suspicion of Lifeguard IV-B.
 
 #include "actors/swim/core.hpp"
 
@@ -13,8 +13,8 @@ void core::merge(const claim& c, const std::string& from, bool from_sync) {
     return;
   }
   if (c.state != member_state::left && retired_.count(c.node) != 0) return;
-  // What a sync tells about others is old to them. Whoever lacks it gets it by a sync, too; passed
-  // on, the list of a large group would keep news of failures waiting.
+  // Do not gossip what a sync says about other members: peers get it from their own syncs. In a
+  // large group it would delay news of failures.
   const bool is_news = !from_sync || c.node == from;
   const auto* known = members_.find(c.node);
   if (known == nullptr) {
@@ -26,7 +26,7 @@ void core::merge(const claim& c, const std::string& from, bool from_sync) {
     return;
   }
   claim news = c;
-  // The other side of a healed partition takes everybody here for failed; a suspect can object.
+  // After a partition, the other side considers all members here failed. A suspect can refute that.
   if (from_sync && c.state == member_state::failed && known->state <= member_state::suspect) {
     news.state = member_state::suspect;
   }
@@ -38,8 +38,8 @@ void core::merge(const claim& c, const std::string& from, bool from_sync) {
   }
 }
 
-// Whoever says that this member is not alive is told a higher incarnation (SWIM 4.2). So is whoever
-// remembers an earlier life of it, or other information than the present.
+// Refute with a higher incarnation (SWIM 4.2) if a claim says that this member is not alive, refers
+// to an earlier run, or has outdated information.
 void core::merge_self(const claim& c) {
   const auto& me = self();
   if (c.incarnation > me.incarnation + k_incarnation_leap_max) {
@@ -54,7 +54,7 @@ void core::merge_self(const claim& c) {
     return;
   }
   if (c.incarnation < me.incarnation) {
-    // Old news, but somebody believes it: say again what is true.
+    // A peer still believes an outdated claim: repeat the current one.
     if (!news_.has(self_)) news_.add(me.as_claim(true), true);
     return;
   }
@@ -112,7 +112,7 @@ void core::become(const std::string& node, const claim& c, bool is_news) {
       suspects_.push_back({node, suspicion(config_, members_.active(), c.by, clock_ms_)});
     }
   }
-  // Objections have to overtake what they object to. Incarnation 1 is a start, not an objection.
+  // A refutation must overtake its claim. Incarnation 1 is a start, not a refutation.
   const bool urgent = c.state != before || c.incarnation > 1;
   if (is_news || c.state != before) news_.add(now.as_claim(false), urgent);
   if (c.state != before) {

@@ -49,9 +49,8 @@ void core::ask_others(probe& p) {
     send(helper, ping_request{p.sequence, p.target});
 }
 
-// Nobody has answered in time. Helpers that said so themselves (nack) prove that this member can
-// send and receive; those that were silent speak against it (Lifeguard IV-A). Without helpers it
-// cannot know.
+// The probe timed out. A nack from a helper shows that this member can send and receive; a silent
+// helper suggests a local problem (Lifeguard IV-A). Without helpers there is no evidence.
 void core::finish(const probe& p) {
   ++counters_.probes_failed;
   health_.change(p.helpers.empty() ? 1 : static_cast<int>(p.silent.size()));
@@ -71,8 +70,8 @@ void core::run_relays() {
 void core::on(const std::string& from, const ping& body) {
   send(from, ack{body.sequence});
   if (!config_.strangers || members_.find(from) != nullptr) return;
-  // It knows this member, but not the other way round: news were lost. Not more than one in a
-  // while, so that a stranger cannot make this member talk.
+  // The sender knows us, but we do not know it: an update was lost. Rate-limited, so that an
+  // unknown node cannot cause much traffic.
   if (introduced_myself_ms_ + config_.probe_interval_ms > clock_ms_) return;
   introduced_myself_ms_ = clock_ms_;
   send_all_known(from, true);

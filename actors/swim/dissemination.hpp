@@ -1,7 +1,6 @@
 #pragma once
-// News that wait to travel on other messages (SWIM 4.1): of the urgent ones, and then of the
-// others, those that travelled least go first, and each goes no more than a multiple of log n
-// times.
+// Claims waiting to be attached to other messages (SWIM 4.1). Urgent claims go first; within each
+// class, the least sent go first. Each is sent at most a multiple of log n times.
 
 #include "actors/swim/messages.hpp"
 
@@ -13,8 +12,8 @@ namespace cairn::swim {
 
 class dissemination {
 public:
-  /// Replaces what waits about the same member. Urgent: somebody's state has changed. Not urgent:
-  /// somebody is new. So a crowd that joins does not hold up the news of a failure.
+  /// Replaces any queued claim about the same member. State changes are urgent and new members are
+  /// not, so that many joins do not delay news of a failure.
   void add(claim news, bool urgent);
   /// Is there something about `node`?
   [[nodiscard]] bool has(const std::string& node) const;

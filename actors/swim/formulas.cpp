@@ -11,7 +11,7 @@ std::uint32_t retransmit_limit(const config& c, std::size_t members) {
 }
 
 std::uint32_t confirmations_wanted(const config& c, std::size_t members) {
-  // The suspect does not accuse itself, and the first accuser is no confirmation.
+  // Neither the suspect nor the first accuser counts as a confirmation.
   return members < std::size_t{c.suspicion_confirmations} + 2 ? 0 : c.suspicion_confirmations;
 }
 

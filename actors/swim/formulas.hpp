@@ -1,5 +1,5 @@
 #pragma once
-// The arithmetic of SWIM and Lifeguard, apart, so that it can be tested apart.
+// The formulas of SWIM and Lifeguard, kept separate for testing.
 
 #include "actors/swim/config.hpp"
 
@@ -28,8 +28,8 @@ struct suspicion_range {
 [[nodiscard]] std::uint64_t suspicion_timeout_ms(suspicion_range range, std::uint32_t confirmations,
                                                  std::uint32_t wanted);
 
-/// How long until the next full sync: doubles each time that a group beyond 32 doubles, so that the
-/// work for one member grows by what a list is longer, no more.
+/// Time until the next full sync. Above 32 members it doubles whenever the group doubles, to offset
+/// the longer member list.
 [[nodiscard]] std::uint64_t full_sync_interval_ms(const config& c, std::size_t members);
 
 /// How well this member itself seems to work (Lifeguard IV-A, "local health multiplier").

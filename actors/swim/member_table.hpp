@@ -1,5 +1,5 @@
 #pragma once
-// Everybody that a member knows of, itself included, by name.
+// All known members by name, including this one.
 
 #include "actors/swim/messages.hpp"
 
@@ -16,17 +16,16 @@ struct member {
   member_state state = member_state::alive;
   std::uint64_t incarnation = 0;
   std::uint64_t since_ms = 0;  ///< in this state, by the core's clock
-  std::string by;              ///< who suspected it or gave it up; empty for alive
+  std::string by;              ///< who suspected it or declared it failed; empty for alive
 
   [[nodiscard]] const std::string& node() const { return info->node_id; }
   /// What to tell others. `with_info`: a claim of alive always carries it.
   [[nodiscard]] claim as_claim(bool with_info) const;
 };
 
-/// Does a claim of `state` in `incarnation` override what is known of `known`? Higher incarnations
-/// do, and in the same one alive < suspect < failed < left (SWIM 4.2; there a failure overrides
-/// whatever the incarnation, because a failed member never comes back; ours do). A total order, so
-/// that all members end with the same, whatever the order in which they hear.
+/// Whether a claim overrides `known`. A higher incarnation wins; within one, alive < suspect <
+/// failed < left. Unlike in SWIM 4.2, a failure does not override higher incarnations, because our
+/// members can return. The order is total, so all members converge in any message order.
 [[nodiscard]] bool overrides(member_state state, std::uint64_t incarnation, const member& known);
 
 class member_table {

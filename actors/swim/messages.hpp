@@ -1,6 +1,6 @@
 #pragma once
-// What members say to each other. Plain values; the wire form is the driver's
-// (actors/wire/swim_codec.hpp). May be lost, doubled and reordered.
+// Messages between members. They may be lost, duplicated or reordered. The driver defines the wire
+// format (actors/wire/swim_codec.hpp).
 
 #include "actors/swim/types.hpp"
 
@@ -17,7 +17,7 @@ struct claim {
   std::string node;
   member_state state = member_state::alive;
   std::uint64_t incarnation = 0;
-  std::string by;  ///< who suspected it or gave it up; empty for alive
+  std::string by;  ///< who suspected it or declared it failed; empty for alive
   info_ptr info;   ///< always with alive; may be missing otherwise
 };
 

@@ -11,7 +11,7 @@ void probe_schedule::add(const std::string& node, random_source& random) {
   const auto place = random.below(order_.size() + 1);
   order_.push_back(node);
   if (place < at_) {
-    // Whoever stands at at_ - 1 had its turn; it must not get another one.
+    // The member at at_ - 1 already had its turn in this round.
     std::swap(order_[at_], order_.back());
     std::swap(order_[place], order_[at_]);
     ++at_;

@@ -1,5 +1,5 @@
 #pragma once
-// The clock of one suspect (Lifeguard IV-B): runs out the sooner the more members accuse it.
+// The timer of one suspect (Lifeguard IV-B). More accusers make it expire sooner.
 
 #include "actors/swim/formulas.hpp"
 
@@ -18,7 +18,7 @@ public:
         started_ms_(now_ms),
         accusers_{std::move(first_accuser)} {}
 
-  /// Another member accuses it, too. True if that was news and counts: then it is worth passing on.
+  /// Adds an accuser. True if it is new and counts; the claim is then worth gossiping.
   bool confirm(const std::string& accuser) {
     if (accusers_.size() > wanted_) return false;
     if (std::find(accusers_.begin(), accusers_.end(), accuser) != accusers_.end()) return false;

@@ -1,5 +1,5 @@
 #pragma once
-// Words of the membership core. "SWIM" is Das, Gupta and Motivala, "SWIM: Scalable
+// Basic types of the membership core. "SWIM" is Das, Gupta and Motivala, "SWIM: Scalable
 // Weakly-consistent Infection-style Process Group Membership Protocol" (DSN 2002); "Lifeguard" is
 // Dadgar, Phillips and Currey, "Lifeguard: Local Health Awareness for More Accurate Failure
 // Detection" (arXiv 1707.00788).
@@ -11,7 +11,8 @@
 
 namespace cairn::swim {
 
-/// Ascending in what overrides what within one incarnation (SWIM 4.2). The numbers cross the wire.
+/// Within one incarnation, higher values override lower ones (SWIM 4.2). The numbers are part of
+/// the wire format.
 enum class member_state : std::uint8_t {
   alive = 1,
   suspect = 2,  ///< did not answer; has time to object
@@ -32,7 +33,7 @@ struct member_info {
   bool operator==(const member_info&) const = default;
 };
 
-/// Shared, because one member's information stands in many tables and messages of a simulation.
+/// Shared, because a simulation holds the same information in many tables and messages.
 using info_ptr = std::shared_ptr<const member_info>;
 
 /// Longest text in a claim: names, addresses, versions.
@@ -40,8 +41,8 @@ inline constexpr std::size_t k_text_bytes_max = 255;
 /// Incarnations from here on are refused: no honest member gets there, and one message must not use
 /// up the number space.
 inline constexpr std::uint64_t k_incarnation_limit = std::uint64_t{1} << 62U;
-/// A claim about a member may be ahead of what is known by no more than this. A member counts up by
-/// one for each time that it objects, so that only a liar leaps.
+/// Largest accepted increase of an incarnation. A member adds one per refutation, so a larger jump
+/// is invalid.
 inline constexpr std::uint64_t k_incarnation_leap_max = std::uint64_t{1} << 32U;
 
 /// Stable lower-case name.

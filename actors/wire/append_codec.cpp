@@ -43,7 +43,7 @@ void put(v1::ForwardedOutcome* to, const append_outcome& outcome) {
   to->set_expected_seq(outcome.expected_seq);
 }
 
-// A number that we do not know must not be taken for "nothing was stored".
+// An unknown code must not be read as "nothing was stored".
 errc code_of(std::uint32_t number) {
   const auto code = static_cast<errc>(std::min<std::uint32_t>(number, 255));
   switch (code) {
@@ -86,7 +86,7 @@ result<append_outcome> decode_outcome(const v1::ForwardedOutcome& from) {
   if (from.timestamp_ms() < 0) {
     return error{errc::invalid_argument, "timestamp_ms of an outcome is negative"};
   }
-  // One behind the highest number there is.
+  // One past the highest valid number.
   if (from.expected_seq() > proto::k_sequence_limit) {
     return refused("expected_seq of an outcome", from.expected_seq());
   }
@@ -139,7 +139,8 @@ envelope_parts encode_appends(const forwarded_appends& appends) {
 result<forwarded_appends> decode_appends(const shared_bytes& head, const shared_bytes& body) {
   if (auto sizes = check_sizes(head, body); !sizes) return sizes.error();
   v1::ForwardedAppends from;
-  if (!parse_head(head, from)) return error{errc::invalid_argument, "head is no ForwardedAppends"};
+  if (!parse_head(head, from))
+    return error{errc::invalid_argument, "head is not a ForwardedAppends"};
   const auto count = static_cast<std::size_t>(from.items_size());
   if (count > k_items_max) return refused("appends of a batch", count);
   forwarded_appends appends{from.incarnation(), from.batch(), {}};
@@ -185,7 +186,8 @@ result<forwarded_outcomes> decode_outcomes(const shared_bytes& head, const share
   if (auto sizes = check_sizes(head, body); !sizes) return sizes.error();
   if (!body.empty()) return refused("size of the body", body.size());
   v1::ForwardedOutcomes from;
-  if (!parse_head(head, from)) return error{errc::invalid_argument, "head is no ForwardedOutcomes"};
+  if (!parse_head(head, from))
+    return error{errc::invalid_argument, "head is not a ForwardedOutcomes"};
   const auto count = static_cast<std::size_t>(from.items_size());
   if (count > k_items_max) return refused("outcomes of a message", count);
   if (auto range = check_range(from); !range) return range.error();

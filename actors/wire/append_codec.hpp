@@ -1,9 +1,10 @@
 #pragma once
-// Appends that a node passes on to the leader, and what became of them <-> peer envelopes
-// (cairn.v1.ForwardedAppends and ForwardedOutcomes).
+// Forwarded appends and their outcomes <-> peer envelopes (cairn.v1.ForwardedAppends and
+// ForwardedOutcomes).
 //
-// A batch is named by the incarnation of the node that sent it (random per process, so that no
-// outcome reaches a successor) and a number; an item by its position in the batch.
+// A batch is identified by a number and its sender's incarnation. The incarnation is random per
+// process, so a restarted node ignores old outcomes. An item is identified by its position in the
+// batch.
 
 #include "actors/raft/types.hpp"
 #include "actors/wire/envelope_parts.hpp"
@@ -31,16 +32,16 @@ struct forwarded_appends {
   std::vector<forwarded_append> items;
 };
 
-/// What to keep below when filling a batch: more is taken (up to k_items_max items and
-/// k_body_bytes_max), but delays what is behind it.
+/// Target size of a batch. Larger ones are valid (up to k_items_max items and k_body_bytes_max),
+/// but delay later messages.
 inline constexpr std::size_t k_forward_bytes_wanted = 4 * k_mib_bytes;
 
 /// Kind append, lane bulk.
 /// @pre within k_items_max and k_body_bytes_max; no item without records or payload.
 [[nodiscard]] envelope_parts encode_appends(const forwarded_appends& appends);
-/// Payloads keep nothing of `body` alive but themselves. That a payload is a batch of
-/// `record_count` records is for the receiver to check, if it does not trust the sender's gateway.
-/// invalid_argument: not a batch, over a limit, or a field out of range; the detail names it.
+/// Payloads do not keep the rest of `body` alive. A receiver that does not trust the sender's
+/// gateway must check that each payload has `record_count` records. invalid_argument: not a batch,
+/// over a limit, or a field out of range; the detail names it.
 [[nodiscard]] result<forwarded_appends> decode_appends(const shared_bytes& head,
                                                        const shared_bytes& body);
 
@@ -49,7 +50,7 @@ struct forwarded_outcomes {
   std::uint64_t batch = 0;
   /// append_outcome::id is the position of the item in its batch.
   append_outcomes outcomes;
-  raft::node_id leader;  ///< whom the sender takes for the leader; nobody: unknown
+  raft::node_id leader;  ///< according to the sender; nobody: unknown
 };
 
 /// Kind append_outcomes, lane control; several if there are many. A detail is cut to

@@ -23,7 +23,7 @@ result<raft::entry> decode_entry(const v1::RaftEntry& from, body_reader& body) {
       from.kind() > static_cast<std::uint32_t>(raft::entry_kind::control)) {
     return refused("kind of an entry", from.kind());
   }
-  // Nobody here could decode it: not stored, and the leader learns that this node lags.
+  // This node cannot decode it, so refuse it. The leader sees this node lag.
   if (from.codec() != static_cast<std::uint32_t>(storage::frame_codec::none)) {
     return refused("codec of an entry", from.codec());
   }

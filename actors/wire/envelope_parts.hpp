@@ -1,9 +1,8 @@
 #pragma once
-// What an envelope carries: a head of Protobuf bytes, and a body of payload bytes that stand one
-// after the other. docs/protocol/peer.md describes both.
+// An envelope has a Protobuf head and a body of concatenated payloads. See docs/protocol/peer.md.
 //
-// Every encoder here gives parts within these limits, and every decoder refuses what is beyond
-// them before it allocates anything that grows with the input.
+// Encoders stay within these limits. Decoders check them before any allocation that grows with the
+// input.
 
 #include "actors/wire/peer_envelope.hpp"
 #include "storage/base/bytes.hpp"
@@ -23,14 +22,14 @@ using actors::peer_lane;
 
 /// Largest head. Far above what an encoder makes: k_head_bytes_wanted and one message more.
 inline constexpr std::size_t k_head_bytes_max = 2 * k_mib_bytes;
-/// Largest body: one entry of Raft's largest size, and some.
+/// Largest body: the largest Raft entry plus a margin.
 inline constexpr std::size_t k_body_bytes_max = 65 * k_mib_bytes;
 /// An encoder begins a new envelope when a message would take it beyond one of these.
 inline constexpr std::size_t k_head_bytes_wanted = 128 * 1024;
 inline constexpr std::size_t k_body_bytes_wanted = 1 * k_mib_bytes;
 /// Messages, entries, appends or outcomes of one envelope.
 inline constexpr std::size_t k_items_max = 32 * 1024;
-/// Longest text for people; encoders cut what is longer.
+/// Longest text for diagnostics; encoders cut what is longer.
 inline constexpr std::size_t k_detail_bytes_max = 1024;
 
 struct envelope_parts {
@@ -58,11 +57,10 @@ class body_reader {
 public:
   explicit body_reader(shared_bytes body) : body_(std::move(body)) {}
 
-  /// The next `size_bytes`, which keep nothing alive but themselves: whoever keeps one small entry
-  /// for long must not keep a body of a megabyte with it. So they are copied, unless they are all
-  /// of the body. invalid_argument: so many are not left.
+  /// The next `size_bytes`. Copies them unless they are the whole body, so that a small entry does
+  /// not keep a large body alive. invalid_argument: too few bytes are left.
   [[nodiscard]] result<shared_bytes> take(std::uint64_t size_bytes, std::string_view what);
-  /// A reader of the next `size_bytes`. invalid_argument: so many are not left.
+  /// A reader of the next `size_bytes`. invalid_argument: too few bytes are left.
   [[nodiscard]] result<body_reader> part(std::uint64_t size_bytes, std::string_view what);
   [[nodiscard]] std::size_t left_bytes() const { return body_.size() - at_; }
   /// invalid_argument: bytes are left over.

@@ -1,7 +1,6 @@
 #pragma once
-// The one type that crosses nodes. What it means stands in `head` (Protobuf,
-// proto/cairn/v1/peer.proto) and `body` (payload bytes that are not copied through Protobuf); CAF
-// carries it and looks at neither.
+// The only type sent between nodes. `head` is Protobuf (proto/cairn/v1/peer.proto). `body` holds
+// payloads, which avoids a copy through Protobuf. CAF treats both as opaque.
 //
 // On the wire (all that a BASP payload may hold, see peer_frame.hpp), big-endian:
 //   u8 kind, u8 bytes of cluster id, u8 bytes of sender, u8 bytes of log, u32 bytes of head, u32
@@ -26,8 +25,8 @@ enum class peer_kind : std::uint8_t {
   inspect_answer = 8,
 };
 inline constexpr std::uint8_t k_peer_kind_last = 8;
-/// Up to here a later version may say things that this one does not know: from a member they are
-/// dropped and counted. What is above ends the link.
+/// Kinds up to here are reserved for later versions. Unknown ones from a member are dropped and
+/// counted. A higher kind closes the link.
 inline constexpr std::uint8_t k_peer_kind_reserved_last = 63;
 
 /// Each lane is a connection of its own, so that what is on `control` (heartbeats, votes,
@@ -44,7 +43,7 @@ struct peer_envelope {
   std::string
       cluster_id;      ///< filled in by the hub when empty; stays empty until the node has joined
   std::string sender;  ///< node id; filled in by the hub when empty; checked against the link's
-  std::string log;     ///< empty for what is about no log
+  std::string log;     ///< empty if not specific to a log
   peer_kind kind = peer_kind::raft;
   shared_bytes head;
   shared_bytes body;

@@ -92,7 +92,7 @@ struct raft_encoder {
   }
 };
 
-// What a message takes of head, body and items at most.
+// Upper bounds on a message's head, body and item count.
 struct message_cost {
   std::size_t head_bytes = 0;
   std::size_t body_bytes = 0;
@@ -100,7 +100,7 @@ struct message_cost {
 };
 
 message_cost cost_of(const raft::message& m) {
-  // Every number of an entry at its longest, with tags; and of any message without entries.
+  // Largest encoded size, with tags, of an entry's numbers and of a message without entries.
   constexpr std::size_t k_entry_head_bytes = 72;
   constexpr std::size_t k_message_head_bytes = 96;
   message_cost cost{k_message_head_bytes, 0, 1};
@@ -293,7 +293,7 @@ std::vector<envelope_parts> encode_raft(std::span<const raft::message> messages)
 result<raft_batch> decode_raft(const shared_bytes& head, const shared_bytes& body) {
   if (auto sizes = check_sizes(head, body); !sizes) return sizes.error();
   v1::RaftBatch from;
-  if (!parse_head(head, from)) return error{errc::invalid_argument, "head is no RaftBatch"};
+  if (!parse_head(head, from)) return error{errc::invalid_argument, "head is not a RaftBatch"};
   if (items_of(from) > k_items_max)
     return refused("messages and entries of a batch", items_of(from));
   raft_batch batch{raft::node_id(from.from()), raft::node_id(from.to()), {}, 0};

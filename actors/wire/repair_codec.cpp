@@ -11,7 +11,7 @@
 namespace cairn::wire {
 namespace {
 
-// The rules for entries are those of an append: the same receiver would have taken them so.
+// Validate the entries with the same rules as a Raft append.
 status check_entries(const std::vector<raft::entry>& entries) {
   if (entries.empty()) return {};
   const raft::entry& first = entries.front();

@@ -100,7 +100,7 @@ bool known_state(std::uint32_t state) {
 }  // namespace
 
 envelope_parts encode_swim(const swim::message& m) {
-  // Texts of a claim at their longest, and some for numbers and tags.
+  // A claim's longest texts, plus a margin for numbers and tags.
   constexpr std::size_t k_claim_bytes_max = 8 * (swim::k_text_bytes_max + 8);
   v1::SwimMessage head;
   std::visit(swim_encoder{head}, m.body);
@@ -119,7 +119,7 @@ result<swim::message> decode_swim(const shared_bytes& head, const shared_bytes& 
   if (auto sizes = check_sizes(head, body); !sizes) return sizes.error();
   if (!body.empty()) return refused("size of the body", body.size());
   v1::SwimMessage from;
-  if (!parse_head(head, from)) return error{errc::invalid_argument, "head is no SwimMessage"};
+  if (!parse_head(head, from)) return error{errc::invalid_argument, "head is not a SwimMessage"};
   if (from.claims_size() > static_cast<int>(k_claims_max)) {
     return refused("claims of a message", static_cast<std::uint64_t>(from.claims_size()));
   }

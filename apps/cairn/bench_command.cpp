@@ -75,13 +75,13 @@ private:
   std::vector<std::string> requests_;
 };
 
-struct figures {
+struct bench_summary {
   double requests_per_s = 0;
   double records_per_s = 0;
   double megabytes_per_s = 0;
 };
 
-figures rates_of(const bench_options& options, const load_report& report) {
+bench_summary rates_of(const bench_options& options, const load_report& report) {
   if (report.elapsed_s <= 0) return {};
   const auto requests = static_cast<double>(report.latencies.count()) / report.elapsed_s;
   const auto bytes = options.mode == "append" ? report.sent_bytes : report.received_bytes;

@@ -303,7 +303,7 @@ void add_cluster_command(CLI::App& app, const global_options& global, int& code)
   add_node(*remove, *options, "Its node id");
   add_change_options(*remove, *options);
   remove->footer(
-      "Example:\n  cairn cluster remove n2     # its disk is lost; start it anew with "
+      "Example:\n  cairn cluster remove n2     # its disk is lost; start it again with "
       "--join\n");
   remove->callback([options, &global, &code] { code = run_remove(*options, global); });
 

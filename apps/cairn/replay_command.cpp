@@ -25,14 +25,14 @@ struct replay_options {
 };
 
 // For tell_failed_check(), which gets no context.
-std::uint64_t step_under_way = 0;
-output* output_under_way = nullptr;
+std::uint64_t step_in_flight = 0;
+output* output_in_flight = nullptr;
 
 // A failed check that ended the node ends the replay too.
 void tell_failed_check(std::string_view) {
-  if (output_under_way != nullptr) output_under_way->flush();
+  if (output_in_flight != nullptr) output_in_flight->flush();
   fmt::print(stderr, "cairn: a check failed in step {}, as it did on the recorded node\n",
-             step_under_way);
+             step_in_flight);
   std::fflush(stderr);
   ::_exit(exit_failed);
 }
@@ -87,7 +87,7 @@ int run_replay(const replay_options& options) {
     return exit_failed;
   }
   output out;
-  output_under_way = &out;
+  output_in_flight = &out;
   set_check_hook(tell_failed_check);
   actors::replay run(*dump);
   replay_printer printer(*dump, shown(options.show), options.output == "json", out);
@@ -98,8 +98,8 @@ int run_replay(const replay_options& options) {
   std::optional<std::int64_t> first_us;
   std::int64_t last_us = 0;
   while (mismatch.empty() && run.next() != nullptr && !interrupted()) {
-    step_under_way = run.next_number();
-    if (step_under_way > options.until) break;
+    step_in_flight = run.next_number();
+    if (step_in_flight > options.until) break;
     const actors::replay_step step = run.step();
     mismatch = step.mismatch;
     unfinished = step.unfinished;
@@ -120,11 +120,11 @@ int run_replay(const replay_options& options) {
   printer.end(done, mismatch, unfinished);
   out.flush();
   set_check_hook(nullptr);
-  output_under_way = nullptr;
+  output_in_flight = nullptr;
   if (interrupted()) return exit_interrupted;
   if (mismatch.empty()) return exit_ok;
   print_error(fmt::format("{}: the replay differs from the recording in step {}: {}", options.file,
-                          step_under_way, mismatch));
+                          step_in_flight, mismatch));
   return exit_failed;
 }
 

@@ -29,7 +29,7 @@ public:
   /// is never touched and so takes no memory. @pre `bytes` is at least k_block_bytes_min.
   [[nodiscard]] static std::size_t rounded(std::size_t bytes) noexcept;
 
-  /// Hands over the most recently freed block of `bytes` to 1.5 * `bytes`. Null: none fits.
+  /// Returns the most recently freed block of `bytes` to 1.5 * `bytes`. Null: none fits.
   [[nodiscard]] void* take(std::size_t bytes) noexcept;
 
   /// Takes ownership of `block`, which came from malloc() and has `bytes`; frees the oldest blocks

@@ -13,7 +13,7 @@ namespace cairn::apps {
 
 namespace {
 
-/// A batch is handed over early once it is this large: the log can start while we still parse.
+/// A batch is submitted early once it is this large: the log can start while we still parse.
 constexpr std::uint64_t k_gathered_bytes_max = k_mib_bytes;
 
 }  // namespace
@@ -67,8 +67,8 @@ template void actor_port::answer_later(request_id, net::completion<net::cluster_
                                        net::outcome<net::cluster_changed>);
 
 void actor_port::run_ready() {
-  // What completions ask for meanwhile comes with the next poll, so that one client cannot keep the
-  // others waiting. One at a time is taken out: a completion may cancel another one.
+  // Requests made by completions wait for the next poll, so that one client cannot starve others.
+  // Take one at a time: a completion may cancel another.
   auto left = ready_.size();
   while (left-- > 0 && !ready_.empty()) {
     auto completion = std::move(ready_.front().second);
@@ -107,7 +107,7 @@ request_id actor_port::append(net::append_request request,
     answer_later<net::append_receipt>(id, std::move(done), std::move(*refused));
     return id;
   }
-  // Deadlines travel as the env's clock counts: it is what the log goes by, also in simulation.
+  // Deadlines use the env's clock, as the log does, also in simulation.
   const auto now_ns = backend_.actors().env().monotonic_ns();
   const auto left = request.deadline - std::chrono::steady_clock::now();
   const auto left_ns = std::chrono::duration_cast<std::chrono::nanoseconds>(left).count();
@@ -157,7 +157,7 @@ void actor_port::receive_appends(append_outcomes& outcomes) {
       if (outcome.code == errc::unavailable || outcome.code == errc::outcome_unknown) {
         failure.leader = backend_.leader();
       }
-      // What this node knows as the end may be behind or ahead of what the append was judged by.
+      // This node's end may be lower or higher than the end that the append was checked against.
       if (outcome.code == errc::expected_offset_missed) failure.bounds->next = outcome.offset;
       const bool told = outcome.code == errc::sequence_gap ||
                         (outcome.code == errc::sequence_too_old && outcome.expected_seq > 0);

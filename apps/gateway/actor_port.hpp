@@ -1,11 +1,10 @@
 #pragma once
 // One gateway thread's connection to the actors.
 //
-// An append: gathered here, sent to the writer as one message at flush(), answered by a message
-// that the log's thread puts into our inbox. A read: answered in poll() from the page cache on this
-// thread; if that would mean to wait for the disk, asked of the SegmentActor; if there is
-// nothing yet and the client waits, kept here until the log says that it has grown, or until its
-// time runs out.
+// Appends are collected and sent to the writer as one message at flush(). The log's thread replies
+// to our inbox. poll() serves reads from the page cache on this thread. Reads that need the disk go
+// to the SegmentActor. A read that waits for new records stays here until the log grows or the read
+// times out.
 //
 // Every accepted request is completed exactly once: from `ready_` (answers we know ourselves), from
 // the inbox, or, when the writer has died, by the notice of that (writer_down).
@@ -47,8 +46,7 @@ public:
 private:
   using time_point = caf::actor_clock::time_point;
 
-  /// A read that is not answered yet. It holds no records: they are read when they can be handed
-  /// over.
+  /// A pending read. It holds no records: they are read when they can be delivered.
   struct open_read {
     actors::segment_read request;
     bool earliest = false;      // starts at the lowest offset, whatever that is when its turn comes

@@ -1,4 +1,4 @@
-// What a port says about its log, its cluster and its actors, and changes of the cluster.
+// Queries about the log, the cluster and the actors, and cluster changes.
 
 #include "actors/inspect/inspect_question.hpp"
 #include "actors/inspect/inspect_type_ids.hpp"

@@ -11,7 +11,7 @@ namespace cairn::apps {
 
 namespace {
 
-/// How long a linearizable read waits for a leader's word.
+/// How long a linearizable read waits for the leader's confirmation.
 constexpr std::uint64_t k_barrier_ns = 10'000'000'000;
 /// A read that still fails after this many repairs gives up.
 constexpr std::uint32_t k_repairs_max = 8;

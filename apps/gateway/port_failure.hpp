@@ -1,5 +1,5 @@
 #pragma once
-// How a port says why it does not answer as asked.
+// Builds the errors that a port returns.
 
 #include "actors/type_ids.hpp"
 #include "net/backend.hpp"
@@ -12,7 +12,7 @@
 
 namespace cairn::apps {
 
-/// When a client may try again, by why it was refused.
+/// The retry delay for each kind of error.
 inline std::uint32_t retry_hint_ms(errc code) {
   switch (code) {
     case errc::overloaded:

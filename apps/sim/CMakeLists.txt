@@ -1,4 +1,4 @@
-# The judge of client histories; knows nothing of Cairn but what a log promises.
+# Checks client histories. Depends only on the guarantees of a log, not on Cairn.
 cairn_library(history_checker SRCS history_checker.cpp DEPS fmt::fmt)
 
 # Whole clusters in one thread (docs/simulation.md).

@@ -1,6 +1,6 @@
 #pragma once
-// One node's log as a power cut at this moment would surely leave it: read from the durable image
-// of its simulated disk, not from what the node says.
+// The part of a node's log that would survive a power cut now. Read from the durable image of the
+// simulated disk, not from the node.
 
 #include "storage/base/ids.hpp"
 #include "storage/segment/frame.hpp"

@@ -12,7 +12,7 @@
 
 namespace cairn::sim {
 
-/// The end of a call that nobody has seen end.
+/// The end time of a call without a response.
 inline constexpr std::uint64_t k_never = std::numeric_limits<std::uint64_t>::max();
 
 /// What the client knows of its append.
@@ -47,9 +47,9 @@ struct read_call {
   /// times (linearizable), or at some moment before `responded` (not).
   std::optional<std::uint64_t> end;
   bool linearizable = false;
-  /// A complete read of one node at the very end, when nothing else goes on.
+  /// A complete read of one node at the very end, with no other calls in flight.
   bool final = false;
-  std::string where;  ///< whom was asked, for messages
+  std::string where;  ///< the node, for messages
 };
 
 struct history {

@@ -102,7 +102,7 @@ private:
     length_ = std::max(length_, *read.end);
   }
 
-  // S5: who has one record of an append has all of them, side by side.
+  // S5: the records of an append are all present and adjacent, or all absent.
   void complete_batches() {
     if (found_) return;
     const auto known = offsets_;
@@ -190,7 +190,7 @@ private:
     if (to.time < hi_[offset].time) hi_[offset] = to;
   }
 
-  // Records of one append come to be in one moment.
+  // The records of one append appear atomically.
   void join_batches() {
     for (const append_call& call : history_.appends) {
       if (call.values.size() < 2) continue;
@@ -235,10 +235,10 @@ private:
     check_holes();
   }
 
-  // Offsets that are there, as somebody has stated, but that nobody has seen: each must be one of
-  // the records whose fate is unknown, sent before the offset was there. hi_ rises with the offset,
-  // so the holes can be filled first come, first served. (Whether the batches among them also fit
-  // side by side is not looked at: that would be a puzzle, and a final read leaves no hole.)
+  // A hole is an offset that is known to exist but was never read. It must hold a record with an
+  // unknown outcome, sent before the offset existed. hi_ rises with the offset, so holes can be
+  // filled greedily. We do not check that batches fit into adjacent holes: that needs a search, and
+  // a final read leaves no holes.
   void check_holes() {
     std::vector<std::uint64_t> sent;
     for (const append_call& call : history_.appends) {

@@ -1,7 +1,7 @@
 #pragma once
-// Judges a history: is there an order of all calls that one log, used by one client at a time,
-// could have shown? In general that is a search over all orders. For a log the offsets give the
-// order of the appends, and what remains are bounds on the moment at which each record came to be:
+// Checks that a history is linearizable. In general that is a search over all orders. For a log the
+// offsets give the order of the appends, and what remains are bounds on the moment at which each
+// record appeared:
 //
 //   lo[i]  latest time at which record i was certainly not there yet
 //   hi[i]  earliest time at which it certainly was
@@ -23,7 +23,7 @@
 
 namespace cairn::sim {
 
-/// The first broken promise.
+/// The first violation.
 struct violation {
   /// agreement, duplicate, origin, density, batch, read past end, final read, hole, order
   /// inversion, stale read, non-monotonic reads, read from the future.
@@ -31,7 +31,7 @@ struct violation {
   std::string detail;  ///< a sentence with offsets, values and times
 };
 
-/// Nothing when every promise is kept. O(n log n) in all records sent and seen.
+/// Returns nothing if there is no violation. O(n log n) in all records sent and seen.
 [[nodiscard]] std::optional<violation> find_violation(const history& h);
 
 }  // namespace cairn::sim

@@ -1,5 +1,5 @@
 #pragma once
-// One simulated machine: a disk that stays, and a process on it that comes and goes.
+// One simulated machine: a persistent disk and a process that can crash and restart.
 
 #include "actors/replica/log_repair.hpp"
 #include "actors/replica/log_store.hpp"
@@ -67,7 +67,7 @@ struct machine {
   std::vector<std::function<void()>> while_paused;
   std::uint64_t disk_free_ns = 0;  // when the log's thread has done all it was told to
   std::shared_ptr<const raft::persist_batch> writing;
-  // Begun and not done for want of room; will be tried again. Its first steps may be on the disk.
+  // Failed on a full disk; will be retried. Its first steps may be on the disk.
   std::shared_ptr<const raft::persist_batch> unfinished;
 
   // Clock.

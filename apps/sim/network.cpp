@@ -27,8 +27,8 @@ void network::send(packet p) {
       l.slowness * (config_.delay_min_ns + random_.below(config_.delay_jitter_ns + 1));
   const std::uint64_t clog_ns =
       l.clogged_until_ns > time_.now_ns() ? l.clogged_until_ns - time_.now_ns() : 0;
-  // Raft takes anything any number of times. Forwarded appends and their outcomes rely on the
-  // connection between two nodes, which may end but repeats nothing.
+  // Raft tolerates duplicates. Forwarded appends and their outcomes rely on a connection, which may
+  // break but never duplicates messages.
   const bool repeatable = p.kind == actors::peer_kind::raft;
   if (repeatable && random_.below(100) < config_.replay_percent) {
     deliver_after(clog_ns + delay_ns + random_.below(config_.replay_delay_ns), p);
@@ -36,7 +36,7 @@ void network::send(packet p) {
   deliver_after(clog_ns + delay_ns, p);
 }
 
-// A cut stops what is under way, too: connections end with it.
+// A partition breaks connections, so it also drops messages in flight.
 void network::deliver_after(std::uint64_t delay_ns, const packet& p) {
   time_.after(delay_ns, [this, p] {
     if (!link(p.from, p.to).cut) deliver_(p);

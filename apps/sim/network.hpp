@@ -40,7 +40,7 @@ public:
   void send(packet p);
 
   void cut(std::uint64_t from, std::uint64_t to) { link(from, to).cut = true; }
-  /// Messages of the link stay on the way until then, and come all at once.
+  /// Delays the link's messages until then, and delivers them together.
   void clog(std::uint64_t from, std::uint64_t to, std::uint64_t until_ns) {
     link(from, to).clogged_until_ns = until_ns;
   }

@@ -1,6 +1,6 @@
 #pragma once
-// What the simulated clients write. The replica does not look into records, so one is simply a
-// first byte that is no stamp's, a value, the total size, and bytes that follow from the value.
+// What the simulated clients write. The replica does not parse records, so the format is simple: a
+// first byte that cannot start a stamp, a value, the total size, and filler derived from the value.
 
 #include "proto/append_stamp.hpp"
 #include "storage/base/bytes.hpp"

@@ -1,5 +1,5 @@
 #pragma once
-// One seed, from drawing to judgement.
+// Runs one seed and checks the result.
 
 #include "apps/sim/swarm.hpp"
 #include "apps/sim/world.hpp"
@@ -24,7 +24,7 @@ using swarm_tweak = std::function<void(swarm&)>;
 [[nodiscard]] seed_result run_seed(std::uint64_t seed, std::uint64_t nodes = 0,
                                    const swarm_tweak& tweak = {});
 
-/// All that one needs to know of a run that broke a promise.
+/// The report of a failed run.
 [[nodiscard]] std::string failure_text(std::uint64_t seed, std::uint64_t nodes,
                                        const seed_result& result);
 

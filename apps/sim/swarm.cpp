@@ -93,7 +93,7 @@ void make_coups(swarm& s, testing::sim_random& random) {
   s.relay_percent = d.sometimes(2, 50, 100);
 }
 
-// Drawn last: what seeds meant before there were identities, they mean still.
+// Drawn last, so that existing seeds keep their other settings.
 void draw_identities(swarm& s, testing::sim_random& random) {
   dice d(random);
   s.identity_percent = d.sometimes(2, 20, 100);

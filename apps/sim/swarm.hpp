@@ -24,7 +24,7 @@ struct swarm {
   std::uint64_t kill_ms = 0;       ///< the process alone dies
   std::uint64_t all_percent = 0;   ///< of these two hit all machines at once
   std::uint64_t down_ms = 2'000;   ///< how long a machine stays down, at most
-  std::uint64_t pause_ms = 0;      ///< a process stands still, then goes on
+  std::uint64_t pause_ms = 0;      ///< a process pauses, then resumes
   std::uint64_t partition_ms = 0;
   std::uint64_t isolate_ms = 0;  ///< the leader alone is cut off, sometimes one way only
   std::uint64_t clog_ms = 0;
@@ -41,8 +41,8 @@ struct swarm {
   std::uint64_t recorder_bytes = 0;  ///< not 0: each core is recorded, and replayed when it stops
   std::uint64_t rot_ms = 0;          ///< under a running node, while another one has a good copy
   std::uint64_t clock_jump_ms = 0;
-  /// The clocks of so many machines, fewer than half of the voters, are wrong by up to a year or in
-  /// 1970, from the start or later. 0: any clock jumps by up to an hour.
+  /// The clocks of this many machines, fewer than half of the voters, are wrong by up to a year or
+  /// in 1970, from the start or later. 0: any clock jumps by up to an hour.
   std::uint64_t wrong_clocks = 0;
   bool true_time = true;                 ///< the clocks of a majority are always right
   std::uint64_t clock_skew_percent = 0;  ///< a node's ticks are that much too long or too short

@@ -1,8 +1,8 @@
 #pragma once
-// What no node can know: every entry ever made, every vote, every leader, what is committed. The
-// promises of Raft (paper, figure 3) are judged by it and by the durable images of the disks.
+// The global view: every entry ever made, every vote, every leader, what is committed. The
+// guarantees of Raft (paper, figure 3) are checked against it and the durable images of the disks.
 //
-// Every saw_ function returns the promise that is broken, or an empty text.
+// Every saw_ function returns the violated guarantee, or an empty string.
 
 #include "actors/raft/core.hpp"
 #include "actors/replica/messages.hpp"
@@ -16,8 +16,9 @@ namespace cairn::sim {
 
 class truth {
 public:
-  /// A node's disk has these entries from `from` on. Log matching: who has an entry (index, term)
-  /// has the same one, after the same one (paper 5.3; by induction over all entries written).
+  /// A node's disk has these entries from `from` on. Log matching: entries with the same index and
+  /// term are equal and have the same predecessor (paper 5.3; by induction over all entries
+  /// written).
   [[nodiscard]] std::string saw_entries(raft::node_id node, const durable_log& disk,
                                         log_index from);
   /// A node's disk has this term and vote. One vote in a term, also over restarts.

@@ -10,7 +10,7 @@ namespace {
 
 /// Once all is well: elect, commit, converge.
 constexpr std::uint64_t k_liveness_ns = 60 * k_ns_per_s;
-/// Every append, read and request of a node that goes on is answered by then.
+/// A running node answers every append, read and request within this time.
 constexpr std::uint64_t k_answer_ns = 30 * k_ns_per_s;
 
 }  // namespace
@@ -29,7 +29,7 @@ world::world(std::uint64_t seed, const swarm& config)
     machines_.back()->tick_ns =
         500'000 * (100 + skew - config.clock_skew_percent);  // 50 ms and a little
   }
-  // Changes of members, and a minority that may be damaged for good, together: too much.
+  // Membership changes are not combined with permanent damage to a minority.
   flips_max_ = config.member_ms == 0 ? (config.voters - 1) / 2 : 0;
 }
 
@@ -194,7 +194,7 @@ void world::wait_for_agreement() {
     }
     if (time_.now_ns() < look_ns) continue;
     look_ns = time_.now_ns() + 20 * k_ns_per_ms;
-    // Clients go on until something new is acknowledged, then they stop.
+    // Clients continue until a new append is acknowledged.
     if (!quiet && appends_ok_ > acknowledged && leader()) {
       quiet = true;
       swarm_.think_ms = 2 * k_liveness_ns / k_ns_per_ms;
@@ -226,8 +226,8 @@ void world::check_answers() {
   }
 }
 
-// After a clean or an unclean end, storage finds what it had. Who is no member any more, nobody has
-// waited for: it may be in the middle of a write.
+// Storage must recover its data after a clean or unclean stop. We did not wait for removed members,
+// so they may be in the middle of a write.
 void world::check_disks() {
   for (const auto& m : machines_) {
     if (!m->up() || m->writing || m->unfinished) continue;

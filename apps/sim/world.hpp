@@ -3,8 +3,8 @@
 // node, on simulated disks, network and clocks, under simulated clients and operators. Everything
 // follows from the seed.
 //
-// For some time faults happen. Then all is well again, and the group must elect, commit and
-// converge within bounded time. The promises of truth.hpp are checked all the time, those of
+// Faults are injected for a while. Then they stop, and the group must elect, commit and converge
+// within bounded time. The guarantees of truth.hpp are checked all the time, those of
 // history_checker.hpp at the end.
 
 #include "apps/sim/history.hpp"
@@ -24,7 +24,7 @@
 
 namespace cairn::sim {
 
-/// What came of a run.
+/// The result of a run.
 struct run_report {
   std::string broken;  ///< the first broken promise; empty: none
   std::uint64_t trace_hash = 0;

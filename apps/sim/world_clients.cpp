@@ -1,4 +1,4 @@
-// Clients: each has one call under way at a time, to any node, and gives up after a while.
+// Clients: each has one call in flight at a time, to any node, and gives up after a while.
 
 #include "apps/sim/records.hpp"
 #include "apps/sim/world.hpp"
@@ -123,7 +123,7 @@ void world::call_read(std::uint64_t call, open_call& open) {
              });
 }
 
-// Whoever has timed out may still be answered: that must be right, too.
+// A response may arrive after a timeout. It must be correct too.
 void world::client_gives_up(std::uint64_t call) {
   const auto found = calls_.find(call);
   if (found == calls_.end() || !found->second.waited_for) return;
@@ -182,7 +182,7 @@ void world::append_ended(std::uint64_t index, const open_call& open,
     append_refused(index, open, outcome);
     // Certainly not stored, whichever attempt: its number is free.
     if (append.fate == append_fate::failed && current) unanswered.reset();
-    // The log goes on elsewhere: clients that said this again and again would do nothing else.
+    // The log has a different end: clients that kept retrying would do nothing else.
     if (current) clients_[open.client].missed = outcome.code == errc::expected_offset_missed;
     return;
   }
@@ -271,7 +271,7 @@ void world::finish_read(std::uint64_t call, std::optional<record_offset> end) {
   auto records =
       read_records(m, record_offset(read.from), record_offset(*read.end), k_read_records_max);
   if (!records && !m.rot.empty()) {
-    // The answer waits until the damage is mended, or the client gives up.
+    // The answer waits until the damage is repaired, or the client gives up.
     m.repair->look();
     return on_machine(open.machine, 20 * k_ns_per_ms,
                       [this, call, end](machine&) { finish_read(call, end); });

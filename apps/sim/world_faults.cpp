@@ -90,7 +90,7 @@ void world::crash_some(testing::crash_keep keep) {
   }
 }
 
-// A process that stands still, and does not know it when it goes on.
+// Pauses a process. It resumes without knowing of the pause.
 void world::pause() {
   const std::uint64_t index = random_.coin() ? leader_or_any() : any_machine();
   machine& m = *machines_[index];
@@ -105,7 +105,7 @@ void world::pause() {
 void world::resume(std::uint64_t index) {
   machine& m = *machines_[index];
   if (!m.paused) return;
-  note(index, "goes on: events", m.while_paused.size());
+  note(index, "resumes: events", m.while_paused.size());
   m.paused = false;
   for (auto& what : std::exchange(m.while_paused, {}))
     on_machine(index, 0, [what = std::move(what)](machine&) { what(); });
@@ -288,7 +288,7 @@ void world::transfer() {
   const raft::node_id target(1 + random_.below(machines_.size()));
   const std::uint64_t request = ++last_id_;
   on_machine(index, 0, [this, index, request, target](machine& m) {
-    note(index, "is asked to hand over: request, target", request, target.value());
+    note(index, "leadership transfer: request, target", request, target.value());
     requests_[request] = index;
     m.replica->transfer(request, target);
     drive_soon(index);

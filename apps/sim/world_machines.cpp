@@ -1,4 +1,4 @@
-// Machines that start, work and fall: what carries out the effects of a replica.
+// Starts, runs and crashes machines, and executes the effects of their replicas.
 
 #include "actors/recorder/replay.hpp"
 #include "actors/wire/append_codec.hpp"
@@ -16,7 +16,7 @@ void world::set_clocks(machine& m) {
   if (m.replica) m.replica->set_time({m.disk.monotonic_ns(), m.disk.now_ms()});
 }
 
-// What reaches a process that stands still waits; what reaches one that has ended is gone.
+// Events for a paused process wait. Events for a dead process are dropped.
 void world::on_machine(std::uint64_t index, std::uint64_t delay_ns,
                        std::function<void(machine&)> what) {
   machine& m = *machines_[index];

@@ -1,4 +1,4 @@
-// What expires, and when: no wrong clock of a minority makes it early, or never.
+// Checks retention: wrong clocks on a minority must not cause early expiry or prevent expiry.
 
 #include "apps/sim/world.hpp"
 

@@ -1,4 +1,4 @@
-// Bytes that rot under running nodes, several at once, and come back from the others.
+// Injects bit rot on several running nodes, which repair it from other replicas.
 
 #include "actors/wire/repair_codec.hpp"
 #include "apps/sim/world.hpp"

@@ -19,7 +19,7 @@ std::optional<raft::entry> world::committed_entry(std::uint64_t index, log_index
   return loaded->front();
 }
 
-// What is committed, entry by entry, from whoever commits it first.
+// What is committed, entry by entry, from the node that commits it first.
 void world::follow_sessions(std::uint64_t index) {
   machine& m = *machines_[index];
   const raft::core& core = m.replica->core();
@@ -50,8 +50,8 @@ void world::follow_sessions(std::uint64_t index) {
   }
 }
 
-// The overlay is derived from the log: what it would be if it were made anew from the disk. Asked
-// when a write has just been done, so that it is exactly what was given to storage.
+// The overlay must equal one rebuilt from the disk. Checked right after a write, when the disk has
+// exactly what was given to storage.
 void world::check_overlay(std::uint64_t index) {
   machine& m = *machines_[index];
   if (swarm_.identity_percent == 0 || m.flipped) return;

@@ -34,7 +34,8 @@ result<sockaddr_in> address_of(const std::string& text) {
       std::from_chars(text.data() + colon + 1, text.data() + text.size(), port).ec == std::errc{};
   if (!has_port || port == 0 || port > 65535 ||
       inet_pton(AF_INET, text.substr(0, colon).c_str(), &address.sin_addr) != 1) {
-    return error{errc::invalid_argument, fmt::format("'{}' is no IPv4 address with a port", text)};
+    return error{errc::invalid_argument,
+                 fmt::format("'{}' is not an IPv4 address with a port", text)};
   }
   address.sin_port = htons(static_cast<std::uint16_t>(port));
   return address;
@@ -45,20 +46,20 @@ std::uint32_t at_share(std::vector<std::uint32_t>& sorted, double share) {
   return sorted[static_cast<std::size_t>(share * static_cast<double>(sorted.size() - 1))];
 }
 
-std::string to_json(load_metrics& figures, const shared_state& shared) {
-  std::sort(figures.took_us.begin(), figures.took_us.end());
-  boost::json::array cpu(figures.server_cpu_s.begin(), figures.server_cpu_s.end());
+std::string to_json(load_metrics& metrics, const shared_state& shared) {
+  std::sort(metrics.took_us.begin(), metrics.took_us.end());
+  boost::json::array cpu(metrics.server_cpu_s.begin(), metrics.server_cpu_s.end());
   return boost::json::serialize(boost::json::object{
-      {"seconds", figures.seconds},
-      {"requests", figures.requests},
-      {"records", figures.records},
-      {"refusals", figures.refusals},
-      {"refusal", figures.refusal},
-      {"p50_us", at_share(figures.took_us, 0.5)},
-      {"p99_us", at_share(figures.took_us, 0.99)},
-      {"max_us", at_share(figures.took_us, 1)},
+      {"seconds", metrics.seconds},
+      {"requests", metrics.requests},
+      {"records", metrics.records},
+      {"refusals", metrics.refusals},
+      {"refusal", metrics.refusal},
+      {"p50_us", at_share(metrics.took_us, 0.5)},
+      {"p99_us", at_share(metrics.took_us, 0.99)},
+      {"max_us", at_share(metrics.took_us, 1)},
       {"server_cpu_s", std::move(cpu)},
-      {"own_cpu_s", figures.own_cpu_s},
+      {"own_cpu_s", metrics.own_cpu_s},
       {"next_key", shared.next_key},
   });
 }
@@ -104,11 +105,11 @@ int main(int argc, char** argv) {
     fmt::print(stderr, "compare_load: --in-flight is for NATS alone\n");
     return 2;
   }
-  auto figures = run_load(plan, shared);
-  if (!figures) {
-    fmt::print(stderr, "compare_load: {}\n", figures.error().detail);
+  auto metrics = run_load(plan, shared);
+  if (!metrics) {
+    fmt::print(stderr, "compare_load: {}\n", metrics.error().detail);
     return 1;
   }
-  fmt::print("{}\n", to_json(*figures, shared));
+  fmt::print("{}\n", to_json(*metrics, shared));
   return 0;
 }

@@ -17,7 +17,7 @@ namespace {
 struct nats_message {
   std::array<std::string_view, 6> words;
   std::size_t word_count = 0;
-  std::string_view payload;  ///< behind the headers
+  std::string_view payload;  ///< after the headers
   std::string_view headers;
   std::size_t whole_bytes = 0;  ///< 0: not all of it is here yet
 };

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Draws the figures of run.py --json (on standard input) into an SVG. usage: plot.py FILE.svg < figures.json"""
+"""Draws the results of run.py --json (on standard input) into an SVG. usage: plot.py FILE.svg < results.json"""
 
 import json
 import sys
@@ -7,7 +7,7 @@ import sys
 import matplotlib
 
 matplotlib.use("svg")
-matplotlib.rcParams["svg.hashsalt"] = "cairn"  # same figures, same file
+matplotlib.rcParams["svg.hashsalt"] = "cairn"  # same results, same file
 import matplotlib.pyplot as plt  # noqa: E402
 
 from report import LABELS, size_text  # noqa: E402
@@ -43,8 +43,8 @@ def bars(axes, rows, key, peers, title, scale=1.0):
 
 
 def main():
-    figures = json.load(sys.stdin)
-    rows, facts = figures["rows"], figures["conditions"]
+    results = json.load(sys.stdin)
+    rows, facts = results["rows"], results["conditions"]
     of = lambda part: [r for r in rows if r["part"] == part]  # noqa: E731
     peers = [p for p in LABELS if any(r["peer"] == p for r in rows)]
     sizes = sorted({r["bytes"] for r in of("single")})

@@ -53,7 +53,7 @@ def by_what(rows, part):
     return found
 
 
-def figures(rows, part, peers, show, title, ratio=None):
+def results(rows, part, peers, show, title, ratio=None):
     """One line for each thing measured, one column for each peer, then Cairn's ratio to each other one."""
     found = by_what(rows, part)
     if not found:
@@ -96,17 +96,17 @@ def tables(rows, facts, peers):
         f"{facts['rounds']} interleaved rounds of {facts['seconds']} s, Cairn with {facts['cairn_nodes']} nodes; "
         f"{', '.join(f'{name} {version}' for name, version in facts['versions'].items())}; "
         f"load average {facts['load_average_at_the_end']} at the end.\n",
-        figures(rows, "single", peers, speed, "Single appends: records/s (median ms)", rate),
-        figures(rows, "single", peers, cpu, "Single appends: processor time of all servers, us a record", cpu_ratio),
-        figures(rows, "batch", peers, volume, "Batches: records/s (MB/s)", rate),
-        figures(rows, "batch", peers, cpu, "Batches: processor time of all servers, us a record", cpu_ratio),
-        figures(rows, "read", peers, volume, "Sequential reads: records/s (MB/s)", rate),
-        figures(rows, "disk", peers, lambda row: f"{row['bytes_a_record']:.0f} ({row['ahead_mb']:.0f})",
+        results(rows, "single", peers, speed, "Single appends: records/s (median ms)", rate),
+        results(rows, "single", peers, cpu, "Single appends: processor time of all servers, us a record", cpu_ratio),
+        results(rows, "batch", peers, volume, "Batches: records/s (MB/s)", rate),
+        results(rows, "batch", peers, cpu, "Batches: processor time of all servers, us a record", cpu_ratio),
+        results(rows, "read", peers, volume, "Sequential reads: records/s (MB/s)", rate),
+        results(rows, "disk", peers, lambda row: f"{row['bytes_a_record']:.0f} ({row['ahead_mb']:.0f})",
                 "On disk: bytes a record and node (MB that a node has allocated ahead of use)",
                 divided("bytes_a_record")),
-        figures(rows, "failover", peers, seconds,
+        results(rows, "failover", peers, seconds,
                 "SIGKILL of the leader to the next acknowledged write: median s (least-most)", divided("median_s")),
-        figures(rows, "idle", peers, lambda row: f"{row['most_percent']:.2f} % ({row['resident_mb']:.0f} MB)",
+        results(rows, "idle", peers, lambda row: f"{row['most_percent']:.2f} % ({row['resident_mb']:.0f} MB)",
                 "Idle: the busiest node's share of a core (the largest node's memory)"),
     ]
     return "\n".join(part for part in parts if part)

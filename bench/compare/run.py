@@ -5,7 +5,7 @@ usage: run.py [--quick] [--only PARTS] [--peers NAMES] [--json FILE] [--plot FIL
 
 In every round each peer does the same work in turn, with one load generator (compare_load: one thread, epoll) that is
 sent to the leader. Only ratios of one run count: servers and load share the machine. Records are acknowledged when they
-are synced on a majority, except by `nats-lazy`, which is NATS as it comes. etcd and NATS are those that
+are synced on a majority, except by `nats-lazy`, which is NATS with defaults. etcd and NATS are those that
 `scripts/setup --bench` fetches, or of PATH; a peer whose program is missing is left out, and a line says so.
 """
 
@@ -112,7 +112,7 @@ class Run:
         self.clusters = {}
 
     def load(self, cluster, work, connections, **more):
-        """One run of compare_load against the leader; its figures and what follows from them."""
+        """One run of compare_load against the leader; its results and what follows from them."""
         leader = cluster.leader()
         if leader is None:
             raise clusters.Trouble(f"{cluster.label} has no leader")
@@ -127,17 +127,17 @@ class Run:
         ran = subprocess.run(command, capture_output=True, text=True, check=False)
         if ran.returncode != 0:
             raise clusters.Trouble(f"{cluster.label}: {ran.stderr.strip()}\n{cluster.said(leader)}")
-        figures = json.loads(ran.stdout)
-        cluster.next_key = figures["next_key"]
-        if figures["records"] == 0:
-            raise clusters.Trouble(f"{cluster.label} stored or read nothing: {figures}")
-        if figures["refusals"]:
-            say(f"          {cluster.label} refused {figures['refusals']} requests: {figures['refusal'][:200]}")
-        figures["per_s"] = figures["records"] / figures["seconds"]
-        figures["cpu_us"] = sum(figures["server_cpu_s"]) / figures["records"] * 1e6
-        figures["load_cpu_us"] = figures["own_cpu_s"] / figures["records"] * 1e6
-        figures["resident_mb"] = cluster.resident_mb()
-        return figures
+        results = json.loads(ran.stdout)
+        cluster.next_key = results["next_key"]
+        if results["records"] == 0:
+            raise clusters.Trouble(f"{cluster.label} stored or read nothing: {results}")
+        if results["refusals"]:
+            say(f"          {cluster.label} refused {results['refusals']} requests: {results['refusal'][:200]}")
+        results["per_s"] = results["records"] / results["seconds"]
+        results["cpu_us"] = sum(results["server_cpu_s"]) / results["records"] * 1e6
+        results["load_cpu_us"] = results["own_cpu_s"] / results["records"] * 1e6
+        results["resident_mb"] = cluster.resident_mb()
+        return results
 
     def alternate(self, part, what, bytes_, connections, one_run):
         """`rounds` times each peer in turn; the medians of each go into the rows."""
@@ -267,7 +267,7 @@ def parse():
     parser.add_argument("--cairn-nodes", type=int, default=3, help="1 shows what replication costs")
     parser.add_argument("--etcd", help="program")
     parser.add_argument("--nats", help="program (nats-server)")
-    parser.add_argument("--json", type=Path, help="write all figures to this file")
+    parser.add_argument("--json", type=Path, help="write all results to this file")
     parser.add_argument("--plot", type=Path, help="draw them into this SVG")
     parser.add_argument("--quick", action="store_true", help="about two minutes: shows that it runs, measures badly")
     parser.add_argument("--smoke", action="store_true", help="one node of Cairn alone, for a moment: it runs")

@@ -1,7 +1,6 @@
 #pragma once
-// What the load generator says to each kind of server, and what it understands of the answers. One
-// wire a connection, all of them driven by one loop (load_loop.hpp) on one thread; no wire does
-// I/O.
+// Encodes requests and parses responses for each kind of server. Each connection has one wire. One
+// loop (load_loop.hpp) drives them all on one thread; wires do no I/O.
 
 #include "storage/base/result.hpp"
 
@@ -34,7 +33,7 @@ struct shared_state {
   std::uint64_t next_key = 0;
 };
 
-/// What was understood of the bytes at hand.
+/// The result of parsing the received bytes.
 struct heard {
   std::size_t used_bytes = 0;  ///< may be thrown away now
   std::uint32_t answers = 0;   ///< whole answers, in the order of the requests
@@ -47,15 +46,15 @@ class wire {
 public:
   virtual ~wire() = default;
 
-  /// What is said before the first request; `ready` turns true in hear() once that was answered.
+  /// The handshake before the first request; `ready` turns true in hear() once that was answered.
   virtual void greet(std::string& out) = 0;
   [[nodiscard]] virtual bool ready() const = 0;
 
   /// Appends the bytes of one request.
   virtual void ask(std::string& out) = 0;
 
-  /// Looks at what has come in and not been used yet; `out` takes what must be said at once. Fails
-  /// with what the other side sent when that cannot be understood.
+  /// Parses unconsumed input and appends any immediate reply to `out`. On invalid input, the error
+  /// contains what the server sent.
   virtual result<heard> hear(std::string_view in, std::string& out) = 0;
 
   /// True once there is nothing left to ask for (readers).

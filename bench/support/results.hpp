@@ -47,13 +47,13 @@ struct target {
   return {target::kind::at_most, limit};
 }
 
-/// Collects figures in the order they come.
+/// Collects results in the order they come.
 class results {
 public:
   void add(std::string name, double value, std::string unit,
            std::optional<target> wanted = std::nullopt);
 
-  /// A table with one figure a line.
+  /// Prints a table with one result per line.
   void print(std::FILE* to) const;
   /// An array of objects. Returns false when the file cannot be written.
   [[nodiscard]] bool write_json(const std::string& path) const;
@@ -79,7 +79,7 @@ void progress(fmt::format_string<Args...> text, Args&&... args) {
   std::exit(1);
 }
 
-/// The value, or the end of the program with the error's own words.
+/// Returns the value, or prints the error and exits.
 template <class T>
 T must(result<T> got) {
   if (!got) die(got.error().detail);

@@ -37,7 +37,7 @@ std::optional<problem> check_cairn_fields(exchange& x, const request_head& head)
       }
       if (!one_record) {
         return bad_argument(
-            fmt::format("the header {} is for one record, the body is a batch: say it in the body",
+            fmt::format("the header {} is for one record, the body is a batch: put it in the body",
                         field.name));
       }
     } else if (iequals(field.name, "Cairn-Expected-Offset")) {
@@ -118,7 +118,7 @@ void submit(exchange& x, encoded_batch batch) {
   }
   request.expected_offset = x.parameters.expected_offset;
   request.deadline = context.now + std::chrono::milliseconds(x.parameters.timeout_ms);
-  // The node knows best what became of it; the gateway only speaks if the node does not.
+  // The node knows the outcome best. The gateway times out only if the node does not answer.
   x.deadline = request.deadline + context.limits->backend_grace;
   exchange* const waiting = &x;
   x.pending = context.port->append(
@@ -142,7 +142,7 @@ std::optional<problem> check_append(exchange& x, check_input& in) {
   }
   x.body_limit_bytes = x.context().limits->body_bytes;
   if (holds_one_record(*x.parameters.content.format)) {
-    // The record's exact size is judged once it is there; this much is too much in any case.
+    // An upper bound. The exact size is checked once the record has arrived.
     constexpr std::uint64_t k_slack_bytes = 64;  // white space around a JSON text
     x.body_limit_bytes =
         std::min(x.body_limit_bytes, x.parameters.max_record_bytes + k_slack_bytes);

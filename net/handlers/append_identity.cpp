@@ -26,13 +26,13 @@ bool is_visible(char c) {
 std::optional<problem> check_name(std::string_view header, std::string_view name) {
   if (name.empty()) return bad_argument(fmt::format("the header {} is empty", header));
   if (name.size() > k_identity_characters_max) {
-    return bad_argument(fmt::format("the header {} has {} characters, at most {} are taken", header,
-                                    name.size(), k_identity_characters_max));
+    return bad_argument(fmt::format("the header {} has {} characters, at most {} are allowed",
+                                    header, name.size(), k_identity_characters_max));
   }
   const auto bad = std::find_if_not(name.begin(), name.end(), is_visible);
   if (bad != name.end()) {
     return bad_argument(
-        fmt::format("character {} of the header {} is no visible ASCII character (0x21 to 0x7e)",
+        fmt::format("character {} of the header {} is not a visible ASCII character (0x21 to 0x7e)",
                     bad - name.begin() + 1, header));
   }
   return std::nullopt;
@@ -109,7 +109,7 @@ std::optional<problem> identity_fields::finish(std::optional<proto::append_ident
   if (key_) out = proto::identity_of_key(*key_);
   if (!of_producer) return std::nullopt;
   if (!producer_ || !epoch_ || !seq_) {
-    return bad_argument(fmt::format("the header {} is missing: a producer says {}, {} and {}",
+    return bad_argument(fmt::format("the header {} is missing: a producer must send {}, {} and {}",
                                     !producer_ ? k_producer_name
                                     : !epoch_  ? k_epoch_name
                                                : k_seq_name,

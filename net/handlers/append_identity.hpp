@@ -1,5 +1,5 @@
 #pragma once
-// Who an append is: the headers Idempotency-Key, Cairn-Producer-Id, -Epoch and -Seq.
+// The identity of an append: the headers Idempotency-Key, Cairn-Producer-Id, -Epoch and -Seq.
 
 #include "net/http/problem.hpp"
 #include "net/http/request.hpp"
@@ -12,12 +12,12 @@
 
 namespace cairn::net {
 
-/// Keys and producer ids have at most so many characters, all of them visible ASCII.
+/// Keys and producer ids have at most this many characters, all of them visible ASCII.
 inline constexpr std::size_t k_identity_characters_max = 255;
 
-/// The key in an Idempotency-Key header: the text as it stands, or what is between the quotes of a
-/// string as RFC 8941 (3.3.3) writes it, which draft-ietf-httpapi-idempotency-key-header asks for.
-/// Both are the same key. 400 that says what is wrong with it.
+/// Parses an Idempotency-Key header: plain text, or a quoted string (RFC 8941, 3.3.3) as
+/// draft-ietf-httpapi-idempotency-key-header requires. Both forms give the same key. Returns 400
+/// with the reason if it is invalid.
 [[nodiscard]] std::optional<problem> parse_idempotency_key(std::string_view value,
                                                            std::string& key);
 

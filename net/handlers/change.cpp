@@ -1,4 +1,4 @@
-// Who is in the cluster, and who leads: requests that change it.
+// Membership changes and leadership transfers.
 #include "net/handlers/handlers.hpp"
 #include "net/http/json_out.hpp"
 #include "net/records/string_fields.hpp"
@@ -42,9 +42,8 @@ std::optional<problem> check_change_with_body(exchange& x, check_input& in) {
   if (auto wrong = check_change(x, in)) return wrong;
   const auto type = in.head.content_type.value_or(std::string_view{});
   if (!iequals(type.substr(0, type.find(';')), k_json_type)) {
-    return make_problem(
-        415, "unsupported-media-type",
-        fmt::format("the content type is '{}', understood is {}", type, k_json_type));
+    return make_problem(415, "unsupported-media-type",
+                        fmt::format("the content type is '{}', expected {}", type, k_json_type));
   }
   x.body_limit_bytes = k_change_body_bytes;
   return std::nullopt;

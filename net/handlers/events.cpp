@@ -1,4 +1,4 @@
-// GET /v1/events: what has happened on nodes, as it happens or as it is known now.
+// GET /v1/events: node events, as a live stream or as one page.
 #include "net/handlers/handlers.hpp"
 #include "net/handlers/inspect.hpp"
 #include "net/handlers/json_members.hpp"
@@ -34,7 +34,7 @@ std::optional<problem> take_kinds(query_reader& query, event_filter& filter) {
 
 std::optional<problem> take_after(query_reader& query, const request_head& head,
                                   event_filter& filter) {
-  // Last-Event-ID goes before `after`: a browser that connects again sends both.
+  // Last-Event-ID overrides `after`: a browser that reconnects sends both.
   const auto after = query.take("after");
   const bool resumes = head.last_event_id && !head.last_event_id->empty();
   if (!resumes && !after) return std::nullopt;

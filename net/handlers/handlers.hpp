@@ -1,5 +1,5 @@
 #pragma once
-// The handlers of the routes, a pair of functions each: check_... judges the head and fills in
+// The handlers of the routes, a pair of functions each: check_... validates the head and fills in
 // x.parameters, run_... answers. See dispatch.hpp for when they are called.
 
 #include "net/http/query.hpp"

@@ -14,9 +14,8 @@ namespace {
 
 constexpr std::size_t k_node_id_bytes_max = 128;
 
-/// Asks this node who is a member, then all of them at once, and answers when the last has
-/// answered or has run out of time. Owned by its exchange: what is still asked is forgotten with
-/// it.
+/// Gets the members from this node, then queries them in parallel. Responds when all have answered
+/// or timed out. Owned by its exchange; destruction cancels pending queries.
 class gathering final : public body_stream {
 public:
   gathering(exchange& x, v1::InspectRequest question, inspect_writer write)

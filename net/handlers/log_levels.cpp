@@ -1,4 +1,4 @@
-// How much the node's own log says, for each component: shown, and changed while it runs.
+// Shows and changes the log level of each component at run time.
 #include "net/handlers/handlers.hpp"
 #include "net/handlers/inspect.hpp"
 #include "net/http/json_out.hpp"
@@ -54,9 +54,8 @@ std::optional<problem> check_set_log_level(exchange& x, check_input& in) {
   x.parameters.member = in.item;
   const auto type = in.head.content_type.value_or(std::string_view{});
   if (!iequals(type.substr(0, type.find(';')), k_json_type)) {
-    return make_problem(
-        415, "unsupported-media-type",
-        fmt::format("the content type is '{}', understood is {}", type, k_json_type));
+    return make_problem(415, "unsupported-media-type",
+                        fmt::format("the content type is '{}', expected {}", type, k_json_type));
   }
   x.body_limit_bytes = k_level_body_bytes;
   return std::nullopt;

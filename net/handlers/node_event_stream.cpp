@@ -158,8 +158,7 @@ void node_event_stream::ask(const std::string& node) {
                                 });
 }
 
-// As long as something is pending, the session waits for it; without, it has us go on as soon as
-// what was put out has been taken.
+// The session waits while a request is pending. Otherwise it resumes us once the output is sent.
 void node_event_stream::settle() {
   x_.pending = members_pending_;
   for (const auto& [node, from] : sources_) {
@@ -173,7 +172,7 @@ void node_event_stream::settle() {
 }
 
 void node_event_stream::resume(exchange& x) {
-  // Whoever was away is asked again when this node has said something, or nothing for a while.
+  // Retry unreachable nodes when this node answers or has been idle for a while.
   if (sources_[x.context().node->node_id()].pending == 0) ask_who_is_away();
   for (auto& [node, from] : sources_)
     if (from.pending == 0 && !from.away) ask(node);
@@ -231,7 +230,7 @@ void node_event_stream::take_page(const std::string& node, const v1::EventList& 
     known = at_.emplace(node, resumes ? wanted->second : event_position{page.boot(), 0}).first;
   }
   if (known->second.boot != page.boot()) {
-    // The node has been started again: its events begin anew, and so do we.
+    // The node has restarted, so read its events from the start.
     known->second = {page.boot(), 0};
     return gap(node, page, true);
   }

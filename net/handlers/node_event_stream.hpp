@@ -1,10 +1,10 @@
 #pragma once
-// Server-sent events of nodes: what has happened there, as it happens (docs/events.md). One node's,
-// or those of all members merged as they come.
+// Live node events as server-sent events (docs/events.md), from one node or merged from all
+// members.
 //
-// Each node is asked for a page of its events at a time, and for the next one only when the client
-// has taken what was put out: a slow client costs a page a node here, and nothing there; what the
-// node has let go of meanwhile is told as an event `gap`.
+// Fetches one page of events per node, and the next only after the client has read it. A slow
+// client costs one page per node here, and nothing on the other nodes. A `gap` event reports events
+// that a node has dropped meanwhile.
 
 #include "net/server/exchange.hpp"
 #include "proto/cairn/v1/inspect.pb.h"
@@ -18,7 +18,7 @@
 
 namespace cairn::net {
 
-/// A place in the events of one node. Ids are of a run of it.
+/// A position in one node's events. Ids are valid until that node restarts.
 struct event_position {
   std::uint64_t boot = 0;
   std::uint64_t id = 0;
@@ -57,8 +57,8 @@ public:
   node_event_stream(const node_event_stream&) = delete;
   node_event_stream& operator=(const node_event_stream&) = delete;
 
-  /// The head goes out with the first answer of the node, so that a bad question is answered with a
-  /// problem. overloaded: there are as many streams as there may be.
+  /// Sends the head only after the node's first answer, so that an invalid request gets a problem
+  /// document. overloaded: too many event streams.
   void start();
 
   void resume(exchange& x) override;
@@ -81,7 +81,7 @@ private:
   void begin();
   void gap(const std::string& node, const v1::EventList& page, bool restarted);
   void put_event(std::string_view kind, std::string_view json);
-  /// x.pending says whether the session is to call resume().
+  /// x.pending says whether the session must call resume().
   void settle();
 
   exchange& x_;

@@ -54,7 +54,7 @@ std::optional<problem> take_start(exchange& x, query_reader& query) {
   return std::nullopt;
 }
 
-/// Last-Event-ID goes before `from`: a browser that connects again sends both.
+/// Last-Event-ID overrides `from`: a browser that reconnects sends both.
 std::optional<problem> take_last_event(exchange& x, const request_head& head) {
   if (!head.last_event_id || head.last_event_id->empty()) return std::nullopt;
   const auto last = parse_exact_u64(*head.last_event_id);

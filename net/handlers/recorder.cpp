@@ -1,4 +1,4 @@
-// GET /v1/recorder: what a node's consensus was told last, as bytes for `cairn replay`.
+// GET /v1/recorder: the latest inputs of a node's consensus, as bytes for `cairn replay`.
 #include "net/handlers/inspect.hpp"
 
 namespace cairn::net {

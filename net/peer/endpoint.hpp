@@ -1,6 +1,6 @@
 #pragma once
 // The peer port: dials and accepts other nodes. Once both lanes are connected and both nodes have
-// identified each other, it hands over the descriptors.
+// identified each other, it passes the descriptors to its owner.
 
 #include "net/peer/connection.hpp"
 #include "net/peer/hello.hpp"

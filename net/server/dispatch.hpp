@@ -10,12 +10,11 @@
 
 namespace cairn::net {
 
-/// Whether the request may come in at all, by the name that it uses for this node and the web page
-/// that it comes from. Asked before anything else.
+/// Checks the host name and the origin of the request. Runs before all other checks.
 [[nodiscard]] std::optional<problem> check_source(exchange& x, const request_head& head);
 
-/// Looks at everything that can be judged without the body: path, method, parameters, media types.
-/// Fills in `x.route`, `x.parameters`, `x.body_limit_bytes` and what else the handler needs.
+/// Validates everything except the body: path, method, parameters, media types. Fills in `x.route`,
+/// `x.parameters`, `x.body_limit_bytes` and what else the handler needs.
 [[nodiscard]] std::optional<problem> check_request(exchange& x, const request_head& head,
                                                    const request_target& target);
 

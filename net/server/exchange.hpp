@@ -3,8 +3,8 @@
 // requests and writes the answers in that order. Handlers see nothing of the connection but this.
 //
 // Owner: the gateway thread of the connection. An exchange has a stable address from the request's
-// head to the end of its answer; whoever gives it up cancels what the node still owes it, so a
-// completion may hold a plain pointer to it.
+// head to the end of its answer. Releasing it cancels its pending backend requests, so a completion
+// may hold a plain pointer to it.
 
 #include "net/backend.hpp"
 #include "net/http/problem.hpp"
@@ -57,8 +57,8 @@ struct worker_context {
 class body_stream {
 public:
   virtual ~body_stream() = default;
-  /// It is this answer's turn and all that was put out has been handed to the kernel: put out more,
-  /// or ask the node for more. Not called again before something was put out.
+  /// Called when this response is next and the kernel has all earlier output. Write more, or
+  /// request more from the node. Not called again until something was written.
   virtual void resume(exchange& x) = 0;
   /// The gateway stops: answer or end soon instead of waiting.
   virtual void drain(exchange& x) = 0;
@@ -78,7 +78,7 @@ public:
   virtual void on_broken(exchange& x) = 0;
 };
 
-/// What the checks of a request's head found out, for its handler.
+/// Parameters parsed from the request head, for the handler.
 struct request_parameters {
   std::string log;
   std::optional<record_offset> offset;
@@ -127,12 +127,12 @@ public:
   // --- what is waited for ----------------------------------------------------------------------
   request_id pending = 0;                     ///< of the node, 0 for none
   steady_time deadline = steady_time::max();  ///< when expire() is due
-  bool waits = false;  ///< for something that may never come: ends when the client has gone
+  bool waits = false;            ///< may wait forever: ends when the client disconnects
   std::uint64_t held_bytes = 0;  ///< body bytes accounted to this request
 
   /// Makes it ready for a request.
   void begin(exchange_owner& owner, worker_context& context);
-  /// Cancels what the node owes and forgets the request.
+  /// Cancels pending backend requests and clears the exchange.
   void release();
 
   [[nodiscard]] worker_context& context() const { return *context_; }
@@ -140,8 +140,8 @@ public:
   /// Remembers a valid traceparent; others are ignored as the standard says.
   void take_traceparent(std::string_view value);
 
-  /// What tells this request from others in the node's log and in problems: the trace id of its
-  /// traceparent, or one that is made up when it is first asked for.
+  /// Identifies the request in log lines and problem documents. It is the trace id of the
+  /// traceparent, or is generated on first use.
   [[nodiscard]] const std::string& trace_id();
 
   /// Answers with a body of known length. `header_lines` are complete lines.
@@ -156,7 +156,7 @@ public:
   /// connection in HTTP/1.0.
   void begin_stream(int answer_status, std::string_view content_type,
                     std::string_view header_lines = {}, std::optional<std::uint64_t> length = {});
-  /// Puts a piece out. @pre begin_stream() was called.
+  /// Writes a piece. @pre begin_stream() was called.
   void put(std::string_view piece);
   /// Ends an answer that begin_stream() began.
   void finish_stream();

@@ -45,10 +45,11 @@ struct http_metrics::families {
                      .Name("cairn_http_connections_accepted_total")
                      .Help("HTTP connections accepted")
                      .Register(registry)),
-        refused(prometheus::BuildCounter()
-                    .Name("cairn_http_refused_total")
-                    .Help("Connections ended by the gateway for what they did or for want of room")
-                    .Register(registry)),
+        refused(
+            prometheus::BuildCounter()
+                .Name("cairn_http_refused_total")
+                .Help("Connections closed by the gateway for client errors or lack of resources")
+                .Register(registry)),
         open(prometheus::BuildGauge()
                  .Name("cairn_http_connections")
                  .Help("HTTP connections open now")

@@ -15,7 +15,7 @@ namespace cairn::net {
 namespace {
 
 constexpr int k_backlog = 4096;  // the kernel cuts it to net.core.somaxconn
-// Few, and then the round ends: a flood of connections does not hold up those who are served.
+// Accept only a few per round, so that a flood of connections does not delay existing clients.
 constexpr int k_accepted_per_round = 8;
 constexpr std::chrono::milliseconds k_pause{50};  // after the system had no descriptor left
 constexpr std::chrono::milliseconds k_breath{1};  // until a worker has taken what it was given
@@ -28,8 +28,8 @@ constexpr std::string_view k_refusal_text =
 constexpr std::size_t k_refusal_body = k_refusal_text.find("\r\n\r\n") + 4;
 static_assert(k_refusal_text.size() - k_refusal_body == 135, "Content-Length of the refusal");
 
-/// Answers and closes without looking at what is asked. The answer may be lost if the client has
-/// sent already: at this point that is the lesser harm.
+/// Responds and closes without reading the request. If the client has already sent data, the
+/// response may be lost. Under overload that is acceptable.
 void turn_away(int descriptor) {
   [[maybe_unused]] const auto sent =
       ::send(descriptor, k_refusal_text.data(), k_refusal_text.size(), MSG_DONTWAIT | MSG_NOSIGNAL);
@@ -117,7 +117,7 @@ void listener::pause(std::chrono::milliseconds span) {
   });
 }
 
-// In turn; one that is behind is passed over. What nobody can take stays in the kernel's queue.
+// Round-robin, skipping busy workers. If all are busy, connections stay in the kernel's queue.
 worker* listener::choose_home() {
   for (std::size_t i = 0; i < workers_.size(); ++i, ++turn_) {
     worker& next = *workers_[turn_ % workers_.size()];

@@ -1,7 +1,6 @@
 #pragma once
-// Accepts connections and hands them to the workers in turn, so that each has as many as the
-// others; a worker that does not get on is passed over. A few at a time: a flood of connections
-// waits in the kernel's queue, not before those who are served.
+// Accepts connections and assigns them to workers round-robin, skipping busy workers. Accepts a few
+// at a time, so a flood waits in the kernel's queue and does not delay existing clients.
 
 #include "net/server/worker.hpp"
 
@@ -15,11 +14,11 @@ class listener {
 public:
   listener(gateway_shared& shared, const std::vector<std::unique_ptr<worker>>& workers);
 
-  /// Binds and listens. invalid_argument: the address is none; unavailable: the system refuses.
-  /// Called before the workers run.
+  /// Binds and listens. invalid_argument: invalid address; unavailable: the system refuses. Called
+  /// before the workers run.
   [[nodiscard]] status open();
   [[nodiscard]] std::uint16_t port() const { return port_; }
-  /// Accepts no more. From any thread; the worker must be running or never run again.
+  /// Stops accepting. Any thread; the worker must be running or never run again.
   void close();
 
 private:

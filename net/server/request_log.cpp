@@ -13,7 +13,7 @@ bool is_probe(route_id route) {
   return route == route_id::livez || route == route_id::readyz;
 }
 
-/// What the node could not do, though the client asked for something possible.
+/// True if the node failed to serve a valid request.
 bool is_trouble(const exchange& x) {
   const bool refused = x.status == 429 || (x.status >= 500 && x.status != 501);
   return refused && !is_probe(x.route);
@@ -74,7 +74,7 @@ void log_refusal(exchange& x, const std::string& client, const problem& what) {
       .field("status", what.status)
       .field("code", what.code)
       .field("client", client)
-      .say("a request that is no HTTP was refused: {}. Its connection is closed.", what.detail);
+      .say("an invalid HTTP request was refused: {}. Its connection is closed.", what.detail);
 }
 
 }  // namespace cairn::net

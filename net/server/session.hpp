@@ -1,10 +1,10 @@
 #pragma once
 // A connection: reads requests, lets handlers answer them, writes the answers in order.
 //
-// Reading goes on while requests are answered (pipelining, and so that a client that leaves is
+// Reading continues while requests are answered (pipelining, and so that a client that leaves is
 // noticed), until `max_pipelined` of them are unanswered. All output of a round of the loop goes
 // out with one write. Owner: its worker's thread; kept alive by the worker's list, a pending socket
-// operation or a place among the dirty ones.
+// operation or the list of dirty sessions.
 
 #include "net/http/chunk_decoder.hpp"
 #include "net/http/header_scan.hpp"
@@ -35,9 +35,9 @@ public:
   void flush_output();
   /// Closes what has waited too long.
   void check_deadlines(steady_time now);
-  /// Closes when idle, else after the answers that are under way.
+  /// Closes now if idle, otherwise after the responses in flight.
   void drain();
-  /// Closes at once; nothing is answered any more.
+  /// Closes at once and drops pending responses.
   void abort();
 
   /// True if it was not dirty before.
@@ -51,7 +51,7 @@ private:
     head,
     sized_body,
     chunked_body,
-    nothing,  ///< no request is taken any more; bytes are discarded
+    nothing,  ///< accepts no more requests; discards input
   };
   // session_read.cpp: bytes to requests
   void read_more();

@@ -27,7 +27,7 @@ problem body_too_large(std::uint64_t limit_bytes) {
 
 void session::read_more() {
   if (closed_ || read_pending_ || input_ended_) return;
-  // With all places taken nothing is read, and goes on when a request has been answered.
+  // Reading pauses while the pipeline is full, and resumes after a response.
   if (reading_ == reading::head && !can_take_request()) return;
   input_buffer& into = reading_ == reading::sized_body ? body_ : input_;
   std::size_t most = k_received_bytes_max;
@@ -74,8 +74,8 @@ void session::on_end_of_input() {
     return;
   }
   stop_reading();
-  // Whoever waits for what may never come is taken to have left; an answer that is on its way is
-  // still written, since a client may end its side right after asking.
+  // Treat a client with an open-ended wait as gone. Still write responses in flight, because a
+  // client may half-close right after its request.
   for (const exchange* const x : exchanges_) {
     if (x->waits) return abort();
   }
@@ -283,7 +283,7 @@ void session::refuse_request(exchange& x, problem what, std::size_t head_bytes) 
       static_cast<std::size_t>(head_.chunked ? 0 : head_.content_length.value_or(0));
   const bool all_here = !head_.chunked && body_bytes <= input_.size() - head_bytes;
   if (!all_here || what.close) {
-    // What follows is a body that nobody wants; it cannot be told from the next request.
+    // An unread body follows, so the start of the next request is unknown.
     stop_reading();
     x.fail(std::move(what).closing());
     return;

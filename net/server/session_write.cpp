@@ -122,7 +122,7 @@ void session::finish_front() {
   home_.metrics().count_request(x.method, x.route, x.status, home_.context().now - x.started);
   if (wants_line(x)) log_answer(x, client_address(), home_.context().now - x.started);
   if (!x.keep_alive) {
-    // What came behind it will not be answered.
+    // Later requests get no response.
     close_when_written_ = true;
     stop_reading();
   }

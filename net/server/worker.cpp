@@ -45,7 +45,7 @@ worker::worker(gateway_shared& shared, std::uint64_t seed)
       records_(shared.config.limits.record_cache_bytes / shared.config.threads),
       unsent_(shared.config.limits, shared.config.threads) {
   port_ = shared.node.open_port([this] {
-    // One post for many completions: the flag falls before they are run.
+    // One post for many completions: the flag is cleared before they are run.
     if (!woken_.exchange(true, std::memory_order_acq_rel)) {
       boost::asio::post(io_, [this] {
         woken_.store(false, std::memory_order_release);

@@ -60,8 +60,8 @@ public:
   /// Takes over a connected socket. It counts in `shared.connections` already. `overflow`: it is
   /// one too many, so only probes are answered.
   void adopt(int descriptor, bool overflow);
-  /// False: it has not looked yet at so many that it was given. Ask before adopt(), which takes one
-  /// all the same.
+  /// False if too many connections are queued for this worker. Check before adopt(), which never
+  /// refuses.
   [[nodiscard]] bool takes_more() const {
     return arriving_.load(std::memory_order_relaxed) < k_arriving_max;
   }

@@ -150,7 +150,7 @@ find_caf() { # VARIANT -> caf_root
   local variant=$1 start=$SECONDS lock
   if [ -n "${CAF_ROOT:-}" ]; then
     [ -f "$CAF_ROOT/lib/cmake/CAF/CAFConfig.cmake" ] ||
-      die "CAF_ROOT=$CAF_ROOT is no CAF installation: lib/cmake/CAF/CAFConfig.cmake is not in it"
+      die "CAF_ROOT=$CAF_ROOT is not a CAF installation: lib/cmake/CAF/CAFConfig.cmake is not in it"
     caf_root=$CAF_ROOT
     return
   fi

@@ -61,8 +61,8 @@ start_node() { # NUMBER
   for other in $(seq "$nodes"); do
     [ "$other" -eq "$number" ] || others+=("$(peer_address "$other")")
   done
-  # The first node begins the cluster, the others ask to be let in; what is on disk wins over both. A first node whose
-  # directory has gone while others have theirs must ask as well: it may not begin a second cluster.
+  # The first node bootstraps the cluster and the others join, unless they have data on disk. If the first node has
+  # lost its directory and others have not, it must join too, to avoid a second cluster.
   begin=(--bootstrap)
   if [ "$number" -gt 1 ] || { [ ! -e "$dir/meta.toml" ] && [ "$(nodes_with meta.toml)" -gt 1 ]; }; then
     begin=(--join "$(IFS=, && echo "${others[*]}")")

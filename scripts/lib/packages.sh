@@ -52,8 +52,7 @@ missing_packages() { # GROUP...: those that are not installed, one a line
     sort -u | comm -13 - <(printf '%s\n' "${wanted[@]}" | sort -u)
 }
 
-# One apt at a time, patient with a lock that somebody else holds, and not stopped by a source that fails:
-# what counts is whether the packages can be installed afterwards.
+# Run one apt at a time and wait for its lock. Ignore failing sources: the packages may still install.
 apt_as_root() {
   local as_root=()
   [ "$(id -u)" -eq 0 ] || as_root=(sudo)
@@ -64,7 +63,7 @@ apt_as_root() {
 
 install_packages() { # GROUP...
   local missing log start=$SECONDS
-  command -v dpkg-query >/dev/null || die "this is no Debian system (no dpkg-query): Cairn is built on Debian 12"
+  command -v dpkg-query >/dev/null || die "this is not a Debian system (no dpkg-query): Cairn is built on Debian 12"
   mapfile -t missing < <(missing_packages "$@")
   if [ ${#missing[@]} -eq 0 ]; then
     note "all packages are installed"

@@ -1,5 +1,5 @@
 #pragma once
-// An append on its way: from a gateway to the log, and between nodes.
+// An append in flight: from a gateway to the log, and between nodes.
 
 #include "storage/base/bytes.hpp"
 #include "storage/base/errc.hpp"
@@ -31,8 +31,8 @@ struct append_item {
   std::uint64_t received_ns = 0;  ///< env::monotonic_ns() when it came in; 0: not known
 };
 
-/// What became of one append. `code` none: durable on a quorum, the other fields say where.
-/// outcome_unknown: nobody knows. Anything else: nothing was stored.
+/// The outcome of one append, by `code`. none: durable on a quorum, at the place in the other
+/// fields. outcome_unknown: may be stored. Any other code: nothing was stored.
 struct append_outcome {
   request_id id = 0;
   errc code = errc::none;
@@ -45,7 +45,7 @@ struct append_outcome {
   /// It was stored before, under the same identity, and the fields say where; append_outcomes says
   /// how many replicas have it now.
   bool replayed = false;
-  std::uint64_t expected_seq = 0;  ///< with sequence_gap, sequence_too_old: what would be taken
+  std::uint64_t expected_seq = 0;  ///< with sequence_gap, sequence_too_old: the expected number
 };
 
 struct append_outcomes {

@@ -39,9 +39,8 @@ template <class T>
   return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
 }
 
-/// Immutable bytes together with what keeps them alive. Cheap to copy; safe to share between
-/// threads because nobody writes to them after construction. What was moved from is empty: it
-/// keeps nothing alive, so it must not point anywhere either.
+/// Immutable bytes with a shared owner. Cheap to copy; safe to share between threads because nobody
+/// writes to them after construction. A moved-from object is empty.
 class shared_bytes {
 public:
   shared_bytes() = default;

@@ -24,7 +24,7 @@ void call_hook(std::string_view message) {
   const check_hook_fn hook = the_hook.load();
   if (hook == nullptr || within_hook) return;
   if (hook_called.exchange(true)) {
-    // Another thread is at it, and will abort.
+    // Another thread has also failed a check and will abort.
     std::this_thread::sleep_for(k_first_hook_max);
     return;
   }

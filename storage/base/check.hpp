@@ -11,8 +11,8 @@ namespace cairn {
 [[noreturn]] void check_failed(const char* file, int line, const char* condition,
                                const std::string& message);
 
-/// Prints a failed condition in place of standard error's plain text. It is called on the thread
-/// that failed, once: must not wait long, for whoever reads standard error may be stuck, too.
+/// Replaces the default output of a failed check. Called once, on the failing thread. Must not
+/// block for long: the reader of stderr may be stuck too.
 using check_printer = void (*)(const char* file, int line, const char* condition,
                                const std::string& message);
 /// Null: the plain text.

@@ -10,7 +10,7 @@ namespace cairn {
 
 namespace {
 
-/// From here on the vectors of wide:: win more than the way to them costs.
+/// From this size on, wide:: saves more time than the call costs.
 constexpr std::size_t k_wide_bytes_min = 512;
 
 std::size_t total_size(std::span<const byte_span> pieces) {

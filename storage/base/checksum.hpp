@@ -18,7 +18,7 @@ namespace cairn {
 /// XXH3-128 in its canonical order of bytes.
 using hash128 = std::array<std::byte, 16>;
 
-/// XXH3-128 of `bytes`: two different names do not meet by accident, but may be made to meet.
+/// XXH3-128 of `bytes`: names do not collide by accident, but an attacker can create collisions.
 [[nodiscard]] hash128 checksum128(byte_span bytes);
 
 }  // namespace cairn

@@ -1,11 +1,11 @@
 #pragma once
-// Lines of a program's own log: a level, a component, one sentence, and facts as fields.
+// Log lines for operators: a level, a component, one sentence, and fields.
 //
 //   log_warning(log_component::raft).field("log", name).field("peer", id).say("... was refused");
 //
-// Where lines go is the program's business (log_sink): a node queues them for standard error
+// The program chooses the destination (log_sink): a node queues them for standard error
 // (apps/logging/node_log.hpp), a test keeps them. Without a sink nothing is logged. Everything here
-// is thread-safe, and nothing waits: a log that nobody reads must not stop the node.
+// is thread-safe, and nothing blocks: a log that nobody reads must not stop the node.
 //
 // What clients send (keys, values, header values, tokens) never becomes part of a line.
 
@@ -22,14 +22,14 @@
 
 namespace cairn {
 
-/// Who speaks. Levels are set for each. docs/logging.md says what each of them tells.
+/// The source of a line. Each component has its own level; see docs/logging.md.
 enum class log_component : std::uint8_t {
   node,        ///< start, end, configuration, data directory
-  raft,        ///< elections, the lead, followers, the group's configuration
+  raft,        ///< elections, leadership, followers, the group's configuration
   log,         ///< writes, segments, retention, disk space
-  storage,     ///< what a start found on the disk
-  membership,  ///< who answers
-  cluster,     ///< who belongs to it: joins, removals, promotions
+  storage,     ///< recovery at startup
+  membership,  ///< failure detection
+  cluster,     ///< membership: joins, removals, promotions
   peer,        ///< links between nodes
   gateway,     ///< HTTP requests and connections
   inspect,     ///< operators' questions
@@ -43,7 +43,7 @@ inline constexpr std::size_t k_log_levels = 7;
 [[nodiscard]] std::string_view to_string(log_level level);
 [[nodiscard]] std::optional<log_level> log_level_of(std::string_view name);
 
-/// A fact of a line. Keys are snake_case with the unit last, and literals.
+/// A field of a line. Keys are string literals in snake_case, with the unit last.
 struct log_field {
   std::string_view key;
   std::string value;
@@ -67,28 +67,27 @@ class log_sink {
 public:
   virtual ~log_sink() = default;
   virtual void take(const log_record& line) = 0;
-  /// Milliseconds of a clock that never goes back: what repeats are counted by.
+  /// Monotonic milliseconds, for rate limiting.
   [[nodiscard]] virtual std::int64_t monotonic_ms() = 0;
 };
 
-/// From now on lines go to `sink`; null: nowhere. What was held back of repeats is forgotten.
-/// @returns the sink that was there.
+/// Sends lines to `sink`; null discards them. Resets the counts of suppressed lines.
+/// @returns the previous sink.
 std::shared_ptr<log_sink> set_log_sink(std::shared_ptr<log_sink> sink);
 
-/// Lines below `level` are not made any more. All begin with info.
+/// Disables lines below `level`. The default is info.
 void set_log_level(log_component component, log_level level);
 [[nodiscard]] log_level log_level_of(log_component component);
 /// True if a line would go out. Costs two loads.
 [[nodiscard]] bool log_enabled(log_component component, log_level level);
 
-/// Tells of repeats that were held back and whose time is over (see log_line::sparsely). Call about
-/// once a second: otherwise they are told with the next such line.
+/// Reports suppressed lines whose interval has ended (see log_line::sparsely). Call about once a
+/// second; otherwise the report waits for the next such line.
 void tell_log_repeats();
 /// Lines that sparsely() has held back since the start of the program.
 [[nodiscard]] std::uint64_t log_lines_held_back();
 
-/// A line that is being made. Use through log_warning() and its like, in one expression that ends
-/// with say().
+/// Builds a line. Use log_warning() or a similar function, in one expression that ends with say().
 class [[nodiscard]] log_line {
 public:
   /// `observer` gets the finished line before the sink does, whatever the level is set to.
@@ -98,13 +97,12 @@ public:
     line_.level = level;
   }
 
-  /// For what can happen often: the first few of a place in the source go out at once, then they
-  /// are counted, and the count is told every ten seconds. Places are told apart by `here` and
-  /// `which`.
+  /// Rate-limits the line: logs the first few from a call site, then a count every ten seconds.
+  /// `here` and `which` identify the call site.
   log_line&& sparsely(std::uint64_t which = 0,
                       const std::source_location& here = std::source_location::current()) &&;
 
-  /// Adds a fact. Numbers and truth values are bare in JSON. An empty text is left out.
+  /// Adds a field. Numbers and booleans have no quotes in JSON. Empty strings are omitted.
   template <class T>
   log_line&& field(std::string_view key, const T& value) && {
     if (on_) {
@@ -114,8 +112,8 @@ public:
     return std::move(*this);
   }
 
-  /// Hands the line over. The sentence says what happened; about a failure: what was tried, what
-  /// follows, what to do.
+  /// Logs the line. Say what happened. For a failure, say what was tried, the effect, and what to
+  /// do.
   template <class... Args>
   void say(fmt::format_string<Args...> text, Args&&... args) && {
     if (on_) finish(fmt::vformat(text, fmt::make_format_args(args...)));

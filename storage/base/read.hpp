@@ -18,8 +18,7 @@ struct record_frame {
   shared_bytes payload;  ///< cairn.v1.RecordBatch, checksum verified
 };
 
-/// Frames in offset order without gaps. The first may begin before `start`: skip those records.
-/// `frames` is empty when `start == bounds.next` (nothing there yet, also after waiting).
+/// the request's start, resolved to an offset
 struct read_reply {
   record_offset start;  ///< the offset that the request's start turned out to mean
   std::vector<record_frame> frames;

@@ -9,8 +9,8 @@
 
 namespace cairn {
 
-/// Not thread-safe; has no clock. A place is whatever the caller tells apart by a number. Memory:
-/// at most k_places_max places, each with what `Kept` is; all beyond share one.
+/// Not thread-safe; has no clock. A place is a source of lines, identified by a number. Keeps at
+/// most k_places_max places, each with one `Kept`; further places share one slot.
 template <class Kept>
 class repeat_limiter {
 public:
@@ -54,7 +54,7 @@ public:
     (known == places_.end() ? rest_ : known->second).last_passed = std::move(what);
   }
 
-  /// Places of which lines were held back in an interval that is over. Their intervals begin anew.
+  /// Returns places with suppressed lines whose interval has ended, and restarts their intervals.
   [[nodiscard]] std::vector<held> due(std::int64_t now_ms) {
     std::vector<held> out;
     const auto look = [&](entry& at) {

@@ -25,7 +25,7 @@ struct [[nodiscard]] error {
   bool operator==(const error&) const = default;
 };
 
-/// Either a T or an error. Must be looked at. Reading the wrong side is a bug and aborts.
+/// Either a T or an error. Must be checked. Reading the wrong side is a bug and aborts.
 template <class T>
 class [[nodiscard]] result {
 public:

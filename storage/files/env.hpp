@@ -4,7 +4,8 @@
 // refuses on command. Nothing else in storage/ touches the operating system, so whatever storage
 // does can be broken by a test.
 //
-// Errors of every call: io_error with the path and the system's words, unless stated otherwise.
+// Errors of every call: io_error with the path and the system's error message, unless stated
+// otherwise.
 
 #include "storage/base/bytes.hpp"
 #include "storage/base/ids.hpp"
@@ -53,7 +54,7 @@ public:
   [[nodiscard]] virtual status allocate(std::uint64_t position, std::uint64_t size) = 0;
 
   /// Makes written data, and the size if it changed, durable (fdatasync). After a failure the state
-  /// of the data is unknown for ever: never retry, fence.
+  /// of the data is unknown: fence the log and never retry.
   [[nodiscard]] virtual status sync_data() = 0;
 
   /// Cuts the file or extends it with zeros (a sparse hole). Durable after sync_data().
@@ -69,8 +70,7 @@ public:
   virtual void drop_cache() = 0;
 };
 
-/// Keeps a data directory for one process; released on destruction or when the process ends in
-/// whatever way.
+/// Locks a data directory for one process. Released on destruction or when the process ends.
 class directory_lock {
 public:
   virtual ~directory_lock() = default;

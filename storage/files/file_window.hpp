@@ -1,5 +1,5 @@
 #pragma once
-// A piece of a file in memory that follows a reader going forward.
+// A read buffer for scanning a file forward.
 
 #include "storage/base/bytes.hpp"
 #include "storage/base/result.hpp"

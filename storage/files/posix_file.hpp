@@ -1,5 +1,5 @@
 #pragma once
-// Private to posix_env: one open descriptor and how its errors are told.
+// Private to posix_env: one open descriptor and its error messages.
 
 #include "storage/files/env.hpp"
 

@@ -100,8 +100,8 @@ status slot_file::save(byte_span value) {
   if (auto s = file_->sync_data(); !s) return s;
   sequence_ = sequence;
   value_.assign(value.begin(), value.end());
-  // A copy into the other slot, so that a bit that rots in one does not bring back the value
-  // before. Nobody waits for it: should it get torn, the first one is intact.
+  // Copy to the other slot, so that bit rot in one cannot restore the old value. No sync is needed:
+  // if this write is torn, the first slot is intact.
   return file_->pwrite(pieces, (sequence + 1) % 2 * k_slot_distance_bytes);
 }
 

@@ -15,7 +15,7 @@ namespace cairn::storage {
                                                    std::uint64_t bytes_max);
 
 /// Replaces the file, or makes it, atomically; durable on return. Writes `<path>.tmp` first.
-/// disk_full: the old one stands. io_error: the old or the new one does.
+/// disk_full: the old file remains. io_error: the file is either the old or the new one.
 [[nodiscard]] status replace_whole_file(env& env, const std::string& path, byte_span bytes);
 
 }  // namespace cairn::storage

@@ -1,5 +1,5 @@
 #pragma once
-// A bounded queue of chores that storage hands to whichever thread has time for them.
+// A bounded queue of background tasks (chores). Any thread may run them.
 
 #include <cstddef>
 #include <cstdint>

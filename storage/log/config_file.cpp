@@ -97,7 +97,7 @@ result<std::vector<stored_config>> decode_configs(const shared_bytes& bytes,
     }
     configs.push_back(std::move(config));
   }
-  if (at != end) return bad("bytes behind the last configuration");
+  if (at != end) return bad("bytes after the last configuration");
   return configs;
 }
 

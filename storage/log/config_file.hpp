@@ -3,9 +3,9 @@
 // the start of the log. docs/formats/log_configs.md.
 //
 // A configuration is written here, durably, before its entry goes into the log. So the file lists
-// at least the configuration entries of the log, and whoever opens the log looks up those few
-// instead of reading every frame. What is listed and not in the log (a crash between the two, a
-// truncation) is dropped then.
+// at least the configuration entries of the log, and recovery looks up those few instead of reading
+// every frame. Recovery drops listed entries that are not in the log (after a crash or a
+// truncation).
 
 #include "storage/base/bytes.hpp"
 #include "storage/base/ids.hpp"
@@ -18,7 +18,7 @@
 
 namespace cairn::storage {
 
-/// A config entry, or what an install brought with it. Storage looks into none of the bytes.
+/// A config entry, or the configuration from an install. The bytes are opaque to storage.
 struct stored_config {
   log_index index;
   term_id term;
@@ -41,8 +41,8 @@ inline constexpr std::size_t k_configs_max = 1024;
 [[nodiscard]] result<std::vector<stored_config>> read_config_file(env& env,
                                                                   const std::string& path);
 
-/// Replaces the file, atomically; durable on return. disk_full: the old one stands. io_error: the
-/// old or the new one does.
+/// Replaces the file, atomically; durable on return. disk_full: the old file remains. io_error: the
+/// file is either the old or the new one.
 [[nodiscard]] status write_config_file(env& env, const std::string& path,
                                        const std::vector<stored_config>& configs);
 

@@ -1,6 +1,6 @@
 #pragma once
-// Lower bounds of what is durable and of what readers were shown, kept in a mapped page: cost
-// nothing per sync and survive a killed process.
+// Lower bounds of the durable and the published end. They are in a mapped page, so they cost
+// nothing per sync and survive a process kill.
 //
 // After a kill it tells recovery that a bad frame below it is damage to acknowledged data and not a
 // write cut short. After a power cut it may be old, never too high: it is only raised after a sync,
@@ -17,8 +17,7 @@
 
 namespace cairn::storage {
 
-/// Owner: one thread; but for set_published(), which belongs to whoever holds the lock that guards
-/// publishing.
+/// Owner: one thread. Exception: set_published() requires the lock that guards publishing.
 class durable_mark {
 public:
   struct mark {
@@ -31,7 +30,7 @@ public:
     bool operator==(const mark&) const = default;
   };
 
-  /// Opens or makes the file; an unusable one is made anew, without a mark.
+  /// Opens or creates the file. Replaces an unusable file with one that has no mark.
   [[nodiscard]] static result<std::unique_ptr<durable_mark>> open(env& env,
                                                                   const std::string& path);
 
@@ -41,14 +40,14 @@ public:
   /// The newest intact mark.
   [[nodiscard]] const std::optional<mark>& current() const { return current_; }
 
-  /// Replaces the mark in memory. Reaches the disk whenever the kernel likes.
+  /// Replaces the mark in memory. The kernel writes it to disk later.
   void set(const mark& next);
 
   /// Forgets the mark: the log holds no data on purpose. In memory, as set().
   void clear();
 
-  /// The last entry that readers were shown, as far as the page tells; 0: nothing is known. Old
-  /// after a power cut, never too high: entries are shown when they are durable, and stay.
+  /// The last published entry; 0: unknown. After a power cut it may be too low, but never too high:
+  /// published entries are durable and never truncated.
   [[nodiscard]] log_index published() const { return published_; }
   void set_published(log_index last);
 

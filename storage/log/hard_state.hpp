@@ -1,5 +1,5 @@
 #pragma once
-// What a replica must not forget between two answers (Raft dissertation, figure 3.1, "persistent
+// State that a replica must persist before it responds (Raft dissertation, figure 3.1, "persistent
 // state"), beside the log itself. Kept in two alternating checksummed slots,
 // docs/formats/hard_state.md.
 

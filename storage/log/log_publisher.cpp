@@ -31,8 +31,8 @@ void unpublished_entries::truncate(log_index last, entry_end end) {
 
 void log_shared::show(log_index last, record_offset end, std::uint64_t end_bytes) {
   const std::uint64_t before = visible_index.load(std::memory_order_relaxed);
-  // The entries before the end: who sees the end must find them. From the back, as far as something
-  // is new.
+  // Publish entries before the end, so that a reader that sees the end finds them. Go backwards
+  // until nothing is new.
   const auto list = segments();
   for (auto it = list->rbegin(); it != list->rend(); ++it) {
     segment& part = **it;
@@ -89,7 +89,7 @@ result<record_offset> log_publisher::publish(log_index last) const {
                   last.value(), waiting.first_.value() + waiting.ends_.size() - 1);
       end = waiting.ends_[number];
     } else {
-      // The writer waits meanwhile, should it want to truncate what is being looked at.
+      // Blocks the writer from truncating the entry during the lookup.
       auto found = find_end(*shared_, last);
       if (!found) return found.error();
       end = *found;

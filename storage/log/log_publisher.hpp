@@ -10,17 +10,18 @@ namespace cairn::storage {
 
 struct log_shared;
 
-/// Thread-safe, also against the writer that appends, rolls, truncates and trims meanwhile. Copies
-/// share the log; may outlive it.
+/// Thread-safe, even while the writer appends, rolls, truncates or trims. Copies share the log; may
+/// outlive it.
 class log_publisher {
 public:
   explicit log_publisher(std::shared_ptr<log_shared> shared);
 
-  /// Lets readers see everything up to and including entry `last`; returns the offset behind its
+  /// Lets readers see everything up to and including entry `last`; returns the offset after its
   /// last record. Never goes back: an entry below the published one changes nothing. Takes a lock
   /// for a few instructions, and looks into an index file only for entries that were there when the
-  /// log was opened. @pre the log has the entry, durably, and will never truncate it.
-  /// corruption, io_error: it cannot be found out where the entry ends; nothing has changed.
+  /// log was opened.
+  /// @pre the log has the entry, durably, and will never truncate it. corruption, io_error: cannot
+  /// find the end of the entry; nothing has changed.
   [[nodiscard]] result<record_offset> publish(log_index last) const;
 
   /// The last entry that readers see, or that lies before the start of the log.

@@ -16,7 +16,7 @@ struct slice {
   std::uint64_t last = 0;
   std::uint64_t begin_bytes = 0;
   std::uint64_t end_bytes = 0;
-  /// The last entry ends there. Behind the last one that readers know, more may have come since.
+  /// The last entry ends there. After the last one that readers know, more may have come since.
   bool ends_exactly = true;
 };
 
@@ -101,7 +101,7 @@ status read_some(const segment& part, const segment_handles& handles, readable& 
   }
   if (!index.outcome()) return index.outcome();
   if (last == first) return {};
-  // An index that has rotted may say anything, and nobody has so much memory.
+  // A corrupt index could cause a huge allocation.
   constexpr std::uint64_t k_largest = frame_stride_bytes(k_frame_payload_bytes_max);
   if (end <= begin || end - begin > std::max(bytes_max, k_largest)) return bad_frame(part, begin);
   const bool exact = last < index.size();
@@ -203,7 +203,7 @@ result<std::vector<stored_frame>> log_reader::read(record_offset from,
           return {};
         });
     if (!done) {
-      // Some answer is better than none, unless it would hide damage.
+      // Return a partial result, unless that would hide damage.
       if (before > 0 && done.code() == errc::would_block) break;
       return done.error();
     }

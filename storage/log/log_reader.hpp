@@ -22,7 +22,7 @@ struct stored_frame {
   shared_bytes payload;
 };
 
-/// What a read may cost. At least one frame comes back if there is one, however large.
+/// Limits of a read. The first frame is always returned, even if it exceeds them.
 struct read_limits {
   std::uint64_t bytes_max = 1024 * 1024;  ///< of frames
   std::uint64_t records_max =

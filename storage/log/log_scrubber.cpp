@@ -10,7 +10,7 @@ namespace cairn::storage {
 
 namespace {
 
-/// The published part of a segment. `next` is the segment behind it, if there is one.
+/// The published part of a segment. `next` is the segment after it, if there is one.
 check_limit published_part(const log_shared& shared, const segment& part, const segment* next) {
   store_extent extent = empty_extent(part.header);
   extent.frames = part.published_entries.load(std::memory_order_acquire);

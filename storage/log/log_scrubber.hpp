@@ -1,6 +1,5 @@
 #pragma once
-// The side of a log that looks for damage and mends it: segment_check.hpp with the segments of one
-// log.
+// Finds and repairs damage in the segments of one log, using segment_check.hpp.
 
 #include "storage/base/ids.hpp"
 #include "storage/base/result.hpp"
@@ -21,7 +20,7 @@ public:
   explicit log_scrubber(std::shared_ptr<log_shared> shared);
 
   /// Begins to check the published part of the segment that holds entry `from`, or of the first
-  /// one behind it. Null: there is none. io_error.
+  /// one after it. Null: there is none. io_error.
   [[nodiscard]] result<std::unique_ptr<segment_check>> check(log_index from) const;
 
   /// Base indexes of segments in which readers have met damage since the last call.

@@ -104,14 +104,14 @@ private:
   std::vector<std::shared_ptr<segment>> open_;
 };
 
-/// What is behind an entry.
+/// The position after an entry.
 struct entry_end {
   record_offset next_offset;
   std::uint64_t end_bytes = 0;  ///< in its store
 };
 
-/// Where the entries end that have been appended and not yet published. Filled by the writer,
-/// drained by whoever publishes, hence with a lock of its own.
+/// End positions of entries that are appended but not published. Has its own lock, because the
+/// writer fills it and the publishing thread drains it.
 class unpublished_entries {
 public:
   /// The log was opened with `last` as its last entry, ending at `end`. Entries before it have to

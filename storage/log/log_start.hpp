@@ -15,9 +15,9 @@ struct log_start {
   record_offset lowest;           ///< lowest offset that readers may ask for
   log_index index;                ///< of the entry before the first one kept; 0: none has gone
   term_id term;                   ///< of that entry
-  record_offset first_offset;     ///< behind that entry: the base offset of the first segment
+  record_offset first_offset;     ///< after that entry: the base offset of the first segment
   unix_ms last_timestamp_ms = 0;  ///< of that entry: what follows is not older
-  /// The log is being dropped, to begin anew here: every segment that is found is of the old one.
+  /// An install is replacing the log. All existing segments belong to the old log.
   bool installing = false;
 
   bool operator==(const log_start&) const = default;

@@ -218,8 +218,8 @@ status open_writable_index(env& env, const std::string& path, index_span entries
   if (!opened) return opened.error();
   if (auto s = (*opened)->allocate(0, wanted); !s) {
     if (s.code() != errc::disk_full) return s;
-    // Readers go on with an index in memory; the next append finds no room in it and asks for a new
-    // segment.
+    // Readers continue with an index in memory; the next append finds no room in it and asks for a
+    // new segment.
     into.index = std::move(*opened);
     into.rebuilt.assign(entries.begin(), entries.end());
     return {};

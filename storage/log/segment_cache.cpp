@@ -11,7 +11,7 @@ result<std::shared_ptr<segment_handles>> segment_cache::acquire(
   std::shared_ptr<segment_handles> handles;
   {
     std::unique_lock lock(target->handles_mutex, std::defer_lock);
-    // Whoever has the lock may be waiting for the disk.
+    // The lock holder may be waiting for the disk.
     if (!cached_only) {
       lock.lock();
     } else if (!lock.try_lock()) {
@@ -103,8 +103,8 @@ void segment_cache::evict_beyond_limit() {
   for (const auto& victim : victims) {
     const std::unique_lock lock(victim->handles_mutex, std::try_to_lock);
     if (!lock.owns_lock()) {
-      // Somebody opens or seals it, which takes as long as the disk likes; the thread that evicts
-      // may be the log's writer at a roll. One more stays open until the next eviction.
+      // Another thread is opening or sealing it and may block on the disk. We may be the log's
+      // writer, so do not wait: leave it open until the next eviction.
       const std::lock_guard list(mutex_);
       if (std::ranges::find(open_, victim) == open_.end()) open_.push_back(victim);
       continue;

@@ -84,7 +84,7 @@ status segmented_log::sync() {
   if (auto s = refusal(); !s) return s;
   if (!active_ || active_->durable_bytes == active_->extent.end_bytes) return {};
   if (active_->extent.end_bytes > active_->filled_bytes) {
-    // Its room was found before: whatever it says is no full disk.
+    // The space was reserved, so never report this error as a full disk.
     if (auto s = fill_ahead(); !s) return fence(error{errc::io_error, s.error().detail});
   }
   if (auto s = active_->handles->store->sync_data(); !s && !planted(41)) {
@@ -99,9 +99,9 @@ status segmented_log::sync() {
   return {};
 }
 
-// The space is only reserved here, and the file system commits its journal with each sync of it.
-// That is little beside a large write; small ones take some zeros along with one of them, and the
-// next ones go without. No frame was ever there, so it does not matter which zeros a crash keeps.
+// This space is only reserved, so each sync also commits the file system's journal. That matters
+// only for small writes. One of them also writes zeros ahead, so the next ones avoid the commit. No
+// frame was ever here, so a crash may keep any part of the zeros.
 status segmented_log::fill_ahead() {
   segment& target = *active_;
   const std::uint64_t end = target.extent.end_bytes;
@@ -125,7 +125,7 @@ void segmented_log::publish(record_offset end) {
   static_cast<void>(shared_->show_to(end));
 }
 
-// Zeros written ahead make small syncs fast, and halve what a disk can take of large ones.
+// Zero-filling ahead makes small syncs fast, but halves the throughput of large ones.
 void segmented_log::request_spare() {
   background_->add(background_work::kind::luxury, [spares = spares_] { spares->prepare_one(); });
 }

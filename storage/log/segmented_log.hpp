@@ -59,8 +59,8 @@ struct log_config {
   std::uint32_t spare_segments_max = 1;
   /// Which log this is: a store file of another one is refused. Kept in every file header.
   std::uint64_t log_id = 0;
-  /// Readers see at once all that opening finds. Off for a replica, which has to learn first what
-  /// of it is committed: it shows what it had published before (durable.mark).
+  /// Publish all entries on open. Off for a replica, which must first learn what is committed. It
+  /// shows only what it had published before (durable.mark).
   bool publish_on_open = true;
 };
 
@@ -70,7 +70,7 @@ struct recovery_report {
   std::uint64_t scanned_bytes = 0;  ///< read to find the end
   std::uint64_t torn_bytes =
       0;  ///< cut off the active segment: a write that was never acknowledged
-  std::uint64_t rebuilt_indexes = 0;  ///< made anew from their stores
+  std::uint64_t rebuilt_indexes = 0;  ///< rebuilt from their stores
   std::uint64_t removed_files = 0;    ///< left-overs of an interrupted roll or trim
   std::vector<std::string> warnings;  ///< one sentence each, naming file and position
   /// Base index of the segment that was loaded last. If opening has failed, look for damage there.
@@ -88,10 +88,10 @@ struct stored_term_run {
 struct log_origin {
   log_index index;                ///< of the last entry that has gone; 0: none has
   term_id term;                   ///< of that entry
-  record_offset next_offset;      ///< of the first record behind it
+  record_offset next_offset;      ///< of the first record after it
   shared_bytes configuration;     ///< in force there; empty: none is known
   shared_bytes state;             ///< the driver's, at most k_start_state_bytes_max
-  unix_ms last_timestamp_ms = 0;  ///< of that entry: none behind it is older; 0: not known
+  unix_ms last_timestamp_ms = 0;  ///< of that entry: none after it is older; 0: not known
 };
 
 class segmented_log {
@@ -112,8 +112,9 @@ public:
   /// Appends frames in order; offsets follow from record counts. Rolls to a new segment where
   /// needed (what was appended before is then durable). Returns the base offset of the first frame.
   /// Durable only after sync(), visible only after publish(). disk_full: nothing of this call has
-  /// been appended, the log goes on. invalid_argument, too_large: likewise. io_error: the log is
-  /// fenced, see fenced(). @pre index as frame_input says; terms do not fall.
+  /// been appended, and the log stays usable. invalid_argument, too_large: likewise. io_error: the
+  /// log is fenced, see fenced().
+  /// @pre index as frame_input says; terms do not fall.
   [[nodiscard]] result<record_offset> append(std::span<const frame_input> frames);
 
   /// Makes everything appended durable: one fdatasync. A failure fences the log for ever.
@@ -123,21 +124,20 @@ public:
   /// replica publishes entries instead, with publisher().
   void publish(record_offset end);
 
-  /// Sees to it that the next frames of `bytes` together (frame_stride_bytes each) find their room,
-  /// by reserving space and, where the active segment has too little left, by beginning a new one
-  /// early (what was appended is then durable). disk_full: there is no such room. too_large: more
-  /// than a segment can ever take. io_error: fenced. Not promised: config frames and what is
-  /// appended together with one (their payloads are written elsewhere as well), more frames than
-  /// room_frames(), and frames stamped weeks after the first one of their segment.
+  /// Reserves space for the next frames, `bytes` in total (frame_stride_bytes each). Rolls early if
+  /// the active segment is too full, which makes earlier appends durable. disk_full: not enough
+  /// space. too_large: more than any segment can hold. io_error: fenced. The reservation does not
+  /// cover config frames (their payloads are also written elsewhere) or frames appended with one,
+  /// more than room_frames() frames, or frames stamped weeks after the first one of their segment.
   [[nodiscard]] status reserve(std::uint64_t bytes);
-  /// How many bytes of frames are known to find room; 0 when nobody knows.
+  /// Bytes of frames that are sure to fit; 0: unknown.
   [[nodiscard]] std::uint64_t room_bytes() const;
-  /// How many frames may share room_bytes(): the index takes no more.
+  /// How many frames may share room_bytes(). The index sets this limit.
   [[nodiscard]] std::uint64_t room_frames() const;
 
-  /// Drops every entry and begins anew behind `origin`; durable on return. A crash on the way
-  /// leaves the old log or the new, empty one. disk_full, too_large: nothing has changed. io_error:
-  /// fenced. @pre origin.index is beyond what is published, and origin.next_offset not below it.
+  /// Drops every entry and restarts the log after `origin`; durable on return. A crash leaves the
+  /// old log or the new, empty one. disk_full, too_large: nothing has changed. io_error: fenced.
+  /// @pre origin.index is beyond what is published, and origin.next_offset not below it.
   [[nodiscard]] status install(const log_origin& origin);
 
   /// Removes all entries from `first_removed` on; durable on return. Readers must not have seen
@@ -150,7 +150,7 @@ public:
   /// offset stays and only segments that were in use before go.
   [[nodiscard]] status trim_prefix(record_offset offset);
 
-  /// From now on no trim removes entries from `first_held` on, whatever else would let it.
+  /// Prevents all trims from removing entries from `first_held` on.
   void hold_from(log_index first_held) { first_held_ = first_held; }
   /// Whether that has kept a trim from removing a segment since the last call.
   [[nodiscard]] bool take_held_back() { return std::exchange(held_back_, false); }
@@ -184,8 +184,8 @@ public:
   /// rolled.
   [[nodiscard]] std::size_t segment_count() const;
   [[nodiscard]] log_index active_base_index() const;  ///< next_index() without a segment
-  /// True after a failed write or sync: nobody can say what is on disk. Every later write fails
-  /// with io_error.
+  /// True after a failed write or sync: the state on disk is unknown. Every later write fails with
+  /// io_error.
   [[nodiscard]] bool fenced() const;
 
   /// The readers' side. Thread-safe; may outlive the log.
@@ -229,7 +229,7 @@ private:
   void discard(std::vector<prepared_segment>& prepared);
   status activate(prepared_segment prepared);
   status reserve_active(std::uint64_t end_bytes);
-  /// ok, or disk_full with why `path` cannot have so many bytes more.
+  /// ok, or disk_full with the reason why `path` cannot grow by this size.
   [[nodiscard]] status disk_has(std::uint64_t bytes, const std::string& path) const;
   /// Opens the active segment's index for writing, should the disk have been too full for it.
   status make_active_writable();

@@ -65,7 +65,7 @@ status segmented_log::check_frames(std::span<const frame_input> frames) const {
   for (const auto& frame : frames) {
     CAIRN_CHECK(frame.index == index, "append of index {} where {} is next", frame.index.value(),
                 index.value());
-    CAIRN_CHECK(frame.term >= term, "append of term {} behind term {}", frame.term.value(),
+    CAIRN_CHECK(frame.term >= term, "append of term {} after term {}", frame.term.value(),
                 term.value());
     if (frame.timestamp_ms < time) {
       return error{errc::invalid_argument,
@@ -150,11 +150,11 @@ result<record_offset> segmented_log::append(std::span<const frame_input> frames)
   std::vector<prepared_segment> prepared;
   auto room = find_room(runs, frames, prepared);
   if (room.code() == errc::disk_full && room_end_ > config_.segment_bytes) {
-    // Then rather a segment that grows beyond its size than to break what reserve() has promised.
+    // Let the segment exceed its size, to keep the guarantee of reserve().
     runs = plan(frames, room_end_);
     room = find_room(runs, frames, prepared);
   }
-  // Before the entries themselves, so that whoever opens the log finds each of them listed.
+  // Write these before the entries, so that recovery finds every config entry in the list.
   if (room) room = note_configs(frames);
   if (!room) {
     discard(prepared);
@@ -203,7 +203,7 @@ status segmented_log::make_active_writable() {
 status segmented_log::reserve_active(std::uint64_t end_bytes) {
   if (end_bytes <= active_->allocated_bytes) return {};
   const std::uint64_t from = active_->allocated_bytes;
-  // Generously first, so that it is asked rarely; exactly when the disk has no more.
+  // Reserve a large step to save calls. If the disk is too full, reserve the exact size.
   const std::uint64_t generous = std::min(std::max(end_bytes, from + config_.prefill_bytes),
                                           std::max(end_bytes, config_.segment_bytes));
   auto reserved = disk_has(generous - from, active_->store_path);

@@ -75,14 +75,13 @@ status segmented_log::load(recovery_report& report) {
   return {};
 }
 
-// What readers were shown was committed, and is not cut off again. Should the log be shorter, its
-// disk has lost what was durable: what is left was shown, and what will be written behind it was
-// not.
+// Published entries are committed and never truncated. If the log is shorter, the disk has lost
+// durable data. Then only the remaining entries count as published.
 void segmented_log::publish_again() {
   const log_index shown = std::min(mark_->published(), durable_index_);
   if (shown < mark_->published()) mark_->set_published(shown);
   shared_->remember_in(mark_.get());
-  // An entry that has rotted is the business of whoever reads it.
+  // A corrupt entry is reported when it is read.
   if (shown > start_.index) static_cast<void>(publisher().publish(shown));
 }
 

@@ -9,16 +9,16 @@ namespace cairn::storage {
 
 namespace {
 
-// A segment with fewer free index entries than one for so many bytes asked for is left early.
+// Roll early unless the index has one free entry per this many requested bytes.
 constexpr std::uint64_t k_bytes_per_entry_expected = 1024;
 
-// What a full disk keeps for all that a node needs besides its frames.
+// Disk space kept free for the node's other files.
 constexpr std::uint64_t k_left_free_bytes = 256 * k_kib_bytes;
 
 }  // namespace
 
-// An allocation that fails half-way takes the last free bytes, for a moment or for good, and
-// whoever else writes then finds none. So it is not even tried.
+// Do not try an allocation that will fail. It can use up the last free bytes, maybe permanently,
+// and make other writes fail.
 status segmented_log::disk_has(std::uint64_t bytes, const std::string& path) const {
   const auto left = std::min(k_left_free_bytes, config_.segment_bytes / 4);
   const auto free = env_.free_bytes(directory_);

@@ -1,5 +1,4 @@
-// What Raft wants to know of a log besides its frames: where it begins, which terms and
-// configurations it holds; and beginning anew.
+// Log metadata for Raft (start, terms, configurations), and install().
 
 #include "storage/files/paths.hpp"
 #include "storage/files/slot_file.hpp"
@@ -148,7 +147,7 @@ result<std::vector<stored_term_run>> segmented_log::term_runs() const {
       if (!header) return header.error();
       if (header->term <= term) {
         return error{errc::corruption,
-                     fmt::format("{}: entry {} is of term {}, behind term {}", part->store_path,
+                     fmt::format("{}: entry {} is of term {}, after term {}", part->store_path,
                                  low.value(), header->term.value(), term.value())};
       }
       term = header->term;
@@ -159,7 +158,7 @@ result<std::vector<stored_term_run>> segmented_log::term_runs() const {
   return runs;
 }
 
-// --- beginning anew ------------------------------------------------------------------------------
+// --- install -------------------------------------------------------------------------------------
 
 status segmented_log::save_start(const log_start& next) {
   if (auto s = start_file_->save(encode_log_start(next)); !s) return fence(s);
@@ -190,7 +189,7 @@ status segmented_log::install(const log_origin& origin) {
   if (auto s = write_config_file(env_, join_path(directory_, k_configs_name), next); !s) {
     return s.code() == errc::io_error ? fence(s) : s;
   }
-  // Step 2 decides: from here on whatever segment is found is of the old log.
+  // Step 2 is the commit point: after it, all existing segments belong to the old log.
   log_start start{.lowest = origin.next_offset,
                   .index = origin.index,
                   .term = origin.term,

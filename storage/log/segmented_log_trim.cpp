@@ -61,7 +61,8 @@ bool segmented_log::may_go(const segment& part) {
 }
 
 std::size_t segmented_log::count_below(record_offset offset) {
-  // The list goes out of scope before files are removed: whoever has it may be reading them.
+  // The list goes out of scope before files are removed: any holder of the list may be reading
+  // them.
   const auto list = shared_->segments();
   const auto keep = std::ranges::find_if(
       *list, [&](const auto& part) { return part->extent.next_offset > offset || !may_go(*part); });
@@ -112,8 +113,8 @@ status segmented_log::truncate_suffix(log_index first_removed) {
               "truncating entry {} at offset {} that readers saw", first_removed.value(),
               end.value());
 
-  // First: whoever publishes meanwhile must not look for the end of the last entry kept where the
-  // next one was.
+  // Do this first: a concurrent publisher must not use a removed entry to find the end of the last
+  // one kept.
   shared_->unpublished.truncate(log_index(first_removed.value() - 1), {end, position});
   // The mark must never be too high, also after a power cut: lowered durably before anything goes.
   // What is kept of the active segment need not have been synced.
@@ -203,7 +204,7 @@ status segmented_log::cut_active(const store_extent& kept) {
                 "{}: cutting to {} entries, readers saw {}", target.store_path, kept.frames,
                 target.published_entries.load());
     // Cut, not filled with zeros: a cut has happened or has not. Zeros can arrive in part, and the
-    // frames left behind them would prove to the next start that all of it had been durable.
+    // frames left after them would prove to the next start that all of it had been durable.
     if (auto s = target.handles->store->truncate(kept.end_bytes); !s) return s;
     if (auto s = target.handles->store->sync_data(); !s) return s;
     auto size = target.handles->store->size_bytes();

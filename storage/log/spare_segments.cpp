@@ -11,7 +11,7 @@
 namespace cairn::storage {
 
 namespace {
-// Spares are a luxury: none is made when the disk has less room than this many of them.
+// Create no spare if the disk has space for fewer than this many.
 constexpr std::uint64_t k_free_spares_min = 8;
 constexpr std::size_t k_zeros_bytes = 256 * k_kib_bytes;
 // Synced in pieces of this size: a whole file's zeros at once would keep the disk from the log's

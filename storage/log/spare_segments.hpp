@@ -16,7 +16,8 @@
 
 namespace cairn::storage {
 
-/// A sync of so much is large: the journal commit of reserved space costs less than zeros would.
+/// For syncs of this size or more, the journal commit of reserved space costs less than zeros
+/// would.
 inline constexpr std::uint64_t k_large_sync_bytes = 256 * k_kib_bytes;
 
 /// Thread-safe.
@@ -44,7 +45,7 @@ public:
   void prepare_one();
 
   /// Keeps the file of a trimmed segment for later use, by renaming it, if there is room for one
-  /// more. False: the caller removes it. Nobody may read the file any more.
+  /// more. False: the caller removes it. The file must have no readers.
   [[nodiscard]] bool recycle(const std::string& store_path, std::uint64_t size_bytes);
 
 private:

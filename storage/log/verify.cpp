@@ -18,7 +18,7 @@ namespace {
 
 constexpr std::size_t k_findings_max = 1000;
 
-/// One pass over a directory. Opens files for reading only.
+/// One skip a directory. Opens files for reading only.
 class verifier {
 public:
   verifier(env& env, std::string directory,
@@ -29,17 +29,16 @@ public:
     auto content = list_log_directory(env_, directory_);
     if (!content) return content.error();
     for (const auto& name : content->temporaries) {
-      note(name, 0, "left over from an interrupted change; goes at the next start");
+      note(name, 0, "left over from an interrupted change; the next start removes it");
     }
     for (const auto& name : content->orphan_indexes) {
-      note(name, 0, "an index without a store; goes at the next start");
+      note(name, 0, "an index without a store; the next start removes it");
     }
     read_start(!content->segments.empty());
     read_mark();
     read_configs();
     if (start_ && start_->installing) {
-      note(std::string(k_start_name), 0,
-           "a log that is being dropped to begin anew; done at the next start");
+      note(std::string(k_start_name), 0, "an interrupted install; the next start completes it");
       return std::move(report_);
     }
     if (auto s = measure(content->segments); !s) return s.error();
@@ -181,7 +180,7 @@ private:
     if (durable > end) {
       damage(name, end, fmt::format("bad frame: everything below {} had been synced", durable));
     } else if (tail->frames_end_bytes > end || (scan.stopped_at_data && !header.recycled)) {
-      note(name, end, "a write that was cut short; goes at the next start");
+      note(name, end, "a write that was cut short; the next start removes it");
     }
     return {};
   }

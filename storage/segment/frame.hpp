@@ -1,11 +1,10 @@
 #pragma once
 // Frames: one frame is one batch of records is one Raft entry. Layout in docs/formats/segment.md.
 //
-// Two checksums, because two parties make them. `payload_checksum` is computed once, by whoever
-// makes the batch, and stays the same on every replica. `header_checksum` covers the rest of the
-// header (hence also the payload checksum) and is seeded with the identity of the segment file, so
-// that a whole, intact frame of an earlier use of a recycled file, or of a swapped file, never
-// passes.
+// Two checksums, because two parties make them. `payload_checksum` is computed once, when the batch
+// is created, and stays the same on every replica. `header_checksum` covers the rest of the header
+// (hence also the payload checksum) and is seeded with the identity of the segment file, so that a
+// whole, intact frame of an earlier use of a recycled file, or of a swapped file, never passes.
 
 #include "storage/base/bytes.hpp"
 #include "storage/base/ids.hpp"
@@ -93,7 +92,7 @@ struct frame_input {
   std::uint32_t record_count = 0;
   std::vector<shared_bytes>
       payload;  ///< pieces, stored one after the other; at most k_frame_payload_bytes_max
-  /// Where whoever made the entry says that its records begin; checked against the log's own count.
+  /// The base offset that the entry's creator expects; checked against the log's own count.
   std::optional<record_offset> base_offset = {};
 };
 

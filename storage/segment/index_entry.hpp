@@ -27,8 +27,8 @@ static_assert(sizeof(index_entry) == 16);
 
 using index_span = std::span<const index_entry>;
 
-/// True if `next` could stand right behind `before`: indexes without gaps, positions rising,
-/// offsets and times never falling.
+/// True if `next` can directly follow `before`: indexes without gaps, positions rising, offsets and
+/// times never falling.
 [[nodiscard]] bool follows(const index_entry& before, const index_entry& next);
 
 /// True if the entries could be an index from its beginning. What they point at has still to be

@@ -89,7 +89,7 @@ std::uint64_t index_search::count_while(Below below) {
   };
   if (from_ == nullptr) return count_in(entries_);
   if (count_ == from_->size() && below(from_->last())) return count_;
-  // The first block that begins behind what is looked for; the answer is in the one before.
+  // The first block that begins after what is looked for; the answer is in the one before.
   const std::uint64_t after = count_in(from_->firsts());
   if (after == 0 || !load(after - 1)) return 0;
   return std::min(first_ + count_in(entries_), count_);

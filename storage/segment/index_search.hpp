@@ -1,7 +1,6 @@
 #pragma once
-// Searches in the index of a segment. That of the active segment is in memory; that of a sealed one
-// is read from its file, and never mapped: a page that cannot be read is an error this way, and the
-// end of the process under a mapping.
+// Searches a segment's index. The active index is in memory. A sealed index is read from its file
+// and never mapped, because an unreadable mapped page would kill the process.
 
 #include "storage/base/result.hpp"
 #include "storage/files/env.hpp"
@@ -49,8 +48,8 @@ private:
   std::vector<index_entry> firsts_;
 };
 
-/// Searches in the first entries of an index. If the file cannot be read, or holds something else
-/// than before, every answer is 0 and outcome() says why: look at it before any answer is used.
+/// Searches in the first entries of an index. If the file cannot be read, or has changed, every
+/// answer is 0 and outcome() says why. Check it before using a result.
 class index_search {
 public:
   explicit index_search(index_span entries) : entries_(entries), count_(entries.size()) {}
@@ -77,7 +76,7 @@ public:
   [[nodiscard]] const status& outcome() const { return outcome_; }
 
 private:
-  /// How many entries `below` holds for. @pre they come before all others.
+  /// The number of entries for which `below` is true. @pre they come before all others.
   template <class Below>
   std::uint64_t count_while(Below below);
   /// Makes entries_ the block. False if it could not be read.

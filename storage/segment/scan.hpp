@@ -36,7 +36,7 @@ struct store_extent {
 [[nodiscard]] store_extent empty_extent(const store_header& header);
 
 /// The index entry of a frame at the end of `extent`. Nothing if the index cannot express it: too
-/// many records, bytes or milliseconds behind the first frame. The frame then begins a new segment.
+/// many records, bytes or milliseconds after the first frame. The frame then begins a new segment.
 [[nodiscard]] std::optional<index_entry> make_index_entry(const store_header& store,
                                                           const store_extent& extent,
                                                           const frame_header& frame);
@@ -53,8 +53,8 @@ struct store_scan {
   store_extent extent;
   std::vector<index_entry> entries;
   std::uint64_t file_bytes = 0;
-  /// What stands at extent.end_bytes: nothing or zeros to the next header's length, or something
-  /// that is no good frame.
+  /// What is at extent.end_bytes: the end of the file, a header's length of zeros, or an invalid
+  /// frame.
   bool stopped_at_data = false;
   /// Set if a frame of a later version stands there: what this program does not know about it.
   std::string unknown;
@@ -68,9 +68,9 @@ using scan_visitor = std::function<void(const frame_header&, std::uint64_t posit
 [[nodiscard]] result<store_scan> scan_store(file& store, const store_header& header,
                                             const scan_visitor& visit = {});
 
-/// What lies behind the place where a scan stopped.
+/// What lies after the place where a scan stopped.
 struct tail_evidence {
-  /// The highest position that an intact frame header behind it says was durable when it was
+  /// The highest position that an intact frame header after it says was durable when it was
   /// written; 0: none found.
   std::uint64_t durable_bytes = 0;
   /// End of the last frame whose header is intact; where to zero up to. 0: none found.

@@ -81,7 +81,7 @@ result<std::shared_ptr<segment_handles>> open_sealed_handles(env& env, segment& 
     return unknown_frame(target.store_path, scan->extent.end_bytes, scan->unknown);
   }
   if (scan->extent.frames < count) {
-    // What is damaged must not hide what is not.
+    // Keep the undamaged frames readable.
     handles->rebuilt = index_around_damage(env, target, count);
     handles->around_damage = true;
     target.index_suspect.store(false);
@@ -100,7 +100,7 @@ void seal_files(env& env, segment& target) {
   // have handles do not need it.
   const std::lock_guard lock(target.handles_mutex);
   if (target.removed || !target.sealed) return;
-  // As they are now: since this was asked for, the segment may have been cut and written again.
+  // Use the current values: the segment may have been truncated and rewritten since the request.
   const std::uint64_t entries = target.entries.load(std::memory_order_acquire);
   const std::uint64_t store_bytes = target.end_bytes.load(std::memory_order_relaxed);
   auto handles = target.handles;

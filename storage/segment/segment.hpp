@@ -62,21 +62,19 @@ public:
   /// Those of them that lie wholly below the published end. Readers look at no others: the rest may
   /// be cut and written again. Never falls.
   std::atomic<std::uint64_t> published_entries{0};
-  /// Where they end. Written before published_entries: who reads it afterwards may see more, never
-  /// less.
+  /// Where they end. Written before published_entries, so a later reader may see more, never less.
   std::atomic<std::uint64_t> published_bytes{k_store_header_bytes};
   /// Time of the first entry. Only of use to readers once that has been published.
   std::atomic<unix_ms> first_timestamp_ms{0};
   std::atomic<std::uint64_t> end_bytes{k_store_header_bytes};
   std::atomic<bool> sealed{false};
-  /// Set when a lookup met an entry that the store contradicts: the next open builds the index
-  /// anew.
+  /// Set when a lookup met an entry that the store contradicts: the next open rebuilds the index.
   std::atomic<bool> index_suspect{false};
 
   // For the cache.
   std::mutex handles_mutex;
   std::shared_ptr<segment_handles> handles;
-  bool removed = false;  ///< its files have gone or are going: nobody may make them anew
+  bool removed = false;  ///< being deleted or gone: never recreate its files
   std::atomic<std::uint64_t> last_used{0};
 
   /// Takes over what was written or found. Owner thread.
@@ -94,7 +92,7 @@ public:
 /// off under a mapping kills the process.
 [[nodiscard]] status write_index_file(env& env, segment& target, index_span entries);
 
-/// Gives back the reserved space behind the last frame and entry of a sealed segment; its files
+/// Gives back the reserved space after the last frame and entry of a sealed segment; its files
 /// then are what a graceful close leaves, and later readers no longer map the index. Any thread,
 /// while others read. Errors leave the segment as it was.
 void seal_files(env& env, segment& target);

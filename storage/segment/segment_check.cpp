@@ -59,8 +59,8 @@ void segment_check::add(const frame_header& frame) {
   at_.add(frame);
 }
 
-// A payload may hold the bytes of a frame, but only of one that was there before it: its index is
-// lower than what is looked for.
+// A payload may contain the bytes of a frame, but only of an older one, with a lower index than we
+// need.
 void segment_check::pass_damage() {
   damaged_range range{where_,         at_, end_.next_index, end_.next_offset,
                       end_.end_bytes, {},  !exact_end_};
@@ -155,7 +155,7 @@ result<frame_header> header_for(const damaged_range& range, const frame_input& e
   return header;
 }
 
-/// What is still known of a frame whose payload alone is damaged must be true of the copy.
+/// If only the payload is damaged, the copy must match the intact header.
 status check_remains(const damaged_range& range, file& store, frame_header& header) {
   frame_header_bytes bytes{};
   const auto count = store.pread(bytes, range.before.end_bytes);
@@ -205,7 +205,8 @@ status replace_frames(env& env, damaged_range& range, std::span<const frame_inpu
     }
     left.before.add(*header);
   }
-  // One write for all: it covers whole pages that the disk cannot read, so that it need not.
+  // Use a single write. It covers unreadable pages completely, so the kernel need not read them
+  // first.
   const byte_span piece(bytes);
   if (auto s = (*store)->pwrite({&piece, 1}, range.before.end_bytes); !s) return s;
   if (auto s = (*store)->sync_data(); !s) return s;

@@ -1,10 +1,10 @@
 #pragma once
-// Finding the damaged frames of one store, and putting the right ones in their place.
+// Finds and repairs the damaged frames of one store.
 //
-// What a frame must be follows from the ones around it and from the entry that another replica
-// has: committed entries with the same index are the same everywhere. A frame takes the same bytes
-// on every replica but for what belongs to the file (identity and header checksum), so it is
-// rewritten where it stands. docs/adr/0026-damaged-frames-are-fetched.md.
+// Repair uses the neighbouring frames and another replica's copy: committed entries with the same
+// index are the same everywhere. A frame is identical on every replica except for per-file fields
+// (identity and header checksum), so it is rewritten in place.
+// docs/adr/0026-damaged-frames-are-fetched.md.
 
 #include "storage/files/env.hpp"
 #include "storage/files/file_window.hpp"
@@ -19,15 +19,15 @@
 namespace cairn::storage {
 
 /// Consecutive entries of a store that are not what was written. The frames in front of them and
-/// behind them are good.
+/// after them are good.
 struct damaged_range {
   std::shared_ptr<segment> where;
   store_extent before;       ///< ends where the first damaged frame begins
-  log_index end_index;       ///< of the first entry behind the damage
+  log_index end_index;       ///< of the first entry after the damage
   record_offset end_offset;  ///< likewise
   std::uint64_t end_bytes = 0;
   std::optional<frame_header> behind;  ///< that entry; nothing at the end of what is checked
-  /// Nothing stands behind the damage: it ends at `end_bytes` or before.
+  /// No frame follows the damage: it ends at `end_bytes` or before.
   bool loose_end = false;
   /// Later entries may be uncommitted here, and so differ from those of other members.
   log_index committed{~std::uint64_t{0}};
@@ -53,18 +53,18 @@ public:
   segment_check(std::shared_ptr<segment> where, std::unique_ptr<file> store,
                 const check_limit& limit);
 
-  /// Reads on for about `bytes_max`, one frame at least. True: all has been read. What the disk
-  /// cannot read counts as damage.
+  /// Reads about `bytes_max` more, at least one frame. Returns true at the end. Read errors count
+  /// as damage.
   [[nodiscard]] bool step(std::uint64_t bytes_max);
 
-  /// What has been found so far, ascending; at most k_damage_max, what is behind them is left for
-  /// the next check.
+  /// The damage found so far, ascending. At most k_damage_max ranges; the next check finds the
+  /// rest.
   [[nodiscard]] const std::vector<damaged_range>& damage() const { return damage_; }
   /// Entries as the index must have them, unless there is damage.
   [[nodiscard]] const std::vector<index_entry>& entries() const { return entries_; }
   [[nodiscard]] std::uint64_t read_bytes() const { return at_.end_bytes; }
   [[nodiscard]] const std::shared_ptr<segment>& where() const { return where_; }
-  /// Behind the last entry that is checked.
+  /// After the last entry that is checked.
   [[nodiscard]] log_index end_index() const { return end_.next_index; }
 
 private:
@@ -87,7 +87,7 @@ private:
 [[nodiscard]] std::vector<index_entry> index_around_damage(env& env, segment& target,
                                                            std::uint64_t count);
 
-/// Writes entries over the first frames of `range`, which begins behind them afterwards. Durable on
+/// Writes entries over the first frames of `range`, which begins after them afterwards. Durable on
 /// return. invalid_argument: they do not fit between the good frames, or contradict what is still
 /// known of the damaged ones; the detail names it. offset_trimmed: the segment has been removed.
 /// io_error, disk_full: not done, or in part; the frames are damaged as before.

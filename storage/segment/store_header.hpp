@@ -15,14 +15,13 @@ inline constexpr std::uint64_t k_store_header_bytes = 64;
 inline constexpr std::uint32_t k_store_version = 2;
 
 struct store_header {
-  /// Drawn anew each time a file becomes a segment, also when it is recycled; seeds its frames'
-  /// header checksums.
+  /// A new random value each time a file becomes a segment, also when it is recycled; seeds its
+  /// frames' header checksums.
   std::uint64_t identity = 0;
   log_index base_index;       ///< of the first frame; names the file
   record_offset base_offset;  ///< of the first record
   std::uint64_t log_id = 0;
-  /// The file held another segment before: bytes behind the last frame are its, not a write cut
-  /// short.
+  /// The file is recycled: bytes after the last frame are old data, not a torn write.
   bool recycled = false;
 
   bool operator==(const store_header&) const = default;

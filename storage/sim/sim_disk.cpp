@@ -9,7 +9,7 @@ namespace cairn::testing {
 
 namespace {
 
-/// What a mapping shows behind the end of a file that was cut under it: nothing that makes sense.
+/// The junk that a mapping shows past the end of a truncated file.
 constexpr std::byte k_beyond_end{0xa5};
 
 std::uint64_t page_of(std::uint64_t position) {

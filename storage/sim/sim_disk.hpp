@@ -73,7 +73,7 @@ public:
   /// @pre the range is within the file.
   [[nodiscard]] std::shared_ptr<mapped_memory> map(std::uint64_t size);
   /// Takes what was stored through mappings into the cached image. Aborts when a store went where
-  /// the file has no space on the disk, or behind its end: a real one can be a SIGBUS there.
+  /// the file has no space on the disk, or after its end: a real one can be a SIGBUS there.
   void fold_mapping();
   /// Later stores through the present mappings no longer reach the file; their memory stays valid.
   void detach_mapping() {
@@ -97,7 +97,7 @@ public:
   /// What a power cut that keeps nothing would leave.
   [[nodiscard]] std::vector<std::byte> durable_bytes() const;
   [[nodiscard]] std::size_t read_durable(std::uint64_t position, mutable_byte_span to) const;
-  /// Changes both images behind the back of everybody: bit rot, or a file made by a test.
+  /// Changes both images directly: bit rot, or a file made by a test.
   void tamper(std::uint64_t position, byte_span bytes);
   void tamper_size(std::uint64_t size);
 

@@ -123,7 +123,7 @@ result<std::vector<storage::directory_entry>> sim_env::list(const std::string& p
   for (const auto& [name, child] : node.directory->cached()) {
     entries.push_back({name, child.directory != nullptr, child.file ? child.file->size() : 0});
   }
-  // "In no order": callers must sort, so give them something to sort.
+  // The order is unspecified. Return unsorted names to catch callers that forget to sort.
   for (std::size_t i = entries.size(); i > 1; --i)
     std::swap(entries[i - 1], entries[state_->public_random.below(i)]);
   return entries;

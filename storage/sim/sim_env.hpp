@@ -9,7 +9,7 @@
 //   env.crash();                         // power comes back
 //   log = segmented_log::open(env, "/log", ...);
 //
-// Thread-safe as an env is. The functions below "crash" and "tamper" want nobody else at work.
+// Thread-safe as an env is. The functions below "crash" and "tamper" need exclusive access.
 
 #include "storage/files/env.hpp"
 #include "storage/sim/sim_directory.hpp"
@@ -70,7 +70,7 @@ public:
   // ---- power
 
   /// Cuts the power and brings it back: what was not synced survives as `keep` says, all open
-  /// files, mappings and locks are dead (io_error), a stopped world goes on, faults are cleared.
+  /// files, mappings and locks are dead (io_error), a stopped world resumes, faults are cleared.
   void crash(crash_keep keep = crash_keep::at_random);
   /// The process dies, the machine does not: as crash(), but everything that was written is there.
   void kill() { crash(crash_keep::all); }
@@ -105,7 +105,7 @@ public:
   /// True (default): pread_cached hits. False: it always would block.
   void set_reads_cached(bool cached);
 
-  // ---- tampering, behind the back of the program
+  // ---- tampering, unseen by the program
 
   /// Flips bit `bit` of the byte at `position`, on the disk and in the cache. @pre it exists.
   void flip_bit(const std::string& path, std::uint64_t position, unsigned bit = 0);
@@ -133,7 +133,7 @@ public:
   [[nodiscard]] std::vector<std::byte> bytes(const std::string& path) const;
   /// Names in a directory, sorted.
   [[nodiscard]] std::vector<std::string> names(const std::string& path) const;
-  /// Another disk with what this one would have after crash(keep); this one goes on.
+  /// Another disk with what this one would have after crash(keep); this one is unchanged.
   [[nodiscard]] std::unique_ptr<sim_env> clone_crashed(
       std::uint64_t seed, crash_keep keep = crash_keep::at_random) const;
   [[nodiscard]] std::unique_ptr<sim_env> clone_durable(std::uint64_t seed = 1) const {

@@ -58,7 +58,7 @@ public:
   /// Counts and logs an operation and decides its fate. Once per operation.
   [[nodiscard]] sim_verdict begin(sim_op kind, const std::string& path, std::uint64_t position = 0,
                                   std::uint64_t size = 0);
-  /// The disk as it is now is what a power cut will hit; nothing changes it any more.
+  /// Freezes the disk in the state that the power cut will hit.
   void stop_world();
   void revive();
 

@@ -1,4 +1,4 @@
-// The life of a cluster's members: joining, adding, removing, handing over.
+// Membership lifecycle: joining, adding, removing, leadership transfer.
 #include "tests/actor/cluster_world.hpp"
 
 namespace cairn::testing {
@@ -31,7 +31,7 @@ TEST_CASE("join: nobody is there; it says so, and asks until somebody is") {
   w.join("n4", {"n1:1"});
   w.advance(milliseconds(6'000));
   CHECK(w.joins["n4"].number == 2);
-  CHECK(w.joins["n5"].number == 3);  // through n4, which is no leader
+  CHECK(w.joins["n5"].number == 3);  // through n4, which is not a leader
 }
 
 TEST_CASE("join: a member that does not lead passes the request on") {
@@ -123,7 +123,7 @@ TEST_CASE("cluster: removing works from any node, and the removed one learns of 
   CHECK(w.group().voters.size() == 2);
 }
 
-TEST_CASE("cluster: a leader that is to be removed hands the lead over first") {
+TEST_CASE("cluster: a leader that is to be removed transfers leadership first") {
   three w;
   const auto removed = w.done(w.ask("n1", remove("n1")), milliseconds(5'000));
   CHECK(removed.code == errc::none);
@@ -176,7 +176,7 @@ TEST_CASE("cluster: without a leader a change is refused at its deadline, and no
   CHECK(w.group().voters.size() == 3);
 }
 
-TEST_CASE("cluster: the lead goes to whom is asked for, if that can lead") {
+TEST_CASE("cluster: leadership moves to the target, if it can lead") {
   three w;
   w.absent.insert(4);
   w.join("n4", {"n1:1"});
@@ -220,7 +220,7 @@ TEST_CASE("cluster: a waiting node is added by hand") {
   CHECK(says(refused, "no node that waits to join answers at n5:1"));
 }
 
-TEST_CASE("cluster: who was added by hand is not dialled any more once it has left") {
+TEST_CASE("cluster: a manually added node is no longer dialled once it has left") {
   three w;
   w.join("n4", {});
   w.advance(milliseconds(500));

@@ -1,4 +1,4 @@
-// What members and joiners ask of each other is bounded, whoever asks too much.
+// Limits on requests between members and joining nodes.
 #include "actors/cluster/cluster_actor.hpp"
 #include "actors/cluster/join_actor.hpp"
 #include "apps/node/node_actors.hpp"
@@ -121,7 +121,7 @@ private:
   caf::scheduler::test_coordinator& scheduler() {
     return dynamic_cast<caf::scheduler::test_coordinator&>(system.scheduler());
   }
-  /// Turns away whoever wants to join; leaves everything else without an answer.
+  /// Rejects all join requests and ignores everything else.
   void got(const peer_envelope& envelope) {
     if (envelope.kind == peer_kind::answer) {
       const auto answer = proto::decode_cluster_answer(envelope.head.span());

@@ -213,7 +213,7 @@ private:
   }
   void tell() {
     for (const auto& [number, who] : watchers_) {
-      // Who is no member any more hears nothing of the group.
+      // A removed member gets no messages from the group.
       if (config_.contains(number)) caf::anon_send(who, told(number));
     }
   }

@@ -80,7 +80,7 @@ public:
     return wait([&](const notes& n) { return n.has_line(part); });
   }
 
-  // Only inside wait(), or when nothing comes any more.
+  // Only inside wait(), or after the last message.
   [[nodiscard]] bool has_line(const std::string& part) const {
     return std::any_of(lines_.begin(), lines_.end(), [&](const std::string& line) {
       return line.find(part) != std::string::npos;

@@ -144,7 +144,7 @@ TEST_CASE("inspect: a hook may answer later, from anywhere, and with bytes") {
   world.run();
 }
 
-TEST_CASE("inspect: a node that is no member yet says so, and tells what it can") {
+TEST_CASE("inspect: a node that is not a member yet says so, and tells what it can") {
   inspect_world world;
   auto& node = world.start("n1", [](inspect_actor_config& config) {
     config.raft = {};
@@ -287,7 +287,7 @@ TEST_CASE("inspect: an actor that does not answer in time is named") {
   CHECK(says(*(*slot)->what, "RaftActor"));
 }
 
-TEST_CASE("inspect: only so many questions are open at a time, and room comes back") {
+TEST_CASE("inspect: open questions are limited, and room comes back") {
   three_nodes world;
   world.network.one_way("n1", "n2");
   std::vector<inspect_slot> slots;
@@ -301,7 +301,7 @@ TEST_CASE("inspect: only so many questions are open at a time, and room comes ba
   CHECK(world.answer("n1", ask_facts()).code() == 0);
 }
 
-TEST_CASE("inspect: bad input is refused naming the field, or dropped when it is no question") {
+TEST_CASE("inspect: bad input is refused naming the field, or dropped when it is not a question") {
   three_nodes world;
   auto console = world.play("n9");
   world.send("n9", "n1", peer_kind::inspect, std::string("\xff\xff\xff"));
@@ -377,7 +377,7 @@ TEST_CASE("inspect: the id of an earlier run is answered at once") {
   CHECK(page.events().empty());
 }
 
-TEST_CASE("inspect: only so many may wait for events, and others are answered meanwhile") {
+TEST_CASE("inspect: waiting for events is limited, and others are answered meanwhile") {
   inspect_world world;
   world.start("n1");
   std::vector<inspect_slot> slots;

@@ -272,7 +272,7 @@ TEST_CASE("log actor: an install ends the segment actors of the old log") {
   CHECK(world.directory->size() == 1);
 }
 
-TEST_CASE("log actor: after close_log nothing is written any more") {
+TEST_CASE("log actor: after close_log nothing is written") {
   log_world world;
   CHECK(world.write(1, 100).code == errc::none);
   CHECK(world.ask<log_closed>(close_log{}).code == errc::none);

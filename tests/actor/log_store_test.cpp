@@ -334,7 +334,7 @@ TEST_CASE("log store: an install is the old log or the new one, wherever the pow
   }
 }
 
-TEST_CASE("log store: a batch that met a full disk goes on where it stopped") {
+TEST_CASE("log store: a batch that met a full disk continues where it stopped") {
   sim_env env(1);
   auto store = open_store(env);
   must(store->bootstrap(group_of({raft::node_id(1)})));
@@ -486,7 +486,7 @@ TEST_CASE("log store: what has expired follows from the log's time, not from thi
   CHECK_FALSE(store->find_expired({newest_ms + 1'000'000'000, newest_ms + 50'000}));
 }
 
-TEST_CASE("log store: a trim decided beyond what is published goes on with the next one") {
+TEST_CASE("log store: a trim decided beyond what is published continues with the next one") {
   sim_env env(1);
   auto store = open_store(env);
   must(store->bootstrap(group_of({raft::node_id(1)})));

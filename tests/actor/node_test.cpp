@@ -54,7 +54,7 @@ TEST_CASE(
   CHECK(got.ok());  // what was acknowledged before can still be read
 }
 
-TEST_CASE("fence: appends that were under way to a fenced log are refused, not unknown") {
+TEST_CASE("fence: appends that were in flight to a fenced log are refused, not unknown") {
   backend_world world;
   world.append_now("kept");
   world.env.fail(sim_op::sync_data, 1, errc::io_error);
@@ -73,7 +73,7 @@ TEST_CASE("fence: appends that were under way to a fenced log are refused, not u
   CHECK(second.code() == errc::unavailable);
 }
 
-TEST_CASE("disk full: the append is rejected, reads go on, and appends too once there is room") {
+TEST_CASE("disk full: the append is rejected, reads continue, and appends too once there is room") {
   backend_world world;
   world.append_now("kept");
   world.env.set_capacity_bytes(world.env.used_bytes());
@@ -188,7 +188,8 @@ TEST_CASE("describe: a port that has gone is not listed") {
   CHECK(ports == 1);
 }
 
-TEST_CASE("describe: whoever asks for all actors while they are asked gets the same answers") {
+TEST_CASE(
+    "describe: a caller that asks for all actors while they are asked gets the same answers") {
   backend_world world;
   const auto asked_before = world.describe(world.node->writer().id())[0].processed;
   std::array<answer<net::inspect_answer>, 50> all;
@@ -346,7 +347,7 @@ TEST_CASE("retention: a segment is rolled by age") {
   CHECK(world.node->directory()->size() == 2);
 }
 
-TEST_CASE("shutdown: appends that were handed over are written, later ones refused, none lost") {
+TEST_CASE("shutdown: submitted appends are written, later ones refused, none lost") {
   backend_world world;
   std::array<append_answer, 5> before;
   for (auto& answer : before)

@@ -176,7 +176,7 @@ TEST_CASE("observer: a question that no node takes is refused at once") {
 }
 
 TEST_CASE(
-    "observer: a question under way when its node goes is put to another, unless it appends") {
+    "observer: a question in flight when its node goes is put to another, unless it appends") {
   hub_world world;
   auto n1 = std::make_unique<answering_node>(world, "n1");
   answering_node n2(world, "n2");

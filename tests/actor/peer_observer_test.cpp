@@ -141,7 +141,7 @@ TEST_CASE("observer: a node that waits to be let in answers it as well") {
   CHECK(n4->got.changes().empty());
 }
 
-TEST_CASE("observer: what is no question is neither sent by our hub nor delivered") {
+TEST_CASE("observer: what is not a question is neither sent by our hub nor delivered") {
   observed_world world;
   auto console = world.look("console-1");
   REQUIRE(console->got.wait_up("n1"));
@@ -156,7 +156,7 @@ TEST_CASE("observer: what is no question is neither sent by our hub nor delivere
   CHECK_FALSE(world.n1->hub->send("console-1", peer_lane::control, question("?")));
 }
 
-TEST_CASE("observer: whatever is no question ends its link, is counted, and reaches nobody") {
+TEST_CASE("observer: whatever is not a question ends its link, is counted, and reaches nobody") {
   observed_world world;
   raw_node x(world.n1->hub->port(), observer_hello("console-1"));
   REQUIRE(world.n1->got.wait_line("observer console-1 connected"));
@@ -216,7 +216,7 @@ TEST_CASE("observer: a ninth is refused with a reason, and let in when another h
                                                observer_hello("console-" + std::to_string(i))));
   auto ninth = world.look("console-9");
   REQUIRE(ninth->got.wait_line("refused the link (observer): node n1 already has 8 observers"));
-  // One of the eight that has lost its link and begins anew is no ninth.
+  // One of the eight that reconnects does not count as a ninth.
   auto again = observer_hello("console-3");
   raw_node third(world.n1->hub->port(), again);
   CHECK(eight[3]->control.closed_within(20s));
@@ -305,7 +305,7 @@ TEST_CASE("observer: lanes of a node and of an observer do not make one link") {
 
 TEST_CASE("observer: one that names a node's plane as its own does not cut that node's link") {
   observed_world world;
-  // What n2 calls its planes is in its welcome, for whoever asks.
+  // n2's welcome tells every caller the names of its planes.
   std::array<std::string, 2> planes;
   {
     auto hello = observer_hello("console-0");

@@ -54,7 +54,7 @@ TEST_CASE("raft actor: a follower's append goes to the leader and comes back wit
   CHECK(trio[follower].log->published >= client->answers[2].index);
 }
 
-TEST_CASE("raft actor: the leader dies, another one goes on with all that was acknowledged") {
+TEST_CASE("raft actor: the leader dies, another one continues with all that was acknowledged") {
   raft_trio trio(3);
   const auto first = trio.elect();
   const auto client = trio.make_client();
@@ -156,7 +156,7 @@ TEST_CASE("raft actor: readers that wait are woken on every node") {
     CHECK(reader->advanced == 1);
 }
 
-TEST_CASE("raft actor: the lead is handed over, and who watches is told") {
+TEST_CASE("raft actor: leadership is transferred, and who watches is told") {
   raft_trio trio(3);
   const auto leader = trio.elect();
   const auto target = trio.other_than(leader);
@@ -252,7 +252,7 @@ TEST_CASE("raft actor: a failed write fences the log and answers everything") {
   CHECK(client->answers[2].code == errc::unavailable);
 }
 
-TEST_CASE("raft actor: closing finishes what is under way, then the log") {
+TEST_CASE("raft actor: closing finishes what is in flight, then the log") {
   raft_trio trio(1);
   const auto client = trio.make_client();
   trio[1].log->hold = true;

@@ -195,8 +195,7 @@ TEST_CASE("session store: a log without stamps is trimmed as ever") {
   CHECK_FALSE(world.store->take_sessions_wanted());
 }
 
-TEST_CASE(
-    "session store: a damaged file is made anew, unless entries that it stands for are gone") {
+TEST_CASE("session store: a damaged file is rebuilt, unless entries that it stands for are gone") {
   sim_env env(1);
   session_world world(env, {.bytes = 8'000});
   for (std::uint64_t i = 1; i <= 30; ++i)

@@ -25,7 +25,7 @@ RECORDS = 300
 
 
 def append(cluster, count):
-    """So many records, 20 in a batch."""
+    """This many records, 20 in a batch."""
     text = "".join(json.dumps({"n": n, "text": "x" * 100}) + "\n" for n in range(count))
     done = cluster.command("append", "--batch-records", "20", "-", input=text.encode())
     assert done.returncode == 0, done.stderr

@@ -22,7 +22,7 @@ class Syncs(ClusterCase):
         self.begin(Cluster(self.dir, self.size, self.args, environment=self.shims.environment))
 
     def test_a_slow_disk(self):
-        """Of a follower: the others go on without it. Of the leader: slow, or handed over, but right."""
+        """Of a follower: the others continue without it. Of the leader: slow, or handed over, but right."""
         self.begin_with_shims()
         for milliseconds in (50, 400, 2000):
             for pick in ("follower", "leader"):
@@ -35,7 +35,7 @@ class Syncs(ClusterCase):
         self.conclude()
 
     def test_a_hung_disk(self):
-        """A sync that never returns: the others go on, also when it was the leader's."""
+        """A sync that never returns: the others continue, also when it was the leader's."""
         self.begin_with_shims()
         for pick in ("follower", "leader"):
             node = self.cluster.wait_leader() if pick == "leader" else self.rng.choice(self.cluster.followers())

@@ -90,7 +90,7 @@ class Events(Case):
             self.assertEqual(again["fields"]["clean"], "false")
             watchers[0].wait("reachability", node=leader.node_id, state="alive")
 
-            # Who connects again, to the same node (ids are its own), goes on where it was.
+            # Who connects again, to the same node (ids are its own), continues where it was.
             last_id = watchers[0].last_id
             watchers[0].close()
             seen = {data["id"] for _, data in watchers[0].events}

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Leadership handed over under load, also to those that cannot take it (known bug 56)."""
+"""Leadership transferred under load, also to those that cannot take it (known bug 56)."""
 
 from rig.case import ClusterCase, main, wait_until
 
@@ -12,7 +12,7 @@ class Transfers(ClusterCase):
         return self.cluster.command("cluster", "transfer-leader", target, "--wait", str(wait_s), timeout_s=60)
 
     def assert_stays(self, leader, why):
-        """Appends go on, under the same leader; a transfer that was given up costs no term."""
+        """Appends continue, under the same leader; a transfer that was given up costs no term."""
         self.load.wait_progress(20, f"appends after the transfer to {why} was given up")
         self.assertIs(self.cluster.wait_leader(), leader)
 
@@ -30,7 +30,7 @@ class Transfers(ClusterCase):
         self.conclude()
 
     def test_to_one_that_cannot_take_it(self):
-        """Dead, standing still, nobody: it is given up and said, and appends go on."""
+        """Dead, standing still, nobody: it is given up and said, and appends continue."""
         self.begin()
         leader = self.cluster.wait_leader()
         follower = self.rng.choice(self.cluster.followers())

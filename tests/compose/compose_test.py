@@ -128,7 +128,7 @@ class Load:
         return merged
 
     def goes_on(self, what, limit_s=30):
-        """Waits for more records than can have been under way."""
+        """Waits for more records than can have been in flight."""
         before = len(self.acknowledged())
         wait_until(lambda: len(self.acknowledged()) > before + len(self.writers), limit_s, what)
 

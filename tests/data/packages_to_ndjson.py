@@ -46,7 +46,7 @@ def main():
             sys.stdout.write(to_json(fields) + "\n")
         sys.stdout.flush()
     except BrokenPipeError:
-        # Whoever reads has had enough.
+        # The reader has had enough.
         sys.stderr.close()
 
 

@@ -95,7 +95,7 @@ class Damage(Case):
             self.assertEqual((answer.status, answer.json()["code"]), (500, "corruption"), answer)
             answer = client.get(f"{RECORDS}?from={bad_offset}&limit=5")
             self.assertIn(answer.status, (500, 503), answer)
-            # The segment with the damage may be refused as a whole; all others go on.
+            # The segment with the damage may be refused as a whole; all others continue.
             bases = [base_offset(store) for store in self.stores]
             base = max(base for base in bases if base <= bad_offset)
             behind = min([base for base in bases if base > bad_offset] + [len(self.records)])

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A full disk: appends are refused clearly, reads go on, writes resume once there is room,
+"""A full disk: appends are refused clearly, reads continue, writes resume once there is room,
 no acknowledged one is lost."""
 
 import os

@@ -21,7 +21,7 @@ PROBES_A_ROUND = 100  # a line each: all rounds together more than the pipe and 
 
 
 class FullPipe:
-    """A pipe that is full from the start: whoever writes into it waits until read_on() is called."""
+    """A pipe that is full from the start: a writer waits until read_on() is called."""
 
     def __init__(self):
         self.reader, self.writer = os.pipe()

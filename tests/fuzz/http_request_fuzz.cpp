@@ -56,7 +56,7 @@ void check_routing(const request_head& head) {
   CAIRN_CHECK(!chosen || *chosen < offers.size(), "an offer that nobody made");
 }
 
-/// Decodes a chunked body that comes in packets of so many bytes. Nothing if it is not complete.
+/// Decodes a chunked body that comes in packets of this many bytes. Nothing if it is not complete.
 std::optional<std::string> decode_body(std::string_view body, std::size_t packet_bytes) {
   chunk_decoder decoder(chunk_limits{.body_bytes = k_body_bytes});
   std::string out;

@@ -93,7 +93,7 @@ TEST_CASE("planted bug 13: a vote is answered before it is durable") {
 TEST_CASE("planted bug 21: a deposed leader answers a linearizable read by itself") {
   must_be_found(21, 50, [](sim::swarm& s) {
     calm(s);
-    // A leader that stood still goes on and does not know yet that another one leads.
+    // A paused leader resumes and does not know about the new leader yet.
     s.pause_ms = 1500;
     s.isolate_ms = 3000;
     s.read_percent = 60;

@@ -51,8 +51,7 @@ public:
   /// Keeps what `from` sends to `to` until release(). Bulk only: keeps only that lane.
   void hold(const std::string& from, const std::string& to,
             std::optional<actors::peer_lane> lane = std::nullopt);
-  /// Delivers what is held, in order, or only the first `count`, and goes on holding if
-  /// `keep_holding`.
+  /// Delivers all held messages in order, or the first `count`. Keeps holding if `keep_holding`.
   std::size_t release(const std::string& from, const std::string& to, std::size_t count = SIZE_MAX,
                       bool keep_holding = false);
   /// send() from `from` to `to` says false, as for a peer that does not read; or only on `lane`.

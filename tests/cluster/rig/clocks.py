@@ -1,4 +1,4 @@
-"""Wall clocks of nodes that can be set while they run (clock_shim.c). Their monotonic clocks go on as they are."""
+"""Wall clocks of nodes that can be set while they run (clock_shim.c). Their monotonic clocks continue as they are."""
 
 import os
 import re

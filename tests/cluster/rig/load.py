@@ -104,7 +104,7 @@ class ClusterLoad(Workload):
                 self.acknowledged_by[node] = self.acknowledged_by.get(node, 0) + 1
 
     def wait_progress(self, appends, what, timeout_s=HEAL_TIMEOUT_S, via=None):
-        """Waits until so many more appends have been acknowledged; by the node `via` if one is named."""
+        """Waits until this many more appends have been acknowledged; by the node `via` if one is named."""
         def count():
             return self.history.count(OK) if via is None else self.acknowledged_by.get(via.node_id, 0)
         goal = count() + appends
@@ -114,7 +114,7 @@ class ClusterLoad(Workload):
             raise self.errors[0]
 
     def wait_a_moment(self, seconds):
-        """Lets the load go on under a fault. No verdict depends on how long."""
+        """Lets the load continue under a fault. No verdict depends on how long."""
         threading.Event().wait(seconds)
         if self.errors:
             raise self.errors[0]

@@ -195,7 +195,7 @@ class EventStream:
         self.http.close()
 
     def wake(self):
-        """Ends the stream for whoever waits for its next record. From any thread."""
+        """Ends the stream for a reader that waits for its next record. From any thread."""
         try:
             self.http.socket.shutdown(socket.SHUT_RDWR)
         except (OSError, AttributeError):

@@ -96,7 +96,7 @@ TEST_CASE("append session: stores every line once, in order") {
   CHECK(node.append_count() == 10);
 }
 
-TEST_CASE("append session: an empty input stores nothing and is no failure") {
+TEST_CASE("append session: an empty input stores nothing and is not a failure") {
   fake_node node;
   run lines(0);
   const auto outcome = lines(node, {});

@@ -225,7 +225,7 @@ TEST_CASE("cairn cluster: changes go to the node and say what has become of them
   CHECK(unknown_node.code == exit_failed);
   CHECK(says(unknown_node, "there is no member 'n9'"));
   node.set_change_answer(504, R"({"status":504,"code":"outcome-unknown","title":"t",)"
-                              R"("detail":"the lead was lost","outcome":"unknown"})");
+                              R"("detail":"leadership was lost","outcome":"unknown"})");
   const auto unknown = run(server + "remove n2");
   CHECK(unknown.code == exit_unknown);
   CHECK(says(unknown, "cairn cluster members"));  // shows whether it happened
@@ -250,7 +250,7 @@ TEST_CASE("cairn read: without a leader it prints what the node has, and says so
   CHECK(says(done, "printing the records of one node"));
 }
 
-TEST_CASE("cairn tail -f: goes on with what comes, over a stream that ended") {
+TEST_CASE("cairn tail -f: continues with what comes, over a stream that ended") {
   fake_node node;
   for (int i = 0; i < 9; ++i)
     node.add_value(std::to_string(i));
@@ -269,7 +269,7 @@ TEST_CASE("cairn append: a bad line is named, what is before it is stored") {
   CHECK(node.values() == std::vector<std::string>{"1", "2"});
 }
 
-TEST_CASE("cairn append: an outcome that stays unknown exits with 4 and tells how to go on") {
+TEST_CASE("cairn append: an outcome that stays unknown exits with 4 and tells how to continue") {
   fake_node node;
   node.add_fault(append_fault::unknown_stored);
   node.add_fault(append_fault::unknown_not_stored);
@@ -303,7 +303,8 @@ TEST_CASE("cairn bench: measures, and fails when requests do") {
   CHECK(says(bad, "BROKEN connections: 1 (their appends may be stored)"));
 }
 
-TEST_CASE("cairn bench: goes on at the next server when one breaks off, is away or says nothing") {
+TEST_CASE(
+    "cairn bench: continues at the next server when one breaks off, is away or says nothing") {
   fake_node node;
   fake_node other(node);
   std::string gone;

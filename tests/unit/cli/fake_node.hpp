@@ -53,7 +53,7 @@ public:
   [[nodiscard]] std::vector<std::string> changes();
   [[nodiscard]] int append_count();
   [[nodiscard]] int connection_count() const { return connection_count_.load(); }
-  /// Ends the stream of the next event-stream request after so many events.
+  /// Ends the stream of the next event-stream request after this many events.
   void end_streams_after(std::uint64_t count) { stream_count_ = count; }
   /// Linearizable reads get 503.
   void lose_leader() { has_leader_ = false; }

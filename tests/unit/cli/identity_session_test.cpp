@@ -81,7 +81,7 @@ TEST_CASE("identity session: a producer's lines are stored once, whatever become
   CHECK(values == numbers(0, 95));
 }
 
-TEST_CASE("identity session: the same command again goes on where the first one ended") {
+TEST_CASE("identity session: the same command again continues where the first one ended") {
   fake_node node;
   CHECK(run_session(node, numbers(0, 80), of_producer("p")).stored_count == 80);
   const int before = node.append_count();

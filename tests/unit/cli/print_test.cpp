@@ -52,7 +52,7 @@ TEST_CASE("printing: raw gives the values alone, text unwraps JSON strings too")
   CHECK(printed(print_format::text, k_objects) == "{\"a\": 1}\ntwo \"lines\"\n\n" + bytes);
 }
 
-TEST_CASE("printing: what is no record is an error") {
+TEST_CASE("printing: what is not a record is an error") {
   output out;
   record_printer printer(print_format::raw, out);
   CHECK(printer.print("{}").code() == errc::corruption);

@@ -4,7 +4,7 @@
 using namespace cairn;
 using namespace cairn::console;
 
-TEST_CASE("explain: a link that loses large packets is named, whoever leads") {
+TEST_CASE("explain: a link that loses large packets is named, with any leader") {
   auto seen = three_nodes();
   auto& link = *node(seen, "n1").raft.mutable_peers(0);  // to n2
   link.set_last_contact_ms(40);

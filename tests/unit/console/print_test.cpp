@@ -1,5 +1,5 @@
 // What each command prints, beside files with the expected text: tests/unit/console/expected.
-// CAIRN_REWRITE_EXPECTED=1 writes them anew; look at the difference before it is committed.
+// CAIRN_REWRITE_EXPECTED=1 writes them again; look at the difference before it is committed.
 #include "apps/console/shell.hpp"
 #include "tests/unit/console/fake_inspector.hpp"
 #include "tests/unit/console/fake_io.hpp"

@@ -1,4 +1,4 @@
-// Command lines: how they are parted, understood and refused; what goes on until it is ended.
+// Command lines: splitting, parsing, errors, and commands that run until stopped.
 #include "apps/console/shell.hpp"
 
 #include "apps/console/completion.hpp"
@@ -191,7 +191,7 @@ TEST_CASE("console: a node that has failed is given less time than one that live
   CHECK(world.fake.last_deadline == asker::k_failed_one_max);
 }
 
-TEST_CASE("console: top draws anew until q, on a screen of its own") {
+TEST_CASE("console: top redraws until q, on a screen of its own") {
   console_world world;
   world.io.keys_there = true;
   world.io.keys = {'\0', 'x', 'q'};
@@ -220,7 +220,7 @@ TEST_CASE("console: top without a terminal looks twice and prints once") {
   CHECK(world.said("75.0 %"));
 }
 
-TEST_CASE("console: top goes on when nobody answers for a while") {
+TEST_CASE("console: top continues when nobody answers for a while") {
   console_world world;
   world.io.keys_there = true;
   world.io.keys = {'\0', '\0', 'q'};

@@ -53,7 +53,7 @@ TEST_CASE("text: what is cut has a mark at its end and is as wide as it may be")
   CHECK(width_of("\033[31mab\033[0m\u00e4") == 3);
 }
 
-TEST_CASE("text: lines break at blanks and go on below their beginning") {
+TEST_CASE("text: lines break at blanks and continue below their beginning") {
   CHECK(wrapped("one two three", 20, 2, 0) == "one two three");
   CHECK(wrapped("one two three four five", 14, 2, 0) == "one two three\n  four five");
   CHECK(wrapped("one two three four", 14, 2, 9) == "one\n  two three\n  four");
@@ -69,7 +69,7 @@ TEST_CASE("text: a bar is to scale, and never nothing for something") {
   CHECK(width_of(bar(200, 100, 20, true)) == 20);
 }
 
-TEST_CASE("text: bytes that are no UTF-8, and control characters, become question marks") {
+TEST_CASE("text: bytes that are not UTF-8, and control characters, become question marks") {
   CHECK(printable("a\xff\xc3_b\x1b[2J\x7f", true) == "a??_b?[2J?");
   CHECK(printable("\xed\xa0\x80", true) == "???");
   CHECK(printable("\xf4\x90\x80\x80", true) == "????");
@@ -111,7 +111,7 @@ TEST_CASE("json: numbers of 64 bits are numbers, bytes are text, all plain field
   CHECK(json.if_contains("actors") == nullptr);
 }
 
-TEST_CASE("json: maps are objects, and what is no finite number is null") {
+TEST_CASE("json: maps are objects, and what is not a finite number is null") {
   v1::MetricSample sample;
   (*sample.mutable_labels())["log"] = "default";
   sample.set_value(std::numeric_limits<double>::infinity());

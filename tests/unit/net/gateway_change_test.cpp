@@ -15,7 +15,7 @@ raw_response remove(const gateway_fixture& f, std::string_view target) {
   return f.ask(fmt::format("DELETE {} HTTP/1.1\r\nHost: t\r\n\r\n", target));
 }
 
-TEST_CASE("gateway: a member is added, removed, and the lead is moved") {
+TEST_CASE("gateway: a member is added, removed, and leadership is moved") {
   gateway_fixture f;
   const auto added = f.post(k_members, k_json, R"({"id":"n4","peer":"10.0.0.4:7080"})");
   CHECK(added.status == 201);
@@ -84,7 +84,7 @@ TEST_CASE("gateway: a change that the node refuses says why, and whether it may 
   CHECK(busy.header("retry-after") == "1");
   CHECK(says(busy, "\"leader\":\"n3\""));
   CHECK(says(busy, "\"outcome\":\"rejected\""));
-  f.node.fail_changes(net::failure{.code = errc::outcome_unknown, .detail = "the lead was lost"});
+  f.node.fail_changes(net::failure{.code = errc::outcome_unknown, .detail = "leadership was lost"});
   const auto unknown = remove(f, "/v1/cluster/members/n2");
   CHECK(unknown.status == 504);
   CHECK(says(unknown, "\"outcome\":\"unknown\""));

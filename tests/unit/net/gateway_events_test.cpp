@@ -177,7 +177,7 @@ TEST_CASE("events: Last-Event-ID resumes behind it, and a slow reader is told of
           std::string::npos);
     CHECK(text.find("event 6") != std::string::npos);
   }
-  SUBCASE("what is no id is refused") {
+  SUBCASE("what is not an id is refused") {
     const auto wrong = f.get("/v1/events", std::string(k_events) + "Last-Event-ID: 17\r\n");
     CHECK(wrong.status == 400);
     CHECK(wrong.body.find("Last-Event-ID") != std::string::npos);
@@ -195,7 +195,7 @@ TEST_CASE("events: ?node= asks another node, and one that is not there is a prob
   CHECK(f.get("/v1/events?node=n9", k_events).status == 404);
 }
 
-TEST_CASE("events: ?cluster=true merges all members, and goes on without one that is away") {
+TEST_CASE("events: ?cluster=true merges all members, and continues without one that is away") {
   gateway_fixture f;
   event_nodes nodes(f);
   nodes["n1"]->events = {event(1, "leader", "as n1 saw it")};
@@ -298,7 +298,7 @@ TEST_CASE("events: follow=false is one JSON document") {
   CHECK(cluster.body.find("{\"nodes\":[{\"node\":\"n1\"") == 0);
 }
 
-TEST_CASE("events: there are only so many streams") {
+TEST_CASE("events: the number of streams is limited") {
   net::gateway_limits limits;
   limits.node_event_streams = 2;
   gateway_fixture f(limits);

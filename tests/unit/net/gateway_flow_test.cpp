@@ -53,7 +53,7 @@ TEST_CASE("gateway: answers keep the order of the requests when the node answers
   CHECK(client.receive().body == "{\"status\":\"ok\"}\n");
 }
 
-TEST_CASE("gateway: reading pauses at max_pipelined and goes on") {
+TEST_CASE("gateway: reading pauses at max_pipelined and continues") {
   net::gateway_limits limits;
   limits.max_pipelined = 4;
   gateway_fixture f(limits);
@@ -231,7 +231,7 @@ TEST_CASE("gateway: an append that is not confirmed in time has an unknown outco
   CHECK(late.body.find("\"code\":\"outcome-unknown\"") != std::string::npos);
   CHECK(late.body.find("\"outcome\":\"unknown\"") != std::string::npos);
   CHECK(f.node.wait_for_cancelled(1));
-  f.node.release_all();  // nobody waits for it any more
+  f.node.release_all();  // nobody is waiting for it now
   CHECK(f.is_alive());
 }
 

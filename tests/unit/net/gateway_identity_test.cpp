@@ -79,7 +79,7 @@ TEST_CASE("gateway: a malformed key is refused with a word on what is wrong") {
       {key_line(std::string(256, 'k')), "256 characters, at most 255"},
       {key_line("a b"), "character 2 of the header Idempotency-Key"},
       {key_line("\"a b\""), "character 2 of the header Idempotency-Key"},
-      {key_line("k\xc3\xa9"), "no visible ASCII"},
+      {key_line("k\xc3\xa9"), "not a visible ASCII"},
       {key_line("\"a"), "is not one quoted string"},
       {key_line("\""), "is not one quoted string"},
       {key_line("\"a\"b"), "is not one quoted string"},

@@ -93,17 +93,17 @@ TEST_CASE(
 TEST_CASE("gateway log: an unknown outcome is told as one") {
   gateway_fixture f;
   const log_capture capture;
-  f.node.fail_appends(net::failure{.code = errc::outcome_unknown, .detail = "the lead was lost"});
+  f.node.fail_appends(net::failure{.code = errc::outcome_unknown, .detail = "leadership was lost"});
   CHECK(f.post(k_records, "text/plain", "x").status == 504);
   CHECK(line_with(capture, "504").message.find("may or may not be stored") != std::string::npos);
 }
 
-TEST_CASE("gateway log: what is no HTTP is told without what it was, and few times") {
+TEST_CASE("gateway log: what is not HTTP is told without what it was, and few times") {
   gateway_fixture f;
   const log_capture capture;
   for (int i = 0; i < 20; ++i)
     CHECK(f.ask("GET / HTTP/1.1\r\nHost: a\r\nX-Secret: s3cr3t\x01\r\n\r\n").status == 400);
-  CHECK(capture.count(k_gateway, log_level::info, "no HTTP was refused") == 5);
+  CHECK(capture.count(k_gateway, log_level::info, "invalid HTTP request was refused") == 5);
 }
 
 TEST_CASE("gateway log: nothing that a client put into its request is ever in a line") {

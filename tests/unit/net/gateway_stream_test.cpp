@@ -52,7 +52,7 @@ TEST_CASE("gateway: who leaves a long poll or a stream is forgotten by the node"
   CHECK(f.is_alive());
 }
 
-TEST_CASE("gateway: events begin at once, go on as records come and carry their offsets") {
+TEST_CASE("gateway: events begin at once, continue as records come and carry their offsets") {
   gateway_fixture f;
   f.node.append_json({"0"});
   raw_client client = f.connect();

@@ -115,7 +115,7 @@ TEST_CASE("node log: a line as text and as JSON, with fields") {
         R"("message":"no \"answer\" of\u000an2","term":3,"peer":"n2","why":"it is = slow"})");
 }
 
-TEST_CASE("node log: what goes through the queue comes out as it was, whoever chose the words") {
+TEST_CASE("node log: what goes through the queue comes out as it was, from any source") {
   log_record line;
   line.message =
       "evil \x1e"
@@ -179,7 +179,7 @@ TEST_CASE("node log: lines come out in order, each as one line of its component"
 }
 
 // The pipe is full and nobody reads it: this test would never end if a caller waited.
-TEST_CASE("node log: whoever logs never waits, and what was lost is told") {
+TEST_CASE("node log: a caller that logs never waits, and what was lost is told") {
   small_pipe pipe;
   constexpr int k_lines = 20'000;
   node_log log(settings_for(pipe, log_format::text));
@@ -287,7 +287,7 @@ TEST_CASE("node log: a crash gives the queue a moment, and stays that crash") {
   });
   REQUIRE(WIFSIGNALED(how));
   CHECK(WTERMSIG(how) == SIGSEGV);
-  // Nothing more: whoever sent the signal knows.
+  // Nothing more: the sender of the signal knows why.
   const auto lines = split(pipe.read_all());
   REQUIRE(lines.size() == 1);
   CHECK(has(lines[0], "the last words"));

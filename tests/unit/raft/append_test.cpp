@@ -75,7 +75,7 @@ TEST_CASE("append: a late request does not shorten a log that agrees (paper 5.3;
   CHECK(node.core.log().last_index() == log_index(4));
 }
 
-TEST_CASE("append: entries before the start of the log are no conflict (bug 3)") {
+TEST_CASE("append: entries before the start of the log do not conflict (bug 3)") {
   raft_node node(config_of(1), booted(three(), {2, 2}, 2, 10, 2));
   node.instant_disk = true;
   node.receive(2, 2, append(7, 1, {2, 2, 2, 2, 2, 2}, 9));

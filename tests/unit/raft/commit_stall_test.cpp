@@ -61,7 +61,8 @@ TEST_CASE("commit stall: without entries that wait nobody gives way") {
   CHECK(leader.core.as() == role::leader);
 }
 
-TEST_CASE("commit stall: a follower whose disk does not finish is no reason for another leader") {
+TEST_CASE(
+    "commit stall: a follower whose disk does not finish is not a reason for another leader") {
   raft_group group(3);
   raft_node& leader = group.elect(1);
   group.tick(3);
@@ -75,7 +76,7 @@ TEST_CASE("commit stall: a follower whose disk does not finish is no reason for 
   CHECK(leader.answers.size() == 1);
 }
 
-TEST_CASE("commit stall: a slow link that still moves bytes is no reason for another leader") {
+TEST_CASE("commit stall: a slow link that still moves bytes is not a reason for another leader") {
   raft_group group(3);
   raft_node& leader = group.elect(1);
   leader.propose(1, 1000);

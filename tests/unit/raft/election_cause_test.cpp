@@ -79,7 +79,7 @@ TEST_CASE("election cause: the connection to the leader closed") {
   CHECK(stood->previous == node_id(1));
 }
 
-TEST_CASE("election cause: the lead was handed over") {
+TEST_CASE("election cause: leadership was transferred") {
   raft_group group(3);
   raft_node& leader = group.elect(1);
   group.tick(3);
@@ -122,7 +122,7 @@ TEST_CASE("election cause: a leader meets a later term") {
   CHECK(leader.elections[0].previous == node_id(1));
 }
 
-TEST_CASE("election cause: the leader is no voter any more") {
+TEST_CASE("election cause: the leader is no longer a voter") {
   raft_group group(3);
   raft_node& leader = group.elect(1);
   group.tick(3);

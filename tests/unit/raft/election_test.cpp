@@ -144,7 +144,7 @@ TEST_CASE("election: a pre-vote changes nothing (dissertation 9.6; bug 16)") {
   CHECK(node.sent_one<vote_response>().granted);
 }
 
-TEST_CASE("election: a pre-vote's answer is no vote (bug 16)") {
+TEST_CASE("election: a pre-vote's answer is not a vote (bug 16)") {
   raft_node node(config_of(1), booted(three(), {}, 1));
   node.time_out();
   node.receive(2, 2, vote_response{true, true});

@@ -76,7 +76,7 @@ public:
   void receive(std::uint64_t from, std::uint64_t term, raft::message_body body) {
     step(raft::message{raft::node_id(from), config_.self, term_id(term), std::move(body)});
   }
-  /// Finishes the write under way. @returns what it was.
+  /// Finishes the write in flight. @returns what it was.
   raft::persist_batch write_done() {
     REQUIRE(writing.has_value());
     raft::persist_batch batch = std::move(*writing);
@@ -190,14 +190,14 @@ public:
   /// Messages for which `lost` holds vanish.
   void deliver(const filter& lost = {}) {
     for (int round = 0; round < 1000; ++round) {
-      std::vector<raft::message> under_way;
+      std::vector<raft::message> in_flight;
       for (auto& [number, node] : nodes_) {
         for (raft::message& m : node->outbox)
-          under_way.push_back(std::move(m));
+          in_flight.push_back(std::move(m));
         node->outbox.clear();
       }
-      if (under_way.empty()) return;
-      for (raft::message& m : under_way) {
+      if (in_flight.empty()) return;
+      for (raft::message& m : in_flight) {
         const auto to = nodes_.find(m.to.value());
         if (to == nodes_.end() || (lost && lost(m))) continue;
         to->second->step(std::move(m));

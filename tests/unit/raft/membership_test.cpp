@@ -1,4 +1,4 @@
-// Membership changes (paper section 6; dissertation chapter 4) and handing over the lead
+// Membership changes (paper section 6; dissertation chapter 4) and leadership transfer
 // (dissertation 3.10).
 
 #include "tests/unit/raft/group.hpp"
@@ -173,7 +173,7 @@ TEST_CASE("transfer: the target leads within a few messages (dissertation 3.10)"
   CHECK(group[2].core.log().last_index() == log_index(3));
 }
 
-TEST_CASE("transfer: to a dead node is given up, and writes go on (bug 56)") {
+TEST_CASE("transfer: to a dead node is given up, and writes continue (bug 56)") {
   raft_group group(3);
   raft_node& leader = group.elect(1);
   group.deliver();

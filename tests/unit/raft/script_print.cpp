@@ -216,7 +216,7 @@ std::string print(const core_status& s) {
       print(s.start), print(s.last), s.commit.value(), s.visible.value(), s.durable.value(),
       print(s.config), s.quiesced ? ", asleep" : "", s.fenced ? ", fenced" : "");
   for (const auto& [node, peer] : s.peers) {
-    text += fmt::format("  peer {}: {}, match {}, next {}, {} bytes under way{}\n", node.value(),
+    text += fmt::format("  peer {}: {}, match {}, next {}, {} bytes in flight{}\n", node.value(),
                         name_in(k_send_states, peer.state), peer.match.value(), peer.next.value(),
                         peer.window_bytes, peer.active ? "" : ", silent");
   }

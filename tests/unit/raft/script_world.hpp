@@ -48,7 +48,7 @@ struct script_node {
   std::vector<raft::snapshot_needed> snapshots;
 };
 
-/// Which messages under way are meant.
+/// Which messages in flight are meant.
 struct script_filter {
   std::uint64_t from = 0;  // 0: any
   std::uint64_t to = 0;
@@ -73,7 +73,7 @@ public:
   void tick(std::uint64_t number, std::uint64_t count);
   /// Ticks until it wants to be elected. @returns false if it does not, within two timeouts.
   bool campaign(std::uint64_t number);
-  /// Finishes the write under way, if there is one. @returns true if there was.
+  /// Finishes the write in flight, if there is one. @returns true if there was.
   bool persist(std::uint64_t number);
   /// Answers the reads of old entries that it has asked for; with none if `fail`.
   bool load(std::uint64_t number, bool fail);
@@ -85,7 +85,7 @@ public:
   void crash(std::uint64_t number, bool written);
   void restart(std::uint64_t number);
 
-  /// These work on the messages that are under way when they begin. @returns how many they meant.
+  /// These work on the messages that are in flight when they begin. @returns how many they meant.
   std::size_t deliver(const script_filter& which);
   std::size_t drop(const script_filter& which);
   std::size_t duplicate(const script_filter& which);

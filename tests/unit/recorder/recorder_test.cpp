@@ -78,7 +78,7 @@ TEST_CASE("recorder: inputs that do not fit are missed up to the next image, and
   recorded_trio trio(16 * 1024);
   const std::uint64_t leader = trio.elect();
   trio.tick_all(5);
-  // One chunk is 4 KiB: so many inputs without a take_ready() go beyond it.
+  // One chunk is 4 KiB: this many inputs without a take_ready() go beyond it.
   for (std::uint64_t i = 0; i < 400; ++i) {
     raft::propose in;
     in.id = raft::proposal_id(1'000 + i);

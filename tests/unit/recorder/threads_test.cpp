@@ -6,7 +6,7 @@
 namespace cairn::testing {
 
 // ThreadSanitizer sees this one.
-TEST_CASE("recorder: any thread may take a dump while the core goes on") {
+TEST_CASE("recorder: any thread may take a dump while the core continues") {
   recorded_trio trio(16 * 1024);
   const std::uint64_t leader = trio.elect();
   std::atomic<bool> done{false};

@@ -302,7 +302,7 @@ TEST_CASE(
   CHECK_FALSE(follower.disk_full);
 }
 
-TEST_CASE("replica: a leader whose disk is full hands the lead over to a node that has room") {
+TEST_CASE("replica: a leader whose disk is full transfers leadership to a node that has room") {
   replica_group group(3);
   replica_host& full = group.elect();
   full.room_bytes = 0;
@@ -322,7 +322,7 @@ TEST_CASE("replica: a leader whose disk is full hands the lead over to a node th
   CHECK(full.code(id) == errc::none);
 }
 
-TEST_CASE("replica: a leader whose disk is full hands over to a node that answers") {
+TEST_CASE("replica: a leader whose disk is full transfers leadership to a node that answers") {
   replica_group group(5);
   replica_host& full = group.elect();
   full.room_bytes = 0;

@@ -38,8 +38,8 @@ struct world {
   [[nodiscard]] time_totals stage(append_stage which) const {
     return counted->stages()[static_cast<std::size_t>(which)];
   }
-  [[nodiscard]] std::optional<entry_way> way(std::uint64_t index) const {
-    return times.way_of(log_index(index), term_id(term));
+  [[nodiscard]] std::optional<entry_trace> way(std::uint64_t index) const {
+    return times.trace_of(log_index(index), term_id(term));
   }
 };
 
@@ -145,8 +145,8 @@ TEST_CASE("entry times: the ring forgets the oldest and never speaks of one entr
   CHECK(w.way(last)->proposed_ns == 1'000 + last);
   w.times.committed(log_index(last), 90'000);
   CHECK(w.stage(append_stage::commit).count() == entry_times::k_entries_max);
-  CHECK_FALSE(w.times.way_of(log_index(last), term_id(2)));
-  CHECK_FALSE(w.times.way_of(log_index(0), term_id(1)));
+  CHECK_FALSE(w.times.trace_of(log_index(last), term_id(2)));
+  CHECK_FALSE(w.times.trace_of(log_index(0), term_id(1)));
   CHECK_FALSE(w.way(last + 1));
 }
 
@@ -163,7 +163,7 @@ TEST_CASE(
   CHECK(w.way(4)->committed_ns == 0);  // a trace may still ask for it
   w.term = 3;
   w.lead(group_of(3));
-  CHECK_FALSE(w.times.way_of(log_index(4), term_id(1)));
+  CHECK_FALSE(w.times.trace_of(log_index(4), term_id(1)));
   w.propose(9, 5'000);
   w.ack(2, 9, 6'000);
   w.times.committed(log_index(9), 6'000);
@@ -171,7 +171,7 @@ TEST_CASE(
   CHECK(w.way(9)->committed_ns == 6'000);
 }
 
-TEST_CASE("entry times: members come and go while entries are under way") {
+TEST_CASE("entry times: members come and go while entries are in flight") {
   world w;
   w.lead(group_of(3));
   w.propose(1, 1'000);

@@ -92,7 +92,7 @@ TEST_CASE("forward: an append without an answer wakes a sleeping group, which el
   CHECK(now_leads != raft::node_id(group.number_of(leader)));
 }
 
-TEST_CASE("forward: a node that does not lead refuses, and the sender goes on to who does") {
+TEST_CASE("forward: a node that does not lead refuses, and the sender tries the leader") {
   replica_group group(3);
   replica_host& old = group.elect();
   const std::uint64_t old_number = group.number_of(old);

@@ -1,4 +1,4 @@
-// Linearizable reads, waiting readers, membership and the lead.
+// Linearizable reads, waiting readers, membership and leadership.
 
 #include "tests/unit/replica/trio.hpp"
 
@@ -73,7 +73,7 @@ TEST_CASE("await: told once the end is beyond, unless an answer said so") {
   CHECK(leader.advanced == std::set<actors::client_token>{2});
 }
 
-TEST_CASE("requests: a learner is added, and the lead is handed over") {
+TEST_CASE("requests: a learner is added, and leadership is transferred") {
   replica_group group(3);
   replica_host& leader = group.elect();
   leader.it.change_membership(1, {{raft::member_change::action::add_learner, raft::node_id(4)}},

@@ -135,7 +135,7 @@ struct trio {
 }  // namespace
 
 TEST_CASE(
-    "repair: one flipped bit on each member, each elsewhere, is mended once a reader meets it") {
+    "repair: one flipped bit on each member, each elsewhere, is repaired once a reader meets it") {
   trio group;
   for (std::size_t i = 0; i < 3; ++i) {
     member& m = group[i];
@@ -177,7 +177,7 @@ TEST_CASE("repair: scrubbing takes the time that it is given") {
   CHECK(group[0].repair->due_ns() > group.now_ns);
 }
 
-TEST_CASE("repair: neighbours that are damaged on different members are mended one by one") {
+TEST_CASE("repair: neighbours that are damaged on different members are repaired one by one") {
   trio group;
   const std::vector<std::byte> junk(800, std::byte{0x77});
   group[0].env.overwrite(group[0].stores[1], 500, junk);  // several frames

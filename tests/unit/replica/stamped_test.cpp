@@ -1,4 +1,4 @@
-// Appends with an identity: exactly once, whoever leads.
+// Appends with an identity are stored exactly once, across leader changes.
 
 #include "proto/append_stamp.hpp"
 #include "tests/unit/replica/trio.hpp"

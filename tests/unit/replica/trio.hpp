@@ -162,7 +162,7 @@ public:
   }
   replica_host& operator[](std::uint64_t number) { return *hosts_.at(number); }
 
-  /// Carries everything until nothing is under way. Nodes in `cut` neither send nor receive.
+  /// Carries everything until nothing is in flight. Nodes in `cut` neither send nor receive.
   void deliver() {
     for (int round = 0; round < 1000; ++round) {
       bool moved = false;

@@ -65,7 +65,7 @@ struct naive_sessions {
     if (s.producers.size() > limits.producers_max) s.producers.erase(s.producers.begin());
   }
 
-  [[nodiscard]] std::vector<actors::stamped_append> under_way() const {
+  [[nodiscard]] std::vector<actors::stamped_append> in_flight() const {
     std::vector<actors::stamped_append> all;
     for (const auto& entry : pending)
       all.insert(all.end(), entry.begin(), entry.end());
@@ -93,7 +93,7 @@ struct naive_sessions {
       if (receipt.body_hash != stamp.body_hash) return {key_reused, {}, 0};
       return {replay, receipt, 0};
     }
-    for (const auto& other : under_way()) {
+    for (const auto& other : in_flight()) {
       if (!other.identity.producer && other.identity.hash == stamp.identity.hash) {
         return {wait, {}, 0};
       }
@@ -119,13 +119,13 @@ struct naive_sessions {
       }
       return {sequence_too_old, {}, p.all.back().first + 1};
     }
-    bool any_under_way = false;
-    for (const auto& other : under_way()) {
+    bool any_in_flight = false;
+    for (const auto& other : in_flight()) {
       if (!other.identity.producer || other.identity.hash != who.hash) continue;
       last = {other.identity.epoch, other.identity.seq};
-      any_under_way = true;
+      any_in_flight = true;
     }
-    if (any_under_way && at <= *last) return {wait, {}, 0};
+    if (any_in_flight && at <= *last) return {wait, {}, 0};
     if (!last || who.epoch > last->first) {
       return {who.seq <= 1 ? append : sequence_gap, {}, 0};
     }

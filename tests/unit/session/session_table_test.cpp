@@ -126,22 +126,22 @@ TEST_CASE("sessions: the producer that was not used for longest makes room for a
   CHECK(table.find_producer(producer(2, 0, 0).hash) == nullptr);
 }
 
-TEST_CASE("sessions: what is under way is waited for, and pipelined numbers follow it") {
+TEST_CASE("sessions: what is in flight is waited for, and pipelined numbers follow it") {
   session_table table;
   session_overlay pending;
   pending.append(log_index(7),
                  {append_at(key(1), 77, 7, 1000), append_at(producer(1, 0, 1), 5, 7, 1000)});
   const auto same = judge(table, pending, stamp_of(key(1), 77), 1000);
   CHECK(same.verdict == session_verdict::wait);
-  CHECK(same.same_under_way);
-  CHECK(judge(table, pending, stamp_of(producer(1, 0, 1), 5), 1000).same_under_way);
+  CHECK(same.same_in_flight);
+  CHECK(judge(table, pending, stamp_of(producer(1, 0, 1), 5), 1000).same_in_flight);
   CHECK(judge(table, pending, stamp_of(producer(1, 0, 2), 6), 1000).verdict ==
         session_verdict::append);
   CHECK(judge(table, pending, stamp_of(producer(1, 0, 3), 6), 1000).expected_seq == 2);
   // Number 0 never came: that is for the table to say once 1 is committed.
   const auto before = judge(table, pending, stamp_of(producer(1, 0, 0), 4), 1000);
   CHECK(before.verdict == session_verdict::wait);
-  CHECK_FALSE(before.same_under_way);
+  CHECK_FALSE(before.same_in_flight);
   SUBCASE("committed: the first receipt") {
     CHECK(pending.settle(log_index(7), table));
     CHECK(pending.empty());

@@ -61,7 +61,7 @@ TEST_CASE("frame: any flipped bit of a header is noticed") {
   }
 }
 
-TEST_CASE("frame: a header of another segment is no header, nor is a part of one") {
+TEST_CASE("frame: a header of another segment is not a header, nor is a part of one") {
   const auto bytes = encoded(some_header("payload"));
   CHECK_FALSE(decode_frame_header(bytes, k_identity + 1).has_value());
   for (std::size_t size = 0; size < bytes.size(); ++size)
@@ -71,7 +71,7 @@ TEST_CASE("frame: a header of another segment is no header, nor is a part of one
   CHECK_FALSE(decode_frame_header(zeros, 0).has_value());
 }
 
-TEST_CASE("frame: a right checksum over impossible values is no header") {
+TEST_CASE("frame: a right checksum over impossible values is not a header") {
   auto header = some_header("payload");
   header.payload_bytes = static_cast<std::uint32_t>(k_frame_payload_bytes_max + 1);
   CHECK_FALSE(decode_frame_header(encoded(header), k_identity).has_value());

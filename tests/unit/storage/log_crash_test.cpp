@@ -140,7 +140,7 @@ TEST_CASE("log: a second power cut at any change of the recovery loses nothing e
 }
 
 TEST_CASE("log: any one failed change of the disk loses nothing acknowledged") {
-  // EIO at every site: the log either fences itself or goes on as if nothing had happened.
+  // EIO at every site: the log either fences itself or continues as if nothing had happened.
   const auto total = changes_of_play();
   int fenced = 0;
   for (const auto kind :

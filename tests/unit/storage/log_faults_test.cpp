@@ -31,7 +31,7 @@ void fill(log_harness& h) {
 
 }  // namespace
 
-TEST_CASE("log: a refused allocation refuses the append, and the log goes on") {
+TEST_CASE("log: a refused allocation refuses the append, and the log continues") {
   int refused = 0;
   for (const auto kind : {sim_op::allocate, sim_op::create}) {
     for (std::uint64_t nth = 1; nth < 60; ++nth) {
@@ -64,7 +64,7 @@ TEST_CASE("log: a refused allocation refuses the append, and the log goes on") {
   CHECK(refused > 10);
 }
 
-TEST_CASE("log: on a full disk reads and trims go on, and appends come back with the space") {
+TEST_CASE("log: on a full disk reads and trims continue, and appends come back with the space") {
   for (std::uint64_t pages = 6; pages < 40; ++pages) {
     CAPTURE(pages);
     sim_env env(pages);
@@ -170,7 +170,7 @@ TEST_CASE("log: trimming a full disk makes room for appends") {
   }
 }
 
-TEST_CASE("log: readers go on while a sync hangs") {
+TEST_CASE("log: readers continue while a sync hangs") {
   sim_env env(1);
   log_harness h(env, small_config(), 1);
   REQUIRE(h.open());

@@ -64,7 +64,7 @@ public:
   bool close();
 
   // Each returns false when the log answered with an error that the env caused; then the log is to
-  // be abandoned (io_error) or goes on (disk_full).
+  // be abandoned (io_error) or continues (disk_full).
   bool append(std::size_t frames, std::size_t payload_bytes_max);
   bool append_one(std::string payload, std::uint32_t record_count = 1,
                   storage::frame_kind kind = storage::frame_kind::data);
@@ -130,7 +130,7 @@ private:
   error last_error_;
   // The model: entries_[i] has index i + 1. Those below the log's first index stay, for comparison.
   std::vector<model_entry> entries_;
-  std::size_t acknowledged_ = 0;  // the first so many survive everything
+  std::size_t acknowledged_ = 0;  // this many from the start survive every fault
   record_offset lowest_;
   record_offset published_;
   /// A trim that failed half-way: `lowest_` or this.

@@ -119,7 +119,7 @@ TEST_CASE("index: that of a sealed segment is never mapped") {
   CHECK(log.env.faults_left() == 1);
 }
 
-TEST_CASE("index: whatever happens to it under an open log, reads go on and it is built again") {
+TEST_CASE("index: whatever happens to it under an open log, reads continue and it is built again") {
   const std::vector<std::function<void(sim_env&, const std::string&)>> damages{
       [](sim_env& env, const std::string& path) { env.resize_file(path, 0); },
       [](sim_env& env, const std::string& path) { env.resize_file(path, 17); },

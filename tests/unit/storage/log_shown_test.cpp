@@ -125,7 +125,7 @@ TEST_CASE(
   check_shown(*open_shown_log(env), 5);
 }
 
-TEST_CASE("shown: of a log that began anew, nothing of the old one") {
+TEST_CASE("shown: of a log that began again, nothing of the old one") {
   sim_env env(1);
   auto log = open_shown_log(env);
   append_entries(*log, 5);

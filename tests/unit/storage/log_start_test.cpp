@@ -1,4 +1,4 @@
-// Where a log begins: beginning anew behind a snapshot, what is kept with the start.
+// The start of a log: resetting it after a snapshot, and the data stored with the start.
 #include "storage/log/log_start.hpp"
 
 #include "storage/files/paths.hpp"
@@ -67,7 +67,7 @@ void check_new(const segmented_log& log) {
 
 }  // namespace
 
-TEST_CASE("install: the log begins anew behind the snapshot and takes entries") {
+TEST_CASE("install: the log restarts after the snapshot and takes entries") {
   sim_env env(1);
   auto log = open_log(env);
   fill_old(*log);

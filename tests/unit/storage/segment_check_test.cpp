@@ -82,7 +82,7 @@ TEST_CASE("segment check: a sound log has no damage, in no segment") {
   CHECK(*log.h.log().scrubber().check(log.h.log().next_index()) == nullptr);
 }
 
-TEST_CASE("segment check: each flipped byte is found and mended, and the log reads as before") {
+TEST_CASE("segment check: each flipped byte is found and repaired, and the log reads as before") {
   sound_log log;
   const auto first = log.h.log().segments().front();
   // Padding between frames means nothing, so its damage is none.

@@ -243,7 +243,7 @@ TEST_CASE("swim core: an accused member objects with a higher incarnation") {
   }
 }
 
-TEST_CASE("swim core: whoever is not taken for alive is told so with every message") {
+TEST_CASE("swim core: a member that is not taken for alive is told so with every message") {
   bench b({"b", "c"});
   (void)b.hear("c", gossip{}, {says("b", member_state::suspect, 1, "c")});
   for (int i = 0; i < 20; ++i) {
@@ -288,7 +288,7 @@ TEST_CASE("swim core: a failure that a sync tells of only makes a suspect of a l
   CHECK(b.state("old") == member_state::failed);
 }
 
-TEST_CASE("swim core: a sync is answered with all that is known, and is no news about others") {
+TEST_CASE("swim core: a sync is answered with all that is known, and is not news about others") {
   bench b({"b"});
   const auto out = b.hear("b", sync{true},
                           {says("b", member_state::alive, 1), says("c", member_state::alive, 5)});
@@ -392,7 +392,7 @@ TEST_CASE(
   CHECK(b.state("b") == member_state::alive);
 }
 
-TEST_CASE("swim core: whoever leaves says so and falls silent") {
+TEST_CASE("swim core: a member that leaves says so and falls silent") {
   bench b({"b", "c"});
   b.core_.leave(b.now_);
   const auto out = b.core_.take();

@@ -67,7 +67,7 @@ TEST_CASE("probe schedule: a newcomer comes anywhere, and takes nobody's turn aw
     CHECK(turns[turn] > 20);
 }
 
-TEST_CASE("probe schedule: whoever is removed has no turn, the others keep theirs") {
+TEST_CASE("probe schedule: a member that is removed has no turn, the others keep theirs") {
   testing::seeded random(4);
   probe_schedule schedule;
   for (const auto* node : {"a", "b", "c"})

@@ -93,7 +93,7 @@ TEST_CASE("raft codec: a single payload is not copied at all") {
   CHECK(entries[0].payload.data() == parts[0].body.data());
 }
 
-TEST_CASE("raft codec: whoever keeps an entry keeps nothing else of the body with it") {
+TEST_CASE("raft codec: a caller that keeps an entry keeps nothing else of the body with it") {
   const std::vector cases{std::vector{with_entries(2, 100)}, std::vector{with_entries(3, 0)},
                           std::vector{with_entries(1, 100), with_entries(1, 100)}};
   for (const auto& messages : cases) {
@@ -128,7 +128,7 @@ TEST_CASE("raft codec: much is spread over several envelopes, none beyond the li
   CHECK(encode_raft({}).empty());
 }
 
-TEST_CASE("raft codec: a head that is no batch, or too large, is refused") {
+TEST_CASE("raft codec: a head that is not a batch, or too large, is refused") {
   google::protobuf::SetLogHandler(nullptr);
   CHECK_FALSE(decode_raft(bytes("\xff\xff"), {}).ok());
   CHECK(says(decode_raft(bytes(std::string(k_head_bytes_max + 1, '\0')), {}).error().detail,

@@ -201,7 +201,7 @@ TEST_CASE(
   CHECK(drip.closed_within(20s));
   CHECK(half.closed_within(20s));
   CHECK(world.wait_refused(peer_refusal::too_slow, 2));
-  // That session is forgotten: the node may begin anew.
+  // That session is forgotten: the node may begin again.
   auto hello = right_hello("n3", "c1");
   raw_peer control(world.endpoint->port());
   CHECK(control.greet(hello).welcome.has_value());
