@@ -90,7 +90,6 @@ node_actors_config actors_config(const node_config& config, const data_directory
   out.retention_interval = milliseconds(config.retention_check_ms);
   out.scrub_interval = milliseconds(config.scrub_interval_ms);
   out.on_fatal = [&end](const std::string& reason) { end.fail(reason); };
-  out.on_member = [&end] { end.wake(); };
   out.recorder = {config.recorder_bytes, config.data_dir};
   return out;
 }
@@ -183,6 +182,7 @@ struct running_node {
   node_log& log;
   clock::time_point begun = clock::now();
   end_signal end;
+  std::atomic<bool> has_entries = false;  ///< from now on, an empty log means lost data
   std::unique_ptr<storage::env> env = storage::make_posix_env();
   unix_ms started_ms = env->now_ms();
   std::shared_ptr<latest<std::string>> cluster_id = std::make_shared<latest<std::string>>();
@@ -264,6 +264,10 @@ void start_actors(running_node& node, const data_directory& data) {
   parts.observer = make_log_metrics(*node.registry, k_log_name);
   parts.inspect = inspect_of(node, member_of(node.config, data, *node.hub, http_address(node)));
   parts.events = node.events;
+  parts.on_member = [&node] {
+    node.has_entries = true;
+    node.end.wake();
+  };
   parts.pause = [&node, &data](milliseconds time) {
     return start_gateway(node, data).ok() && node.end.wait_for_wake(static_cast<int>(time.count()));
   };
@@ -375,7 +379,7 @@ int serve(running_node& node, data_directory& data) {
     if (!node.ports_written) {
       node.ports_written = write_ports(data, config, node.gateway->port(), *node.hub).ok();
     }
-    remember_log_begun(data);
+    if (node.has_entries) remember_log_begun(data);
   }
   return end_node(node, data);
 }

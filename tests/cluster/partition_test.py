@@ -185,6 +185,26 @@ class BadLinks(PartitionCase):
 class LargePackets(PartitionCase):
     least_terms = 2
 
+    def test_a_node_that_has_joined_but_has_no_entries_starts_again(self):
+        with Network(2) as network, Cluster(self.dir, 1, self.args, network).start() as cluster:
+            with cluster.wait_leader().client() as client:
+                self.assertEqual(append(client, self.history, ["x" * 5000])[0].outcome, OK)
+            leader = cluster.wait_leader()
+            self.assertEqual(leader.stop(), 0)
+            cluster.restart(leader)  # now it sends all its entries in one large message
+            new = cluster.make()
+            with faulty(network):
+                network.lose_large(1, 1000)
+                new.spawn()
+                new.wait_listening()
+                # The node reports its readiness in the same periodic step that used to mark its log as begun.
+                wait_until(lambda: any(event["fields"].get("state") in ("ready", "not ready") for event in
+                                       new.ask("/v1/events?follow=false&kind=node")["events"]), 30, new.output)
+                self.assertEqual(new.ask(f"{LOG}/raft")["last_index"], 0)
+                self.assertEqual(new.stop(), 0)
+            new.start()
+            cluster.wait_voters([node.node_id for node in cluster])
+
     def test_a_leader_whose_large_packets_are_lost_is_replaced(self):
         """Its heartbeats arrive, so nobody misses it, and its entries do not."""
         self.begin_on_network()
