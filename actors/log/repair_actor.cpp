@@ -20,6 +20,7 @@ caf::behavior repair_state::make_behavior() {
         }
         auto promise = self_->make_response_promise<repair_result>();
         waiting_.emplace_back(request, promise);
+        if (request.again) repair_.look(true);
         drive();
         return promise;
       },

@@ -35,7 +35,7 @@ repair_event event_of(repair_event::kind what, const storage::damaged_range& ran
 
 std::string affected(const repair_event& event) {
   const std::uint64_t first = event.first_offset.value();
-  if (event.entries == 0) return "a file header";
+  if (event.entries == 0) return "a segment file";
   if (event.records == 0) return fmt::format("entry {}", event.first_index.value());
   if (event.records == 1) return fmt::format("record {}", first);
   return fmt::format("records {} to {}", first, first + event.records - 1);
@@ -79,10 +79,14 @@ repair_counts log_repair::counts() const {
 }
 
 repair_result log_repair::verdict(std::optional<record_offset> from) const {
+  // For the log as a whole, damage that may still be repaired comes first.
+  const auto rank = [from](const damage& d) {
+    return std::pair(!from && d.verdict == errc::corruption, d.range.first_index());
+  };
   const damage* found = nullptr;
   for (const damage& d : damage_) {
     if (d.verdict == errc::none || (from && d.range.end_offset <= *from)) continue;
-    if (found == nullptr || d.range.first_index() < found->range.first_index()) found = &d;
+    if (found == nullptr || rank(d) < rank(*found)) found = &d;
   }
   if (found == nullptr) return {};
   const repair_event left = event_of(repair_event::kind::stuck, found->range);
@@ -94,7 +98,8 @@ repair_result log_repair::verdict(std::optional<record_offset> from) const {
 
 // --- checking ------------------------------------------------------------------------------------
 
-void log_repair::look() {
+void log_repair::look(bool thoroughly) {
+  if (thoroughly) checked_.clear();
   for (const log_index base : scrubber_.take_suspects()) {
     const auto last = checked_.find(base);
     if (last != checked_.end() && now_ns_ - last->second < k_checked_ns) continue;
@@ -102,17 +107,26 @@ void log_repair::look() {
   }
 }
 
+std::unique_ptr<storage::segment_check> log_repair::open_check(log_index from) {
+  return scrubber_.check(from, [this](const storage::segment& skipped, const error& why) {
+    repair_event& event = out_.events.emplace_back();
+    event.what = repair_event::kind::stuck;
+    event.file = skipped.store_path;
+    event.detail = why.detail;
+  });
+}
+
 bool log_repair::begin_urgent_check() {
-  if (check_) {
-    scrub_next_ = check_->where()->header.base_index;  // the pass begins with it again
-    check_.reset();
-  }
+  if (check_) paused_ = std::move(check_);
   while (!suspects_.empty()) {
     const log_index base = suspects_.front();
     suspects_.pop_front();
-    auto begun = scrubber_.check(base);
-    if (!begun || !*begun || (*begun)->where()->header.base_index != base) continue;  // trimmed
-    check_ = std::move(*begun);
+    if (paused_ && paused_->where()->header.base_index == base) {
+      scrub_next_ = std::exchange(paused_, nullptr)->end_index();  // this check does its work
+    }
+    auto begun = open_check(base);
+    if (!begun || begun->where()->header.base_index != base) continue;  // trimmed
+    check_ = std::move(begun);
     urgent_ = true;
     return true;
   }
@@ -123,13 +137,10 @@ void log_repair::begin_check() {
   if (check_ && urgent_) return;
   if (!suspects_.empty() && begin_urgent_check()) return;
   if (check_ || config_.scrub_interval_ns == 0 || now_ns_ < scrub_due_ns_) return;
-  auto begun = scrubber_.check(scrub_next_);
-  if (begun && *begun) {
-    check_ = std::move(*begun);
-    urgent_ = false;
-    return;
-  }
-  // The end of a pass, or a file that cannot be opened now.
+  check_ = paused_ ? std::move(paused_) : open_check(scrub_next_);
+  urgent_ = false;
+  if (check_) return;
+  // The end of a pass.
   scrub_next_ = {};
   scrub_due_ns_ = std::max(pass_begun_ns_ + std::min(config_.scrub_interval_ns, k_pass_ns_min),
                            now_ns_ + k_second_ns / 10);

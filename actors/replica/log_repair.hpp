@@ -82,7 +82,8 @@ public:
   /// The other members of the group.
   void set_peers(std::vector<raft::node_id> peers);
   /// A reader has met damage: its segment is checked now.
-  void look();
+  /// A segment with known damage is checked only every few seconds, unless `thoroughly`.
+  void look(bool thoroughly = false);
   void receive(raft::node_id from, const wire::repair_answer& answer);
   void request_dropped(std::uint64_t id);
 
@@ -118,6 +119,7 @@ private:
     std::uint64_t give_up_ns = 0;
   };
 
+  [[nodiscard]] std::unique_ptr<storage::segment_check> open_check(log_index from);
   void begin_check();
   [[nodiscard]] bool begin_urgent_check();
   void finish_check();
@@ -140,8 +142,9 @@ private:
   std::deque<log_index> suspects_;              // to be checked now
   std::map<log_index, std::uint64_t> checked_;  // time of the latest check that found damage
   std::unique_ptr<storage::segment_check> check_;
-  bool urgent_ = false;   // check_ is of a suspect
-  log_index scrub_next_;  // where the pass continues
+  std::unique_ptr<storage::segment_check> paused_;  // of the scrub, during urgent checks
+  bool urgent_ = false;                             // check_ is of a suspect
+  log_index scrub_next_;                            // where the pass continues
   std::uint64_t scrub_due_ns_ = 0;
   std::uint64_t pass_begun_ns_ = 0;
 
@@ -159,7 +162,7 @@ private:
 [[nodiscard]] wire::repair_answer answer_repair(const storage::log_reader& reader,
                                                 const wire::repair_request& request);
 
-/// "records 120 to 124", "entry 7" if it has no records, or "a file header".
+/// "records 120 to 124", "entry 7" if it has no records, or "a segment file".
 [[nodiscard]] std::string affected(const repair_event& event);
 
 }  // namespace cairn::actors

@@ -117,6 +117,7 @@ struct request_answer {
 /// A read has met damage. Answered with repair_result when everything is repaired that can be.
 struct await_repair {
   std::optional<record_offset> from;  ///< where the read starts; nullopt: anywhere
+  bool again = false;  ///< the read has failed again, so the known damage does not explain it
 };
 
 /// The first damage at or after `from` that remains. none: read again. corruption: no member has a

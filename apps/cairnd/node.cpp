@@ -269,7 +269,8 @@ void start_actors(running_node& node, const data_directory& data) {
     node.end.wake();
   };
   parts.pause = [&node, &data](milliseconds time) {
-    return start_gateway(node, data).ok() && node.end.wait_for_wake(static_cast<int>(time.count()));
+    (void)start_gateway(node, data);  // an error is reported when the log is open
+    return node.end.wait_for_wake(static_cast<int>(time.count()));
   };
   node.actors.emplace(node.system, *node.env, std::move(parts));
   node.backend.emplace(*node.actors, settings_of(node.config));

@@ -233,6 +233,7 @@ void actor_port::poll() {
     receive(*message);
   run_ready();
   run_reads();
+  run_cold_reads();
   polling_ = false;
   if (!ready_.empty() || !queued_reads_.empty()) inbox_->wake();
 }
@@ -243,6 +244,7 @@ void actor_port::cancel(request_id id) {
   if (reads_.contains(id)) {
     stop_waiting(id);
     reads_.erase(id);
+    cold_in_flight_.erase(id);
   }
   std::erase_if(questions_, [&](const auto& question) { return question.second.first == id; });
 }

@@ -84,6 +84,7 @@ private:
   void read_after_barrier(request_id id, bool from_end);
   void queue_read(request_id id);
   void run_reads();
+  void run_cold_reads();
   void read_cold(request_id id);
   void read_after_repair(request_id id, error cause);
   void take_outcome(request_id id, actors::read_outcome outcome);
@@ -118,6 +119,8 @@ private:
 
   std::unordered_map<request_id, open_read> reads_;
   std::deque<request_id> queued_reads_;  // may contain cancelled ones
+  std::deque<request_id> cold_queue_;    // likewise; these wait for the disk
+  std::set<request_id> cold_in_flight_;
   std::set<std::pair<time_point, request_id>> waiting_;
   std::optional<record_offset> awaiting_beyond_;  // what the writer was asked to tell us
   std::uint64_t alarm_generation_ = 0;

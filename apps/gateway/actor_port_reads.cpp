@@ -15,6 +15,7 @@ namespace {
 constexpr std::uint64_t k_barrier_ns = 10'000'000'000;
 /// A read that still fails after this many repairs gives up.
 constexpr std::uint32_t k_repairs_max = 8;
+constexpr std::size_t k_cold_in_flight_max = 8;
 /// One poll() reads no more than this, so that a crowd of readers does not delay appends.
 constexpr std::size_t k_poll_reads_max = 128;
 constexpr std::uint64_t k_poll_bytes_max = 2 * k_mib_bytes;
@@ -93,7 +94,7 @@ void actor_port::take_outcome(request_id id, actors::read_outcome outcome) {
   if (const auto& admission = *backend_.actors().admission(); admission.reads_fenced()) {
     return fail_read(id, errc::unavailable, admission.closed_reason());
   }
-  if (outcome.code == errc::would_block) return read_cold(id);
+  if (outcome.code == errc::would_block) return cold_queue_.push_back(id);
   if (outcome.code == errc::corruption || outcome.code == errc::io_error) {
     return read_after_repair(id, {outcome.code, std::move(outcome.detail)});
   }
@@ -116,13 +117,24 @@ void actor_port::finish_read(request_id id, net::outcome<read_reply> outcome) {
   reads_.extract(id).mapped().done(std::move(outcome));
 }
 
+// A crowd of readers waits here: a refusal would break off responses that have started.
+void actor_port::run_cold_reads() {
+  while (!cold_queue_.empty() && cold_in_flight_.size() < k_cold_in_flight_max) {
+    const auto id = cold_queue_.front();
+    cold_queue_.pop_front();
+    if (reads_.contains(id)) read_cold(id);
+  }
+}
+
 void actor_port::read_cold(request_id id) {
   const actors::segment_read& request = reads_.at(id).request;
   // The start of a search by time is not known yet, so it counts for the lowest segment.
   const auto segment =
       backend_.actors().directory()->find(request.by_time ? record_offset{} : request.from);
   if (!segment) return fail_read(id, errc::unavailable, "the log is closing");
+  cold_in_flight_.insert(id);
   ask(segment, caf::make_message(request), id, [this, id](caf::message& message) {
+    cold_in_flight_.erase(id);
     take_outcome(id, outcome_of<actors::read_outcome>(message));
   });
 }
@@ -130,11 +142,15 @@ void actor_port::read_cold(request_id id) {
 void actor_port::read_after_repair(request_id id, error cause) {
   open_read& read = reads_.at(id);
   if (++read.repairs > k_repairs_max) return fail_read(id, cause.code, std::move(cause.detail));
-  ask(backend_.actors().repair(), caf::make_message(actors::await_repair{read.request.from}), id,
-      [this, id](caf::message& message) {
+  ask(backend_.actors().repair(),
+      caf::make_message(
+          actors::await_repair{read.request.from, read.repairs > 1 && !read.request.by_time}),
+      id, [this, id](caf::message& message) {
         auto left = outcome_of<actors::repair_result>(message);
         if (left.code == errc::none) return queue_read(id);
         actors::segment_read& request = reads_.at(id).request;
+        // It is not known where a search by time has failed, so try it once more.
+        if (request.by_time && reads_.at(id).repairs == 1) return queue_read(id);
         if (request.by_time || left.first_damaged <= request.from) {
           return fail_read(id, left.code, std::move(left.detail));
         }

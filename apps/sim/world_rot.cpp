@@ -36,15 +36,15 @@ void world::rot() {
   const bool rotten = std::ranges::any_of(m.rot, [&](const auto& b) { return b.entry == wanted; });
   if (rotten || !has_good_copy(wanted, index)) return;
   auto check = scrubber.check(wanted);
-  if (!check || !*check) return;
-  while (!(*check)->step(k_mib_bytes)) {
+  if (!check) return;
+  while (!check->step(k_mib_bytes)) {
   }
   // With damage in the segment already, entries are not counted one by one.
-  if (!(*check)->damage().empty()) return;
-  const auto& part = *(*check)->where();
+  if (!check->damage().empty()) return;
+  const auto& part = *check->where();
   const std::uint64_t number = wanted.since(part.header.base_index);
-  if (number >= (*check)->entries().size()) return;
-  const auto entries = std::span((*check)->entries()).subspan(number);
+  if (number >= check->entries().size()) return;
+  const auto entries = std::span(check->entries()).subspan(number);
   const std::uint64_t begin = entries[0].position;
   // In the header or in the payload; never in the padding, which means nothing.
   const bool payload = entries.size() > 1 && entries[1].position > begin + 80;

@@ -27,7 +27,8 @@ check_limit published_part(const log_shared& shared, const segment& part, const 
 
 log_scrubber::log_scrubber(std::shared_ptr<log_shared> shared) : shared_(std::move(shared)) {}
 
-result<std::unique_ptr<segment_check>> log_scrubber::check(log_index from) const {
+std::unique_ptr<segment_check> log_scrubber::check(log_index from,
+                                                   const skip_handler& skipped) const {
   const auto list = shared_->segments();
   for (std::size_t i = 0; i < list->size(); ++i) {
     const auto& part = (*list)[i];
@@ -37,12 +38,14 @@ result<std::unique_ptr<segment_check>> log_scrubber::check(log_index from) const
     if (limit.extent.frames == 0) break;
     if (next == nullptr && limit.extent.next_index <= from) break;
     auto store = shared_->environment.open(part->store_path, open_mode::read);
-    if (store.code() == errc::not_found) continue;  // trimmed meanwhile
-    if (!store) return store.error();
+    if (!store) {
+      if (skipped && !removed(*part)) skipped(*part, store.error());
+      continue;
+    }
     if (part->sealed) (*store)->drop_cache();  // what is on the disk counts, not what was read once
     return std::make_unique<segment_check>(part, std::move(*store), limit);
   }
-  return std::unique_ptr<segment_check>();
+  return nullptr;
 }
 
 std::vector<log_index> log_scrubber::take_suspects() const {
@@ -63,9 +66,9 @@ bool log_scrubber::restore_header(segment& part) const {
   return restore_store_header(shared_->environment, part);
 }
 
-bool log_scrubber::removed(const segment& part) const {
-  const auto list = shared_->segments();
-  return list->empty() || part.header.base_index < list->front()->header.base_index;
+bool log_scrubber::removed(segment& part) const {
+  const std::lock_guard lock(part.handles_mutex);
+  return part.removed;
 }
 
 log_index log_scrubber::last_index() const {

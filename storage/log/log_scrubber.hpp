@@ -6,6 +6,7 @@
 #include "storage/segment/segment_check.hpp"
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <span>
 #include <vector>
@@ -19,9 +20,12 @@ class log_scrubber {
 public:
   explicit log_scrubber(std::shared_ptr<log_shared> shared);
 
-  /// Begins to check the published part of the segment that holds entry `from`, or of the first
-  /// one after it. Null: there is none. io_error.
-  [[nodiscard]] result<std::unique_ptr<segment_check>> check(log_index from) const;
+  using skip_handler = std::function<void(const segment&, const error&)>;
+
+  /// Starts to check the published part of the segment that has entry `from`, or of the next one.
+  /// Null: there is none. Skips segments that cannot be opened, and reports them to `skipped`.
+  [[nodiscard]] std::unique_ptr<segment_check> check(log_index from,
+                                                     const skip_handler& skipped = {}) const;
 
   /// Base indexes of segments in which readers have met damage since the last call.
   [[nodiscard]] std::vector<log_index> take_suspects() const;
@@ -32,7 +36,7 @@ public:
   /// As storage::restore_store_header().
   [[nodiscard]] bool restore_header(segment& part) const;
   /// True if the segment is no longer part of the log.
-  [[nodiscard]] bool removed(const segment& part) const;
+  [[nodiscard]] bool removed(segment& part) const;
 
   /// Of what is published.
   [[nodiscard]] log_index last_index() const;

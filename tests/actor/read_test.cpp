@@ -258,5 +258,16 @@ TEST_CASE("read: a reader that saw a commit before its port was told is woken by
   CHECK(second.ok());
 }
 
+TEST_CASE("read: a crowd of cold reads waits its turn") {
+  backend_world world;
+  world.append_now("cold");
+  world.env.set_reads_cached(false);
+  std::vector<read_answer> got(500);
+  for (auto& answer : got)
+    world.read(answer, 0);
+  world.run();
+  CHECK(std::ranges::all_of(got, &read_answer::ok));
+}
+
 }  // namespace
 }  // namespace cairn::testing

@@ -103,6 +103,8 @@ class Rot(Case):
             self.assertIn("record 20", lost.json()["detail"])
             self.assertEqual(client.get(f"{RECORDS}?limit=25").json()["next_offset"], 20)
             self.assertEqual(client.get(f"{RECORDS}/21").status, 200)
+            places_of(first)[22].flip(IN_PAYLOAD)  # new damage beside the known one
+            self.assertEqual(client.get(f"{RECORDS}/22").status, 200)
             third.pause()
             self.assertEqual(client.get(f"{RECORDS}/40").status, 503)
             third.resume()

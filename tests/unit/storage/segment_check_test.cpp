@@ -37,11 +37,10 @@ struct sound_log {
 
   std::vector<storage::damaged_range> damage(log_index from = log_index(1)) {
     auto check = h.log().scrubber().check(from);
-    REQUIRE(check.ok());
-    REQUIRE(*check != nullptr);
-    while (!(*check)->step(100)) {
+    REQUIRE(check != nullptr);
+    while (!check->step(100)) {
     }
-    return (*check)->damage();
+    return check->damage();
   }
 
   [[nodiscard]] storage::frame_input copy(log_index index) const {
@@ -79,7 +78,7 @@ TEST_CASE("segment check: a sound log has no damage, in no segment") {
   sound_log log;
   for (const auto& part : log.h.log().segments())
     CHECK(log.damage(part.base_index).empty());
-  CHECK(*log.h.log().scrubber().check(log.h.log().next_index()) == nullptr);
+  CHECK(log.h.log().scrubber().check(log.h.log().next_index()) == nullptr);
 }
 
 TEST_CASE("segment check: each flipped byte is found and repaired, and the log reads as before") {
