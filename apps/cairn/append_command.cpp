@@ -64,10 +64,9 @@ void print_summary(const append_options& options, const append_outcome& outcome,
   std::string text = fmt::format("{} records", with_commas(outcome.stored_count));
   if (outcome.first_offset && outcome.stored_count > 0) {
     // Other writers may have appended between the batches of a producer.
-    text += fmt::format(" ({}) {} offsets {} to {}",
-                        human_bytes(static_cast<double>(outcome.stored_bytes)),
-                        options.producer.empty() ? "at" : "between", *outcome.first_offset,
-                        outcome.next_offset - 1);
+    text += fmt::format(
+        " ({}) {} offsets {} to {}", human_bytes(static_cast<double>(outcome.stored_bytes)),
+        options.producer.empty() ? "at" : "within", *outcome.first_offset, outcome.next_offset - 1);
   }
   if (elapsed_s > 0) {
     text += fmt::format(" in {:.1f} s: {} records/s", elapsed_s,
@@ -94,6 +93,7 @@ void print_how_to_continue(const append_options& options, const append_outcome& 
   }
   fmt::print(stderr, "  All lines before line {} are stored.", outcome.next_line);
   const bool certain = outcome.unknown_count == 0;
+  if (outcome.failure->code == errc::key_reused) return fmt::print(stderr, "\n");
   if (options.has_identity()) {
     fmt::print(stderr, " Run the same command again to continue; nothing is stored twice.\n");
     return;

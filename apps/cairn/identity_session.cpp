@@ -62,6 +62,7 @@ append_outcome identity_session::run(const append_session::observer& progressed)
   progressed_ = &progressed;
   say_waiting(outcome_.waits_for);
   if (!start()) return outcome_;
+  const std::uint64_t first_line = outcome_.next_line;
   for (;; ++seq_) {
     say_waiting("waiting for input");
     auto batch = source_.next(true);
@@ -77,6 +78,18 @@ append_outcome identity_session::run(const append_session::observer& progressed)
     }
     if (settings_.producer.empty() && !check_end()) break;
     if (!store(**batch)) break;
+  }
+  // Skipped lines count as stored only after a receipt has shown that the input is the same.
+  if (outcome_.found_count == 0 || outcome_.first_offset) return outcome_;
+  outcome_.found_count = outcome_.found_bytes = outcome_.unknown_count = 0;
+  outcome_.next_line = first_line;
+  if (!outcome_.failure) {
+    fail({errc::key_reused,
+          fmt::format(
+              "producer {} has already stored {} batches, but this input has only {}; nothing was "
+              "stored. Repeat the same input and options, or use a higher --epoch for new input",
+              settings_.producer, known_below_, seq_)},
+         exit_failed);
   }
   return outcome_;
 }
@@ -132,10 +145,12 @@ bool identity_session::on_refused(const line_batch& batch, const error& why) {
       fmt::format("lines {} to {}", batch.first_line, batch.first_line + batch.line_count - 1);
   switch (why.code) {
     case errc::key_reused:
-      return fail(
-          {why.code, fmt::format("{} differ from what was first stored with this {}: {}", lines,
-                                 settings_.producer.empty() ? "key" : "producer", why.detail)},
-          exit_failed);
+      return fail({why.code,
+                   fmt::format("{} differ from what was first stored with this {}: {}", lines,
+                               settings_.producer.empty() ? "key" : "producer",
+                               settings_.producer.empty() ? "use a new key"
+                                                          : "use a higher --epoch for new input")},
+                  exit_failed);
     case errc::sequence_gap:
       return fail(
           {why.code, fmt::format("{} cannot be append number {} of producer {} in epoch {}: {}",

@@ -175,3 +175,13 @@ TEST_CASE("identity session: batches depend on the input, not on when it comes")
   ::close(ends[0]);
   CHECK(counts == std::vector<std::uint64_t>{3, 3, 1});
 }
+TEST_CASE("identity session: lines that cannot be compared are not reported as stored") {
+  fake_node node;
+  CHECK(run_session(node, numbers(0, 80), of_producer("p")).code == exit_ok);
+  for (const auto& input : {numbers(500, 510), numbers(500, 600)}) {
+    const auto other = run_session(node, input, of_producer("p"));
+    CHECK(other.code == exit_failed);
+    CHECK(other.found_count == 0);
+    CHECK(other.next_line == 1);
+  }
+}
