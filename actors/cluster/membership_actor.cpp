@@ -89,6 +89,8 @@ void membership_state::receive(const peer_envelope& envelope) {
 void membership_state::refuse(const peer_envelope& envelope, const std::string& why) {
   ++counters_.refused;
   config_.view->counters.set(counters_);
+  // Normal while a node joins: it may know of us before we know of it.
+  if (!members_.contains(envelope.sender)) return;
   report_ignored_message(events_, envelope.sender, why);
 }
 

@@ -259,7 +259,7 @@ std::string explain_cause(raft::election_cause cause, std::string_view previous,
     case leader_removed:
       return leader + " is no longer a voter";
     case only_voter:
-      return "it is the only voter";
+      return "it was the only voter";
   }
   return {};
 }

@@ -305,7 +305,8 @@ void replica::sweep_waiting() {
     if (item.item.deadline_ns < now_.monotonic_ns) {
       refuse(item, errc::unavailable, "the request timed out before its write began");
     } else if (!reaches_leader && item.held_until_ns < now_.monotonic_ns) {
-      refuse(item, errc::unavailable, "no leader is known that could take the append");
+      refuse(item, errc::unavailable,
+             "no leader is known: a majority of the nodes must be up and connected");
     } else {
       waiting_.push_back(std::move(item));
     }

@@ -50,7 +50,8 @@ void add_global_options(CLI::App& app, global_options& options) {
 
 /// "unknown command 'apend': did you mean 'cairn append'?"
 void say_unknown(const CLI::App& root, const std::string& word) {
-  const auto meant = similar_command(root, word);
+  const bool status = word == "status" || word == "explain";
+  const auto meant = status ? "console -c explain" : similar_command(root, word);
   print_error(fmt::format(
       "unknown command '{}': {}", word,
       meant.empty() ? "see cairn --help" : fmt::format("did you mean 'cairn {}'?", meant)));
@@ -90,6 +91,11 @@ bool told_better(const CLI::App& app, const CLI::ParseError& problem) {
     return true;
   }
   const CLI::App& command = *commands.front();
+  if (command.get_require_subcommand_min() > 0 && command.get_subcommands().empty()) {
+    print_error(
+        fmt::format("'cairn {}' needs one of: {}", command.get_name(), command_names(command)));
+    return true;
+  }
   if (rest.empty() || rest.front().starts_with('-')) return false;
   const auto line = fmt::format("{}", fmt::join(rest, " "));
   if (command.get_name() == "console") {

@@ -145,7 +145,8 @@ std::optional<problem> check_proglog_consume(exchange& x, check_input& in) {
   const bool in_query = in.query.take("offset").has_value();
   if (in_query == in.head.has_body()) {
     return bad_argument(in_query ? "the offset is given twice, in the query and in the body"
-                                 : "the offset is missing: ?offset=N or a body {\"offset\":N}");
+                                 : "the offset is missing: ?offset=N or a body {\"offset\":N}. See "
+                                   "/openapi.json for the whole API");
   }
   if (in_query) x.parameters.offset = record_offset(offset);
   return std::nullopt;

@@ -129,7 +129,7 @@ TEST_CASE("cairn: wrong usage exits with 2 and names what is wrong") {
            row{"cairn append --epoch 1", "--producer"},
            row{"cairn append --idempotency-key k --batch-records 5", "--batch-records"},
            row{"cairn tail -f --format json", "--format json cannot be used with -f"},
-           row{"cairn cluster", "subcommand"},
+           row{"cairn cluster", "members"},
            row{"cairn cluster remove", "NODE"},
            row{"cairn cluster remove a/b", "invalid node id 'a/b'"},
            row{"cairn cluster add n4", "PEER"},
