@@ -41,7 +41,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "1 % of the appends take longer than {{ $value }} s"
-          what_to_do: "Use the same query by stage to find the cause (docs/metrics.md)."
+          what_to_do: "Group this query by stage to find the cause (docs/metrics.md)."
       - alert: CairnDiskSlow
         expr: histogram_quantile(0.99, sum by (le, instance) (rate(cairn_log_sync_seconds_bucket[5m]))) > 0.1
         for: 5m
@@ -71,7 +71,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has {{ $value }} damaged entries that no other member could replace"
-          what_to_do: "Start the members that are down: one of them may have a good copy. The node's events of kind disk name the records."
+          what_to_do: "Start all members: one may have a good copy. Events of kind disk list the damaged records."
       - alert: CairnDiskReturnsWrongBytes
         expr: increase(cairn_log_repaired_entries_total[1d]) > 0
         labels: {severity: warning}
