@@ -84,8 +84,9 @@ void add_leader_steps(const entry_timeline& timeline, const std::string& leader,
     }
   }
   to.moment(leader, "raft",
-            way.quorum_ns == 0 ? "committed"
-                               : fmt::format("committed by a quorum of {}", timeline.voters),
+            way.quorum_ns == 0
+                ? "committed"
+                : fmt::format("committed by a majority of {} voters", timeline.voters),
             way.committed_ns);
   to.moment(leader, "raft", "visible to readers of this node", way.published_ns);
   to.moment(leader, "raft", "answered", way.answered_ns);

@@ -28,7 +28,7 @@ caf::behavior maintenance_state::make_behavior() {
       [this](describe) {
         const auto busy = stats_.enter();
         return stats_.report(self_->id(), self_->mailbox().size(),
-                             fmt::format("{} chores done", chores_));
+                             fmt::format("{} tasks done", chores_));
       },
   };
 }

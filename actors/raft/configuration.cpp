@@ -70,7 +70,7 @@ status validate(const configuration& config) {
   if (members.size() > k_members_max) {
     return invalid(fmt::format("{} members, at most {}", members.size(), k_members_max));
   }
-  if (config.voters.empty() && !members.empty()) return invalid("nobody is left to vote");
+  if (config.voters.empty() && !members.empty()) return invalid("at least one voter is required");
   if (!disjoint(config.learners, united(config.voters, config.outgoing))) {
     return invalid("a learner votes");
   }

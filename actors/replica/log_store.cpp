@@ -270,8 +270,9 @@ std::uint64_t log_store::room_frames() const {
 
 status log_store::fence(const char* attempted, const error& cause) {
   if (fence_reason_.empty()) {
-    fence_reason_ = fmt::format("log {} is fenced: a failed {} leaves unknown what is on disk ({})",
-                                config_.name, attempted, cause.detail);
+    fence_reason_ =
+        fmt::format("log {} is fenced: a {} failed, so the state on disk is unknown ({})",
+                    config_.name, attempted, cause.detail);
     admission_->fence(fence_reason_);
     log_critical(log_component::log)
         .field("log", config_.name)

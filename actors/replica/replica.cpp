@@ -314,7 +314,7 @@ std::string replica::why_refused() const {
     return "the disk is full: " + no_room_;
   }
   if (core_.leader() != raft::k_nobody) return {};
-  return fmt::format("no leader is known: appends wait for one for {} ms and are refused then",
+  return fmt::format("no leader is known: appends are refused after waiting {} ms",
                      hold_ns() / 1'000'000);
 }
 

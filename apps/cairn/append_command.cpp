@@ -197,7 +197,7 @@ void add_identity_options(CLI::App& command, append_options& options) {
   command
       .add_option("--idempotency-key", options.idempotency_key,
                   "Store the whole input as one append with this key. Repeated runs store it only "
-                  "once, for at least as long as the cluster remembers the key (up to a day)")
+                  "once, while the cluster remembers the key (up to a day)")
       ->check(name)
       ->option_text("KEY")
       ->excludes("--at")

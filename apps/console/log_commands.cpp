@@ -106,8 +106,8 @@ std::string print_holds(const document& learned, const std::string& word, const 
     if (segment != nullptr) {
       text += wrapped(
           fmt::format(
-              "{}: record {} of {} is in segment {} (records {} to {}, {}, {}{})", one.node,
-              count_text(offset), log.log(),
+              "{}: record {} of {} is in the segment at offset {} (records {} to {}, {}, {}{})",
+              one.node, count_text(offset), log.log(),
               on.paint(tint::bold, std::to_string(segment->base_offset())),
               count_text(segment->base_offset()), count_text(segment->next_offset() - 1),
               bytes_text(segment->size_bytes()), segment->sealed() ? "sealed" : "active",

@@ -94,7 +94,7 @@ std::optional<net::failure> actor_port::refusal(const net::append_request& reque
   if (!admission.admit_append(bytes)) {
     backend_.actors().observer().append_failed(errc::overloaded, 1);
     return make_failure(errc::overloaded,
-                        fmt::format("{} appends with {} bytes wait for the disk already",
+                        fmt::format("the write queue is full ({} appends, {} bytes)",
                                     admission.queued_appends(), admission.queued_bytes()));
   }
   return std::nullopt;
@@ -173,8 +173,7 @@ void actor_port::writer_down() {
   for (auto& [id, append] : std::exchange(appends_, {})) {
     answer_later<net::append_receipt>(
         id, std::move(append.done),
-        make_failure(errc::outcome_unknown,
-                     "the log ended before it said whether the records are stored"));
+        make_failure(errc::outcome_unknown, "the log stopped; the records may be stored"));
   }
 }
 

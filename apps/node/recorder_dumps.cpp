@@ -147,7 +147,7 @@ actors::inspect_handler recorder_hook(std::shared_ptr<const actors::flight_recor
         .sparsely()
         .field("inputs", extent.inputs)
         .field("bytes", bytes.size())
-        .say("an operator fetched the flight recorder's latest {} steps", extent.inputs);
+        .say("an operator saved a flight recording with {} inputs", extent.inputs);
     done(std::move(answer), bytes);
   };
 }

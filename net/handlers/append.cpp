@@ -43,9 +43,8 @@ std::optional<problem> check_cairn_fields(exchange& x, const request_head& head)
     } else if (iequals(field.name, "Cairn-Expected-Offset")) {
       const auto offset = parse_exact_u64(field.value);
       if (!offset || x.parameters.expected_offset) {
-        return bad_argument(
-            fmt::format("the header Cairn-Expected-Offset is '{}' or given twice, not one offset",
-                        field.value));
+        return bad_argument(fmt::format(
+            "invalid Cairn-Expected-Offset '{}': expected exactly one offset", field.value));
       }
       x.parameters.expected_offset = record_offset(*offset);
     } else if (!identity.take(field)) {

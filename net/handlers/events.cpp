@@ -24,8 +24,8 @@ std::optional<problem> take_kinds(query_reader& query, event_filter& filter) {
     const auto kind = rest.substr(0, comma);
     rest.remove_prefix(std::min(comma + 1, rest.size()));
     if (std::find(known.begin(), known.end(), kind) == known.end()) {
-      return bad_argument(fmt::format("query parameter 'kind' names '{}', none of {}", kind,
-                                      fmt::join(known, ", ")));
+      return bad_argument(
+          fmt::format("invalid 'kind' '{}': expected one of {}", kind, fmt::join(known, ", ")));
     }
     filter.kinds.emplace(kind);
   } while (!rest.empty());

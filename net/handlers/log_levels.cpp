@@ -48,8 +48,8 @@ std::optional<problem> check_set_log_level(exchange& x, check_input& in) {
   if (auto wrong = check_inspection(x, in)) return wrong;
   if (in.item != k_all && !log_component_of(in.item)) {
     return make_problem(404, to_string(errc::not_found),
-                        fmt::format("there is no component '{}': there are {}, and {} for all",
-                                    in.item, names<log_component>(k_log_components), k_all));
+                        fmt::format("unknown component '{}': expected {} or {}", in.item,
+                                    names<log_component>(k_log_components), k_all));
   }
   x.parameters.member = in.item;
   const auto type = in.head.content_type.value_or(std::string_view{});

@@ -12,7 +12,7 @@ constexpr std::string_view k_dump_type = "application/octet-stream";
 std::optional<problem> check_recorder(exchange& x, check_input& in) {
   if (auto wrong = take_scope(x, in.query)) return wrong;
   if (x.parameters.whole_cluster) {
-    return bad_argument("a dump is of one node: name it with 'node', leave 'cluster' out");
+    return bad_argument("'cluster' is not supported here: choose one node with 'node'");
   }
   return std::nullopt;
 }

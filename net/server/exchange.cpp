@@ -180,7 +180,7 @@ void exchange::expire() {
   cancel_pending();
   if (outcome != write_outcome::not_a_write) {
     return fail(failure{.code = errc::outcome_unknown,
-                        .detail = "it was not confirmed in time; it may have happened"});
+                        .detail = "the request timed out; it may have succeeded"});
   }
   fail(failure{.code = errc::unavailable, .detail = "the node did not answer in time"});
 }

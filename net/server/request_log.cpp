@@ -22,7 +22,7 @@ bool is_trouble(const exchange& x) {
 std::string_view consequence(const exchange& x) {
   switch (x.answered_outcome) {
     case write_outcome::rejected:
-      return "Certainly nothing was stored; the client may try again.";
+      return "Nothing was stored. The client can retry.";
     case write_outcome::unknown:
       return "It may or may not be stored; the client finds out by trying again with the same "
              "idempotency key.";

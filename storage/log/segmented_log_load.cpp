@@ -103,9 +103,8 @@ status segmented_log::load_start(const std::vector<log_index>& bases) {
   start_file_ = std::move(*opened);
   const auto found = decode_log_start(start_file_->value());
   if (!found) {
-    return error{errc::corruption,
-                 fmt::format("{}: {} bytes that this program does not know as the start of a log",
-                             path, start_file_->value().size())};
+    return error{errc::corruption, fmt::format("{}: unsupported format ({} bytes)", path,
+                                               start_file_->value().size())};
   }
   start_ = *found;
   return {};
@@ -115,8 +114,7 @@ status segmented_log::check_names(const std::vector<log_index>& bases) const {
   const auto& mark = mark_->current();
   if (bases.empty()) {
     if (!mark) return {};
-    return error{errc::corruption,
-                 fmt::format("{}: the log has held data, but there is no segment", directory_)};
+    return error{errc::corruption, fmt::format("{}: all segment files are missing", directory_)};
   }
   if (bases[0] != start_.index.next()) {
     return error{errc::corruption,

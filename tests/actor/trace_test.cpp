@@ -173,7 +173,7 @@ TEST_CASE("trace: a leader appends a record through the queue and tells its way 
   CHECK(there->at_ns() == 110 * k_us);
   CHECK(there->took_ns() == 1'890 * k_us);
   CHECK(step_of(trace, "written to segment 40") != nullptr);
-  CHECK(step_of(trace, "committed by a quorum of 3")->at_ns() == 810 * k_us);
+  CHECK(step_of(trace, "committed by a majority of 3 voters")->at_ns() == 810 * k_us);
 }
 
 TEST_CASE("trace: what its entry did before the append came is not the append's time") {

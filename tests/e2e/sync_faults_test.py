@@ -37,7 +37,7 @@ class SyncFails(Case):
             self.assertIn(f"cairn replay {dump}", said)
             lines = cairn("replay", dump, text=True)
             self.assertEqual(lines.returncode, 0, lines.stderr)
-            self.assertRegex(lines.stdout, r"written .* UTC: .*(sync|Input/output error)", "why it was written")
+            self.assertRegex(lines.stdout, r"written .*Z: .*(sync|Input/output error)", "why it was written")
             self.assertIn("outputs match the recording", lines.stdout)
             shim.say("ok")
             node.start()

@@ -10,7 +10,7 @@ target_compile_definitions(cluster_sim_tests PRIVATE
   CAIRN_CLUSTER_SEED_COUNT=${cluster_seed_count}
   CAIRN_SEEDS_FILE="${PROJECT_SOURCE_DIR}/tests/data/seeds.txt")
 
-# Known bugs that can be switched on (storage/base/planted_bug.hpp, docs/protocol/raft.md), which the
+# Known bugs that can be switched on (storage/base/planted_bug.hpp, docs/known_bugs.md), which the
 # simulator must find. The sources that have one are compiled once more; as objects they come before
 # the archives, of which the linker then takes all other sources. Not under sanitizers, where it would
 # prove nothing more.

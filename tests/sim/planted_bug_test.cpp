@@ -1,4 +1,4 @@
-// Real systems have shipped these bugs (the numbers are those of docs/protocol/raft.md). Each is
+// Real systems have shipped these bugs (the numbers are those of docs/known_bugs.md). Each is
 // planted in turn, in a swarm that favours its circumstances, and must be seen within a few seeds.
 
 #include "storage/base/planted_bug.hpp"

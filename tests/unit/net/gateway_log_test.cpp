@@ -81,7 +81,7 @@ TEST_CASE(
   CHECK(lines[0].message ==
         "POST /v1/streams/{stream}/records was answered with 503 Service Unavailable: no leader is "
         "known. "
-        "Certainly nothing was stored; the client may try again.");
+        "Nothing was stored. The client can retry.");
   CHECK(field_of(lines[0], "request_id") == k_trace);
   CHECK(field_of(lines[0], "code") == "unavailable");
   CHECK(field_of(lines[1], "request_id") != k_trace);

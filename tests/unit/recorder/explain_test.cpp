@@ -78,8 +78,8 @@ TEST_CASE("explain: a leader without answers names the silent nodes") {
   trio.tick_all(80);
   REQUIRE(trio.core(leader).as() != raft::role::leader);
   const std::string lines = election_lines(trio.recorder(leader));
-  CHECK(tells(lines, "lost contact with a majority"));
-  CHECK(tells(lines, "without a leader in term"));
+  CHECK(tells(lines, "lost contact with a majority (silent: n"));
+  CHECK(tells(lines, "becomes a pre-candidate"));
   CHECK(tells(lines, "repeats its pre-vote"));
 }
 
