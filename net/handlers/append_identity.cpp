@@ -59,8 +59,7 @@ std::optional<problem> parse_idempotency_key(std::string_view value, std::string
     auto inner = unquoted(value);
     if (!inner) {
       return bad_argument(
-          "the header Idempotency-Key begins with a quote but is not one quoted string: it ends "
-          "with a quote, and quotes and backslashes inside have a backslash before them");
+          "invalid Idempotency-Key: close the quote, and escape inner quotes and backslashes");
     }
     key = std::move(*inner);
   } else {

@@ -50,8 +50,8 @@ void record_response::on_reply(outcome<read_reply> got) {
   next_ = reply.start;
   end_ = reply.bounds.next;
   if (!reply.frames.empty()) {
-    auto text =
-        x_.context().records->add(x_.parameters.log, x_.parameters.format, reply, records_left_);
+    auto text = x_.context().records->add(x_.parameters.log, x_.parameters.format, reply,
+                                          records_left_, x_.context().now);
     if (!text) return fail({.code = text.code(), .detail = text.error().detail});
     text_ = *std::move(text);
   } else if (shape_ == shape::record) {
@@ -120,7 +120,9 @@ void record_response::resume(exchange&) {
   }
   if (x_.status == 0) begin_body();
   if (!piece.empty()) return x_.put(piece);
+  const bool evicted = text_ && text_->ends.empty();
   text_.reset();
+  if (evicted) return x_.wait_for_cache();
   read_request more{.start = read_start::at_offset, .offset = next_};
   if (shape_ == shape::events) more.wait = x_.context().limits->event_comment;
   ask(std::move(more));

@@ -12,6 +12,18 @@ namespace cairn::net {
 
 namespace {
 
+std::uint64_t estimated_text_bytes(const read_reply& reply, std::uint64_t records_max) {
+  constexpr std::uint64_t k_added_bytes = 80;  // offset, timestamp and field names
+  std::uint64_t bytes = 0;
+  std::uint64_t records = 0;
+  for (const record_frame& frame : reply.frames) {
+    bytes += frame.payload.size();
+    records += frame.record_count;
+  }
+  return std::min(records, records_max) *
+         (bytes / std::max<std::uint64_t>(records, 1) + k_added_bytes);
+}
+
 void append_record(record_text& to, read_format format, record_formatter& formatter,
                    unix_ms timestamp_ms, const proto::record_view& record) {
   const record_offset offset = to.first.plus(to.ends.size());
@@ -43,6 +55,7 @@ status format_reply(record_text& to, read_format format, const read_reply& reply
   // Frames are read whole. Use a fair part of a large one, so that it is read only a few times.
   const std::uint64_t bytes_max =
       std::max<std::uint64_t>(2 * k_read_step_bytes, reply.frames.front().payload.size() / 4);
+  to.text.reserve(std::min(bytes_max, estimated_text_bytes(reply, records_max)));
   record_formatter formatter;
   record_offset next = to.first = reply.start;
   for (const record_frame& frame : reply.frames) {
@@ -76,6 +89,7 @@ struct record_cache::entry : record_text, std::enable_shared_from_this<entry> {
   }
 
   record_cache* cache = nullptr;  // null after eviction
+  steady_time added;
   std::map<key, entry*>::iterator by_first;
   std::list<entry*>::iterator by_age;
 };
@@ -90,8 +104,8 @@ record_cache::text_ptr record_cache::find(const std::string& stream, read_format
 }
 
 result<record_cache::text_ptr> record_cache::add(const std::string& stream, read_format format,
-                                                 const read_reply& reply,
-                                                 std::uint64_t records_max) {
+                                                 const read_reply& reply, std::uint64_t records_max,
+                                                 steady_time now) {
   if (auto known = find(stream, format, reply.start)) return known;
   auto made = std::make_shared<entry>();
   if (auto done = format_reply(*made, format, reply, records_max); !done) return done.error();
@@ -99,9 +113,14 @@ result<record_cache::text_ptr> record_cache::add(const std::string& stream, read
   while (size_bytes_ > bytes_max_ && !by_age_.empty())
     evict(*by_age_.front());
   made->cache = this;
+  made->added = now;
   made->by_first = by_first_.emplace(key{stream, format, reply.start}, made.get()).first;
   made->by_age = by_age_.insert(by_age_.end(), made.get());
   return text_ptr(std::move(made));
+}
+
+bool record_cache::has_room(steady_time now) const {
+  return size_bytes_ <= bytes_max_ / 2 || now - by_age_.front()->added >= std::chrono::seconds(1);
 }
 
 void record_cache::evict(entry& old) {

@@ -58,9 +58,12 @@ public:
   /// `records_max` records of the reply, and evicts the oldest texts. corruption: a frame is
   /// malformed. @pre the reply has frames.
   [[nodiscard]] result<text_ptr> add(const std::string& stream, read_format format,
-                                     const read_reply& reply, std::uint64_t records_max);
+                                     const read_reply& reply, std::uint64_t records_max,
+                                     steady_time now);
 
-  [[nodiscard]] std::uint64_t size_bytes() const { return size_bytes_; }
+  /// False while another text would evict one that has had little time to be sent. A response whose
+  /// text was evicted waits for this; otherwise large records would keep evicting each other.
+  [[nodiscard]] bool has_room(steady_time now) const;
 
 private:
   struct entry;

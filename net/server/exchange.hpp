@@ -76,6 +76,8 @@ public:
   /// The answer has begun and cannot be ended properly: close the connection so that the client
   /// notices.
   virtual void on_broken(exchange& x) = 0;
+  /// See exchange::wait_for_cache().
+  virtual void on_cache_wanted() = 0;
 };
 
 /// Parameters parsed from the request head, for the handler.
@@ -162,6 +164,8 @@ public:
   void finish_stream();
   /// Gives up an answer that has begun.
   void break_off();
+  /// Called from body_stream::resume(): the next call comes when the record cache has room.
+  void wait_for_cache() { owner_->on_cache_wanted(); }
 
   /// The deadline has passed: gives up waiting and says so.
   void expire();

@@ -56,6 +56,13 @@ exchange& session::new_exchange() {
 }
 
 bool session::can_take_request() const {
+  // Except for appends and reads, responses may be large and costly. They are built one at a time,
+  // and only for a client that reads.
+  const auto is_light = [](route_id route) {
+    return route == route_id::records || route == route_id::record || route == route_id::proglog;
+  };
+  const bool busy = write_pending_ || (!exchanges_.empty() && !is_light(exchanges_.back()->route));
+  if (busy && !input_.empty()) return false;
   return exchanges_.size() < home_.limits().max_pipelined &&
          in_flight_body_bytes_ < home_.limits().body_bytes;
 }

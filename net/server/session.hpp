@@ -39,6 +39,8 @@ public:
   void drain();
   /// Closes at once and drops pending responses.
   void abort();
+  /// Continues the response that waits for the record cache. False: the connection has closed.
+  bool on_cache_room();
 
   /// True if it was not dirty before.
   [[nodiscard]] bool set_dirty() { return !std::exchange(dirty_, true); }
@@ -77,6 +79,7 @@ private:
   // session_write.cpp: answers to bytes
   void on_output(exchange& x) override;
   void on_broken(exchange& x) override;
+  void on_cache_wanted() override;
   void write_answers();
   void account_output();
   void limit_kernel_buffer(std::size_t unsent_bytes);
@@ -102,6 +105,7 @@ private:
   bool dirty_ = false;
   bool closed_ = false;
   bool broken_ = false;
+  bool waits_for_cache_ = false;
   bool read_pending_ = false;  // the kernel may write into a buffer: neither is touched
   bool reads_body_ = false;    // into `body_`, else into `input_`
   bool write_pending_ = false;

@@ -24,6 +24,17 @@ void session::on_broken(exchange&) {
   home_.mark_dirty(*this);
 }
 
+void session::on_cache_wanted() {
+  waits_for_cache_ = true;
+  home_.wait_for_cache(*this);
+}
+
+bool session::on_cache_room() {
+  waits_for_cache_ = false;
+  if (!closed_) home_.mark_dirty(*this);
+  return !closed_;
+}
+
 void session::flush_output() {
   dirty_ = false;
   if (!closed_ && !write_pending_) write_answers();
@@ -79,7 +90,7 @@ void session::write_answers() {
   }
   if (has_output() || broken_) return home_.mark_dirty(*this);
   if (!exchanges_.empty() && exchanges_.front()->stream && exchanges_.front()->status != 0 &&
-      exchanges_.front()->pending == 0) {
+      exchanges_.front()->pending == 0 && !waits_for_cache_) {
     return home_.mark_dirty(*this);  // its next turn comes with the next round
   }
   if (reading_ == reading::head) {  // a request may have waited for a place
@@ -111,7 +122,7 @@ void session::collect_output() {
       continue;
     }
     if (output_.size() - written_ > home_.limits().output_chunk_bytes) return;
-    if (!x.stream || x.status == 0 || x.pending != 0 || has_output()) return;
+    if (!x.stream || x.status == 0 || x.pending != 0 || waits_for_cache_ || has_output()) return;
     x.stream->resume(x);
     if (broken_ || (x.out.empty() && !x.done)) return;
   }

@@ -87,6 +87,7 @@ void worker::run() {
   for (std::size_t i = sessions_.size(); i-- > 0;)
     sessions_[i]->abort();
   dirty_.clear();
+  cache_queue_.clear();
   context_.flush_metrics();
 }
 
@@ -108,10 +109,19 @@ void worker::write_dirty() {
   for (const auto& s : writing_)
     s->flush_output();
   writing_.clear();
+  // One per round, so that the next one sees how much room is left.
+  for (bool woken = false; !woken && !cache_queue_.empty() && records_.has_room(context_.now);) {
+    woken = cache_queue_.front()->on_cache_room();
+    cache_queue_.pop_front();
+  }
   if (!dirty_.empty()) boost::asio::post(io_, [] {});
   // A stream may have asked the node for more.
   port_->flush();
   if (when_idle_ && sessions_.empty()) std::exchange(when_idle_, nullptr)();
+}
+
+void worker::wait_for_cache(session& s) {
+  cache_queue_.emplace_back(&s);
 }
 
 void worker::mark_dirty(session& s) {

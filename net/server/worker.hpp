@@ -13,6 +13,7 @@
 #include <boost/asio/steady_timer.hpp>
 #include <boost/smart_ptr/intrusive_ptr.hpp>
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <memory>
 #include <string>
@@ -86,6 +87,8 @@ public:
   void end_round() { round_over_ = true; }
   /// `s` has output: it is written at the end of this round.
   void mark_dirty(session& s);
+  /// Calls `s.on_cache_room()` when it is its turn.
+  void wait_for_cache(session& s);
   /// `s` has closed.
   void forget(session& s);
 
@@ -116,6 +119,7 @@ private:
   std::vector<boost::intrusive_ptr<session>> sessions_;  // each knows its place
   std::vector<boost::intrusive_ptr<session>> dirty_;
   std::vector<boost::intrusive_ptr<session>> writing_;
+  std::deque<boost::intrusive_ptr<session>> cache_queue_;
   std::vector<std::unique_ptr<exchange>> exchanges_;
   std::vector<exchange*> free_exchanges_;
   std::function<void()> when_idle_;

@@ -93,5 +93,30 @@ TEST_CASE("gateway: when unsent output exceeds its limit, the slowest client is 
   CHECK((one.receive().body.size() > 700'000) != (other.receive().body.size() > 700'000));
 }
 
+TEST_CASE("gateway: readers of large records take turns instead of evicting each other") {
+  constexpr std::size_t k_readers = 8;
+  gateway_fixture f({.record_cache_bytes = 12'000'000});
+  std::vector<raw_client> clients;
+  for (std::size_t i = 0; i < k_readers; ++i) {
+    f.node.append_json({"\"" + std::string(2'000'000, 'x') + "\""});
+    clients.push_back(stalled_client(f, read_request(fmt::format("/{}", i), "application/json")));
+  }
+  std::vector<std::jthread> readers;
+  for (raw_client& client : clients)
+    readers.emplace_back([&client] { CHECK(client.receive().body.size() > 2'000'000); });
+  readers.clear();
+  CHECK(f.node.read_count() <= 4 * k_readers);
+}
+
+TEST_CASE("gateway: pipelined questions of operators are asked one at a time") {
+  gateway_fixture f;
+  f.node.answer_questions([](const v1::InspectRequest&) { return std::nullopt; });
+  raw_client client = f.connect();
+  client.send(get("/v1/recorder") + get("/v1/recorder"));
+  REQUIRE(f.node.wait_for_questions(1));
+  REQUIRE(f.is_alive());
+  CHECK(f.node.questions().size() == 1);
+}
+
 }  // namespace
 }  // namespace cairn::test
