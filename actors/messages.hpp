@@ -107,6 +107,7 @@ struct read_outcome {
   errc code = errc::none;
   std::string detail;
   read_reply reply{};
+  std::optional<record_offset> failed_from{};  ///< the start of a failed read, if it was found
 };
 
 // --- between a RaftActor and its LogActor: also replica/messages.hpp

@@ -17,7 +17,7 @@ read_outcome read_log(const storage::log_reader& reader, const segment_read& req
   auto frames = reader.read(start, {.bytes_max = request.bytes_max,
                                     .records_max = request.records_max,
                                     .cached_only = cached_only});
-  if (!frames) return {frames.code(), frames.error().detail};
+  if (!frames) return {frames.code(), frames.error().detail, {}, start};
   read_outcome outcome;
   outcome.reply.start = start;
   outcome.reply.frames.reserve(frames->size());

@@ -96,6 +96,10 @@ void actor_port::take_outcome(request_id id, actors::read_outcome outcome) {
   }
   if (outcome.code == errc::would_block) return cold_queue_.push_back(id);
   if (outcome.code == errc::corruption || outcome.code == errc::io_error) {
+    if (auto& request = reads_.at(id).request; outcome.failed_from) {
+      request.by_time = false;
+      request.from = *outcome.failed_from;
+    }
     return read_after_repair(id, {outcome.code, std::move(outcome.detail)});
   }
   if (outcome.code != errc::none) return fail_read(id, outcome.code, std::move(outcome.detail));

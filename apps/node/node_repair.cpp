@@ -36,6 +36,16 @@ actors::repair_actor_config node_actors::repair_config(
 status node_actors::repair_log(const std::vector<log_index>& suspects, const error& why) {
   const bool damage = why.code == errc::corruption || why.code == errc::io_error;
   if (!damage || suspects.empty() || config_.hub == nullptr || !config_.pause) return why;
+  const auto corrected = storage::correct_store_headers(env_, config_.log.directory);
+  const actors::event_source events(config_.events, log_component::log,
+                                    actors::source_name("repair", config_.log.name));
+  for (const auto& path : corrected) {
+    events.warning(actors::event_kind::disk)
+        .field("state", "repaired")
+        .field("file", path)
+        .say("corrected a wrong byte in a file header. Check the disk (dmesg, smartctl).");
+  }
+  if (!corrected.empty()) return {};
   auto log =
       storage::read_damaged_log(env_, config_.log.directory, config_.log.log.log_id, suspects);
   if (!log || log->configs.empty()) return why;

@@ -106,7 +106,35 @@ std::shared_ptr<log_shared> share(env& env, const std::string& directory,
   return shared;
 }
 
+bool correct_one_byte(mutable_byte_span header) {
+  for (std::byte& byte : header) {
+    const std::byte found = byte;
+    for (unsigned flipped = 1; flipped <= 0xff; ++flipped) {
+      byte = found ^ static_cast<std::byte>(flipped);
+      if (decode_store_header(header, {})) return true;
+    }
+    byte = found;
+  }
+  return false;
+}
+
 }  // namespace
+
+std::vector<std::string> correct_store_headers(env& env, const std::string& directory) {
+  std::vector<std::string> corrected;
+  const auto content = list_log_directory(env, directory);
+  if (!content) return corrected;
+  for (const log_index base : content->segments) {
+    const std::string path = join_path(directory, segment_file_name(base, k_store_suffix));
+    const auto store = env.open(path, open_mode::read_write);
+    std::array<std::byte, k_store_header_bytes> header{};
+    if (!store || !(*store)->pread(header, 0)) continue;
+    if (decode_store_header(header, path) || !correct_one_byte(header)) continue;
+    const byte_span piece(header);
+    if ((*store)->pwrite({&piece, 1}, 0) && (*store)->sync_data()) corrected.push_back(path);
+  }
+  return corrected;
+}
 
 result<damaged_log> read_damaged_log(env& env, const std::string& directory, std::uint64_t log_id,
                                      std::span<const log_index> suspects) {

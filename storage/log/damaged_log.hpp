@@ -31,4 +31,9 @@ struct damaged_log {
                                                    std::uint64_t log_id,
                                                    std::span<const log_index> suspects);
 
+/// Corrects file headers that have a single wrong byte, using their checksums: no other member has
+/// a copy of them. Returns the paths of those files, which are durable. The log must not be open.
+[[nodiscard]] std::vector<std::string> correct_store_headers(env& env,
+                                                             const std::string& directory);
+
 }  // namespace cairn::storage

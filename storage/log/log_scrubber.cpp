@@ -38,6 +38,9 @@ std::unique_ptr<segment_check> log_scrubber::check(log_index from,
     if (limit.extent.frames == 0) break;
     if (next == nullptr && limit.extent.next_index <= from) break;
     auto store = shared_->environment.open(part->store_path, open_mode::read);
+    if (store.code() == errc::not_found && restore_header(*part)) {
+      store = shared_->environment.open(part->store_path, open_mode::read);
+    }
     if (!store) {
       if (skipped && !removed(*part)) skipped(*part, store.error());
       continue;

@@ -27,7 +27,7 @@ result<std::shared_ptr<segment_handles>> segment_cache::acquire(
     }
     auto opened = open_sealed_handles(env_, *target);
     if (opened.code() == errc::not_found) {
-      return error{errc::offset_trimmed, fmt::format("{} has been trimmed", target->store_path)};
+      return error{errc::corruption, fmt::format("{} is missing", target->store_path)};
     }
     // No descriptor is left: a reader tries again, and need not know of the disk.
     if (opened.code() == errc::disk_full) return error{errc::overloaded, opened.error().detail};

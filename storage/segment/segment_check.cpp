@@ -1,6 +1,7 @@
 #include "storage/segment/segment_check.hpp"
 
 #include "storage/base/checksum.hpp"
+#include "storage/files/whole_file.hpp"
 
 #include <cstring>
 #include <utility>
@@ -218,10 +219,12 @@ bool restore_store_header(env& env, segment& part) {
   const std::lock_guard lock(part.handles_mutex);
   if (part.removed) return false;
   auto store = env.open(part.store_path, open_mode::read_write);
-  if (!store) return false;
-  std::array<std::byte, k_store_header_bytes> found{};
   std::array<std::byte, k_store_header_bytes> good{};
   encode_store_header(part.header, good);
+  if (store.code() == errc::not_found && part.sealed)
+    return replace_whole_file(env, part.store_path, good).ok();
+  if (!store) return false;
+  std::array<std::byte, k_store_header_bytes> found{};
   if ((*store)->pread(found, 0).ok() && found == good) return false;
   const byte_span piece(good);
   return (*store)->pwrite({&piece, 1}, 0).ok() && (*store)->sync_data().ok();

@@ -94,7 +94,8 @@ private:
 [[nodiscard]] status replace_frames(env& env, damaged_range& range,
                                     std::span<const frame_input> entries);
 
-/// Rewrites the file header from memory if it is damaged. True: it was, and is durable now.
+/// Rewrites a damaged file header from memory; recreates a missing sealed store with just its
+/// header. True: it did, durably.
 [[nodiscard]] bool restore_store_header(env& env, segment& part);
 
 }  // namespace cairn::storage

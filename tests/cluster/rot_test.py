@@ -5,7 +5,7 @@ import os
 
 from rig.case import Case, main, wait_until
 from rig.cluster import STREAM, Cluster
-from rig.replicas import places_in, places_of, stores_of
+from rig.replicas import Place, places_in, places_of, stores_of
 
 from harness.node import cairn
 from harness.workload import RECORDS, read_all
@@ -73,6 +73,13 @@ class Rot(Case):
         self.assertTrue(any("repaired" in self.disk_events(node) for node in nodes))
         self.assert_intact()
 
+    def test_a_missing_segment_is_fetched_again(self):
+        node = self.begin()[1]
+        self.assertEqual(node.stop(), 0)
+        self.start_again([node])  # so that the file is not open
+        stores_of(node)[1].unlink()
+        self.assert_intact()
+
     def test_scrubbing_finds_what_nobody_reads(self):
         nodes = self.begin("1s")
         self.damage_each_node()
@@ -88,6 +95,8 @@ class Rot(Case):
         places_in(stores_of(nodes[0])[0])[-1].flip(IN_HEADER)
         places_of(nodes[1])[len(VALUES) - 2].flip(IN_PAYLOAD)
         os.truncate(stores_of(nodes[2])[1], 30000)
+        for node, byte in zip(nodes, (3, 20, 50)):
+            Place(stores_of(node)[2], 0, 64, 0).flip(byte)  # the file header
         self.start_again(nodes)
         self.assert_intact()
 
@@ -102,6 +111,7 @@ class Rot(Case):
             self.assertEqual((lost.status, lost.json()["code"]), (500, "corruption"))
             self.assertIn("record 20", lost.json()["detail"])
             self.assertEqual(client.get(f"{RECORDS}?limit=25").json()["next_offset"], 20)
+            self.assertEqual(client.get(f"{RECORDS}?limit=25&from_time=0").json()["next_offset"], 20)
             self.assertEqual(client.get(f"{RECORDS}/21").status, 200)
             places_of(first)[22].flip(IN_PAYLOAD)  # new damage beside the known one
             self.assertEqual(client.get(f"{RECORDS}/22").status, 200)

@@ -150,12 +150,15 @@ class Damage(Case):
         path.write_bytes(content)
         self.assertEqual(cairn("verify", directory).returncode, 1)
         with self.node(directory) as node:
+            with node.start().client() as client:
+                self.assertEqual(client.get(f"{RECORDS}/{offset}").status, 200)
+            self.assertEqual(node.stop(), 0)
+            self.assertEqual(cairn("verify", directory).returncode, 0)
+            content[40] ^= 1  # two wrong bytes cannot be corrected
+            path.write_bytes(content)
             node.spawn()
-            if self.ends_or_listens(node) == "ended":
-                self.assertIn(path.name, node.output())
-            else:
-                with node.client() as client:
-                    self.assertEqual(client.get(f"{RECORDS}/{offset}").status, 500)
+            self.assertEqual(self.ends_or_listens(node), "ended")
+            self.assertIn(path.name, node.output())
 
     def test_a_missing_segment_is_a_hole_and_refused(self):
         directory = self.copy("hole")

@@ -283,13 +283,13 @@ TEST_CASE("repair: scrubbing restores a damaged file header, which would prevent
   CHECK((m.env.bytes(m.stores[1]) == good));
   CHECK(m.events.size() == 1);
 }
-TEST_CASE("repair: scrubbing reports a missing file and continues after it") {
+TEST_CASE("repair: scrubbing restores a missing file") {
   trio group({.scrub_interval_ns = k_second_ns});
   member& m = group[0];
-  REQUIRE(m.env.remove(m.stores[0]).ok());
-  m.env.flip_bit(m.stores[1], 150);
+  REQUIRE(m.env.remove(m.stores[1]).ok());
   for (int i = 0; i < 40; ++i)
     group.wait(1);
-  CHECK(m.repair->counts().repaired_entries == 1);
-  CHECK(std::ranges::count(m.events, m.stores[0], &repair_event::file) > 0);
+  CHECK(m.env.exists(m.stores[1]));
+  CHECK(m.repair->counts().repaired_entries > 1);
+  CHECK(m.unreadable().empty());
 }
