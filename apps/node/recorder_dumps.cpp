@@ -130,12 +130,20 @@ void report_recorder_dump(const std::string& directory,
 actors::inspect_handler recorder_hook(std::shared_ptr<const actors::flight_recorder> recorder,
                                       storage::env& env, actors::node_events_ptr events) {
   if (!recorder) return {};
-  return [recorder = std::move(recorder), &env, events = std::move(events)](
-             const v1::InspectRequest&, const actors::inspect_done_fn& done) {
-    const auto dump = std::make_shared<const std::vector<std::byte>>(
-        recorder->dump("requested by an operator", env.now_ms()));
-    const shared_bytes bytes(dump, *dump);
+  return [recorder = std::move(recorder), &env, events = std::move(events),
+          in_use = std::make_shared<char>()](const v1::InspectRequest&,
+                                             const actors::inspect_done_fn& done) {
+    // Each dump takes megabytes until it has been handed over, and holds a reference to `in_use`.
+    constexpr long k_dumps_max = 4;
     v1::InspectAnswer answer;
+    if (in_use.use_count() > k_dumps_max) {
+      answer.set_code(static_cast<std::uint32_t>(errc::overloaded));
+      answer.set_detail("too many recordings are being sent");
+      return done(std::move(answer), {});
+    }
+    const auto dump = std::make_shared<std::pair<std::vector<std::byte>, std::shared_ptr<char>>>(
+        recorder->dump("requested by an operator", env.now_ms()), in_use);
+    const shared_bytes bytes(dump, dump->first);
     auto& facts = *answer.mutable_recorder();
     const actors::recorder_extent extent = recorder->extent();
     facts.set_dump_bytes(bytes.size());

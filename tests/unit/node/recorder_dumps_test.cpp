@@ -1,5 +1,6 @@
 #include "apps/node/recorder_dumps.hpp"
 
+#include "storage/files/posix_env.hpp"
 #include "tests/support/temporary_directory.hpp"
 #include "tests/unit/recorder/recorded_trio.hpp"
 
@@ -91,6 +92,22 @@ TEST_CASE("recorder dumps: a directory that is not there is named") {
   REQUIRE_FALSE(path.ok());
   CHECK(path.code() == errc::io_error);
   CHECK(path.error().detail.find("/nowhere/at/all/recorder-") != std::string::npos);
+}
+
+TEST_CASE("recorder dumps: only a few are in memory at a time") {
+  cairn::testing::recorded_trio trio;
+  const auto env = cairn::storage::make_posix_env();
+  const auto hook = cairn::apps::recorder_hook(trio.shared_recorder(1), *env, nullptr);
+  std::vector<cairn::shared_bytes> held;
+  const auto fetch = [&] {
+    hook({}, [&](const auto&, cairn::shared_bytes dump) { held.push_back(std::move(dump)); });
+    return !held.back().empty();
+  };
+  for (int i = 0; i < 4; ++i)
+    CHECK(fetch());
+  CHECK_FALSE(fetch());
+  held.clear();
+  CHECK(fetch());
 }
 
 }  // namespace cairn::testing
