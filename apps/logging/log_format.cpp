@@ -12,9 +12,6 @@ namespace cairn::apps {
 
 namespace {
 
-constexpr char k_field = '\x1e';  // begins a field: b or q (bare, quoted), key, k_value, value
-constexpr char k_value = '\x1f';
-
 /// Length of the UTF-8 sequence at the start of `text`, 0 if invalid.
 std::size_t utf8_length(std::string_view text) {
   const auto lead = static_cast<unsigned char>(text[0]);
@@ -58,10 +55,6 @@ bool is_word(std::string_view text) {
   });
 }
 
-std::string time_text(unix_ms time_ms) {
-  return utc_text(time_ms);
-}
-
 template <class Enum>
 std::string names_of(std::size_t count) {
   std::string out;
@@ -85,7 +78,7 @@ std::string json_quoted(std::string_view text) {
 }
 
 std::string text_line(const log_record& line, std::string_view node_id, unix_ms time_ms) {
-  std::string out = fmt::format("{} {} {} {}: ", time_text(time_ms), to_string(line.level), node_id,
+  std::string out = fmt::format("{} {} {} {}: ", utc_text(time_ms), to_string(line.level), node_id,
                                 to_string(line.component));
   append_escaped(out, line.message, false);
   for (const auto& field : line.fields) {
@@ -100,7 +93,7 @@ std::string text_line(const log_record& line, std::string_view node_id, unix_ms 
 std::string json_line(const log_record& line, std::string_view node_id, unix_ms time_ms) {
   std::string out =
       fmt::format(R"({{"time":"{}","level":"{}","node":{},"component":"{}","message":{})",
-                  time_text(time_ms), to_string(line.level), json_quoted(node_id),
+                  utc_text(time_ms), to_string(line.level), json_quoted(node_id),
                   to_string(line.component), json_quoted(line.message));
   for (const auto& field : line.fields) {
     out +=
@@ -113,39 +106,6 @@ std::string formatted(log_format format, const log_record& line, std::string_vie
                       unix_ms time_ms) {
   return format == log_format::json ? json_line(line, node_id, time_ms)
                                     : text_line(line, node_id, time_ms);
-}
-
-std::string packed(const log_record& line) {
-  std::string out;
-  const auto put = [&out](std::string_view text) {
-    for (const char c : text)
-      out += c == k_field || c == k_value ? '?' : c;
-  };
-  put(line.message);
-  for (const auto& field : line.fields) {
-    out += k_field;
-    out += field.bare ? 'b' : 'q';
-    put(field.key);
-    out += k_value;
-    put(field.value);
-  }
-  return out;
-}
-
-log_record unpacked(std::string_view text) {
-  log_record out;
-  auto end = std::min(text.find(k_field), text.size());
-  out.message = text.substr(0, end);
-  while (end < text.size()) {
-    const auto begin = end + 1;
-    end = std::min(text.find(k_field, begin), text.size());
-    const auto field = text.substr(begin, end - begin);
-    const auto value = field.find(k_value);
-    if (field.empty() || value == std::string_view::npos) continue;
-    out.fields.push_back(
-        {field.substr(1, value - 1), std::string(field.substr(value + 1)), field.front() == 'b'});
-  }
-  return out;
 }
 
 std::string component_names() {

@@ -27,11 +27,6 @@ enum class log_format : std::uint8_t { text, json };
 /// `text` as a JSON string with its quotes. Bytes that are not UTF-8 are replaced.
 [[nodiscard]] std::string json_quoted(std::string_view text);
 
-/// Packs message and fields into one string, which is all that spdlog's queue carries.
-[[nodiscard]] std::string packed(const log_record& line);
-/// The reverse of packed(), which does not include component and level.
-[[nodiscard]] log_record unpacked(std::string_view text);
-
 /// A level for each component.
 using log_levels = std::array<log_level, k_log_components>;
 

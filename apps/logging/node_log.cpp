@@ -68,9 +68,6 @@ bool write_all(int descriptor, std::string_view text, Stop stop) {
   return true;
 }
 
-spdlog::level::level_enum spdlog_level(log_level level) {
-  return static_cast<spdlog::level::level_enum>(level);
-}
 static_assert(static_cast<int>(log_level::trace) == SPDLOG_LEVEL_TRACE);
 static_assert(static_cast<int>(log_level::warning) == SPDLOG_LEVEL_WARN);
 static_assert(static_cast<int>(log_level::off) == SPDLOG_LEVEL_OFF);
@@ -86,6 +83,12 @@ struct log_counts {
   [[nodiscard]] bool drained() const { return written.load() + overrun.load() >= accepted.load(); }
 };
 
+std::string line_of(const node_log_settings& settings, const log_record& line) {
+  return formatted(settings.format, line, settings.node_id,
+                   milliseconds_of(std::chrono::system_clock::now())) +
+         "\n";
+}
+
 /// Where spdlog's queue ends. Runs on the single thread of its pool.
 class descriptor_sink : public spdlog::sinks::sink {
 public:
@@ -94,11 +97,7 @@ public:
 
   void log(const spdlog::details::log_msg& message) override {
     tell_losses();
-    auto line = unpacked({message.payload.data(), message.payload.size()});
-    line.level = static_cast<log_level>(message.level);
-    line.component = log_component_of({message.logger_name.data(), message.logger_name.size()})
-                         .value_or(log_component::node);
-    if (!put(line, milliseconds_of(message.time))) ++counts_.broken;
+    if (!put({message.payload.data(), message.payload.size()})) ++counts_.broken;
     ++counts_.written;
   }
   void flush() override {}  // not buffered
@@ -120,12 +119,11 @@ private:
         "that reads this node's log.",
         lost);
     line.fields.push_back({"lost", std::to_string(lost), true});
-    static_cast<void>(put(line, milliseconds_of(std::chrono::system_clock::now())));
+    static_cast<void>(put(line_of(settings_, line)));
     counts_.overrun.store(now);
   }
 
-  bool put(const log_record& line, unix_ms time_ms) {
-    const auto text = formatted(settings_.format, line, settings_.node_id, time_ms) + "\n";
+  bool put(std::string_view text) {
     return write_all(settings_.descriptor, text, [this] { return counts_.give_up.load(); });
   }
 
@@ -140,8 +138,8 @@ struct node_log::impl : log_sink {
 
   void take(const log_record& line) override {
     ++counts.accepted;
-    loggers.at(static_cast<std::size_t>(line.component))
-        ->log(spdlog_level(line.level), std::string_view(packed(line)));
+    logger->log(spdlog::level::info,
+                std::string_view(line_of(settings, line)));  // already filtered
   }
   [[nodiscard]] std::int64_t monotonic_ms() override {
     return std::chrono::duration_cast<milliseconds>(clock::now().time_since_epoch()).count();
@@ -152,7 +150,7 @@ struct node_log::impl : log_sink {
   log_counts counts;
   std::shared_ptr<descriptor_sink> sink;
   std::shared_ptr<spdlog::details::thread_pool> pool;
-  std::array<std::shared_ptr<spdlog::async_logger>, k_log_components> loggers;
+  std::shared_ptr<spdlog::async_logger> logger;
   std::unique_ptr<spdlog::details::periodic_worker> ticker;
 };
 
@@ -230,15 +228,11 @@ node_log::impl::impl(const node_log_settings& its_settings) : settings(its_setti
   sink = std::make_shared<descriptor_sink>(settings, counts);
   pool = std::make_shared<spdlog::details::thread_pool>(settings.queue_lines, 1);
   sink->overrun = [from = pool.get()] { return std::uint64_t{from->overrun_counter()}; };
-  for (std::size_t i = 0; i < k_log_components; ++i) {
-    const auto component = static_cast<log_component>(i);
-    auto& logger = loggers.at(i);
-    logger = std::make_shared<spdlog::async_logger>(std::string(to_string(component)), sink, pool,
-                                                    spdlog::async_overflow_policy::overrun_oldest);
-    logger->set_level(spdlog::level::trace);  // filtered earlier: set_log_level()
-    logger->set_error_handler([](const std::string&) {});
-    set_log_level(component, settings.levels.at(i));
-  }
+  logger = std::make_shared<spdlog::async_logger>("cairnd", sink, pool,
+                                                  spdlog::async_overflow_policy::overrun_oldest);
+  logger->set_error_handler([](const std::string&) {});
+  for (std::size_t i = 0; i < k_log_components; ++i)
+    set_log_level(static_cast<log_component>(i), settings.levels.at(i));
   ticker = std::make_unique<spdlog::details::periodic_worker>([] { tell_log_repeats(); },
                                                               std::chrono::seconds(1));
 }

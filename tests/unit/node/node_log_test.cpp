@@ -115,28 +115,6 @@ TEST_CASE("node log: a line as text and as JSON, with fields") {
         R"("message":"no \"answer\" of\u000an2","term":3,"peer":"n2","why":"it is = slow"})");
 }
 
-TEST_CASE("node log: what goes through the queue comes out as it was, from any source") {
-  log_record line;
-  line.message =
-      "evil \x1e"
-      "bterm\x1f"
-      "9 text";
-  line.fields = {{"term", "3", true},
-                 {"peer",
-                  "a\x1f"
-                  "b",
-                  false},
-                 {"flag", "true", true}};
-  const auto packed_line = packed(line);
-  const auto back = unpacked(packed_line);
-  CHECK(back.message == "evil ?bterm?9 text");
-  REQUIRE(back.fields.size() == 3);
-  CHECK(back.fields[0].key == "term");
-  CHECK(back.fields[0].bare);
-  CHECK(back.fields[1].value == "a?b");
-  CHECK_FALSE(back.fields[1].bare);
-}
-
 TEST_CASE("log levels: one for all, others for single components; what is wrong is named") {
   const auto levels = parse_log_levels("warning,raft=debug,peer=off");
   REQUIRE(levels.ok());
