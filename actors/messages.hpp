@@ -238,7 +238,6 @@ struct raft_report {
   std::shared_ptr<const raft::configuration> members;
   log_index members_index;
   std::vector<raft_peer_report> peers;  ///< of a leader, without itself
-  bool quiesced = false;
   bool fenced = false;
 
   // For diagnostics.

@@ -74,7 +74,6 @@ void fill_raft(const raft_report& report, const admission_control* admission, st
   out.set_voter(raft::holds(report.members->voters, report.self));
   out.set_term(report.lead.term.value());
   out.set_joint(report.members->joint());
-  out.set_quiesced(report.quiesced);
   out.set_node(clean_text(report.node));
   out.set_role(std::string(role_of(report)));
   out.set_voted_for(clean_text(report.voted_for));

@@ -39,7 +39,6 @@ raft_report raft_state::report() const {
   report.next_offset = status.next_offset;
   report.members = members_;
   report.members_index = status.config_index;
-  report.quiesced = status.quiesced;
   report.fenced = status.fenced;
   for (const auto& [node, peer] : status.peers) {
     // Of a peer that is far behind only a bound is known.

@@ -8,7 +8,6 @@ cairn_library(raft
     core_election.cpp
     core_image.cpp
     core_membership.cpp
-    core_quiesce.cpp
     core_read.cpp
     core_replication.cpp
     core_snapshot.cpp

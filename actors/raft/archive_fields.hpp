@@ -92,7 +92,7 @@ void fields(A& a, T& x) {
 }
 template <class A, like<heartbeat_request> T>
 void fields(A& a, T& x) {
-  pass(a, x.commit, x.round, x.quiesce, x.last);
+  pass(a, x.commit, x.round, x.last);
 }
 template <class A, like<heartbeat_response> T>
 void fields(A& a, T& x) {
@@ -220,9 +220,9 @@ void fields(A& a, T& x) {
 template <class A, like<core_config> T>
 void fields(A& a, T& x) {
   pass(a, x.self, x.election_ticks, x.heartbeat_ticks, x.disk_stall_ticks, x.commit_stall_ticks,
-       x.snapshot_retry_ticks, x.quiesce_after_ticks, x.entry_bytes_max, x.append_bytes_max,
-       x.peer_window_bytes, x.uncommitted_bytes_max, x.unpersisted_bytes_max, x.window_bytes_max,
-       x.pending_reads_max, x.promote_lag_entries_max);
+       x.snapshot_retry_ticks, x.entry_bytes_max, x.append_bytes_max, x.peer_window_bytes,
+       x.uncommitted_bytes_max, x.unpersisted_bytes_max, x.window_bytes_max, x.pending_reads_max,
+       x.promote_lag_entries_max);
 }
 
 }  // namespace cairn::raft

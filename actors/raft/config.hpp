@@ -24,8 +24,6 @@ struct core_config {
   std::uint32_t commit_stall_ticks = 80;
   /// An unanswered snapshot is asked for again after this many ticks.
   std::uint32_t snapshot_retry_ticks = 100;
-  /// An idle leader sends its group to sleep after this many ticks; 0: never.
-  std::uint32_t quiesce_after_ticks = 20;
 
   /// Largest payload of one entry.
   std::uint64_t entry_bytes_max = 64 * k_mib_bytes;

@@ -86,12 +86,11 @@ ready core::take_ready() {
 void core::on(const tick& in) {
   if (fenced_) return;
   if (in.behind) {
-    if (role_ == role::leader && !quiesced_) tick_heartbeat();
+    if (role_ == role::leader) tick_heartbeat();
     return;
   }
   tick_disk();
   tick_reads();
-  if (quiesced_) return;
   if (role_ == role::leader) {
     tick_leader();
   } else {
@@ -103,7 +102,6 @@ void core::on(message& m) {
   if (fenced_) return;
   if (m.to != config_.self) return refuse(m, "meant for another node");
   if (const std::string_view why = malformed(m); !why.empty()) return refuse(m, why);
-  wake_for(m);
   if (settle_term(m)) dispatch(m);
 }
 
@@ -229,7 +227,6 @@ void core::become_follower(term_id term, node_id leader, election_cause why, nod
   role_ = role::follower;
   votes_.clear();
   own_vote_ticket_ = {};
-  quiesced_ = false;
   restart_election_timer();
   follow(leader);
 }
@@ -346,7 +343,6 @@ core_status core::status() const {
   s.stall_ticks = stall_ticks_;
   s.votes = votes_;
   s.transferee = transferee_;
-  s.quiesced = quiesced_;
   s.fenced = fenced_;
   return s;
 }

@@ -3,7 +3,7 @@
 // has the contract and the driving loop; docs/protocol/raft.md what it does beyond the paper.
 //
 // One file per kind of message: core_election (votes), core_append (follower's side of the log),
-// core_replication (leader's side), core_snapshot, core_read, core_membership, core_quiesce.
+// core_replication (leader's side), core_snapshot, core_read, core_membership.
 // core_image makes bytes of a core and a core of bytes.
 
 #include "actors/raft/archive.hpp"
@@ -75,7 +75,6 @@ public:
   [[nodiscard]] const config_history& configs() const { return configs_; }
   /// How many voters are known to have the log up to `index` durably; 0 unless this node leads.
   [[nodiscard]] std::uint32_t voters_with(log_index index) const;
-  [[nodiscard]] bool quiesced() const { return quiesced_; }
   [[nodiscard]] bool fenced() const { return fenced_; }
   /// A copy of the state for tests and diagnostics.
   [[nodiscard]] core_status status() const;
@@ -253,15 +252,9 @@ private:
   void abort_transfer(std::string_view why);
   void handle(const message& m, const timeout_now_request& body);
 
-  // core_quiesce.cpp
+  // What the driver knows about links.
   void on(const link_changed& in);
   void on(const bytes_arrived& in);
-  void on(const wake&);
-  void tick_quiesce();
-  void fall_asleep();
-  void wake_up();
-  void wake_for(const message& m);
-  [[nodiscard]] bool may_sleep() const;
 
   const core_config config_;
   random_source& random_;
@@ -284,7 +277,6 @@ private:
   node_id leader_;
   leadership told_;
   bool fenced_ = false;
-  bool quiesced_ = false;
   std::uint32_t election_elapsed_ticks_ = 0;
   std::uint32_t election_timeout_ticks_ = 0;
   std::uint32_t stall_ticks_ = 0;
@@ -306,7 +298,6 @@ private:
   // Leaders.
   std::map<node_id, progress> peers_;  // without ourselves
   std::uint32_t heartbeat_elapsed_ticks_ = 0;
-  std::uint32_t idle_ticks_ = 0;
   std::uint32_t stalled_ticks_ = 0;  // since the last commit, while entries wait for one
   std::uint64_t last_request_ = 0;   // numbers loads and snapshots; unique in this process
   std::deque<pending_proposal> proposals_;

@@ -94,12 +94,7 @@ bool core::contradicts_offsets(const entry& e) const {
 
 void core::handle(const message& m, const heartbeat_request& body) {
   if (!accept_leader(m) || !still_has(m, body.last) || !follow_commit(body.commit)) return;
-  if (!body.quiesce) {
-    send(m.from, heartbeat_response{body.round, received_});
-    return;
-  }
-  // Sleep only if the log is complete. Otherwise the timer fires and our pre-vote wakes the leader.
-  if (log_.last() == body.last && commit_ == body.last.index) quiesced_ = true;
+  send(m.from, heartbeat_response{body.round, received_});
 }
 
 void core::handle(const message& m, const commit_notice& body) {

@@ -56,6 +56,12 @@ void core::tell_election(election_stage stage, term_id term, node_id candidate) 
   out_.elections.push_back({stage, term, vacancy_, previous_, candidate, silent_ticks_});
 }
 
+void core::on(const link_changed& in) {
+  if (fenced_) return;
+  if (in.up && in.node == lost_leader_) lost_leader_ = k_nobody;
+  if (!in.up && in.node == leader_) lose_leader();
+}
+
 void core::tick_follower() {
   ++election_elapsed_ticks_;
   if (rest_ticks_ > 0) --rest_ticks_;
@@ -159,7 +165,6 @@ void core::become_leader() {
   follow(config_.self);
   votes_.clear();
   heartbeat_elapsed_ticks_ = 0;
-  idle_ticks_ = 0;
   stalled_ticks_ = 0;
   election_elapsed_ticks_ = 0;
   round_ = 0;

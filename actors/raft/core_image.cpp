@@ -34,10 +34,10 @@ void core::state_fields(Archive& archive, Self& x) {
        x.last_timestamp_ms_, x.unpersisted_bytes_);
   pass_enum(archive, x.role_, role::leader);
   pass_enum(archive, x.vacancy_, election_cause::only_voter);
-  pass(archive, x.previous_, x.silent_ticks_, x.leader_, x.told_, x.fenced_, x.quiesced_,
+  pass(archive, x.previous_, x.silent_ticks_, x.leader_, x.told_, x.fenced_,
        x.election_elapsed_ticks_, x.election_timeout_ticks_, x.lost_leader_, x.lost_ticks_,
        x.stall_ticks_, x.rest_ticks_, x.votes_, x.own_vote_ticket_, x.peers_,
-       x.heartbeat_elapsed_ticks_, x.idle_ticks_, x.stalled_ticks_, x.last_request_, x.proposals_,
+       x.heartbeat_elapsed_ticks_, x.stalled_ticks_, x.last_request_, x.proposals_,
        x.uncommitted_bytes_, x.membership_, x.transferee_, x.awaited_transferee_, x.transfer_ticks_,
        x.round_, x.round_due_, x.reads_, x.barred_reads_, x.forwarded_reads_, x.waiting_);
 }
@@ -74,11 +74,11 @@ std::unique_ptr<core> core::load(const core_config& config, image_reader& from,
 
 std::uint32_t core::fingerprint() const {
   image_hash hash;
-  pass(hash, term_, vote_, commit_, visible_, received_, leader_, fenced_, quiesced_,
-       election_elapsed_ticks_, election_timeout_ticks_, stall_ticks_, rest_ticks_,
-       heartbeat_elapsed_ticks_, lost_leader_, lost_ticks_, idle_ticks_, stalled_ticks_,
-       last_request_, uncommitted_bytes_, unpersisted_bytes_, transferee_, awaited_transferee_,
-       transfer_ticks_, round_, round_due_, votes_, own_vote_ticket_);
+  pass(hash, term_, vote_, commit_, visible_, received_, leader_, fenced_, election_elapsed_ticks_,
+       election_timeout_ticks_, stall_ticks_, rest_ticks_, heartbeat_elapsed_ticks_, lost_leader_,
+       lost_ticks_, stalled_ticks_, last_request_, uncommitted_bytes_, unpersisted_bytes_,
+       transferee_, awaited_transferee_, transfer_ticks_, round_, round_due_, votes_,
+       own_vote_ticket_);
   pass_enum(hash, role_, role::leader);
   const std::uint64_t counts[] = {
       proposals_.size(), reads_.size(),           barred_reads_.size(), waiting_.size(),

@@ -20,7 +20,6 @@ void core::on(change_membership& in) {
   }
   auto next = changed(members(), in.changes);
   if (!next) return refused(errc::invalid_argument, "no such change is possible here");
-  wake_up();
   next->context = std::move(in.context);
   append_configuration(*next);
   membership_ = membership_proposal{in.id, log_.last_index()};
@@ -97,7 +96,6 @@ void core::on(const transfer_leadership& in) {
     return refuse_transfer("a leadership transfer is already in progress");
   if (in.target == config_.self) return refuse_transfer("the target leads already");
   if (!members().is_voter(in.target)) return refuse_transfer("the target is not a voter");
-  wake_up();
   transferee_ = in.target;
   transfer_ticks_ = 0;
   continue_transfer(in.target);

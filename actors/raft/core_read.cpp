@@ -38,8 +38,6 @@ void core::add_read(node_id reader, std::uint64_t incarnation, read_id id) {
   if (reads_.size() + barred_reads_.size() >= config_.pending_reads_max) {
     return answer(read, false);
   }
-  wake_up();
-  idle_ticks_ = 0;
   // Before the first commit of our term, commit_ may lag behind what the last leader acknowledged.
   if (!committed_in_term() && !planted(22)) {
     barred_reads_.push_back(read);

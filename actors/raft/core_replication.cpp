@@ -16,7 +16,6 @@ void core::on(propose& in) {
     out_.proposals.push_back({in.id, proposal_outcome::not_done, {}, reason, why});
     return;
   }
-  wake_up();
   entry e;
   e.kind = in.kind;
   e.codec = in.codec;
@@ -55,7 +54,6 @@ log_position core::append_as_leader(entry e) {
   e.base_offset = log_.next_offset();
   e.timestamp_ms = std::max(e.timestamp_ms, last_timestamp_ms_);
   const log_position position = e.position();
-  idle_ticks_ = 0;
   append_to_log(std::move(e));
   if (planted(7)) advance_commit();
   return position;
@@ -69,7 +67,6 @@ log_position core::append_internal(entry_kind kind, shared_bytes payload) {
 }
 
 void core::tick_leader() {
-  ++idle_ticks_;
   if (++election_elapsed_ticks_ >= config_.election_ticks) {
     election_elapsed_ticks_ = 0;
     // Dissertation 6.2: a leader that no majority hears must not hold up its clients.
@@ -89,8 +86,7 @@ void core::tick_leader() {
 void core::tick_heartbeat() {
   if (++heartbeat_elapsed_ticks_ < config_.heartbeat_ticks) return;
   heartbeat_elapsed_ticks_ = 0;
-  tick_quiesce();
-  if (!quiesced_) broadcast_heartbeat();
+  broadcast_heartbeat();
 }
 
 // A network may deliver heartbeats but drop larger packets. Then nothing commits, and no follower
@@ -138,7 +134,7 @@ void core::broadcast_heartbeat() {
   ++round_;
   for (auto& [node, peer] : peers_) {
     peer.sent_commit = std::min(commit_, peer.match());
-    send(node, heartbeat_request{peer.sent_commit, round_, false, acknowledged_by(peer)});
+    send(node, heartbeat_request{peer.sent_commit, round_, acknowledged_by(peer)});
   }
 }
 
@@ -245,7 +241,6 @@ void core::handle(const message& m, const append_response& body) {
   if (body.index > log_.last_index()) return contradicted_by(m.from);
   if (!peer.acknowledged(body.index)) return;
   peer.moved = true;
-  idle_ticks_ = 0;
   advance_commit();
   if (role_ == role::leader) continue_transfer(m.from);
 }

@@ -37,7 +37,6 @@ std::string check_role(const core_status& s) {
   if (s.as != role::leader && s.as != role::follower && s.leader != k_nobody) {
     return "candidate with a leader";
   }
-  if (s.quiesced && s.commit != s.last.index) return "asleep with entries not committed";
   return {};
 }
 

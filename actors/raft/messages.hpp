@@ -46,9 +46,7 @@ struct append_response {
 struct heartbeat_request {
   log_index commit;         ///< never beyond what this follower has acknowledged
   std::uint64_t round = 0;  ///< never used twice in a term
-  bool quiesce = false;     ///< all is replicated, go to sleep; not answered
-  /// The last entry that this follower has acknowledged in this term: it must still have it. With
-  /// quiesce that is the whole log.
+  /// The last entry that this follower has acknowledged in this term: it must still have it.
   log_position last;
 };
 

@@ -61,7 +61,6 @@ public:
   // Kept by the replication code; no invariant ties them together.
   bool active = false;               ///< heard from since the last quorum check
   bool was_active = true;            ///< heard from between the last two
-  bool linked = true;                ///< as far as the driver has said
   bool moved = false;                ///< something has reached it since commits stalled
   log_index received;                ///< it has entries up to here, durably or not
   log_index sent_commit;             ///< highest commit told
@@ -76,8 +75,8 @@ public:
     pass_enum(archive, x.state_, send_state::snapshot);
     pass(archive, x.match_, x.next_, x.snapshot_index_, x.window_, x.window_bytes_);
     pass_enum(archive, x.probe_step_, probe_step::retry);
-    pass(archive, x.paused_, x.active, x.was_active, x.linked, x.moved, x.received, x.sent_commit,
-         x.round, x.request, x.snapshot_sent, x.snapshot_ticks, x.match_at_heartbeat);
+    pass(archive, x.paused_, x.active, x.was_active, x.moved, x.received, x.sent_commit, x.round,
+         x.request, x.snapshot_sent, x.snapshot_ticks, x.match_at_heartbeat);
   }
 
 private:

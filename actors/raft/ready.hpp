@@ -104,12 +104,9 @@ struct bytes_arrived {
   node_id node;
 };
 
-/// Somebody waits for this group: do not sleep.
-struct wake {};
-
 using input = std::variant<tick, message, propose, change_membership, transfer_leadership,
                            read_index, persist_done, persist_failed, entries_loaded,
-                           snapshot_available, log_trimmed, link_changed, bytes_arrived, wake>;
+                           snapshot_available, log_trimmed, link_changed, bytes_arrived>;
 
 // --------------------------------------------------------------------------------------- outputs
 

@@ -46,7 +46,6 @@ struct core_status {
   std::uint32_t stall_ticks = 0;             ///< of the write in flight
   std::map<node_id, bool> votes;             ///< of a candidate
   node_id transferee;                        ///< target of the leadership transfer
-  bool quiesced = false;
   bool fenced = false;
 };
 

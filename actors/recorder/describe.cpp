@@ -51,8 +51,7 @@ struct body_text {
     return fmt::format("has a different entry at {}, may match at {}", b.index.value(), at(b.hint));
   }
   std::string operator()(const raft::heartbeat_request& b) const {
-    return fmt::format("round {}, committed {}{}", b.round, b.commit.value(),
-                       b.quiesce ? ", go to sleep" : "");
+    return fmt::format("round {}, committed {}", b.round, b.commit.value());
   }
   std::string operator()(const raft::heartbeat_response& b) const {
     return fmt::format("round {}", b.round);
@@ -128,7 +127,6 @@ struct input_text {
   std::string operator()(const raft::bytes_arrived& in) const {
     return fmt::format("{} is receiving data", name(in.node));
   }
-  std::string operator()(const raft::wake&) const { return "wake up the group"; }
 };
 
 std::string_view notice_name(raft::notice_kind kind) {
@@ -168,19 +166,10 @@ std::string_view name_of(raft::role role) {
 std::string_view name_of(const raft::input& in) {
   if (const auto* m = std::get_if<raft::message>(&in)) return kind_of(*m);
   constexpr std::array<std::string_view, std::variant_size_v<raft::input>> k_names = {
-      "tick",
-      "message",
-      "propose",
-      "change-membership",
-      "transfer-leader",
-      "read-index",
-      "persist-done",
-      "persist-failed",
-      "entries-loaded",
-      "snapshot-available",
-      "log-trimmed",
-      "peer-reachable",
-      "wake"};
+      "tick",        "message",      "propose",        "change-membership", "transfer-leader",
+      "read-index",  "persist-done", "persist-failed", "entries-loaded",    "snapshot-available",
+      "log-trimmed", "link-changed", "bytes-arrived"};
+  static_assert(!k_names.back().empty(), "an input has no name");
   return k_names.at(in.index());
 }
 

@@ -318,8 +318,6 @@ private:
   }
 
   void peers() {
-    if (after_.quiesced && !before_.quiesced) say("sleeps: all members are up to date");
-    if (!after_.quiesced && before_.quiesced) say("wakes up");
     for (const auto& [node, peer] : after_.peers) {
       const auto was = before_.peers.find(node);
       if (was == before_.peers.end() || was->second.state == peer.state) continue;

@@ -10,7 +10,7 @@ namespace cairn::actors {
 enum class change_topic : std::uint8_t {
   election,  ///< roles, terms, votes, leadership, permanent stop
   log,       ///< entries, commits, configurations
-  peers,     ///< replication states; sleep
+  peers,     ///< replication states
 };
 
 struct explained_change {

@@ -68,11 +68,6 @@ void replica::tick(bool behind) {
   sweep_open();
   sweep_forwards();
   sweep_barriers();
-  // A sleeping group would never find out that its leader is gone.
-  const bool wanted = !waiting_.empty() || !waiting_barriers_.empty() || !forwards_.empty();
-  if (core_.quiesced() && wanted) {
-    core_.step(raft::wake{});
-  }
 }
 
 replica_effects replica::take() {

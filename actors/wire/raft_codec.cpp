@@ -57,7 +57,6 @@ struct raft_encoder {
     auto* out = to.mutable_heartbeat_request();
     out->set_commit(body.commit.value());
     out->set_round(body.round);
-    out->set_quiesce(body.quiesce);
     put(out->mutable_last(), body.last);
   }
   void operator()(const raft::heartbeat_response& body) const {
@@ -197,8 +196,7 @@ raft::message_body decode(const v1::RaftAppendResponse& from) {
   return raft::append_response{from.accepted(), log_index(from.index()), position(from.hint())};
 }
 raft::message_body decode(const v1::RaftHeartbeatRequest& from) {
-  return raft::heartbeat_request{log_index(from.commit()), from.round(), from.quiesce(),
-                                 position(from.last())};
+  return raft::heartbeat_request{log_index(from.commit()), from.round(), position(from.last())};
 }
 raft::message_body decode(const v1::RaftReadIndexResponse& from) {
   return raft::read_index_response{from.incarnation(), raft::read_id(from.id()), from.ok(),

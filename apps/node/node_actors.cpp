@@ -241,7 +241,6 @@ void node_actors::spawn_raft(const storage::log_publisher& publisher, raft::boot
   core.election_ticks =
       static_cast<std::uint32_t>(std::chrono::nanoseconds(config_.election) / tick);
   core.entry_bytes_max = k_entry_bytes_max;
-  core.quiesce_after_ticks = 0;  // off: see "Sleep" in docs/protocol/raft.md
   if (config_.recorder.ring_bytes != 0) {
     recorder_ = std::make_shared<actors::flight_recorder>(
         config_.recorder.ring_bytes, actors::recorder_identity{.node = config_.node_id,

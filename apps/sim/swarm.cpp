@@ -28,7 +28,7 @@ void draw_machines(swarm& s, testing::sim_random& random, std::uint64_t nodes) {
   s.small_windows = random.coin();
   s.append_bytes = random.coin() ? 1 : 600;
   s.segment_bytes = std::array<std::uint64_t, 3>{4096, 16 * 1024, 128 * 1024}[random.below(3)];
-  s.quiesce = random.coin();
+  (void)random.coin();  // keeps the meaning of old seeds
 }
 
 void draw_network(swarm& s, testing::sim_random& random) {
@@ -143,9 +143,9 @@ swarm swarm::draw(testing::sim_random& random, std::uint64_t nodes) {
 
 std::string swarm::text() const {
   std::string text = fmt::format(
-      "nodes {} voters {} segment {} B quiesce {} small windows {} append {} B\n"
+      "nodes {} voters {} segment {} B small windows {} append {} B\n"
       "net: delay {}-{} us loss {} % replay {} % within {} ms; disk {} us mailbox {} us",
-      nodes, voters, segment_bytes, quiesce, small_windows, append_bytes, net.delay_min_ns / 1000,
+      nodes, voters, segment_bytes, small_windows, append_bytes, net.delay_min_ns / 1000,
       (net.delay_min_ns + net.delay_jitter_ns) / 1000, net.loss_percent, net.replay_percent,
       net.replay_delay_ns / k_ns_per_ms, disk_delay_us, mailbox_us);
   text += "\nevery ms:";

@@ -68,7 +68,6 @@ struct swarm {
   bool small_windows = false;      ///< messages and windows of a few entries
   std::uint64_t append_bytes = 0;  ///< of one message, if so
   std::uint64_t segment_bytes = 16 * 1024;
-  bool quiesce = false;
 
   /// `nodes`: 3 to 7, or 0: drawn too.
   [[nodiscard]] static swarm draw(testing::sim_random& random, std::uint64_t nodes);

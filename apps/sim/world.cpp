@@ -59,7 +59,6 @@ result<std::unique_ptr<actors::log_store>> world::open_store(testing::sim_env& d
 actors::replica_config world::replica_config(std::uint64_t index) const {
   actors::replica_config config;
   config.core.self = machines_[index]->node;
-  config.core.quiesce_after_ticks = swarm_.quiesce ? 15 : 0;
   config.tick_ns = 50'000'000;
   if (swarm_.checkpoint_bytes != 0) config.checkpoint_bytes = swarm_.checkpoint_bytes;
   if (!swarm_.small_windows) return config;
@@ -283,11 +282,11 @@ std::string world::states() const {
     text += fmt::format(
         "node {}: {} role {} term {} leader {} log ({}, {}] of term {} commit {} visible {} "
         "durable "
-        "{} voters {} joint {} asleep {} fenced {} writing {}\n",
+        "{} voters {} joint {} fenced {} writing {}\n",
         m->node.value(), m->ruined ? "ruined" : (m->up() ? "up" : "down"), static_cast<int>(s.as),
         s.term.value(), s.leader.value(), s.start.index.value(), s.last.index.value(),
         s.last.term.value(), s.commit.value(), s.visible.value(), s.durable.value(),
-        s.config.voters.size(), s.config.joint(), s.quiesced, s.fenced, m->writing != nullptr);
+        s.config.voters.size(), s.config.joint(), s.fenced, m->writing != nullptr);
     for (const auto& [node, peer] : s.peers) {
       text += fmt::format("  peer {}: match {} next {} state {} window {}\n", node.value(),
                           peer.match.value(), peer.next.value(), static_cast<int>(peer.state),

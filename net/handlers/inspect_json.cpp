@@ -158,7 +158,6 @@ void append_raft(std::string& out, const v1::InspectAnswer& answer) {
   ago_member(out, "last_contact_ms", raft.last_contact_ms());
   member(out, "election_timeout_ms", raft.election_timeout_ms());
   member(out, "heartbeat_ms", raft.heartbeat_ms());
-  member(out, "quiesced", raft.quiesced());
   member(out, "fenced", raft.fenced());
   text_or_null(out, "fence_reason", raft.fence_reason());
   member(out, "disk_full", raft.disk_full());

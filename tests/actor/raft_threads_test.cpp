@@ -101,7 +101,6 @@ public:
     raft.node = sink;
     raft.cluster_id = "c";
     raft.replica.core.self = raft::node_id(number);
-    raft.replica.core.quiesce_after_ticks = 0;
     raft.replica.core.window_bytes_max = 64 * k_kib_bytes;  // older entries come from the files
     raft.replica.tick_ns = 20'000'000;
     raft.replica.sessions = std::make_shared<actors::session_boot>(*std::move(sessions));

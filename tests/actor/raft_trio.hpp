@@ -145,7 +145,6 @@ public:
     config.node = caf::actor{sink_};
     config.cluster_id = "c";
     config.replica.core.self = raft::node_id(number);
-    config.replica.core.quiesce_after_ticks = 0;
     config.boot = boot(*n.log);
     config.random = std::make_shared<trio_random>(number);
     config.admission = n.admission;

@@ -56,7 +56,6 @@ TEST_CASE("planted bug 1: an entry of an earlier term is committed by counting")
     s.net.delay_jitter_ns = 20 * sim::k_ns_per_ms;
     s.think_ms = 5000;
     s.clients = 1;
-    s.quiesce = false;
     s.fault_ms = 60'000;
   });
 }

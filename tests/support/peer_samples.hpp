@@ -162,7 +162,7 @@ private:
       case 4:
         return raft::append_response{flip(), log_index(number()), position()};
       case 5:
-        return raft::heartbeat_request{log_index(number()), random_.next(), flip(), position()};
+        return raft::heartbeat_request{log_index(number()), random_.next(), position()};
       case 6:
         return raft::heartbeat_response{random_.next()};
       case 7:

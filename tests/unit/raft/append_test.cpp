@@ -124,7 +124,7 @@ TEST_CASE("append: a replica whose committed entries are contradicted serves no 
     node.receive(3, 3, append(1, 1, {3}));
   }
   SUBCASE("by what it is said to have acknowledged") {
-    node.receive(3, 3, heartbeat_request{log_index(0), 1, false, {log_index(2), term_id(3)}});
+    node.receive(3, 3, heartbeat_request{log_index(0), 1, {log_index(2), term_id(3)}});
   }
   SUBCASE("by a snapshot") {
     node.receive(3, 3,
@@ -158,10 +158,10 @@ TEST_CASE("append: a configuration is in force at once, and gone when truncated 
 TEST_CASE("append: a log shorter than what it acknowledged ends the replica (bug 11)") {
   raft_node node(config_of(1), booted(three(), {2}, 2));
   SUBCASE("and that was committed") {
-    node.receive(2, 2, heartbeat_request{log_index(5), 1, false, {}});
+    node.receive(2, 2, heartbeat_request{log_index(5), 1, {}});
   }
   SUBCASE("and that was not committed yet") {
-    node.receive(2, 2, heartbeat_request{log_index(1), 1, false, {log_index(5), term_id(2)}});
+    node.receive(2, 2, heartbeat_request{log_index(1), 1, {log_index(5), term_id(2)}});
   }
   REQUIRE(node.core.fenced());
   CHECK(node.notices.back().kind == notice_kind::entries_lost);

@@ -335,7 +335,7 @@ TEST_CASE("election: what a dead leader had sent does not delay the next one") {
   group.tick(3);
   for (const std::uint64_t i : {2, 3}) {
     group[i].step(link_changed{node_id(1), false});
-    group[i].receive(1, 2, heartbeat_request{log_index(1), 2, false, {}});
+    group[i].receive(1, 2, heartbeat_request{log_index(1), 2, {}});
   }
   group.tick(3, cut_off({1}));
   CHECK((group[2].core.as() == role::leader || group[3].core.as() == role::leader));

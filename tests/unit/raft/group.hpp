@@ -158,7 +158,6 @@ public:
 [[nodiscard]] inline raft::core_config config_of(std::uint64_t self) {
   raft::core_config config;
   config.self = raft::node_id(self);
-  config.quiesce_after_ticks = 0;
   return config;
 }
 

@@ -1,4 +1,4 @@
-// The leader's side of the log, proposals and sleep, one test per claim.
+// The leader's side of the log and proposals, one test per claim.
 
 #include "storage/base/text.hpp"
 #include "tests/unit/raft/group.hpp"
@@ -366,48 +366,6 @@ TEST_CASE("proposal: nothing is stamped older than what a snapshot stands for") 
   node.step(std::move(in));
   for (const std::uint64_t index : {9, 10})
     CHECK(node.core.log().at(log_index(index)).timestamp_ms == 700);
-}
-
-TEST_CASE("sleep: an idle group sends nothing, and wakes for a proposal") {
-  raft_group group(3, [](core_config& c) { c.quiesce_after_ticks = 10; });
-  raft_node& leader = group.elect(1);
-  group.tick(30);
-  for (std::uint64_t i = 1; i <= 3; ++i)
-    CHECK(group[i].core.quiesced());
-  std::size_t messages = 0;
-  group.tick(500, [&messages](const message&) {
-    ++messages;
-    return false;
-  });
-  CHECK(messages == 0);
-  leader.propose(1);
-  group.deliver();
-  CHECK(leader.answers.size() == 1);
-  CHECK_FALSE(group[2].core.quiesced());
-}
-
-TEST_CASE("sleep: a group that loses the link to its leader wakes and elects another one") {
-  raft_group group(3, [](core_config& c) { c.quiesce_after_ticks = 10; });
-  group.elect(1);
-  group.tick(30);
-  REQUIRE(group[2].core.quiesced());
-  group[2].step(link_changed{node_id(1), false});
-  group[3].step(link_changed{node_id(1), false});
-  group.tick(60, cut_off({1}));
-  CHECK((group[2].core.as() == role::leader || group[3].core.as() == role::leader));
-}
-
-TEST_CASE("sleep: a lost good night costs one question, and no election") {
-  raft_group group(3, [](core_config& c) { c.quiesce_after_ticks = 10; });
-  raft_node& leader = group.elect(1);
-  group.tick(40, [](const message& m) {
-    const auto* heartbeat = std::get_if<heartbeat_request>(&m.body);
-    return heartbeat != nullptr && heartbeat->quiesce && m.to == node_id(3);
-  });
-  group.tick(60);
-  CHECK(leader.core.as() == role::leader);
-  CHECK(leader.core.term() == term_id(2));
-  CHECK(group[3].core.quiesced());
 }
 
 }  // namespace cairn::raft

@@ -50,12 +50,10 @@ void read_config(script_args& args, core_config& config) {
   const auto bytes = [&args](std::string_view name, std::uint64_t& value) {
     value = args.number_option(name, value);
   };
-  config.quiesce_after_ticks = 0;
   ticks("election-ticks", config.election_ticks);
   ticks("heartbeat-ticks", config.heartbeat_ticks);
   ticks("disk-stall-ticks", config.disk_stall_ticks);
   ticks("snapshot-retry-ticks", config.snapshot_retry_ticks);
-  ticks("quiesce-ticks", config.quiesce_after_ticks);
   ticks("reads-max", config.pending_reads_max);
   bytes("entry-bytes", config.entry_bytes_max);
   bytes("append-bytes", config.append_bytes_max);
@@ -265,12 +263,6 @@ void change_link(script_world& world, script_args& args) {
   if (args.all_read()) world.step(n, "", link_changed{node_id(peer), up});
 }
 
-// wake N
-void wake_node(script_world& world, script_args& args) {
-  const std::uint64_t n = running(world, args);
-  if (args.all_read()) world.step(n, "", wake{});
-}
-
 // deliver|drop|duplicate|reverse [FROM->TO] [type=..] [skip=..] [count=..]; either end may be
 // missing. A bare "drop" means whatever there is, also nothing.
 void move_messages(script_world& world, script_args& args) {
@@ -345,7 +337,6 @@ constexpr std::array k_commands = {
     known_command{"restart", restart},
     known_command{"link-closed", change_link},
     known_command{"link-up", change_link},
-    known_command{"wake", wake_node},
     known_command{"deliver", move_messages},
     known_command{"drop", move_messages},
     known_command{"duplicate", move_messages},

@@ -86,8 +86,7 @@ struct body_text {
     return fmt::format("refused {} hint {}", b.index.value(), print(b.hint));
   }
   std::string operator()(const heartbeat_request& b) const {
-    const std::string sleep = b.quiesce ? fmt::format(" quiesce {}", print(b.last)) : "";
-    return fmt::format("commit {} round {}{}", b.commit.value(), b.round, sleep);
+    return fmt::format("commit {} round {}", b.commit.value(), b.round);
   }
   std::string operator()(const heartbeat_response& b) const {
     return fmt::format("round {}", b.round);
@@ -211,10 +210,10 @@ std::string print(const ready& r) {
 std::string print(const core_status& s) {
   std::string text = fmt::format(
       "{} {}, term {}, vote {}, leader {}, start {}, last {}, commit {}, visible {}, durable {}, "
-      "{}{}{}\n",
+      "{}{}\n",
       s.self.value(), name_in(k_roles, s.as), s.term.value(), show(s.vote), show(s.leader),
       print(s.start), print(s.last), s.commit.value(), s.visible.value(), s.durable.value(),
-      print(s.config), s.quiesced ? ", asleep" : "", s.fenced ? ", fenced" : "");
+      print(s.config), s.fenced ? ", fenced" : "");
   for (const auto& [node, peer] : s.peers) {
     text += fmt::format("  peer {}: {}, match {}, next {}, {} bytes in flight{}\n", node.value(),
                         name_in(k_send_states, peer.state), peer.match.value(), peer.next.value(),

@@ -20,7 +20,6 @@ public:
     config.voters = nodes({1, 2, 3});
     for (std::uint64_t n = 1; n <= 3; ++n) {
       raft::core_config settings{.self = raft::node_id(n)};
-      settings.quiesce_after_ticks = 0;
       members_.push_back(
           std::make_unique<member>(settings, booted(config, {1, 1}, 1), ring_bytes,
                                    actors::recorder_identity{.node = fmt::format("n{}", n),

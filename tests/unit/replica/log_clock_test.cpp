@@ -114,7 +114,7 @@ TEST_CASE("log clock: what a majority has said holds while nobody is heard") {
   clocks c(3, k_now - 30 * 24 * k_hour);
   c.hear(k_second, 0);
   CHECK(c.error() == 0);
-  c.pass(k_hour);  // the group sleeps
+  c.pass(k_hour);  // no heartbeats
   CHECK(c.error() == 0);
   c.own_error = k_year;
   c.pass(0);

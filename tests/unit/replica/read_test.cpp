@@ -167,7 +167,7 @@ TEST_CASE("start: what is known to be committed is shown before anybody is heard
   told.from = raft::node_id(1);
   told.to = raft::node_id(2);
   told.term = term_id(1);
-  told.body = raft::heartbeat_request{log_index(6), 1, false, {}};
+  told.body = raft::heartbeat_request{log_index(6), 1, {}};
   it.receive(raft::node_id(1), told);
   const auto then = it.take();
   REQUIRE(then.publish);

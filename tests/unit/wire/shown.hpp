@@ -37,7 +37,7 @@ struct body_shown {
     return fmt::format("{} {} {}", b.accepted, b.index.value(), shown(b.hint));
   }
   std::string operator()(const raft::heartbeat_request& b) const {
-    return fmt::format("{} {} {} {}", b.commit.value(), b.round, b.quiesce, shown(b.last));
+    return fmt::format("{} {} {}", b.commit.value(), b.round, shown(b.last));
   }
   std::string operator()(const raft::heartbeat_response& b) const {
     return fmt::format("{}", b.round);
