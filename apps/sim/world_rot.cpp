@@ -75,7 +75,11 @@ void world::begin_repair(std::uint64_t index) {
 }
 
 void world::repair_later(std::uint64_t index) {
-  on_machine(index, k_look_ns, [this, index](machine&) {
+  // When work is due, like the RepairActor; and now and then for damage that reads have met.
+  const std::uint64_t now_ns = time_.now_ns();
+  const auto due_ns =
+      std::clamp(machines_[index]->repair->due_ns(), now_ns + k_ns_per_ms, now_ns + k_look_ns);
+  on_machine(index, due_ns - now_ns, [this, index](machine&) {
     drive_repair(index);
     repair_later(index);
   });
@@ -84,12 +88,14 @@ void world::repair_later(std::uint64_t index) {
 void world::drive_repair(std::uint64_t index) {
   machine& m = *machines_[index];
   m.repair->set_time(m.disk.monotonic_ns());
+  // Leading segments without records are removed even without retention.
+  std::erase_if(m.rot, [&m](const rotten_bit& bit) { return !m.disk.exists(bit.path); });
   m.repair->look();
   while (m.repair->work()) {
   }
   const actors::repair_effects out = m.repair->take();
   for (const actors::repair_event& event : out.events) {
-    note(index, actors::affected(event), static_cast<std::uint64_t>(event.what),
+    note(index, "repair: step, entry, entries", static_cast<std::uint64_t>(event.what),
          event.first_index.value(), event.entries);
     if (event.what != actors::repair_event::kind::repaired) continue;
     std::erase_if(m.rot, [&](const rotten_bit& bit) {
