@@ -127,13 +127,13 @@ public:
   void stop(std::uint64_t number) {
     node& n = nodes_.at(number);
     if (!n.raft) return;
-    network_.stop(fmt::format("n{}", number));
     n.others.push_back(n.raft);
     n.others.push_back(n.log);
     for (const auto& actor : n.others)
       self_->send_exit(actor, caf::exit_reason::kill);
     for (const auto& actor : n.others)
       self_->wait_for(actor);
+    network_.stop(fmt::format("n{}", number));  // destroys the hub, which must outlive the actors
     n.others.clear();
     n.raft = nullptr;
     n.log = nullptr;
