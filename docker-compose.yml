@@ -2,6 +2,8 @@
 #
 # Addresses are fixed and nodes know each other by address: the name of a dead container does not resolve, and asking for
 # it would block those that live. CAIRN_SUBNET moves the network (its first three numbers), CAIRN_PORTS_AT the host address.
+#
+# --insecure: no TLS and no authentication, so keep the ports on this machine. See docs/security.md.
 name: cairn
 
 x-node: &node
@@ -23,7 +25,7 @@ services:
   n1:
     <<: *node
     hostname: n1
-    command: [--bootstrap]
+    command: [--insecure, --bootstrap]
     environment:
       CAIRN_NODE_ID: n1
       CAIRN_ADVERTISE_HOST: "${CAIRN_SUBNET:-172.30.78}.11"
@@ -34,7 +36,7 @@ services:
   n2:
     <<: *node
     hostname: n2
-    command: [--join, "${CAIRN_SUBNET:-172.30.78}.11:7080,${CAIRN_SUBNET:-172.30.78}.13:7080"]
+    command: [--insecure, --join, "${CAIRN_SUBNET:-172.30.78}.11:7080,${CAIRN_SUBNET:-172.30.78}.13:7080"]
     environment:
       CAIRN_NODE_ID: n2
       CAIRN_ADVERTISE_HOST: "${CAIRN_SUBNET:-172.30.78}.12"
@@ -45,7 +47,7 @@ services:
   n3:
     <<: *node
     hostname: n3
-    command: [--join, "${CAIRN_SUBNET:-172.30.78}.11:7080,${CAIRN_SUBNET:-172.30.78}.12:7080"]
+    command: [--insecure, --join, "${CAIRN_SUBNET:-172.30.78}.11:7080,${CAIRN_SUBNET:-172.30.78}.12:7080"]
     environment:
       CAIRN_NODE_ID: n3
       CAIRN_ADVERTISE_HOST: "${CAIRN_SUBNET:-172.30.78}.13"

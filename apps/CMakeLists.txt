@@ -11,6 +11,7 @@ cairn_library(node
     cairnd/node.cpp
     cairnd/node_parts.cpp
     cairnd/node_lifecycle.cpp
+    cairnd/node_security.cpp
     config/config_values.cpp
     config/node_config.cpp
     config/node_options.cpp

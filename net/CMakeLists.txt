@@ -7,9 +7,11 @@ cairn_library(asio
 target_compile_definitions(cairn_asio PUBLIC BOOST_ASIO_DISABLE_FENCED_BLOCK
   BOOST_ASIO_SEPARATE_COMPILATION BOOST_ASIO_NO_DEPRECATED BOOST_BEAST_SEPARATE_COMPILATION)
 
+add_subdirectory(auth)
 add_subdirectory(client)
 add_subdirectory(peer)
 add_subdirectory(records)
+add_subdirectory(tls)
 
 # openapi.json is embedded, so a node needs no file to serve it.
 set(openapi_source ${CMAKE_CURRENT_BINARY_DIR}/openapi_text.cpp)
@@ -31,14 +33,14 @@ cairn_library(net_http
 cairn_library(net
   SRCS server/gateway.cpp server/exchange.cpp server/http_metrics.cpp server/listener.cpp
     server/request_log.cpp server/session.cpp
-    server/session_read.cpp server/session_write.cpp server/worker.cpp
+    server/session_read.cpp server/session_tls.cpp server/session_write.cpp server/worker.cpp
     handlers/append.cpp handlers/append_identity.cpp handlers/change.cpp handlers/describe.cpp
     handlers/describe_json.cpp handlers/dispatch.cpp
     handlers/events.cpp handlers/front_page.cpp handlers/health.cpp handlers/inspect.cpp
     handlers/inspect_json.cpp handlers/log_levels.cpp
     handlers/node_event_stream.cpp handlers/read.cpp handlers/record_response.cpp handlers/recorder.cpp
-    ${openapi_source}
-  DEPS cairn::base cairn::proto cairn::net_records cairn::net_http cairn::asio fmt::fmt
+    handlers/routes.cpp ${openapi_source}
+  DEPS cairn::base cairn::proto cairn::net_auth cairn::net_records cairn::net_http cairn::asio fmt::fmt
     Boost::headers prometheus-cpp::core Threads::Threads
   PCH <boost/asio/io_context.hpp> <boost/asio/ip/tcp.hpp> <boost/asio/post.hpp>
     <boost/asio/steady_timer.hpp> <boost/beast/http/basic_parser.hpp>

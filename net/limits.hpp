@@ -35,6 +35,7 @@ struct gateway_limits {
 
   // Timeouts. `header` is for the complete head. A body may take `body` plus its received bytes
   // divided by `body_min_bytes_per_s`. A write must make progress within `write`.
+  ms handshake{5'000};  ///< of TLS
   ms header{10'000};
   ms body{30'000};
   std::uint64_t body_min_bytes_per_s = 64 * k_kib_bytes;

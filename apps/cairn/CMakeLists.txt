@@ -13,5 +13,5 @@ cairn_library(cli
 
 # The console stands on this library: its command is the program's.
 cairn_executable(cairn
-  SRCS main.cpp ../console/console_command.cpp
-  DEPS cairn::cli cairn::console cairn::console_link)
+  SRCS main.cpp security_commands.cpp ../console/console_command.cpp
+  DEPS cairn::cli cairn::console cairn::console_link cairn::net_auth)

@@ -17,6 +17,7 @@ void add_log_level_command(CLI::App& app, const global_options& global, int& cod
 void add_ready_command(CLI::App& app, const global_options& global, int& code);
 void add_cluster_command(CLI::App& app, const global_options& global, int& code);
 void add_console_command(CLI::App& app, const global_options& global, int& code);
+void add_security_commands(CLI::App& app, const global_options& global, int& code);
 void add_verify_command(CLI::App& app, const global_options& global, int& code);
 void add_bench_command(CLI::App& app, const global_options& global, int& code);
 void add_recorder_command(CLI::App& app, const global_options& global, int& code);

@@ -135,6 +135,7 @@ int main(int argc, char** argv) {
   add_ready_command(app, global, code);
   add_cluster_command(app, global, code);
   add_console_command(app, global, code);
+  add_security_commands(app, global, code);
   add_verify_command(app, global, code);
   add_bench_command(app, global, code);
   add_recorder_command(app, global, code);

@@ -5,6 +5,7 @@
 #include "apps/cairnd/file_shares.hpp"
 #include "apps/cairnd/node_lifecycle.hpp"
 #include "apps/cairnd/node_parts.hpp"
+#include "apps/cairnd/node_security.hpp"
 #include "apps/config/version.hpp"
 #include "apps/gateway/actor_backend.hpp"
 #include "apps/logging/log_level_hook.hpp"
@@ -192,6 +193,7 @@ struct running_node {
       std::make_shared<cairn::actors::node_events>(*env, env->random_u64());
   std::shared_ptr<node_registry> registry = std::make_shared<node_registry>();
   node_lifecycle lifecycle{events, config.node_id, std::string(k_version)};
+  node_security security;
   std::unique_ptr<node_peer_hub> hub;
   actor_settings settings;
   caf::actor_system system{settings};
@@ -244,6 +246,8 @@ listen_address http_address(const running_node& node) {
 status start_gateway(running_node& node, const data_directory& data) {
   if (node.gateway) return {};
   auto http = gateway_of(node.config, node.registry);
+  http.tls = node.security.tls;
+  http.keeper = node.security.keeper;
   http.web.members = [own = node.http, view = node.actors->cluster_view()] {
     std::vector<std::string> addresses{*own->get()};  // not in the cluster's configuration yet
     const auto now = view->get();
@@ -410,6 +414,9 @@ int run_node(const node_config& wanted) {
             process_open_files_max());
   }
   running_node node(config, lines);
+  auto security = start_security(config, *node.registry);
+  if (!security) return failed("cannot set up TLS and authentication", security.error());
+  node.security = *std::move(security);
 
   const bool joins = !config.join.empty() || config.wait_to_be_added;
   const auto how = config.bootstrap ? first_start::bootstrap

@@ -113,6 +113,13 @@ bool is_wildcard(const listen_address& address) {
   return inet_pton(AF_INET6, address.host.c_str(), &v6) == 1 && IN6_IS_ADDR_UNSPECIFIED(&v6);
 }
 
+bool is_loopback(const listen_address& address) {
+  in_addr v4{};
+  if (inet_pton(AF_INET, address.host.c_str(), &v4) == 1) return ntohl(v4.s_addr) >> 24U == 127;
+  in6_addr v6{};
+  return inet_pton(AF_INET6, address.host.c_str(), &v6) == 1 && IN6_IS_ADDR_LOOPBACK(&v6);
+}
+
 result<std::string> parse_node_id(std::string_view text) {
   const bool good = !text.empty() && text.size() <= 64 && is_letter_or_digit(text.front()) &&
                     std::all_of(text.begin(), text.end(), [](char c) {

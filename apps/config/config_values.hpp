@@ -21,6 +21,8 @@ namespace cairn::apps {
 [[nodiscard]] result<listen_address> parse_address(std::string_view text);
 /// True for 0.0.0.0 and [::]: a node can listen there, but others cannot connect to it.
 [[nodiscard]] bool is_wildcard(const listen_address& address);
+/// True if only this machine can connect to it.
+[[nodiscard]] bool is_loopback(const listen_address& address);
 /// 1-64 of A-Z a-z 0-9 . _ -, starting with a letter or digit.
 [[nodiscard]] result<std::string> parse_node_id(std::string_view text);
 /// `log.example`: a host name without a port.

@@ -95,7 +95,9 @@ void declare(CLI::App& app, given_flags& given) {
     const auto& option = options[i];
     if (option.value.empty()) {
       app.add_flag_function(
-          option.flag(), [&given, i](std::int64_t) { given.values[i] = "true"; }, option.help);
+          option.flag(),
+          [&given, i](std::int64_t count) { given.values[i] = count > 0 ? "true" : "false"; },
+          option.help);
       continue;
     }
     auto help = option.help;
@@ -107,6 +109,45 @@ void declare(CLI::App& app, given_flags& given) {
   }
   app.add_option("--config", given.config_path, "read settings from this TOML file")
       ->type_name("FILE");
+}
+
+void apply_certs_dir(node_config& config) {
+  if (config.certs_dir.empty()) return;
+  const auto fill = [&](std::string& path, const std::string& name) {
+    if (path.empty()) path = config.certs_dir + "/" + name;
+  };
+  fill(config.tls.ca_file, "ca.crt");
+  fill(config.tls.cert_file, config.node_id + ".crt");
+  fill(config.tls.key_file, config.node_id + ".key");
+  fill(config.auth.jwks_file, "jwks.json");
+  fill(config.auth.policy_file, "policy.csv");
+}
+
+status check_security(const node_config& config) {
+  const bool tls = config.has_tls();
+  if (config.tls.ca_file.empty() == tls || config.tls.key_file.empty() == tls) {
+    return bad("--tls-ca, --tls-cert and --tls-key", "give all three, or --certs-dir");
+  }
+  if (!tls && config.tls.clients == net::client_certs::required) {
+    return bad("--tls-client-certs", "needs --tls-cert or --certs-dir");
+  }
+  const bool tokens = !config.auth.jwks_file.empty();
+  if (tokens && !config.has_auth()) return bad("--auth-jwks", "needs --auth-policy");
+  if (config.has_auth() && !tokens && (!tls || config.tls.clients == net::client_certs::off)) {
+    return bad("--auth-policy", "needs --auth-jwks, or TLS with client certificates");
+  }
+  if (config.insecure || (tls && config.has_auth())) return {};
+  for (const auto& [flag, address] :
+       {std::pair{"--http ", config.http}, {"--grpc ", config.grpc}, {"--peer ", config.peer}}) {
+    if (is_loopback(address)) continue;
+    return bad(flag + to_text(address),
+               fmt::format("other machines can reach this address, so it needs TLS and "
+                           "authentication. Run 'cairn certs init' and 'cairn certs node {} HOST', "
+                           "then add --certs-dir certs (see docs/security.md). If you trust "
+                           "everyone on the network, add --insecure instead",
+                           config.node_id));
+  }
+  return {};
 }
 
 status check_together(const node_config& config) {
@@ -127,7 +168,7 @@ status check_together(const node_config& config) {
   if (!config.advertise_host.empty() && config.peer.port == 0) {
     return bad("--peer " + to_text(config.peer), "--advertise-host requires a fixed port");
   }
-  return {};
+  return check_security(config);
 }
 
 }  // namespace
@@ -195,6 +236,7 @@ result<command_line> read_command_line(const std::vector<std::string>& arguments
     auto done = apply(options[i], line.config, given.values[i], options[i].flag());
     if (!done) return done.error();
   }
+  apply_certs_dir(line.config);
   if (auto done = check_together(line.config); !done) return done.error();
   return line;
 }

@@ -4,8 +4,10 @@
 
 #include "actors/replica/admission_control.hpp"
 #include "actors/replica/log_store.hpp"
+#include "net/auth/gatekeeper.hpp"
 #include "net/http/web_access.hpp"
 #include "net/limits.hpp"
+#include "net/tls/credentials.hpp"
 #include "storage/base/result.hpp"
 #include "storage/log/segmented_log.hpp"
 
@@ -43,6 +45,11 @@ struct node_config {
   std::uint64_t heartbeat_ms = 100;
   std::uint64_t election_ms = 500;
 
+  std::string certs_dir;  ///< has supplied the files of `tls` and `auth` that were not named
+  net::tls_config tls;
+  net::auth_config auth;
+  bool insecure = false;
+
   std::uint32_t http_threads = 2;
   net::gateway_limits http_limits;
   net::web_access_config web;
@@ -57,6 +64,9 @@ struct node_config {
 
   std::string log_level = "info";   ///< see parse_log_levels()
   std::string log_format = "text";  ///< text or json
+
+  [[nodiscard]] bool has_tls() const { return !tls.cert_file.empty(); }
+  [[nodiscard]] bool has_auth() const { return !auth.policy_file.empty(); }
 };
 
 /// The address that this node announces for `address`, on which it listens.

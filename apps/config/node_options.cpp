@@ -171,6 +171,56 @@ std::vector<node_option> identity_options() {
   };
 }
 
+result<net::client_certs> parse_client_certs(const std::string& text) {
+  if (text == "off") return net::client_certs::off;
+  if (text == "optional") return net::client_certs::optional;
+  if (text == "required") return net::client_certs::required;
+  return error{errc::invalid_argument, "'" + text + "': expected one of off, optional, required"};
+}
+
+std::vector<node_option> security_options() {
+  return {
+      {"certs-dir", "DIR", "",
+       "turn on TLS and authentication with the files that 'cairn certs' creates: ca.crt, "
+       "NODE_ID.crt, NODE_ID.key, jwks.json and policy.csv. The next flags name single files. All "
+       "are reloaded when they change",
+       parsed(
+           any_text, [](node_config & c) -> auto& { return c.certs_dir; })},
+      {"tls-ca", "FILE", "", "CA certificates that nodes and clients are checked against (PEM)",
+       parsed(
+           any_text, [](node_config & c) -> auto& { return c.tls.ca_file; })},
+      {"tls-cert", "FILE", "",
+       "this node's certificate (PEM); turns on TLS for all ports. Needs the alternative name "
+       "URI:cairn://CLUSTER/node/NODE_ID",
+       parsed(
+           any_text, [](node_config & c) -> auto& { return c.tls.cert_file; })},
+      {"tls-key", "FILE", "", "private key of --tls-cert (PEM)",
+       parsed(
+           any_text, [](node_config & c) -> auto& { return c.tls.key_file; })},
+      {"tls-client-certs", "MODE", "optional",
+       "certificates of HTTP and gRPC clients: off, optional or required. Nodes always need one",
+       parsed(
+           parse_client_certs, [](node_config & c) -> auto& { return c.tls.clients; })},
+      {"auth-policy", "FILE", "", "who may do what (CSV); turns on authentication",
+       parsed(
+           any_text, [](node_config & c) -> auto& { return c.auth.policy_file; })},
+      {"auth-jwks", "FILE", "", "public keys for bearer tokens (JWKS)",
+       parsed(
+           any_text, [](node_config & c) -> auto& { return c.auth.jwks_file; })},
+      {"auth-issuer", "TEXT", "cairn", "the 'iss' that tokens must have",
+       parsed(
+           any_text, [](node_config & c) -> auto& { return c.auth.issuer; })},
+      {"auth-audience", "TEXT", "cairn", "the 'aud' that tokens must have",
+       parsed(
+           any_text, [](node_config & c) -> auto& { return c.auth.audience; })},
+      {"insecure", "", "false",
+       "listen beyond loopback without TLS or authentication. Anyone who reaches a port can then "
+       "read, write and change the cluster",
+       parsed(
+           parse_bool, [](node_config & c) -> auto& { return c.insecure; })},
+  };
+}
+
 std::vector<node_option> web_options() {
   return {
       {"allowed-hosts", "NAME[,...]", "",
@@ -298,8 +348,8 @@ std::string node_option::key() const {
 const std::vector<node_option>& node_options() {
   static const std::vector<node_option> options = [] {
     std::vector<node_option> all;
-    for (auto group :
-         {identity_options(), web_options(), cluster_options(), log_options(), limit_options()}) {
+    for (auto group : {identity_options(), security_options(), web_options(), cluster_options(),
+                       log_options(), limit_options()}) {
       all.insert(all.end(), group.begin(), group.end());
     }
     return all;

@@ -101,7 +101,7 @@ void on_appended(exchange& x, const outcome<append_receipt>& got) {
   x.settled();
   if (const auto* failed = std::get_if<failure>(&got)) return x.fail(*failed);
   const auto& receipt = std::get<append_receipt>(got);
-  if (x.route != route_id::proglog) return answer_receipt(x, receipt);
+  if (x.route->run != run_proglog_produce) return answer_receipt(x, receipt);
   x.answer(200, k_json_type, format_proglog_produced(receipt.offset),
            receipt.replayed ? k_replayed_line : std::string_view{});
 }

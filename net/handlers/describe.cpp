@@ -45,11 +45,12 @@ std::optional<problem> check_json_only(exchange&, check_input& in) {
 void run_list_streams(exchange& x, const request_head&, std::string_view) {
   exchange* const waiting = &x;
   wait_for(x, x.context().port->list_logs([waiting](outcome<std::vector<log_description>> got) {
-    answer_with(*waiting, got, [](std::string& out, const std::vector<log_description>& logs) {
+    answer_with(*waiting, got, [&](std::string& out, const std::vector<log_description>& logs) {
       out += "{\"streams\":[";
-      for (std::size_t i = 0; i < logs.size(); ++i) {
-        if (i > 0) out += ',';
-        append_stream(out, logs[i]);
+      for (const log_description& log : logs) {
+        if (!waiting->who.may(action::read, log.log)) continue;
+        if (out.back() != '[') out += ',';
+        append_stream(out, log);
       }
       out += "]}";
     });

@@ -11,95 +11,81 @@ namespace cairn::net {
 
 namespace {
 
-struct handler {
-  check_function check = nullptr;
-  run_function run = nullptr;
-};
-
-handler handler_of(route_id route, http_method method) {
-  const bool post = method == http_method::post;
-  switch (route) {
-    case route_id::proglog:
-      if (post) return {check_proglog_produce, run_proglog_produce};
-      return {check_proglog_consume, run_proglog_consume};
-    case route_id::records:
-      if (post) return {check_append, run_append};
-      return {check_read_range, run_read_range};
-    case route_id::record:
-      return {check_read_record, run_read_record};
-    case route_id::streams:
-      return {check_json_only, run_list_streams};
-    case route_id::stream:
-      return {check_json_only, run_describe_stream};
-    case route_id::log:
-      return {check_json_only, run_describe_log};
-    case route_id::cluster:
-      return {check_inspection, run_describe_cluster};
-    case route_id::cluster_members:
-      return {check_add_member, run_add_member};
-    case route_id::cluster_member:
-      return {check_remove_member, run_remove_member};
-    case route_id::log_leader:
-      return {check_move_leader, run_move_leader};
-    case route_id::actors:
-      return {check_inspection, run_list_actors};
-    case route_id::actor:
-      return {check_actor, run_describe_actor};
-    case route_id::node:
-      return {check_inspection, run_describe_node};
-    case route_id::recorder:
-      return {check_recorder, run_recorder};
-    case route_id::log_raft:
-      return {check_inspection, run_describe_raft};
-    case route_id::events:
-      return {check_events, run_events};
-    case route_id::log_levels:
-      return {check_inspection, run_show_log_levels};
-    case route_id::log_level:
-      return {check_set_log_level, run_set_log_level};
-    case route_id::livez:
-      return {check_health, run_livez};
-    case route_id::readyz:
-      return {check_health, run_readyz};
-    case route_id::metrics:
-      return {check_metrics, run_metrics};
-    case route_id::openapi:
-      return {check_json_only, run_openapi};
-    default:
-      return {};
-  }
+/// Without the query, where a client may have put a token.
+std::string_view path_of(const request_head& head) {
+  return head.target.substr(0, head.target.find('?'));
 }
 
-std::optional<problem> check_method(exchange& x, const request_head& head, const route& found) {
-  if (head.method == http_method::other) {
+/// Sets `x.route` and `match`.
+std::optional<problem> find_route(exchange& x, const request_head& head,
+                                  const request_target& target, path_match& match) {
+  const auto method = head.method == http_method::head ? http_method::get : head.method;
+  for (const route& row : all_routes()) {
+    const auto found = row.method == method ? match_path(row.pattern, target) : std::nullopt;
+    if (!found) continue;
+    x.route = &row;
+    match = *found;
+    return std::nullopt;
+  }
+  std::vector<std::string_view> allowed;
+  for (const route& row : all_routes()) {
+    if (!match_path(row.pattern, target)) continue;
+    x.route = &row;  // for the metrics
+    allowed.push_back(row.method == http_method::get ? "GET, HEAD" : to_string(row.method));
+  }
+  if (method == http_method::other) {
     return make_problem(501, to_string(errc::unsupported),
                         fmt::format("the method '{}' is not known", head.method_text));
   }
-  const std::uint32_t bit = method_bit(head.method);
-  if ((found.later & bit) != 0) {
-    if (head.method != http_method::get && head.method != http_method::head) {
-      x.outcome = write_outcome::rejected;
-    }
-    return make_problem(
-        501, to_string(errc::unsupported),
-        fmt::format("{} {} is not supported by this version", head.method_text, found.pattern));
+  if (allowed.empty()) {
+    return make_problem(404, to_string(errc::not_found),
+                        fmt::format("there is nothing at '{}'", path_of(head)));
   }
-  if ((found.methods & bit) == 0) {
-    return make_problem(405, "method-not-allowed",
-                        fmt::format("{} is not allowed on {}", head.method_text, found.pattern))
-        .with_header("Allow", allow_of(found));
+  return make_problem(405, "method-not-allowed",
+                      fmt::format("{} is not allowed on {}", head.method_text, x.route->pattern))
+      .with_header("Allow", fmt::format("{}", fmt::join(allowed, ", ")));
+}
+
+std::optional<problem> authenticate(exchange& x, const request_head& head,
+                                    const client_facts& client) {
+  const gatekeeper* const keeper = x.context().keeper;
+  if (keeper == nullptr || x.route->needs == permission::open) return std::nullopt;
+  return keeper->authenticate({.door = "http",
+                               .address = client.address,
+                               .request = fmt::format("{} {}", head.method_text, path_of(head)),
+                               .authorization = head.authorization.value_or(""),
+                               .certificate_name = client.certificate_name,
+                               .certificate_expires_s = client.certificate_expires_s},
+                              x.who);
+}
+
+std::optional<action> action_of(permission needs) {
+  switch (needs) {
+    case permission::append:
+      return action::append;
+    case permission::read:
+      return action::read;
+    case permission::manage:
+      return action::manage;
+    case permission::observe:
+      return action::observe;
+    case permission::admin:
+      return action::admin;
+    case permission::subject:
+    case permission::open:
+      break;
   }
   return std::nullopt;
 }
 
-/// The stream's name goes to the parameters, once it is valid.
+problem bad_stream_name(std::string_view name) {
+  return bad_argument(
+      fmt::format("invalid stream name '{}': expected 1 to {} of A-Z a-z 0-9 . _ - / : @ + =, not "
+                  "starting with _, without empty parts, '.' or '..' between slashes",
+                  name.substr(0, 80), k_stream_name_bytes_max));
+}
+
 std::optional<problem> take_stream(exchange& x, std::string_view name) {
-  if (!is_stream_name(name)) {
-    return bad_argument(fmt::format(
-        "invalid stream name '{}': expected 1 to {} of A-Z a-z 0-9 . _ - / : @ + =, not "
-        "starting with _, without empty parts, '.' or '..' between slashes",
-        name.substr(0, 80), k_stream_name_bytes_max));
-  }
   x.parameters.log = name;
   const auto max_record_bytes = x.context().node->max_record_bytes(name);
   if (!max_record_bytes) {
@@ -135,39 +121,37 @@ std::optional<problem> check_source(exchange& x, const request_head& head) {
 }
 
 std::optional<problem> check_request(exchange& x, const request_head& head,
-                                     const request_target& target) {
+                                     const request_target& target, const client_facts& client) {
   if (is_preflight(head)) return std::nullopt;
-  const route_match match = find_route(target);
-  if (match.found == nullptr) {
-    if (head.method == http_method::other) {
-      return make_problem(501, to_string(errc::unsupported),
-                          fmt::format("the method '{}' is not known", head.method_text));
-    }
-    return make_problem(404, to_string(errc::not_found),
-                        fmt::format("there is nothing at '{}'", head.target));
+  path_match match;
+  if (auto wrong = find_route(x, head, target, match)) return wrong;
+  const route& row = *x.route;
+  if (row.method != http_method::get) x.outcome = write_outcome::rejected;
+  if (auto wrong = authenticate(x, head, client)) return wrong;
+  const std::string_view stream = match.stream.value_or("default");
+  if (!is_stream_name(stream)) return bad_stream_name(stream);
+  // Before the stream is looked up: a refusal must not reveal whether it exists.
+  const auto needed = action_of(row.needs);
+  if (auto wrong = needed ? x.who.require(*needed, stream) : std::nullopt) return wrong;
+  if (row.check == nullptr) {
+    return make_problem(
+        501, to_string(errc::unsupported),
+        fmt::format("{} {} is not supported by this version", head.method_text, row.pattern));
   }
-  x.route = match.found->id;
-  if (auto wrong = check_method(x, head, *match.found)) return wrong;
-  if (head.method == http_method::post || head.method == http_method::del) {
-    x.outcome = write_outcome::rejected;
-  }
-  // A cluster has one log; it is known by the stream that it always has.
-  const bool names_stream = match.found->pattern.find("{stream}") != std::string_view::npos;
-  if (names_stream || x.route == route_id::proglog || x.route == route_id::log ||
-      x.route == route_id::log_leader || x.route == route_id::log_raft) {
-    if (auto wrong = take_stream(x, names_stream ? match.stream : "default")) return wrong;
+  if (match.stream || (needed && is_about_streams(*needed)) || has_trait(&row, k_about_log)) {
+    if (auto wrong = take_stream(x, stream)) return wrong;
   }
   query_reader query;
   if (auto wrong = query.parse(target.query)) return wrong;
   check_input in{head, query, match.item};
-  if (auto wrong = handler_of(x.route, x.method).check(x, in)) return wrong;
+  if (auto wrong = row.check(x, in)) return wrong;
   return query.refuse_unknown();
 }
 
 void run_request(exchange& x, const request_head& head, std::string_view body) {
   // No route knows OPTIONS: it is a preflight request.
   if (head.method == http_method::options) return x.answer(204, {}, {}, preflight_lines(head));
-  handler_of(x.route, x.method).run(x, head, body);
+  x.route->run(x, head, body);
 }
 
 }  // namespace cairn::net

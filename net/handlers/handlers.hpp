@@ -12,16 +12,6 @@
 
 namespace cairn::net {
 
-/// What a check_... function looks at.
-struct check_input {
-  const request_head& head;
-  query_reader& query;    ///< parameters that nobody takes are refused afterwards
-  std::string_view item;  ///< the path's {offset} or {id}
-};
-
-using check_function = std::optional<problem> (*)(exchange&, check_input&);
-using run_function = void (*)(exchange&, const request_head&, std::string_view body);
-
 inline constexpr std::string_view k_json_type = "application/json";
 inline constexpr std::string_view k_bytes_type = "application/octet-stream";
 /// Keeps an idle event stream alive.

@@ -48,6 +48,7 @@ struct request_head {
   std::string_view accept;  ///< all Accept fields, joined by commas
   std::optional<std::string_view> content_type;
   std::optional<std::string_view> content_encoding;
+  std::optional<std::string_view> authorization;
   std::optional<std::string_view> traceparent;
   std::optional<std::string_view> last_event_id;
   std::vector<header_field> fields;        ///< all, as sent

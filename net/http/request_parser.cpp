@@ -56,12 +56,13 @@ private:
   bool asks_to_close_ = false;
   bool asks_to_keep_ = false;
   /// Fields that may occur only once.
-  const std::array<single_field, 8> single_fields_{{
+  const std::array<single_field, 9> single_fields_{{
       {"Host", &host_},
       {"Content-Type", &head_.content_type},
       {"Content-Length", &length_},
       {"Transfer-Encoding", &encoding_},
       {"Content-Encoding", &head_.content_encoding},
+      {"Authorization", &head_.authorization},
       {"Expect", &expect_},
       {"traceparent", &head_.traceparent},
       {"Last-Event-ID", &head_.last_event_id},

@@ -10,13 +10,21 @@
 
 namespace cairn::net {
 
+/// Who is at the other end of a connection.
+struct client_facts {
+  std::string address;           ///< set while authentication is on
+  std::string certificate_name;  ///< empty: it has shown none
+  std::int64_t certificate_expires_s = 0;
+};
+
 /// Checks the host name and the origin of the request. Runs before all other checks.
 [[nodiscard]] std::optional<problem> check_source(exchange& x, const request_head& head);
 
-/// Validates everything except the body: path, method, parameters, media types. Fills in `x.route`,
-/// `x.parameters`, `x.body_limit_bytes` and what else the handler needs.
+/// Validates everything except the body: path, method, permission, parameters, media types. Fills
+/// in `x.route`, `x.parameters`, `x.body_limit_bytes` and what else the handler needs.
 [[nodiscard]] std::optional<problem> check_request(exchange& x, const request_head& head,
-                                                   const request_target& target);
+                                                   const request_target& target,
+                                                   const client_facts& client);
 
 /// Carries out a request that check_request() has passed. `body` is valid during the call only.
 /// Answers through `x`, now or later.

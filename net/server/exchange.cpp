@@ -67,7 +67,7 @@ void exchange::write_head(int answer_status, std::string_view content_type,
   status = answer_status;
   out += status_line_of(answer_status);
   out += context_->common_lines;
-  if (!parameters.log.empty()) {
+  if (!parameters.log.empty() && answer_status != 401 && answer_status != 403) {
     if (const auto next = context_->node->next_offset(parameters.log)) {
       out += "Cairn-Next-Offset: ";
       append_number(out, next->value());

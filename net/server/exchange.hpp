@@ -6,6 +6,7 @@
 // head to the end of its answer. Releasing it cancels its pending backend requests, so a completion
 // may hold a plain pointer to it.
 
+#include "net/auth/gatekeeper.hpp"
 #include "net/backend.hpp"
 #include "net/http/problem.hpp"
 #include "net/http/request.hpp"
@@ -13,6 +14,7 @@
 #include "net/limits.hpp"
 #include "net/records/append_body.hpp"
 #include "net/records/record_cache.hpp"
+#include "net/server/route.hpp"
 #include "net/server/unsent_output.hpp"
 #include "proto/append_stamp.hpp"
 
@@ -38,6 +40,7 @@ struct worker_context {
   backend_port* port = nullptr;
   const gateway_limits* limits = nullptr;
   const web_access* access = nullptr;
+  const gatekeeper* keeper = nullptr;  ///< null: authentication is off
   prometheus::Registry* registry = nullptr;
   record_cache* records = nullptr;
   const unsent_output* unsent = nullptr;
@@ -106,7 +109,9 @@ void recycle(std::string& buffer);
 class exchange {
 public:
   // --- the request -----------------------------------------------------------------------------
-  route_id route = route_id::none;
+  const net::route* route = nullptr;
+  /// Has the route's permission. For further streams: `who.require()`, `require_all()`, `may()`.
+  caller who;
   http_method method = http_method::other;
   unsigned minor_version = 1;
   bool keep_alive = true;  ///< false: the answer says so and the connection closes after it

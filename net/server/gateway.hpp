@@ -18,12 +18,17 @@ class Registry;
 
 namespace cairn::net {
 
+class gatekeeper;
+class tls_credentials;
+
 struct gateway_config {
   std::string address = "127.0.0.1";  ///< an IPv4 or IPv6 address, no name
   std::uint16_t port = 8080;          ///< 0 picks one
   std::uint32_t threads = 2;          ///< 1..64
   gateway_limits limits;
   web_access_config web;
+  std::shared_ptr<const tls_credentials> tls;  ///< null: plain HTTP. Else ignore SIGPIPE
+  std::shared_ptr<const gatekeeper> keeper;    ///< null: everybody may do everything
   /// What GET /metrics shows; the gateway registers its own metrics here. Not null.
   std::shared_ptr<prometheus::Registry> registry;
 };

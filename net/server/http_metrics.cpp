@@ -17,12 +17,27 @@ const std::vector<double> k_bounds_s{0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.0
                                      0.05,   0.1,     0.25,   0.5,   1.0,    2.5,   10.0};
 
 constexpr std::array<std::string_view, k_refusal_count> k_refusal_names{
-    "too-many-connections", "bad-request", "timed-out", "not-reading"};
+    "too-many-connections", "bad-request", "timed-out", "not-reading", "tls-handshake"};
 
-constexpr std::size_t slot_of(http_method method, route_id route, std::size_t status_slot) {
-  return (static_cast<std::size_t>(route) * k_method_count + static_cast<std::size_t>(method)) *
-             k_status_count +
-         status_slot;
+// Routes are counted by their place in the table. The place after the last is for no route.
+std::size_t route_places() {
+  return all_routes().size() + 1;
+}
+
+std::size_t place_of(const route* row) {
+  return row != nullptr ? static_cast<std::size_t>(row - all_routes().data()) : all_routes().size();
+}
+
+std::string label_at(std::size_t place) {
+  return std::string(label_of(place < all_routes().size() ? &all_routes()[place] : nullptr));
+}
+
+std::size_t slot_count() {
+  return route_places() * k_method_count * k_status_count;
+}
+
+constexpr std::size_t slot_of(http_method method, std::size_t place, std::size_t status_slot) {
+  return (place * k_method_count + static_cast<std::size_t>(method)) * k_status_count + status_slot;
 }
 
 }  // namespace
@@ -66,7 +81,8 @@ struct http_metrics::families {
     for (std::size_t i = 0; i < k_refusal_count; ++i) {
       refused_by[i] = &refused.Add({{"reason", std::string(k_refusal_names[i])}});
     }
-    request_counters.resize(k_route_count * k_method_count * k_status_count);
+    request_counters.resize(slot_count());
+    route_latencies.resize(route_places());
   }
 
   prometheus::Family<prometheus::Counter>& requests;
@@ -85,22 +101,23 @@ struct http_metrics::families {
 
   std::mutex mutex;  // guards the two tables, which fill as combinations come up
   std::vector<prometheus::Counter*> request_counters;
-  std::array<prometheus::Histogram*, k_route_count> route_latencies{};
+  std::vector<prometheus::Histogram*> route_latencies;
 };
 
 http_metrics::http_metrics(prometheus::Registry& registry)
     : families_(std::make_unique<families>(registry)) {}
 http_metrics::~http_metrics() = default;
 
-worker_metrics::worker_metrics(http_metrics& shared) : shared_(&shared), requests_(k_slot_count) {
+worker_metrics::worker_metrics(http_metrics& shared)
+    : shared_(&shared), requests_(slot_count()), latencies_(route_places()) {
   static_assert(k_bucket_count == 16, "one more than the bounds");
 }
 
-void worker_metrics::count_request(http_method method, route_id route, int status,
+void worker_metrics::count_request(http_method method, const route* row, int status,
                                    std::chrono::nanoseconds took) {
-  const std::size_t slot = slot_of(method, route, status_slot_of(status));
+  const std::size_t slot = slot_of(method, place_of(row), status_slot_of(status));
   if (requests_[slot]++ == 0) dirty_requests_.push_back(static_cast<std::uint32_t>(slot));
-  route_latency& latency = latencies_[static_cast<std::size_t>(route)];
+  route_latency& latency = latencies_[place_of(row)];
   const double seconds = std::chrono::duration<double>(took).count();
   std::size_t bucket = 0;
   while (bucket < k_bounds_s.size() && seconds > k_bounds_s[bucket])
@@ -117,9 +134,8 @@ void worker_metrics::flush_requests() {
     if (counter == nullptr) {
       const std::size_t status_slot = slot % k_status_count;
       const auto method = static_cast<http_method>(slot / k_status_count % k_method_count);
-      const auto route = static_cast<route_id>(slot / k_status_count / k_method_count);
       counter = &to.requests.Add({{"method", std::string(to_string(method))},
-                                  {"route", std::string(label_of(route))},
+                                  {"route", label_at(slot / k_status_count / k_method_count)},
                                   {"status", fmt::to_string(status_in_slot(status_slot))}});
     }
     counter->Increment(requests_[slot]);
@@ -130,13 +146,12 @@ void worker_metrics::flush_requests() {
 
 void worker_metrics::flush_latencies() {
   auto& to = *shared_->families_;
-  for (std::size_t i = 0; i < k_route_count; ++i) {
+  for (std::size_t i = 0; i < latencies_.size(); ++i) {
     route_latency& latency = latencies_[i];
     if (!latency.dirty) continue;
     auto*& histogram = to.route_latencies[i];
     if (histogram == nullptr) {
-      histogram =
-          &to.latency.Add({{"route", std::string(label_of(static_cast<route_id>(i)))}}, k_bounds_s);
+      histogram = &to.latency.Add({{"route", label_at(i)}}, k_bounds_s);
     }
     histogram->ObserveMultiple({latency.buckets.begin(), latency.buckets.end()}, latency.sum_s);
     latency = {};

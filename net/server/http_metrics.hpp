@@ -3,8 +3,8 @@
 // shared registry a few times a second: a request costs a few increments and no atomic operation.
 
 #include "net/http/request.hpp"
-#include "net/http/router.hpp"
 #include "net/http/status.hpp"
+#include "net/server/route.hpp"
 
 #include <array>
 #include <chrono>
@@ -20,8 +20,14 @@ class Registry;
 namespace cairn::net {
 
 /// Why a connection was turned away.
-enum class refusal : std::uint8_t { too_many_connections, bad_request, timed_out, not_reading };
-inline constexpr std::size_t k_refusal_count = 4;
+enum class refusal : std::uint8_t {
+  too_many_connections,
+  bad_request,
+  timed_out,
+  not_reading,
+  handshake
+};
+inline constexpr std::size_t k_refusal_count = 5;
 
 /// The families in the registry. Shared by the gateway's threads; thread-safe.
 class http_metrics {
@@ -44,7 +50,8 @@ public:
   explicit worker_metrics(http_metrics& shared);
 
   /// A request was answered, `took` after its head had come.
-  void count_request(http_method method, route_id route, int status, std::chrono::nanoseconds took);
+  void count_request(http_method method, const route* row, int status,
+                     std::chrono::nanoseconds took);
   void count_bytes_in(std::uint64_t bytes) { bytes_in_ += bytes; }
   void count_bytes_out(std::uint64_t bytes) { bytes_out_ += bytes; }
   void count_connection() { ++connections_; }
@@ -54,7 +61,6 @@ public:
   void flush(std::size_t open_connections, std::size_t in_flight);
 
 private:
-  static constexpr std::size_t k_slot_count = k_route_count * k_method_count * k_status_count;
   static constexpr std::size_t k_bucket_count = 16;
 
   struct route_latency {
@@ -69,7 +75,7 @@ private:
   http_metrics* shared_;
   std::vector<std::uint32_t> requests_;        // by slot
   std::vector<std::uint32_t> dirty_requests_;  // slots that are not 0
-  std::array<route_latency, k_route_count> latencies_;
+  std::vector<route_latency> latencies_;
   std::array<std::uint64_t, k_refusal_count> refused_{};
   std::uint64_t bytes_in_ = 0;
   std::uint64_t bytes_out_ = 0;

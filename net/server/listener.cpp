@@ -140,7 +140,9 @@ void listener::place(int descriptor, worker& home) {
   if (before >= limits.max_connections + limits.overflow_connections) {
     shared_.connections.fetch_sub(1, std::memory_order_relaxed);
     workers_.front()->metrics().count_refused(refusal::too_many_connections);
-    return turn_away(descriptor);
+    if (!shared_.config.tls) return turn_away(descriptor);
+    ::close(descriptor);  // an answer would need a handshake
+    return;
   }
   ++turn_;
   home.adopt(descriptor, before >= limits.max_connections);

@@ -9,14 +9,10 @@ namespace {
 
 constexpr auto k_gateway = log_component::gateway;
 
-bool is_probe(route_id route) {
-  return route == route_id::livez || route == route_id::readyz;
-}
-
 /// True if the node failed to serve a valid request.
 bool is_trouble(const exchange& x) {
   const bool refused = x.status == 429 || (x.status >= 500 && x.status != 501);
-  return refused && !is_probe(x.route);
+  return refused && !has_trait(x.route, k_vital);  // 503 is a regular answer of a probe
 }
 
 std::string_view consequence(const exchange& x) {
@@ -55,7 +51,7 @@ bool wants_line(const exchange& x) {
 
 void log_answer(exchange& x, const std::string& client, std::chrono::nanoseconds took) {
   if (is_trouble(x)) {
-    const auto kind = static_cast<std::uint64_t>(x.route) * 1'000 + static_cast<unsigned>(x.status);
+    const auto kind = std::hash<const route*>{}(x.route) * 1'000 + static_cast<unsigned>(x.status);
     add_facts(
         log_warning(k_gateway).sparsely(kind), x, client, took,
         fmt::format("{} {} was answered with {} {}: {}. {}", to_string(x.method), label_of(x.route),

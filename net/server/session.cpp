@@ -24,12 +24,16 @@ void session::start(int descriptor) {
   idle_since_ = phase_since_ = home_.context().now;
   if (ec) return abort();
   limit_kernel_buffer(2 * home_.limits().output_chunk_bytes);
+  if (home_.context().keeper != nullptr) client_.address = client_address();
+  handshaking_ = home_.shared().config.tls != nullptr;
+  if (handshaking_) return await_handshake(tls_state::wants_read);
   read_more();
 }
 
 void session::abort() {
   if (closed_) return;
   closed_ = true;
+  if (tls_ && exchanges_.empty() && !has_output()) tls_->end_output();
   receiving_ = nullptr;
   for (exchange* const x : exchanges_) {
     release_held(*x);
@@ -58,10 +62,8 @@ exchange& session::new_exchange() {
 bool session::can_take_request() const {
   // Except for appends and reads, responses may be large and costly. They are built one at a time,
   // and only for a client that reads.
-  const auto is_light = [](route_id route) {
-    return route == route_id::records || route == route_id::record || route == route_id::proglog;
-  };
-  const bool busy = write_pending_ || (!exchanges_.empty() && !is_light(exchanges_.back()->route));
+  const bool busy =
+      write_pending_ || (!exchanges_.empty() && !has_trait(exchanges_.back()->route, k_pipelined));
   if (busy && !input_.empty()) return false;
   return exchanges_.size() < home_.limits().max_pipelined &&
          in_flight_body_bytes_ < home_.limits().body_bytes;
@@ -78,7 +80,14 @@ void session::drain() {
 void session::check_deadlines(steady_time now) {
   if (closed_) return;
   for (std::size_t i = 0; i < exchanges_.size(); ++i) {
-    if (now >= exchanges_[i]->deadline) exchanges_[i]->expire();
+    exchange& x = *exchanges_[i];
+    if (now >= x.deadline) x.expire();
+    if (x.done || !(x.waits || x.stream)) continue;
+    // A long response must not outlast the permission that it began with.
+    if (const auto refused = x.who.recheck()) {
+      if (x.status != 0) return abort();
+      x.fail(*refused);
+    }
   }
   if (has_output() && now - write_progress_ > home_.limits().write) return drop_slow_reader();
   if (lingering_) {
@@ -90,7 +99,11 @@ void session::check_deadlines(steady_time now) {
 
 void session::check_read_deadline(steady_time now) {
   const gateway_limits& limits = home_.limits();
-  if (receiving_ != nullptr) {
+  if (handshaking_) {
+    if (now - phase_since_ <= (overflow_ ? limits.overflow : limits.handshake)) return;
+    home_.metrics().count_refused(refusal::timed_out);
+    abort();
+  } else if (receiving_ != nullptr) {
     const auto earned =
         std::chrono::milliseconds(body_.size() * 1000 / limits.body_min_bytes_per_s);
     if (now - phase_since_ > limits.body + earned) time_out("body");

@@ -10,9 +10,11 @@
 #include "net/http/header_scan.hpp"
 #include "net/http/request.hpp"
 #include "net/http/target.hpp"
+#include "net/server/dispatch.hpp"
 #include "net/server/exchange.hpp"
 #include "net/server/input_buffer.hpp"
 #include "net/server/worker.hpp"
+#include "net/tls/tls_stream.hpp"
 
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/smart_ptr/intrusive_ref_counter.hpp>
@@ -41,6 +43,8 @@ public:
   void abort();
   /// Continues the response that waits for the record cache. False: the connection has closed.
   bool on_cache_room();
+  /// See worker::queue_handshake().
+  void continue_handshake();
 
   /// True if it was not dirty before.
   [[nodiscard]] bool set_dirty() { return !std::exchange(dirty_, true); }
@@ -91,6 +95,11 @@ private:
   void end_gracefully();
   [[nodiscard]] bool has_output() const { return written_ < output_.size(); }
 
+  // session_tls.cpp
+  void await_handshake(tls_state wanted);
+  void read_tls(char* to, std::size_t size, tls_state wanted = tls_state::done);
+  std::size_t send_output(boost::system::error_code& ec);
+
   // session.cpp
   [[nodiscard]] exchange& new_exchange();
   [[nodiscard]] bool can_take_request() const;
@@ -100,8 +109,11 @@ private:
 
   worker& home_;
   loop_socket socket_;
+  std::unique_ptr<tls_stream> tls_;
+  client_facts client_;
   std::size_t place_ = 0;
   const bool overflow_;
+  bool handshaking_ = false;
   bool dirty_ = false;
   bool closed_ = false;
   bool broken_ = false;

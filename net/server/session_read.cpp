@@ -41,6 +41,7 @@ void session::read_more() {
   }
   read_pending_ = true;
   reads_body_ = reading_ == reading::sized_body;
+  if (tls_) return read_tls(into.free_space(), std::min(most, into.free_bytes()));
   socket_.async_read_some(
       boost::asio::buffer(into.free_space(), std::min(most, into.free_bytes())),
       [self = boost::intrusive_ptr<session>(this)](
@@ -143,9 +144,8 @@ bool session::advance_head() {
 std::optional<problem> session::check(exchange& x) {
   if (auto wrong = check_source(x, head_)) return wrong;
   if (auto wrong = parse_target(head_.target, target_)) return wrong;
-  if (auto wrong = check_request(x, head_, target_)) return wrong;
-  if (overflow_ && x.route != route_id::livez && x.route != route_id::readyz &&
-      x.route != route_id::metrics) {
+  if (auto wrong = check_request(x, head_, target_, client_)) return wrong;
+  if (overflow_ && !has_trait(x.route, k_vital)) {
     home_.metrics().count_refused(refusal::too_many_connections);
     problem crowded = problem_of({.code = errc::overloaded, .detail = "too many connections"}, {});
     crowded.status = 503;  // as those get who are turned away without being heard

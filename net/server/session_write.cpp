@@ -76,7 +76,7 @@ void session::drop_slow_reader() {
   }
   limit_kernel_buffer(6 * home_.limits().output_chunk_bytes);
   boost::system::error_code ignored;
-  socket_.write_some(boost::asio::buffer(output_) + written_, ignored);
+  send_output(ignored);
   abort();
 }
 
@@ -151,8 +151,7 @@ void session::finish_front() {
 
 void session::write_some() {
   boost::system::error_code ec;
-  const std::size_t count = socket_.write_some(
-      boost::asio::buffer(output_.data() + written_, output_.size() - written_), ec);
+  const std::size_t count = send_output(ec);
   home_.metrics().count_bytes_out(count);
   written_ += count;
   if (count > 0) write_progress_ = home_.context().now;
@@ -184,6 +183,7 @@ void session::end_gracefully() {
   stop_reading();
   phase_since_ = home_.context().now;
   boost::system::error_code ec;
+  if (tls_) tls_->end_output();
   socket_.shutdown(boost::asio::ip::tcp::socket::shutdown_send, ec);
   if (ec) return abort();
   advance();

@@ -59,6 +59,7 @@ worker::worker(gateway_shared& shared, std::uint64_t seed)
   context_.port = port_.get();
   context_.limits = &shared.config.limits;
   context_.access = &shared.access;
+  context_.keeper = shared.config.keeper.get();
   context_.registry = shared.config.registry.get();
   context_.records = &records_;
   context_.unsent = &unsent_;
@@ -88,6 +89,7 @@ void worker::run() {
     sessions_[i]->abort();
   dirty_.clear();
   cache_queue_.clear();
+  handshakes_.clear();
   context_.flush_metrics();
 }
 
@@ -100,6 +102,14 @@ void worker::run_round() {
   // Requests that came together travel together; so do the answers of one connection.
   port_->flush();
   write_dirty();
+  if (handshakes_.empty()) return;
+  handshakes_.front()->continue_handshake();
+  handshakes_.pop_front();
+  if (!handshakes_.empty()) boost::asio::post(io_, [] {});
+}
+
+void worker::queue_handshake(session& s) {
+  handshakes_.emplace_back(&s);
 }
 
 void worker::write_dirty() {

@@ -89,6 +89,9 @@ public:
   void mark_dirty(session& s);
   /// Calls `s.on_cache_room()` when it is its turn.
   void wait_for_cache(session& s);
+  /// Calls `s.continue_handshake()` when it is its turn. A handshake costs as much as many
+  /// requests, so each round runs only one.
+  void queue_handshake(session& s);
   /// `s` has closed.
   void forget(session& s);
 
@@ -120,6 +123,7 @@ private:
   std::vector<boost::intrusive_ptr<session>> dirty_;
   std::vector<boost::intrusive_ptr<session>> writing_;
   std::deque<boost::intrusive_ptr<session>> cache_queue_;
+  std::deque<boost::intrusive_ptr<session>> handshakes_;
   std::vector<std::unique_ptr<exchange>> exchanges_;
   std::vector<exchange*> free_exchanges_;
   std::function<void()> when_idle_;

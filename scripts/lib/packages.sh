@@ -12,7 +12,7 @@ readonly packages_build=(
 )
 # To run the tests: clients, the loop mount of the full-disk test, broken networks and clocks, the style checks.
 readonly packages_test=(
-  curl jq procps e2fsprogs mount clang-format-14 shellcheck
+  curl jq openssl procps e2fsprogs mount clang-format-14 shellcheck
   iproute2 iptables util-linux libnetfilter-queue-dev
 )
 # For the preset asan. 16 is the first clang with std::source_location.

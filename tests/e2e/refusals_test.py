@@ -114,7 +114,7 @@ class Refusals(Case):
         with socket.create_server(("127.0.0.1", 0)) as taken:
             port = taken.getsockname()[1]
             self.assert_refused(1, rf"127\.0\.0\.1\D+{port}: Address already in use", "--http", f"127.0.0.1:{port}")
-        self.assert_refused(1, r"203\.0\.113\.1", "--http", "203.0.113.1:1")
+        self.assert_refused(1, r"203\.0\.113\.1", "--http", "203.0.113.1:1", "--insecure")
         # and nothing is left that would stop a good start
         with Node(self.dir / "data").start() as node:
             self.assertEqual(text_append(node, "x").status, 201)

@@ -39,9 +39,8 @@ void check_text(std::string_view text) {
 void check_routing(const request_head& head) {
   request_target target;
   if (parse_target(head.target, target)) return;
-  const route_match match = find_route(target);
-  if (match.found != nullptr) {
-    CAIRN_CHECK(!match.found->pattern.empty(), "a route without a pattern");
+  if (const auto match = match_path("/v1/streams/{stream}/records", target)) {
+    CAIRN_CHECK(match->stream == target.segments[2], "another segment was taken for the stream");
   }
   query_reader query;
   if (!query.parse(target.query)) {

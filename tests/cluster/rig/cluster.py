@@ -32,7 +32,7 @@ class Member(Node):
     def command(self):
         start = ["--join", ",".join(self.join)] if self.join else ["--bootstrap"]
         return [*self.prefix, str(bin_dir() / "cairnd"), "--node-id", self.node_id, "--data-dir", str(self.directory),
-                "--http", self.http, "--grpc", self.grpc, "--peer", self.peer, *start, *self.args]
+                "--http", self.http, "--grpc", self.grpc, "--peer", self.peer, "--insecure", *start, *self.args]
 
     def spawn(self, command=None):
         base = self.env

@@ -81,18 +81,6 @@ TEST_CASE("rfc3339: times and milliseconds are read, everything else is not") {
   }
 }
 
-TEST_CASE("router: every route finds itself and nothing finds two") {
-  for (const route& one : all_routes()) {
-    std::string path(one.pattern);
-    for (std::size_t at; (at = path.find('{')) != std::string::npos;) {
-      path.replace(at, path.find('}') - at + 1, "x");
-    }
-    request_target target;
-    REQUIRE_FALSE(parse_target(path, target).has_value());
-    CHECK_MESSAGE(find_route(target).found == &one, path);
-  }
-}
-
 TEST_CASE("trace_context: only well-formed parents are continued") {
   const std::string good = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
   CHECK(is_traceparent(good));

@@ -1,5 +1,6 @@
 // openapi.json and the router say the same.
 #include "net/http/router.hpp"
+#include "net/server/route.hpp"
 #include "tests/unit/net/gateway_fixture.hpp"
 
 #include <doctest/doctest.h>
@@ -43,21 +44,28 @@ TEST_CASE("openapi: every route of the router is described, and nothing else") {
   CHECK(document["openapi"].get_string().value() == "3.1.0");
   auto described = operations_of(document);
   for (const net::route& route : net::all_routes()) {
-    for (std::size_t i = 0; i < net::k_method_count; ++i) {
-      const auto method = static_cast<net::http_method>(i);
-      const bool served = (route.methods & net::method_bit(method)) != 0;
-      const bool later = (route.later & net::method_bit(method)) != 0;
-      if (method == net::http_method::head || (!served && !later)) continue;
-      const std::string key = fmt::format("{} {}", lower(to_string(method)), route.pattern);
-      const auto found = described.find(key);
-      CHECK_MESSAGE(found != described.end(), key);
-      if (found == described.end()) continue;
-      CHECK_MESSAGE(found->second == later, key);
-      described.erase(found);
-    }
+    const std::string key = fmt::format("{} {}", lower(to_string(route.method)), route.pattern);
+    const auto found = described.find(key);
+    CHECK_MESSAGE(found != described.end(), key);
+    if (found == described.end()) continue;
+    CHECK_MESSAGE(found->second == (route.check == nullptr), key);
+    described.erase(found);
   }
   for (const auto& [key, later] : described)
     FAIL_CHECK(key << " is described but not routed");
+}
+
+TEST_CASE("routes: a path matches one pattern only") {
+  for (const net::route& one : net::all_routes()) {
+    std::string path(one.pattern);
+    std::erase_if(path, [](char c) { return c == '{' || c == '}'; });
+    net::request_target target;
+    REQUIRE_FALSE(net::parse_target(path, target).has_value());
+    for (const net::route& other : net::all_routes()) {
+      const bool matches = net::match_path(other.pattern, target).has_value();
+      CHECK_MESSAGE(matches == (other.pattern == one.pattern), path);
+    }
+  }
 }
 
 void check_references(simdjson::dom::element at, simdjson::dom::element document) {

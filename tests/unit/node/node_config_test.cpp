@@ -171,7 +171,8 @@ TEST_CASE("node config: others are told an address that they can reach") {
   CHECK(contains(sources.complaint({"--peer", "[::]:7080"}), "--advertise-host"));
   CHECK(contains(sources.complaint({"--advertise-host", "0.0.0.0"}), "--advertise-host"));
   CHECK(contains(sources.complaint({"--advertise-host", "a host"}), "--advertise-host"));
-  const auto line = sources.read({"--peer", "0.0.0.0:7080", "--advertise-host", "10.0.0.9"});
+  const auto line =
+      sources.read({"--peer", "0.0.0.0:7080", "--advertise-host", "10.0.0.9", "--insecure"});
   REQUIRE(line.ok());
   CHECK(advertised(line->config, line->config.peer) == "10.0.0.9:7080");
   CHECK(advertised(node_config{}, {"127.0.0.1", 80}) == "127.0.0.1:80");

@@ -1,0 +1,261 @@
+// `cairn certs`, `cairn tokens` and `cairn auth`. They work on files and need no node.
+#include "apps/cairn/commands.hpp"
+#include "net/auth/policy.hpp"
+#include "net/auth/token.hpp"
+#include "net/http/router.hpp"
+#include "net/tls/certificate.hpp"
+#include "net/tls/watched_files.hpp"
+#include "storage/base/text.hpp"
+
+#include <charconv>
+#include <cstring>
+#include <ctime>
+#include <fmt/format.h>
+#include <sstream>
+#include <sys/stat.h>
+#include <unistd.h>
+
+namespace cairn::cli {
+
+namespace {
+
+constexpr std::string_view k_first_policy =
+    R"(# Who may do what. Only what is listed is allowed, and a deny wins.
+#
+#   p, SUBJECT or GROUP, STREAMS, ACTION[, deny]     * stays within slashes, ** crosses them
+#   g, SUBJECT, GROUP
+#   r, ID OF A REVOKED TOKEN
+
+g, admin, group:admins
+p, group:admins, **, append
+p, group:admins, **, read
+p, group:admins, **, manage
+p, group:admins, **, observe
+p, group:admins, **, admin
+)";
+
+struct security_flags {
+  std::string dir = "certs";
+  std::string cluster = "cairn";
+  std::string name;  // of a node, client or subject
+  std::vector<std::string> hosts;
+  std::string expires;
+  bool renew = false;
+  std::string issuer = "cairn";
+  std::string audience = "cairn";
+  std::string policy;
+  std::string action;
+  std::string stream;
+  bool prefix = false;
+
+  [[nodiscard]] std::string path(const std::string& file) const { return dir + "/" + file; }
+};
+
+/// "90d"; 0 if it is not a time between a second and 100 years.
+std::chrono::seconds lifetime_of(std::string_view text) {
+  std::uint32_t number = 0;
+  const char* const end = text.data() + text.size();
+  const std::string_view unit(std::from_chars(text.data(), end, number).ptr, end);
+  const std::chrono::seconds one{unit == "d"   ? 86'400
+                                 : unit == "h" ? 3'600
+                                 : unit == "m" ? 60
+                                 : unit == "s" ? 1
+                                               : 0};
+  return one * number <= std::chrono::years(100) ? one * number : std::chrono::seconds(0);
+}
+
+/// A running node never sees half a file, and nobody else ever sees a key.
+status save_whole_file(const std::string& path, std::string_view text) {
+  std::string temporary = path + ".XXXXXX";
+  const int file = ::mkstemp(temporary.data());
+  errno = file < 0 ? errno : ENOSPC;  // a short write sets none
+  const bool saved = file >= 0 && ::write(file, text.data(), text.size()) == std::ssize(text) &&
+                     ::fchmod(file, path.ends_with(".key") ? 0600 : 0644) == 0 &&
+                     ::fsync(file) == 0 && ::rename(temporary.c_str(), path.c_str()) == 0;
+  const std::string cause = std::strerror(errno);
+  if (file >= 0) ::close(file);
+  if (saved) return {};
+  if (file >= 0) ::unlink(temporary.c_str());
+  return error{errc::io_error, fmt::format("cannot write {}: {}", path, cause)};
+}
+
+result<int> save_files(const security_flags& flags, std::string_view advice,
+                       const std::vector<std::pair<std::string, std::string_view>>& files) {
+  for (const auto& [name, text] : files) {
+    if (flags.renew || ::access(flags.path(name).c_str(), F_OK) != 0) continue;
+    return error{errc::already_exists, fmt::format("{} exists: {}", flags.path(name), advice)};
+  }
+  for (const auto& [name, text] : files) {
+    if (auto saved = save_whole_file(flags.path(name), text); !saved) return saved.error();
+    fmt::print("{}\n", flags.path(name));
+  }
+  return exit_ok;
+}
+
+result<std::string> read_from_init(const security_flags& flags, const std::string& file) {
+  auto text = net::read_small_file(flags.path(file));
+  if (text) return text;
+  return error{errc::not_found, text.error().detail + ". Run 'cairn certs init', or set --dir"};
+}
+
+result<int> run_certs_init(const security_flags& flags) {
+  const auto authority = net::create_authority(flags.cluster, lifetime_of(flags.expires));
+  if (!authority) return authority.error();
+  const auto signer = net::create_signing_key();
+  if (::mkdir(flags.dir.c_str(), 0700) != 0 && errno != EEXIST) {
+    return error{errc::io_error,
+                 fmt::format("cannot create {}: {}", flags.dir, std::strerror(errno))};
+  }
+  return save_files(flags, "choose another --dir for a new CA",
+                    {{"ca.crt", authority->certificate},
+                     {"ca.key", authority->key},
+                     {"token.key", signer.private_pem},
+                     {"jwks.json", signer.jwks},
+                     {"policy.csv", k_first_policy}});
+}
+
+result<int> run_certs_issue(const security_flags& flags) {
+  if (flags.name == "ca" || flags.name == "token") {
+    return error{errc::invalid_argument,
+                 fmt::format("'{0}': choose another name, {0}.key is the cluster's", flags.name)};
+  }
+  const auto certificate = read_from_init(flags, "ca.crt");
+  if (!certificate) return certificate.error();
+  const auto key = read_from_init(flags, "ca.key");
+  if (!key) return key.error();
+  const auto made = net::issue_certificate({*certificate, *key}, flags.name, flags.hosts,
+                                           lifetime_of(flags.expires));
+  if (!made) return made.error();
+  return save_files(flags, "add --renew to replace it",
+                    {{flags.name + ".crt", made->certificate}, {flags.name + ".key", made->key}});
+}
+
+result<int> run_tokens_create(const security_flags& flags) {
+  if (!net::is_subject_name(flags.name)) {
+    return error{errc::invalid_argument,
+                 "--subject: expected 1 to 256 bytes without commas, quotes or stars"};
+  }
+  const auto key = read_from_init(flags, "token.key");
+  if (!key) return key.error();
+  const std::int64_t now = std::time(nullptr);
+  const net::token_claims claims{.subject = flags.name,
+                                 .id = net::new_token_id(),
+                                 .issuer = flags.issuer,
+                                 .audiences = {flags.audience},
+                                 .not_before_s = now,
+                                 .expires_s = now + lifetime_of(flags.expires).count()};
+  const auto token = net::sign_token(*key, claims);
+  if (!token) return error{errc::corruption, flags.path("token.key") + ": " + token.error().detail};
+  fmt::print("{}\n", *token);
+  fmt::print(stderr, "Valid until {}. To revoke it, add this line to the policy: r, {}\n",
+             utc_text(claims.expires_s * 1000), claims.id);
+  return exit_ok;
+}
+
+result<int> run_auth_can(const security_flags& flags) {
+  const auto what = net::parse_action(flags.action);
+  if (!what) return what.error();
+  if (net::is_about_streams(*what) && !flags.prefix && !net::is_stream_name(flags.stream)) {
+    return error{errc::invalid_argument, fmt::format("'{}': expected a stream name", flags.stream)};
+  }
+  const std::string path = flags.policy.empty() ? flags.path("policy.csv") : flags.policy;
+  const auto text = net::read_small_file(path);
+  if (!text) return text.error();
+  const auto policy = net::policy::parse(*text);
+  if (!policy) return error{errc::invalid_argument, path + ": " + policy.error().detail};
+  const auto rights = policy->rights_of(flags.name);
+  const auto verdict = flags.prefix && net::is_about_streams(*what)
+                           ? rights.decide_all(*what, flags.stream)
+                           : rights.decide(*what, flags.stream);
+  if (verdict.line == 0) {
+    fmt::print("no: no line of {} allows it\n", path);
+    return exit_failed;
+  }
+  std::istringstream lines(*text);
+  std::string line;
+  for (std::size_t i = 0; i < verdict.line; ++i)
+    std::getline(lines, line);
+  fmt::print("{}: {}:{}: {}\n", verdict.allowed ? "yes" : "no", path, verdict.line, line);
+  return verdict.allowed ? exit_ok : exit_failed;
+}
+
+/// Adds a command with --dir, and with --expires if that has a default. The command owns the flags.
+std::pair<CLI::App*, security_flags*> add_file_command(CLI::App& parent, const char* name,
+                                                       const char* about, const char* expires,
+                                                       result<int> (*run)(const security_flags&),
+                                                       int& code) {
+  auto* const command = parent.add_subcommand(name, about);
+  const auto flags = std::make_shared<security_flags>();
+  command->add_option("--dir", flags->dir, "Directory with certificates, keys and the policy")
+      ->envname("CAIRN_CERTS_DIR")
+      ->capture_default_str();
+  if (expires != nullptr) {
+    flags->expires = expires;
+    command->add_option("--expires", flags->expires, "Lifetime: a number with s, m, h or d")
+        ->check([](const std::string& text) -> std::string {
+          return lifetime_of(text).count() > 0 ? "" : "'" + text + "': expected 1s to 36500d";
+        })
+        ->capture_default_str();
+  }
+  command->callback([flags, run, &code] {
+    const auto done = run(*flags);
+    if (!done) print_error(done.error().detail);
+    code = done ? *done : done.code() == errc::invalid_argument ? exit_usage : exit_failed;
+  });
+  return {command, flags.get()};
+}
+
+void add_certs_commands(CLI::App& app, int& code) {
+  auto* const certs = app.add_subcommand("certs", "Create a CA and certificates for a cluster");
+  certs->require_subcommand(1)->footer(
+      "Example:\n"
+      "  cairn certs init\n"
+      "  cairn certs node n1 localhost 127.0.0.1\n"
+      "  cairn certs client admin\n"
+      "  cairnd --node-id n1 --certs-dir certs\n");
+  const auto [init, of_init] = add_file_command(
+      *certs, "init", "Create a CA, a key for tokens and a policy", "3650d", run_certs_init, code);
+  init->add_option("--cluster", of_init->cluster, "Name of the cluster in its certificates")
+      ->capture_default_str();
+  const auto [node, of_node] = add_file_command(*certs, "node", "Create the certificate of a node",
+                                                "365d", run_certs_issue, code);
+  node->add_option("NAME", of_node->name, "Its --node-id")->required();
+  node->add_option("HOST", of_node->hosts, "Host names and IP addresses that clients use for it")
+      ->required();
+  node->add_flag("--renew", of_node->renew, "Replace its certificate and key");
+  const auto [client, of_client] = add_file_command(
+      *certs, "client", "Create the certificate of a client", "365d", run_certs_issue, code);
+  client->add_option("NAME", of_client->name, "Its subject in the policy")->required();
+  client->add_flag("--renew", of_client->renew, "Replace its certificate and key");
+}
+
+}  // namespace
+
+void add_security_commands(CLI::App& app, const global_options&, int& code) {
+  add_certs_commands(app, code);
+
+  auto* const tokens = app.add_subcommand("tokens", "Create bearer tokens");
+  tokens->require_subcommand(1)->footer(
+      "Example:\n  cairn tokens create --subject ci --expires 90d > ci.token\n");
+  const auto [create, of_create] = add_file_command(*tokens, "create", "Sign a token and print it",
+                                                    "30d", run_tokens_create, code);
+  create->add_option("--subject", of_create->name, "Its subject in the policy")->required();
+  create->add_option("--issuer", of_create->issuer, "The nodes' --auth-issuer")
+      ->capture_default_str();
+  create->add_option("--audience", of_create->audience, "The nodes' --auth-audience")
+      ->capture_default_str();
+
+  auto* const auth = app.add_subcommand("auth", "Check a policy file");
+  auth->require_subcommand(1)->footer("Example:\n  cairn auth can ci append builds/main\n");
+  const auto [can, of_can] = add_file_command(*auth, "can", "Say yes or no, and which line decided",
+                                              nullptr, run_auth_can, code);
+  can->add_option("SUBJECT", of_can->name, "Name in a certificate or token")->required();
+  can->add_option("ACTION", of_can->action, "append, read, manage, observe or admin")->required();
+  can->add_option("STREAM", of_can->stream, "Not needed for observe and admin");
+  can->add_flag("--prefix", of_can->prefix, "Ask about all streams that begin with STREAM");
+  can->add_option("--policy", of_can->policy, "Policy file (default: policy.csv in --dir)")
+      ->envname("CAIRN_AUTH_POLICY");
+  can->footer("Exit codes: 0 yes; 1 no; 2 wrong usage or an invalid policy.");
+}
+
+}  // namespace cairn::cli

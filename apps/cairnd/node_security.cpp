@@ -1,0 +1,96 @@
+#include "apps/cairnd/node_security.hpp"
+
+#include "storage/base/log_line.hpp"
+
+#include <condition_variable>
+#include <prometheus/gauge.h>
+
+namespace cairn::apps {
+
+namespace {
+
+constexpr std::chrono::milliseconds k_reload_interval{250};
+
+struct reloadable {
+  const char* name;
+  std::function<result<bool>()> reload;
+  prometheus::Gauge* failing = nullptr;
+  std::string failure{};  // logged once
+
+  void poll() {
+    const auto changed = reload();
+    const auto before = std::exchange(failure, changed ? "" : changed.error().detail);
+    failing->Set(changed ? 0 : 1);
+    if (changed && *changed) {
+      log_info(log_component::node).field("audit", "reloaded").say("reloaded the {}", name);
+    } else if (!changed && failure != before) {
+      log_error(log_component::node)
+          .say(
+              "cannot reload the {}: {}. The previous version stays in use. Fix the file: the node "
+              "cannot start with it.",
+              name, failure);
+    }
+  }
+};
+
+void reload_until(const std::stop_token& stop, std::vector<reloadable> parts) {
+  std::mutex mutex;
+  std::unique_lock lock(mutex);
+  std::condition_variable_any timer;
+  while (!timer.wait_for(lock, stop, k_reload_interval, [&] { return stop.stop_requested(); })) {
+    for (auto& part : parts)
+      part.poll();
+  }
+}
+
+void collect_expiry(const net::tls_material& material, metric_families& to) {
+  auto& family = add_family(to, "cairn_tls_expiry_timestamp_seconds",
+                            "Unix time at which the certificate of the node or of its CA expires",
+                            prometheus::MetricType::Gauge);
+  add_sample(family, {{"certificate", "node"}}, static_cast<double>(material.own.expires_s));
+  add_sample(family, {{"certificate", "ca"}}, static_cast<double>(material.ca_expires_s));
+}
+
+}  // namespace
+
+result<node_security> start_security(const node_config& config, node_registry& registry) {
+  node_security made;
+  std::vector<reloadable> parts;
+  if (config.has_tls()) {
+    auto opened = net::tls_credentials::open(config.tls, config.node_id);
+    if (!opened) return opened.error();
+    const auto tls = made.tls = *opened;
+    parts.push_back({"certificates", [tls] { return tls->reload(); }});
+    registry.add_source([tls](metric_families& to) { collect_expiry(*tls->current(), to); });
+  }
+  if (config.has_auth()) {
+    auto opened = net::gatekeeper::open(config.auth);
+    if (!opened) return opened.error();
+    const auto keeper = made.keeper = *opened;
+    parts.push_back({"policy", [keeper] { return keeper->reload_policy(); }});
+    parts.push_back({"keys", [keeper] { return keeper->reload_keys(); }});
+    registry.add_source([keeper](metric_families& to) {
+      add_sample(add_family(to, "cairn_auth_refusals_total",
+                            "Requests refused for their token, certificate or permissions",
+                            prometheus::MetricType::Counter),
+                 {}, static_cast<double>(keeper->refusals()));
+    });
+  }
+  if (config.has_auth() && !config.has_tls()) {
+    log_warning(log_component::node)
+        .say(
+            "--auth-policy without TLS: tokens travel in plain text, and anyone who reaches the "
+            "peer port can join as a node. See docs/security.md.");
+  }
+  if (parts.empty()) return made;
+  auto& failing = prometheus::BuildGauge()
+                      .Name("cairn_security_reload_failing")
+                      .Help("1 while changed files are refused and the previous ones stay in use")
+                      .Register(registry);
+  for (auto& part : parts)
+    part.failing = &failing.Add({{"files", part.name}});
+  made.reloader = std::jthread(reload_until, std::move(parts));
+  return made;
+}
+
+}  // namespace cairn::apps

@@ -1,0 +1,313 @@
+#include "net/auth/gatekeeper.hpp"
+
+#include "net/auth/token.hpp"
+#include "net/tls/openssl.hpp"
+#include "net/tls/watched_files.hpp"
+#include "storage/base/log_line.hpp"
+#include "storage/base/text.hpp"
+
+#include <algorithm>
+#include <atomic>
+#include <chrono>
+#include <ctime>
+#include <mutex>
+#include <unordered_map>
+#include <variant>
+
+namespace cairn::net {
+
+namespace {
+
+constexpr auto k_audit = log_component::gateway;
+constexpr std::size_t k_remembered_max = 4096;  // tokens and certificates; also addresses
+constexpr std::int64_t k_issuer_ahead_s = 60;
+constexpr unsigned k_forgeries_max = 50;  // per address and window
+constexpr std::chrono::milliseconds k_forgery_window{5'000};
+
+problem unauthenticated(std::string detail, bool has_token) {
+  return make_problem(401, "unauthenticated", std::move(detail))
+      .with_header("WWW-Authenticate", has_token ? R"(Bearer realm="cairn", error="invalid_token")"
+                                                 : R"(Bearer realm="cairn")");
+}
+
+/// Tokens are looked up by their hash, so the time of a comparison tells nothing about them.
+std::string hash_of(std::string_view token) {
+  static const EVP_MD* const sha256 = EVP_MD_fetch(nullptr, "SHA256", nullptr);
+  std::string hash(32, '\0');
+  CAIRN_CHECK(
+      EVP_Digest(token.data(), token.size(), writable_octets(hash), nullptr, sha256, nullptr) == 1,
+      "SHA-256 is not available");
+  return hash;
+}
+
+}  // namespace
+
+struct gatekeeper::impl {
+  /// What one version of the files says about a token or certificate.
+  struct standing {
+    std::uint64_t version = 0;
+    std::string token;  // empty for a certificate
+    token_claims claims;
+    std::string objection;
+    std::shared_ptr<const policy> rules;  // `rights` points into it
+    subject_rights rights;
+  };
+  using found = std::variant<std::shared_ptr<const standing>, problem>;
+
+  explicit impl(auth_config settings) : config(std::move(settings)) {}
+
+  found look_up(std::string_view token, std::string_view name, const std::string& address);
+  [[nodiscard]] std::string objection_to(const token_claims& claims, const policy& by) const;
+
+  template <class T>
+  result<bool> reload(watched_files& file, const std::string& path, std::shared_ptr<const T>& to) {
+    return file.poll([&](const std::vector<std::string>& contents) -> status {
+      auto parsed = T::parse(contents[0]);
+      if (!parsed) return error{errc::invalid_argument, path + ": " + parsed.error().detail};
+      auto next = std::make_shared<const T>(*std::move(parsed));
+      const std::lock_guard lock(mutex);
+      to.swap(next);
+      ++version;
+      return {};
+    });
+  }
+
+  const auth_config config;
+  watched_files policy_file{{config.policy_file}};
+  watched_files jwks_file{{config.jwks_file}};
+  std::atomic<std::uint64_t> version{0};
+  std::atomic<std::uint64_t> refusals{0};
+
+  std::mutex mutex;  // guards the rest
+  std::shared_ptr<const policy> rules;
+  std::shared_ptr<const token_keys> keys = std::make_shared<token_keys>();
+  std::uint64_t remembered_version = 0;
+  /// Null: it was genuine under earlier files.
+  std::unordered_map<std::string, std::shared_ptr<const standing>> remembered;
+  std::unordered_map<std::string, unsigned> forgeries;  // by address
+  std::chrono::steady_clock::time_point window_end;
+};
+
+std::string gatekeeper::impl::objection_to(const token_claims& claims, const policy& by) const {
+  if (claims.issuer != config.issuer) return "the token is from another issuer ('iss')";
+  if (std::ranges::count(claims.audiences, config.audience) == 0) {
+    return "the token is for another audience ('aud')";
+  }
+  return by.is_revoked(claims.id) ? "the token has been revoked" : "";
+}
+
+gatekeeper::impl::found gatekeeper::impl::look_up(std::string_view token, std::string_view name,
+                                                  const std::string& address) {
+  const std::string key = token.empty() ? 'c' + std::string(name) : 't' + hash_of(token);
+  std::unique_lock lock(mutex);
+  if (std::exchange(remembered_version, version) != version) {
+    for (auto& entry : remembered)
+      entry.second = nullptr;
+  }
+  const auto known = remembered.find(key);
+  if (known != remembered.end() && known->second) return known->second;
+  if (const auto now = std::chrono::steady_clock::now(); now >= window_end) {
+    forgeries.clear();
+    window_end = now + k_forgery_window;
+  }
+  // Known tokens pass, so a forger does not lock out others behind the same address.
+  const auto forged = forgeries.find(address);
+  if (!token.empty() && known == remembered.end() && forged != forgeries.end() &&
+      forged->second >= k_forgeries_max) {
+    failure many{.code = errc::overloaded, .detail = "too many invalid tokens from this address"};
+    many.retry_after_ms = k_forgery_window.count();
+    return problem_of(many, {});
+  }
+  auto made = std::make_shared<standing>();
+  made->version = version;
+  made->rules = rules;
+  const auto trusted = keys;
+  lock.unlock();
+
+  made->claims.subject = name;
+  if (!token.empty()) {
+    const auto payload = trusted->verify(token);
+    auto claims = payload ? parse_claims(*payload) : payload.error();
+    if (!claims) {
+      lock.lock();
+      remembered.erase(key);
+      if (forgeries.size() < k_remembered_max || forgeries.contains(address)) ++forgeries[address];
+      return unauthenticated(claims.error().detail, true);
+    }
+    made->token = token;
+    made->claims = *std::move(claims);
+    made->objection = objection_to(made->claims, *made->rules);
+  }
+  made->rights = made->rules->rights_of(made->claims.subject);
+  lock.lock();
+  if (remembered.size() >= k_remembered_max) remembered.clear();
+  if (made->version == version) remembered[key] = made;
+  return made;
+}
+
+struct caller::state {
+  gatekeeper::impl* keeper = nullptr;
+  const char* door = "";
+  std::string address;
+  std::string request;
+  std::int64_t certificate_expires_s = 0;
+  std::shared_ptr<const gatekeeper::impl::standing> standing;  // null: refused
+  // The latest requirement.
+  std::optional<action> what;
+  std::string stream;
+  bool is_prefix = false;
+
+  void audit(log_line&& line, std::string_view result, std::string_view text) const {
+    std::move(line)
+        .field("audit", result)
+        .field("subject", standing ? standing->claims.subject : "")
+        .field("token_id", standing ? standing->claims.id : "")
+        .field("action", what ? to_string(*what) : "")
+        .field(is_prefix ? "prefix" : "stream", stream)
+        .field("door", door)
+        .field("request", request)
+        .field("client", address)
+        .say("{}", text);
+  }
+
+  problem refuse(problem why) {
+    ++keeper->refusals;
+    // Limited per subject, so that strangers cannot hide what a known client tries.
+    const auto source = standing ? 1 + std::hash<std::string>{}(standing->claims.subject) % 64 : 0;
+    audit(log_warning(k_audit).sparsely(source), "refused", "a request was refused: " + why.detail);
+    if (why.status != 403) standing = nullptr;
+    return why;
+  }
+
+  std::optional<problem> identify(std::string_view token, std::string_view name) {
+    auto found = keeper->look_up(token, name, address);
+    if (auto* const why = std::get_if<problem>(&found)) return refuse(std::move(*why));
+    standing = std::get<0>(std::move(found));
+    return check_validity();
+  }
+
+  std::optional<problem> check_validity() {
+    const std::int64_t now = std::time(nullptr);
+    const bool has_token = !standing->token.empty();
+    std::string why = standing->objection;
+    if (now >= (has_token ? standing->claims.expires_s : certificate_expires_s)) {
+      why = has_token ? "the token has expired" : "the certificate has expired";
+    } else if (now + k_issuer_ahead_s < standing->claims.not_before_s) {
+      why = "the token is not valid yet";
+    }
+    if (why.empty()) return std::nullopt;
+    return refuse(unauthenticated(std::move(why), has_token));
+  }
+
+  std::optional<problem> refresh() {
+    if (!standing) return unauthenticated("the token or certificate is not valid", false);
+    if (standing->version == keeper->version) return check_validity();
+    return identify(standing->token, standing->claims.subject);
+  }
+
+  std::optional<problem> check_requirement() {
+    if (auto refused = refresh(); refused || !what) return refused;
+    const auto& rights = standing->rights;
+    if ((is_prefix ? rights.decide_all(*what, stream) : rights.decide(*what, stream)).allowed) {
+      return std::nullopt;
+    }
+    auto why = make_problem(403, "forbidden", sentence("lacks"))
+                   .with_fact("subject", standing->claims.subject)
+                   .with_fact("action", to_string(*what));
+    if (!is_about_streams(*what)) return refuse(std::move(why));
+    return refuse(std::move(why).with_fact(is_prefix ? "prefix" : "stream", stream));
+  }
+
+  std::optional<problem> require(action wanted, std::string_view name, bool all) {
+    what = wanted;
+    stream = is_about_streams(wanted) ? name : std::string_view();
+    is_prefix = all;
+    if (auto refused = check_requirement()) return refused;
+    if (wanted == action::manage || wanted == action::admin) {
+      audit(log_warning(k_audit), "allowed", sentence("uses"));
+    }
+    return std::nullopt;
+  }
+
+  [[nodiscard]] std::string sentence(std::string_view verb) const {
+    const auto text = fmt::format("'{}' {} the permission '{}'", standing->claims.subject, verb,
+                                  to_string(*what));
+    if (!is_about_streams(*what)) return text;
+    return fmt::format("{} for {} '{}'", text,
+                       is_prefix ? "all streams that begin with" : "the stream", stream);
+  }
+};
+
+std::optional<problem> caller::require(action what, std::string_view stream) {
+  return state_ ? state_->require(what, stream, false) : std::nullopt;
+}
+
+std::optional<problem> caller::require_all(action what, std::string_view prefix) {
+  return state_ ? state_->require(what, prefix, true) : std::nullopt;
+}
+
+std::optional<problem> caller::recheck() {
+  return state_ ? state_->check_requirement() : std::nullopt;
+}
+
+bool caller::may(action what, std::string_view stream) const {
+  return !state_ || (state_->standing && state_->standing->rights.decide(what, stream).allowed);
+}
+
+bool caller::may_some(action what, std::string_view prefix) const {
+  return !state_ || (state_->standing && state_->standing->rights.allows_some(what, prefix));
+}
+
+std::string_view caller::subject() const {
+  return state_ && state_->standing ? state_->standing->claims.subject : std::string_view();
+}
+
+gatekeeper::gatekeeper(auth_config config) : impl_(std::make_unique<impl>(std::move(config))) {}
+gatekeeper::~gatekeeper() = default;
+
+result<std::shared_ptr<gatekeeper>> gatekeeper::open(auth_config config) {
+  std::shared_ptr<gatekeeper> made(new gatekeeper(std::move(config)));
+  if (auto loaded = made->reload_policy(); !loaded) return loaded.error();
+  if (auto loaded = made->reload_keys(); !loaded) return loaded.error();
+  return made;
+}
+
+result<bool> gatekeeper::reload_policy() {
+  return impl_->reload(impl_->policy_file, impl_->config.policy_file, impl_->rules);
+}
+
+result<bool> gatekeeper::reload_keys() {
+  if (impl_->config.jwks_file.empty()) return false;
+  return impl_->reload(impl_->jwks_file, impl_->config.jwks_file, impl_->keys);
+}
+
+std::uint64_t gatekeeper::refusals() const {
+  return impl_->refusals;
+}
+
+std::optional<problem> gatekeeper::authenticate(const presented_identity& from, caller& who) const {
+  who.state_ = std::make_shared<caller::state>();
+  caller::state& state = *who.state_;
+  state.keeper = impl_.get();
+  state.door = from.door;
+  state.address = from.address;
+  state.request = from.request;
+  state.certificate_expires_s = from.certificate_expires_s;
+  if (from.authorization.empty()) {
+    if (is_subject_name(from.certificate_name)) return state.identify({}, from.certificate_name);
+    return state.refuse(
+        unauthenticated("this node needs a bearer token or a client certificate", false));
+  }
+  const auto scheme = from.authorization.substr(0, from.authorization.find(' '));
+  const auto token = trimmed(from.authorization.substr(scheme.size()));
+  if (!iequals(scheme, "Bearer") || token.empty()) {
+    return state.refuse(unauthenticated("expected 'Authorization: Bearer TOKEN'", false));
+  }
+  if (token.size() > k_token_bytes_max) {
+    return state.refuse(
+        make_problem(431, to_string(errc::too_large), "the token has more than 8 KiB"));
+  }
+  return state.identify(token, {});
+}
+
+}  // namespace cairn::net

@@ -1,0 +1,95 @@
+#pragma once
+// Who is asking, and may they do this? The one check behind HTTP, gRPC and the console.
+//
+//   caller who;  // may do everything while authentication is off
+//   if (keeper) {
+//     if (auto refused = keeper->authenticate({.door = "grpc", ...}, who)) return *refused;
+//   }
+//   if (auto refused = who.require(action::append, stream)) return *refused;
+//
+// Ask before looking the stream up, so that a refusal does not reveal whether it exists. Refusals
+// are problems: 401 `unauthenticated`, 403 `forbidden`, 429 `overloaded` (too many forged tokens),
+// 431 `too-large`. They go to the audit log, and so does each `manage` and `admin` that is allowed.
+
+#include "net/auth/policy.hpp"
+#include "net/http/problem.hpp"
+
+#include <cstdint>
+#include <limits>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+
+namespace cairn::net {
+
+struct auth_config {
+  std::string policy_file;
+  std::string jwks_file;  ///< empty: no token is valid
+  std::string issuer = "cairn";
+  std::string audience = "cairn";
+};
+
+/// What a request presents. A token wins over a certificate, even if it is invalid.
+struct presented_identity {
+  const char* door = "";                ///< a literal: "http", "grpc", "console"
+  std::string_view address{};           ///< the client's IP address, without the port
+  std::string_view request{};           ///< for the audit log: the path or method; no secrets
+  std::string_view authorization{};     ///< "Bearer ...", or empty
+  std::string_view certificate_name{};  ///< certificate_facts::subject of a verified one, or empty
+  std::int64_t certificate_expires_s = std::numeric_limits<std::int64_t>::max();
+};
+
+class gatekeeper;
+
+/// The sender of one request or call. Used by one thread at a time; its gatekeeper outlives it.
+class caller {
+public:
+  /// Checks against the current policy, keys and time. `observe` and `admin` need no stream.
+  [[nodiscard]] std::optional<problem> require(action what, std::string_view stream = {});
+  /// The same for every possible name that begins with `prefix`.
+  [[nodiscard]] std::optional<problem> require_all(action what, std::string_view prefix);
+  /// Repeats the latest requirement. Responses without an end call it about once a second, so that
+  /// they stop when a token expires or the policy changes. Cheap if neither has happened.
+  [[nodiscard]] std::optional<problem> recheck();
+
+  /// For filtering lists: no lock, no allocation, no audit.
+  [[nodiscard]] bool may(action what, std::string_view stream = {}) const;
+  /// For groups in lists: see subject_rights::allows_some().
+  [[nodiscard]] bool may_some(action what, std::string_view prefix) const;
+  /// Empty while authentication is off.
+  [[nodiscard]] std::string_view subject() const;
+
+private:
+  friend class gatekeeper;
+  struct state;
+  std::shared_ptr<state> state_;  // copies share it
+};
+
+/// Thread-safe, except for reloading.
+class gatekeeper {
+public:
+  /// invalid_argument names the file, and the line or key.
+  [[nodiscard]] static result<std::shared_ptr<gatekeeper>> open(auth_config config);
+  ~gatekeeper();
+
+  /// Sets `who`; after a refusal it may do nothing. A signature is verified once, then remembered.
+  [[nodiscard]] std::optional<problem> authenticate(const presented_identity& from,
+                                                    caller& who) const;
+
+  /// True if the file has changed and is now in use. Fail like open(); the old one then stays.
+  /// Call them regularly, from one thread.
+  [[nodiscard]] result<bool> reload_policy();
+  [[nodiscard]] result<bool> reload_keys();
+
+  /// Requests refused since the start, at all doors.
+  [[nodiscard]] std::uint64_t refusals() const;
+
+private:
+  friend class caller;
+  struct impl;
+  explicit gatekeeper(auth_config config);
+  std::unique_ptr<impl> impl_;
+};
+
+}  // namespace cairn::net

@@ -1,0 +1,207 @@
+#include "net/auth/policy.hpp"
+
+#include "net/http/router.hpp"
+#include "storage/base/text.hpp"
+
+#include <algorithm>
+#include <array>
+#include <fmt/format.h>
+#include <set>
+
+namespace cairn::net {
+
+namespace {
+
+constexpr std::array<std::string_view, 5> k_action_names{"append", "read", "manage", "observe",
+                                                         "admin"};
+
+/// `or_longer`: it is enough that the pattern matches some name that begins with `name`. Follows
+/// all ways through the pattern at once, so no name makes it slow.
+bool pattern_matches(std::string_view pattern, std::string_view name, bool or_longer) {
+  while (!pattern.empty() && !name.empty() && pattern[0] != '*') {
+    if (pattern[0] != name[0]) return false;
+    pattern.remove_prefix(1);
+    name.remove_prefix(1);
+  }
+  if (pattern == "**") return true;
+  std::array<bool, k_stream_name_bytes_max + 1> reached{true};  // by position in the pattern
+  const std::size_t end = pattern.size();
+  for (std::size_t at = 0;; ++at) {
+    bool any = reached[end];
+    for (std::size_t i = 0; i < end; ++i) {
+      any = any || reached[i];
+      if (reached[i] && pattern[i] == '*') reached[i + 1] = true;
+    }
+    if (!any || at == name.size()) return or_longer ? any : reached[end];
+    reached[end] = false;
+    for (std::size_t i = end; i-- > 0;) {
+      if (pattern[i] != '*') {
+        if (std::exchange(reached[i], false) && pattern[i] == name[at]) reached[i + 1] = true;
+      } else if (name[at] == '/' && !pattern.substr(i).starts_with("**")) {
+        reached[i] = false;
+      }
+    }
+  }
+}
+
+/// A pattern that can match no name is a mistake, and in a deny rule a dangerous one.
+bool is_pattern(std::string_view pattern) {
+  std::string name(pattern);
+  std::ranges::replace(name, '*', 'x');
+  if (name.starts_with('_')) name[0] = 'x';  // system streams
+  return is_stream_name(name) && pattern.find("***") == pattern.npos;
+}
+
+error bad_field(std::string_view field, std::string_view expected) {
+  return {errc::invalid_argument,
+          fmt::format("'{}': expected {}", clean_text(field, 80), expected)};
+}
+
+std::string_view take_until(std::string_view& text, char separator) {
+  const auto part = text.substr(0, text.find(separator));
+  text.remove_prefix(std::min(part.size() + 1, text.size()));
+  return part;
+}
+
+}  // namespace
+
+std::string_view to_string(action what) {
+  return k_action_names.at(static_cast<std::size_t>(what));
+}
+
+result<action> parse_action(std::string_view word) {
+  if (word == "produce") return action::append;
+  if (word == "consume") return action::read;
+  const auto found = std::ranges::find(k_action_names, word);
+  if (found != k_action_names.end()) return static_cast<action>(found - k_action_names.begin());
+  return bad_field(word, "append, read, manage, observe or admin");
+}
+
+bool is_subject_name(std::string_view name) {
+  const auto refused = [](unsigned char c) {
+    return c < ' ' || c == 0x7f || c == ',' || c == '"' || c == '*';
+  };
+  return !name.empty() && name.size() <= 256 && trimmed(name) == name &&
+         std::ranges::none_of(name, refused);
+}
+
+std::size_t subject_rights::line_for(action what, bool deny, std::string_view name,
+                                     bool or_longer) const {
+  for (const policy_rule* const rule : rules_) {
+    if (rule->what == what && rule->deny == deny &&
+        pattern_matches(rule->pattern, name, or_longer)) {
+      return rule->line;
+    }
+  }
+  return 0;
+}
+
+// Only stars match '?', so it stands for any text without a slash. A name with more slashes than
+// any pattern stands for all deeper ones, because a `**` must have taken one of them.
+std::size_t subject_rights::line_for_all(action what, bool deny, std::string_view prefix) const {
+  std::ptrdiff_t slashes = 0;
+  for (const policy_rule* const rule : rules_)
+    slashes = std::max(slashes, std::ranges::count(rule->pattern, '/'));
+  std::size_t line = 0;
+  for (std::string name : {std::string(prefix), std::string(prefix) + '?'}) {
+    if (name.empty() || name.ends_with('/')) continue;
+    for (std::ptrdiff_t depth = 0; depth <= slashes + 1; ++depth, name += "/?") {
+      line = line_for(what, deny, name, false);
+      if (line == 0) return 0;
+    }
+  }
+  return line;
+}
+
+policy_verdict subject_rights::decide(action what, std::string_view stream) const {
+  if (!is_about_streams(what)) stream = {};
+  if (const auto line = line_for(what, true, stream, false)) return {false, line};
+  const auto line = line_for(what, false, stream, false);
+  return {line != 0, line};
+}
+
+policy_verdict subject_rights::decide_all(action what, std::string_view prefix) const {
+  if (const auto line = line_for(what, true, prefix, true)) return {false, line};
+  const auto line = line_for_all(what, false, prefix);
+  return {line != 0, line};
+}
+
+bool subject_rights::allows_some(action what, std::string_view prefix) const {
+  return line_for(what, false, prefix, true) != 0 && line_for_all(what, true, prefix) == 0;
+}
+
+result<policy> policy::parse(std::string_view text) {
+  policy made;
+  for (std::size_t line = 1; !text.empty(); ++line) {
+    auto one = take_until(text, '\n');
+    if (one.ends_with('\r')) one.remove_suffix(1);
+    if (auto added = made.add_line(trimmed(one), line); !added) {
+      return error{errc::invalid_argument, fmt::format("line {}: {}", line, added.error().detail)};
+    }
+  }
+  std::ranges::sort(made.revoked_);
+  return made;
+}
+
+status policy::add_line(std::string_view text, std::size_t line) {
+  if (text.empty() || text[0] == '#') return {};
+  // As part of an id, a comment would silently undo a revocation.
+  if (text.find(" #") != text.npos) {
+    return error{errc::invalid_argument, "a comment needs a line of its own"};
+  }
+  const auto fields = std::ranges::count(text, ',') + 1;
+  const auto next = [&] { return trimmed(take_until(text, ',')); };
+  const auto kind = next();
+  if (!(kind == "p" && (fields == 4 || fields == 5)) && !(kind == "g" && fields == 3) &&
+      !(kind == "r" && fields == 2)) {
+    // The line is not quoted: this may be a file with a key, given by mistake.
+    return error{errc::invalid_argument,
+                 "expected 'p, SUBJECT, PATTERN, ACTION[, deny]', 'g, SUBJECT, GROUP' or "
+                 "'r, TOKEN_ID'"};
+  }
+  const auto name = next();
+  const auto object = next();
+  constexpr std::string_view k_name = "a name of 1 to 256 bytes without quotes or stars";
+  if (!is_subject_name(name)) return bad_field(name, k_name);
+  if (kind == "r") {
+    revoked_.emplace_back(name);
+    return {};
+  }
+  if (kind == "g") {
+    if (!is_subject_name(object)) return bad_field(object, k_name);
+    groups_.emplace(name, object);
+    return {};
+  }
+  if (!is_pattern(object)) return bad_field(object, "a stream name, which may contain * and **");
+  const auto what = parse_action(next());
+  if (!what) return what.error();
+  if (!is_about_streams(*what) && object != "*" && object != "**") {
+    return bad_field(object, "**, because this action is about the whole cluster");
+  }
+  const auto effect = fields == 5 ? next() : "allow";
+  if (effect != "allow" && effect != "deny") return bad_field(effect, "allow or deny");
+  rules_.emplace(name, policy_rule{std::string(object), *what, effect == "deny", line});
+  return {};
+}
+
+subject_rights policy::rights_of(const std::string& subject) const {
+  subject_rights rights;
+  std::set<std::string> known{subject};
+  for (std::vector<std::string> open{subject}; !open.empty();) {
+    const std::string name = std::move(open.back());
+    open.pop_back();
+    for (auto [rule, end] = rules_.equal_range(name); rule != end; ++rule)
+      rights.rules_.push_back(&rule->second);
+    for (auto [group, end] = groups_.equal_range(name); group != end; ++group) {
+      if (known.insert(group->second).second) open.push_back(group->second);
+    }
+  }
+  std::ranges::sort(rights.rules_, {}, &policy_rule::line);
+  return rights;
+}
+
+bool policy::is_revoked(const std::string& token_id) const {
+  return std::ranges::binary_search(revoked_, token_id);
+}
+
+}  // namespace cairn::net

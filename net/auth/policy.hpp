@@ -1,0 +1,77 @@
+#pragma once
+// The policy file: who may do what to which streams (docs/security.md). Immutable once parsed.
+
+#include "storage/base/result.hpp"
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace cairn::net {
+
+/// None includes another. The first three are about streams, the others about the cluster.
+enum class action : std::uint8_t { append, read, manage, observe, admin };
+
+[[nodiscard]] constexpr bool is_about_streams(action what) {
+  return what <= action::manage;
+}
+[[nodiscard]] std::string_view to_string(action what);
+/// Also knows proglog's `produce` and `consume`. invalid_argument lists the actions.
+[[nodiscard]] result<action> parse_action(std::string_view word);
+
+/// A `p` line.
+struct policy_rule {
+  std::string pattern;
+  action what = action::read;
+  bool deny = false;
+  std::size_t line = 0;  ///< from 1
+};
+
+struct policy_verdict {
+  bool allowed = false;
+  std::size_t line = 0;  ///< that decided; 0: no line allows it
+};
+
+/// The rules for one subject and its groups. Points into its policy.
+class subject_rights {
+public:
+  /// `stream` is empty for actions on the cluster.
+  [[nodiscard]] policy_verdict decide(action what, std::string_view stream) const;
+  /// Allowed if it is allowed for every possible name that begins with `prefix`.
+  [[nodiscard]] policy_verdict decide_all(action what, std::string_view prefix) const;
+  /// True if a rule allows it for some name under `prefix`, and not all of them are denied.
+  [[nodiscard]] bool allows_some(action what, std::string_view prefix) const;
+
+private:
+  friend class policy;
+  [[nodiscard]] std::size_t line_for(action what, bool deny, std::string_view name,
+                                     bool or_longer) const;
+  [[nodiscard]] std::size_t line_for_all(action what, bool deny, std::string_view prefix) const;
+
+  std::vector<const policy_rule*> rules_;  // by line
+};
+
+class policy {
+public:
+  /// invalid_argument: "line 3: ...".
+  [[nodiscard]] static result<policy> parse(std::string_view text);
+
+  [[nodiscard]] subject_rights rights_of(const std::string& subject) const;
+  [[nodiscard]] bool is_revoked(const std::string& token_id) const;
+
+private:
+  status add_line(std::string_view text, std::size_t line);
+
+  std::multimap<std::string, policy_rule> rules_;   // by subject or group
+  std::multimap<std::string, std::string> groups_;  // by member
+  std::vector<std::string> revoked_;                // sorted
+};
+
+/// True if a policy can name it: 1 to 256 bytes, no commas, quotes, stars or control characters,
+/// and no space at either end.
+[[nodiscard]] bool is_subject_name(std::string_view name);
+
+}  // namespace cairn::net

@@ -1,0 +1,62 @@
+#pragma once
+// Bearer tokens: JWT (RFC 7519) signed with RS256, ES256 or EdDSA. Thread-safe. Errors are
+// invalid_argument and never quote a token or a key.
+
+#include "storage/base/result.hpp"
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+struct evp_pkey_st;
+
+namespace cairn::net {
+
+inline constexpr std::size_t k_token_bytes_max = 8 * 1024;
+
+struct token_claims {
+  std::string subject;
+  std::string id;  ///< may be empty
+  std::string issuer;
+  std::vector<std::string> audiences;
+  std::int64_t not_before_s = 0;  ///< Unix time
+  std::int64_t expires_s = 0;
+};
+
+/// Parses the payload of a token. `sub` and `exp` are required.
+[[nodiscard]] result<token_claims> parse_claims(std::string_view json);
+
+/// The public keys of a JWKS file (RFC 7517).
+class token_keys {
+public:
+  /// Skips keys for other purposes or algorithms. Refuses damaged, weak and private keys.
+  [[nodiscard]] static result<token_keys> parse(std::string_view jwks);
+
+  /// Returns the payload if one of the keys has signed it. A key's type fixes its algorithm. Keys
+  /// or addresses of keys inside the token are ignored.
+  [[nodiscard]] result<std::string> verify(std::string_view token) const;
+
+private:
+  struct entry {
+    std::string id;
+    std::string_view algorithm;
+    std::shared_ptr<evp_pkey_st> key;
+  };
+  std::vector<entry> keys_;
+};
+
+struct signing_key {
+  std::string private_pem;
+  std::string jwks;
+};
+/// A new Ed25519 key.
+[[nodiscard]] signing_key create_signing_key();
+/// A random id, by which a token can be revoked.
+[[nodiscard]] std::string new_token_id();
+/// Signs with a key from create_signing_key(). @pre `claims` has one audience.
+[[nodiscard]] result<std::string> sign_token(std::string_view private_pem,
+                                             const token_claims& claims);
+
+}  // namespace cairn::net

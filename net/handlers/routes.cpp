@@ -1,0 +1,61 @@
+// Every route of the HTTP API. The busiest come first, because they are tried in this order.
+#include "net/handlers/handlers.hpp"
+
+#include <array>
+
+namespace cairn::net {
+
+std::span<const route> all_routes() {
+  using enum http_method;
+  using enum permission;
+  static constexpr auto k_routes = std::to_array<route>({
+      {get, "/v1/streams/{stream}/records", read, check_read_range, run_read_range, k_pipelined},
+      {post, "/v1/streams/{stream}/records", append, check_append, run_append, k_pipelined},
+      {get, "/v1/streams/{stream}/records/{offset}", read, check_read_record, run_read_record,
+       k_pipelined},
+      {get, "/", read, check_proglog_consume, run_proglog_consume, k_pipelined},
+      {post, "/", append, check_proglog_produce, run_proglog_produce, k_pipelined},
+      {post, "/v1/append", subject},
+      {get, "/v1/log/records", subject},
+
+      {get, "/v1/streams", subject, check_json_only, run_list_streams},
+      {get, "/v1/streams/{stream}", read, check_json_only, run_describe_stream},
+      {put, "/v1/streams/{stream}", manage},
+      {patch, "/v1/streams/{stream}", manage},
+      {del, "/v1/streams/{stream}", manage},
+      {post, "/v1/streams/{stream}/trim", manage},
+      {get, "/v1/streams/{stream}/cursors", read},
+      {get, "/v1/streams/{stream}/cursors/{name}", read},
+      {put, "/v1/streams/{stream}/cursors/{name}", read},
+      {del, "/v1/streams/{stream}/cursors/{name}", read},
+      {put, "/v1/defaults", subject},
+
+      // Every client needs the members to find the cluster.
+      {get, "/v1/cluster", subject, check_inspection, run_describe_cluster},
+      {post, "/v1/cluster/members", admin, check_add_member, run_add_member},
+      {del, "/v1/cluster/members/{id}", admin, check_remove_member, run_remove_member},
+      {get, "/v1/log", observe, check_json_only, run_describe_log, k_about_log},
+      {post, "/v1/log/leader", admin, check_move_leader, run_move_leader, k_about_log},
+      {get, "/v1/log/raft", observe, check_inspection, run_describe_raft, k_about_log},
+
+      {get, "/v1/actors", observe, check_inspection, run_list_actors},
+      {get, "/v1/actors/{id}", observe, check_actor, run_describe_actor},
+      {get, "/v1/node", observe, check_inspection, run_describe_node},
+      {get, "/v1/log-levels", observe, check_inspection, run_show_log_levels},
+      {put, "/v1/log-levels/{component}", admin, check_set_log_level, run_set_log_level},
+      {get, "/v1/recorder", observe, check_recorder, run_recorder},
+      {get, "/v1/events", observe, check_events, run_events},
+      {get, "/v1/explain", observe},
+      {get, "/v1/samples", observe},
+      {post, "/v1/trace", admin},
+      {get, "/metrics", observe, check_metrics, run_metrics, k_vital},
+
+      {get, "/livez", open, check_health, run_livez, k_vital},
+      {get, "/readyz", open, check_health, run_readyz, k_vital},
+      {get, "/openapi.json", open, check_json_only, run_openapi},
+      {get, "/ui/", open},
+  });
+  return k_routes;
+}
+
+}  // namespace cairn::net

@@ -1,0 +1,66 @@
+#pragma once
+// A row of the table of routes (net/handlers/routes.cpp). Dispatch, permissions, metric labels,
+// `Allow` and the test of openapi.json all read that table.
+
+#include "net/http/problem.hpp"
+#include "net/http/query.hpp"
+#include "net/http/request.hpp"
+
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string_view>
+
+namespace cairn::net {
+
+class exchange;
+
+/// What a check_... function looks at.
+struct check_input {
+  const request_head& head;
+  query_reader& query;    ///< parameters that nobody takes are refused afterwards
+  std::string_view item;  ///< the path's {offset} or {id}
+};
+
+using check_function = std::optional<problem> (*)(exchange&, check_input&);
+using run_function = void (*)(exchange&, const request_head&, std::string_view body);
+
+/// What is required before the handler runs. The first three are about the path's {stream}, or
+/// about `default` if the path has none.
+enum class permission : std::uint8_t {
+  append,
+  read,
+  manage,
+  observe,
+  admin,
+  /// Any authenticated subject. A handler that touches streams must ask `exchange::who` itself.
+  subject,
+  open,  ///< no authentication
+};
+
+enum route_trait : std::uint8_t {
+  k_pipelined = 1,  ///< cheap: the connection's next request may start meanwhile
+  k_vital = 2,      ///< answered even beyond max_connections
+  k_about_log = 4,  ///< the handler gets `default` as `parameters.log`
+};
+
+struct route {
+  http_method method;        ///< GET includes HEAD
+  std::string_view pattern;  ///< as in openapi.json: "/v1/streams/{stream}"
+  permission needs;
+  check_function check = nullptr;  ///< null: part of the API, but not implemented yet (501)
+  run_function run = nullptr;
+  std::uint8_t traits = 0;
+};
+
+[[nodiscard]] std::span<const route> all_routes();
+
+// Null stands for an unknown path, or a request that was refused before its path was known.
+[[nodiscard]] inline std::string_view label_of(const route* row) {
+  return row != nullptr ? row->pattern : "none";
+}
+[[nodiscard]] inline bool has_trait(const route* row, route_trait trait) {
+  return row != nullptr && (row->traits & trait) != 0;
+}
+
+}  // namespace cairn::net

@@ -1,0 +1,115 @@
+#include "net/tls/credentials.hpp"
+
+#include "net/tls/openssl.hpp"
+
+#include <algorithm>
+#include <fmt/format.h>
+#include <limits>
+#include <openssl/ssl.h>
+
+namespace cairn::net {
+
+namespace {
+
+error bad_file(const std::string& path, const std::string& what) {
+  ERR_clear_error();
+  return {errc::invalid_argument, path + ": " + what};
+}
+
+std::shared_ptr<SSL_CTX> new_context() {
+  std::shared_ptr<SSL_CTX> context(SSL_CTX_new(TLS_method()), SSL_CTX_free);
+  SSL_CTX* const c = context.get();
+  CAIRN_CHECK(c != nullptr && SSL_CTX_set_min_proto_version(c, TLS1_2_VERSION) == 1 &&
+                  SSL_CTX_set_cipher_list(c, "ECDHE+AESGCM:ECDHE+CHACHA20") == 1,
+              "cannot set up TLS: {}", take_openssl_error());
+  // No resumption, and so no early data: each connection shows a certificate that is valid now.
+  // HTTP and the peer protocol notice a cut message themselves.
+  SSL_CTX_set_options(c, SSL_OP_NO_TICKET | SSL_OP_NO_RENEGOTIATION | SSL_OP_IGNORE_UNEXPECTED_EOF);
+  SSL_CTX_set_session_cache_mode(c, SSL_SESS_CACHE_OFF);
+  SSL_CTX_set_num_tickets(c, 0);
+  SSL_CTX_set_mode(c, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER |
+                          SSL_MODE_RELEASE_BUFFERS | SSL_MODE_NO_AUTO_CHAIN);
+  // Otherwise one read would go on for as long as a peer sends key updates.
+  SSL_CTX_clear_mode(c, SSL_MODE_AUTO_RETRY);
+  SSL_CTX_set_read_ahead(c, 1);
+  SSL_CTX_set_max_cert_list(c, 16 * 1024);
+  return context;
+}
+
+/// Verifies the context's own certificate as others will. Returns when the first signer expires.
+result<std::int64_t> verify_own(SSL_CTX* context, int purpose) {
+  STACK_OF(X509)* chain = nullptr;
+  SSL_CTX_get0_chain_certs(context, &chain);
+  const owned<X509_STORE_CTX, X509_STORE_CTX_free> check(X509_STORE_CTX_new());
+  if (X509_STORE_CTX_init(check.get(), SSL_CTX_get_cert_store(context),
+                          SSL_CTX_get0_certificate(context), chain) != 1 ||
+      X509_STORE_CTX_set_purpose(check.get(), purpose) != 1 || X509_verify_cert(check.get()) != 1) {
+    return error{errc::invalid_argument,
+                 X509_verify_cert_error_string(X509_STORE_CTX_get_error(check.get()))};
+  }
+  chain = X509_STORE_CTX_get0_chain(check.get());
+  auto first = std::numeric_limits<std::int64_t>::max();
+  for (int i = sk_X509_num(chain) > 1 ? 1 : 0; i < sk_X509_num(chain); ++i)
+    first = std::min(first, facts_of(*sk_X509_value(chain, i)).expires_s);
+  return first;
+}
+
+}  // namespace
+
+tls_credentials::tls_credentials(tls_config config, std::string node_id)
+    : config_(std::move(config)),
+      node_id_(std::move(node_id)),
+      files_({config_.ca_file, config_.cert_file, config_.key_file}) {}
+
+result<std::shared_ptr<tls_credentials>> tls_credentials::open(tls_config config,
+                                                               std::string node_id) {
+  std::shared_ptr<tls_credentials> made(new tls_credentials(std::move(config), std::move(node_id)));
+  if (auto loaded = made->reload(); !loaded) return loaded.error();
+  return made;
+}
+
+result<bool> tls_credentials::reload() {
+  return files_.poll([this](const auto& contents) { return load(contents); });
+}
+
+status tls_credentials::load(const std::vector<std::string>& contents) {
+  tls_material next{contents[0], contents[1], contents[2], {}, 0, new_context()};
+  const auto authorities = parse_certificates(next.ca_pem);
+  const auto chain = parse_certificates(next.cert_pem);
+  const auto key = parse_private_key(next.key_pem);
+  if (authorities.empty()) return bad_file(config_.ca_file, "expected certificates in PEM format");
+  if (chain.empty()) return bad_file(config_.cert_file, "expected certificates in PEM format");
+  if (!key) return bad_file(config_.key_file, "expected a key in PEM format without a password");
+  if (X509_check_private_key(chain[0].get(), key.get()) != 1) {
+    return bad_file(config_.key_file, "this is not the key of " + config_.cert_file);
+  }
+  SSL_CTX* const c = next.context.get();
+  bool ok = SSL_CTX_use_certificate(c, chain[0].get()) && SSL_CTX_use_PrivateKey(c, key.get());
+  for (std::size_t i = 1; i < chain.size(); ++i)
+    ok = ok && SSL_CTX_add1_chain_cert(c, chain[i].get());
+  for (const auto& authority : authorities) {
+    ok = ok && X509_STORE_add_cert(SSL_CTX_get_cert_store(c), authority.get()) &&
+         SSL_CTX_add_client_CA(c, authority.get());
+  }
+  if (!ok) return bad_file(config_.cert_file, take_openssl_error());
+  next.own = facts_of(*chain[0]);
+  const std::string cluster = current()->own.cluster;  // another one would cut this node off
+  if (!node_id_.empty() &&
+      (!next.own.names_node(node_id_) || (!cluster.empty() && cluster != next.own.cluster))) {
+    return bad_file(config_.cert_file,
+                    fmt::format("it lacks the alternative name URI:cairn://{0}/node/{1}; 'cairn "
+                                "certs node {1} HOST' creates a certificate that has it",
+                                cluster.empty() ? "CLUSTER" : cluster, node_id_));
+  }
+  auto verified = verify_own(c, X509_PURPOSE_SSL_CLIENT);
+  if (verified && !node_id_.empty()) verified = verify_own(c, X509_PURPOSE_SSL_SERVER);
+  if (!verified) {
+    return bad_file(config_.cert_file, fmt::format("{} (checked against {})",
+                                                   verified.error().detail, config_.ca_file));
+  }
+  next.ca_expires_s = *verified;
+  material_.set(std::move(next));
+  return {};
+}
+
+}  // namespace cairn::net
