@@ -1,7 +1,7 @@
 # Links to other processes, for nodes and for those that look at them.
 cairn_library(peer_hub
   SRCS peer/peer_hub.cpp
-  DEPS cairn::actors cairn::net_peer prometheus-cpp::core)
+  DEPS cairn::actors cairn::net_auth cairn::net_peer prometheus-cpp::core)
 
 # What makes a node of the parts: configuration, data directory, actors behind the gateway's backend.
 cairn_library(node

@@ -83,3 +83,16 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its file descriptors"
+      - alert: CairnCertificateExpires
+        expr: cairn_tls_expiry_timestamp_seconds - time() < 14 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.certificate }} certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
+          what_to_do: "Replace its files (docs/security.md). The node needs no restart."
+      - alert: CairnSecurityFilesRefused
+        expr: cairn_security_reload_failing > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} refuses its new {{ $labels.files }} and uses the old version"
+          what_to_do: "The node's log names the mistake. Fix it before the node restarts."

@@ -59,8 +59,8 @@ int failed(const char* what, const error& why) {
 
 result<std::unique_ptr<node_peer_hub>> start_hub(
     const node_config& config, const data_directory& data,
-    std::shared_ptr<const latest<std::string>> cluster_id,
-    std::shared_ptr<node_registry> registry) {
+    std::shared_ptr<const latest<std::string>> cluster_id, std::shared_ptr<node_registry> registry,
+    const node_security& security) {
   peer_hub_config hub;
   hub.node_id = config.node_id;
   hub.data_id = data.identity().data_id;
@@ -68,6 +68,8 @@ result<std::unique_ptr<node_peer_hub>> start_hub(
   hub.listen_host = config.peer.host;
   hub.listen_port = config.peer.port;
   if (!config.advertise_host.empty()) hub.advertise = advertised(config, config.peer);
+  hub.tls = security.tls;
+  hub.keeper = security.keeper;
   hub.registry = std::move(registry);
   return make_peer_hub(std::move(hub));
 }
@@ -285,8 +287,8 @@ std::optional<int> become_member(running_node& node, data_directory& data) {
   if (auto up = start_gateway(node, data); !up) return failed("cannot serve HTTP", up.error());
   log_info(log_component::node)
       .field("version", k_version)
-      .say("cairnd {}: node {} is waiting to join a cluster, peers at {}, http://{}", k_version,
-           node.config.node_id, node.hub->address(), *node.http->get());
+      .say("cairnd {}: node {} is waiting to join a cluster, peers at {}, {}://{}", k_version,
+           node.config.node_id, node.hub->address(), node.config.scheme(), *node.http->get());
   const auto answer = std::make_shared<latest<actors::joined>>();
   node.actors->join(member_of(node.config, data, *node.hub, http_address(node)),
                     [answer, &end = node.end](const actors::joined& outcome) {
@@ -376,7 +378,8 @@ int serve(running_node& node, data_directory& data) {
   if (auto up = start_gateway(node, data); !up) return failed("cannot serve HTTP", up.error());
   caf::anon_send(actors.cluster(), actors::serves_clients{advertised(config, http_address(node))});
   const auto took = std::chrono::duration_cast<milliseconds>(clock::now() - node.begun);
-  node.lifecycle.serving(*node.http->get(), member.self.peer, config.data_dir, took.count());
+  node.lifecycle.serving(config.scheme(), *node.http->get(), member.self.peer, config.data_dir,
+                         took.count());
   while (node.end.wait_for_wake(k_look_ms)) {
     node.lifecycle.check_readiness(node.backend->unready_reasons());
     node.lifecycle.check_connections(node.gateway->connections(),
@@ -434,7 +437,7 @@ int run_node(const node_config& wanted) {
              identity.cluster_id);
   }
   node.cluster_id->set(identity.cluster_id);
-  auto hub = start_hub(config, *data, node.cluster_id, node.registry);
+  auto hub = start_hub(config, *data, node.cluster_id, node.registry, node.security);
   if (!hub) return failed("cannot listen for other nodes (--peer)", hub.error());
   node.hub = *std::move(hub);
   const int code = serve(node, *data);

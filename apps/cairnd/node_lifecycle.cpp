@@ -44,15 +44,15 @@ void node_lifecycle::joined(const std::string& cluster_id, std::uint64_t number)
       .say("{} joined cluster {} as member {}", node_id_, cluster_id, number);
 }
 
-void node_lifecycle::serving(const std::string& http, const std::string& peer,
+void node_lifecycle::serving(const char* scheme, const std::string& http, const std::string& peer,
                              const std::string& data_dir, std::int64_t took_ms) {
   report(log_level::info, "listening")
       .field("version", version_)
       .field("http", http)
       .field("peer", peer)
       .field("took_ms", took_ms)
-      .say("cairnd {}: node {} serves http://{}, peers at {}, data in {}", version_, node_id_, http,
-           peer, data_dir);
+      .say("cairnd {}: node {} serves {}://{}, peers at {}, data in {}", version_, node_id_, scheme,
+           http, peer, data_dir);
 }
 
 void node_lifecycle::check_readiness(const std::vector<std::string>& unready) {

@@ -19,8 +19,8 @@ public:
 
   void started(const storage::recovery_report& recovery, std::uint64_t next_offset);
   void joined(const std::string& cluster_id, std::uint64_t number);
-  void serving(const std::string& http, const std::string& peer, const std::string& data_dir,
-               std::int64_t took_ms);
+  void serving(const char* scheme, const std::string& http, const std::string& peer,
+               const std::string& data_dir, std::int64_t took_ms);
   /// Call periodically with the reasons why the node is not ready. Reports an event when they
   /// change, ignoring numbers.
   void check_readiness(const std::vector<std::string>& unready);

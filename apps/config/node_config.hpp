@@ -66,6 +66,7 @@ struct node_config {
   std::string log_format = "text";  ///< text or json
 
   [[nodiscard]] bool has_tls() const { return !tls.cert_file.empty(); }
+  [[nodiscard]] const char* scheme() const { return has_tls() ? "https" : "http"; }
   [[nodiscard]] bool has_auth() const { return !auth.policy_file.empty(); }
 };
 

@@ -114,6 +114,7 @@ status observer::impl::begin() {
   std::random_device random;
   apps::peer_hub_config hub;
   hub.observes = true;
+  hub.tls = config_.tls;
   hub.node_id = fmt::format("console-{:08x}", random());
   hub.data_id = fmt::format("console-{:08x}{:08x}", random(), random());
   hub.limits.dial = config_.dial;

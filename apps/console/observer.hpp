@@ -3,6 +3,7 @@
 // that fails.
 
 #include "apps/console/inspector.hpp"
+#include "net/tls/credentials.hpp"
 
 #include <atomic>
 #include <chrono>
@@ -21,7 +22,8 @@ struct observer_config {
   /// Set to true to abort waiting calls (unavailable, "interrupted"). Must outlive the observer;
   /// may be null.
   const std::atomic<bool>* interrupted = nullptr;
-  std::function<void(std::string_view)> log;  ///< log of the link; null: none
+  std::function<void(std::string_view)> log;        ///< log of the link; null: none
+  std::shared_ptr<const net::tls_credentials> tls;  ///< null: plain text
 };
 
 /// The default peer port, then those of scripts/up.

@@ -4,7 +4,9 @@
 #include "actors/type_ids.hpp"
 #include "apps/peer/peer_hub_metrics.hpp"
 #include "apps/peer/peer_hub_observers.hpp"
+#include "net/auth/gatekeeper.hpp"
 #include "net/peer/endpoint.hpp"
+#include "proto/cairn/v1/inspect.pb.h"
 #include "storage/base/log_line.hpp"
 
 #include <array>
@@ -35,6 +37,44 @@ static_assert(k_peer_lanes == net::k_peer_lane_count);
 
 std::size_t number_of(peer_lane lane) {
   return static_cast<std::size_t>(lane);
+}
+
+/// Why an observer may not do `what`; empty: it may.
+std::string objection_to(const net::gatekeeper& keeper, const net::peer_origin& from,
+                         net::action what, std::string_view request) {
+  net::caller who;
+  auto refused = keeper.authenticate({.door = "console",
+                                      .address = from.host,
+                                      .request = request,
+                                      .certificate_name = from.certificate.subject,
+                                      .certificate_expires_s = from.certificate.expires_s},
+                                     who);
+  if (!refused) refused = who.require(what);
+  return refused ? refused->detail : "";
+}
+
+/// The same permissions as for the HTTP routes. A new kind of question must be added here.
+std::pair<net::action, std::string_view> permission_for(const v1::InspectRequest& question) {
+  using ask = v1::InspectRequest;
+  switch (question.ask_case()) {
+    case ask::kLogLevel:
+      if (!question.log_level().component().empty()) return {net::action::admin, "log-level"};
+      [[fallthrough]];
+    case ask::kNodeFacts:
+    case ask::kActors:
+    case ask::kMembers:
+    case ask::kRaft:
+    case ask::kLogState:
+    case ask::kEvents:
+    case ask::kMetrics:
+    case ask::kRecorder:
+      return {net::action::observe, "inspect"};
+    case ask::kTrace:
+      return {net::action::admin, "trace"};
+    case ask::ASK_NOT_SET:
+      break;
+  }
+  return {net::action::admin, "unknown"};  // a newer node may understand it
 }
 
 /// Threads: senders (any), the endpoint's (on_link), the two middlemen's (deliver, ready, lost).
@@ -68,6 +108,7 @@ private:
   struct link {
     std::string node;
     std::string address;
+    net::peer_origin origin;
     std::uint64_t session = 0;
     bool dialled = false;
     peer_role role = peer_role::member;
@@ -92,6 +133,7 @@ private:
   void tell(const link& about, bool up, const std::string& reason);
   void note(link& about, frame_event what);
   void say(few_lines& limit, std::string line);
+  [[nodiscard]] bool permit(const peer_envelope& question);
   [[nodiscard]] bool take_from_observer(peer_envelope& envelope);
   void deliver(caf::mailbox_element_ptr message);
 
@@ -159,6 +201,12 @@ status hub::begin() {
   for (std::size_t i = 0; i < k_peer_lanes; ++i)
     endpoint.transports.at(i) = planes_.at(i)->transport();
   endpoint.cluster_id = config_.cluster_id;
+  endpoint.tls = config_.tls;
+  if (config_.keeper) {
+    endpoint.refuse_observer = [this](const net::peer_origin& from) {
+      return objection_to(*config_.keeper, from, net::action::observe, "connect");
+    };
+  }
   if (config_.refuse) {
     endpoint.refuse = [this](const net::peer_hello& hello) {
       return config_.refuse({.node_id = hello.node_id,
@@ -208,6 +256,7 @@ void hub::on_link(net::peer_link made) {
   auto fresh = std::make_shared<link>();
   fresh->node = made.hello.node_id;
   fresh->address = made.hello.address;
+  fresh->origin = std::move(made.origin);
   fresh->session = made.hello.session;
   fresh->dialled = made.dialled;
   if (config_.observes) fresh->role = peer_role::observed;
@@ -336,6 +385,35 @@ bool hub::send(const std::string& node, peer_lane lane, peer_envelope envelope) 
   return true;
 }
 
+/// Checks each question of an observer, because the policy may change. Answers those it refuses.
+bool hub::permit(const peer_envelope& question) {
+  if (!config_.keeper) return true;
+  link_ptr from;
+  {
+    const std::shared_lock lock(mutex_);
+    const auto found = links_.find(question.sender);
+    if (found == links_.end()) return false;
+    from = found->second;
+  }
+  if (from->role != peer_role::observer) return true;  // that node has checked its client
+  v1::InspectRequest asked;
+  if (!asked.ParseFromArray(question.head.data(), static_cast<int>(question.head.size()))) {
+    return false;
+  }
+  const auto [what, request] = permission_for(asked);
+  v1::InspectAnswer refusal;
+  refusal.set_detail(objection_to(*config_.keeper, from->origin, what, request));
+  if (refusal.detail().empty()) return true;
+  refusal.set_id(asked.id());
+  refusal.set_node(config_.node_id);
+  refusal.set_code(static_cast<std::uint32_t>(errc::unsupported));  // repeating is pointless
+  peer_envelope answer;
+  answer.kind = peer_kind::inspect_answer;
+  answer.head = shared_bytes::copy_of(as_byte_span(refusal.SerializeAsString()));
+  send(from->node, peer_lane::control, std::move(answer));
+  return false;
+}
+
 /// Observers can ask faster than actors answer. False: over the limit.
 bool hub::take_from_observer(peer_envelope& envelope) {
   std::shared_ptr<std::atomic<std::size_t>> unread;
@@ -359,6 +437,7 @@ void hub::deliver(caf::mailbox_element_ptr message) {
   auto& envelope = message->payload.get_mutable_as<peer_envelope>(0);
   if (envelope.kind == peer_kind::inspect && !take_from_observer(envelope))
     return metrics_.count_dropped(peer_drop::no_room);
+  if (envelope.kind == peer_kind::inspect && !permit(envelope)) return;
   caf::actor receiver;
   {
     const std::shared_lock lock(routes_mutex_);

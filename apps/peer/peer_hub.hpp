@@ -15,6 +15,11 @@
 #include <string_view>
 #include <vector>
 
+namespace cairn::net {
+class gatekeeper;
+class tls_credentials;
+}  // namespace cairn::net
+
 namespace cairn::apps {
 
 struct peer_hub_limits {
@@ -61,6 +66,8 @@ struct peer_hub_config {
   std::uint16_t listen_port = 0;  ///< 0: any
   std::string advertise;          ///< "host:port" announced to others; empty: the listening address
   peer_hub_limits limits;
+  std::shared_ptr<const net::tls_credentials> tls;  ///< null: plain text
+  std::shared_ptr<const net::gatekeeper> keeper;    ///< null: observers may ask everything
   /// Returns a reason to refuse a peer with a valid hello (sent to it and logged), or an empty
   /// string. Called on the hub's thread.
   std::function<std::string(const peer_identity&)> refuse;
@@ -95,9 +102,10 @@ public:
   virtual void stop() = 0;
 };
 
-/// Starts a hub with three threads (dialling, two planes) in addition to CAF's. invalid_argument:
-/// listen_host is not an address, or an id is empty or too long; unavailable: cannot listen. The
-/// process must ignore SIGPIPE, because CAF may write to closed pipes during shutdown.
+/// Starts a hub with three threads (dialling, two planes; a fourth with TLS) in addition to CAF's.
+/// invalid_argument: listen_host is not an address, or an id is empty or too long; unavailable:
+/// cannot listen. The process must ignore SIGPIPE, because CAF may write to closed pipes during
+/// shutdown.
 [[nodiscard]] result<std::unique_ptr<node_peer_hub>> make_peer_hub(peer_hub_config config);
 
 }  // namespace cairn::apps

@@ -2,6 +2,7 @@
 // A connection to another node during the exchange of hellos.
 
 #include "net/peer/hello.hpp"
+#include "net/tls/certificate.hpp"
 
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/tcp.hpp>
@@ -13,9 +14,7 @@
 
 namespace cairn::net {
 
-/// The transport of a connection. TLS will be implemented here: the handshake precedes the hello,
-/// the name in the certificate must match the node id, and release() returns one end of a
-/// socketpair that the implementation serves.
+/// The transport of a connection: plain TCP, or TLS (peer_tls.hpp).
 class peer_stream {
 public:
   virtual ~peer_stream() = default;
@@ -29,6 +28,10 @@ public:
   /// operations; their callbacks may still be called with false.
   [[nodiscard]] virtual int release() = 0;
   virtual void close() = 0;
+  /// The peer's verified certificate, once something has been read. Empty without TLS.
+  [[nodiscard]] virtual certificate_facts certificate() const { return {}; }
+  /// Why TLS has failed, or empty.
+  [[nodiscard]] virtual std::string tls_failure() const { return {}; }
 };
 
 using peer_socket = boost::asio::ip::tcp::socket;
@@ -67,6 +70,7 @@ public:
   void close();
 
   [[nodiscard]] const std::string& remote() const { return remote_; }
+  [[nodiscard]] const peer_stream& stream() const { return *stream_; }
   /// True if a frame has been received.
   [[nodiscard]] bool heard() const { return heard_; }
 

@@ -1,6 +1,7 @@
 #include "net/peer/endpoint.hpp"
 
 #include "net/peer/endpoint_impl.hpp"
+#include "storage/base/text.hpp"
 
 #include <boost/asio/post.hpp>
 #include <fmt/format.h>
@@ -20,6 +21,10 @@ std::uint64_t random_number() {
 
 std::string named(const std::string& cluster) {
   return cluster.empty() ? std::string("no cluster yet") : fmt::format("cluster {}", cluster);
+}
+
+peer_origin origin_of(const peer_connection& c) {
+  return {c.remote().substr(0, c.remote().rfind(':')), c.stream().certificate()};
 }
 
 }  // namespace
@@ -47,7 +52,9 @@ peer_endpoint::impl::impl(peer_endpoint_config config)
       incarnation_(random_number()),
       random_(random_number()),
       table_(config_.self.node_id, config_.limits.settle),
-      log_(config_.log) {}
+      log_(config_.log) {
+  if (config_.tls) tls_.emplace(config_.tls);
+}
 
 peer_endpoint::impl::~impl() = default;
 
@@ -115,7 +122,33 @@ void peer_endpoint::impl::post(F work) {
   boost::asio::post(io_, std::move(work));
 }
 
-peer_endpoint::impl::objection peer_endpoint::impl::object_to(const peer_hello& hello) const {
+std::unique_ptr<peer_stream> peer_endpoint::impl::stream_of(peer_socket socket, bool dialled) {
+  return tls_ ? tls_->wrap(std::move(socket), dialled) : make_plain_stream(std::move(socket));
+}
+
+std::string peer_endpoint::impl::objection_to_certificate(const peer_hello& hello,
+                                                          const peer_connection& c) const {
+  if (!tls_) return {};
+  if (is_observer(hello)) {
+    // Links are known by id. Nothing of an observer may pass for a node's when that connects.
+    return hello.node_id.starts_with("console-") ? "" : "an observer's id must begin with console-";
+  }
+  const certificate_facts shown = c.stream().certificate();
+  const std::string cluster = config_.tls->current()->own.cluster;
+  const bool same_cluster = is_observer(config_.self) || shown.cluster == cluster;
+  if (same_cluster && shown.names_node(hello.node_id)) return {};
+  return fmt::format("the certificate of '{}' does not name cairn://{}/node/{}",
+                     clean_text(shown.subject, 128), cluster.empty() ? "CLUSTER" : cluster,
+                     hello.node_id);
+}
+
+peer_endpoint::impl::objection peer_endpoint::impl::object_to(const peer_hello& hello,
+                                                              const peer_connection& c) const {
+  if (auto why = objection_to_certificate(hello, c); !why.empty()) return {peer_refusal::tls, why};
+  if (is_observer(hello) && config_.refuse_observer) {
+    auto why = config_.refuse_observer(origin_of(c));
+    if (!why.empty()) return {peer_refusal::policy, std::move(why)};
+  }
   if (hello.node_id == config_.self.node_id) {
     return {peer_refusal::own_id,
             hello.incarnation == incarnation_
@@ -169,6 +202,7 @@ void peer_endpoint::impl::hand_over(const peer_hello& hello, bool dialled,
                                     const std::array<std::string, k_peer_lane_count>& transports) {
   peer_link made;
   made.hello = hello;
+  made.origin = origin_of(*lanes.front());
   made.dialled = dialled;
   made.transports = transports;
   bool whole = true;

@@ -16,9 +16,18 @@
 
 namespace cairn::net {
 
+class tls_credentials;
+
+/// What is known about a peer apart from what it says.
+struct peer_origin {
+  std::string host;
+  certificate_facts certificate;  ///< empty without TLS
+};
+
 /// Two connected, non-blocking descriptors, owned by the receiver, and the identity of the peer.
 struct peer_link {
-  peer_hello hello;      ///< of the control lane; `address` is set if the peer listens
+  peer_hello hello;  ///< of the control lane; `address` is set if the peer listens
+  peer_origin origin;
   bool dialled = false;  ///< by us
   std::array<int, k_peer_lane_count> descriptors{-1, -1};
   std::array<std::string, k_peer_lane_count> transports;
@@ -39,6 +48,8 @@ struct peer_endpoint_config {
   std::string listen_host;  ///< empty: do not listen (observers)
   std::uint16_t listen_port = 0;
   peer_endpoint_limits limits;
+  /// Null: plain text. Otherwise every peer needs a certificate, and a node's must name it.
+  std::shared_ptr<const tls_credentials> tls;
   /// Set node_id, data_id, address (empty: the listening address) and capabilities; the rest is
   /// filled in. Observers (k_peer_observer) need an empty cluster_id().
   peer_hello self;
@@ -46,6 +57,8 @@ struct peer_endpoint_config {
   std::function<std::string()> cluster_id;                ///< any thread
   /// Returns a reason to refuse a node with a valid hello, or an empty string; may be null.
   std::function<std::string(const peer_hello&)> refuse;
+  /// The same for an observer.
+  std::function<std::string(const peer_origin&)> refuse_observer;
   /// Called for each new link, on the endpoint's thread. The receiver must drop an earlier link
   /// with the same id, which is dead or belongs to an observer with a node's id.
   std::function<void(peer_link)> on_link;

@@ -40,7 +40,7 @@ void peer_endpoint::impl::accepted(peer_socket socket) {
   }
   set_peer_socket_options(socket, config_.limits.silence);
   auto c =
-      std::make_shared<peer_connection>(io_, make_plain_stream(std::move(socket)), name_of(remote));
+      std::make_shared<peer_connection>(io_, stream_of(std::move(socket), false), name_of(remote));
   half_open_.push_back(c);
   c->set_deadline(config_.limits.hello, [this, c = c.get()] {
     const auto self = c->shared_from_this();
@@ -95,7 +95,9 @@ void peer_endpoint::impl::turn_away(const connection_ptr& c, peer_refusal why, s
 void peer_endpoint::impl::on_first_frame(const connection_ptr& c, result<peer_frame> frame) {
   if (!frame) {
     drop(c);
-    if (frame.code() == errc::invalid_argument) {
+    if (const auto why = c->stream().tls_failure(); !why.empty()) {
+      refused(peer_refusal::tls, true, fmt::format("closed {}: TLS failed: {}", c->remote(), why));
+    } else if (frame.code() == errc::invalid_argument) {
       refused(peer_refusal::not_a_peer, true,
               fmt::format("closed {}: {}", c->remote(), frame.error().detail));
     }
@@ -115,7 +117,7 @@ void peer_endpoint::impl::on_first_frame(const connection_ptr& c, result<peer_fr
 }
 
 void peer_endpoint::impl::on_hello(const connection_ptr& c, peer_hello hello) {
-  auto against = object_to(hello);
+  auto against = object_to(hello, *c);
   if (against.why != peer_refusal::none)
     return turn_away(c, against.why, std::move(against.reason), hello.node_id);
   if (hello.lane != 0) return add_lane(c, std::move(hello));
@@ -220,6 +222,7 @@ void peer_endpoint::impl::add_lane(const connection_ptr& c, peer_hello hello) {
   const auto found = sessions_.find(key);
   if (found == sessions_.end() || found->second.hello.incarnation != hello.incarnation ||
       is_observer(found->second.hello) != is_observer(hello) ||
+      found->second.lanes[0]->stream().certificate().subject != c->stream().certificate().subject ||
       found->second.lanes.at(hello.lane)) {
     return turn_away(c, peer_refusal::bad_hello, "a lane of an unknown session", hello.node_id);
   }

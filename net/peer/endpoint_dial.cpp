@@ -126,7 +126,7 @@ void peer_endpoint::impl::connected(const std::string& key, const attempt_ptr& a
                                     std::size_t lane) {
   set_peer_socket_options(a->socket, config_.limits.silence);
   a->deadline.cancel();
-  auto c = std::make_shared<peer_connection>(io_, make_plain_stream(std::move(a->socket)), key);
+  auto c = std::make_shared<peer_connection>(io_, stream_of(std::move(a->socket), true), key);
   a->lanes.at(lane) = c;
   if (lane == 0) {
     // The peer may have started a session while we were connecting.
@@ -145,10 +145,7 @@ void peer_endpoint::impl::connected(const std::string& key, const attempt_ptr& a
   c->send(encode_hello(peer_frame_type::hello, own_hello(lane, a->session)),
           [this, key, a, lane](bool ok) {
             if (a->over) return;
-            if (!ok) {
-              return fail(key, a, peer_refusal::unreachable, false,
-                          fmt::format("{} closed the connection", key));
-            }
+            if (!ok) return on_answer(key, a, lane, error{errc::unavailable, "closed by the peer"});
             a->lanes.at(lane)->receive([this, key, a, lane](result<peer_frame> frame) {
               if (!a->over) on_answer(key, a, lane, std::move(frame));
             });
@@ -176,6 +173,10 @@ void peer_endpoint::impl::dial_next_lane(const std::string& key, const attempt_p
 
 void peer_endpoint::impl::on_answer(const std::string& key, const attempt_ptr& a, std::size_t lane,
                                     result<peer_frame> frame) {
+  if (const auto why = a->lanes.at(lane)->stream().tls_failure(); !why.empty()) {
+    return fail(key, a, peer_refusal::tls, false,
+                fmt::format("no link to {}: TLS failed: {}", key, why));
+  }
   if (!frame) {
     const bool foreign = frame.code() == errc::invalid_argument;
     return fail(key, a, foreign ? peer_refusal::not_a_peer : peer_refusal::unreachable, false,
@@ -211,13 +212,14 @@ void peer_endpoint::impl::on_welcome(const std::string& key, const attempt_ptr& 
   auto& t = *targets_.at(key);
   a->transports.at(lane) = welcome.transport;
   if (lane + 1 == k_peer_lane_count) {
-    const bool same =
-        welcome.node_id == a->remote.node_id && welcome.incarnation == a->remote.incarnation;
+    const bool same = welcome.node_id == a->remote.node_id &&
+                      welcome.incarnation == a->remote.incarnation &&
+                      objection_to_certificate(a->remote, *a->lanes.at(lane)).empty();
     if (same) return attempt_done(key, a);
     return fail(key, a, peer_refusal::bad_hello, false,
                 fmt::format("no link to {}: its lanes lead to different processes", key));
   }
-  auto against = object_to(welcome);
+  auto against = object_to(welcome, *a->lanes.at(lane));
   if (against.why == peer_refusal::none && is_observer(welcome))
     against = {peer_refusal::observer, "an observer answered instead of a node"};
   if (against.why == peer_refusal::none && !t.node.empty() && t.node != welcome.node_id) {

@@ -3,6 +3,7 @@
 
 #include "net/peer/endpoint.hpp"
 #include "net/peer/link_table.hpp"
+#include "net/peer/peer_tls.hpp"
 #include "net/peer/refusal_log.hpp"
 
 #include <boost/asio/executor_work_guard.hpp>
@@ -133,7 +134,10 @@ private:
     std::string reason;
   };
   /// Why the sender of `hello` is refused, regardless of concurrent dials.
-  [[nodiscard]] objection object_to(const peer_hello& hello) const;
+  [[nodiscard]] objection object_to(const peer_hello& hello, const peer_connection& c) const;
+  [[nodiscard]] std::string objection_to_certificate(const peer_hello& hello,
+                                                     const peer_connection& c) const;
+  [[nodiscard]] std::unique_ptr<peer_stream> stream_of(peer_socket socket, bool dialled);
   [[nodiscard]] objection object_to_cluster(const peer_hello& hello) const;
   [[nodiscard]] peer_hello own_hello(std::size_t lane, std::uint64_t session) const;
   void hand_over(const peer_hello& hello, bool dialled,
@@ -143,6 +147,7 @@ private:
   [[nodiscard]] std::chrono::milliseconds jittered(std::chrono::milliseconds span);
 
   peer_endpoint_config config_;
+  std::optional<peer_tls> tls_;
   boost::asio::io_context io_;
   boost::asio::executor_work_guard<boost::asio::io_context::executor_type> stay_;
   tcp::acceptor acceptor_;

@@ -122,6 +122,8 @@ std::string_view to_string(peer_refusal why) {
       return "unreachable";
     case peer_refusal::observer:
       return "observer";
+    case peer_refusal::tls:
+      return "tls";
   }
   return "unknown";
 }

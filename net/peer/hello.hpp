@@ -42,8 +42,9 @@ enum class peer_refusal : std::uint8_t {
   too_slow = 13,        ///< no hello in time; not answered
   unreachable = 14,     ///< no answer, or closed
   observer = 15,        ///< observers not supported or not expected; see the reason
+  tls = 16,             ///< the handshake failed, or the certificate does not name the peer
 };
-inline constexpr std::size_t k_peer_refusals = 16;
+inline constexpr std::size_t k_peer_refusals = 17;
 
 /// "wrong-cluster" and so on, for metrics.
 [[nodiscard]] std::string_view to_string(peer_refusal why);
