@@ -1,10 +1,10 @@
 # The commands are a library, so that tests can link them.
 cairn_library(cli
   SRCS append_command.cpp append_session.cpp bench_command.cpp bench_load.cpp cluster_command.cpp
-    completion_command.cpp context.cpp identity_session.cpp json_fields.cpp line_source.cpp
+    completion_command.cpp context.cpp json_fields.cpp line_source.cpp
     log_level_command.cpp numbers.cpp progress_bar.cpp read_command.cpp ready_command.cpp
     record_printer.cpp recorder_command.cpp replay_command.cpp replay_printer.cpp sim_command.cpp
-    stored_lines.cpp streams_command.cpp suggestion.cpp verify_command.cpp
+    streams_command.cpp suggestion.cpp verify_command.cpp
   DEPS cairn::base cairn::net_client cairn::net_records cairn::proto cairn::recorder cairn::sim
     cairn::storage Boost::json
     fmt::fmt

@@ -1,8 +1,8 @@
 #include "apps/cairn/append_session.hpp"
 #include "apps/cairn/choice.hpp"
 #include "apps/cairn/commands.hpp"
-#include "apps/cairn/identity_session.hpp"
 #include "apps/cairn/numbers.hpp"
+#include "apps/cairn/progress_bar.hpp"
 #include "net/records/record_format.hpp"
 
 #include <cerrno>
@@ -18,21 +18,13 @@ namespace {
 
 constexpr std::uint64_t k_batch_records = 10'000;
 
-struct append_options {
-  std::string log = "default";
+struct append_options : append_settings {
   std::string file = "-";
   line_format format = line_format::json;
   std::optional<std::uint64_t> batch_records;
   std::uint64_t batch_bytes = k_mib_bytes;
   std::uint64_t from_line = 1;
-  std::optional<std::uint64_t> at_offset;
-  bool unconditional = false;
-  std::string idempotency_key;
-  std::string producer;
-  std::uint64_t epoch = 0;
   bool json_output = false;
-
-  [[nodiscard]] bool has_identity() const { return !idempotency_key.empty() || !producer.empty(); }
 };
 
 class input_file {
@@ -63,62 +55,58 @@ private:
 void print_summary(const append_options& options, const append_outcome& outcome, double elapsed_s) {
   std::string text = fmt::format("{} records", with_commas(outcome.stored_count));
   if (outcome.first_offset && outcome.stored_count > 0) {
-    // Other writers may have appended between the batches of a producer.
-    text += fmt::format(
-        " ({}) {} offsets {} to {}", human_bytes(static_cast<double>(outcome.stored_bytes)),
-        options.producer.empty() ? "at" : "within", *outcome.first_offset, outcome.next_offset - 1);
+    // Other writers may have appended between the batches.
+    const bool dense = *outcome.next_offset - *outcome.first_offset == outcome.stored_count;
+    text += fmt::format(" ({}) {} offsets {} to {}",
+                        human_bytes(static_cast<double>(outcome.stored_bytes)),
+                        dense ? "at" : "within", *outcome.first_offset, *outcome.next_offset - 1);
   }
   if (elapsed_s > 0) {
     text += fmt::format(" in {:.1f} s: {} records/s", elapsed_s,
                         with_commas(static_cast<std::uint64_t>(
                             static_cast<double>(outcome.stored_count) / elapsed_s)));
   }
-  fmt::print(stderr, "stored in {}: {}\n", options.log, text);
+  fmt::print(stderr, "stored in {}: {}\n", options.stream, text);
   if (outcome.found_count > 0) {
-    fmt::print(stderr, "  {} lines {}\n", with_commas(outcome.found_count),
-               options.has_identity() ? "were already stored by an earlier run"
-                                      : "were already stored and skipped");
-  }
-  if (outcome.other_writer_count > 0) {
-    fmt::print(stderr, "  {} batches were retried because of other writers\n",
-               with_commas(outcome.other_writer_count));
+    fmt::print(stderr, "  {} lines were already stored\n", with_commas(outcome.found_count));
   }
 }
 
-void print_how_to_continue(const append_options& options, const append_outcome& outcome) {
-  const auto file = options.file == "-" ? std::string("-") : options.file;
+// `producer` can take up the numbering of this run; empty if the batches cannot be made again.
+void print_how_to_continue(const append_options& options, const append_outcome& outcome,
+                           std::string_view producer) {
   if (outcome.unknown_count > 0) {
     fmt::print(stderr, "  Lines {} to {} may or may not be stored.\n", outcome.next_line,
                outcome.next_line + outcome.unknown_count - 1);
   }
   fmt::print(stderr, "  All lines before line {} are stored.", outcome.next_line);
-  const bool certain = outcome.unknown_count == 0;
   if (outcome.failure->code == errc::key_reused) return fmt::print(stderr, "\n");
   if (options.has_identity()) {
     fmt::print(stderr, " Run the same command again to continue; nothing is stored twice.\n");
-    return;
+  } else if (outcome.unknown_count == 0) {
+    fmt::print(stderr, " Continue with\n    cairn append --stream {}{} --from-line {} {}\n",
+               options.stream, options.format == line_format::text ? " --format text" : "",
+               outcome.next_line, options.file);
+  } else if (producer.empty()) {
+    fmt::print(stderr, " Check the others with 'cairn tail'.\n");
+  } else {
+    fmt::print(
+        stderr,
+        " To store nothing twice, repeat the command\n  within 10 minutes with --producer {}\n",
+        producer);
   }
-  if (options.unconditional && !certain) {
-    fmt::print(stderr, " Check the others with 'cairn read'.\n");
-    return;
-  }
-  // After an unknown outcome, --at compares before it appends.
-  const auto at =
-      certain && !options.at_offset ? std::string() : fmt::format(" --at {}", outcome.next_offset);
-  fmt::print(stderr, " Continue with\n    cairn append --stream {}{}{} --from-line {} {}\n",
-             options.log, options.format == line_format::text ? " --format text" : "", at,
-             outcome.next_line, file);
 }
 
 void print_json(const append_options& options, const append_outcome& outcome, double elapsed_s) {
   std::string log;
-  net::append_json_string(log, options.log);
+  net::append_json_string(log, options.stream);
   fmt::print(
       "{{\"stream\":{},\"stored\":{},\"already_there\":{},\"unknown\":{},\"first_offset\":{},"
       "\"next_offset\":{},\"next_line\":{},\"seconds\":{:.3f}}}\n",
       log, outcome.stored_count, outcome.found_count, outcome.unknown_count,
-      outcome.first_offset ? std::to_string(*outcome.first_offset) : "null", outcome.next_offset,
-      outcome.next_line, elapsed_s);
+      outcome.first_offset ? std::to_string(*outcome.first_offset) : "null",
+      outcome.next_offset ? std::to_string(*outcome.next_offset) : "null", outcome.next_line,
+      elapsed_s);
 }
 
 line_source_options source_options_of(const append_options& options, bool is_file) {
@@ -138,25 +126,7 @@ line_source_options source_options_of(const append_options& options, bool is_fil
   return made;
 }
 
-append_outcome run_session(net::log_client& client, line_source& source,
-                           const append_options& options, const global_options& global,
-                           const append_session::observer& progressed) {
-  if (options.has_identity()) {
-    identity_session session(client, source,
-                             {options.log, options.idempotency_key, options.producer, options.epoch,
-                              global.retry_s, retry_budget::k_first_pause});
-    return session.run(progressed);
-  }
-  append_session session(client, source,
-                         {options.log, options.at_offset, options.unconditional, global.retry_s,
-                          retry_budget::k_first_pause});
-  return session.run(progressed);
-}
-
 int run_append(const append_options& options, const global_options& global) {
-  // Not interruptible: after a signal we still wait for the answer to the current batch.
-  auto client = open_client(global, false);
-  if (!client) return exit_usage;
   const input_file input(options.file);
   if (input.descriptor() < 0 || input.is_directory()) {
     print_error(fmt::format("{}: {}", options.file,
@@ -171,15 +141,28 @@ int run_append(const append_options& options, const global_options& global) {
   }
   // Not while the user types the input.
   progress_bar bar(!global.quiet && ::isatty(input.descriptor()) != 1);
+  progress shown;
+  auto patient = client_options_of(global);
+  // After a signal we still wait for the answer to the current batch.
+  patient.interrupted = nullptr;
+  patient.on_retry = [&](const error& why) {
+    shown.waits_for = why.detail;
+    bar.update(shown);
+    return !interrupted().load();
+  };
+  const auto client = open_client(std::move(patient));
+  if (!client) return exit_usage;
   const auto outcome =
-      run_session(*client, source, options, global, [&](const append_outcome& now) {
-        bar.update({now.stored_count + now.found_count, now.stored_bytes + now.found_bytes,
-                    total_bytes, now.waits_for});
-      });
+      append_session(*client, source, options)
+          .run([&](const append_outcome& now, std::string waits_for) {
+            shown = {now.stored_count + now.found_count, now.stored_bytes + now.found_bytes,
+                     total_bytes, std::move(waits_for)};
+            bar.update(shown);
+          });
   const auto elapsed_s = bar.elapsed_s();
   bar.clear();
   if (outcome.failure) {
-    if (outcome.code == exit_unreachable || outcome.code == exit_interrupted) {
+    if (outcome.code != exit_unknown && outcome.code == exit_code_of(client->failure())) {
       report_failure(*client, *outcome.failure, global);
     } else {
       print_error(outcome.failure->detail);
@@ -187,7 +170,9 @@ int run_append(const append_options& options, const global_options& global) {
   }
   const bool anything = outcome.stored_count + outcome.found_count + outcome.unknown_count > 0;
   if (outcome.failure ? anything : !global.quiet) print_summary(options, outcome, elapsed_s);
-  if (outcome.failure && anything) print_how_to_continue(options, outcome);
+  if (outcome.failure && anything) {
+    print_how_to_continue(options, outcome, total_bytes ? client->producer_id() : "");
+  }
   if (options.json_output) print_json(options, outcome, elapsed_s);
   return outcome.code;
 }
@@ -197,11 +182,9 @@ void add_identity_options(CLI::App& command, append_options& options) {
   command
       .add_option("--idempotency-key", options.idempotency_key,
                   "Store the whole input as one append with this key. Repeated runs store it only "
-                  "once, while the cluster remembers the key (up to a day)")
+                  "once, while the cluster remembers the key")
       ->check(name)
       ->option_text("KEY")
-      ->excludes("--at")
-      ->excludes("--unconditional")
       ->excludes("--batch-records")
       ->excludes("--batch-bytes");
   auto* producer =
@@ -214,8 +197,6 @@ void add_identity_options(CLI::App& command, append_options& options) {
               "unless --batch-records is given")
           ->check(name)
           ->option_text("ID")
-          ->excludes("--at")
-          ->excludes("--unconditional")
           ->excludes("--idempotency-key");
   command
       .add_option("--epoch", options.epoch,
@@ -232,7 +213,9 @@ void add_append_command(CLI::App& app, const global_options& global, int& code) 
   auto* command = app.add_subcommand("append", "Append the lines of a file, one record each");
   command->add_option("FILE", options->file, "File to append; - for standard input")
       ->capture_default_str();
-  command->add_option("--stream", options->log, "The stream to append to")
+  command
+      ->add_option("--stream", options->stream,
+                   "The stream to append to; created if it does not exist")
       ->envname("CAIRN_STREAM")
       ->capture_default_str();
   const std::map<std::string, line_format> formats{{"json", line_format::json},
@@ -253,17 +236,6 @@ void add_append_command(CLI::App& app, const global_options& global, int& code) 
   command->add_option("--from-line", options->from_line, "Skip the lines before this one")
       ->transform(whole_number(1, std::uint64_t{1} << 62U))
       ->capture_default_str();
-  command
-      ->add_option("--at", options->at_offset,
-                   "Offset of the first line. Lines that are already stored there are compared and "
-                   "skipped, so the command can be repeated safely")
-      ->transform(whole_number(0));
-  command
-      ->add_flag(
-          "--unconditional", options->unconditional,
-          "Append without expected offsets. Faster with many writers, but after a lost answer it "
-          "is unknown whether the lines were stored")
-      ->excludes("--at");
   add_identity_options(*command, *options);
   command->add_flag("--json,-j", options->json_output, "Print the result as JSON");
   command->footer(
@@ -275,8 +247,7 @@ void add_append_command(CLI::App& app, const global_options& global, int& code) 
       "  cairn append events.ndjson\n"
       "  journalctl -f -o json | cairn append -\n"
       "  cairn append --format text notes.txt\n"
-      "  cairn append --retry 60 --at 0 events.ndjson    # safe to repeat\n"
-      "  cairn append --producer host-1 events.ndjson    # safe to repeat, with other writers\n"
+      "  cairn append --producer host-1 events.ndjson    # safe to repeat\n"
       "  echo '{\"order\":17}' | cairn append --idempotency-key order-17 -\n");
   command->callback([options, &global, &code] { code = run_append(*options, global); });
 }

@@ -13,7 +13,8 @@ namespace {
 
 struct bench_options {
   std::string mode = "append";
-  std::string log = "default";
+  std::string stream = "default";
+  std::uint64_t stream_count = 0;  // 0: `stream` itself
   std::uint32_t connections = 16;
   std::uint32_t size_bytes = 100;
   std::uint32_t batch = 1;
@@ -28,51 +29,59 @@ std::string sample_record(std::uint32_t size_bytes) {
   return fmt::format(R"({{"p":"{}"}})", std::string(size_bytes - k_frame.size(), 'x'));
 }
 
-std::string append_request(const bench_options& options, const net::server_address& server) {
-  std::string body;
-  const auto record = sample_record(options.size_bytes);
-  if (options.batch == 1) body = record;
-  for (std::uint32_t i = 0; options.batch > 1 && i < options.batch; ++i)
-    body += record + "\n";
-  return fmt::format(
-      "POST /v1/streams/{}/records HTTP/1.1\r\nHost: {}\r\nContent-Type: {}\r\nContent-Length: "
-      "{}\r\n"
-      "\r\n{}",
-      options.log, server.authority(),
-      options.batch == 1 ? "application/json" : "application/x-ndjson", body.size(), body);
-}
-
-// Each request reads the next page of the stream.
-class read_requests {
+// Appends go to the streams in turn. Reads go through one stream page by page.
+class bench_requests {
 public:
-  read_requests(const bench_options& options, const std::vector<net::server_address>& servers,
-                const net::log_summary& log)
+  bench_requests(const bench_options& options, const load_options& load,
+                 const net::stream_summary& stream)
       : options_(options),
-        servers_(servers),
-        lowest_(log.lowest_offset),
-        next_(log.next_offset),
-        at_(log.lowest_offset),
-        requests_(options.connections) {}
+        appends_(options.mode == "append"),
+        path_(net::stream_path(options.stream)),
+        lowest_(stream.lowest_offset),
+        next_(stream.next_offset),
+        at_(stream.lowest_offset),
+        requests_(options.connections) {
+    std::string rest = "Accept: application/x-ndjson\r\n\r\n";
+    if (appends_) {
+      const auto record = sample_record(options.size_bytes) + (options.batch > 1 ? "\n" : "");
+      rest = fmt::format("Content-Type: application/{}\r\nContent-Length: {}\r\n\r\n",
+                         options.batch == 1 ? "json" : "x-ndjson", record.size() * options.batch);
+      for (std::uint32_t i = 0; i < options.batch; ++i)
+        rest += record;
+    }
+    for (const auto& server : load.servers) {
+      ends_.push_back(" HTTP/1.1\r\n" + load.access.fields_for(server) + rest);
+      if (is_constant()) ends_.back().insert(0, fmt::format("POST {}/records", path_));
+    }
+  }
 
   const std::string& next(std::uint32_t connection, std::size_t server) {
+    if (is_constant()) return ends_[server];
     auto& request = requests_[connection];
     request.clear();
-    fmt::format_to(std::back_inserter(request),
-                   "GET /v1/streams/{}/records?from={}&limit={}&max_bytes=16777216 HTTP/1.1\r\n"
-                   "Host: {}\r\nAccept: application/x-ndjson\r\n\r\n",
-                   options_.log, at_, options_.batch, servers_[server].authority());
-    at_ += options_.batch;
-    if (at_ + options_.batch > next_) at_ = lowest_;
-    return request;
+    const auto out = std::back_inserter(request);
+    if (appends_) {
+      fmt::format_to(out, "POST {}%2F{}/records", path_, at_++ % options_.stream_count);
+    } else {
+      fmt::format_to(out, "GET {}/records?from={}&limit={}&max_bytes=16777216", path_, at_,
+                     options_.batch);
+      at_ += options_.batch;
+      if (at_ + options_.batch > next_) at_ = lowest_;
+    }
+    return request += ends_[server];
   }
 
 private:
+  [[nodiscard]] bool is_constant() const { return appends_ && options_.stream_count == 0; }
+
   const bench_options& options_;
-  const std::vector<net::server_address>& servers_;
+  bool appends_;
+  std::string path_;
   std::uint64_t lowest_;
   std::uint64_t next_;
   std::uint64_t at_;
-  std::vector<std::string> requests_;
+  std::vector<std::string> ends_;      // by server: the part of a request that never changes
+  std::vector<std::string> requests_;  // by connection
 };
 
 struct bench_summary {
@@ -101,6 +110,7 @@ void print_table(const bench_options& options, const load_report& report) {
       options.mode == "append" ? fmt::format(" of {} B", options.size_bytes) : std::string();
   fmt::print("{} of {} records{} per request, {} connections, {:.1f} s\n", options.mode,
              options.batch, size, options.connections, report.elapsed_s);
+  if (options.stream_count > 0) fmt::print("  streams     {:>12}\n", options.stream_count);
   fmt::print("  requests/s  {:>12.0f}\n  records/s   {:>12.0f}\n  MB/s        {:>12.1f}\n",
              rates.requests_per_s, rates.records_per_s, rates.megabytes_per_s);
   fmt::print("  latency us  p50 {:.0f}  p90 {:.0f}  p99 {:.0f}  p99.9 {:.0f}  max {:.0f}\n",
@@ -130,16 +140,17 @@ void print_json(const bench_options& options, const load_report& report) {
   std::string sample;
   net::append_json_string(sample, report.sample.substr(0, 300));
   fmt::print(
-      "{{\"mode\":\"{}\",\"connections\":{},\"record_bytes\":{},\"batch_records\":{},"
+      "{{\"mode\":\"{}\",\"streams\":{},\"connections\":{},\"record_bytes\":{},\"batch_records\":{}"
+      ","
       "\"elapsed_s\":{:.3f},\"requests\":{},\"requests_per_s\":{:.1f},\"records_per_s\":{:.1f},"
       "\"mb_per_s\":{:.2f},\"latency_ns\":{{\"mean\":{:.0f},\"p50\":{},\"p90\":{},\"p99\":{},"
       "\"p999\":{},\"max\":{}}},\"failed\":{{{}}},\"broken_connections\":{},\"failed_requests\":{},"
       "\"longest_gap_ms\":{},\"first_failure\":{}}}\n",
-      options.mode, options.connections, options.size_bytes, options.batch, report.elapsed_s,
-      latency.count(), rates.requests_per_s, rates.records_per_s, rates.megabytes_per_s,
-      latency.mean_ns(), latency.quantile_ns(0.5), latency.quantile_ns(0.9),
-      latency.quantile_ns(0.99), latency.quantile_ns(0.999), latency.max_ns(), failed,
-      report.broken_count, report.failed_count(), gap_ms(report),
+      options.mode, std::max<std::uint64_t>(options.stream_count, 1), options.connections,
+      options.size_bytes, options.batch, report.elapsed_s, latency.count(), rates.requests_per_s,
+      rates.records_per_s, rates.megabytes_per_s, latency.mean_ns(), latency.quantile_ns(0.5),
+      latency.quantile_ns(0.9), latency.quantile_ns(0.99), latency.quantile_ns(0.999),
+      latency.max_ns(), failed, report.broken_count, report.failed_count(), gap_ms(report),
       report.sample.empty() ? "null" : sample);
 }
 
@@ -147,50 +158,54 @@ std::chrono::milliseconds whole_ms(double seconds) {
   return std::chrono::milliseconds(static_cast<std::int64_t>(seconds * 1000));
 }
 
-load_options load_options_of(const bench_options& options, const global_options& global,
-                             net::log_client& client) {
+result<load_options> load_options_of(const bench_options& options,
+                                     const net::client_options& client,
+                                     const std::string& answered) {
   load_options load;
-  load.servers = client.http().options().servers;
+  load.servers = *net::parse_servers(client.servers, client.credentials.imply_tls());
+  auto access = net::client_access::load(client.credentials, load.servers);
+  if (!access) return access.error();
+  load.access = *std::move(access);
   // Start with the node that answered.
-  const auto answered = net::parse_servers(client.http().connected_to());
-  const auto first = std::find(load.servers.begin(), load.servers.end(), answered->front());
+  const auto first = std::find_if(load.servers.begin(), load.servers.end(),
+                                  [&](const auto& one) { return one.authority() == answered; });
   if (first != load.servers.end()) std::rotate(load.servers.begin(), first, load.servers.end());
   load.connection_count = options.connections;
   load.warm_up = whole_ms(options.warm_up_s);
   load.duration = whole_ms(options.duration_s);
-  load.connect_timeout = client.http().options().connect_timeout;
-  load.request_timeout = client.http().options().request_timeout;
+  load.connect_timeout = client.connect_timeout;
+  load.request_timeout = client.request_timeout;
   load.failover_limit =
-      whole_ms(std::max(global.retry_s, load.servers.size() > 1 ? retry_budget::k_failover_s : 0));
+      load.servers.size() > 1 ? std::max(client.retry_for, client.failover_for) : client.retry_for;
   load.interrupted = &interrupted();
   return load;
 }
 
 int run_bench(const bench_options& options, const global_options& global) {
+  if (options.mode == "read" && options.stream_count > 0) {
+    print_error("--streams is for appends: choose the stream to read with --stream");
+    return exit_usage;
+  }
   auto client = open_client(global);
   if (!client) return exit_usage;
-  const auto log = client->describe(options.log);
-  if (!log) return report_failure(*client, log.error(), global);
-  if (options.mode == "read" && log->next_offset < log->lowest_offset + options.batch) {
-    print_error(fmt::format("stream {} has fewer than {} records: append some first", options.log,
-                            options.batch));
+  auto stream = result(net::stream_summary{});
+  if (options.mode == "read") {
+    stream = client->describe(options.stream);
+  } else if (const auto known = client->learn_servers(); !known) {
+    stream = known.error();
+  }
+  if (!stream) return report_failure(*client, stream.error(), global);
+  if (options.mode == "read" && stream->next_offset < stream->lowest_offset + options.batch) {
+    print_error(fmt::format("stream {} has fewer than {} records: append some first",
+                            options.stream, options.batch));
     return exit_failed;
   }
-  auto load = load_options_of(options, global, *client);
-  client->http().close();
-  std::vector<std::string> appends;
-  for (const auto& server : load.servers)
-    appends.push_back(append_request(options, server));
-  read_requests reads(options, load.servers, *log);
-  if (options.mode == "append") {
-    load.next_request = [&](std::uint32_t, std::size_t server) -> const std::string& {
-      return appends[server];
-    };
-  } else {
-    load.next_request = [&](std::uint32_t i, std::size_t server) -> const std::string& {
-      return reads.next(i, server);
-    };
-  }
+  auto prepared = load_options_of(options, client_options_of(global), client->latest_server());
+  if (!prepared) return report_failure(*client, prepared.error(), global);
+  client.reset();
+  auto& load = *prepared;
+  bench_requests requests(options, load, *stream);
+  load.next_request = std::bind_front(&bench_requests::next, &requests);
   const bool shows_progress = !global.quiet && ::isatty(STDERR_FILENO) == 1;
   int shown = -1;
   if (shows_progress) {
@@ -226,10 +241,14 @@ void add_bench_command(CLI::App& app, const global_options& global, int& code) {
       ->check(CLI::IsMember({"append", "read"}))
       ->capture_default_str();
   command
-      ->add_option("--stream", options->log, "The stream to use; append adds sample records to it")
+      ->add_option("--stream", options->stream,
+                   "The stream to use; append adds sample records to it")
       ->envname("CAIRN_STREAM")
-
       ->capture_default_str();
+  command
+      ->add_option("--streams", options->stream_count,
+                   "Append to this many streams in turn: STREAM/0, STREAM/1 and so on")
+      ->transform(whole_number(1, 1'000'000'000));
   command
       ->add_option("--connections,-c", options->connections,
                    "Connections, each with one request at a time")
@@ -261,6 +280,7 @@ void add_bench_command(CLI::App& app, const global_options& global, int& code) {
       "Examples:\n"
       "  cairn bench append -c 256 --size 100\n"
       "  cairn bench append -c 4 --batch 1000 -o json\n"
+      "  cairn bench append -c 256 --stream bench --streams 10,000\n"
       "  cairn bench read -c 8 --batch 1000\n"
       "  cairn -s n1:8080,n2:8080,n3:8080 bench append -d 60    # survives the loss of a node\n");
   command->callback([options, &global, &code] { code = run_bench(*options, global); });

@@ -1,5 +1,7 @@
 #include "apps/cairn/bench_load.hpp"
 
+#include "storage/base/units.hpp"
+
 #include <algorithm>
 #include <array>
 #include <cerrno>
@@ -7,14 +9,10 @@
 #include <cstring>
 #include <fmt/format.h>
 #include <memory>
-#include <netdb.h>
-#include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <optional>
 #include <poll.h>
 #include <string_view>
 #include <sys/epoll.h>
-#include <sys/socket.h>
 #include <unistd.h>
 #include <vector>
 
@@ -31,22 +29,6 @@ constexpr std::chrono::milliseconds k_longest_pause{1000};
 // Interval of the search for connections that have timed out.
 constexpr std::chrono::milliseconds k_tend_period{50};
 
-class descriptor {
-public:
-  explicit descriptor(int number = -1) : number_(number) {}
-  ~descriptor() { reset(); }
-  descriptor(const descriptor&) = delete;
-  descriptor& operator=(const descriptor&) = delete;
-  void reset(int number = -1) {
-    if (number_ >= 0) ::close(number_);
-    number_ = number;
-  }
-  [[nodiscard]] int number() const { return number_; }
-
-private:
-  int number_;
-};
-
 enum class link_state : std::uint8_t {
   waits,     ///< no socket; will try the next server soon
   connects,  ///< connecting
@@ -54,7 +36,7 @@ enum class link_state : std::uint8_t {
 };
 
 struct connection {
-  descriptor socket;
+  net::client_socket socket;
   link_state state = link_state::waits;
   std::size_t server = 0;
   /// When to try again (waits) or to give up (connects, open).
@@ -102,6 +84,9 @@ public:
         connections_(options.connection_count),
         addresses_(options.servers.size()),
         epoll_(::epoll_create1(EPOLL_CLOEXEC)) {}
+  ~load() { ::close(epoll_); }
+  load(const load&) = delete;
+  load& operator=(const load&) = delete;
 
   result<load_report> run() {
     for (std::uint32_t i = 0; i < options_.connection_count; ++i) {
@@ -118,9 +103,8 @@ public:
     for (; now < end && !is_interrupted() && !gave_up_; now = clock::now()) {
       const auto pause =
           std::chrono::ceil<std::chrono::milliseconds>(std::min(end, next_tend_) - now);
-      const int count =
-          ::epoll_wait(epoll_.number(), events.data(), static_cast<int>(events.size()),
-                       static_cast<int>(std::max<std::int64_t>(0, pause.count())));
+      const int count = ::epoll_wait(epoll_, events.data(), static_cast<int>(events.size()),
+                                     static_cast<int>(std::max<std::int64_t>(0, pause.count())));
       for (int i = 0; i < count; ++i)
         on_event(events[static_cast<std::size_t>(i)]);
       if (now >= next_tend_) tend(now);
@@ -140,60 +124,36 @@ public:
   }
 
 private:
-  struct socket_address {
-    sockaddr_storage storage{};
-    socklen_t bytes = 0;  // 0: not resolved yet
-  };
-
   [[nodiscard]] bool is_interrupted() const {
     return options_.interrupted != nullptr && options_.interrupted->load();
-  }
-
-  // Returns an error text; empty: success.
-  std::string resolve(std::size_t server) {
-    auto& address = addresses_[server];
-    if (address.bytes != 0) return {};
-    const auto& named = options_.servers[server];
-    addrinfo hints{};
-    hints.ai_socktype = SOCK_STREAM;
-    addrinfo* found = nullptr;
-    const int failed =
-        ::getaddrinfo(named.host.c_str(), std::to_string(named.port).c_str(), &hints, &found);
-    if (failed != 0) return ::gai_strerror(failed);
-    std::memcpy(&address.storage, found->ai_addr, found->ai_addrlen);
-    address.bytes = found->ai_addrlen;
-    ::freeaddrinfo(found);
-    return {};
   }
 
   // Waits for the first connection, before measuring starts.
   bool connect_at_first(std::uint32_t index) {
     auto& one = connections_[index];
     connect(index);
-    if (one.state != link_state::connects) return false;
-    pollfd waits{one.socket.number(), POLLOUT, 0};
-    if (::poll(&waits, 1, static_cast<int>(options_.connect_timeout.count())) != 1) {
-      fail_over(index, "connecting timed out");
-      return false;
+    while (one.state == link_state::connects) {
+      pollfd waits{one.socket.descriptor(),
+                   static_cast<short>(one.waits_to_send ? POLLOUT : POLLIN), 0};
+      if (::poll(&waits, 1, static_cast<int>(options_.connect_timeout.count())) != 1) {
+        fail_over(index, "connecting timed out");
+      } else if (finish_connect(index)) {
+        return true;
+      }
     }
-    return finish_connect(index);
+    return false;
   }
 
   // Starts to connect to the connection's server.
   void connect(std::uint32_t index) {
     auto& one = connections_[index];
-    if (const auto why = resolve(one.server); !why.empty()) return fail_over(index, why);
-    const auto& address = addresses_[one.server];
-    one.socket.reset(
-        ::socket(address.storage.ss_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
-    if (one.socket.number() < 0 ||
-        (::connect(one.socket.number(), reinterpret_cast<const sockaddr*>(&address.storage),
-                   address.bytes) != 0 &&
-         errno != EINPROGRESS)) {
-      return fail_over(index, std::strerror(errno));
+    auto& address = addresses_[one.server];
+    if (address.bytes == 0) {
+      const auto found = net::resolve_server(options_.servers[one.server]);
+      if (!found) return fail_over(index, found.error().detail);
+      address = found->front();
     }
-    const int on = 1;
-    ::setsockopt(one.socket.number(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
+    if (auto good = one.socket.open(address); !good) return fail_over(index, good.error().detail);
     one.received.clear();
     one.state = link_state::connects;
     one.until = clock::now() + options_.connect_timeout;
@@ -201,24 +161,21 @@ private:
     epoll_event event{};
     event.events = EPOLLIN | EPOLLOUT;
     event.data.u32 = index;
-    if (::epoll_ctl(epoll_.number(), EPOLL_CTL_ADD, one.socket.number(), &event) != 0) {
+    if (::epoll_ctl(epoll_, EPOLL_CTL_ADD, one.socket.descriptor(), &event) != 0) {
       fail_over(index, std::strerror(errno));
     }
   }
 
   bool finish_connect(std::uint32_t index) {
     auto& one = connections_[index];
-    int failed = 0;
-    socklen_t bytes = sizeof(failed);
-    if (::getsockopt(one.socket.number(), SOL_SOCKET, SO_ERROR, &failed, &bytes) != 0) {
-      failed = errno;
+    const auto done = one.socket.establish(options_.access, options_.servers[one.server]);
+    if (!done) {
+      fail_over(index, done.error().detail);
+      return false;
     }
-    if (failed == 0) {
-      one.state = link_state::open;
-      return true;
-    }
-    fail_over(index, std::strerror(failed));
-    return false;
+    if (*done) one.state = link_state::open;
+    watch(index, one.socket.wants_to_write());
+    return *done;
   }
 
   void begin_request(std::uint32_t index) {
@@ -233,26 +190,29 @@ private:
   void send_more(std::uint32_t index) {
     auto& one = connections_[index];
     while (one.sent < one.request->size()) {
-      const auto sent = ::send(one.socket.number(), one.request->data() + one.sent,
-                               one.request->size() - one.sent, MSG_NOSIGNAL | MSG_DONTWAIT);
-      if (sent < 0 && errno == EINTR) continue;
-      if (sent < 0 && (errno == EAGAIN || errno == EWOULDBLOCK)) break;
-      if (sent < 0) return broken(index, std::strerror(errno));
-      one.sent += static_cast<std::size_t>(sent);
+      const auto sent = one.socket.write(std::string_view(*one.request).substr(one.sent));
+      if (!sent) return broken(index, sent.error().detail);
+      if (*sent == 0) break;
+      one.sent += *sent;
     }
     const bool waits = one.sent < one.request->size();
     if (waits) one.until = clock::now() + options_.request_timeout;
+    watch(index, waits);
+  }
+
+  void watch(std::uint32_t index, bool waits) {
+    auto& one = connections_[index];
     if (waits == one.waits_to_send) return;
     one.waits_to_send = waits;
     epoll_event event{};
     event.events = waits ? EPOLLIN | EPOLLOUT : EPOLLIN;
     event.data.u32 = index;
-    ::epoll_ctl(epoll_.number(), EPOLL_CTL_MOD, one.socket.number(), &event);
+    ::epoll_ctl(epoll_, EPOLL_CTL_MOD, one.socket.descriptor(), &event);
   }
 
   void on_event(const epoll_event& event) {
     const auto index = event.data.u32;
-    const auto& one = connections_[index];
+    auto& one = connections_[index];
     if (one.state == link_state::connects) {
       if (finish_connect(index)) begin_request(index);
       return;
@@ -260,10 +220,9 @@ private:
     if ((event.events & EPOLLOUT) != 0) send_more(index);
     if ((event.events & ~static_cast<std::uint32_t>(EPOLLOUT)) == 0) return;
     if (one.state != link_state::open) return;
-    const auto got = ::recv(one.socket.number(), chunk_.data(), chunk_.size(), MSG_DONTWAIT);
-    if (got < 0 && (errno == EINTR || errno == EAGAIN || errno == EWOULDBLOCK)) return;
-    if (got <= 0) return broken(index, got == 0 ? "closed by the node" : std::strerror(errno));
-    on_bytes(index, {chunk_.data(), static_cast<std::size_t>(got)});
+    const auto got = one.socket.read(chunk_);
+    if (!got) return broken(index, got.error().detail);
+    if (*got > 0) on_bytes(index, {chunk_.data(), *got});
   }
 
   void on_bytes(std::uint32_t index, std::string_view bytes) {
@@ -323,7 +282,7 @@ private:
     auto& one = connections_[index];
     const auto now = clock::now();
     why_ = fmt::format("{}: {}", options_.servers[one.server].authority(), why);
-    one.socket.reset();
+    one.socket.close();
     one.received.clear();
     if (!one.failing) {
       one.failing = true;
@@ -363,8 +322,8 @@ private:
 
   const load_options& options_;
   std::vector<connection> connections_;
-  std::vector<socket_address> addresses_;  // of the servers
-  descriptor epoll_;
+  std::vector<net::socket_address> addresses_;  // of the servers, once resolved
+  int epoll_;
   std::array<char, k_receive_bytes> chunk_{};
   clock::time_point counting_from_;
   clock::time_point last_good_;

@@ -7,7 +7,7 @@
 // The connection moves to the next server, with short pauses between attempts.
 
 #include "apps/cairn/latency_histogram.hpp"
-#include "net/client/http_client.hpp"
+#include "net/client/client_socket.hpp"
 #include "storage/base/result.hpp"
 
 #include <atomic>
@@ -23,6 +23,7 @@ namespace cairn::cli {
 struct load_options {
   /// Tried in turn, starting with the first. @pre not empty
   std::vector<net::server_address> servers;
+  net::client_access access;
   std::uint32_t connection_count = 16;
   std::chrono::milliseconds warm_up{1000};  ///< not counted
   std::chrono::milliseconds duration{10'000};

@@ -1,6 +1,7 @@
 #include "apps/cairn/commands.hpp"
 #include "apps/cairn/json_fields.hpp"
 #include "apps/cairn/numbers.hpp"
+#include "net/client/server_address.hpp"
 
 #include <algorithm>
 #include <boost/json/parse.hpp>
@@ -95,10 +96,11 @@ std::string log_as_leader_tells(net::log_client& client, const json::object& clu
   for (const auto& member : array_in(cluster, "members")) {
     if (!member.is_object() || text_in(member.as_object(), "id") != leader) continue;
     auto options = global;
-    options.servers = text_in(member.as_object(), "http");
+    options.retry_s = 0;
+    options.servers = (global.servers.starts_with("https:") ? "https://" : "") +
+                      text_in(member.as_object(), "http");
     options.timeout_s = std::min(options.timeout_s, 2.0);
-    client.http().close();
-    const auto other = make_client(options);
+    const auto other = net::log_client::open(client_options_of(options));
     if (!other) break;
     if (const auto told = (*other)->get("/v1/log")) return *told;
   }
@@ -172,28 +174,21 @@ int run_change(const cluster_options& options, const global_options& global,
   auto client = open_client(with_time);
   if (!client) return exit_usage;
   const auto timed = fmt::format("{}?timeout_ms={}", target, options.wait_s * 1000);
-  retry_budget retries(global.retry_s);
-  while (true) {
-    const auto answer = client->change(method, timed, body);
-    if (answer) {
-      if (options.output == "json") {
-        fmt::print("{}", *answer);
-      } else if (!global.quiet) {
-        fmt::print("{}\n", done);
-      }
-      return exit_ok;
+  const auto answer = client->change(method, timed, body);
+  if (!answer) {
+    const int code = report_failure(*client, answer.error(), global);
+    if (code == exit_unknown) {
+      fmt::print(stderr,
+                 "  Check with 'cairn cluster members'. The command can be repeated safely.\n");
     }
-    const auto& failure = client->failure();
-    if (failure.outcome_unknown()) {
-      print_error(answer.error().detail);
-      fmt::print(
-          stderr,
-          "  The change may have happened: check with 'cairn cluster members'. The command can be "
-          "repeated safely.\n");
-      return exit_unknown;
-    }
-    if (!retries.wait(failure)) return report_failure(*client, answer.error(), global);
+    return code;
   }
+  if (options.output == "json") {
+    fmt::print("{}", *answer);
+  } else if (!global.quiet) {
+    fmt::print("{}\n", done);
+  }
+  return exit_ok;
 }
 
 std::string members_target(const std::string& node) {

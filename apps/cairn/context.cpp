@@ -28,7 +28,7 @@ extern "C" void on_signal(int signal) {
 std::chrono::milliseconds to_ms(double seconds) {
   constexpr double k_day_s = 86'400;
   return std::chrono::milliseconds(
-      static_cast<std::int64_t>(std::clamp(seconds, 0.001, k_day_s) * 1000));
+      static_cast<std::int64_t>(std::clamp(seconds, 0.0, k_day_s) * 1000));
 }
 
 }  // namespace
@@ -42,20 +42,22 @@ void install_interrupt_handler() {
   std::signal(SIGTERM, on_signal);
 }
 
-result<std::unique_ptr<net::log_client>> make_client(const global_options& options,
-                                                     bool interruptible) {
-  auto servers = net::parse_servers(options.servers);
-  if (!servers) return servers.error();
-  net::client_options client;
-  client.servers = *std::move(servers);
+net::client_options client_options_of(const global_options& options) {
+  net::client_options client{options.servers, options.credentials};
   client.request_timeout = to_ms(options.timeout_s);
   client.connect_timeout = std::min(client.connect_timeout, client.request_timeout);
-  if (interruptible) client.interrupted = &g_interrupted;
-  return std::make_unique<net::log_client>(std::move(client));
+  client.retry_for = to_ms(options.retry_s);
+  client.spread_reads = false;
+  client.interrupted = &g_interrupted;
+  return client;
 }
 
-std::unique_ptr<net::log_client> open_client(const global_options& options, bool interruptible) {
-  auto client = make_client(options, interruptible);
+std::unique_ptr<net::log_client> open_client(const global_options& options) {
+  return open_client(client_options_of(options));
+}
+
+std::unique_ptr<net::log_client> open_client(net::client_options options) {
+  auto client = net::log_client::open(std::move(options));
   if (client) return *std::move(client);
   print_error(client.error().detail);
   return nullptr;
@@ -66,6 +68,7 @@ void print_error(std::string_view sentence) {
 }
 
 int exit_code_of(const net::client_failure& failure) {
+  if (failure.outcome_unknown) return exit_unknown;
   if (failure.phase == net::client_phase::interrupted || g_interrupted.load()) {
     return exit_interrupted;
   }
@@ -75,7 +78,14 @@ int exit_code_of(const net::client_failure& failure) {
 int report_failure(const net::log_client& client, const error& why, const global_options& options) {
   const int code = exit_code_of(client.failure());
   print_error(code == exit_interrupted ? "interrupted" : why.detail);
-  if (code == exit_unreachable) {
+  const auto& refused = client.failure().refused;
+  if (code == exit_unknown) {
+    fmt::print(stderr, "  The change may have happened.\n");
+  } else if (refused && refused->status == 401) {
+    fmt::print(stderr, "  Say who you are with --cert and --key, --token-file or CAIRN_TOKEN.\n");
+  } else if (!refused && why.detail.find("certificate") != std::string::npos) {
+    fmt::print(stderr, "  Check --ca, --cert and --key, and the host name in --server.\n");
+  } else if (code == exit_unreachable) {
     fmt::print(
         stderr,
         "  Is a node running? Choose others with --server URL[,URL] or CAIRN_SERVER (currently\n"
@@ -83,28 +93,6 @@ int report_failure(const net::log_client& client, const error& why, const global
         options.servers);
   }
   return code;
-}
-
-bool retry_budget::pause(const net::client_failure& failure) {
-  const auto now = std::chrono::steady_clock::now();
-  if (!failing_) {
-    failing_ = true;
-    deadline_ = now + to_ms(retry_s_);
-    pause_ = first_pause_;
-  }
-  if (retry_s_ <= 0 || now >= deadline_) return false;
-  auto pause = pause_;
-  if (failure.refused) {
-    pause = std::max(pause, std::chrono::milliseconds(failure.refused->retry_after_ms));
-  }
-  pause_ = std::min(pause_ * 2, first_pause_ * 20);
-  const auto until = std::min(now + pause, deadline_);
-  for (auto at = now; at < until; at = std::chrono::steady_clock::now()) {
-    if (g_interrupted.load()) return false;
-    std::this_thread::sleep_for(
-        std::min<std::chrono::steady_clock::duration>(until - at, std::chrono::milliseconds(20)));
-  }
-  return true;
 }
 
 void end_without_reader() {

@@ -20,16 +20,6 @@ constexpr int k_poll_ms = 100;
 
 }  // namespace
 
-void line_batch::drop_front(std::uint64_t count) {
-  CAIRN_CHECK(count <= line_count, "drop {} of {} lines", count, line_count);
-  std::size_t at = 0;
-  for (std::uint64_t i = 0; i < count; ++i)
-    at = body.find('\n', at) + 1;
-  body.erase(0, at);
-  first_line += count;
-  line_count -= count;
-}
-
 line_source::line_source(int descriptor, line_source_options options)
     : descriptor_(descriptor), options_(std::move(options)) {}
 
@@ -99,7 +89,8 @@ status line_source::add_line(std::string_view line, line_batch& batch) {
   return {};
 }
 
-result<std::optional<line_batch>> line_source::next(bool wait) {
+result<std::optional<line_batch>> line_source::next() {
+  if (interrupted().load()) return error{errc::unavailable, "interrupted"};
   if (deferred_) return *deferred_;
   line_batch batch;
   batch.first_line = next_line_;
@@ -113,7 +104,7 @@ result<std::optional<line_batch>> line_source::next(bool wait) {
         break;
       }
       // Do not wait for more input if there are lines to send, unless batches must be full.
-      auto filled = fill(options_.full_batches || (wait && batch.line_count == 0));
+      auto filled = fill(options_.full_batches || batch.line_count == 0);
       if (!filled) return filled.error();
       if (*filled == fill_state::nothing_yet) return std::optional(std::move(batch));
       if (*filled == fill_state::end && taken_ == buffer_.size()) break;

@@ -24,9 +24,6 @@ struct line_batch {
   std::uint64_t line_count = 0;
   std::uint64_t input_bytes = 0;  ///< size in the input
   std::string body;               ///< one JSON value per line
-
-  /// Drops the first `count` lines. @pre `count <= line_count`.
-  void drop_front(std::uint64_t count);
 };
 
 struct line_source_options {
@@ -46,10 +43,10 @@ public:
   line_source(int descriptor, line_source_options options);
 
   /// Returns the next batch, or nullopt at the end of the input. If more input is not available
-  /// yet, returns the lines read so far; if there are none, waits, or returns an empty batch if
-  /// `wait` is false. invalid_argument: an invalid line (names input and line), reported after all
+  /// yet, returns the lines read so far; if there are none, waits.
+  /// invalid_argument: an invalid line (names input and line), reported after all
   /// lines before it were returned; io_error: cannot read; unavailable: interrupted by the user.
-  [[nodiscard]] result<std::optional<line_batch>> next(bool wait);
+  [[nodiscard]] result<std::optional<line_batch>> next();
 
   /// Skips lines without checking them. invalid_argument: there are fewer.
   [[nodiscard]] status skip_lines(std::uint64_t count);

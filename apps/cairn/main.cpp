@@ -4,6 +4,7 @@
 #include "apps/cairn/suggestion.hpp"
 
 #include <algorithm>
+#include <cstdlib>
 #include <fmt/format.h>
 #include <memory>
 #include <string>
@@ -37,6 +38,20 @@ void add_global_options(CLI::App& app, global_options& options) {
                  "Nodes to use, tried in turn: URL[,URL] (default: this machine, ports 8080 to "
                  "8083)")
       ->envname("CAIRN_SERVER");
+  auto& who = options.credentials;
+  const auto add_file = [&](const char* flag, const char* variable, std::string& into,
+                            const char* help) {
+    app.add_option(flag, into, help)->envname(variable)->type_name("FILE");
+  };
+  add_file("--ca", "CAIRN_CA", who.ca_file,
+           "Trust nodes signed by this authority. With --ca or --cert, addresses without a scheme "
+           "mean HTTPS");
+  add_file("--cert", "CAIRN_CERT", who.cert_file, "Your client certificate");
+  add_file("--key", "CAIRN_KEY", who.key_file, "The key of --cert");
+  add_file("--token-file", "CAIRN_TOKEN_FILE", who.token_file,
+           "Send the bearer token in this file, instead of the one in CAIRN_TOKEN");
+  // Not a flag, because other users can see flags in the list of processes.
+  if (const char* token = std::getenv("CAIRN_TOKEN")) who.token = token;
   app.add_option("--timeout", options.timeout_s, "Seconds without progress before giving up")
       ->check(decimal_number(0.001, 86'400.0))
       ->capture_default_str();

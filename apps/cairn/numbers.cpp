@@ -73,4 +73,14 @@ CLI::Validator decimal_number(double lowest, double highest) {
       fmt::format("[{} - {}]", lowest, highest));
 }
 
+std::optional<std::uint64_t> parse_amount(std::string_view word, const unit_table& units) {
+  for (const auto& [unit, factor] : units) {
+    if (!word.ends_with(unit)) continue;
+    const auto number =
+        parse<std::uint64_t>(digits_of(word.substr(0, word.size() - unit.size())).value_or(""));
+    if (number && *number <= ~std::uint64_t{0} / factor) return *number * factor;
+  }
+  return std::nullopt;
+}
+
 }  // namespace cairn::cli

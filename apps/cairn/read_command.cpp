@@ -15,10 +15,12 @@ namespace cairn::cli {
 namespace {
 
 constexpr std::uint64_t k_page_records = 10'000;
+constexpr std::uint64_t k_tail_records = 10;
+constexpr std::chrono::seconds k_long_poll{10};
 constexpr std::uint64_t k_no_limit = ~std::uint64_t{0};
 
 struct read_options {
-  std::string log = "default";
+  std::string stream = "default";
   std::string from = "earliest";
   std::string from_time;
   std::uint64_t limit = k_no_limit;
@@ -26,9 +28,10 @@ struct read_options {
 };
 
 struct tail_options {
-  std::string log = "default";
+  std::string stream = "default";
   std::string from;
-  std::uint64_t count = 10;
+  std::optional<std::uint64_t> count;
+  std::string cursor;
   bool follow = false;
   print_format format = print_format::ndjson;
 };
@@ -56,29 +59,25 @@ public:
       : client_(client),
         global_(global),
         printer_(format, out_),
-        retries_(global.retry_s),
         bar_(!global.quiet && ::isatty(STDOUT_FILENO) != 1) {}
 
-  int run(const std::string& log, net::read_from start, std::uint64_t limit) {
+  int run(const std::string& stream, net::read_from start, std::uint64_t limit) {
     std::optional<std::uint64_t> end;
     while (count_ < limit && !(end && start.offset && *start.offset >= *end && count_ > 0)) {
       net::read_call call;
-      call.log = log;
+      call.stream = stream;
       call.from = start;
       call.limit = std::min(limit - count_, k_page_records);
       call.linearizable = !end && !without_leader_;
-      const auto before = count_;
-      const auto page = client_.read(call, [&](std::string_view line) { return take(line); });
-      if (broken_) return failed(*broken_);
-      if (count_ > before) {
-        const auto last = reader_.parse(last_line_);
-        if (!last) return failed(last.error());
-        start = net::read_from{last->offset + 1, std::nullopt, false};
-        retries_.succeeded();
-      }
+      const auto page = client_.read(call, [&](const net::stored_record& record) {
+        start = {record.offset + 1};
+        printer_.print(record);
+        bar_.update({++count_, bytes_ += record.json.size(), std::nullopt});
+        return true;
+      });
       if (!page && !goes_on(page.error())) return failed(page.error());
-      if (page && !end) end = client_.end_seen();
-      if (page && *page == 0) break;
+      if (page && !end) end = page->end_offset;
+      if (page && page->count == 0) break;
     }
     bar_.clear();
     printer_.finish();
@@ -86,17 +85,7 @@ public:
   }
 
 private:
-  bool take(std::string_view line) {
-    ++count_;
-    bytes_ += line.size();
-    last_line_ = line;
-    if (auto good = printer_.print(line); !good) broken_ = good.error();
-    bar_.update({count_, bytes_, std::nullopt});
-    return !broken_;
-  }
-
   bool goes_on(const error& why) {
-    if (retries_.wait(client_.failure())) return true;
     const auto& refused = client_.failure().refused;
     const bool no_leader = refused && (refused->status == 503 || refused->status == 504);
     if (!no_leader || without_leader_ || count_ > 0) return false;
@@ -116,13 +105,9 @@ private:
   const global_options& global_;
   output out_;
   record_printer printer_;
-  record_reader reader_;
-  retry_budget retries_;
   progress_bar bar_;
   std::uint64_t count_ = 0;
   std::uint64_t bytes_ = 0;
-  std::string last_line_;
-  std::optional<error> broken_;
   bool without_leader_ = false;
 };
 
@@ -134,46 +119,81 @@ int run_read(const read_options& options, const global_options& global) {
   }
   auto client = open_client(global);
   if (!client) return exit_usage;
-  return reading(*client, global, options.format).run(options.log, *start, options.limit);
+  return reading(*client, global, options.format).run(options.stream, *start, options.limit);
 }
 
-// Follows the stream and reconnects as long as --retry allows.
-int follow(net::log_client& client, const tail_options& options, net::read_from start,
+int follow(net::log_client& client, const tail_options& options, const net::read_from& start,
            const global_options& global) {
-  end_without_reader();
   output out;
   record_printer printer(options.format, out);
-  record_reader reader;
-  retry_budget retries(global.retry_s);
-  if (const auto known = client.learn_servers(); known && *known > 1) {
-    retries.allow_at_least(retry_budget::k_failover_s);
-  }
-  std::optional<error> broken;
-  bool moved = false;
-  const auto take = [&](std::string_view line) {
-    const auto record = reader.parse(line);
-    if (!record) {
-      broken = record.error();
-      return false;
-    }
-    start = net::read_from{record->offset + 1, std::nullopt, false};
-    moved = true;
-    retries.succeeded();
-    if (auto good = printer.print(line); !good) broken = good.error();
+  const auto ended = client.follow(options.stream, start, [&](const net::stored_record& record) {
+    printer.print(record);
     out.flush();
-    return !broken;
-  };
-  while (true) {
-    const auto ended = client.follow(options.log, start, take);
-    if (broken) return report_failure(client, *broken, global);
-    if (interrupted().load()) return exit_interrupted;
-    // Another node, or this one after a restart, may not have the latest records yet.
-    const auto& failure = client.failure();
-    const bool behind = moved && ended.code() == errc::offset_not_written;
-    if (!ended && !(behind ? retries.pause(failure) : retries.wait(failure))) {
-      return report_failure(client, ended.error(), global);
+    return true;
+  });
+  return interrupted().load() ? exit_interrupted : report_failure(client, ended.error(), global);
+}
+
+// The offset of the first record, by --from or --lines.
+result<std::uint64_t> first_offset(net::log_client& client, const tail_options& options,
+                                   const net::read_from& start) {
+  if (start.offset) return *start.offset;
+  const auto stream = client.describe(options.stream);
+  if (!stream) return stream.error();
+  const auto count =
+      start.latest ? 0
+                   : options.count.value_or(options.cursor.empty() ? k_tail_records : k_no_limit);
+  return stream->next_offset - std::min(count, stream->next_offset - stream->lowest_offset);
+}
+
+result<std::uint64_t> open_cursor(net::log_client& client, const tail_options& options,
+                                  const net::read_from& start) {
+  auto offset = client.cursor(options.stream, options.cursor);
+  if (offset.code() != errc::not_found) return offset;
+  offset = first_offset(client, options, start);
+  if (!offset) return offset;
+  if (auto good = client.set_cursor(options.stream, options.cursor, *offset); !good)
+    return good.error();
+  return offset;
+}
+
+// Prints a page, then moves the cursor, so a crash repeats at most one page and skips nothing. Each
+// move names the offset it expects. That stops a second reader of this cursor, and keeps an old
+// offset out of a stream that was deleted and created again.
+int tail_cursor(net::log_client& client, const tail_options& options, const net::read_from& start,
+                const global_options& global) {
+  // What was printed before a signal is still saved.
+  auto patient = client_options_of(global);
+  patient.interrupted = nullptr;
+  patient.on_retry = [](const error&) { return !interrupted().load(); };
+  const auto saver = open_client(std::move(patient));
+  if (!saver) return exit_usage;
+  const auto opened = open_cursor(client, options, start);
+  if (!opened) return report_failure(client, opened.error(), global);
+  output out;
+  record_printer printer(options.format, out);
+  std::optional<std::uint64_t> end;
+  for (auto next = *opened; options.follow || !end || next < *end;) {
+    const auto saved = next;
+    net::read_call call{.stream = options.stream, .from = {next}, .linearizable = !end};
+    if (options.follow) call.wait = k_long_poll;
+    const auto page = client.read(call, [&](const net::stored_record& record) {
+      printer.print(record);
+      next = record.offset + 1;
+      return true;
+    });
+    out.flush();
+    if (next != saved) {
+      const auto moved = saver->set_cursor(options.stream, options.cursor, next, saved);
+      if (!moved) return report_failure(*saver, moved.error(), global);
     }
+    if (interrupted().load()) return exit_interrupted;
+    if (!page) return report_failure(client, page.error(), global);
+    if (!end) end = page->end_offset;
+    if (page->count == 0 && !options.follow) break;
   }
+  printer.finish();
+  return exit_ok;
 }
 
 int run_tail(const tail_options& options, const global_options& global) {
@@ -186,16 +206,15 @@ int run_tail(const tail_options& options, const global_options& global) {
   }
   auto client = open_client(global);
   if (!client) return exit_usage;
+  if (options.follow) end_without_reader();
+  if (!options.cursor.empty()) return tail_cursor(*client, options, *start, global);
   if (options.from.empty()) {
-    int code = exit_ok;
-    const auto log =
-        ask_patiently(*client, global, code, [&] { return client->describe(options.log); });
-    if (!log) return code;
-    start->offset =
-        log->next_offset - std::min(options.count, log->next_offset - log->lowest_offset);
+    const auto first = first_offset(*client, options, *start);
+    if (!first) return report_failure(*client, first.error(), global);
+    start->offset = *first;
   }
   if (options.follow) return follow(*client, options, *start, global);
-  return reading(*client, global, options.format).run(options.log, *start, k_no_limit);
+  return reading(*client, global, options.format).run(options.stream, *start, k_no_limit);
 }
 
 void add_format(CLI::App& command, print_format& format) {
@@ -212,7 +231,7 @@ void add_format(CLI::App& command, print_format& format) {
 void add_read_command(CLI::App& app, const global_options& global, int& code) {
   auto options = std::make_shared<read_options>();
   auto* command = app.add_subcommand("read", "Print the records of a stream");
-  command->add_option("--stream", options->log, "The stream to read")
+  command->add_option("--stream", options->stream, "The stream to read")
       ->envname("CAIRN_STREAM")
       ->capture_default_str();
   auto* from = command->add_option("--from", options->from,
@@ -238,21 +257,29 @@ void add_tail_command(CLI::App& app, const global_options& global, int& code) {
   auto options = std::make_shared<tail_options>();
   auto* command =
       app.add_subcommand("tail", "Print the latest records of a stream, and follow it with -f");
-  command->add_option("--stream", options->log, "The stream to read")
+  command->add_option("--stream", options->stream, "The stream to read")
       ->envname("CAIRN_STREAM")
       ->capture_default_str();
   command->add_flag("--follow,-f", options->follow, "Wait for new records and print them");
   auto* count =
       command->add_option("--lines,-n", options->count, "Number of records to start with");
-  count->transform(whole_number(0, std::uint64_t{1} << 62U))->capture_default_str();
+  count->transform(whole_number(0, std::uint64_t{1} << 62U))
+      ->option_text(fmt::format("COUNT [{}]", k_tail_records));
   command->add_option("--from", options->from, "First record: an offset, 'earliest' or 'latest'")
       ->excludes(count);
+  command
+      ->add_option("--cursor", options->cursor,
+                   "Continue after the last record that was printed with this cursor, which the "
+                   "cluster keeps. After a crash records may repeat, but none is skipped. A new "
+                   "cursor starts at the earliest record, or as --from or --lines say")
+      ->option_text("NAME");
   add_format(*command, options->format);
   command->footer(
       "With -f and --retry SECONDS the command reconnects after a failure and continues where it\n"
       "was.\n\n"
       "Examples:\n"
       "  cairn tail -f\n"
+      "  cairn tail -f --stream orders --cursor billing >> orders.ndjson\n"
       "  cairn tail -f --retry 60 --from latest --format raw\n");
   command->callback([options, &global, &code] { code = run_tail(*options, global); });
 }

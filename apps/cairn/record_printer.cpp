@@ -1,6 +1,6 @@
 #include "apps/cairn/record_printer.hpp"
 
-#include "net/records/base64.hpp"
+#include <boost/json/parse.hpp>
 
 namespace cairn::cli {
 
@@ -12,32 +12,20 @@ const std::map<std::string, print_format>& print_formats() {
   return formats;
 }
 
-status record_printer::print(std::string_view line) {
+void record_printer::print(const net::stored_record& record) {
   if (format_ == print_format::json) {
     out_.write(any_ ? ",\n" : "[\n");
     any_ = true;
-    out_.write(line);
-    return {};
+    return out_.write(record.json);
   }
-  if (format_ == print_format::ndjson) {
-    out_.write(line);
-    out_.write("\n");
-    return {};
-  }
-  const auto record = reader_.parse(line);
-  if (!record) return record.error();
-  if (record->has_value) {
-    const auto text = format_ == print_format::text ? reader_.string_value(*record) : std::nullopt;
-    out_.write(text ? std::string_view(*text) : record->raw_value);
+  if (format_ == print_format::text && record.is_json && record.value.starts_with('"')) {
+    boost::json::error_code failure;
+    const auto text = boost::json::parse(record.value, failure);
+    out_.write(failure ? std::string_view(record.value) : std::string_view(text.get_string()));
   } else {
-    decoded_.clear();
-    if (!net::decode_base64(record->value_base64, decoded_)) {
-      return error{errc::corruption, "the node sent invalid base64 in value_base64"};
-    }
-    out_.write(decoded_);
+    out_.write(format_ == print_format::ndjson ? record.json : record.value);
   }
   out_.write("\n");
-  return {};
 }
 
 void record_printer::finish() {

@@ -2,7 +2,6 @@
 // Prints record objects received from a node.
 
 #include "apps/cairn/context.hpp"
-#include "apps/cairn/stored_lines.hpp"
 
 #include <map>
 #include <string>
@@ -24,16 +23,13 @@ class record_printer {
 public:
   record_printer(print_format format, output& out) : format_(format), out_(out) {}
 
-  /// corruption: an invalid record object or value.
-  [[nodiscard]] status print(std::string_view line);
+  void print(const net::stored_record& record);
   /// Closes the array of the json format.
   void finish();
 
 private:
   print_format format_;
   output& out_;
-  record_reader reader_;
-  std::string decoded_;
   bool any_ = false;
 };
 

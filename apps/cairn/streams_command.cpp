@@ -1,88 +1,128 @@
 #include "apps/cairn/commands.hpp"
-#include "apps/cairn/json_fields.hpp"
+#include "apps/cairn/numbers.hpp"
+#include "net/records/record_format.hpp"
 
-#include <boost/json/parse.hpp>
-#include <boost/json/value.hpp>
+#include <algorithm>
 #include <fmt/format.h>
 
 namespace cairn::cli {
 
 namespace {
 
-namespace json = boost::json;
+constexpr std::uint64_t k_page_streams = 10'000;
 
 struct streams_options {
   std::string stream = "default";
   std::string output = "table";
+  net::list_call list;
+  net::setting_values settings;
+  std::uint64_t before_offset = 0;
 };
 
-void print_list_head() {
-  fmt::print("{:<32} {:>14} {:>14} {:>10}\n", "STREAM", "LOWEST", "NEXT", "BYTES");
+/// Returns what to tell the user, if anything.
+using streams_action = result<std::string> (*)(net::log_client&, const streams_options&);
+
+result<std::string> told_after(const status& done, std::string sentence) {
+  if (!done) return done.error();
+  return sentence;
 }
 
-void print_list_line(const json::object& stream) {
-  fmt::print("{:<32} {:>14} {:>14} {:>10}\n", text_in(stream, "stream"),
-             number_in(stream, "lowest_offset").value_or(0),
-             number_in(stream, "next_offset").value_or(0),
-             human_bytes(static_cast<double>(number_in(stream, "bytes").value_or(0))));
-}
-
-void print_description(const json::object& stream) {
-  fmt::print("stream          {}\n", text_in(stream, "stream"));
-  fmt::print("lowest offset   {}\n", number_in(stream, "lowest_offset").value_or(0));
-  fmt::print("next offset     {}\n", number_in(stream, "next_offset").value_or(0));
-  fmt::print("bytes           {} ({})\n", number_in(stream, "bytes").value_or(0),
-             human_bytes(static_cast<double>(number_in(stream, "bytes").value_or(0))));
-  const auto* settings = stream.if_contains("settings");
-  if (settings == nullptr || !settings->is_object()) return;
-  fmt::print("settings\n");
-  for (const auto& [name, value] : settings->as_object()) {
-    fmt::print("  {:<20} {}\n", std::string_view(name.data(), name.size()),
-               number_in(settings->as_object(), name).value_or(0));
+// Prints page by page, because there may be millions of streams.
+result<std::string> list_streams(net::log_client& client, const streams_options& options) {
+  const bool as_json = options.output == "json";
+  constexpr std::string_view k_row = "{:<32} {:>14} {:>14} {:>10}  {}\n";
+  auto call = options.list;
+  auto left = call.limit.value_or(~std::uint64_t{0});
+  std::string groups;
+  const char* comma = "";
+  for (bool first = true; first || (left > 0 && !call.after.empty()); first = false) {
+    if (call.limit || !first) call.limit = std::min(left, k_page_streams);
+    const auto page = client.list(call);
+    if (!page) return page.error();
+    if (first && as_json) fmt::print("{{\"streams\":[");
+    if (first && !as_json) fmt::print(k_row, "STREAM", "LOWEST", "NEXT", "BYTES", "LAST APPEND");
+    for (const auto& group : page->groups) {
+      if (as_json) {
+        net::append_json_string(groups += groups.empty() ? "" : ",", group);
+      } else {
+        fmt::print(k_row, group, "-", "-", "-", "-");
+      }
+    }
+    for (const auto& one : page->streams) {
+      if (as_json) {
+        fmt::print("{}{}", std::exchange(comma, ","), one.json);
+      } else {
+        fmt::print(k_row, one.name, one.lowest_offset, one.next_offset,
+                   human_bytes(static_cast<double>(one.bytes)),
+                   one.last_append.empty() ? "-" : one.last_append);
+      }
+    }
+    left -= std::min<std::uint64_t>(left, page->streams.size() + page->groups.size());
+    call.after = page->next;
   }
+  if (!as_json)
+    return call.after.empty() ? "" : "There are more: continue with --after " + call.after;
+  auto rest = call.delimiter.empty() ? std::string() : fmt::format(",\"groups\":[{}]", groups);
+  if (!call.after.empty()) net::append_json_string(rest += ",\"next\":", call.after);
+  fmt::print("]{}}}\n", rest);
+  return std::string();
 }
 
-/// The array `streams` in the answer to GET /v1/streams.
-const json::array* streams_of(const json::value& answer) {
-  if (!answer.is_object()) return nullptr;
-  const auto* streams = answer.as_object().if_contains("streams");
-  return streams == nullptr || !streams->is_array() ? nullptr : &streams->as_array();
-}
-
-int print_answer(const std::string& answer, const streams_options& options, bool is_list) {
+result<std::string> describe_stream(net::log_client& client, const streams_options& options) {
+  const auto stream = client.describe(options.stream);
+  if (!stream) return stream.error();
   if (options.output == "json") {
-    fmt::print("{}\n", answer);
-    return exit_ok;
+    fmt::print("{}\n", stream->json);
+    return std::string();
   }
-  json::error_code failure;
-  const auto parsed = json::parse(answer, failure);
-  const auto* streams = failure || !is_list ? nullptr : streams_of(parsed);
-  if (failure || (is_list ? streams == nullptr : !parsed.is_object())) {
-    print_error("invalid response from the node: " + answer.substr(0, 200));
-    return exit_failed;
-  }
-  if (!is_list) {
-    print_description(parsed.as_object());
-    return exit_ok;
-  }
-  print_list_head();
-  for (const auto& stream : *streams) {
-    if (stream.is_object()) print_list_line(stream.as_object());
-  }
-  return exit_ok;
+  fmt::print("stream          {}\n", stream->name);
+  fmt::print("lowest offset   {}\n", stream->lowest_offset);
+  fmt::print("next offset     {}\n", stream->next_offset);
+  fmt::print("bytes           {} ({})\n", stream->bytes,
+             human_bytes(static_cast<double>(stream->bytes)));
+  if (!stream->created.empty()) fmt::print("created         {}\n", stream->created);
+  if (!stream->last_append.empty()) fmt::print("last append     {}\n", stream->last_append);
+  if (!stream->settings.empty()) fmt::print("settings\n");
+  for (const auto& [name, value] : stream->settings)
+    fmt::print("  {:<20} {}\n", name, value ? std::to_string(*value) : "none");
+  return std::string();
 }
 
-int run_streams(const streams_options& options, const global_options& global, bool is_list) {
+result<std::string> create_stream(net::log_client& client, const streams_options& options) {
+  const auto is_new = client.create(options.stream, options.settings);
+  if (!is_new) return is_new.error();
+  return options.stream + (*is_new ? " was created." : " already exists with these settings.");
+}
+
+result<std::string> set_stream(net::log_client& client, const streams_options& options) {
+  return told_after(client.configure(options.stream, options.settings),
+                    options.stream + " has the new settings.");
+}
+
+result<std::string> set_stream_defaults(net::log_client& client, const streams_options& options) {
+  return told_after(
+      client.set_defaults(options.list.prefix, options.settings),
+      fmt::format("New streams that start with '{}' get these settings.", options.list.prefix));
+}
+
+result<std::string> trim_stream(net::log_client& client, const streams_options& options) {
+  return told_after(
+      client.trim(options.stream, options.before_offset),
+      fmt::format("{} has no records before offset {}.", options.stream, options.before_offset));
+}
+
+result<std::string> delete_stream(net::log_client& client, const streams_options& options) {
+  return told_after(client.remove(options.stream), options.stream + " was deleted.");
+}
+
+int run_streams(streams_action action, const streams_options& options,
+                const global_options& global) {
   auto client = open_client(global);
   if (!client) return exit_usage;
-  int code = exit_ok;
-  const auto answer = ask_patiently(*client, global, code, [&]() -> result<std::string> {
-    if (is_list) return client->get("/v1/streams");
-    auto stream = client->describe(options.stream);
-    if (!stream) return stream.error();
-    return std::move(stream->json);
-  });
-  return answer ? print_answer(*answer, options, is_list) : code;
+  const auto told = action(*client, options);
+  if (!told) return report_failure(*client, told.error(), global);
+  if (!told->empty() && !global.quiet) fmt::print("{}\n", *told);
+  return exit_ok;
 }
 
 void add_output(CLI::App& command, streams_options& options) {
@@ -91,26 +131,99 @@ void add_output(CLI::App& command, streams_options& options) {
       ->capture_default_str();
 }
 
+void add_settings(CLI::App& command, streams_options& options) {
+  const auto add = [&](const std::string& name, const char* kind, const unit_table& units,
+                       const char* help) {
+    auto flag = "--" + name;
+    std::replace(flag.begin(), flag.end(), '_', '-');
+    const auto take = [&options, &units, name](const std::string& word) {
+      options.settings[name] = parse_amount(word, units);
+    };
+    const auto check = [&units](const std::string& word) {
+      if (word == "none" || parse_amount(word, units)) return std::string();
+      return fmt::format("'{}': expected 'none' or an amount such as 30{}", word,
+                         units.back().first);
+    };
+    command.add_option_function<std::string>(flag, take, help)->check(check)->option_text(kind);
+  };
+  static const unit_table k_counts{{"", 1}};
+  static const unit_table k_times{{"", 1},       {"ms", 1},        {"s", 1000},
+                                  {"m", 60'000}, {"h", 3'600'000}, {"d", 86'400'000}};
+  static const unit_table k_sizes{{"", 1},
+                                  {"kB", 1000},
+                                  {"MB", 1'000'000},
+                                  {"GB", 1'000'000'000},
+                                  {"KiB", 1U << 10U},
+                                  {"MiB", 1U << 20U},
+                                  {"GiB", 1U << 30U}};
+  add("retention_ms", "TIME", k_times,
+      "Remove records older than this: milliseconds, or 30s, 5m, 12h, 7d");
+  add("retention_bytes", "SIZE", k_sizes,
+      "Remove the oldest records beyond this size: bytes, or 64KiB, 5MB, 1GiB");
+  add("retention_records", "COUNT", k_counts, "Remove the oldest records beyond this number");
+  add("expire_ms", "TIME", k_times, "Delete the stream after this long without an append");
+  add("max_record_bytes", "SIZE", k_sizes, "Refuse larger records");
+}
+
+void add_list_options(CLI::App& command, net::list_call& list) {
+  command.add_option("--prefix", list.prefix, "Only names that start with this");
+  command.add_option("--after", list.after, "Only names after this one");
+  command.add_option("--delimiter", list.delimiter, "/ groups names at their next slash");
+  command.add_option("--limit,-n", list.limit, "Maximum number of streams")
+      ->transform(whole_number(1))
+      ->option_text("COUNT [all]");
+}
+
 }  // namespace
 
 void add_streams_command(CLI::App& app, const global_options& global, int& code) {
-  auto* streams = app.add_subcommand("streams", "List and describe streams");
+  auto* streams = app.add_subcommand("streams", "List, create, change and delete streams");
   streams->require_subcommand(1);
   streams->footer(
       "Examples:\n"
-      "  cairn streams list\n"
-      "  cairn streams describe default\n");
+      "  cairn streams list --prefix users/\n"
+      "  cairn streams create orders --retention-ms 30d\n"
+      "  cairn streams describe orders\n");
   auto options = std::make_shared<streams_options>();
-  auto* describe =
-      streams->add_subcommand("describe", "Show offsets, size and settings of a stream");
-  describe->add_option("STREAM", options->stream, "The stream")->capture_default_str();
-  add_output(*describe, *options);
-  describe->footer("Example:\n  cairn streams describe default -o json | jq .next_offset\n");
-  describe->callback([options, &global, &code] { code = run_streams(*options, global, false); });
-  auto* list = streams->add_subcommand("list", "List the streams of the cluster");
-  add_output(*list, *options);
-  list->footer("Example:\n  cairn streams list -o json | jq -r '.streams[].stream'\n");
-  list->callback([options, &global, &code] { code = run_streams(*options, global, true); });
+  const auto add = [&](const char* name, streams_action action, const char* help,
+                       const char* example) -> CLI::App& {
+    auto* command = streams->add_subcommand(name, help);
+    command->footer(fmt::format("Example:\n  cairn streams {} {}\n", name, example));
+    command->callback(
+        [options, action, &global, &code] { code = run_streams(action, *options, global); });
+    return *command;
+  };
+  auto& list = add("list", list_streams, "List streams in name order",
+                   "-o json | jq -r '.streams[].stream'");
+  auto& describe = add("describe", describe_stream, "Show offsets, size and settings of a stream",
+                       "default -o json | jq .next_offset");
+  auto& create = add("create", create_stream, "Create a stream; a first append does that too",
+                     "orders --retention-ms 30d");
+  auto& set = add("set", set_stream, "Change settings of a stream; 'none' clears one",
+                  "orders --retention-bytes 1GiB --retention-ms none");
+  auto& defaults =
+      add("defaults", set_stream_defaults, "Choose settings for streams that are created later",
+          "chat/ --expire-ms 7d");
+  auto& trim = add("trim", trim_stream, "Remove the records before an offset",
+                   "orders --before-offset 1000");
+  auto& remove =
+      add("delete", delete_stream, "Delete a stream with its records and cursors", "orders");
+  add_list_options(list, options->list);
+  describe.add_option("STREAM", options->stream, "The stream")->capture_default_str();
+  defaults.add_option("PREFIX", options->list.prefix, "The start of their names")->required();
+  for (auto* command : {&create, &set, &trim, &remove})
+    command->add_option("STREAM", options->stream, "The stream")->required();
+  for (auto* command : {&create, &set, &defaults})
+    add_settings(*command, *options);
+  for (auto* command : {&list, &describe})
+    add_output(*command, *options);
+  trim.add_option("--before-offset,--before", options->before_offset, "The first offset to keep")
+      ->transform(whole_number(0))
+      ->required();
+  set.callback([options, &global, &code] {
+    if (options->settings.empty()) print_error("missing setting: see cairn streams set --help");
+    code = options->settings.empty() ? exit_usage : run_streams(set_stream, *options, global);
+  });
 }
 
 }  // namespace cairn::cli

@@ -28,7 +28,8 @@ std::vector<std::string> find_peers(const global_options& global) {
   auto quick = global;
   quick.timeout_s = std::min(quick.timeout_s, 2.0);
   std::vector<std::string> found;
-  const auto client = make_client(quick);
+  quick.retry_s = 0;
+  const auto client = net::log_client::open(client_options_of(quick));
   const auto answer = client ? (*client)->get("/v1/cluster") : result<std::string>(client.error());
   boost::json::error_code failure;
   const auto cluster = answer ? boost::json::parse(*answer, failure) : boost::json::value();

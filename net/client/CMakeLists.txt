@@ -1,3 +1,25 @@
 cairn_library(net_client
-  SRCS http_client.cpp log_client.cpp server_address.cpp
-  DEPS cairn::base cairn::net_http fmt::fmt Boost::headers Boost::json Threads::Threads)
+  SRCS answers.cpp client_socket.cpp cluster_link.cpp http_client.cpp log_client.cpp producer.cpp
+    record_json.cpp server_address.cpp
+  DEPS cairn::base cairn::net_http fmt::fmt Boost::headers Boost::json OpenSSL::SSL simdjson::simdjson
+    Threads::Threads)
+
+# What others install (docs/client.md): the same objects as a shared library, which keeps Boost, OpenSSL and
+# simdjson to itself.
+add_library(cairn_client SHARED $<TARGET_OBJECTS:cairn_net_client>)
+target_link_libraries(cairn_client PUBLIC fmt::fmt PRIVATE cairn::net_client)
+target_link_options(cairn_client PRIVATE LINKER:--as-needed)
+target_compile_features(cairn_client PUBLIC cxx_std_20)
+set_target_properties(cairn_client PROPERTIES EXPORT_NAME client LINKER_LANGUAGE CXX
+  VERSION ${PROJECT_VERSION} SOVERSION ${PROJECT_VERSION_MAJOR}.${PROJECT_VERSION_MINOR})
+
+include(CMakePackageConfigHelpers)
+set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME client)
+set(here ${CMAKE_CURRENT_BINARY_DIR})
+write_basic_package_version_file(cairn-config-version.cmake COMPATIBILITY SameMinorVersion)
+configure_file(package/cairn-client.pc.in cairn-client.pc @ONLY)
+install(TARGETS cairn_client EXPORT cairn-targets LIBRARY DESTINATION lib INCLUDES DESTINATION include)
+install(EXPORT cairn-targets NAMESPACE cairn:: DESTINATION lib/cmake/cairn)
+install(FILES package/cairn-config.cmake ${here}/cairn-config-version.cmake DESTINATION lib/cmake/cairn)
+install(FILES ${here}/cairn-client.pc DESTINATION lib/pkgconfig)
+install(SCRIPT package/install_headers.cmake)

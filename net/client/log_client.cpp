@@ -1,318 +1,361 @@
 #include "net/client/log_client.hpp"
 
-#include <array>
-#include <boost/json/parse.hpp>
-#include <boost/json/value.hpp>
+#include "net/client/answers.hpp"
+#include "net/client/cluster_link.hpp"
+#include "net/client/record_json.hpp"
+
+#include <algorithm>
+#include <boost/json/serialize.hpp>
 #include <fmt/format.h>
 
 namespace cairn::net {
 
 namespace {
 
-namespace json = boost::json;
+constexpr std::size_t k_numbered_streams_max = 10'000;
+constexpr std::chrono::seconds k_event_silence{15};  // nodes send a comment this often
+constexpr std::string_view k_linearizable = "&consistency=linearizable";
 
-std::optional<json::object> parse_object(std::string_view text) {
-  json::error_code failure;
-  auto value = json::parse(json::string_view(text.data(), text.size()), failure);
-  if (failure || !value.is_object()) return std::nullopt;
-  return std::move(value.as_object());
+std::string random_producer_id() {
+  std::random_device random;
+  return fmt::format("{:08x}{:08x}{:08x}{:08x}", random(), random(), random(), random());
 }
 
-std::string text_of(const json::object& object, std::string_view name) {
-  const auto* value = object.if_contains(json::string_view(name.data(), name.size()));
-  if (value == nullptr || !value->is_string()) return {};
-  return std::string(value->as_string().data(), value->as_string().size());
+error invalid_answer(cluster_link& link, const http_answer& answer, bool of_write = false) {
+  return link.fail(
+      {client_phase::garbled, std::nullopt, of_write},
+      {errc::corruption, "invalid response from the node: " + answer.body.substr(0, 200)});
 }
 
-std::optional<std::uint64_t> number_of(const json::object& object, std::string_view name) {
-  const auto* value = object.if_contains(json::string_view(name.data(), name.size()));
-  if (value == nullptr) return std::nullopt;
-  json::error_code failure;
-  const auto number = value->to_number<std::uint64_t>(failure);
-  if (failure) return std::nullopt;
-  return number;
+node_choice reader_of(const cluster_link& link) {
+  return link.options().spread_reads ? node_choice::follower : node_choice::named;
 }
 
-bool is_unreserved(char c) {
-  return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '-' ||
-         c == '.' || c == '_' || c == '~';
+result<http_answer> ask(cluster_link& link, node_choice to, std::string target) {
+  cluster_call call{.request = {.target = std::move(target)}, .to = to};
+  return link.run(call);
 }
 
-std::string escaped(std::string_view text) {
-  std::string out;
-  for (const char c : text) {
-    if (is_unreserved(c)) {
-      out += c;
-    } else {
-      fmt::format_to(std::back_inserter(out), "%{:02X}", static_cast<unsigned char>(c));
-    }
+// Only PUT and PATCH say what shall be, so only they can be repeated.
+result<http_answer> tell_leader(cluster_link& link, std::string_view method, std::string target,
+                                const boost::json::value& body = {}) {
+  const auto text = body.is_null() ? std::string() : boost::json::serialize(body);
+  cluster_call call{
+      .request = {method, std::move(target), {}, text.empty() ? "" : "application/json", text},
+      .to = node_choice::leader,
+      .repeatable = method == "PUT" || method == "PATCH"};
+  return link.run(call);
+}
+
+status without_answer(const result<http_answer>& answer) {
+  return answer ? status() : answer.error();
+}
+
+boost::json::object settings_object(const setting_values& settings) {
+  boost::json::object object;
+  for (const auto& [name, value] : settings) {
+    auto& member = object[name];
+    if (value) member = *value;
   }
-  return out;
+  return object;
 }
 
-std::string start_of(const read_from& from) {
-  if (from.offset) return fmt::format("from={}", *from.offset);
-  if (from.time) return fmt::format("from_time={}", escaped(*from.time));
-  return from.latest ? "from=latest" : "from=earliest";
+std::optional<stream_summary> summary_of(const boost::json::object& stream) {
+  const auto lowest = number_of(stream, "lowest_offset");
+  const auto next = number_of(stream, "next_offset");
+  if (!lowest || !next) return std::nullopt;
+  setting_values settings;
+  if (const auto* told = stream.if_contains("settings"); told != nullptr && told->is_object()) {
+    for (const auto& setting : told->get_object())
+      settings[setting.key()] = number_of(told->get_object(), setting.key());
+  }
+  return stream_summary{text_of(stream, "stream"),
+                        *lowest,
+                        *next,
+                        number_of(stream, "bytes").value_or(0),
+                        text_of(stream, "created"),
+                        text_of(stream, "last_append"),
+                        std::move(settings),
+                        boost::json::serialize(stream)};
 }
 
-std::string records_target(const read_call& call) {
-  auto target = fmt::format("/v1/streams/{}/records?{}&limit={}&max_bytes={}", escaped(call.log),
-                            start_of(call.from), call.limit, call.max_bytes);
-  if (call.wait_ms != 0) target += fmt::format("&wait_ms={}", call.wait_ms);
-  if (call.linearizable) target += "&consistency=linearizable";
-  return target;
+std::string cursor_path(std::string_view stream, std::string_view name) {
+  return fmt::format("{}/cursors/{}", stream_path(stream), url_escaped(name));
 }
 
-http_request get_request(std::string target, std::string accept) {
-  http_request request;
-  request.target = std::move(target);
-  request.fields = {{"Accept", std::move(accept)}};
-  return request;
+std::string records_from(std::string_view stream, const read_from& from) {
+  const auto path = stream_path(stream);
+  if (from.offset) return fmt::format("{}/records?from={}", path, *from.offset);
+  if (from.time) return fmt::format("{}/records?from_time={}", path, url_escaped(*from.time));
+  return fmt::format("{}/records?from={}", path, from.latest ? "latest" : "earliest");
+}
+
+// A follower may lack an offset that the caller has seen elsewhere. `linearizable` makes it wait.
+result<http_answer> run_read(cluster_link& link, cluster_call& call, bool& linearizable) {
+  auto answer = link.run(call);
+  if (answer.code() != errc::offset_not_written || std::exchange(linearizable, true)) return answer;
+  return link.run(call);
+}
+
+cluster_call call_to_append(const append_call& append, const std::optional<producer_place>& place) {
+  cluster_call call{.request = {"POST",
+                                stream_path(append.stream) + "/records",
+                                {},
+                                append.content_type,
+                                append.body},
+                    .to = node_choice::leader};
+  auto& fields = call.request.fields;
+  if (append.expected_offset) {
+    fields.emplace_back("Cairn-Expected-Offset", std::to_string(*append.expected_offset));
+  }
+  if (!append.idempotency_key.empty())
+    fields.emplace_back("Idempotency-Key", append.idempotency_key);
+  if (place) {
+    fields.emplace_back("Cairn-Producer-Id", place->id);
+    fields.emplace_back("Cairn-Producer-Epoch", std::to_string(place->epoch));
+    fields.emplace_back("Cairn-Producer-Seq", std::to_string(place->seq));
+  }
+  return call;
+}
+
+result<receipt> run_append(cluster_link& link, cluster_call& call) {
+  const auto answer = link.run(call);
+  if (!answer) return answer.error();
+  const auto document = answer_object(answer->body);
+  const auto offset = number_of(document, "offset");
+  const auto count = number_of(document, "count");
+  if (!offset || !count) return invalid_answer(link, *answer, true);
+  link.saw_term(number_of(document, "term").value_or(0));
+  return receipt{*offset, *count, answer->replayed};
 }
 
 }  // namespace
 
-std::string server_problem::sentence() const {
-  std::string text = detail.empty() ? title : detail;
-  if (text.empty()) text = "no reason given";
-  fmt::format_to(std::back_inserter(text), " (HTTP {}", status);
-  if (!code.empty()) text += ", " + code;
-  if (lowest_offset && next_offset) {
-    fmt::format_to(std::back_inserter(text), ", lowest offset {}, next offset {}", *lowest_offset,
-                   *next_offset);
-  } else if (next_offset) {
-    fmt::format_to(std::back_inserter(text), ", next offset {}", *next_offset);
-  }
-  return text + ")";
+result<std::unique_ptr<log_client>> log_client::open(client_options options) {
+  const auto servers = parse_servers(options.servers, options.credentials.imply_tls());
+  if (!servers) return servers.error();
+  auto access = client_access::load(options.credentials, *servers);
+  if (!access) return access.error();
+  return std::unique_ptr<log_client>(new log_client(
+      std::make_unique<cluster_link>(std::move(options), *servers, *std::move(access))));
 }
 
-server_problem to_problem(const http_answer& answer) {
-  server_problem found;
-  found.status = answer.status;
-  found.next_offset = answer.next_offset;
-  if (answer.retry_after_s) found.retry_after_ms = *answer.retry_after_s * 1000;
-  const auto document = answer.content_type.find("json") == std::string::npos
-                            ? std::nullopt
-                            : parse_object(answer.body);
-  if (!document) {
-    constexpr std::size_t k_shown_bytes = 200;
-    found.detail = fmt::format("the node answered {}", answer.body.substr(0, k_shown_bytes));
-    found.outcome_unknown = answer.status >= 500;
-    return found;
-  }
-  found.code = text_of(*document, "code");
-  found.title = text_of(*document, "title");
-  found.detail = text_of(*document, "detail");
-  // After a server error only "rejected" is certain.
-  const auto outcome = text_of(*document, "outcome");
-  found.outcome_unknown = outcome == "unknown" || (outcome.empty() && answer.status >= 500);
-  if (const auto next = number_of(*document, "next_offset")) found.next_offset = next;
-  found.lowest_offset = number_of(*document, "lowest_offset");
-  found.expected_seq = number_of(*document, "expected_seq");
-  if (const auto after = number_of(*document, "retry_after_ms")) {
-    found.retry_after_ms = static_cast<std::uint32_t>(std::min<std::uint64_t>(*after, 60'000));
-  }
-  return found;
-}
-
-errc errc_of(std::string_view code) {
-  constexpr std::array k_codes{errc::invalid_argument,
-                               errc::too_large,
-                               errc::not_found,
-                               errc::already_exists,
-                               errc::offset_not_written,
-                               errc::offset_trimmed,
-                               errc::expected_offset_missed,
-                               errc::unsupported,
-                               errc::overloaded,
-                               errc::unavailable,
-                               errc::disk_full,
-                               errc::would_block,
-                               errc::locked,
-                               errc::outcome_unknown,
-                               errc::key_reused,
-                               errc::sequence_gap,
-                               errc::producer_fenced,
-                               errc::sequence_too_old,
-                               errc::corruption,
-                               errc::io_error};
-  for (const auto one : k_codes) {
-    if (to_string(one) == code) return one;
-  }
-  return errc::internal;
-}
-
-bool client_failure::may_pass() const {
-  if (phase == client_phase::unreachable || phase == client_phase::lost) return true;
-  if (!refused) return false;
-  return refused->status == 429 || refused->status == 503 || refused->status == 504;
-}
-
-error log_client::refused(const http_answer& answer) {
-  failure_ = {client_phase::none, to_problem(answer)};
-  // This node may be isolated, so try the others.
-  const bool elsewhere = answer.status == 503 || answer.status == 504;
-  if (elsewhere && http_.unanswered() == 0) http_.turn_to_next_server();
-  return {errc_of(failure_.refused->code), failure_.refused->sentence()};
-}
-
-error log_client::broken(const error& why) {
-  failure_ = {http_.phase(), std::nullopt};
-  return why;
-}
-
-status log_client::send_append(const append_call& call) {
-  http_request request;
-  request.method = "POST";
-  request.target = fmt::format("/v1/streams/{}/records", escaped(call.log));
-  request.content_type = call.content_type;
-  request.body = call.body;
-  if (call.expected_offset) {
-    request.fields.emplace_back("Cairn-Expected-Offset", std::to_string(*call.expected_offset));
-  }
-  if (!call.idempotency_key.empty()) {
-    request.fields.emplace_back("Idempotency-Key", call.idempotency_key);
-  }
-  if (call.producer) {
-    request.fields.emplace_back("Cairn-Producer-Id", call.producer->id);
-    request.fields.emplace_back("Cairn-Producer-Epoch", std::to_string(call.producer->epoch));
-    request.fields.emplace_back("Cairn-Producer-Seq", std::to_string(call.producer->seq));
-  }
-  if (call.key) request.fields.emplace_back("Cairn-Key", *call.key);
-  if (auto sent = http_.send(request); !sent) return broken(sent.error());
-  return {};
-}
-
-result<receipt> log_client::receive_append() {
-  auto answer = http_.receive();
-  if (!answer) return broken(answer.error());
-  if (answer->status != 201) return refused(*answer);
-  const auto document = parse_object(answer->body);
-  const auto offset = document ? number_of(*document, "offset") : std::nullopt;
-  const auto count = document ? number_of(*document, "count") : std::nullopt;
-  if (!offset || !count) {
-    // Stored, but at an unknown offset.
-    failure_ = {client_phase::garbled, std::nullopt};
-    return error{errc::corruption, "the receipt lacks offset or count: " + answer->body};
-  }
-  return receipt{*offset, *count, answer->replayed, std::move(answer->body)};
-}
+log_client::log_client(std::unique_ptr<cluster_link> link)
+    : link_(std::move(link)), producer_id_(random_producer_id()) {}
+log_client::~log_client() = default;
 
 result<receipt> log_client::append(const append_call& call) {
-  if (auto sent = send_append(call); !sent) return sent.error();
-  return receive_append();
+  for (const auto text :
+       {call.content_type, call.idempotency_key, call.producer.value_or(producer_place{}).id}) {
+    if (text.find_first_of("\r\n") == std::string_view::npos) continue;
+    return link_->fail({}, {errc::invalid_argument, fmt::format("line break in '{}'", text)});
+  }
+  if (call.content_type.empty())
+    return link_->fail({}, {errc::invalid_argument, "missing content type"});
+  if (call.producer || !call.idempotency_key.empty()) {
+    auto request = call_to_append(call, call.producer);
+    return run_append(*link_, request);
+  }
+  auto next = next_places_.find(call.stream);
+  const bool continues = next != next_places_.end();
+  if (!continues) {
+    if (next_places_.size() >= k_numbered_streams_max) next_places_.clear();
+    next = next_places_.emplace(call.stream, producer_place{producer_id_, next_epoch_++, 0}).first;
+  }
+  auto request = call_to_append(call, next->second);
+  auto stored = run_append(*link_, request);
+  if (stored) {
+    ++next->second.seq;
+    stored->replayed = false;
+    return stored;
+  }
+  // The next append starts a new epoch, so that this one can never be stored after it.
+  next_places_.erase(next);
+  // The cluster forgets producers that pause. That does no harm while no attempt is in doubt.
+  const bool forgotten = continues && stored.code() == errc::sequence_gap && !request.was_in_doubt;
+  return forgotten ? append(call) : stored;
 }
 
-result<std::uint64_t> log_client::read(const read_call& call, const line_handler& handler) {
+result<read_summary> log_client::read(const read_call& call, const record_handler& handler) {
+  stored_record record;
+  status parsed;
   std::uint64_t count = 0;
-  const line_handler counted = [&](std::string_view line) {
+  bool linearizable = call.linearizable;
+  cluster_call page{
+      .request = {.fields = {{"Accept", "application/x-ndjson"}}, .silence = call.wait},
+      .to = reader_of(*link_)};
+  page.prepare = [&] {
+    page.request.target = fmt::format(
+        "{}&limit={}&max_bytes={}&wait_ms={}{}",
+        records_from(call.stream, count == 0 ? call.from : read_from{record.offset + 1}),
+        call.limit - count, call.max_bytes, count == 0 ? call.wait.count() : 0,
+        linearizable ? k_linearizable : "");
+  };
+  page.request.on_line = [&](std::string_view line) {
     if (line.empty()) return true;
-    ++count;
-    return handler(line);
+    parsed = parse_record_object(line, record);
+    const bool more = parsed && handler(record);
+    page.finished = ++count == call.limit || !more;
+    page.progressed = true;
+    return more;
   };
-  const auto request = get_request(records_target(call), "application/x-ndjson");
-  const bool was_open = http_.connected();
-  for (int attempt = 0;; ++attempt) {
-    auto sent = http_.send(request);
-    auto answer = sent ? http_.receive_lines(counted) : result<http_answer>(sent.error());
-    if (answer && answer->status == 200) {
-      end_seen_ = answer->next_offset;
-      return count;
-    }
-    if (answer) return refused(*answer);
-    // A reused connection may have been closed. No line was passed on yet, so retry.
-    const bool again =
-        attempt == 0 && was_open && count == 0 && http_.phase() == client_phase::lost;
-    if (!again) return broken(answer.error());
+  const auto answer = run_read(*link_, page, linearizable);
+  if (!parsed) return link_->fail({client_phase::garbled}, parsed.error());
+  if (!answer) return answer.error();
+  return read_summary{count, answer->next_offset};
+}
+
+status log_client::follow(std::string_view stream, read_from from, const record_handler& handler) {
+  if (const auto known = learn_servers(); !known) return known.error();
+  if (from.latest) {
+    // Asking for the latest again after a failure would skip what came meanwhile.
+    const auto now = describe(stream);
+    if (!now) return now.error();
+    from = {now->next_offset};
   }
-}
-
-result<std::string> log_client::read_page_json(const read_call& call) {
-  auto answer = http_.exchange(get_request(records_target(call), "application/json"));
-  if (!answer) return broken(answer.error());
-  if (answer->status != 200) return refused(*answer);
-  return std::move(answer->body);
-}
-
-status log_client::follow(std::string_view log, const read_from& from,
-                          const line_handler& handler) {
-  bool stopped = false;
-  const line_handler events = [&](std::string_view line) {
-    constexpr std::string_view k_data = "data: ";
-    if (!line.starts_with(k_data)) return true;
-    stopped = !handler(line.substr(k_data.size()));
-    return !stopped;
+  stored_record record;
+  status parsed;
+  std::string announced_id;
+  std::string delivered_id;  // OFFSET.N, where N tells this stream from others of its name
+  bool linearizable = false;
+  cluster_call events{
+      .request = {.silence = k_event_silence}, .to = reader_of(*link_), .endless = true};
+  events.prepare = [&] {
+    events.request.target = records_from(stream, from).append(linearizable ? k_linearizable : "");
+    events.request.fields = {{"Accept", "text/event-stream"}};
+    if (!delivered_id.empty()) events.request.fields.emplace_back("Last-Event-ID", delivered_id);
   };
-  // Needs its own connection, because the stream does not end.
-  http_.close();
-  const auto target = fmt::format("/v1/streams/{}/records?{}", escaped(log), start_of(from));
-  if (auto sent = http_.send(get_request(target, "text/event-stream")); !sent) {
-    return broken(sent.error());
-  }
-  auto answer = http_.receive_lines(events);
-  if (!answer) return broken(answer.error());
-  if (answer->status != 200) return refused(*answer);
-  if (stopped) return {};
-  failure_ = {client_phase::lost, std::nullopt};
-  return error{errc::unavailable, "the node ended the stream"};
+  events.request.on_line = [&](std::string_view line) {
+    // The next request either resumes or is refused with the reason.
+    if (line == "event: error") return false;
+    if (line.starts_with(':')) events.progressed = true;
+    if (line.starts_with("id: ")) announced_id = line.substr(4);
+    if (!line.starts_with("data: ")) return true;
+    parsed = parse_record_object(line.substr(6), record);
+    from = {record.offset + 1};
+    delivered_id = announced_id;
+    events.progressed = true;
+    events.finished = !parsed || !handler(record);
+    return !events.finished;
+  };
+  const auto answer = run_read(*link_, events, linearizable);
+  if (!parsed) return link_->fail({client_phase::garbled}, parsed.error());
+  return without_answer(answer);
 }
 
-result<log_summary> log_client::describe(std::string_view log) {
-  auto text = get(fmt::format("/v1/streams/{}", escaped(log)));
-  if (!text) return text.error();
-  const auto document = parse_object(*text);
-  const auto lowest = document ? number_of(*document, "lowest_offset") : std::nullopt;
-  const auto next = document ? number_of(*document, "next_offset") : std::nullopt;
-  if (!lowest || !next) {
-    failure_ = {client_phase::garbled, std::nullopt};
-    return error{errc::corruption, "invalid description of the stream: " + *text};
-  }
-  return log_summary{*lowest, *next, std::move(*text)};
+result<stream_summary> log_client::describe(std::string_view stream) {
+  const auto answer = ask(*link_, reader_of(*link_), stream_path(stream));
+  if (!answer) return answer.error();
+  auto summary = summary_of(answer_object(answer->body));
+  if (!summary) return invalid_answer(*link_, *answer);
+  return *std::move(summary);
 }
 
-result<std::size_t> log_client::learn_servers() {
-  auto text = get("/v1/cluster");
-  if (!text) {
-    if (!failure_.refused) return text.error();
-    return http_.options().servers.size();
+result<listed_streams> log_client::list(const list_call& call) {
+  std::string target = "/v1/streams";
+  char separator = '?';
+  const auto add = [&](std::string_view name, const std::string& value) {
+    if (!value.empty())
+      target += fmt::format("{}{}={}", std::exchange(separator, '&'), name, url_escaped(value));
+  };
+  add("prefix", call.prefix);
+  add("after", call.after);
+  add("delimiter", call.delimiter);
+  if (call.limit) add("limit", std::to_string(*call.limit));
+  const auto answer = ask(*link_, reader_of(*link_), std::move(target));
+  if (!answer) return answer.error();
+  const auto document = answer_object(answer->body);
+  if (!document.contains("streams")) return invalid_answer(*link_, *answer);
+  listed_streams page{{}, {}, text_of(document, "next")};
+  for (const auto& stream : array_of(document, "streams")) {
+    auto summary = stream.is_object() ? summary_of(stream.get_object()) : std::nullopt;
+    if (!summary) return invalid_answer(*link_, *answer);
+    page.streams.push_back(*std::move(summary));
   }
-  const auto document = parse_object(*text);
-  const auto* members = document ? document->if_contains("members") : nullptr;
-  std::vector<server_address> found;
-  if (members != nullptr && members->is_array()) {
-    for (const auto& member : members->get_array()) {
-      if (!member.is_object()) continue;
-      // The address of a node that listens on all interfaces is unknown.
-      const auto servers = parse_servers(text_of(member.get_object(), "http"));
-      if (servers && servers->front().host != "0.0.0.0" && servers->front().host != "::") {
-        found.push_back(servers->front());
-      }
-    }
+  for (const auto& group : array_of(document, "groups")) {
+    if (group.is_string()) page.groups.emplace_back(group.get_string().c_str());
   }
-  http_.add_servers(found);
-  return http_.options().servers.size();
+  return page;
+}
+
+result<bool> log_client::create(std::string_view stream, const setting_values& settings) {
+  const auto answer = tell_leader(*link_, "PUT", stream_path(stream), settings_object(settings));
+  if (!answer) return answer.error();
+  return answer->status == 201;
+}
+
+status log_client::configure(std::string_view stream, const setting_values& settings) {
+  return without_answer(
+      tell_leader(*link_, "PATCH", stream_path(stream), settings_object(settings)));
+}
+
+status log_client::set_defaults(std::string_view prefix, const setting_values& settings) {
+  const boost::json::object body{{"prefix", prefix}, {"settings", settings_object(settings)}};
+  return without_answer(tell_leader(*link_, "PUT", "/v1/defaults", body));
+}
+
+status log_client::trim(std::string_view stream, std::uint64_t before_offset) {
+  const boost::json::object body{{"before_offset", before_offset}};
+  return without_answer(tell_leader(*link_, "POST", stream_path(stream) + "/trim", body));
+}
+
+status log_client::remove(std::string_view stream) {
+  return without_answer(tell_leader(*link_, "DELETE", stream_path(stream)));
+}
+
+result<std::uint64_t> log_client::cursor(std::string_view stream, std::string_view name) {
+  const auto answer = ask(*link_, node_choice::leader, cursor_path(stream, name));
+  if (!answer) return answer.error();
+  const auto offset = number_of(answer_object(answer->body), "offset");
+  if (!offset) return invalid_answer(*link_, *answer);
+  return *offset;
+}
+
+status log_client::set_cursor(std::string_view stream, std::string_view name, std::uint64_t offset,
+                              std::optional<std::uint64_t> expected) {
+  boost::json::object body{{"offset", offset}};
+  if (expected) body["expected"] = *expected;
+  const auto answer = tell_leader(*link_, "PUT", cursor_path(stream, name), body);
+  if (answer) return {};
+  const auto facts = failure();
+  if (facts.outcome_unknown && facts.refused && facts.refused->status == 412) {
+    // The condition may have failed because an earlier attempt succeeded.
+    if (const auto now = cursor(stream, name); now && *now == offset) return {};
+  }
+  return link_->fail(facts, answer.error());
+}
+
+status log_client::remove_cursor(std::string_view stream, std::string_view name) {
+  return without_answer(tell_leader(*link_, "DELETE", cursor_path(stream, name)));
 }
 
 result<std::string> log_client::get(std::string target) {
-  auto answer = http_.exchange(get_request(std::move(target), "application/json"));
-  if (!answer) return broken(answer.error());
-  if (answer->status != 200) return refused(*answer);
-  return std::move(answer->body);
+  return change("GET", std::move(target), {});
 }
 
 result<std::string> log_client::change(std::string_view method, std::string target,
                                        std::string_view body) {
-  http_request request;
-  request.method = method;
-  request.target = std::move(target);
-  request.fields.emplace_back("Accept", "application/json");
-  if (!body.empty()) request.content_type = "application/json";
-  request.body = body;
-  auto answer = http_.exchange(request);
-  if (!answer) return broken(answer.error());
-  if (answer->status != 200 && answer->status != 201) return refused(*answer);
+  cluster_call call{.request = {method,
+                                std::move(target),
+                                {{"Accept", "application/json"}},
+                                body.empty() ? "" : "application/json",
+                                body},
+                    .repeatable = method == "GET"};
+  auto answer = link_->run(call);
+  if (!answer) return answer.error();
   return std::move(answer->body);
+}
+
+result<std::size_t> log_client::learn_servers() {
+  return link_->learn();
+}
+
+const client_failure& log_client::failure() const {
+  return link_->failure();
+}
+
+const std::string& log_client::latest_server() const {
+  return link_->latest_server();
 }
 
 }  // namespace cairn::net

@@ -1,148 +1,158 @@
 #pragma once
-// A client for the HTTP API (net/openapi.json), for the CLI, tests and tools.
+// Blocking calls to a Cairn cluster. Given one address, the client learns the members, sends writes
+// to the leader and reads to the followers, and continues elsewhere when a node fails.
 
-#include "net/client/http_client.hpp"
-#include "storage/base/result.hpp"
+#include "net/client/client_failure.hpp"
+#include "net/client/client_options.hpp"
+#include "net/client/client_record.hpp"
 
-#include <cstdint>
-#include <optional>
-#include <string>
+#include <map>
+#include <memory>
 #include <string_view>
 
 namespace cairn::net {
 
-/// A problem document (RFC 9457).
-struct server_problem {
-  unsigned status = 0;
-  std::string code;  ///< such as "offset-trimmed"; empty if the response was not a problem document
-  std::string title;
-  std::string detail;
-  bool outcome_unknown = false;  ///< for writes: may have happened
-  std::optional<std::uint64_t> next_offset;
-  std::optional<std::uint64_t> lowest_offset;
-  std::optional<std::uint64_t> expected_seq;  ///< for producers: the next number
-  std::uint32_t retry_after_ms = 0;
-
-  /// A sentence for users with the reason and relevant facts.
-  [[nodiscard]] std::string sentence() const;
-};
-
-/// Converts a response other than 2xx. Without a problem document it uses the status and the start
-/// of the body.
-[[nodiscard]] server_problem to_problem(const http_answer& answer);
-
-/// The errc with the name `code`; internal if unknown.
-[[nodiscard]] errc errc_of(std::string_view code);
-
-/// Details of a failed call.
-struct client_failure {
-  client_phase phase = client_phase::none;
-  std::optional<server_problem> refused;  ///< the node's response, if any
-
-  /// True if a failed write may have happened.
-  [[nodiscard]] bool outcome_unknown() const {
-    return refused ? refused->outcome_unknown
-                   : phase != client_phase::none && phase != client_phase::unreachable;
-  }
-  /// True if a retry may succeed: no connection, connection lost, or the node asked to retry later.
-  [[nodiscard]] bool may_pass() const;
-};
+class cluster_link;
 
 struct receipt {
-  std::uint64_t offset = 0;
+  std::uint64_t offset = 0;  ///< of the first record
   std::uint64_t count = 0;
-  bool replayed = false;  ///< the receipt of an earlier append with the same identity
-  std::string json;       ///< as the node sent it
+  bool replayed = false;  ///< the caller's identity had been stored already
 };
 
-/// Identifies an append of a producer. The id has 1 to 255 printable ASCII characters.
+/// Identifies an append of a producer to one stream.
 struct producer_place {
-  std::string_view id;
+  std::string_view id;  ///< 1 to 255 printable ASCII characters
   std::uint64_t epoch = 0;
   std::uint64_t seq = 0;
 };
 
 struct append_call {
-  std::string_view log;
-  std::string_view content_type;
-  std::string_view body;
-  std::optional<std::uint64_t> expected_offset;
-  std::optional<std::string> key;
-  // At most one of these. They make it safe to repeat an append after a lost response.
-  std::string_view idempotency_key;  ///< 1 to 255 printable ASCII characters; empty: none
-  std::optional<producer_place> producer;
+  std::string_view stream = "default";
+  std::string_view content_type = "application/json";
+  std::string_view body{};
+  std::optional<std::uint64_t> expected_offset{};
+  // At most one of these. They are needed only to repeat a whole call, as after a crash.
+  std::string_view idempotency_key{};  ///< 1 to 255 printable ASCII characters
+  std::optional<producer_place> producer{};
 };
 
 /// Where to start: at most one of these; default: the earliest record.
 struct read_from {
-  std::optional<std::uint64_t> offset;
-  std::optional<std::string> time;  ///< RFC 3339 or epoch milliseconds
+  std::optional<std::uint64_t> offset{};
+  std::optional<std::string> time{};  ///< RFC 3339 or epoch milliseconds
   bool latest = false;
 };
 
 struct read_call {
-  std::string_view log;
-  read_from from;
+  std::string_view stream = "default";
+  read_from from{};
   std::uint64_t limit = 10'000;  ///< at most 10,000
-  std::uint64_t max_bytes = 4 * k_mib_bytes;
-  std::uint64_t wait_ms = 0;
-  bool linearizable = false;  ///< include all records acknowledged before the call
+  std::uint64_t max_bytes = std::uint64_t{4} << 20U;
+  std::chrono::milliseconds wait{0};  ///< for a first record; at most a minute
+  bool linearizable = false;          ///< include all records acknowledged before the call
 };
 
-/// A description of a stream.
-struct log_summary {
+struct read_summary {
+  std::uint64_t count = 0;                  ///< records passed to the handler
+  std::optional<std::uint64_t> end_offset;  ///< of the stream, if the node told it
+};
+
+/// Return false to stop. The record is valid during the call. Must not use the same client.
+using record_handler = std::function<bool(const stored_record&)>;
+
+/// By their names in the HTTP API, such as "retention_ms". nullopt clears a setting.
+using setting_values = std::map<std::string, std::optional<std::uint64_t>>;
+
+struct stream_summary {
+  std::string name;
   std::uint64_t lowest_offset = 0;
   std::uint64_t next_offset = 0;
-  std::string json;  ///< the complete response
+  std::uint64_t bytes = 0;
+  std::string created;      ///< RFC 3339; may be empty
+  std::string last_append;  ///< RFC 3339; may be empty
+  setting_values settings;  ///< lists omit them
+  std::string json;         ///< all that the node told
 };
 
-/// Not thread-safe. After 503 or 504 the next call goes to another server, if there are several.
-/// Errors of all calls: unavailable (no complete response), corruption (invalid response),
-/// otherwise the code and text of the node's problem document. See also failure().
+struct list_call {
+  std::string prefix{};
+  std::string after{};
+  std::string delimiter{};               ///< "/" groups names at their next slash
+  std::optional<std::uint64_t> limit{};  ///< default 100, at most 10,000
+};
+
+struct listed_streams {
+  std::vector<stream_summary> streams;
+  std::vector<std::string> groups;
+  std::string next;  ///< `after` for the next page; empty on the last
+};
+
+/// Not thread-safe: use one for each thread. Views in arguments are used only during the call.
+///
+/// Errors of all calls: unavailable (no complete response in time, or interrupted), corruption
+/// (invalid response), otherwise the code and text of the node's refusal. failure() then has the
+/// facts, above all whether a write may have happened.
 class log_client {
 public:
-  explicit log_client(client_options options) : http_(std::move(options)) {}
+  /// Does not connect yet. invalid_argument: a malformed address, or unusable credentials.
+  static result<std::unique_ptr<log_client>> open(client_options options);
+  ~log_client();
 
-  /// Sends an append; receive_append() returns the response to the oldest one. append() does both.
-  status send_append(const append_call& call);
-  result<receipt> receive_append();
+  /// Stores the body once, however often it has to be sent: a call without an identity is numbered
+  /// as an append of producer_id(). Creates the stream if the node allows that.
   result<receipt> append(const append_call& call);
 
-  /// Reads one page as NDJSON. Returns the number of records passed to `handler`.
-  result<std::uint64_t> read(const read_call& call, const line_handler& handler);
+  /// Reads one page. A follower may be a moment behind, unless the call is linearizable.
+  result<read_summary> read(const read_call& call, const record_handler& handler);
 
-  /// Reads one page as application/json.
-  result<std::string> read_page_json(const read_call& call);
+  /// Passes on each record once and in order, across failures of nodes, until `handler` returns
+  /// false. Fails if the stream is deleted, even if it is created again.
+  status follow(std::string_view stream, read_from from, const record_handler& handler);
 
-  /// Follows a stream by server-sent events and passes record objects to `handler`, until it
-  /// returns false or the connection fails.
-  status follow(std::string_view log, const read_from& from, const line_handler& handler);
+  result<stream_summary> describe(std::string_view stream);
+  /// One page, in name order.
+  result<listed_streams> list(const list_call& call);
+  /// False: it exists with the same settings. already_exists: with others.
+  result<bool> create(std::string_view stream, const setting_values& settings = {});
+  /// Changes the named settings and keeps the others.
+  status configure(std::string_view stream, const setting_values& settings);
+  /// For streams that are created later and whose names start with `prefix`.
+  status set_defaults(std::string_view prefix, const setting_values& settings);
+  /// These two are not repeated after an unknown outcome: that could hit a new stream of this name.
+  status trim(std::string_view stream, std::uint64_t before_offset);
+  status remove(std::string_view stream);
 
-  result<log_summary> describe(std::string_view log);
+  /// The offset that a cursor holds. not_found: no such cursor or stream.
+  result<std::uint64_t> cursor(std::string_view stream, std::string_view name);
+  /// expected_offset_missed: the cursor does not hold `expected`.
+  status set_cursor(std::string_view stream, std::string_view name, std::uint64_t offset,
+                    std::optional<std::uint64_t> expected = {});
+  status remove_cursor(std::string_view stream, std::string_view name);
 
-  /// Adds the members of the cluster to the servers to try. Returns the number of known nodes.
-  /// Ignores nodes that cannot list the members.
-  result<std::size_t> learn_servers();
-
-  /// Returns the body of a GET request.
+  /// Any other request of the HTTP API, to the first node that answers; `target` must be escaped.
+  /// They return the body of the response. A change has an optional JSON body, and is not repeated
+  /// after an unknown outcome.
   result<std::string> get(std::string target);
-
-  /// Sends a change (POST, DELETE) with an optional JSON body. Returns the body of the response.
   result<std::string> change(std::string_view method, std::string target, std::string_view body);
 
-  /// The end of the stream reported by the latest successful read(), if any.
-  [[nodiscard]] std::optional<std::uint64_t> end_seen() const { return end_seen_; }
+  /// Learns the members now, not when a call needs them. Returns the number of known addresses.
+  result<std::size_t> learn_servers();
 
-  [[nodiscard]] const client_failure& failure() const { return failure_; }
-  [[nodiscard]] http_client& http() { return http_; }
+  /// The facts of the latest call that failed.
+  [[nodiscard]] const client_failure& failure() const;
+  /// host:port of the node that got the latest request.
+  [[nodiscard]] const std::string& latest_server() const;
+  /// Random. The first append has epoch 0 and number 0.
+  [[nodiscard]] const std::string& producer_id() const { return producer_id_; }
 
 private:
-  error refused(const http_answer& answer);
-  error broken(const error& why);
+  explicit log_client(std::unique_ptr<cluster_link> link);
 
-  http_client http_;
-  client_failure failure_;
-  std::optional<std::uint64_t> end_seen_;
+  std::unique_ptr<cluster_link> link_;
+  const std::string producer_id_;
+  std::map<std::string, producer_place, std::less<>> next_places_;  // by stream
+  std::uint64_t next_epoch_ = 0;
 };
 
 }  // namespace cairn::net

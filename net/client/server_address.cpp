@@ -1,4 +1,4 @@
-#include "net/client/http_client.hpp"
+#include "net/client/server_address.hpp"
 
 #include <charconv>
 #include <fmt/format.h>
@@ -9,7 +9,7 @@ namespace {
 
 error bad_server(std::string_view text, std::string_view why) {
   return {errc::invalid_argument,
-          fmt::format("server \"{}\": {}; expected http://HOST:PORT", text, why)};
+          fmt::format("server \"{}\": {}; expected http[s]://HOST:PORT", text, why)};
 }
 
 result<std::uint16_t> parse_port(std::string_view text, std::string_view whole) {
@@ -30,12 +30,15 @@ bool is_address_character(char c) {
   return is_host_character(c) || c == ':' || c == '%';
 }
 
-result<server_address> parse_server(std::string_view text) {
+result<server_address> parse_server(std::string_view text, bool tls) {
   auto rest = text;
-  if (rest.starts_with("https://")) return bad_server(text, "https is not supported yet");
-  if (rest.starts_with("http://")) rest.remove_prefix(7);
+  if (rest.starts_with("http://") || rest.starts_with("https://")) {
+    tls = rest.starts_with("https");
+    rest.remove_prefix(rest.find("//") + 2);
+  }
   if (rest.ends_with('/')) rest.remove_suffix(1);
   server_address server;
+  server.tls = tls;
   const bool is_ipv6 = rest.starts_with('[');
   const auto host_end = is_ipv6 ? rest.find(']') : rest.find(':');
   if (is_ipv6 && host_end == std::string_view::npos) return bad_server(text, "missing ]");
@@ -62,16 +65,32 @@ std::string server_address::authority() const {
   return is_ipv6 ? fmt::format("[{}]:{}", host, port) : fmt::format("{}:{}", host, port);
 }
 
-result<std::vector<server_address>> parse_servers(std::string_view list) {
+result<std::vector<server_address>> parse_servers(std::string_view list, bool tls) {
   std::vector<server_address> servers;
   while (true) {
     const auto comma = list.find(',');
-    auto server = parse_server(list.substr(0, comma));
+    auto server = parse_server(list.substr(0, comma), tls);
     if (!server) return server.error();
     servers.push_back(*std::move(server));
     if (comma == std::string_view::npos) return servers;
     list.remove_prefix(comma + 1);
   }
+}
+
+std::string url_escaped(std::string_view text) {
+  std::string out;
+  for (const char c : text) {
+    if (is_host_character(c)) {
+      out += c;
+    } else {
+      fmt::format_to(std::back_inserter(out), "%{:02X}", static_cast<unsigned char>(c));
+    }
+  }
+  return out;
+}
+
+std::string stream_path(std::string_view stream) {
+  return "/v1/streams/" + url_escaped(stream);
 }
 
 }  // namespace cairn::net

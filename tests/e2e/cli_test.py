@@ -286,7 +286,7 @@ class Commands(Case):
         file = self.dir / "input.ndjson"
         file.write_text(text)
         self.node.keep_address()
-        process = start_cairn("-s", self.node.url, "--retry", "60", "append", "--at", "0", "--batch-records", "100",
+        process = start_cairn("-s", self.node.url, "--retry", "60", "append", "--batch-records", "100",
                               file, stderr=subprocess.PIPE, stdout=subprocess.PIPE)
         self.addCleanup(process.kill)
         for goal in (5_000, 15_000, 30_000):
@@ -302,10 +302,6 @@ class Commands(Case):
         self.note(said[1].decode().strip().splitlines()[0])
         values = read_values(self.node.http_address)
         self.assertEqual(values, [json.loads(line) for line in text.splitlines()])
-        again = self.cairn("append", "--at", "0", file)
-        self.assertEqual(again.returncode, OK, again.stderr)
-        self.assertIn(b"60,000 lines were already stored", again.stderr)
-        self.assertEqual(len(read_values(self.node.http_address)), 60_000)
 
     def test_an_interrupted_append_says_how_to_go_on(self):
         process = start_cairn("-s", self.node.url, "append", "-", stdin=subprocess.PIPE, stderr=subprocess.PIPE,

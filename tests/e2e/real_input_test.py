@@ -105,10 +105,13 @@ class RealInput(Case):
                 first = receipt["offset"]
             self.assertEqual(first, start)
 
+    def second_half(self, everything, count):
+        return ["append", "--producer", "p", "--from-line", str(count // 2 + 1), "--batch-records", "50", everything]
+
     def kill_in_the_middle(self, node, everything, count):
         """kill -9 while `cairn append` is at it, somewhere in the third quarter."""
         process = subprocess.Popen(
-            [str(bin_dir() / "cairn"), "-s", node.url, "append", "--at", "0", "--batch-records", "50", str(everything)],
+            [str(bin_dir() / "cairn"), "-s", node.url, *self.second_half(everything, count)],
             stderr=subprocess.PIPE, env=clean_environment())
         with node.client() as client:
             wait_until(lambda: client.get("/v1/streams/default").json()["next_offset"] > count // 2 + count // 10 or
@@ -125,9 +128,9 @@ class RealInput(Case):
         with node.client() as client:
             there = client.get("/v1/streams/default").json()["next_offset"]
         self.assertLess(there, len(lines))
-        done = cairn("-s", node.url, "append", "--at", "0", everything)
+        done = cairn("-s", node.url, *self.second_half(everything, len(lines)))
         self.assertEqual(done.returncode, 0, done.stderr)
-        self.assertIn(f"{there:,} lines were already stored".encode(), done.stderr)
+        self.assertIn(f"{there - len(lines) // 2:,} lines were already stored".encode(), done.stderr)
         with node.client() as client:
             self.assertEqual(client.get("/v1/streams/default").json()["next_offset"], len(lines))
 

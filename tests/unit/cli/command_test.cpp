@@ -119,11 +119,14 @@ TEST_CASE("cairn: wrong usage exits with 2 and names what is wrong") {
            row{"cairn read --from x", "--from x: expected an offset"},
            row{"cairn read --from 1 --from-time 2", "--from"},
            row{"cairn read --format xml", "'xml': expected one of json, ndjson, raw, text"},
-           row{"cairn -s https://x read", "server \"https://x\": https is not supported yet"},
+           row{"cairn --ca /nonexistent.pem read", "/nonexistent.pem"},
+           row{"CAIRN_TOKEN_FILE=/nonexistent cairn read", "/nonexistent"},
+           row{"CAIRN_TOKEN='a b' cairn read", "invalid token"},
+           row{"cairn streams set a", "missing setting"},
+           row{"cairn streams create a --retention-ms 7x", "'7x'"},
+           row{"cairn streams delete", "STREAM"},
            row{"CAIRN_SERVER=a:b cairn read", "invalid port \"b\""},
-           row{"cairn append --at 1 --unconditional", "--unconditional"},
            row{"cairn append --producer a --idempotency-key b", "--idempotency-key"},
-           row{"cairn append --producer a --at 1", "--at"},
            row{"cairn append --producer 'a b'",
                "'a b': expected 1 to 255 printable ASCII characters"},
            row{"cairn append --epoch 1", "--producer"},
@@ -135,7 +138,7 @@ TEST_CASE("cairn: wrong usage exits with 2 and names what is wrong") {
            row{"cairn cluster add n4", "PEER"},
            row{"CAIRN_SERVER=n1:1,n2:1 cairn cluster leave", "--server names 2 nodes"},
            row{"cairn append --batch-records 0", "'0': expected an integer from 1 to 100,000"},
-           row{"cairn append --at 1,5", "--at: '1,5': expected an integer"},
+           row{"cairn append --from-line 1,5", "--from-line: '1,5': expected an integer"},
            row{"cairn tail -n ,500", "',500': expected an integer"},
            row{"cairn bench -c 4,0960", "'4,0960': expected an integer from 1 to 4,096"},
            row{"cairn bench -d soon", "'soon': expected a number from 0.1 to 86400"},
@@ -273,10 +276,15 @@ TEST_CASE("cairn append: an outcome that stays unknown exits with 4 and tells ho
   fake_node node;
   node.add_fault(append_fault::unknown_stored);
   node.add_fault(append_fault::unknown_not_stored);
-  const auto done = run("printf '1\\n2\\n' | cairn -s " + node.url() + " append");
+  const testing::temporary_directory directory;
+  std::ofstream(directory.path() + "/lines") << "1\n2\n";
+  const auto command = "cairn -s " + node.url() + " append " + directory.path() + "/lines ";
+  const auto done = run(command);
   CHECK(done.code == exit_unknown);
   CHECK(says(done, "Lines 1 to 2 may or may not be stored."));
-  CHECK(says(done, "cairn append --stream default --at 0 --from-line 1 -"));
+  const auto advice = done.text.substr(done.text.find("--producer"));
+  CHECK(run(command + advice.substr(0, advice.size() - 1)).code == exit_ok);
+  CHECK(node.values() == std::vector<std::string>{"1", "2"});
 }
 
 TEST_CASE("cairn append: a file that cannot be read is named") {

@@ -1,6 +1,8 @@
 #include "tests/unit/cli/fake_node.hpp"
 
 #include <boost/beast/core/flat_buffer.hpp>
+#include <boost/json/parse.hpp>
+#include <boost/json/serialize.hpp>
 #include <charconv>
 #include <fmt/format.h>
 
@@ -84,6 +86,13 @@ std::vector<std::string> fake_node::changes() {
   return changes_;
 }
 
+void fake_node::recreate_stream() {
+  const std::lock_guard lock(mutex_);
+  ++creation_;
+  log_->stored.clear();
+  log_->next_seqs.clear();
+}
+
 int fake_node::append_count() {
   const std::lock_guard lock(mutex_);
   return append_count_;
@@ -152,6 +161,12 @@ bool fake_node::answer(const request& asked, response& reply) {
 }
 
 void fake_node::store(const std::string& body) {
+  if (body.starts_with(R"({"records":)")) {
+    const auto batch = boost::json::parse(body);
+    for (const auto& record : batch.at("records").as_array())
+      values_.push_back(boost::json::serialize(record.at("value")));
+    return;
+  }
   std::string_view rest = body;
   while (!rest.empty()) {
     const auto end = rest.find('\n');
@@ -178,8 +193,8 @@ std::string owner_of(const http::request<http::string_body>& asked) {
   return fmt::format("producer {} epoch {}", id, field_of(asked, "Cairn-Producer-Epoch"));
 }
 
-void refuse_identity(http::response<http::string_body>& reply, http::status status,
-                     std::string_view code, std::string_view facts) {
+void refuse_with(http::response<http::string_body>& reply, http::status status,
+                 std::string_view code, std::string_view facts) {
   reply.result(status);
   reply.set(http::field::content_type, "application/problem+json");
   reply.body() = problem(static_cast<unsigned>(status), code, facts);
@@ -195,8 +210,8 @@ bool fake_node::answer_known(const request& asked, response& reply) {
   if (found != log_->stored.end()) {
     const auto& [body, offset, count] = found->second;
     if (body != asked.body()) {
-      refuse_identity(reply, http::status::unprocessable_entity, "key-reused",
-                      R"(,"outcome":"rejected")");
+      refuse_with(reply, http::status::unprocessable_entity, "key-reused",
+                  R"(,"outcome":"rejected")");
       return true;
     }
     reply.result(http::status::created);
@@ -207,7 +222,7 @@ bool fake_node::answer_known(const request& asked, response& reply) {
   const auto next = log_->next_seqs[owner];
   if (seq.empty() || number(seq) == next) return false;
   const bool old = number(seq) < next;
-  refuse_identity(
+  refuse_with(
       reply, http::status::conflict, old ? "sequence-too-old" : "sequence-gap",
       fmt::format(R"(,"expected_seq":{},"outcome":"{}")", next, old ? "unknown" : "rejected"));
   return true;
@@ -250,10 +265,6 @@ bool fake_node::answer_append(const request& asked, response& reply) {
     reply.keep_alive(false);
     return refuse(http::status::payload_too_large, "too-large", R"(,"outcome":"rejected")");
   }
-  if (fault == append_fault::ahead) {
-    return refuse(http::status::precondition_failed, "expected-offset-missed",
-                  fmt::format(R"(,"next_offset":{})", values_.size() + 10));
-  }
   if (fault == append_fault::other_writer || fault == append_fault::other_writer_drop) {
     values_.emplace_back("\"somebody else's\"");
     if (fault == append_fault::other_writer_drop) return false;
@@ -273,8 +284,8 @@ bool fake_node::answer_append(const request& asked, response& reply) {
     return refuse(http::status::gateway_timeout, "outcome-unknown", R"(,"outcome":"unknown")");
   }
   reply.result(http::status::created);
-  reply.body() = fmt::format(R"({{"stream":"default","offset":{},"count":{}}})", offset,
-                             values_.size() - offset);
+  reply.body() = fmt::format(R"({{"stream":"default","offset":{},"count":{},"term":{}}})", offset,
+                             values_.size() - offset, term_.load());
   return true;
 }
 
@@ -286,6 +297,10 @@ void fake_node::answer_read(const request& asked, response& reply) {
                     : target.find("from=latest") != std::string::npos
                         ? values_.size()
                         : parameter(target, "from", 0);
+  const auto last_id = field_of(asked, "Last-Event-ID");
+  if (!last_id.empty() && last_id != fmt::format("{}.{}", from - 1, creation_)) {
+    return refuse_with(reply, http::status::gone, "offset-trimmed", "");
+  }
   if (from > values_.size()) {
     reply.result(http::status::not_found);
     reply.set(http::field::content_type, "application/problem+json");
@@ -303,10 +318,13 @@ void fake_node::answer_read(const request& asked, response& reply) {
   for (auto i = from; i < values_.size() && i - from < limit; ++i) {
     // The order of fields is not what a client may rely on.
     const auto object = fmt::format(R"({{"timestamp":"t","value":{},"offset":{}}})", values_[i], i);
-    reply.body() += stream ? fmt::format(":\nid: {}\ndata: {}\n\n", i, object) : object + "\n";
+    reply.body() +=
+        stream ? fmt::format(":\nid: {}.{}\ndata: {}\n\n", i, creation_, object) : object + "\n";
   }
   reply.set(http::field::content_type, std::string(accept));
-  if (stream) reply.keep_alive(false);
+  if (!stream) return;
+  reply.body() += "event: error\ndata: " + problem(503, "unavailable", R"(,"offset":99)") + "\n\n";
+  reply.keep_alive(false);
 }
 
 }  // namespace cairn::testing

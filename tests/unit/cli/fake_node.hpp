@@ -27,7 +27,6 @@ enum class append_fault : std::uint8_t {
   other_writer,        ///< somebody else's record comes first
   other_writer_drop,   ///< somebody else's record comes first, then the connection closes
   too_large,           ///< 413 before the body has been read, and the connection closes
-  ahead,               ///< 412: the node holds more than is committed, and that is lost again
 };
 
 /// Serves one connection at a time on 127.0.0.1, port() says where.
@@ -55,6 +54,11 @@ public:
   [[nodiscard]] int connection_count() const { return connection_count_.load(); }
   /// Ends the stream of the next event-stream request after this many events.
   void end_streams_after(std::uint64_t count) { stream_count_ = count; }
+  /// Producers are forgotten, and readers that resume get 410.
+  void recreate_stream();
+  /// Nothing is answered while the lock lives.
+  [[nodiscard]] std::unique_lock<std::mutex> hold() { return std::unique_lock(mutex_); }
+  void set_term(std::uint64_t term) { term_ = term; }
   /// Linearizable reads get 503.
   void lose_leader() { has_leader_ = false; }
 
@@ -102,6 +106,8 @@ private:
   int append_count_ = 0;
   std::atomic<int> connection_count_{0};
   std::atomic<std::uint64_t> stream_count_{~std::uint64_t{0}};
+  std::uint64_t creation_ = 7;
+  std::atomic<std::uint64_t> term_{1};
   std::atomic<bool> has_leader_{true};
   std::atomic<bool> stopping_{false};
   std::thread thread_;

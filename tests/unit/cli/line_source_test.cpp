@@ -57,7 +57,7 @@ private:
 std::vector<line_batch> all(line_source& source) {
   std::vector<line_batch> batches;
   while (true) {
-    auto batch = source.next(true);
+    auto batch = source.next();
     REQUIRE_MESSAGE(batch.ok(), (batch.ok() ? "" : batch.error().detail));
     if (!*batch) return batches;
     batches.push_back(**batch);
@@ -118,29 +118,29 @@ TEST_CASE("line source: a bad line is named after the good ones were handed out"
   options.name = "x.ndjson";
   line_source source(pipe.descriptor(), options);
   std::uint64_t lines = 0;
-  auto batch = source.next(true);
-  for (; batch.ok(); batch = source.next(true))
+  auto batch = source.next();
+  for (; batch.ok(); batch = source.next())
     lines += (**batch).line_count;
   CHECK(lines == 2);
   CHECK(batch.code() == errc::invalid_argument);
   CHECK(batch.error().detail.find("x.ndjson, line 3: invalid JSON at byte 1") == 0);
   CHECK(source.next_line() == 3);
-  CHECK_FALSE(source.next(true).ok());
+  CHECK_FALSE(source.next().ok());
 }
 
 TEST_CASE("line source: empty, overlong and unreadable input is refused") {
   const input empty_line("1\n\n");
   line_source with_empty(empty_line.descriptor(), {});
-  auto batch = with_empty.next(true);
+  auto batch = with_empty.next();
   while (batch.ok())
-    batch = with_empty.next(true);
+    batch = with_empty.next();
   CHECK(batch.error().detail.starts_with("-, line 2: "));
   const input endless(std::string(2'000'000, 'x'));
   line_source_options options;
   options.line_bytes_max = 1'000'000;
   line_source with_endless(endless.descriptor(), options);
-  CHECK(with_endless.next(true).error().detail == "-, line 1: longer than 1000000 bytes");
-  CHECK_FALSE(line_source(9999, {}).next(true).ok());
+  CHECK(with_endless.next().error().detail == "-, line 1: longer than 1000000 bytes");
+  CHECK_FALSE(line_source(9999, {}).next().ok());
 }
 
 TEST_CASE("line source: text lines become JSON strings") {
@@ -149,8 +149,8 @@ TEST_CASE("line source: text lines become JSON strings") {
   options.format = line_format::text;
   line_source source(pipe.descriptor(), options);
   std::string body;
-  auto batch = source.next(true);
-  for (; batch.ok(); batch = source.next(true))
+  auto batch = source.next();
+  for (; batch.ok(); batch = source.next())
     body += (**batch).body;
   CHECK(body == "\"say \\\"hi\\\"\"\n\"\"\n\"gr\xc3\xbc\xc3\x9f\"\n");
   CHECK(batch.error().detail == "-, line 4: invalid UTF-8");
@@ -160,30 +160,17 @@ TEST_CASE("line source: what has come makes a batch while more is awaited") {
   input pipe("1\n2\npart", true);
   pipe.write_all();
   line_source source(pipe.descriptor(), {});
-  const auto batch = source.next(true);
+  const auto batch = source.next();
   REQUIRE(batch.ok());
   CHECK((**batch).body == "1\n2\n");
-  const auto nothing = source.next(false);
-  REQUIRE(nothing.ok());
-  CHECK((**nothing).line_count == 0);
 }
 
 TEST_CASE("line source: lines can be passed over") {
   const input pipe("bad\n2\n3\n");
   line_source source(pipe.descriptor(), {});
   CHECK(source.skip_lines(1).ok());
-  const auto batch = source.next(true);
+  const auto batch = source.next();
   REQUIRE(batch.ok());
   CHECK((**batch).first_line == 2);
   CHECK(source.skip_lines(5).error().detail == "- has only 3 lines");
-}
-
-TEST_CASE("line batch: drops lines from its front") {
-  line_batch batch{5, 3, 6, "1\n2\n3\n"};
-  batch.drop_front(2);
-  CHECK(batch.body == "3\n");
-  CHECK(batch.first_line == 7);
-  CHECK(batch.line_count == 1);
-  batch.drop_front(1);
-  CHECK(batch.body.empty());
 }

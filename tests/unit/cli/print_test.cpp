@@ -1,4 +1,5 @@
 #include "apps/cairn/record_printer.hpp"
+#include "net/client/record_json.hpp"
 
 #include <array>
 #include <doctest/doctest.h>
@@ -24,8 +25,11 @@ std::string printed(print_format format, const std::vector<std::string>& objects
   {
     output out(ends[1]);
     record_printer printer(format, out);
-    for (const auto& object : objects)
-      CHECK(printer.print(object).ok());
+    for (const auto& object : objects) {
+      net::stored_record record;
+      CHECK(net::parse_record_object(object, record).ok());
+      printer.print(record);
+    }
     printer.finish();
   }
   ::close(ends[1]);
@@ -52,9 +56,29 @@ TEST_CASE("printing: raw gives the values alone, text unwraps JSON strings too")
   CHECK(printed(print_format::text, k_objects) == "{\"a\": 1}\ntwo \"lines\"\n\n" + bytes);
 }
 
-TEST_CASE("printing: what is not a record is an error") {
-  output out;
-  record_printer printer(print_format::raw, out);
-  CHECK(printer.print("{}").code() == errc::corruption);
-  CHECK(printer.print(R"({"offset":0,"value_base64":"!"})").code() == errc::corruption);
+TEST_CASE("record object: its parts are found in any order, and anything else is an error") {
+  net::stored_record record;
+  REQUIRE(net::parse_record_object(R"({"value":{"a": [1, "}"]} ,"offset":18446744073709551615})",
+                                   record)
+              .ok());
+  CHECK(record.offset == 18446744073709551615U);
+  CHECK(record.value == R"({"a": [1, "}"]})");
+  REQUIRE(net::parse_record_object(R"({"offset":1,"value": 1e999 })", record).ok());
+  CHECK(record.value == "1e999");
+  for (const std::string_view bad : {"", "1", "{}", R"({"value":1})", R"({"offset":-1})",
+                                     "{\"offset\":1", R"({"offset":0,"value_base64":"!"})"}) {
+    CHECK_MESSAGE(net::parse_record_object(bad, record).code() == errc::corruption, bad);
+  }
+}
+
+TEST_CASE("record object: bytes of any length, key and headers come back") {
+  for (std::size_t size = 0; size < 5; ++size) {
+    const net::client_record sent{
+        std::string(size, '\xff'), false, "k\"", {{"a", "1"}, {"b", "\n"}}};
+    net::stored_record got;
+    REQUIRE(net::parse_record_object(net::to_record_object(sent)->insert(1, "\"offset\":0,"), got)
+                .ok());
+    CHECK((got.value == sent.value && !got.is_json && got.key == sent.key &&
+           got.headers == sent.headers));
+  }
 }

@@ -1,7 +1,6 @@
 #include "apps/cairn/context.hpp"
 #include "apps/cairn/latency_histogram.hpp"
 #include "apps/cairn/progress_bar.hpp"
-#include "apps/cairn/stored_lines.hpp"
 
 #include <algorithm>
 #include <doctest/doctest.h>
@@ -64,29 +63,4 @@ TEST_CASE("latency histogram: quantiles are within 1.6 % of the sorted truth") {
   }
   CHECK(histogram.max_ns() == values.back());
   CHECK(latency_histogram().quantile_ns(0.5) == 0);
-}
-
-TEST_CASE("record reader: finds the parts in any order") {
-  record_reader reader;
-  const auto record = reader.parse(
-      R"({"value":{"a": [1, "}"]} ,"key":"k","offset":18446744073709551615,"headers":{}})");
-  REQUIRE(record.ok());
-  CHECK(record->offset == 18446744073709551615U);
-  CHECK(record->raw_value == R"({"a": [1, "}"]})");
-  const auto text = reader.parse(R"({"offset":1,"value":"a\nb"})");
-  REQUIRE(text.ok());
-  CHECK(text->raw_value == R"("a\nb")");
-  CHECK(reader.string_value(*text) == "a\nb");
-  const auto number = reader.parse(R"({"offset":1,"value": 1e999 })");
-  REQUIRE(number.ok());
-  CHECK(number->raw_value == "1e999");
-  CHECK_FALSE(reader.string_value(*number).has_value());
-  const auto bytes = reader.parse(R"({"offset":1,"value_base64":"AP8="})");
-  REQUIRE(bytes.ok());
-  CHECK_FALSE(bytes->has_value);
-  CHECK(bytes->value_base64 == "AP8=");
-  for (const std::string_view bad :
-       {"", "1", "{}", R"({"value":1})", R"({"offset":-1})", "{\"offset\":1"}) {
-    CHECK_MESSAGE(reader.parse(bad).code() == errc::corruption, bad);
-  }
 }

@@ -1,0 +1,41 @@
+#pragma once
+// The facts of a failed call.
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+namespace cairn::net {
+
+/// How far a failed request got.
+enum class client_phase : std::uint8_t {
+  none,         ///< no failure
+  unreachable,  ///< no connection: the request was not sent
+  lost,         ///< connection lost or timeout: the request may have had an effect
+  garbled,      ///< invalid or too large response
+  interrupted,  ///< by the caller: the request may have had an effect
+};
+
+/// A problem document (RFC 9457).
+struct server_problem {
+  unsigned status = 0;
+  std::string code;  ///< such as "offset-trimmed"; empty if the response was not a problem document
+  std::string title;
+  std::string detail;
+  bool outcome_unknown = false;  ///< for writes: may have happened
+  std::optional<std::uint64_t> next_offset;
+  std::optional<std::uint64_t> lowest_offset;
+  std::optional<std::uint64_t> expected_seq;  ///< for producers: the next number
+  std::uint32_t retry_after_ms = 0;
+
+  /// A sentence for users with the reason and relevant facts.
+  [[nodiscard]] std::string sentence() const;
+};
+
+struct client_failure {
+  client_phase phase = client_phase::none;  ///< of the last attempt
+  std::optional<server_problem> refused{};  ///< the node's response to it, if any
+  bool outcome_unknown = false;             ///< for writes: one of the attempts may have happened
+};
+
+}  // namespace cairn::net

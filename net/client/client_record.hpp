@@ -1,0 +1,27 @@
+#pragma once
+// Records as clients send and receive them.
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace cairn::net {
+
+struct client_record {
+  std::string value;
+  /// False: `value` is any bytes. Records that were appended as text are read as JSON strings.
+  bool is_json = true;
+  /// Key and headers must be UTF-8 to be appended.
+  std::optional<std::string> key{};
+  std::vector<std::pair<std::string, std::string>> headers{};
+};
+
+struct stored_record : client_record {
+  std::uint64_t offset = 0;
+  std::string timestamp;  ///< RFC 3339
+  std::string json;       ///< the whole record object, as the node sent it
+};
+
+}  // namespace cairn::net

@@ -1,0 +1,217 @@
+#include "net/client/cluster_link.hpp"
+
+#include "net/client/answers.hpp"
+
+#include <algorithm>
+#include <fmt/format.h>
+#include <thread>
+#include <tuple>
+
+namespace cairn::net {
+
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr auto k_learn_period = 60s;
+constexpr auto k_avoid_period = 30s;
+// Members may advertise addresses that this client cannot reach, for example behind NAT.
+constexpr std::chrono::milliseconds k_learnt_connect_timeout = 1s;
+constexpr std::size_t k_nodes_max = 64;
+constexpr const char* k_members_target = "/v1/cluster";
+
+}  // namespace
+
+cluster_link::cluster_link(client_options options, const std::vector<server_address>& servers,
+                           client_access access)
+    : options_(std::move(options)), access_(std::move(access)) {
+  for (const auto& server : servers)
+    nodes_.emplace_back(server, server.host, *this).named = true;
+}
+
+error cluster_link::fail(client_failure facts, error why) {
+  failure_ = std::move(facts);
+  return why;
+}
+
+void cluster_link::avoid(node& one) {
+  one.avoided_until = clock::now() + k_avoid_period;
+  learn_at_ = {};
+}
+
+void cluster_link::saw_term(std::uint64_t term) {
+  if (term <= term_) return;
+  learn_at_ = {};
+  term_ = term;
+}
+
+// Best first: nodes that have not failed lately, of those the wanted ones, then in the given order.
+std::vector<cluster_link::node*> cluster_link::candidates(node_choice to) {
+  const auto now = clock::now();
+  const auto rank = [&](const node* one) {
+    const bool leads = !leader_.empty() && one->id == leader_;
+    const bool reads = to == node_choice::follower && one->serves && !leads;
+    const bool wanted = reads || (to == node_choice::leader && leads);
+    // Staying with the latest node saves waiting for a dead one again.
+    return std::tuple(std::max(one->avoided_until, now), !wanted, reads ? one->read_turn : 0,
+                      !one->named, one != latest_);
+  };
+  std::vector<node*> order;
+  for (auto& one : nodes_)
+    order.push_back(&one);
+  std::stable_sort(order.begin(), order.end(),
+                   [&](const node* a, const node* b) { return rank(a) < rank(b); });
+  return order;
+}
+
+result<http_answer> cluster_link::attempt(const http_request& request, node_choice to) {
+  std::string tried;
+  for (node* one : candidates(to)) {
+    if (is_interrupted(options_)) break;
+    reused_ = one->http.is_connected();
+    const bool is_guess = !one->named && one->avoided_until == clock::time_point();
+    const auto timeout = is_guess ? std::min(options_.connect_timeout, k_learnt_connect_timeout)
+                                  : options_.connect_timeout;
+    if (const auto good = reused_ ? status() : one->http.connect(timeout); !good) {
+      tried += (tried.empty() ? "" : "; ") + good.error().detail;
+      avoid(*one);
+      continue;
+    }
+    latest_ = one;
+    latest_server_ = one->http.server().authority();
+    if (to == node_choice::follower) one->read_turn = ++read_turn_;
+    auto answer = one->http.exchange(request);
+    // A node that hangs or is cut off still accepts connections.
+    if (!answer || answer->status >= 502) avoid(*one);
+    if (!answer) {
+      const bool garbled = answer.code() == errc::corruption;
+      return fail({garbled ? client_phase::garbled : client_phase::lost, std::nullopt, true},
+                  answer.error());
+    }
+    if (answer->status / 100 == 2) {
+      one->avoided_until = {};
+      return answer;
+    }
+    const auto refusal = to_problem(*answer);
+    return fail({client_phase::none, refusal, refusal.outcome_unknown},
+                {errc_of(refusal.code), refusal.sentence()});
+  }
+  return fail({client_phase::unreachable},
+              {errc::unavailable, fmt::format("cannot reach any node ({})", tried)});
+}
+
+result<http_answer> cluster_link::attempt(cluster_call& call) {
+  if (call.to != node_choice::named && clock::now() >= learn_at_) {
+    const auto members = attempt({.target = k_members_target}, node_choice::named);
+    // The call itself has not been sent.
+    if (!members && !failure_.refused) return fail({failure_.phase}, members.error());
+    take_members(members);
+  }
+  if (call.prepare) call.prepare();
+  auto answer = attempt(call.request, call.to);
+  if (!answer && call.finished) return http_answer{};
+  if (!answer || !call.endless || call.finished) return answer;
+  avoid(*latest_);
+  return fail({client_phase::lost},
+              {errc::unavailable, latest_server_ + ": the node ended the stream"});
+}
+
+void cluster_link::take_members(const result<http_answer>& answer) {
+  learn_at_ = clock::now() + k_learn_period;
+  found_cluster_ = true;
+  const auto cluster = answer_object(answer ? answer->body : "");
+  const auto& members = array_of(cluster, "members");
+  if (members.empty()) return;
+  leader_ = text_of(cluster, "leader");
+  for (auto& one : nodes_) {
+    one.id.clear();
+    one.serves = false;
+  }
+  for (const auto& item : members) {
+    const auto* member = item.if_object();
+    if (member == nullptr || text_of(*member, "state") == "left") continue;
+    const auto id = text_of(*member, "id");
+    // The node that answered keeps the address that is known to work.
+    node* one = latest_;
+    if (id != text_of(cluster, "node")) {
+      auto parsed = parse_servers(text_of(*member, "http"));
+      if (!parsed || parsed->front().host == "0.0.0.0" || parsed->front().host == "::") continue;
+      auto& address = parsed->front();
+      address.tls = latest_->http.server().tls;
+      const auto known = std::find_if(nodes_.begin(), nodes_.end(), [&](const node& other) {
+        return other.http.server() == address;
+      });
+      if (known == nodes_.end() && nodes_.size() >= k_nodes_max) continue;
+      one = known != nodes_.end() ? &*known
+                                  : &nodes_.emplace_back(address, latest_->http.alias(), *this);
+    }
+    one->id = id;
+    one->serves = text_of(*member, "state") == "alive" && text_of(*member, "role") != "learner";
+    // Clients that read only once must not all choose the same follower.
+    one->read_turn = random_();
+  }
+  nodes_.remove_if(
+      [&](const node& one) { return one.id.empty() && !one.named && &one != latest_; });
+}
+
+result<std::size_t> cluster_link::learn() {
+  cluster_call call{.request = {.target = k_members_target}};
+  const auto answer = run(call);
+  if (!answer && !failure_.refused) return fail({failure_.phase}, answer.error());
+  take_members(answer);
+  return nodes_.size();
+}
+
+bool cluster_link::may_pass() const {
+  if (!failure_.refused) return failure_.phase != client_phase::garbled;
+  const auto code = failure_.refused->status;
+  return code == 429 || (code >= 502 && code <= 504);
+}
+
+// Returns false if the time for retries is over.
+bool cluster_link::pause(clock::time_point failing_since, unsigned count) {
+  auto patience = options_.retry_for;
+  if (found_cluster_ && nodes_.size() > 1) patience = std::max(patience, options_.failover_for);
+  const auto deadline = failing_since + patience;
+  if (clock::now() >= deadline) return false;
+  // Random, so that clients that failed together do not return together.
+  const auto percent = 50 + static_cast<int>(random_() % 51);
+  auto length = options_.first_pause * std::min(1 << std::min(count, 5U), 20) * percent / 100;
+  if (failure_.refused) {
+    length = std::max(length, std::chrono::milliseconds(failure_.refused->retry_after_ms));
+  }
+  const auto until = std::min(clock::now() + length, deadline);
+  while (clock::now() < until && !is_interrupted(options_)) {
+    const auto step = std::min(until, clock::now() + 20ms);
+    std::this_thread::sleep_until(step);  // tidy-ok: a blocking call on its caller's thread
+  }
+  return true;
+}
+
+result<http_answer> cluster_link::run(cluster_call& call) {
+  const bool writes = call.request.method != "GET";
+  clock::time_point failing_since;
+  for (unsigned count = 0;; ++count) {
+    auto answer = attempt(call);
+    if (answer) return answer;
+    if (std::exchange(call.progressed, false)) count = 0;
+    if (count == 0) failing_since = clock::now();
+    failure_.outcome_unknown = writes && (failure_.outcome_unknown || call.was_in_doubt);
+    if (is_interrupted(options_)) {
+      failure_.phase = client_phase::interrupted;
+      return error{errc::unavailable, "interrupted"};
+    }
+    const bool unauthorized = failure_.refused && failure_.refused->status == 401;
+    if (unauthorized && access_.renew_token(options_.credentials)) continue;
+    if (!may_pass() || (failure_.outcome_unknown && !call.repeatable)) return answer;
+    if (options_.on_retry && !options_.on_retry(answer.error())) return answer;
+    // Even without time for retries: find out what became of a write, and replace an old
+    // connection.
+    const bool at_once = count == 0 && (failure_.outcome_unknown ||
+                                        (reused_ && failure_.phase == client_phase::lost));
+    if (!at_once && !pause(failing_since, count)) return answer;
+    call.was_in_doubt = failure_.outcome_unknown;
+  }
+}
+
+}  // namespace cairn::net

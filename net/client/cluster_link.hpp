@@ -1,0 +1,89 @@
+#pragma once
+// Chooses the node for each request, and repeats requests that fail. Every node takes every
+// request, so an outdated picture of the cluster costs a hop, never correctness.
+
+#include "net/client/http_client.hpp"
+
+#include <list>
+#include <random>
+
+namespace cairn::net {
+
+enum class node_choice : std::uint8_t {
+  named,  ///< the first node that answers, starting with those of the options
+  leader,
+  follower,  ///< each in turn
+};
+
+struct cluster_call {
+  http_request request;
+  node_choice to = node_choice::named;
+  bool repeatable = true;           ///< false: not repeated once it may have had an effect
+  bool endless = false;             ///< the end of a 200 response is a lost connection
+  std::function<void()> prepare{};  ///< updates `request` before each attempt, to resume a read
+  bool finished = false;            ///< set by `on_line`: it has all that it needs
+  bool progressed = false;          ///< set by `on_line`: the time for retries starts again
+  bool was_in_doubt = false;        ///< result: an attempt before the last may have had an effect
+};
+
+/// Not thread-safe. Keeps at most one connection to each node.
+class cluster_link {
+public:
+  cluster_link(client_options options, const std::vector<server_address>& servers,
+               client_access access);
+
+  /// Returns a 2xx response, or an error as described for log_client.
+  result<http_answer> run(cluster_call& call);
+
+  /// Asks for the members now. Succeeds also if the node refuses to list them.
+  result<std::size_t> learn();
+
+  /// Takes the term of a receipt: a new one means that the leader may have changed.
+  void saw_term(std::uint64_t term);
+
+  /// Records a failure that the caller has found, and returns `why`.
+  error fail(client_failure facts, error why);
+
+  [[nodiscard]] const client_failure& failure() const { return failure_; }
+  [[nodiscard]] const client_options& options() const { return options_; }
+  [[nodiscard]] const std::string& latest_server() const { return latest_server_; }
+
+private:
+  using clock = std::chrono::steady_clock;
+
+  struct node {
+    node(const server_address& server, const std::string& alias, const cluster_link& link)
+        : http(server, alias, link.options_, link.access_) {}
+
+    http_client http;
+    std::string id;       // empty if not known
+    bool named = false;   // by the options; others come and go with the members
+    bool serves = false;  // alive, and not a learner
+    clock::time_point avoided_until;
+    std::uint64_t read_turn = 0;
+  };
+
+  [[nodiscard]] std::vector<node*> candidates(node_choice to);
+  result<http_answer> attempt(const http_request& request, node_choice to);
+  result<http_answer> attempt(cluster_call& call);
+  void take_members(const result<http_answer>& answer);
+  void avoid(node& one);
+  [[nodiscard]] bool may_pass() const;
+  [[nodiscard]] bool pause(clock::time_point failing_since, unsigned count);
+
+  const client_options options_;
+  client_access access_;
+  std::list<node> nodes_;
+  node* latest_ = nullptr;  // took the latest request
+  std::string latest_server_;
+  bool reused_ = false;  // the latest request went over an older connection
+  std::string leader_;
+  std::uint64_t term_ = 0;
+  bool found_cluster_ = false;
+  clock::time_point learn_at_;
+  std::minstd_rand random_{std::random_device{}()};
+  std::uint64_t read_turn_ = std::minstd_rand::max();
+  client_failure failure_;
+};
+
+}  // namespace cairn::net

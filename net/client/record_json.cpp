@@ -1,0 +1,127 @@
+#include "net/client/record_json.hpp"
+
+#include <boost/json/parse.hpp>
+#include <boost/json/serialize.hpp>
+#include <fmt/format.h>
+#include <openssl/evp.h>
+#include <simdjson.h>
+
+namespace cairn::net {
+
+namespace {
+
+namespace ondemand = simdjson::ondemand;
+
+// OpenSSL's base64, because net/records would make every client link Protobuf.
+std::string recoded(int (*code)(unsigned char*, const unsigned char*, int), std::string_view in) {
+  std::string out(in.size() / 3 * 4 + 5, '\0');
+  const int size =
+      code(reinterpret_cast<unsigned char*>(out.data()),
+           reinterpret_cast<const unsigned char*>(in.data()), static_cast<int>(in.size()));
+  out.resize(static_cast<std::size_t>(std::max(size, 0)));
+  return out;
+}
+
+bool take_string(ondemand::value value, bool is_base64, std::string& into) {
+  std::string_view text;
+  if (value.get_string().get(text)) return false;
+  if (!is_base64 || text.empty()) {
+    into = text;
+    return true;
+  }
+  into = recoded(EVP_DecodeBlock, text);
+  if (into.empty()) return false;
+  into.resize(into.size() - (text.ends_with("==") ? 2U : text.ends_with('=') ? 1U : 0U));
+  return true;
+}
+
+bool take_headers(ondemand::value value, bool is_base64, client_record& into) {
+  ondemand::object headers;
+  if (value.get_object().get(headers)) return false;
+  for (auto header : headers) {
+    std::string_view name;
+    ondemand::value text;
+    if (header.unescaped_key().get(name) || header.value().get(text)) return false;
+    if (!take_string(text, is_base64, into.headers.emplace_back(name, "").second)) return false;
+  }
+  return true;
+}
+
+bool take_member(std::string_view name, ondemand::value value, stored_record& into) {
+  const bool is_base64 = name.ends_with("_base64");
+  if (is_base64) name = name.substr(0, name.rfind('_'));
+  if (name == "offset") return !value.get_uint64().get(into.offset);
+  if (name == "timestamp") return take_string(value, false, into.timestamp);
+  if (name == "key") return take_string(value, is_base64, into.key.emplace());
+  if (name == "headers") return take_headers(value, is_base64, into);
+  if (name != "value") return true;
+  into.is_json = !is_base64;
+  if (is_base64) return take_string(value, true, into.value);
+  std::string_view raw;
+  if (simdjson::to_json_string(value).get(raw)) return false;
+  // simdjson includes what follows an object or array, up to the next token.
+  into.value = raw.substr(0, raw.find_last_not_of(" \t\r\n") + 1);
+  return true;
+}
+
+std::string json_quoted(std::string_view text) {
+  return boost::json::serialize(boost::json::string_view(text));
+}
+
+}  // namespace
+
+result<std::string> to_record_object(const client_record& record) {
+  std::string out;
+  if (record.is_json) {
+    // Unchecked text could end this object and add records of its own to the batch.
+    boost::json::error_code failure;
+    boost::json::parse_options deep;
+    deep.max_depth = 1000;
+    boost::json::parse(record.value, failure, {}, deep);
+    if (failure)
+      return error{errc::invalid_argument, "the value is not JSON: " + failure.message()};
+    out = "{\"value\":" + record.value;
+  } else {
+    out = fmt::format(R"({{"value_base64":"{}")", recoded(EVP_EncodeBlock, record.value));
+  }
+  if (record.key) out += ",\"key\":" + json_quoted(*record.key);
+  const char* before = ",\"headers\":{";
+  for (const auto& [name, value] : record.headers) {
+    out +=
+        fmt::format("{}{}:{}", std::exchange(before, ","), json_quoted(name), json_quoted(value));
+  }
+  out += record.headers.empty() ? "}" : "}}";
+  if (simdjson::validate_utf8(out)) return out;
+  return error{errc::invalid_argument, "the key or a header is not UTF-8"};
+}
+
+status parse_record_object(std::string_view line, stored_record& into) {
+  const auto broken = [&] {
+    return error{errc::corruption,
+                 fmt::format("the node sent an invalid record: {}", line.substr(0, 200))};
+  };
+  thread_local ondemand::parser parser;
+  into.json.assign(line).append(simdjson::SIMDJSON_PADDING, ' ');
+  into.value.clear();
+  into.key.reset();
+  into.headers.clear();
+  ondemand::document document;
+  ondemand::object object;
+  if (parser.iterate(into.json.data(), line.size(), into.json.size()).get(document) ||
+      document.get_object().get(object)) {
+    return broken();
+  }
+  bool has_offset = false;
+  for (auto field : object) {
+    std::string_view name;
+    ondemand::value value;
+    if (field.unescaped_key().get(name) || field.value().get(value)) return broken();
+    if (!take_member(name, value, into)) return broken();
+    has_offset = has_offset || name == "offset";
+  }
+  into.json.resize(line.size());
+  if (!has_offset) return broken();
+  return {};
+}
+
+}  // namespace cairn::net

@@ -1,0 +1,17 @@
+#pragma once
+// Record objects of the HTTP API, as a client writes and reads them.
+
+#include "net/client/client_record.hpp"
+#include "storage/base/result.hpp"
+
+#include <string_view>
+
+namespace cairn::net {
+
+/// The object for a batch. invalid_argument: the value is not JSON, or a text is not UTF-8.
+[[nodiscard]] result<std::string> to_record_object(const client_record& record);
+
+/// Fills `into` and reuses its memory. corruption: `line` is not a record object.
+[[nodiscard]] status parse_record_object(std::string_view line, stored_record& into);
+
+}  // namespace cairn::net

@@ -1,0 +1,55 @@
+#!/usr/bin/env python3
+"""The client library as others get it: installed, and used by the example of docs/client.md."""
+
+import os
+import re
+import subprocess
+
+from rig.case import Case, main, wait_until
+from rig.cluster import STREAM, Cluster
+
+from harness.case import REPOSITORY, bin_dir
+
+RECORDS = 1_000_000
+
+
+class Package(Case):
+    def tool(self, *command, **environment):
+        done = subprocess.run(command, cwd=self.dir, capture_output=True, text=True, env={**os.environ, **environment})
+        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+        return done.stdout
+
+    def build_example(self):
+        prefix = self.dir / "prefix"
+        self.tool("cmake", "--install", bin_dir().parent, "--component", "client", "--prefix", prefix)
+        for header in (prefix / "include/cairn").iterdir():
+            self.assertNotRegex(header.read_text(), r"#include <(?!fmt/)\w+[/.]", header)
+        page = (REPOSITORY / "docs/client.md").read_text()
+        for language, name in (("cmake", "CMakeLists.txt"), ("cpp", "example.cpp")):
+            (self.dir / name).write_text(re.search(f"```{language}\n(.*?)```", page, re.S)[1])
+        self.tool("cmake", "-G", "Ninja", "-B", "build", f"-DCMAKE_PREFIX_PATH={prefix}")
+        self.tool("cmake", "--build", "build")
+        flags = self.tool("pkg-config", "--cflags", "--libs", "cairn-client", PKG_CONFIG_PATH=f"{prefix}/lib/pkgconfig")
+        self.tool("g++", "-std=c++20", "example.cpp", *flags.split())
+        return self.dir / "build/example"
+
+    def test_the_example_outlives_the_only_node_that_it_was_told(self):
+        example = self.build_example()
+        with Cluster(self.dir, 3).start() as cluster:
+            leader = cluster.wait_leader()
+            process = subprocess.Popen([example, leader.http], stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+            self.addCleanup(process.kill)
+            stored = wait_until(lambda: (leader.ask(STREAM) or {}).get("next_offset"), 60, "the first records")
+            leader.kill()
+            self.assertLess(stored, RECORDS, "it was done before it could be disturbed")
+            wait_until(lambda: (cluster.wait_leader(but=leader).ask(STREAM) or {}).get("next_offset", 0) > RECORDS,
+                       120, "all records")
+            leader.start()  # the example's reader is new, and knows only this address
+            out, said = process.communicate(timeout=180)
+            self.assertEqual(process.returncode, 0, said)
+            expected = b'{"run":"start"}\n' + b"".join(b"%d\n" % n for n in range(1, RECORDS + 1))
+            self.assertTrue(out == expected, "records are missing, repeated or out of order")
+
+
+if __name__ == "__main__":
+    main()
