@@ -45,8 +45,26 @@ std::vector<std::string> find_peers(const global_options& global) {
   return found.empty() ? console::default_addresses() : found;
 }
 
+/// Null: plain text.
+result<std::shared_ptr<net::tls_credentials>> tls_of(const net::client_credentials& given) {
+  if (!given.imply_tls()) return std::shared_ptr<net::tls_credentials>();
+  if (given.ca_file.empty() || given.cert_file.empty()) {
+    return error{errc::invalid_argument,
+                 "the console needs both --ca and --cert, because the peer port takes no tokens. "
+                 "'cairn certs client NAME' creates a certificate"};
+  }
+  const auto& key_file = given.key_file.empty() ? given.cert_file : given.key_file;
+  return net::tls_credentials::open({given.ca_file, given.cert_file, key_file}, {});
+}
+
 int run(const console_flags& flags, const global_options& global) {
+  const auto tls = tls_of(global.credentials);
+  if (!tls) {
+    print_error(tls.error().detail);
+    return exit_usage;
+  }
   console::observer_config config;
+  config.tls = *tls;
   if (flags.node.empty()) {
     config.addresses = find_peers(global);
   } else {
@@ -72,6 +90,7 @@ int run(const console_flags& flags, const global_options& global) {
     fmt::print(stderr,
                "  Is a node running? --node takes peer addresses (cairnd --peer, not --http), now "
                "HOST:PORT[,...]\n");
+    if (!*tls) fmt::print(stderr, "  If the nodes use TLS, add --ca, --cert and --key.\n");
     return linked.error().code == errc::unavailable ? exit_unreachable : exit_failed;
   }
   return console::run_console(**link, options);

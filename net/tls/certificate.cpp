@@ -113,12 +113,6 @@ certificate_facts facts_of(const X509& certificate) {
   return facts;
 }
 
-result<certificate_facts> read_certificate(std::string_view pem) {
-  const auto all = parse_certificates(pem);
-  if (all.empty()) return error{errc::invalid_argument, "expected a certificate in PEM format"};
-  return facts_of(*all.front());
-}
-
 result<certificate_and_key> create_authority(const std::string& cluster,
                                              std::chrono::seconds lifetime) {
   if (auto good = check_name(cluster, "._-", 64); !good) return good.error();

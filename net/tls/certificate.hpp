@@ -24,9 +24,6 @@ struct certificate_facts {
   [[nodiscard]] bool names_node(std::string_view node_id) const;
 };
 
-/// Reads the first certificate without verifying it. invalid_argument: there is none.
-[[nodiscard]] result<certificate_facts> read_certificate(std::string_view pem);
-
 /// Both as PEM.
 struct certificate_and_key {
   std::string certificate;

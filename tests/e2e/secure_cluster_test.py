@@ -90,6 +90,23 @@ class SecureCluster(SecureCase):
             self.assertTrue(n3.get(f"{RECORDS}/{offset}", {"Accept": BYTES}, "admin").body == value)
         self.assertEqual([node.stop() for node in (n3, n2)], [0, 0])
 
+    def test_the_console_and_the_command_line_obey_the_policy(self):
+        self.certs.add_to_policy("p, viewer, **, observe", "p, writer, default, append")
+        node = self.start()
+
+        def run(name, *words, **more):
+            files = self.certs.dir
+            return cairn("--server", node.ports["http"], "--ca", files / "ca.crt", "--cert", files / f"{name}.crt",
+                         "--key", files / f"{name}.key", *words, **more).returncode
+        for name, codes in {"viewer": (0, 1, 1), "writer": (3, 3, 0), "admin": (0, 0, 0)}.items():
+            self.certs.run("certs", "client", name, "--renew")
+            self.assertEqual((run(name, "console", "-c", "raft"), run(name, "console", "-c", "trace"),
+                              run(name, "append", "-", input=b"1\n")), codes, name)
+        node.wait_logged(audit="refused", door="console", subject="writer", action="observe")
+        node.wait_logged(audit="refused", door="console", subject="viewer", action="admin")
+        node.wait_logged(audit="allowed", door="console", subject="admin", request="trace")
+        self.assertEqual(cairn("console", "--node", node.ports["peer"], "-c", "raft").returncode, 3)
+
     def test_the_commands_of_the_documentation(self):
         # Its own network for the fixed ports, and its own process ids, so that the nodes end with the script.
         alone = ["unshare", "--map-root-user", "--net", "--pid", "--kill-child"]
