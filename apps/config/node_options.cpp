@@ -70,13 +70,17 @@ status parse_list(const std::string& text, Parse parse, std::vector<Value>& out)
   return {};
 }
 
-/// `none`, or addresses with ports other than 0.
+/// `none`, or hosts with ports other than 0.
 status set_join(node_config& config, const std::string& text) {
   config.join.clear();
   config.wait_to_be_added = text == "none";
   if (config.wait_to_be_added) return {};
   const auto parse = [](const std::string& one) {
-    auto address = parse_address(one);
+    // A name is looked up at each attempt, so it may appear later, or move.
+    const auto name = parse_host_name(one.substr(0, one.rfind(':')));
+    auto address = parse_address(name ? "0.0.0.0" + one.substr(name->size()) : one);
+    if (!address) address = error{errc::invalid_argument, "'" + one + "': expected HOST:PORT"};
+    if (address && name) address->host = *name;
     if (address && address->port == 0) {
       address = error{errc::invalid_argument, "'" + one + "': port 0 cannot be dialled"};
     }
@@ -122,7 +126,7 @@ std::vector<node_option> cluster_options() {
        "ignored if the directory already belongs to a cluster",
        parsed(
            parse_bool, [](node_config & c) -> auto& { return c.bootstrap; })},
-      {"join", "ADDR:PORT[,...]", "",
+      {"join", "HOST:PORT[,...]", "",
        "join the cluster of these nodes, given by their --peer addresses. 'none': wait for 'cairn "
        "cluster add'. Ignored once this node is a member",
        set_join},

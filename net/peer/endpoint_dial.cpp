@@ -93,6 +93,10 @@ void peer_endpoint::impl::dial(const std::string& key) {
     fail(key, a, peer_refusal::unreachable, false,
          fmt::format("cannot connect to {} within {} ms", key, config_.limits.dial.count()));
   });
+  // Names are looked up one after the other. Members have IP addresses, and must not wait for DNS.
+  boost::system::error_code is_name;
+  const auto numeric = resolver_.resolve(host, service, tcp::resolver::numeric_host, is_name);
+  if (!is_name) return resolved(key, a, numeric);
   ++lookups_;
   resolver_.async_resolve(
       host, service,

@@ -127,7 +127,7 @@ TEST_CASE("node config: a node joins by addresses, or waits to be added") {
   CHECK(to_text(line->config.join[1]) == "[::1]:7081");
   CHECK_FALSE(line->config.wait_to_be_added);
   CHECK(sources.read({"--join", "none"})->config.wait_to_be_added);
-  for (const auto* bad : {"", "10.0.0.1", "10.0.0.1:7080,", "n1:7080", "10.0.0.1:0"}) {
+  for (const auto* bad : {"", "10.0.0.1", "10.0.0.1:7080,", "n/1:7080", "10.0.0.1:0"}) {
     CAPTURE(bad);
     CHECK(contains(sources.complaint({std::string("--join=") + bad}), "--join"));
   }
