@@ -38,6 +38,7 @@ packages_of() { # GROUP...: one package a line
       clang) printf '%s\n' "${packages_clang[@]}" ;;
       bench) printf '%s\n' "${packages_bench[@]}" ;;
       compose) printf '%s\n' "${packages_compose[@]}" ;;
+      npm) echo npm ;;
       *) die "no such group of packages: $group" ;;
     esac
   done

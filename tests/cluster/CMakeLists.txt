@@ -42,7 +42,8 @@ cairn_cluster_test(clock_test.py TIMEOUT 300)
 cairn_cluster_test(membership_test.py TIMEOUT 600)
 cairn_cluster_test(metrics_test.py TIMEOUT 240)
 cairn_cluster_test(failover_cli_test.py TIMEOUT 400)
-if(NOT CAIRN_SANITIZE)  # the example is built without one
+if(NOT CAIRN_SANITIZE)  # the example and the pods run without one
+  cairn_cluster_test(helm_test.py TIMEOUT 600)
   cairn_cluster_test(client_package_test.py TIMEOUT 400)
 endif()
 cairn_cluster_test(console_test.py TIMEOUT 400)

@@ -10,12 +10,11 @@ import subprocess
 import threading
 import unittest
 import urllib.parse
-from pathlib import Path
 
 from rig.case import Case, main, wait_until
 from rig.cluster import Cluster, free_ports
 
-from harness.case import REPOSITORY
+from harness.case import REPOSITORY, cache_dir
 from harness.http import Http, NotSent, Unknown
 
 RECORDS = "/v1/streams/default/records"
@@ -26,9 +25,7 @@ SAMPLE = re.compile(r'^([a-z_]+)(?:\{(.*)\})? ([-+.e0-9A-Za-z]+)$')
 
 def program(name):
     """A program of Debian's package prometheus: where scripts/setup --test has put it, or installed."""
-    cache = os.environ.get("CAIRN_CACHE") or os.path.join(
-        os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache"), "cairn")
-    found = Path(cache) / "prometheus" / name
+    found = cache_dir() / "prometheus" / name
     if os.access(found, os.X_OK):
         return str(found)
     installed = shutil.which(name)

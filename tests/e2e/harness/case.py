@@ -29,6 +29,12 @@ def bin_dir():
     return max(built, key=lambda folder: (folder / "cairnd").stat().st_mtime)
 
 
+def cache_dir():
+    """Where scripts/setup keeps what it fetches."""
+    caches = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache")
+    return Path(os.environ.get("CAIRN_CACHE") or caches / "cairn")
+
+
 def wait_until(condition, timeout_s, what):
     """Returns the first true value of condition(); fails with `what` (text or function) after timeout_s."""
     deadline = time.monotonic() + timeout_s

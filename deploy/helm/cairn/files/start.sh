@@ -1,0 +1,36 @@
+#!/bin/sh
+# Starts cairnd in a pod, and decides whether it creates the cluster or joins it.
+#
+# An empty volume does not prove that the cluster is new: pod 0 may have lost its disk. Neither does silence: the
+# others may be down. So pod 0 creates a cluster only after every other pod has said that it waits to join one.
+set -eu
+trap 'exit 0' TERM
+
+case $CAIRN_ADVERTISE_HOST in *:*) any='[::]' ;; *) any=0.0.0.0 ;; esac
+set -- --http "$any:8080" --grpc "$any:9080" --peer "$any:7080" "$@"
+
+others() {
+  grep -v "^$CAIRN_NODE_ID\." /etc/cairn/pods || true
+}
+
+cluster_is_new() {
+  ! grep -qs '^cluster_id' "$CAIRN_DATA_DIR/meta.toml" || return 1
+  while :; do
+    unsure=
+    for pod in $(others); do
+      ! said=$(cairn --server "$pod" --timeout 2 ready 2>&1) || return 1
+      # Only a node that is joining continues after the colon.
+      case $said in *"is not a member of a cluster yet: "*) ;; *) unsure="$pod: $said" ;; esac
+    done
+    [ -n "$unsure" ] || return 0
+    echo "waiting to learn whether the cluster exists: $unsure" | head -n 1 >&2
+    sleep 1
+  done
+}
+
+if [ "${CAIRN_NODE_ID##*-}" = 0 ] && cluster_is_new; then
+  exec cairnd --bootstrap "$@"
+fi
+# Members need the names too, to find each other when all have new addresses.
+peers=$(others | sed 's/$/:7080/' | paste -sd,)
+exec cairnd --join "${peers:-none}" "$@"

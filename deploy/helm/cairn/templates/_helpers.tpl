@@ -1,0 +1,55 @@
+{{- define "cairn.name" -}}
+{{ contains "cairn" .Release.Name | ternary .Release.Name (print .Release.Name "-cairn") | trunc 52 | trimSuffix "-" }}
+{{- end }}
+
+{{- define "cairn.selector" -}}
+app.kubernetes.io/name: cairn
+app.kubernetes.io/instance: {{ quote .Release.Name }}
+{{- end }}
+
+{{- define "cairn.labels" -}}
+{{ include "cairn.selector" . }}
+app.kubernetes.io/version: {{ quote .Chart.AppVersion }}
+app.kubernetes.io/managed-by: {{ .Release.Service }}
+{{- end }}
+
+{{- define "cairn.metadata" -}}
+name: {{ include "cairn.name" . }}
+namespace: {{ quote .Release.Namespace }}
+labels: {{- include "cairn.labels" . | nindent 2 }}
+{{- end }}
+
+{{/* A pod's host name is its name, a dot and this. */}}
+{{- define "cairn.podDomain" -}}
+{{ include "cairn.name" . }}-peers.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+{{- end }}
+
+{{- define "cairn.service" -}}
+{{ include "cairn.name" . }}.{{ .Release.Namespace }}.svc
+{{- end }}
+
+{{/* All names that clients use for the cluster, with commas. */}}
+{{- define "cairn.hosts" -}}
+{{- $service := include "cairn.service" . -}}
+{{- $own := list (include "cairn.name" .) (trimSuffix ".svc" $service) $service (print $service "." .Values.clusterDomain) -}}
+{{ concat $own .Values.hosts | join "," }}
+{{- end }}
+
+{{/* Empty without TLS. */}}
+{{- define "cairn.tlsSecret" -}}
+{{ .Values.tls.secretName | default (empty .Values.tls.issuerRef | ternary "" (print (include "cairn.name" .) "-tls")) }}
+{{- end }}
+
+{{/* The check of a probe; takes the root and a path. */}}
+{{- define "cairn.probe" -}}
+{{- $tls := include "cairn.tlsSecret" (first .) -}}
+{{- if ne (first .).Values.tls.clientCerts "required" -}}
+httpGet: { path: {{ last . }}, port: http, scheme: {{ empty $tls | ternary "HTTP" "HTTPS" }} }
+{{- else if eq (last .) "/readyz" -}}
+{{- /* The kubelet has no client certificate. */ -}}
+exec: { command: [cairn, --quiet, --timeout, "2", ready] }
+{{- else -}}
+tcpSocket: { port: http }
+{{- end }}
+timeoutSeconds: 5
+{{- end }}

@@ -1,0 +1,25 @@
+apiVersion: v1
+kind: Service
+metadata: {{- include "cairn.metadata" . | nindent 2 }}
+spec:
+  type: {{ .Values.serviceType }}
+  selector: {{- include "cairn.selector" . | nindent 4 }}
+  ports:
+    - { name: http, port: 8080, targetPort: http }
+    - { name: grpc, port: 9080, targetPort: grpc }
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "cairn.name" . }}-peers
+  namespace: {{ quote .Release.Namespace }}
+  labels: {{- include "cairn.labels" . | nindent 4 }}
+    app.kubernetes.io/component: peers
+spec:
+  clusterIP: None
+  # Pods must find each other to become ready.
+  publishNotReadyAddresses: true
+  selector: {{- include "cairn.selector" . | nindent 4 }}
+  ports:
+    - { name: http, port: 8080, targetPort: http }
+    - { name: peer, port: 7080, targetPort: peer }

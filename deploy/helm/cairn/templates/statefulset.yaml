@@ -1,0 +1,126 @@
+{{- $name := include "cairn.name" . }}
+{{- $tls := include "cairn.tlsSecret" . }}
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {{- include "cairn.metadata" . | nindent 2 }}
+spec:
+  replicas: {{ .Values.replicas }}
+  serviceName: {{ $name }}-peers
+  # No pod waits for another to be ready before it starts. Upgrades still go one by one.
+  podManagementPolicy: Parallel
+  minReadySeconds: {{ .Values.minReadySeconds }}
+  selector:
+    matchLabels: {{- include "cairn.selector" . | nindent 6 }}
+  template:
+    metadata:
+      labels: {{- include "cairn.labels" . | nindent 8 }}
+      annotations: {{ toJson .Values.podAnnotations }}
+    spec:
+      automountServiceAccountToken: false
+      # They would add CAIRN_... variables, which are settings.
+      enableServiceLinks: false
+      # After SIGTERM, cairnd transfers leadership and ends within 10 s.
+      terminationGracePeriodSeconds: {{ add .Values.drainSeconds 20 }}
+      imagePullSecrets: {{ toJson .Values.image.pullSecrets }}
+      nodeSelector: {{ toJson .Values.nodeSelector }}
+      tolerations: {{ toJson .Values.tolerations }}
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 10001
+        runAsGroup: 10001
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: { type: RuntimeDefault }
+      {{- if .Values.separateMachines }}
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels: {{- include "cairn.selector" . | nindent 18 }}
+      {{- end }}
+      topologySpreadConstraints:
+        {{- range list "topology.kubernetes.io/zone" "kubernetes.io/hostname" }}
+        - topologyKey: {{ . }}
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {{- include "cairn.selector" $ | nindent 14 }}
+        {{- end }}
+      containers:
+        - name: cairn
+          image: {{ quote .Values.image.name }}
+          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          command: [sh, /etc/cairn/start.sh]
+          args:
+            - --allowed-hosts=$(CAIRN_NODE_ID).{{ include "cairn.podDomain" . }},{{ include "cairn.hosts" . }}
+            {{- if $tls }}
+            - --tls-ca=$(CAIRN_CA)
+            - --tls-cert=$(CAIRN_CERT)
+            - --tls-key=$(CAIRN_KEY)
+            - --tls-client-certs={{ .Values.tls.clientCerts }}
+            - --auth-policy=/etc/cairn/policy.csv
+            {{- if .Values.auth.jwks }}
+            - --auth-jwks=/etc/cairn/jwks.json
+            {{- end }}
+            {{- else }}
+            - --insecure
+            {{- end }}
+            {{- range .Values.args }}
+            - {{ quote . }}
+            {{- end }}
+          env:
+            - { name: CAIRN_NODE_ID, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
+            - { name: CAIRN_ADVERTISE_HOST, valueFrom: { fieldRef: { fieldPath: status.podIP } } }
+            - { name: CAIRN_DATA_DIR, value: /var/lib/cairn }
+            - { name: CAIRN_LOG_FORMAT, value: json }
+            # For the cairn command inside the pod.
+            - { name: CAIRN_SERVER, value: "localhost:8080" }
+            {{- if $tls }}
+            {{- $file := empty .Values.tls.issuerRef | ternary "$(CAIRN_NODE_ID)" "tls" }}
+            - { name: CAIRN_CA, value: /etc/cairn-tls/ca.crt }
+            - { name: CAIRN_CERT, value: /etc/cairn-tls/{{ $file }}.crt }
+            - { name: CAIRN_KEY, value: /etc/cairn-tls/{{ $file }}.key }
+            {{- end }}
+          ports:
+            - { name: http, containerPort: 8080 }
+            - { name: grpc, containerPort: 9080 }
+            - { name: peer, containerPort: 7080 }
+          # None of the probes waits for a leader or a majority.
+          startupProbe: {{- include "cairn.probe" (list . "/livez") | nindent 12 }}
+            periodSeconds: 2
+            failureThreshold: 300
+          livenessProbe: {{- include "cairn.probe" (list . "/livez") | nindent 12 }}
+            periodSeconds: 10
+            failureThreshold: 6
+          readinessProbe: {{- include "cairn.probe" (list . "/readyz") | nindent 12 }}
+            periodSeconds: 3
+          lifecycle:
+            preStop:
+              exec: { command: [sleep, {{ quote .Values.drainSeconds }}] }
+          resources: {{ toJson .Values.resources }}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: { drop: [ALL] }
+          volumeMounts:
+            - { name: data, mountPath: /var/lib/cairn }
+            - { name: config, mountPath: /etc/cairn, readOnly: true }
+            {{- if $tls }}
+            - { name: tls, mountPath: /etc/cairn-tls, readOnly: true }
+            {{- end }}
+      volumes:
+        - { name: config, configMap: { name: {{ $name }} } }
+        {{- if $tls }}
+        - { name: tls, secret: { secretName: {{ $tls }}, defaultMode: 288 } } # 0440
+        {{- end }}
+  volumeClaimTemplates:
+    - apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata: { name: data }
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources: { requests: { storage: {{ quote .Values.storage.size }} } }
+        {{- with .Values.storage.className }}
+        storageClassName: {{ quote . }}
+        {{- end }}

@@ -1,0 +1,188 @@
+#!/usr/bin/env python3
+"""The Helm chart: valid objects, and the life of its pods rehearsed with real processes (rig/pods.py)."""
+
+import contextlib
+import json
+import os
+import re
+import shutil
+import subprocess
+import threading
+
+from rig.case import Case, main, wait_until
+from rig.network import Network
+from rig.pods import CHART, PATIENCE_S, SERVICE, Release, helm, render, validate
+
+from harness.case import REPOSITORY, bin_dir
+from harness.node import clean_environment
+
+QUICK = ("--set", "drainSeconds=0,args={--prefill-bytes=1MiB}")
+TLS = ("-f", "values-tls.yaml")
+
+
+class Chart(Case):
+    def test_all_objects_are_valid(self):
+        everything = (*TLS, "--set", "tls.issuerRef.name=ca,dashboard.enabled=true,serviceMonitor.enabled=true",
+                      "--set", "serviceMonitor.tokenSecret=t,serviceMonitor.certSecret=c,storage.className=fast")
+        linted = helm("lint", "--strict", ".", *everything)
+        self.assertEqual(linted.returncode, 0, linted.stdout)
+        self.assertEqual({one["kind"] for one in render(*everything).values()},
+                         {"StatefulSet", "Service", "ConfigMap", "PodDisruptionBudget", "NetworkPolicy", "Certificate",
+                          "ServiceMonitor"})
+        self.assertNotEqual(validate(helm("template", ".", "--set", "minReadySeconds=soon").stdout).returncode, 0)
+
+    def test_values_that_cannot_work_are_refused(self):
+        for value, named in (("replicas=10", "replicas"), ("tls.secretName=s", "auth.policy"),
+                             ("auth.policy=p", "tls.secretName"), ("serviceType=LoadBalancer", "serviceType")):
+            self.assertIn(named, helm("template", ".", "--set", value).stderr)
+
+    def test_the_dashboard_shows_metrics_that_exist(self):
+        documented = (REPOSITORY / "docs/metrics.md").read_text()
+        for panel in json.loads((CHART / "files/dashboard.json").read_text())["panels"]:
+            name = re.search(r"(\w+?)(_bucket)?\{", panel["targets"][0]["expr"])[1]
+            self.assertTrue(f"| `{name}` |" in documented, name)
+
+
+class Rehearsal(Case):
+    def setUp(self):
+        super().setUp()
+        self.addCleanup(os.umask, os.umask(0o022))  # pods are another user
+        self.release = self.enterContext(Release(self.dir, self.enterContext(Network(5))))
+        self.credentials = []
+        self.sent = 0
+
+    def client(self, *arguments):
+        """The command of a client in the namespace, which knows only the Service."""
+        words = ["/usr/local/bin/cairn", "-s", SERVICE, "--retry", PATIENCE_S, *self.credentials, *arguments]
+        return self.release.contained({"/test": self.dir}, "0:0", words)
+
+    def tool(self, *command, **options):
+        environment = {**clean_environment(), "PATH": f"{bin_dir()}:{os.environ['PATH']}"}
+        done = subprocess.run(command, cwd=self.dir, env=environment, capture_output=True, text=True, **options)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        return done.stdout
+
+    def cairn(self, *arguments, **options):
+        return self.tool(*self.client(*arguments), **options)
+
+    def settled(self):
+        """Waits until exactly the pods are voters, at their present addresses. Returns the cluster's id."""
+        def cluster():
+            return json.loads(self.cairn("cluster", "members", "-o", "json"))
+        pods = {(pod.name, f"{pod.address}:7080", "voter") for pod in self.release.pods.values()}
+        wait_until(lambda: {(one["id"], one["peer"], one["role"]) for one in cluster()["members"]} == pods,
+                   PATIENCE_S, cluster)
+        return cluster()["cluster_id"]
+
+    @contextlib.contextmanager
+    def load(self):
+        """One `cairn append` works all the time. Afterwards each of its lines must be there once, in order."""
+        writer = subprocess.Popen(self.client("--timeout", "5", "append", "-q"), stdin=subprocess.PIPE, bufsize=0,
+                                  env=clean_environment())
+        self.addCleanup(writer.kill)
+        enough = threading.Event()
+
+        def feed():
+            with writer.stdin:
+                while not enough.wait(0.005) or self.sent == 0:
+                    writer.stdin.write(b"%d\n" % self.sent)
+                    self.sent += 1
+        threading.Thread(target=feed, daemon=True).start()
+        try:
+            yield
+        finally:
+            enough.set()
+        self.assertEqual(writer.wait(2 * PATIENCE_S), 0)
+        self.assertEqual(self.cairn("read", "--format", "raw").split(), [str(n) for n in range(self.sent)])
+
+    def test_pods_are_scaled_upgraded_and_moved_under_load(self):
+        release = self.release
+        release.apply(render(*QUICK))
+        cluster_id = self.settled()
+        with self.load():
+            first = release.pods[0]
+            release.apply(render(*QUICK, "--set", "replicas=5"))
+            self.settled()
+            self.assertIs(release.pods[0], first, "scaling restarts no pod")
+            for name in ("cairn-4", "cairn-3"):
+                self.cairn("cluster", "remove", name)
+            release.apply(render(*QUICK, "--set", "image.name=cairn:next"))
+            self.assertIsNot(release.pods[0], first)
+            self.settled()
+            release.kill(0, 1, 2)
+            release.create(0)
+            release.wait_ready(0)  # without a majority
+            release.restore()
+            self.assertEqual(self.settled(), cluster_id)
+
+    def test_pod_0_without_its_disk_does_not_create_a_second_cluster(self):
+        release = self.release
+        release.apply(render(*QUICK, "-f", "values-single.yaml"))
+        cluster_id = self.settled()
+        self.cairn("append", input="7\n")
+        release.delete(0)
+        release.restore()
+        release.apply(render(*QUICK, "-f", "values-single.yaml", "--set", "replicas=3"))
+        self.settled()
+        self.cairn("append", input="8\n")
+        for pod in release.pods.values():  # it has the last change of the members too
+            self.assertEqual(pod.spawn("cairn", "--retry", "60", "read", stdout=subprocess.DEVNULL).wait(), 0)
+        release.kill(0, 1, 2)
+        shutil.rmtree(self.dir / "data-cairn-0")
+        empty = release.create(0)
+        wait_until(empty.log.read_text, PATIENCE_S, "pod 0 has looked for the others")
+        release.create(1)
+        release.create(2)
+        release.wait_ready(1, 2)
+        self.assertEqual(empty.process.wait(PATIENCE_S), 2, "refused, because it has lost what it acknowledged")
+        release.kill(0)
+        self.cairn("cluster", "remove", "cairn-0")
+        release.restore()
+        self.assertEqual(self.settled(), cluster_id)
+        self.assertEqual(self.cairn("read", "--format", "raw"), "7\n8\n")
+
+    def make_certificates(self):
+        """With the commands of the documentation."""
+        page = (REPOSITORY / "docs/kubernetes.md").read_text()
+        self.tool("bash", "-ec", re.search(r"^cairn certs init.*?(?=^kubectl)", page, re.S | re.M)[0])
+        return {file.name: file.read_text() for file in (self.dir / "certs/pods").iterdir()}
+
+    def serve_with_tls(self, objects, secret, *credentials):
+        self.release.write("Secret/cairn-tls", secret)
+        self.release.apply(objects)
+        self.credentials = ["--ca", "/test/certs/ca.crt", *credentials]
+        self.settled()
+        with self.load():
+            self.release.delete(0)
+            self.release.restore()
+            self.settled()
+
+    def test_tls_from_a_secret_with_tokens(self):
+        secret = self.make_certificates()
+        (self.dir / "token").write_text(self.tool("cairn", "tokens", "create", "--subject", "admin"))
+        self.serve_with_tls(render(*QUICK, *TLS, "--set-file", f"auth.jwks={self.dir}/certs/jwks.json"), secret,
+                            "--token-file", "/test/token")
+        self.cairn("bench", "-c", "2", "-d", "1", "--warm-up", "0")
+        other_host = [bin_dir() / "cairn", "--ca", self.dir / "certs/ca.crt", "-s", self.release.pods[0].address]
+        unknown_ca = self.release.contained({}, "0:0", ["/usr/local/bin/cairn", "-s", f"https://{SERVICE}", "ready"])
+        for command in ([*other_host, "ready"], unknown_ca):
+            refused = subprocess.run(command, capture_output=True, env=clean_environment())
+            self.assertEqual(refused.returncode, 3, refused.stderr)
+
+    def test_tls_from_cert_manager_with_required_client_certificates(self):
+        authority = self.make_certificates()["ca.crt"]
+        objects = render(*QUICK, *TLS, "--set", "tls.issuerRef.name=ca,tls.clientCerts=required")
+        wanted = objects["Certificate/cairn"]["spec"]
+        names = [f"DNS:{name}" for name in wanted["dnsNames"]] + [f"URI:{uri}" for uri in wanted["uris"]]
+        usages = [usage.replace(" auth", "Auth") for usage in wanted["usages"] if usage.endswith(" auth")]
+        certificate = self.tool(
+            "openssl", "req", "-CA", "certs/ca.crt", "-CAkey", "certs/ca.key", "-newkey", "ec", "-pkeyopt",
+            "ec_paramgen_curve:P-256", "-noenc", "-keyout", "tls.key", "-subj", f"/CN={wanted['commonName']}",
+            "-addext", "basicConstraints=CA:FALSE", "-addext", f"subjectAltName={','.join(names)}",
+            "-addext", f"extendedKeyUsage={','.join(usages)}")
+        secret = {"ca.crt": authority, "tls.crt": certificate, "tls.key": (self.dir / "tls.key").read_text()}
+        self.serve_with_tls(objects, secret, "--cert", "/test/certs/admin.crt", "--key", "/test/certs/admin.key")
+
+
+if __name__ == "__main__":
+    main()
