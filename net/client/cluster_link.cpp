@@ -14,7 +14,8 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr auto k_learn_period = 60s;
-constexpr auto k_avoid_period = 30s;
+constexpr auto k_avoid_min = 30s;
+constexpr auto k_avoid_max = 900s;
 // Members may advertise addresses that this client cannot reach, for example behind NAT.
 constexpr std::chrono::milliseconds k_learnt_connect_timeout = 1s;
 constexpr std::size_t k_nodes_max = 64;
@@ -35,7 +36,11 @@ error cluster_link::fail(client_failure facts, error why) {
 }
 
 void cluster_link::avoid(node& one) {
-  one.avoided_until = clock::now() + k_avoid_period;
+  const auto now = clock::now();
+  // Each new try of an address that never works stalls a call, so they become rare.
+  if (!one.is_avoided(now))
+    one.avoided_for = std::clamp(one.avoided_for * 2, k_avoid_min, k_avoid_max);
+  one.failed_at = now;
   learn_at_ = {};
 }
 
@@ -53,8 +58,8 @@ std::vector<cluster_link::node*> cluster_link::candidates(node_choice to) {
     const bool reads = to == node_choice::follower && one->serves && !leads;
     const bool wanted = reads || (to == node_choice::leader && leads);
     // Staying with the latest node saves waiting for a dead one again.
-    return std::tuple(std::max(one->avoided_until, now), !wanted, reads ? one->read_turn : 0,
-                      !one->named, one != latest_);
+    return std::tuple(one->is_avoided(now) ? one->failed_at : clock::time_point(), !wanted,
+                      reads ? one->read_turn : 0, !one->named, one != latest_);
   };
   std::vector<node*> order;
   for (auto& one : nodes_)
@@ -69,7 +74,7 @@ result<http_answer> cluster_link::attempt(const http_request& request, node_choi
   for (node* one : candidates(to)) {
     if (is_interrupted(options_)) break;
     reused_ = one->http.is_connected();
-    const bool is_guess = !one->named && one->avoided_until == clock::time_point();
+    const bool is_guess = !one->named && one->avoided_for == 0s;
     const auto timeout = is_guess ? std::min(options_.connect_timeout, k_learnt_connect_timeout)
                                   : options_.connect_timeout;
     if (const auto good = reused_ ? status() : one->http.connect(timeout); !good) {
@@ -89,7 +94,7 @@ result<http_answer> cluster_link::attempt(const http_request& request, node_choi
                   answer.error());
     }
     if (answer->status / 100 == 2) {
-      one->avoided_until = {};
+      one->avoided_for = 0s;
       return answer;
     }
     const auto refusal = to_problem(*answer);

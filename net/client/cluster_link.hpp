@@ -55,11 +55,16 @@ private:
     node(const server_address& server, const std::string& alias, const cluster_link& link)
         : http(server, alias, link.options_, link.access_) {}
 
+    [[nodiscard]] bool is_avoided(clock::time_point now) const {
+      return now < failed_at + avoided_for;
+    }
+
     http_client http;
     std::string id;       // empty if not known
     bool named = false;   // by the options; others come and go with the members
     bool serves = false;  // alive, and not a learner
-    clock::time_point avoided_until;
+    clock::time_point failed_at;
+    std::chrono::seconds avoided_for{0};  // zero after a success
     std::uint64_t read_turn = 0;
   };
 
