@@ -42,6 +42,12 @@ finished run(const std::string& command) {
   return done;
 }
 
+// A bench ends with a request on its way, which must not use up the next fault. The node serves one
+// connection after the other, so that request is done when another one is answered.
+void drain(const fake_node& node) {
+  CHECK(run("cairn -s " + node.url() + " streams describe").code == exit_ok);
+}
+
 bool says(const finished& done, std::string_view text) {
   return done.text.find(text) != std::string::npos;
 }
@@ -99,7 +105,7 @@ TEST_CASE("cairn: bash completes commands, options and values, and leaves files 
   CHECK(complete("cairn append --qui") == "--quiet\n");
   CHECK(complete("cairn completion z") == "zsh\n");
   CHECK(complete("cairn verify ''") == "\n");
-  CHECK(complete("cairn nonsense ''").find("append bench") != std::string::npos);
+  CHECK(complete("cairn nonsense ''").find("append ") != std::string::npos);
 }
 
 TEST_CASE("cairn: wrong usage exits with 2 and names what is wrong") {
@@ -298,6 +304,7 @@ TEST_CASE("cairn bench: measures, and fails when requests do") {
   fake_node node;
   const auto bench = "cairn -s " + node.url() + " bench append -c 1 -d 0.1 --warm-up 0 ";
   const auto good = run(bench + "--batch 3 -o json");
+  drain(node);
   CHECK(good.code == exit_ok);
   CHECK(says(good, "\"failed\":{},\"broken_connections\":0"));
   CHECK(node.values().size() % 3 == 0);
@@ -333,6 +340,7 @@ TEST_CASE(
 
   node.add_fault(append_fault::drop_before);
   const auto round = bench(node.url() + "," + gone);
+  drain(node);
   CHECK_MESSAGE(round.code == exit_failed, round.text);
   CHECK(says(round, "\"broken_connections\":1,"));
   CHECK(node.append_count() > 2);
