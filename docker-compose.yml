@@ -1,4 +1,4 @@
-# Three nodes that are one cluster: `docker compose up --build`, then HTTP on 127.0.0.1:8081-8083.
+# Three nodes that are one cluster: `docker compose up --build`, then HTTP on 127.0.0.1:8081-8083, gRPC on 9081-9083.
 #
 # Addresses are fixed and nodes know each other by address: the name of a dead container does not resolve, and asking for
 # it would block those that live. CAIRN_SUBNET moves the network (its first three numbers), CAIRN_PORTS_AT the host address.
@@ -31,7 +31,7 @@ services:
       CAIRN_ADVERTISE_HOST: "${CAIRN_SUBNET:-172.30.78}.11"
       CAIRN_ALLOWED_HOSTS: cairn-n1-1 # the container's name; n1 is its host name
     volumes: ["n1:/var/lib/cairn"]
-    ports: ["${CAIRN_PORTS_AT:-127.0.0.1}:8081:8080"]
+    ports: ["${CAIRN_PORTS_AT:-127.0.0.1}:8081:8080", "${CAIRN_PORTS_AT:-127.0.0.1}:9081:9080"]
     networks: { cluster: { ipv4_address: "${CAIRN_SUBNET:-172.30.78}.11" } }
   n2:
     <<: *node
@@ -42,7 +42,7 @@ services:
       CAIRN_ADVERTISE_HOST: "${CAIRN_SUBNET:-172.30.78}.12"
       CAIRN_ALLOWED_HOSTS: cairn-n2-1 # the container's name; n2 is its host name
     volumes: ["n2:/var/lib/cairn"]
-    ports: ["${CAIRN_PORTS_AT:-127.0.0.1}:8082:8080"]
+    ports: ["${CAIRN_PORTS_AT:-127.0.0.1}:8082:8080", "${CAIRN_PORTS_AT:-127.0.0.1}:9082:9080"]
     networks: { cluster: { ipv4_address: "${CAIRN_SUBNET:-172.30.78}.12" } }
   n3:
     <<: *node
@@ -53,7 +53,7 @@ services:
       CAIRN_ADVERTISE_HOST: "${CAIRN_SUBNET:-172.30.78}.13"
       CAIRN_ALLOWED_HOSTS: cairn-n3-1 # the container's name; n3 is its host name
     volumes: ["n3:/var/lib/cairn"]
-    ports: ["${CAIRN_PORTS_AT:-127.0.0.1}:8083:8080"]
+    ports: ["${CAIRN_PORTS_AT:-127.0.0.1}:8083:8080", "${CAIRN_PORTS_AT:-127.0.0.1}:9083:9080"]
     networks: { cluster: { ipv4_address: "${CAIRN_SUBNET:-172.30.78}.13" } }
 
 networks:

@@ -61,6 +61,12 @@ inline constexpr std::uint64_t k_read_bytes_max = 16 * k_mib_bytes;
 /// How much a response reads from the node at a time.
 inline constexpr std::uint64_t k_read_step_bytes = 256 * k_kib_bytes;
 
+/// gRPC has the limits above, and these.
+inline constexpr std::size_t k_grpc_metadata_bytes = 8 * k_kib_bytes;
+inline constexpr std::size_t k_grpc_small_message_bytes = 16 * k_kib_bytes;  ///< without records
+inline constexpr std::uint32_t k_grpc_connection_calls_max = 256;
+inline constexpr std::size_t k_grpc_calls_max = 32'768;
+
 /// Smaller bodies do not count towards max_held_bytes; the number of requests limits them.
 inline constexpr std::size_t k_accounted_bytes = 16 * k_kib_bytes;
 

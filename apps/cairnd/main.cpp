@@ -37,5 +37,5 @@ int main(int argc, char** argv) {
     fmt::print("{}", *line->text);
     return apps::k_exit_ok;
   }
-  return apps::run_node(line->config);
+  return apps::run_node(line->config, net::rpc::listen);
 }

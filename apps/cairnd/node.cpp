@@ -100,7 +100,7 @@ node_actors_config actors_config(const node_config& config, const data_directory
 status write_ports(const data_directory& data, const node_config& config, std::uint16_t http_port,
                    const node_peer_hub& hub) {
   auto told = data.write_ports({.http = to_text({config.http.host, http_port}),
-                                .grpc = "",
+                                .grpc = to_text(config.grpc),
                                 .peer = to_text({config.peer.host, hub.port()}),
                                 .process_id = static_cast<std::uint64_t>(getpid())});
   if (!told) {
@@ -174,6 +174,7 @@ struct running_node {
   ~running_node() { stop(); }
   /// Idempotent.
   void stop() {
+    grpc.reset();
     gateway.reset();
     if (actors) (void)actors->stop(k_close_ms);
     if (hub) hub->stop();
@@ -202,6 +203,7 @@ struct running_node {
   std::optional<node_actors> actors;
   std::optional<actor_backend> backend;
   std::unique_ptr<net::gateway> gateway;
+  std::unique_ptr<net::rpc::server> grpc;
   bool ports_written = false;
 };
 
@@ -217,6 +219,7 @@ actors::inspect_actor_config inspect_of(const running_node& node,
   out.hooks.node_facts = process_facts_hook(
       {.data_dir = node.config.data_dir,
        .peer = node.hub->address(),
+       .grpc = to_text(node.config.grpc),
        .http = node.http,
        .started_ms = node.started_ms,
        .observers = [hub = node.hub.get()] {
@@ -257,9 +260,10 @@ status start_gateway(running_node& node, const data_directory& data) {
       addresses.push_back(member.http);
     return addresses;
   };
-  auto gateway = net::gateway::start(std::move(http), *node.backend);
+  auto gateway = net::gateway::start(http, *node.backend);
   if (!gateway) return gateway.error();
   node.gateway = *std::move(gateway);
+  node.grpc->serve({std::move(http), node.config.grpc_compat == "proglog"}, *node.backend);
   node.http->set(to_text(http_address(node)));
   node.ports_written = write_ports(data, node.config, node.gateway->port(), *node.hub).ok();
   return {};
@@ -319,7 +323,11 @@ int end_node(running_node& node, const data_directory& data) {
   const auto begun = clock::now();
   node.lifecycle.stopping(failure);
   if (!failure) depart_from_cluster(node.config, *node.actors);
-  node.gateway->stop(failure ? k_fenced_drain_ms : k_drain_ms);
+  const auto drain = failure ? k_fenced_drain_ms : k_drain_ms;
+  const auto drained = clock::now() + drain;
+  node.grpc->drain();
+  node.gateway->stop(drain);
+  node.grpc->stop(drained);
   data.remove_ports();
   if (failure) {
     report_recorder_dump(node.config.data_dir, node.actors->recorder(), *failure);
@@ -394,7 +402,7 @@ int serve(running_node& node, data_directory& data) {
 
 }  // namespace
 
-int run_node(const node_config& wanted) {
+int run_node(const node_config& wanted, decltype(net::rpc::listen)& listen_grpc) {
   node_config config = wanted;
   const auto levels = parse_log_levels(config.log_level);
   if (!levels) return k_exit_bad_configuration;  // checked by read_command_line()
@@ -440,6 +448,10 @@ int run_node(const node_config& wanted) {
   auto hub = start_hub(config, *data, node.cluster_id, node.registry, node.security);
   if (!hub) return failed("cannot listen for other nodes (--peer)", hub.error());
   node.hub = *std::move(hub);
+  auto grpc = listen_grpc(config.grpc.host, config.grpc.port);
+  if (!grpc) return failed("cannot serve gRPC (--grpc)", grpc.error());
+  node.grpc = *std::move(grpc);
+  config.grpc.port = node.grpc->port();
   const int code = serve(node, *data);
   node.stop();  // while the data directory is still locked
   data->remove_ports();

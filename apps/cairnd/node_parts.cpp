@@ -14,7 +14,7 @@ proto::cluster_member member_of(const node_config& config, const data_directory&
       .data_id = data.identity().data_id,
       .peer = hub.address(),
       .http = http.port == 0 ? "" : advertised(config, http),  // announced later: serves_clients
-      .grpc = "",                                              // nothing listens there yet
+      .grpc = advertised(config, config.grpc),
       .zone = config.zone};
 }
 

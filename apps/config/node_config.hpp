@@ -53,6 +53,7 @@ struct node_config {
   std::uint32_t http_threads = 2;
   net::gateway_limits http_limits;
   net::web_access_config web;
+  std::string grpc_compat = "none";  ///< or proglog
   std::uint32_t readers = 2;
   storage::log_config log;
   actors::retention_config retention;

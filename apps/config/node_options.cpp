@@ -160,9 +160,14 @@ std::vector<node_option> identity_options() {
        "listen here for HTTP clients; port 0 picks a free port",
        parsed(
            parse_address, [](node_config & c) -> auto& { return c.http; })},
-      {"grpc", "ADDR:PORT", "127.0.0.1:9080", "reserved for gRPC, which is not available yet",
+      {"grpc", "ADDR:PORT", "127.0.0.1:9080",
+       "listen here for gRPC clients; port 0 picks a free port",
        parsed(
            parse_address, [](node_config & c) -> auto& { return c.grpc; })},
+      {"grpc-compat", "MODE", "none",
+       "'proglog': log.v1 answers with the status code 404 instead of OUT_OF_RANGE",
+       parsed(
+           one_of({"none", "proglog"}), [](node_config & c) -> auto& { return c.grpc_compat; })},
       {"peer", "ADDR:PORT", "127.0.0.1:7080",
        "listen here for other nodes; port 0 picks a free port",
        parsed(
@@ -292,10 +297,10 @@ result<std::string> checked_log_levels(const std::string& text) {
 
 std::vector<node_option> limit_options() {
   return {
-      {"http-threads", "N", "2", "HTTP threads",
+      {"http-threads", "N", "2", "threads for HTTP; gRPC gets as many",
        parsed(
            number(1, 64), [](node_config & c) -> auto& { return c.http_threads; })},
-      {"max-connections", "N", "10000", "HTTP connections served at a time",
+      {"max-connections", "N", "10000", "HTTP and gRPC connections served at a time",
        parsed(
            number(1, 1'000'000),
            [](node_config & c) -> auto& { return c.http_limits.max_connections; })},

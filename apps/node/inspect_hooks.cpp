@@ -15,6 +15,7 @@ std::function<void(v1::NodeFacts&)> process_facts_hook(process_sources sources) 
     facts.set_started_ms(from.started_ms);
     facts.set_peer(from.peer);
     facts.set_http(*from.http->get());
+    facts.set_grpc(from.grpc);
     facts.set_data_dir(from.data_dir);
     std::error_code failed;
     const auto disk = std::filesystem::space(from.data_dir, failed);

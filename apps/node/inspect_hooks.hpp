@@ -16,6 +16,7 @@ namespace cairn::apps {
 struct process_sources {
   std::string data_dir;
   std::string peer;  ///< where other nodes reach it
+  std::string grpc{};
   std::shared_ptr<const latest<std::string>>
       http;  ///< where clients reach it; empty until the gateway listens
   unix_ms started_ms = 0;

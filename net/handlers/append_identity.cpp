@@ -23,21 +23,6 @@ bool is_visible(char c) {
   return c > ' ' && c < '\x7f';
 }
 
-std::optional<problem> check_name(std::string_view header, std::string_view name) {
-  if (name.empty()) return bad_argument(fmt::format("the header {} is empty", header));
-  if (name.size() > k_identity_characters_max) {
-    return bad_argument(fmt::format("the header {} has {} characters, at most {} are allowed",
-                                    header, name.size(), k_identity_characters_max));
-  }
-  const auto bad = std::find_if_not(name.begin(), name.end(), is_visible);
-  if (bad != name.end()) {
-    return bad_argument(
-        fmt::format("character {} of the header {} is not a visible ASCII character (0x21 to 0x7e)",
-                    bad - name.begin() + 1, header));
-  }
-  return std::nullopt;
-}
-
 // What is between the quotes of `text`, which begins with one. Nothing when it is no such string.
 std::optional<std::string> unquoted(std::string_view text) {
   std::string out;
@@ -54,6 +39,22 @@ std::optional<std::string> unquoted(std::string_view text) {
 
 }  // namespace
 
+std::optional<problem> check_identity_name(std::string_view kind, std::string_view input,
+                                           std::string_view name) {
+  if (name.empty()) return bad_argument(fmt::format("the {} {} is empty", kind, input));
+  if (name.size() > k_identity_characters_max) {
+    return bad_argument(fmt::format("the {} {} has {} characters, at most {} are allowed", kind,
+                                    input, name.size(), k_identity_characters_max));
+  }
+  const auto bad = std::find_if_not(name.begin(), name.end(), is_visible);
+  if (bad != name.end()) {
+    return bad_argument(
+        fmt::format("character {} of the {} {} is not a visible ASCII character (0x21 to 0x7e)",
+                    bad - name.begin() + 1, kind, input));
+  }
+  return std::nullopt;
+}
+
 std::optional<problem> parse_idempotency_key(std::string_view value, std::string& key) {
   if (value.starts_with('"')) {
     auto inner = unquoted(value);
@@ -65,7 +66,7 @@ std::optional<problem> parse_idempotency_key(std::string_view value, std::string
   } else {
     key = value;
   }
-  return check_name(k_key_name, key);
+  return check_identity_name("header", k_key_name, key);
 }
 
 std::optional<problem> identity_fields::take_number(const header_field& field,
@@ -84,7 +85,8 @@ bool identity_fields::take(const header_field& field) {
   if (iequals(field.name, k_key_name)) {
     wrong = key_ ? twice(k_key_name) : parse_idempotency_key(field.value, key_.emplace());
   } else if (iequals(field.name, k_producer_name)) {
-    wrong = producer_ ? twice(k_producer_name) : check_name(k_producer_name, field.value);
+    wrong = producer_ ? twice(k_producer_name)
+                      : check_identity_name("header", k_producer_name, field.value);
     producer_ = field.value;
   } else if (iequals(field.name, k_epoch_name)) {
     wrong = take_number(field, epoch_);

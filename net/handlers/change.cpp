@@ -1,4 +1,6 @@
 // Membership changes and leadership transfers.
+#include "net/handlers/change.hpp"
+
 #include "net/handlers/handlers.hpp"
 #include "net/http/json_out.hpp"
 #include "net/records/string_fields.hpp"
@@ -49,9 +51,14 @@ std::optional<problem> check_change_with_body(exchange& x, check_input& in) {
   return std::nullopt;
 }
 
+void refuse(exchange& x, const error& why) {
+  x.fail(failure{.code = why.code, .detail = why.detail});
+}
+
 /// Answers with what `append` makes of a success.
 template <class Append>
 void submit(exchange& x, cluster_change change, Append append) {
+  if (auto good = check_cluster_change(change); !good) return refuse(x, good.error());
   worker_context& context = x.context();
   change.deadline = context.now + std::chrono::milliseconds(x.parameters.timeout_ms);
   // The node knows best what became of it.
@@ -89,11 +96,19 @@ void append_leader_moved(std::string& out, const cluster_change&, const cluster_
   out += "}\n";
 }
 
-void refuse(exchange& x, const error& why) {
-  x.fail(failure{.code = why.code, .detail = why.detail});
-}
-
 }  // namespace
+
+status check_cluster_change(const cluster_change& change) {
+  if (!is_node_id(change.node)) {
+    const bool moves = change.what == cluster_change::action::move_leader;
+    return bad_node_id(moves ? "node" : "id", change.node);
+  }
+  const bool adds = change.what == cluster_change::action::add_member;
+  if (adds && (change.peer.empty() || change.peer.size() > k_peer_bytes_max)) {
+    return error{errc::invalid_argument, "peer: expected ADDRESS:PORT"};
+  }
+  return {};
+}
 
 std::optional<problem> check_add_member(exchange& x, check_input& in) {
   return check_change_with_body(x, in);
@@ -105,10 +120,6 @@ void run_add_member(exchange& x, const request_head&, std::string_view body) {
   if (!fields) return refuse(x, fields.error());
   auto& id = fields->front();
   auto& peer = fields->back();
-  if (!is_node_id(id)) return refuse(x, bad_node_id("id", id));
-  if (peer.empty() || peer.size() > k_peer_bytes_max) {
-    return refuse(x, {errc::invalid_argument, "peer: expected ADDRESS:PORT"});
-  }
   submit(x,
          {.what = cluster_change::action::add_member,
           .node = std::move(id),
@@ -139,7 +150,6 @@ void run_move_leader(exchange& x, const request_head&, std::string_view body) {
   constexpr std::array<std::string_view, 1> k_fields{"node"};
   auto fields = parse_string_fields(body, k_fields);
   if (!fields) return refuse(x, fields.error());
-  if (!is_node_id(fields->front())) return refuse(x, bad_node_id("node", fields->front()));
   submit(x,
          {.what = cluster_change::action::move_leader,
           .node = std::move(fields->front()),

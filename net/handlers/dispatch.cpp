@@ -78,13 +78,6 @@ std::optional<action> action_of(permission needs) {
   return std::nullopt;
 }
 
-problem bad_stream_name(std::string_view name) {
-  return bad_argument(
-      fmt::format("invalid stream name '{}': expected 1 to {} of A-Z a-z 0-9 . _ - / : @ + =, not "
-                  "starting with _, without empty parts, '.' or '..' between slashes",
-                  name.substr(0, 80), k_stream_name_bytes_max));
-}
-
 std::optional<problem> take_stream(exchange& x, std::string_view name) {
   x.parameters.log = name;
   const auto max_record_bytes = x.context().node->max_record_bytes(name);

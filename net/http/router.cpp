@@ -1,6 +1,7 @@
 #include "net/http/router.hpp"
 
 #include <algorithm>
+#include <fmt/format.h>
 
 namespace cairn::net {
 
@@ -42,6 +43,13 @@ bool is_stream_name(std::string_view name) {
     begin = end + 1;
   }
   return true;
+}
+
+problem bad_stream_name(std::string_view name) {
+  return bad_argument(
+      fmt::format("invalid stream name '{}': expected 1 to {} of A-Z a-z 0-9 . _ - / : @ + =, not "
+                  "starting with _, without empty parts, '.' or '..' between slashes",
+                  name.substr(0, 80), k_stream_name_bytes_max));
 }
 
 }  // namespace cairn::net

@@ -70,43 +70,43 @@ error not_json(std::string_view what, const error& why) {
   return {errc::invalid_argument, fmt::format("{}: {}", what, why.detail)};
 }
 
+proto::value_kind kind_of(body_format format) {
+  if (format == body_format::json) return proto::value_kind::json;
+  return format == body_format::text ? proto::value_kind::text : proto::value_kind::bytes;
+}
+
+/// Returns whether the value must be ASCII.
+result<bool> check_content_type(const proto::new_record& record) {
+  if (record.content_type.empty()) return false;
+  if (record.content_type.size() > k_content_type_bytes_max) {
+    return error{errc::invalid_argument,
+                 fmt::format("the content type has more than {} bytes", k_content_type_bytes_max)};
+  }
+  const auto type = classify_content_type(record.content_type);
+  if (!type.format) return error{errc::invalid_argument, type.detail};
+  const auto printable = [](char c) { return c == '\t' || (c >= ' ' && c < '\x7f'); };
+  if (!holds_one_record(*type.format) || kind_of(*type.format) != record.kind ||
+      !std::ranges::all_of(record.content_type, printable)) {
+    return error{errc::invalid_argument,
+                 fmt::format("invalid content type \"{}\": expected {}, with parameters in ASCII",
+                             clean_text(record.content_type), usual_content_type(record.kind))};
+  }
+  return type.must_be_ascii;
+}
+
 result<encoded_batch> encode_single(std::string_view body, proto::value_kind kind,
                                     const append_body_options& options) {
   proto::new_record record{as_byte_span(body), options.key, options.headers, kind, {}};
   if (options.content_type != proto::usual_content_type(kind)) {
     record.content_type = options.content_type;
   }
-  if (auto good = detail::check_headers(options.headers); !good) return good.error();
-  const auto size = detail::counted_bytes(record);
-  if (auto good = detail::check_size(size, options, [] { return "body"; }); !good) {
-    return good.error();
+  if (auto good = check_record(record, options.max_record_bytes); !good) {
+    if (!detail::check_headers(record.headers)) return good.error();  // they are not in the body
+    return error{good.code(), "body: " + good.error().detail};
   }
   proto::batch_encoder encoder;
   encoder.append(record);
   return detail::to_batch(encoder.finish());
-}
-
-result<encoded_batch> parse_json(std::string_view body, const append_body_options& options) {
-  // Check the size first, because the JSON check needs memory in proportion to it.
-  if (auto good = detail::check_size(body.size(), options, [] { return "body"; }); !good) {
-    return good.error();
-  }
-  if (auto good = thread_json_checker().check(body); !good) {
-    return not_json("body", good.error());
-  }
-  return encode_single(body, proto::value_kind::json, options);
-}
-
-result<encoded_batch> parse_text(std::string_view body, bool must_be_ascii,
-                                 const append_body_options& options) {
-  const bool good = must_be_ascii ? std::none_of(body.begin(), body.end(),
-                                                 [](char c) { return (c & '\x80') != 0; })
-                                  : simdjson::validate_utf8(body.data(), body.size());
-  if (!good) {
-    return error{errc::invalid_argument,
-                 fmt::format("body: invalid {}", must_be_ascii ? "US-ASCII" : "UTF-8")};
-  }
-  return encode_single(body, proto::value_kind::text, options);
 }
 
 // Removes the next line from `rest` and returns it without its line end.
@@ -156,6 +156,25 @@ result<encoded_batch> parse_ndjson(std::string_view body, const append_body_opti
 
 }  // namespace
 
+status check_record(const proto::new_record& record, std::uint64_t max_record_bytes) {
+  if (auto good = detail::check_headers(record.headers); !good) return good;
+  // Before the JSON check, which needs memory in proportion to the size.
+  if (const auto size = detail::counted_bytes(record); size > max_record_bytes) {
+    return error{errc::too_large,
+                 fmt::format("the record has {} bytes; the limit is {}", size, max_record_bytes)};
+  }
+  const auto must_be_ascii = check_content_type(record);
+  if (!must_be_ascii) return must_be_ascii.error();
+  const std::string_view value = as_text(record.value);
+  if (record.kind == proto::value_kind::json) return thread_json_checker().check(value);
+  if (record.kind == proto::value_kind::bytes) return {};
+  const bool good = *must_be_ascii
+                        ? std::ranges::none_of(value, [](char c) { return (c & '\x80') != 0; })
+                        : simdjson::validate_utf8(value.data(), value.size());
+  if (good) return {};
+  return error{errc::invalid_argument, *must_be_ascii ? "invalid US-ASCII" : "invalid UTF-8"};
+}
+
 result<encoded_batch> parse_append_body(std::string_view body, const append_body_options& options) {
   const auto type = classify_content_type(options.content_type);
   if (!type.format) return error{errc::invalid_argument, type.detail};
@@ -165,19 +184,9 @@ result<encoded_batch> parse_append_body(std::string_view body, const append_body
         "Cairn-Key and Cairn-Header-* apply to a single record; for a batch, set key and headers "
         "in each record of application/vnd.cairn.records+json"};
   }
-  switch (*type.format) {
-    case body_format::json:
-      return parse_json(body, options);
-    case body_format::ndjson:
-      return parse_ndjson(body, options);
-    case body_format::records:
-      return detail::parse_record_batch(body, options);
-    case body_format::text:
-      return parse_text(body, type.must_be_ascii, options);
-    case body_format::bytes:
-      break;
-  }
-  return encode_single(body, proto::value_kind::bytes, options);
+  if (type.format == body_format::ndjson) return parse_ndjson(body, options);
+  if (type.format == body_format::records) return detail::parse_record_batch(body, options);
+  return encode_single(body, kind_of(*type.format), options);
 }
 
 }  // namespace cairn::net

@@ -39,6 +39,8 @@ struct content_class {
 /// `charset` with utf-8 and us-ascii and ignores others. Call it before reading the body.
 [[nodiscard]] content_class classify_content_type(std::string_view content_type);
 
+inline constexpr std::uint32_t k_batch_records_max = 100'000;
+
 /// Limits, and data from the request's headers.
 struct append_body_options {
   /// As sent; stored with the record unless it is the default of its kind.
@@ -47,12 +49,16 @@ struct append_body_options {
   std::span<const proto::header_view> headers{};  ///< of the one record
   /// Limit for a record: value, key, header names and header values together.
   std::uint64_t max_record_bytes = k_mib_bytes;
-  std::uint32_t max_records = 100'000;
+  std::uint32_t max_records = k_batch_records_max;
 };
 
 inline constexpr std::uint32_t k_record_headers_max = 64;
 inline constexpr std::size_t k_header_name_bytes_max = 128;
 inline constexpr std::size_t k_content_type_bytes_max = 256;
+
+/// Checks one record, for HTTP and gRPC alike: its size, headers and content type, and that the
+/// value is what its kind says. invalid_argument, too_large; callers add the name of the input.
+[[nodiscard]] status check_record(const proto::new_record& record, std::uint64_t max_record_bytes);
 
 /// Parses a complete body.
 /// - JSON is kept byte for byte. It must be one RFC 8259 value in UTF-8 without a byte order mark

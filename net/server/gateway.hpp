@@ -7,6 +7,7 @@
 #include "net/limits.hpp"
 #include "storage/base/result.hpp"
 
+#include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <memory>
@@ -21,11 +22,18 @@ namespace cairn::net {
 class gatekeeper;
 class tls_credentials;
 
+/// What the clients of all threads use, over HTTP and gRPC together.
+struct client_usage {
+  std::atomic<std::size_t> connections{0};
+  std::atomic<std::uint64_t> held_bytes{0};  ///< request bodies in memory
+};
+
 struct gateway_config {
   std::string address = "127.0.0.1";  ///< an IPv4 or IPv6 address, no name
   std::uint16_t port = 8080;          ///< 0 picks one
   std::uint32_t threads = 2;          ///< 1..64
   gateway_limits limits;
+  std::shared_ptr<client_usage> usage = std::make_shared<client_usage>();
   web_access_config web;
   std::shared_ptr<const tls_credentials> tls;  ///< null: plain HTTP. Else ignore SIGPIPE
   std::shared_ptr<const gatekeeper> keeper;    ///< null: everybody may do everything

@@ -43,8 +43,8 @@ struct gateway_shared {
   const web_access access;
   backend& node;
   http_metrics metrics;
-  std::atomic<std::size_t> connections{0};   ///< open, of all threads
-  std::atomic<std::uint64_t> held_bytes{0};  ///< request bodies in memory, of all threads
+  std::atomic<std::size_t>& connections = config.usage->connections;
+  std::atomic<std::uint64_t>& held_bytes = config.usage->held_bytes;
 };
 
 class worker {

@@ -16,6 +16,16 @@ error bad_file(const std::string& path, const std::string& what) {
   return {errc::invalid_argument, path + ": " + what};
 }
 
+/// All ports share one context, but only connections marked by offer_http2() speak HTTP/2.
+int select_protocol(SSL* ssl, const unsigned char** chosen, unsigned char* chosen_size,
+                    const unsigned char* wanted, unsigned wanted_size, void*) {
+  if (SSL_get_ex_data(ssl, 0) == nullptr) return SSL_TLSEXT_ERR_NOACK;
+  constexpr std::string_view k_http2 = "\2h2";
+  const int found = SSL_select_next_proto(const_cast<unsigned char**>(chosen), chosen_size,
+                                          octets(k_http2), k_http2.size(), wanted, wanted_size);
+  return found == OPENSSL_NPN_NEGOTIATED ? SSL_TLSEXT_ERR_OK : SSL_TLSEXT_ERR_ALERT_FATAL;
+}
+
 std::shared_ptr<SSL_CTX> new_context() {
   std::shared_ptr<SSL_CTX> context(SSL_CTX_new(TLS_method()), SSL_CTX_free);
   SSL_CTX* const c = context.get();
@@ -31,6 +41,7 @@ std::shared_ptr<SSL_CTX> new_context() {
                           SSL_MODE_RELEASE_BUFFERS | SSL_MODE_NO_AUTO_CHAIN);
   // Otherwise one read would go on for as long as a peer sends key updates.
   SSL_CTX_clear_mode(c, SSL_MODE_AUTO_RETRY);
+  SSL_CTX_set_alpn_select_cb(c, select_protocol, nullptr);
   SSL_CTX_set_read_ahead(c, 1);
   SSL_CTX_set_max_cert_list(c, 16 * 1024);
   return context;

@@ -46,6 +46,10 @@ tls_state tls_stream::state_after(int returned) {
   }
 }
 
+void tls_stream::offer_http2() {
+  SSL_set_ex_data(ssl_, 0, this);  // for select_protocol() in credentials.cpp
+}
+
 tls_state tls_stream::handshake() {
   ERR_clear_error();  // SSL_get_error() would report errors of other connections of this thread
   return state_after(SSL_do_handshake(ssl_));

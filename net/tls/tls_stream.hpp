@@ -36,6 +36,8 @@ public:
   tls_stream(const tls_stream&) = delete;
   tls_stream& operator=(const tls_stream&) = delete;
 
+  /// Before the handshake: agrees to "h2" (ALPN), which gRPC clients require.
+  void offer_http2();
   [[nodiscard]] tls_state handshake();
   /// The verified certificate of the other side, if it has shown one. @pre the handshake is done.
   [[nodiscard]] std::optional<certificate_facts> peer() const;

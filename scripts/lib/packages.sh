@@ -5,13 +5,14 @@
 readonly packages_build=(
   g++ cmake ninja-build ccache mold pkg-config python3
   libboost1.81-dev libboost-json1.81-dev libssl-dev
-  libprotobuf-dev protobuf-compiler
+  libprotobuf-dev protobuf-compiler libnghttp2-dev grpc-proto
   libfmt-dev libspdlog-dev libcli11-dev libtomlplusplus-dev libsimdjson-dev
   libxxhash-dev prometheus-cpp-dev libedit-dev
   doctest-dev librapidcheck-dev libbenchmark-dev
 )
 # To run the tests: clients, the loop mount of the full-disk test, broken networks and clocks, the style checks.
 readonly packages_test=(
+  python3-grpcio python3-protobuf protobuf-compiler-grpc python3-hpack
   curl jq openssl procps e2fsprogs mount clang-format-14 shellcheck
   iproute2 iptables util-linux libnetfilter-queue-dev
 )

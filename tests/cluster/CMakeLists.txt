@@ -48,6 +48,7 @@ if(NOT CAIRN_SANITIZE)  # the example and the pods run without one
 endif()
 cairn_cluster_test(console_test.py TIMEOUT 400)
 cairn_cluster_test(events_test.py TIMEOUT 300)
+cairn_cluster_test(grpc_test.py TIMEOUT 180)
 cairn_cluster_test(identity_test.py TIMEOUT 600)
 cairn_cluster_test(inspect_test.py TIMEOUT 300)
 cairn_cluster_test(console_link_test.py TIMEOUT 300)

@@ -1,0 +1,390 @@
+#include "net/grpc/call.hpp"
+
+#include "net/http/router.hpp"
+#include "net/http/trace_context.hpp"
+#include "storage/base/log_line.hpp"
+
+#include <algorithm>
+#include <fmt/format.h>
+#include <google/protobuf/message.h>
+#include <google/protobuf/unknown_field_set.h>
+
+namespace cairn::net::rpc {
+
+namespace {
+
+problem problem_with(errc code, std::string detail) {
+  return problem_of({.code = code, .detail = std::move(detail)}, {});
+}
+
+std::uint64_t unsent_bytes_max(const call_context& context) {
+  return context.limits.unsent_bytes / context.config.gateway.threads;
+}
+
+}  // namespace
+
+call::call(call_owner& owner, call_context& shared, std::int32_t id)
+    : context(shared), owner_(owner), id_(id), input_since_(shared.now) {
+  ++context.calls;
+}
+
+call::~call() {
+  if (pending_ != 0) context.port->cancel(pending_);
+  if (!ended()) context.count_call(method_, status_code::cancelled);
+  drop_output();
+  in_.clear();
+  account_input();
+  --context.calls;
+}
+
+// --- metadata ------------------------------------------------------------------------------------
+
+void call::on_header(std::string_view name, std::string_view value) {
+  constexpr std::size_t k_entry_bytes = 32;  // RFC 9113, 6.5.2
+  metadata_bytes_ += name.size() + value.size() + k_entry_bytes;
+  if (name == "content-type") {
+    const auto type = value.substr(0, value.find(';'));
+    is_grpc_ = type == "application/grpc" || type == "application/grpc+proto";
+  } else if (name == ":method") {
+    is_post_ = value == "POST";
+  } else if (metadata_bytes_ > k_grpc_metadata_bytes) {
+    return;
+  } else if (name == ":path") {
+    method_ = find_method(value);
+    if (method_ == nullptr) path_ = value;
+  } else if (name == "grpc-timeout") {
+    if (const auto timeout = parse_timeout(value)) {
+      deadline_ = context.now + *timeout;
+    } else {
+      bad_header_ = bad_argument(fmt::format("invalid grpc-timeout '{}'", value));
+    }
+  } else if (name == "authorization") {
+    if (authorization_) bad_header_ = bad_argument("the metadata 'authorization' is repeated");
+    authorization_ = value;
+  } else if (name == "traceparent") {
+    if (is_traceparent(value)) traceparent_ = value;
+  } else if (name == "cairn-stream" && stream.empty() && !value.empty()) {
+    stream = value;
+  } else if (name.starts_with("cairn-") || name == "idempotency-key") {
+    // A client that sends HTTP's conditions must not believe that they hold.
+    bad_header_ =
+        bad_argument(fmt::format("the metadata '{}' is unknown, empty or repeated", name));
+  }
+}
+
+std::optional<problem> call::refusal() const {
+  if (!is_post_ || !is_grpc_) {
+    return make_problem(415, "unsupported-media-type",
+                        "this port serves gRPC: expected POST with application/grpc");
+  }
+  if (metadata_bytes_ > k_grpc_metadata_bytes) {
+    return problem_with(errc::too_large, fmt::format("the metadata has {} bytes; the limit is {}",
+                                                     metadata_bytes_, k_grpc_metadata_bytes));
+  }
+  if (method_ == nullptr) {
+    return problem_with(errc::unsupported, fmt::format("unknown method '{}'", path_));
+  }
+  // Strangers that watch the health must not use up all calls.
+  const std::size_t most = k_grpc_calls_max / context.config.gateway.threads;
+  if (context.calls > ((method_->flags & method::anonymous) != 0 ? most / 4 * 3 : most)) {
+    return problem_with(errc::overloaded, "too many calls are open on this node");
+  }
+  return bad_header_;
+}
+
+void call::on_headers_end() {
+  if (!check(refusal())) return;
+  const auto& keeper = context.config.gateway.keeper;
+  if (keeper && (method_->flags & method::anonymous) == 0) {
+    presented_identity from = owner_.identity();
+    from.request = method_->path;
+    if (authorization_) from.authorization = *authorization_;
+    if (!check(keeper->authenticate(from, who))) return;
+  }
+  const auto needs = method_->needs;
+  accepted_ = !needs || is_about_streams(*needs) || check(who.require(*needs));
+}
+
+metadata call::response_headers() const {
+  metadata out{{":status", is_post_ && is_grpc_ ? "200" : "415"},
+               {"content-type", "application/grpc"},
+               {"grpc-accept-encoding", "identity"},
+               {"cairn-node", context.node.node_id()}};
+  if (!traceparent_.empty()) out.emplace_back("traceparent", traceparent_);
+  return out;
+}
+
+// --- input ---------------------------------------------------------------------------------------
+
+void call::on_data(std::string_view bytes) {
+  if (ended()) return;
+  if (in_.empty()) input_since_ = context.now;
+  in_ += bytes;
+  credit_bytes_ += bytes.size();
+  if (!account_input()) {
+    fail(problem_with(errc::overloaded, "too many large requests are in memory"));
+    tidy_input();
+  }
+}
+
+bool call::account_input() {
+  const std::uint64_t bytes = in_.size() > k_accounted_bytes ? in_.size() : 0;
+  if (bytes == held_bytes_) return true;
+  const std::uint64_t change = bytes - std::exchange(held_bytes_, bytes);  // may wrap around
+  return (context.config.gateway.usage->held_bytes += change) <= context.limits.max_held_bytes;
+}
+
+void call::tidy_input() {
+  if (ended()) taken_ = in_.size();
+  if (taken_ == 0) return;
+  std::string(unread()).swap(in_);
+  taken_ = 0;
+  account_input();
+  input_since_ = context.now;
+}
+
+std::size_t call::message_bytes_max() const {
+  return method_->needs == action::append ? context.limits.body_bytes : k_grpc_small_message_bytes;
+}
+
+std::optional<std::string_view> call::peek() const {
+  const std::string_view input = unread();
+  if (input.size() < k_prefix_bytes || input.front() != 0) return std::nullopt;
+  const std::size_t size = announced_bytes(input);
+  if (size > message_bytes_max() || size > input.size() - k_prefix_bytes) return std::nullopt;
+  return input.substr(k_prefix_bytes, size);
+}
+
+std::string_view call::take() {
+  const std::string_view message = peek().value();
+  taken_ += k_prefix_bytes + message.size();
+  return message;
+}
+
+std::size_t call::take_credit() {
+  // While the method is busy, nobody has checked the size of the next message.
+  const bool busy = pending_ != 0 || has_output();
+  if (!accepted_ || ended() || peek() || (busy && in_.size() > k_accounted_bytes)) return 0;
+  return std::exchange(credit_bytes_, 0);
+}
+
+// The prefix is checked before the message arrives.
+void call::check_input() {
+  const std::string_view input = unread();
+  if (const auto message = peek()) {
+    if (!method_->takes_many() && input.size() > k_prefix_bytes + message->size()) {
+      fail(bad_argument("expected one request message, found more"));
+    }
+  } else if (!input.empty() && input.front() != 0) {
+    fail(problem_with(errc::unsupported, "compressed messages are not supported"));
+  } else if (input.size() >= k_prefix_bytes && announced_bytes(input) > message_bytes_max()) {
+    fail(problem_with(errc::too_large, fmt::format("the message has {} bytes; the limit is {}",
+                                                   announced_bytes(input), message_bytes_max())));
+  } else if (input_ended_ && input.empty() && method_->takes_many()) {
+    finish();
+  } else if (input_ended_) {
+    fail(bad_argument("the request message is missing or incomplete"));
+  }
+}
+
+void call::advance() {
+  if (!accepted_) return;
+  if (context.draining && is_endless()) {
+    fail(problem_with(errc::unavailable, "the node is stopping"));
+  }
+  if (!ended() && pending_ == 0 && !has_output()) {
+    if (next) {
+      next(*this);
+    } else {
+      check_input();
+      if (!ended() && peek() && (method_->takes_many() || input_ended_)) {
+        has_run_ = true;
+        method_->run(*this);
+      }
+    }
+  }
+  tidy_input();
+}
+
+void call::tick() {
+  const steady_time now = context.now;
+  const gateway_limits& limits = context.limits;
+  if ((has_output() || ended()) && now > output_moved_ + limits.write) return evict();
+  if (!accepted_ || ended()) return;
+  if (is_endless() && has_stream_ && !check(who.recheck())) return;
+  const bool writing = pending_ != 0 && method_->writes();
+  if (now > deadline_) {
+    return fail(make_problem(408, "timeout", "the deadline of the call has passed"));
+  }
+  if (pending_ != 0 && now > pending_until_) {
+    return fail(problem_with(writing ? errc::outcome_unknown : errc::unavailable,
+                             "the node did not answer in time"));
+  }
+  if (pending_ != 0 || has_output()) {
+    input_since_ = now;  // the client may be waiting for its window
+    return;
+  }
+  if (next) owner_.wake();
+  const bool incomplete = method_->takes_many() ? !in_.empty() && !peek() : !has_run_;
+  const auto allowed = limits.body + std::chrono::seconds(in_.size() / limits.body_min_bytes_per_s);
+  if (incomplete && now > input_since_ + allowed) {
+    fail(make_problem(408, "timeout", "the request message did not arrive in time"));
+  }
+}
+
+// --- for methods ---------------------------------------------------------------------------------
+
+bool call::check(const status& done) {
+  if (!done) fail(failure{.code = done.code(), .detail = done.error().detail});
+  return done.ok();
+}
+
+bool call::check(const std::optional<problem>& wrong) {
+  if (wrong) fail(*wrong);
+  return !wrong;
+}
+
+bool call::parse(std::string_view bytes, google::protobuf::Message& request) {
+  if (bytes.size() > k_grpc_small_message_bytes ||
+      !request.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) {
+    return check(error{errc::invalid_argument, "invalid " + request.GetTypeName()});
+  }
+  const auto& unknown = request.GetReflection()->GetUnknownFields(request);
+  if (unknown.empty() || !method_->path.starts_with("/cairn.")) return true;
+  return check(
+      error{errc::invalid_argument,
+            fmt::format("{}: unknown field {}", request.GetTypeName(), unknown.field(0).number())});
+}
+
+bool call::use_stream(std::string_view name) {
+  if (!name.empty()) {
+    stream = name;
+    has_stream_ = false;
+  }
+  if (stream.empty()) stream = "default";
+  if (!is_stream_name(stream)) return check(bad_stream_name(stream));
+  // Before the lookup, so that a refusal does not reveal whether the stream exists.
+  const bool again = std::exchange(has_stream_, true);
+  if (!check(again ? who.recheck() : who.require(method_->needs.value(), stream))) return false;
+  const auto limit = context.node.max_record_bytes(stream);
+  if (!limit) return check(error{errc::not_found, fmt::format("unknown stream '{}'", stream)});
+  max_record_bytes = *limit;
+  return true;
+}
+
+steady_time call::write_deadline() const {
+  const auto most_ms =
+      deadline_ == steady_time::max() ? k_append_timeout_ms_default : k_append_timeout_ms_max;
+  return std::min(deadline_, context.now + std::chrono::milliseconds(most_ms));
+}
+
+void call::await(request_id id, steady_time deadline) {
+  pending_ = id;
+  pending_until_ = deadline + context.limits.backend_grace;
+}
+
+void call::settled() {
+  pending_ = 0;
+  owner_.wake();
+}
+
+// --- output --------------------------------------------------------------------------------------
+
+std::uint64_t call::room_bytes() const {
+  if (context.unsent_bytes <= unsent_bytes_max(context) / 4) return k_read_bytes_max;
+  return std::clamp<std::uint64_t>(owner_.window_bytes(id_), k_kib_bytes, k_read_step_bytes);
+}
+
+void call::send_framed(std::string messages) {
+  CAIRN_CHECK(!has_output(), "{} sends before its earlier output has left", method_->path);
+  if (messages.empty()) return;
+  out_ = std::move(messages);
+  output_moved_ = context.now;
+  unsent_place_ = context.unsent.insert(context.unsent.end(), this);
+  context.unsent_bytes += out_.size();
+  while (context.unsent_bytes > unsent_bytes_max(context) && context.unsent.front() != this)
+    context.unsent.front()->evict();
+  owner_.wake();
+}
+
+void call::send(const google::protobuf::Message& response) {
+  std::string message;
+  put_prefix(message, response.ByteSizeLong());
+  response.AppendToString(&message);
+  send_framed(std::move(message));
+}
+
+void call::answer(const google::protobuf::Message& response) {
+  send(response);
+  finish();
+}
+
+std::size_t call::take_output(mutable_byte_span to) {
+  const std::size_t size = out_.copy(reinterpret_cast<char*>(to.data()), to.size(), sent_);
+  if (size == 0) return 0;
+  sent_ += size;
+  output_moved_ = context.now;
+  context.unsent.splice(context.unsent.end(), context.unsent, unsent_place_);
+  if (sent_ == out_.size()) {
+    drop_output();
+    if (!ended()) owner_.wake();
+  }
+  return size;
+}
+
+void call::drop_output() {
+  if (!has_output()) return;
+  context.unsent.erase(unsent_place_);
+  context.unsent_bytes -= out_.size();
+  std::string().swap(out_);
+  sent_ = 0;
+}
+
+// A status cannot follow half a message, so the HTTP/2 stream is reset.
+void call::evict() {
+  drop_output();
+  fail(problem_with(errc::overloaded, "the client stopped reading"));
+  output_moved_ = context.now;
+  owner_.reset(id_);
+}
+
+void call::end(status_code code, metadata trailers) {
+  if (pending_ != 0) context.port->cancel(pending_);
+  trailers_ = std::move(trailers);
+  output_moved_ = context.now;
+  context.count_call(method_, code);
+  settled();
+}
+
+void call::finish() {
+  if (!ended()) end(status_code::ok, {{"grpc-status", "0"}});
+}
+
+void call::fail(const failure& what) {
+  fail(problem_of(what, has_stream_ ? stream : std::string_view{}));
+}
+
+void call::fail(const problem& what) {
+  if (ended()) return;
+  auto said = write_outcome::not_a_write;
+  if (method_ != nullptr && method_->writes()) {
+    said = what.may_be_stored || pending_ != 0 ? write_outcome::unknown : write_outcome::rejected;
+  }
+  auto code = code_of(what);
+  if (code == status_code::unavailable && context.now > deadline_) {
+    code = status_code::deadline_exceeded;
+  }
+  if (code == status_code::out_of_range && context.config.proglog_codes &&
+      method_->path.starts_with("/log.")) {
+    code = status_code::proglog_out_of_range;
+  }
+  if (what.status == 500 || what.status == 429) {
+    log_warning(log_component::gateway)
+        .sparsely()
+        .field("code", what.code)
+        .say("a gRPC call failed: {}", what.detail);
+  }
+  end(code, trailers_of(code, what, said));
+}
+
+}  // namespace cairn::net::rpc

@@ -1,0 +1,196 @@
+#pragma once
+// One gRPC call, without HTTP/2. Its connection passes bytes in and out; its method takes and sends
+// messages. The method runs only when all earlier output has left and the node owes no answer. That
+// is the flow control in both directions.
+//
+// Owner: the connection's thread. A call that ends cancels its backend request, so a completion may
+// hold a reference to it.
+
+#include "net/auth/gatekeeper.hpp"
+#include "net/grpc/server.hpp"
+#include "net/grpc/wire.hpp"
+
+#include <functional>
+#include <list>
+
+namespace google::protobuf {
+class Message;
+}
+
+namespace cairn::net::rpc {
+
+class call;
+
+/// A row of the table in methods.cpp.
+struct method {
+  enum flag : std::uint8_t {
+    many_requests = 1,  ///< `run` is called whenever messages have arrived
+    anonymous = 2,      ///< needs neither token nor certificate
+  };
+  std::string_view path;
+  void (*run)(call&) = nullptr;
+  /// An action on a stream is checked by call::use_stream(). None: any subject may call it.
+  std::optional<action> needs{};
+  std::uint8_t flags = 0;
+
+  [[nodiscard]] bool takes_many() const { return (flags & many_requests) != 0; }
+  [[nodiscard]] bool writes() const {
+    return needs && needs != action::read && needs != action::observe;
+  }
+};
+
+/// Null if there is no such method.
+[[nodiscard]] const method* find_method(std::string_view path);
+
+/// What the calls of one thread share.
+struct call_context {
+  const server_config& config;
+  const gateway_limits& limits;
+  backend& node;
+  std::unique_ptr<backend_port> port{};
+  std::function<void(const method*, status_code)> count_call{};
+  steady_time now{};
+  bool draining = false;
+  std::size_t calls = 0;
+  std::uint64_t unsent_bytes = 0;
+  std::list<call*> unsent{};  ///< calls with output; the first has waited longest for its client
+};
+
+/// The connection, as its calls see it.
+class call_owner {
+public:
+  virtual ~call_owner() = default;
+  /// A call has output or can continue.
+  virtual void wake() = 0;
+  /// Address and certificate. Valid as long as the connection.
+  [[nodiscard]] virtual presented_identity identity() const = 0;
+  /// How many bytes the client accepts on this call now.
+  [[nodiscard]] virtual std::size_t window_bytes(std::int32_t id) const = 0;
+  /// Ends a call without a status. It is destroyed later.
+  virtual void reset(std::int32_t id) = 0;
+};
+
+class call {
+public:
+  call(call_owner& owner, call_context& shared, std::int32_t id);
+  ~call();
+  call(const call&) = delete;
+  call& operator=(const call&) = delete;
+
+  // --- for methods -------------------------------------------------------------------------------
+  call_context& context;
+  caller who;
+  std::string stream;                  ///< from the metadata cairn-stream, until use_stream()
+  std::uint64_t max_record_bytes = 0;  ///< set by use_stream()
+  /// If set, runs instead of the method from now on, and also with each tick.
+  std::function<void(call&)> next;
+  bool waits = false;  ///< for new records: a node that stops ends this call at once
+
+  /// The next complete message. Valid until the method returns.
+  [[nodiscard]] std::optional<std::string_view> peek() const;
+  /// Removes that message. @pre peek() has one.
+  std::string_view take();
+
+  // These fail the call if they return false.
+  [[nodiscard]] bool check(const status& done);
+  [[nodiscard]] bool check(const std::optional<problem>& wrong);
+  /// cairn.v1 refuses unknown fields: they could be conditions of a newer client.
+  [[nodiscard]] bool parse(std::string_view bytes, google::protobuf::Message& request);
+  /// Selects the stream: `name`, else the one of the metadata, else "default". Checks the
+  /// permission and sets `max_record_bytes`, so long calls repeat it for each step.
+  [[nodiscard]] bool use_stream(std::string_view name = {});
+
+  /// The deadline for a write that starts now.
+  [[nodiscard]] steady_time write_deadline() const;
+  /// Remembers the one open backend request, which must answer by `deadline`.
+  void await(request_id id, steady_time deadline);
+  void await(request_id id) { await(id, context.now + context.limits.read_deadline); }
+  /// Call it first in the completion of that request.
+  void settled();
+  /// A completion that passes the value to `use`, or fails the call.
+  template <class T, class Use>
+  [[nodiscard]] completion<T> then(Use use) {
+    return [this, use = std::move(use)](const outcome<T>& got) {
+      settled();
+      if (const auto* failed = std::get_if<failure>(&got)) return fail(*failed);
+      use(std::get<T>(got));
+    };
+  }
+
+  /// How many bytes of records to send at a time: less while many clients do not read.
+  [[nodiscard]] std::uint64_t room_bytes() const;
+  /// Sends messages that have their prefixes.
+  void send_framed(std::string messages);
+  void send(const google::protobuf::Message& response);
+  /// Sends the only response and ends the call.
+  void answer(const google::protobuf::Message& response);
+  /// These end the call after its output. Only the first has an effect.
+  void finish();
+  void fail(const problem& what);
+  void fail(const failure& what);
+
+  // --- for the connection ------------------------------------------------------------------------
+  void on_header(std::string_view name, std::string_view value);
+  void on_headers_end();
+  void on_data(std::string_view bytes);
+  void on_input_end() { input_ended_ = true; }
+  /// Runs the method if it can continue.
+  void advance();
+  /// Checks the deadlines.
+  void tick();
+  /// Bytes by which the client's window may grow; 0 while a message waits for the method.
+  [[nodiscard]] std::size_t take_credit();
+  [[nodiscard]] metadata response_headers() const;
+  [[nodiscard]] bool has_output() const { return !out_.empty(); }
+  [[nodiscard]] std::size_t take_output(mutable_byte_span to);
+  [[nodiscard]] bool ended() const { return !trailers_.empty(); }
+  [[nodiscard]] const metadata& trailers() const { return trailers_; }
+
+private:
+  [[nodiscard]] std::string_view unread() const { return std::string_view(in_).substr(taken_); }
+  [[nodiscard]] std::optional<problem> refusal() const;
+  [[nodiscard]] std::size_t message_bytes_max() const;
+  /// True if it may stay open forever, and can be ended without leaving a write in doubt.
+  [[nodiscard]] bool is_endless() const {
+    return waits || (method_->takes_many() && pending_ == 0);
+  }
+  void check_input();
+  void tidy_input();
+  bool account_input();
+  void end(status_code code, metadata trailers);
+  void drop_output();
+  void evict();
+
+  call_owner& owner_;
+  const std::int32_t id_;
+  const method* method_ = nullptr;
+  std::string path_;
+  std::optional<std::string> authorization_;
+  std::string traceparent_;
+  std::optional<problem> bad_header_;
+  std::size_t metadata_bytes_ = 0;
+  bool is_post_ = false;
+  bool is_grpc_ = false;
+  bool accepted_ = false;
+  bool has_run_ = false;
+  bool has_stream_ = false;
+  steady_time deadline_ = steady_time::max();
+
+  std::string in_;
+  std::size_t taken_ = 0;
+  std::size_t credit_bytes_ = 0;
+  std::uint64_t held_bytes_ = 0;  // this call's part of client_usage::held_bytes
+  steady_time input_since_;       // start of the incomplete message
+  bool input_ended_ = false;
+
+  request_id pending_ = 0;
+  steady_time pending_until_{};
+
+  std::string out_;
+  std::size_t sent_ = 0;
+  std::list<call*>::iterator unsent_place_;  // valid while there is output
+  steady_time output_moved_{};
+  metadata trailers_;
+};
+
+}  // namespace cairn::net::rpc

@@ -1,0 +1,191 @@
+// Consume, ConsumeStream, Read and Tail.
+#include "net/grpc/methods.hpp"
+#include "proto/cairn/v1/api.pb.h"
+#include "proto/log/v1/log.pb.h"
+#include "proto/record_codec.hpp"
+
+#include <fmt/format.h>
+
+namespace cairn::net::rpc {
+
+namespace {
+
+/// Sends one page of records each time it is called. It lives in call::next.
+struct page_reader {
+  read_request request;
+  bool proglog = false;  ///< a ConsumeResponse for each record, instead of a ReadResponse
+  bool follows = false;
+  bool first_page = true;
+  std::optional<record_offset> wait_at{};  ///< the stream's end, while it is below request.offset
+
+  void operator()(call& c) {
+    if (!c.use_stream()) return;
+    read_request step = request;
+    step.log = c.stream;
+    step.max_bytes = std::min(request.max_bytes, follows ? k_read_step_bytes : c.room_bytes());
+    if (wait_at) step.offset = *wait_at;
+    if (follows && (proglog || !first_page)) step.wait = c.context.limits.event_comment;
+    c.waits = follows || step.wait.count() > 0;
+    const steady_time deadline = c.context.now + step.wait + c.context.limits.read_deadline;
+    auto done = [this, &c](const outcome<read_reply>& got) {
+      c.settled();
+      if (const auto* failed = std::get_if<failure>(&got)) return on_failure(c, *failed);
+      if (!std::exchange(wait_at, {})) on_reply(c, std::get<read_reply>(got));
+    };
+    c.await(c.context.port->read(std::move(step), done), deadline);
+  }
+
+  void on_failure(call& c, const failure& what) {
+    if (proglog && follows && what.code == errc::offset_not_written && what.bounds) {
+      // proglog waits for any future offset. Its clients rely on that when a follower lags.
+      wait_at = std::min(what.bounds->next, request.offset);
+      return;
+    }
+    problem told = problem_of(what, c.stream);
+    if (request.start == read_start::at_offset) {
+      told = std::move(told).with_fact("offset", request.offset.value());
+    }
+    c.fail(told);
+  }
+
+  void on_reply(call& c, const read_reply& reply) {
+    // A time in the future stays the start until a record reaches it.
+    if (request.start != read_start::at_time || !reply.frames.empty()) {
+      request.start = read_start::at_offset;
+    }
+    request.offset = reply.start;
+    request.linearizable = false;
+    std::string out;
+    if (!c.check(put_records(out, reply, std::min(request.max_bytes, c.room_bytes())))) return;
+    if (proglog && !follows && out.empty()) {
+      return on_failure(
+          c, {errc::offset_not_written,
+              fmt::format("offset {} is not written yet", reply.start.value()), reply.bounds});
+    }
+    if (!proglog && (first_page || !out.empty())) {
+      using page = v1::ReadResponse;
+      put_bytes(out, page::kStreamFieldNumber, c.stream);
+      put_number(out, page::kNextOffsetFieldNumber, request.offset.value());
+      put_number(out, page::kEndOffsetFieldNumber,
+                 std::max(reply.bounds.next, request.offset).value());
+      std::string prefix;
+      put_prefix(prefix, out.size());
+      out.insert(0, prefix);
+    }
+    first_page = false;
+    c.send_framed(std::move(out));
+    if (!follows) c.finish();
+  }
+
+  /// Advances request.offset. Frames are whole, so they may start before it.
+  status put_records(std::string& out, const read_reply& reply, std::uint64_t bytes_max) {
+    std::string scratch;
+    for (const record_frame& frame : reply.frames) {
+      record_offset offset = frame.base_offset;
+      wire_field field;
+      for (std::string_view rest = frame.payload.text(); !rest.empty();) {
+        if (!take_field(rest, field)) return damaged();
+        if (!field.first || std::exchange(offset, offset.next()) < request.offset) continue;
+        const std::size_t before = out.size();
+        if (!put_record(out, scratch, frame, *field.first)) return damaged();
+        if (before > 0 && out.size() > bytes_max) {
+          out.resize(before);
+          return {};
+        }
+        request.offset = offset;
+        if (offset.since(reply.start) >= request.max_records || out.size() >= bytes_max) return {};
+      }
+    }
+    return {};
+  }
+
+  bool put_record(std::string& out, std::string& fields, const record_frame& frame,
+                  std::string_view encoded) const {
+    fields.clear();
+    if (!proglog) {
+      using stored = v1::StoredRecord;
+      put_number(fields, stored::kOffsetFieldNumber, request.offset.value());
+      put_number(fields, stored::kTimestampMsFieldNumber,
+                 static_cast<std::uint64_t>(frame.timestamp_ms));
+      put_bytes(fields, stored::kRecordFieldNumber, encoded);
+      put_bytes(out, v1::ReadResponse::kRecordsFieldNumber, fields);
+      return true;
+    }
+    using consumed = proglog::v1::Record;
+    proto::record_view record;
+    if (!proto::decode_record(as_byte_span(encoded), record)) return false;
+    put_bytes(fields, consumed::kValueFieldNumber, as_text(record.value));
+    put_number(fields, consumed::kOffsetFieldNumber, request.offset.value());
+    put_number(fields, consumed::kTermFieldNumber, frame.term.value());
+    const auto length_bytes = google::protobuf::io::CodedOutputStream::VarintSize64(fields.size());
+    put_prefix(out, 1 + length_bytes + fields.size());
+    put_bytes(out, proglog::v1::ConsumeResponse::kRecordFieldNumber, fields);
+    return true;
+  }
+
+  [[nodiscard]] error damaged() const {
+    return {errc::corruption, fmt::format("invalid record at offset {}", request.offset.value())};
+  }
+};
+
+void start_consuming(call& c, bool follows) {
+  proglog::v1::ConsumeRequest asked;
+  if (!c.parse(c.take(), asked)) return;
+  read_request request;
+  request.start = read_start::at_offset;
+  request.offset = record_offset(asked.offset());
+  request.max_records = follows ? k_read_limit_max : 1;
+  request.max_bytes = 2 * k_read_bytes_default;  // usually a whole frame, so that it is read once
+  c.next = page_reader{.request = request, .proglog = true, .follows = follows};
+  c.next(c);
+}
+
+status at_most(std::string_view field, std::uint64_t value, std::uint64_t most) {
+  if (value <= most) return {};
+  return error{errc::invalid_argument,
+               fmt::format("{} is {}; the limit is {}", field, value, most)};
+}
+
+void start_reading(call& c, bool follows) {
+  v1::ReadRequest asked;
+  if (!c.parse(c.take(), asked) || !c.use_stream(asked.stream()) ||
+      !c.check(at_most("limit", asked.limit(), k_read_limit_max)) ||
+      !c.check(at_most("max_bytes", asked.max_bytes(), k_read_bytes_max)) ||
+      !c.check(at_most("wait_ms", asked.wait_ms(), follows ? 0 : k_read_wait_ms_max))) {
+    return;
+  }
+  read_request request;
+  request.start = asked.has_offset()    ? read_start::at_offset
+                  : asked.has_time_ms() ? read_start::at_time
+                  : asked.latest()      ? read_start::latest
+                                        : read_start::earliest;
+  request.offset = record_offset(asked.offset());
+  request.time_ms = asked.time_ms();
+  request.max_records = follows ? k_read_limit_max : k_read_limit_default;
+  if (asked.limit() != 0) request.max_records = asked.limit();
+  request.max_bytes = asked.max_bytes() != 0 ? asked.max_bytes() : k_read_bytes_default;
+  request.wait = std::chrono::milliseconds(asked.wait_ms());
+  request.linearizable = asked.linearizable();
+  c.next = page_reader{.request = request, .follows = follows};
+  c.next(c);
+}
+
+}  // namespace
+
+void consume(call& c) {
+  start_consuming(c, false);
+}
+
+void consume_stream(call& c) {
+  start_consuming(c, true);
+}
+
+void read(call& c) {
+  start_reading(c, false);
+}
+
+void tail(call& c) {
+  start_reading(c, true);
+}
+
+}  // namespace cairn::net::rpc

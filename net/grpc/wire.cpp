@@ -1,0 +1,160 @@
+#include "net/grpc/wire.hpp"
+
+#include "net/http/query.hpp"
+#include "net/records/base64.hpp"
+#include "storage/base/text.hpp"
+
+#include <array>
+#include <fmt/format.h>
+#include <google/protobuf/io/coded_stream.h>
+#include <google/protobuf/wire_format_lite.h>
+#include <simdjson.h>
+
+namespace cairn::net::rpc {
+
+namespace {
+
+constexpr unsigned k_has_length = 2;  // Protobuf's wire type
+
+void put_tag_and_varint(std::string& out, unsigned tag, std::uint64_t value) {
+  out += static_cast<char>(tag);
+  for (; value >= 0x80; value >>= 7U)
+    out += static_cast<char>(value | 0x80U);
+  out += static_cast<char>(value);
+}
+
+/// A message with two strings: a map entry, an Any, a LocalizedMessage, the start of an ErrorInfo.
+std::string pair_of(std::string_view first, std::string_view second) {
+  std::string out;
+  put_bytes(out, 1, first);
+  put_bytes(out, 2, second);
+  return out;
+}
+
+/// google.rpc.ErrorInfo.
+std::string error_info(const problem& what, std::string_view outcome) {
+  std::string info = pair_of(what.code, "cairn");
+  if (!outcome.empty()) put_bytes(info, 3, pair_of("outcome", outcome));
+  if (what.facts.empty()) return info;
+  const simdjson::padded_string json(fmt::format("{{{}}}", what.facts.substr(1)));
+  simdjson::dom::parser parser;
+  simdjson::dom::object facts;
+  if (parser.parse(json).get(facts) != simdjson::SUCCESS) return info;
+  for (const auto fact : facts) {
+    if (std::string_view text; fact.value.get(text) == simdjson::SUCCESS) {
+      put_bytes(info, 3, pair_of(fact.key, text));
+    } else if (std::uint64_t number = 0; fact.value.get(number) == simdjson::SUCCESS) {
+      put_bytes(info, 3, pair_of(fact.key, fmt::to_string(number)));
+    }
+  }
+  return info;
+}
+
+}  // namespace
+
+void put_prefix(std::string& out, std::size_t message_bytes) {
+  out += '\0';
+  for (const unsigned shift : {24U, 16U, 8U, 0U})
+    out += static_cast<char>(message_bytes >> shift);
+}
+
+std::size_t announced_bytes(std::string_view input) {
+  std::size_t bytes = 0;
+  for (const char c : input.substr(1, 4))
+    bytes = bytes << 8U | static_cast<unsigned char>(c);
+  return bytes;
+}
+
+void put_number(std::string& out, unsigned number, std::uint64_t value) {
+  put_tag_and_varint(out, number << 3U, value);
+}
+
+void put_bytes(std::string& out, unsigned number, std::string_view value) {
+  put_tag_and_varint(out, number << 3U | k_has_length, value.size());
+  out += value;
+}
+
+bool take_field(std::string_view& rest, wire_field& field) {
+  google::protobuf::io::CodedInputStream in(reinterpret_cast<const std::uint8_t*>(rest.data()),
+                                            static_cast<int>(rest.size()));
+  const auto position = [&] { return static_cast<std::size_t>(in.CurrentPosition()); };
+  const std::uint32_t tag = in.ReadTag();
+  field.first.reset();
+  if (tag == (1U << 3U | k_has_length)) {
+    int size = 0;
+    if (!in.ReadVarintSizeAsInt(&size)) return false;
+    field.first = rest.substr(position(), static_cast<std::size_t>(size));
+    if (!in.Skip(size)) return false;
+  } else if (!google::protobuf::internal::WireFormatLite::SkipField(&in, tag)) {
+    return false;
+  }
+  field.whole = rest.substr(0, position());
+  rest.remove_prefix(position());
+  return true;
+}
+
+std::optional<std::chrono::nanoseconds> parse_timeout(std::string_view text) {
+  constexpr std::string_view k_units = "numSMH";
+  constexpr std::array<std::uint64_t, 6> k_unit_ns{
+      1, 1'000, 1'000'000, 1'000'000'000, 60'000'000'000, 3'600'000'000'000};
+  constexpr std::uint64_t k_ten_years_ns = k_unit_ns.back() * 24 * 3'650;
+  if (text.size() < 2) return std::nullopt;
+  const auto unit = k_units.find(text.back());
+  while (text.size() > 2 && text.front() == '0')
+    text.remove_prefix(1);
+  const auto count = parse_exact_u64(text.substr(0, text.size() - 1));
+  if (!count || unit == std::string_view::npos) return std::nullopt;
+  return std::chrono::nanoseconds(std::min(*count, k_ten_years_ns / k_unit_ns[unit]) *
+                                  k_unit_ns[unit]);
+}
+
+status_code code_of(const problem& what) {
+  using enum status_code;
+  if (what.code == to_string(errc::offset_not_written)) return out_of_range;
+  if (what.code == to_string(errc::already_exists)) return already_exists;
+  if (what.code == to_string(errc::corruption)) return data_loss;
+  constexpr std::pair<int, status_code> k_by_http_status[] = {
+      {400, invalid_argument},    {401, unauthenticated},
+      {403, permission_denied},   {404, not_found},
+      {408, deadline_exceeded},   {409, failed_precondition},
+      {410, out_of_range},        {412, aborted},
+      {413, resource_exhausted},  {415, invalid_argument},
+      {422, failed_precondition}, {429, resource_exhausted},
+      {431, resource_exhausted},  {501, unimplemented},
+      {503, unavailable},         {504, deadline_exceeded}};
+  for (const auto& [http_status, code] : k_by_http_status) {
+    if (http_status == what.status) return code;
+  }
+  return internal;
+}
+
+metadata trailers_of(status_code code, const problem& what, write_outcome outcome) {
+  // Short, because it is sent three times and clients accept 8 KiB of metadata.
+  const std::string detail = clean_text(what.detail, 700);
+  const std::string_view said = outcome == write_outcome::not_a_write ? ""
+                                : outcome == write_outcome::unknown   ? "unknown"
+                                                                      : "rejected";
+  std::string details;  // google.rpc.Status
+  put_number(details, 1, static_cast<unsigned>(code));
+  put_bytes(details, 2, detail);
+  put_bytes(details, 3,
+            pair_of("type.googleapis.com/google.rpc.LocalizedMessage", pair_of("en-US", detail)));
+  put_bytes(details, 3,
+            pair_of("type.googleapis.com/google.rpc.ErrorInfo", error_info(what, said)));
+  std::string encoded;
+  append_base64(encoded, as_byte_span(details));
+  encoded.erase(encoded.find_last_not_of('=') + 1);
+  std::string message;
+  for (const char c : trimmed(detail)) {
+    message += c;
+    if (c == '%') message += "25";
+  }
+  metadata out{{"grpc-status", fmt::to_string(static_cast<unsigned>(code))},
+               {"grpc-message", std::move(message)},
+               {"grpc-status-details-bin", std::move(encoded)},
+               {"cairn-code", what.code}};
+  if (!said.empty()) out.emplace_back("cairn-outcome", said);
+  return out;
+}
+
+}  // namespace cairn::net::rpc
