@@ -13,6 +13,7 @@ add_subdirectory(grpc)
 add_subdirectory(peer)
 add_subdirectory(records)
 add_subdirectory(tls)
+add_subdirectory(trace)
 
 # openapi.json is embedded, so a node needs no file to serve it.
 set(openapi_source ${CMAKE_CURRENT_BINARY_DIR}/openapi_text.cpp)
@@ -42,7 +43,7 @@ cairn_library(net
     handlers/node_event_stream.cpp handlers/read.cpp handlers/record_response.cpp handlers/recorder.cpp
     handlers/routes.cpp ${openapi_source}
   DEPS cairn::base cairn::proto cairn::net_auth cairn::net_records cairn::net_http cairn::asio fmt::fmt
-    Boost::headers prometheus-cpp::core Threads::Threads
+    cairn::net_trace Boost::headers prometheus-cpp::core Threads::Threads
   PCH <boost/asio/io_context.hpp> <boost/asio/ip/tcp.hpp> <boost/asio/post.hpp>
     <boost/asio/steady_timer.hpp> <boost/beast/http/basic_parser.hpp>
     <boost/smart_ptr/intrusive_ptr.hpp> <fmt/format.h>)

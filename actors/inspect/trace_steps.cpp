@@ -1,11 +1,15 @@
 #include "actors/inspect/trace_steps.hpp"
 
+#include "proto/trace_words.hpp"
+
 #include <algorithm>
 #include <fmt/format.h>
 
 namespace cairn::actors {
 
 namespace {
+
+namespace words = proto::step;
 
 std::uint64_t between(std::uint64_t from_ns, std::uint64_t to_ns) {
   return to_ns > from_ns ? to_ns - from_ns : 0;
@@ -61,35 +65,38 @@ bool complete(const entry_timeline& timeline) {
 void add_leader_steps(const entry_timeline& timeline, const std::string& leader, v1::Trace& out) {
   const entry_trace& way = timeline.way;
   steps to(out, begin_of(way));
-  to.lasting(leader, "raft", "queued during the previous write", way.entry.received_ns,
-             way.proposed_ns);
+  to.lasting(leader, "raft", fmt::format("{} during the previous write", words::k_queued),
+             way.entry.received_ns, way.proposed_ns);
   to.moment(
       leader, "raft",
-      fmt::format("entry {} of term {}, {}", way.entry.index.value(), way.term.value(),
+      fmt::format("{} {} of term {}, {}", words::k_proposed, way.entry.index.value(),
+                  way.term.value(),
                   way.entry.appends == 1 ? std::string("the only append in it")
                                          : fmt::format("with {} others", way.entry.appends - 1)),
       way.proposed_ns);
   to.lasting(leader, "log", "sent to the LogActor", way.proposed_ns, way.write.begun_ns);
-  to.lasting(leader, "log", fmt::format("written to segment {}", timeline.segment.value()),
+  to.lasting(leader, "log",
+             fmt::format("{} segment {}", words::k_written, timeline.segment.value()),
              way.write.begun_ns, way.write.written_ns);
-  to.lasting(leader, "log", "synced (fdatasync)", way.write.written_ns, way.write.synced_ns);
+  to.lasting(leader, "log", fmt::format("{} (fdatasync)", words::k_synced), way.write.written_ns,
+             way.write.synced_ns);
   for (std::size_t i = 0; i < way.peers.size(); ++i) {
     const peer_trace& peer = way.peers[i];
     const std::string name = peer_name(timeline, i);
     to.moment(leader, "raft", fmt::format("sent to {}", name), peer.sent_ns);
     if (peer.acked_ns != 0) {
-      to.lasting(name, "raft", "written, synced and acknowledged", peer.sent_ns, peer.acked_ns);
+      to.lasting(name, "raft", words::k_acknowledged, peer.sent_ns, peer.acked_ns);
     } else {
       to.moment(name, "raft", "not acknowledged yet", peer.sent_ns);
     }
   }
   to.moment(leader, "raft",
             way.quorum_ns == 0
-                ? "committed"
-                : fmt::format("committed by a majority of {} voters", timeline.voters),
+                ? words::k_committed
+                : fmt::format("{} by a majority of {} voters", words::k_committed, timeline.voters),
             way.committed_ns);
   to.moment(leader, "raft", "visible to readers of this node", way.published_ns);
-  to.moment(leader, "raft", "answered", way.answered_ns);
+  to.moment(leader, "raft", words::k_answered, way.answered_ns);
   sort(out);
 }
 
@@ -116,7 +123,7 @@ void add_local_ends(const trace_ends& ends, const entry_timeline& timeline, v1::
 void add_remote_ends(const trace_ends& ends, const std::string& leader, v1::Trace& out) {
   std::uint64_t there_ns = 0;
   for (const v1::TraceStep& step : out.steps()) {
-    if (step.what() == "answered") there_ns = step.at_ns();
+    if (step.what() == words::k_answered) there_ns = step.at_ns();
   }
   steps to(out, 0);
   const std::uint64_t total_ns = between(ends.received_ns, ends.answered_ns);

@@ -47,6 +47,8 @@ constexpr int k_look_ms = 1'000;
 static_assert(k_transfer_ms + k_drain_ms + k_close_ms + node_log::k_end_patience +
                   node_log::k_give_up_patience <
               milliseconds(10'000));
+/// Part of the time for draining.
+constexpr milliseconds k_last_traces_ms{1'000};
 /// After a failed write: time for pending responses.
 constexpr milliseconds k_fenced_drain_ms{700};
 
@@ -176,6 +178,7 @@ struct running_node {
   void stop() {
     grpc.reset();
     gateway.reset();
+    tracer.reset();
     if (actors) (void)actors->stop(k_close_ms);
     if (hub) hub->stop();
   }
@@ -202,6 +205,7 @@ struct running_node {
   caf::actor_system system{settings};
   std::optional<node_actors> actors;
   std::optional<actor_backend> backend;
+  std::optional<net::append_tracer> tracer;
   std::unique_ptr<net::gateway> gateway;
   std::unique_ptr<net::rpc::server> grpc;
   bool ports_written = false;
@@ -253,6 +257,10 @@ status start_gateway(running_node& node, const data_directory& data) {
   auto http = gateway_of(node.config, node.registry);
   http.tls = node.security.tls;
   http.keeper = node.security.keeper;
+  if (const auto& endpoint = node.config.trace_endpoint) {
+    http.tracer =
+        &node.tracer.emplace(*endpoint, node.config.trace_sample, *node.backend, *node.registry);
+  }
   http.web.members = [own = node.http, view = node.actors->cluster_view()] {
     std::vector<std::string> addresses{*own->get()};  // not in the cluster's configuration yet
     const auto now = view->get();
@@ -328,6 +336,7 @@ int end_node(running_node& node, const data_directory& data) {
   node.grpc->drain();
   node.gateway->stop(drain);
   node.grpc->stop(drained);
+  if (node.tracer) node.tracer->stop(std::min(drained, clock::now() + k_last_traces_ms));
   data.remove_ports();
   if (failure) {
     report_recorder_dump(node.config.data_dir, node.actors->recorder(), *failure);

@@ -55,8 +55,9 @@ result<std::string> text_of(const toml::node& node, const node_option& option,
   }
   if (const auto text = node.value_exact<std::string>()) return *text;
   if (const auto number = node.value_exact<std::int64_t>()) return fmt::format("{}", *number);
+  if (const auto number = node.value_exact<double>()) return fmt::format("{:#}", *number);
   if (const auto flag = node.value_exact<bool>()) return std::string(*flag ? "true" : "false");
-  return bad(where, "expected a string, an integer, true or false");
+  return bad(where, "expected a string, a number, true or false");
 }
 
 status apply_file(const std::string& path, const config_sources& sources, node_config& config) {

@@ -8,6 +8,7 @@
 #include "net/http/web_access.hpp"
 #include "net/limits.hpp"
 #include "net/tls/credentials.hpp"
+#include "net/trace/tracer.hpp"
 #include "storage/base/result.hpp"
 #include "storage/log/segmented_log.hpp"
 
@@ -62,6 +63,9 @@ struct node_config {
   std::uint64_t max_record_bytes = k_mib_bytes;
   actors::log_limits limits;
   std::uint64_t recorder_bytes = 4 * k_mib_bytes;  ///< 0: no recording
+
+  std::optional<net::trace_endpoint> trace_endpoint;  ///< none: no traces
+  double trace_sample = 0.01;
 
   std::string log_level = "info";   ///< see parse_log_levels()
   std::string log_format = "text";  ///< text or json

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <cctype>
+#include <charconv>
 #include <limits>
 
 namespace cairn::apps {
@@ -290,6 +291,26 @@ std::vector<node_option> log_options() {
   };
 }
 
+result<double> parse_share(const std::string& text) {
+  double share = -1;
+  const char* const end = text.data() + text.size();
+  if (std::from_chars(text.data(), end, share).ptr == end && share >= 0 && share <= 1) return share;
+  return error{errc::invalid_argument, "'" + text + "': expected a number from 0 to 1"};
+}
+
+std::vector<node_option> trace_options() {
+  return {
+      {"trace-endpoint", "URL", "",
+       "send traces of appends to this collector (OTLP over HTTP), such as http://localhost:4318",
+       parsed(
+           net::parse_trace_endpoint, [](node_config & c) -> auto& { return c.trace_endpoint; })},
+      {"trace-sample", "SHARE", "0.01",
+       "share of appends to trace, from 0 to 1. If a request has a traceparent, that decides",
+       parsed(
+           parse_share, [](node_config & c) -> auto& { return c.trace_sample; })},
+  };
+}
+
 result<std::string> checked_log_levels(const std::string& text) {
   if (auto levels = parse_log_levels(text); !levels) return levels.error();
   return text;
@@ -358,7 +379,7 @@ const std::vector<node_option>& node_options() {
   static const std::vector<node_option> options = [] {
     std::vector<node_option> all;
     for (auto group : {identity_options(), security_options(), web_options(), cluster_options(),
-                       log_options(), limit_options()}) {
+                       log_options(), limit_options(), trace_options()}) {
       all.insert(all.end(), group.begin(), group.end());
     }
     return all;

@@ -25,7 +25,7 @@ void submit(call& c, append_request request, completion<append_receipt> done) {
   const steady_time deadline = c.write_deadline();
   request.log = c.stream;
   request.deadline = deadline;
-  c.await(c.context.port->append(std::move(request), std::move(done)), deadline);
+  c.await(c.context.port->append(std::move(request), c.traced(std::move(done))), deadline);
 }
 
 /// Adds the record of a ProduceRequest. Its offset, term and type are not stored.

@@ -2,6 +2,7 @@
 
 #include "net/http/router.hpp"
 #include "net/http/trace_context.hpp"
+#include "net/trace/tracer.hpp"
 #include "storage/base/log_line.hpp"
 
 #include <algorithm>
@@ -110,7 +111,8 @@ metadata call::response_headers() const {
                {"content-type", "application/grpc"},
                {"grpc-accept-encoding", "identity"},
                {"cairn-node", context.node.node_id()}};
-  if (!traceparent_.empty()) out.emplace_back("traceparent", traceparent_);
+  const std::string& trace = span_.empty() ? traceparent_ : span_;
+  if (!trace.empty()) out.emplace_back("traceparent", trace);
   return out;
 }
 
@@ -270,6 +272,13 @@ bool call::use_stream(std::string_view name) {
   if (!limit) return check(error{errc::not_found, fmt::format("unknown stream '{}'", stream)});
   max_record_bytes = *limit;
   return true;
+}
+
+completion<append_receipt> call::traced(completion<append_receipt> done) {
+  if (append_tracer* const tracer = context.config.gateway.tracer) {
+    span_ = tracer->watch({"grpc", stream, traceparent_, input_since_}, done);
+  }
+  return done;
 }
 
 steady_time call::write_deadline() const {

@@ -100,6 +100,8 @@ public:
   /// permission and sets `max_record_bytes`, so long calls repeat it for each step.
   [[nodiscard]] bool use_stream(std::string_view name = {});
 
+  /// Returns `done`, which also ends a span if this append is sampled.
+  [[nodiscard]] completion<append_receipt> traced(completion<append_receipt> done);
   /// The deadline for a write that starts now.
   [[nodiscard]] steady_time write_deadline() const;
   /// Remembers the one open backend request, which must answer by `deadline`.
@@ -167,6 +169,7 @@ private:
   std::string path_;
   std::optional<std::string> authorization_;
   std::string traceparent_;
+  std::string span_;  // the traceparent of our own span, if there is one
   std::optional<problem> bad_header_;
   std::size_t metadata_bytes_ = 0;
   bool is_post_ = false;

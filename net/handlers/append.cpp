@@ -120,8 +120,8 @@ void submit(exchange& x, encoded_batch batch) {
   // The node knows the outcome best. The gateway times out only if the node does not answer.
   x.deadline = request.deadline + context.limits->backend_grace;
   exchange* const waiting = &x;
-  x.pending = context.port->append(
-      std::move(request), [waiting](outcome<append_receipt> got) { on_appended(*waiting, got); });
+  auto done = x.traced([waiting](outcome<append_receipt> got) { on_appended(*waiting, got); });
+  x.pending = context.port->append(std::move(request), std::move(done));
 }
 
 }  // namespace

@@ -39,6 +39,14 @@ std::string_view trace_id_of(std::string_view value) {
   return value.substr(3, 32);
 }
 
+std::string_view span_id_of(std::string_view value) {
+  return value.substr(36, 16);
+}
+
+bool is_sampled(std::string_view value) {
+  return std::string_view("13579bdf").find(value[54]) != std::string_view::npos;  // the lowest bit
+}
+
 void append_child_traceparent(std::string& out, std::string_view parent, std::uint64_t span_id) {
   out += "00-";
   out += trace_id_of(parent);

@@ -1,6 +1,6 @@
 #pragma once
-// W3C Trace Context. Cairn continues traces of clients but does not start new ones. Requests
-// without a trace still have an id in the node's log (exchange::trace_id()).
+// W3C Trace Context. Requests without a trace still have an id in the node's log
+// (exchange::trace_id()).
 
 #include <cstdint>
 #include <string>
@@ -13,6 +13,10 @@ namespace cairn::net {
 
 /// The trace id, 32 hexadecimal digits. @pre is_traceparent(value).
 [[nodiscard]] std::string_view trace_id_of(std::string_view value);
+/// The id of the caller's span, 16 hexadecimal digits. @pre is_traceparent(value).
+[[nodiscard]] std::string_view span_id_of(std::string_view value);
+/// True if the caller records this trace. @pre is_traceparent(value).
+[[nodiscard]] bool is_sampled(std::string_view value);
 
 /// Appends a version 00 traceparent with the trace id and flags of `parent` and the span `span_id`.
 /// @pre is_traceparent(parent); `span_id` is not 0.

@@ -4,6 +4,7 @@
 #include "net/http/status.hpp"
 #include "net/http/trace_context.hpp"
 #include "net/http/web_access.hpp"
+#include "net/trace/tracer.hpp"
 
 #include <fmt/format.h>
 
@@ -52,6 +53,14 @@ void exchange::take_traceparent(std::string_view value) {
   if (is_traceparent(value)) traceparent_ = value;
 }
 
+completion<append_receipt> exchange::traced(completion<append_receipt> appended) {
+  if (context_->tracer == nullptr) return appended;
+  auto span = context_->tracer->watch({"http", parameters.log, traceparent_, started}, appended);
+  has_span_ = !span.empty();
+  if (has_span_) traceparent_ = std::move(span);
+  return appended;
+}
+
 const std::string& exchange::trace_id() {
   if (!trace_id_.empty()) return trace_id_;
   if (traceparent_.empty()) {
@@ -74,7 +83,9 @@ void exchange::write_head(int answer_status, std::string_view content_type,
       out += "\r\n";
     }
   }
-  if (!traceparent_.empty()) {
+  if (has_span_) {
+    out.append("traceparent: ").append(traceparent_).append("\r\n");
+  } else if (!traceparent_.empty()) {
     out += "traceparent: ";
     append_child_traceparent(out, traceparent_, context_->next_span_id());
     out += "\r\n";

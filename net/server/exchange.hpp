@@ -30,6 +30,7 @@ class Registry;
 
 namespace cairn::net {
 
+class append_tracer;
 class exchange;
 struct event_filter;
 class web_access;
@@ -42,6 +43,7 @@ struct worker_context {
   const web_access* access = nullptr;
   const gatekeeper* keeper = nullptr;  ///< null: authentication is off
   prometheus::Registry* registry = nullptr;
+  append_tracer* tracer = nullptr;
   record_cache* records = nullptr;
   const unsent_output* unsent = nullptr;
   std::string scratch;       ///< reusable memory; its content is valid within one call only
@@ -146,6 +148,8 @@ public:
 
   /// Remembers a valid traceparent; others are ignored as the standard says.
   void take_traceparent(std::string_view value);
+  /// Returns `appended`, which also ends a span if this append is sampled.
+  [[nodiscard]] completion<append_receipt> traced(completion<append_receipt> appended);
 
   /// Identifies the request in log lines and problem documents. It is the trace id of the
   /// traceparent, or is generated on first use.
@@ -190,6 +194,7 @@ private:
   worker_context* context_ = nullptr;
   std::string traceparent_;
   std::string trace_id_;
+  bool has_span_ = false;  // traceparent_ names our own span
   bool chunked_ = false;
 };
 

@@ -19,6 +19,7 @@ class Registry;
 
 namespace cairn::net {
 
+class append_tracer;
 class gatekeeper;
 class tls_credentials;
 
@@ -37,6 +38,7 @@ struct gateway_config {
   web_access_config web;
   std::shared_ptr<const tls_credentials> tls;  ///< null: plain HTTP. Else ignore SIGPIPE
   std::shared_ptr<const gatekeeper> keeper;    ///< null: everybody may do everything
+  append_tracer* tracer = nullptr;             ///< null: no traces. Outlives the gateway
   /// What GET /metrics shows; the gateway registers its own metrics here. Not null.
   std::shared_ptr<prometheus::Registry> registry;
 };

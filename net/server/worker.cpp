@@ -61,6 +61,7 @@ worker::worker(gateway_shared& shared, std::uint64_t seed)
   context_.access = &shared.access;
   context_.keeper = shared.config.keeper.get();
   context_.registry = shared.config.registry.get();
+  context_.tracer = shared.config.tracer;
   context_.records = &records_;
   context_.unsent = &unsent_;
   context_.span_seed = seed;

@@ -22,7 +22,7 @@ readonly packages_clang=(
 )
 # To measure, and to draw what bench/compare measured; its peers come from fetch_peers (debs.sh).
 readonly packages_bench=(
-  wrk python3-matplotlib
+  wrk nghttp2-client python3-matplotlib
 )
 # For scripts/test --compose where no container engine is there yet.
 readonly packages_compose=(

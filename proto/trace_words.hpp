@@ -1,0 +1,15 @@
+#pragma once
+// How TraceStep.what starts for the steps that programs look for. Nodes send these words to each
+// other, so do not reword them.
+
+namespace cairn::proto::step {
+
+inline constexpr const char* k_queued = "queued";
+inline constexpr const char* k_proposed = "entry";
+inline constexpr const char* k_written = "written to";
+inline constexpr const char* k_synced = "synced";
+inline constexpr const char* k_acknowledged = "written, synced and acknowledged";
+inline constexpr const char* k_committed = "committed";
+inline constexpr const char* k_answered = "answered";
+
+}  // namespace cairn::proto::step
