@@ -28,7 +28,7 @@ PATIENCE_S = 90
 
 def helm(*arguments):
     if not (cache_dir() / "helm/fetched").exists():
-        raise unittest.SkipTest("no helm: scripts/setup --test fetches it")
+        raise unittest.SkipTest("no helm: install helm or micromamba, then run scripts/setup --test")
     return subprocess.run([cache_dir() / "helm/helm", *arguments, "--namespace", NAMESPACE], cwd=CHART,
                           capture_output=True, text=True)
 
