@@ -37,6 +37,8 @@ class FullPipe:
         self.thread = None
 
     def read_on(self):
+        # With one page the node waits for this reader after each line. A stopping node waits only briefly.
+        fcntl.fcntl(self.writer, fcntl.F_SETPIPE_SZ, 1 << 20)
         os.close(self.writer)
         self.thread = threading.Thread(target=self._read, daemon=True)
         self.thread.start()
