@@ -224,6 +224,10 @@ TEST_CASE(
   std::atomic<int> failures{0};
   std::atomic<std::uint64_t> frames_read{0};
   const auto reader = h.log().reader();
+  const auto fail = [&](const std::string& why) {
+    ++failures;
+    FAIL_CHECK(why);
+  };
   const auto read_along = [&](std::uint64_t seed) {
     sim_random random(seed);
     while (!stop) {
@@ -232,17 +236,17 @@ TEST_CASE(
       const auto got = reader->read(from, {.bytes_max = random.below(8000)});
       if (got.code() == errc::offset_trimmed) continue;  // trimmed in between
       if (!got) {
-        ++failures;
+        fail("read: " + got.error().detail);
         continue;
       }
       for (const auto& frame : *got) {
-        if (frame.header.base_offset > from || frame.header.next_offset() <= from) ++failures;
+        if (frame.header.base_offset > from || frame.header.next_offset() <= from) fail("a gap");
         from = frame.header.next_offset();
         ++frames_read;
       }
       const auto at =
           reader->find_time(1'700'000'000'000 + static_cast<unix_ms>(random.below(200)));
-      if (!at && at.code() != errc::offset_trimmed) ++failures;
+      if (!at && at.code() != errc::offset_trimmed) fail("find_time: " + at.error().detail);
     }
   };
   std::vector<std::thread> readers;
