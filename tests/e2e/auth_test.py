@@ -99,7 +99,7 @@ class Tokens(SecureCase):
                 pass
         with node.client() as client:
             self.assertEqual(client.request("POST", RECORDS, TEXT, b"later").status, 201)
-        wait_until(lambda: b"later" in stays.socket.recv(4096), 10, "the first reader goes on")
+        wait_until(lambda: b"later" in stays.socket.recv(4096), 10, "the first reader continues")
 
 
 class Policy(SecureCase):
