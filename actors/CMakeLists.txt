@@ -1,33 +1,42 @@
-# Which appends are stored already. Pure.
-cairn_library(sessions
-  SRCS state/session_codec.cpp state/session_overlay.cpp state/session_table.cpp
-  DEPS cairn::base cairn::proto)
+# The applied state, and how it is kept on disk and read.
+cairn_library(streams
+  SRCS
+    state/identity_table.cpp
+    state/stream_commands.cpp
+    state/stream_retention.cpp
+    state/stream_rows.cpp
+    state/stream_state.cpp
+    streams/applied_streams.cpp
+    streams/stream_cleaner.cpp
+    streams/stream_copy.cpp
+    streams/stream_files.cpp
+    streams/stream_reader.cpp
+    streams/stream_store.cpp
+  DEPS cairn::storage cairn::proto cairn::wire)
 
 # What needs neither an actor system nor a thread: the RaftActor and the LogActor are thin adapters
 # around it, and simulation drives it (apps/sim).
 cairn_library(replica
   SRCS
-    replica/append_plan.cpp
     replica/append_times.cpp
     replica/entry_times.cpp
     replica/log_clock.cpp
-    replica/log_control.cpp
     replica/admission_control.cpp
     replica/log_repair.cpp
     replica/log_store.cpp
-    replica/log_store_sessions.cpp
+    replica/log_store_streams.cpp
     replica/replica.cpp
     replica/replica_answers.cpp
     replica/replica_appends.cpp
+    replica/replica_apply.cpp
     replica/replica_forward.cpp
     replica/replica_reads.cpp
-    replica/replica_sessions.cpp
-    replica/replica_stamped.cpp
     replica/replica_time.cpp
-  DEPS cairn::storage cairn::raft cairn::recorder cairn::sessions cairn::wire)
+  DEPS cairn::storage cairn::raft cairn::recorder cairn::streams cairn::wire)
 
-# The planted-bug build replaces it.
-set_source_files_properties(replica/replica_sessions.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+# The planted-bug build replaces them.
+set_source_files_properties(replica/replica_apply.cpp state/stream_commands.cpp state/stream_state.cpp
+  streams/stream_cleaner.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 
 cairn_library(actors
   SRCS
@@ -44,6 +53,7 @@ cairn_library(actors
     log/reader_actor.cpp
     log/repair_actor.cpp
     log/segment_actor.cpp
+    log/streams_actor.cpp
     node/node_actor.cpp
     peer/peer_frame.cpp
     peer/peer_plane.cpp

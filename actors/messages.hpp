@@ -9,20 +9,21 @@
 //                               close_log -> log_closed
 //   port (apps/gateway/actor_port)      append_outcomes, log_advanced, wait_alarm
 //   LogActor                    persist -> persisted, reserve_room -> room_reserved,
-//                               save_sessions -> sessions_saved,
 //                               load_entries -> loaded, attach_raft, ask_log, close_log,
 //                               apply_retention, trim_log
-//   RaftActor                   trim_wanted, log_trimmed, sessions_wanted, and the answers above;
+//   RaftActor                   trim_wanted, log_trimmed, copy_ended, and the answers above;
 //                               read_barrier -> barrier_answer,
 //                               peer_envelope, link_changed, watch_raft,
 //                               change_members -> request_answer,
 //                               request_transfer -> request_answer, ask_raft -> raft_report,
 //                               ask_timeline -> entry_timeline
 //   ClusterActor                raft_changed, link_changed, change_cluster -> cluster_change_done
-//   SegmentActor                segment_read -> read_outcome, cold_read_done, segment_sealed
+//   SegmentActor                read_request -> read_outcome, cold_read_done, segment_sealed
 //   ReaderActor                 cold_read -> read_outcome, load_entries -> loaded
 //   MaintenanceActor            watch_log, run_chores
 //   RepairActor                 await_repair -> repair_result, raft_changed, peer_envelope
+//   StreamsActor                run_chores, copy_wanted, await_repair -> repair_result,
+//                               raft_changed, peer_envelope, close_log -> log_closed
 //   NodeActor                   actor_started, actor_stopped, list_actors -> actor_list, log_fenced
 //   InspectActor                inspect_question -> inspect_reply (inspect/inspect_messages.hpp),
 //                               peer_envelope, link_changed
@@ -34,6 +35,7 @@
 #include "actors/raft/progress.hpp"
 #include "actors/raft/ready.hpp"
 #include "actors/replica/messages.hpp"
+#include "actors/streams/stream_store.hpp"
 #include "storage/base/append.hpp"
 #include "storage/base/bytes.hpp"
 #include "storage/base/errc.hpp"
@@ -80,34 +82,15 @@ struct wait_alarm {
   std::uint64_t generation = 0;
 };
 
-/// A read that the page cache could not answer.
-struct segment_read {
-  bool by_time = false;  ///< start at the first record not older than `time_ms`, else at `from`
-  unix_ms time_ms = 0;
-  record_offset from;
-  std::uint64_t bytes_max = 0;
-  std::uint64_t records_max = 0;
-
-  bool operator==(const segment_read&) const = default;
-};
-
-/// A segment_read on its way to a thread that may wait for the disk.
+/// A read that the page cache could not answer, on its way to a thread that may wait.
 struct cold_read {
-  segment_read request;
-  caf::actor segment;
+  read_request request;
+  caf::actor segment;  ///< null if the log has none
 };
 
 /// Tells the segment that its cold read is finished. The port gets the read_outcome itself.
 struct cold_read_done {
   std::uint64_t size_bytes = 0;
-};
-
-/// Answer to a segment_read.
-struct read_outcome {
-  errc code = errc::none;
-  std::string detail;
-  read_reply reply{};
-  std::optional<record_offset> failed_from{};  ///< the start of a failed read, if it was found
 };
 
 // --- between a RaftActor and its LogActor: also replica/messages.hpp
@@ -131,7 +114,7 @@ struct watch_log {
   caf::actor log;
 };
 
-/// There are chores in storage's background_work.
+/// There is background work: storage's chores, or a checkpoint.
 struct run_chores {};
 struct chores_done {
   std::uint64_t count = 0;
@@ -360,7 +343,8 @@ struct log_report {
   log_range range;
   std::uint64_t size_bytes = 0;
   term_id term;
-  std::vector<segment_info> segments;
+  std::vector<segment_info> segments;  ///< the cleaned ones first
+  streams_summary streams{};
 };
 
 /// The log takes no more writes because the disk's state is unknown; the node must end.

@@ -24,7 +24,7 @@ CAIRN_LOCAL_MESSAGE(cairn, append_outcomes)
 CAIRN_LOCAL_MESSAGE(cairn, actors::await_commit)
 CAIRN_LOCAL_MESSAGE(cairn, actors::log_advanced)
 CAIRN_LOCAL_MESSAGE(cairn, actors::wait_alarm)
-CAIRN_LOCAL_MESSAGE(cairn, actors::segment_read)
+CAIRN_LOCAL_MESSAGE(cairn, read_request)
 CAIRN_LOCAL_MESSAGE(cairn, actors::cold_read)
 CAIRN_LOCAL_MESSAGE(cairn, actors::cold_read_done)
 CAIRN_LOCAL_MESSAGE(cairn, actors::read_outcome)
@@ -72,15 +72,17 @@ CAIRN_LOCAL_MESSAGE(cairn, actors::barrier_answer)
 CAIRN_LOCAL_MESSAGE(cairn, actors::raft_tick)
 CAIRN_LOCAL_MESSAGE(cairn, actors::cluster_tick)
 CAIRN_LOCAL_MESSAGE(cairn, actors::serves_clients)
-CAIRN_LOCAL_MESSAGE(cairn, actors::save_sessions)
-CAIRN_LOCAL_MESSAGE(cairn, actors::sessions_saved)
-CAIRN_LOCAL_MESSAGE(cairn, actors::sessions_wanted)
+CAIRN_LOCAL_MESSAGE(cairn, actors::copy_wanted)
+CAIRN_LOCAL_MESSAGE(cairn, actors::copy_ended)
 CAIRN_LOCAL_MESSAGE(cairn, actors::ask_timeline)
 CAIRN_LOCAL_MESSAGE(cairn, actors::entry_timeline)
 CAIRN_LOCAL_MESSAGE(cairn, actors::await_repair)
 CAIRN_LOCAL_MESSAGE(cairn, actors::repair_result)
 
 CAF_END_TYPE_ID_BLOCK(cairn)
+
+// The filter of peer frames relies on this.
+static_assert(caf::type_id_v<cairn::actors::peer_envelope> == caf::first_custom_type_id);
 
 // caf::error carries our codes one to one.
 CAF_ERROR_CODE_ENUM(cairn::errc)

@@ -49,7 +49,9 @@ if(TARGET cairnd)
   set_tests_properties(node_bench_smoke PROPERTIES LABELS bench TIMEOUT 300 SKIP_RETURN_CODE 77)
   add_test(NAME compare_smoke
     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/compare/run.py --bin ${PROJECT_BINARY_DIR}/bin --smoke)
-  set_tests_properties(compare_smoke PROPERTIES LABELS bench TIMEOUT 300)
+  add_test(NAME streams_bench_smoke
+    COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/streams.py --bin ${PROJECT_BINARY_DIR}/bin --smoke)
+  set_tests_properties(compare_smoke streams_bench_smoke PROPERTIES LABELS bench TIMEOUT 300)
 endif()
 
 cairn_require_all_tests_registered()

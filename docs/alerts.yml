@@ -66,11 +66,11 @@ groups:
           summary: "A write or sync failed on {{ $labels.instance }}; the node is stopping"
           what_to_do: "Check the disk (dmesg, smartctl) before you restart the node."
       - alert: CairnDamagedOnDisk
-        expr: cairn_log_damaged_entries > 0
+        expr: cairn_log_damaged_entries + cairn_streams_damaged_files > 0
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} has {{ $value }} damaged entries that no other member could replace"
+          summary: "{{ $labels.instance }} has {{ $value }} damaged entries or files that no other member could replace"
           what_to_do: "Start all members: one may have a good copy. Events of kind disk list the damaged records."
       - alert: CairnDiskReturnsWrongBytes
         expr: increase(cairn_log_repaired_entries_total[1d]) > 0

@@ -41,7 +41,9 @@ cairn_library(net
     handlers/events.cpp handlers/front_page.cpp handlers/health.cpp handlers/inspect.cpp
     handlers/inspect_json.cpp handlers/log_levels.cpp
     handlers/node_event_stream.cpp handlers/read.cpp handlers/record_response.cpp handlers/recorder.cpp
-    handlers/routes.cpp ${openapi_source}
+    handlers/routes.cpp
+    handlers/stream_rules.cpp
+    handlers/streams.cpp ${openapi_source}
   DEPS cairn::base cairn::proto cairn::net_auth cairn::net_records cairn::net_http cairn::asio fmt::fmt
     cairn::net_trace Boost::headers prometheus-cpp::core Threads::Threads
   PCH <boost/asio/io_context.hpp> <boost/asio/ip/tcp.hpp> <boost/asio/post.hpp>

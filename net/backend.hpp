@@ -7,6 +7,7 @@
 // same thread: sessions need no lock. The backend calls the port's `wake` function, from any
 // thread, when completions have arrived and the port was empty before.
 
+#include "proto/command.hpp"
 #include "storage/base/bytes.hpp"
 #include "storage/base/errc.hpp"
 #include "storage/base/ids.hpp"
@@ -41,6 +42,8 @@ struct failure {
   std::string leader{};                         ///< node id, empty when unknown or of no matter
   std::uint32_t retry_after_ms = 0;             ///< 0: no hint
   std::optional<std::uint64_t> expected_seq{};  ///< the producer's expected sequence number
+  std::optional<record_offset> next_offset{};   ///< with expected_offset_missed: the real one
+  std::optional<std::size_t> part{};            ///< which append of several is the cause
 };
 
 /// A value or why there is none.
@@ -50,20 +53,10 @@ using outcome = std::variant<T, failure>;
 template <class T>
 using completion = std::function<void(outcome<T>)>;
 
-/// Records as one serialized cairn.v1.RecordBatch (proto/record_codec.hpp makes and reads it). Two
-/// batches written one after the other are again a batch: that is how the node merges appends into
-/// one frame without touching them. An append with an identity has a stamp in front of its records
-/// (proto/append_stamp.hpp).
+/// Records as one serialized cairn.v1.RecordBatch (proto/record_codec.hpp makes and reads it).
 struct encoded_batch {
   shared_bytes payload;
   std::uint32_t record_count = 0;
-};
-
-struct append_request {
-  std::string log;
-  encoded_batch batch;                           ///< at least one record
-  std::optional<record_offset> expected_offset;  ///< append only if the next offset is this one
-  steady_time deadline;  ///< past it: errc::outcome_unknown, or unavailable if not yet begun
 };
 
 struct append_receipt {
@@ -72,30 +65,11 @@ struct append_receipt {
   unix_ms timestamp_ms = 0;
   term_id term;
   log_index index;
-  std::uint32_t durable_on = 0;  ///< replicas that are known to have synced it
-  std::uint32_t replicas = 0;    ///< voters of the log
-  bool replayed = false;         ///< this is what an earlier append of the same identity got
-};
-
-/// Where a read starts.
-enum class read_start : std::uint8_t {
-  at_offset,  ///< `read_request::offset`
-  earliest,   ///< the lowest offset kept
-  latest,     ///< the end: only what is appended from now on
-  at_time,    ///< the first record with a timestamp not older than `read_request::time_ms`
-};
-
-struct read_request {
-  std::string log{};
-  read_start start = read_start::earliest;
-  record_offset offset{};
-  unix_ms time_ms = 0;
-  std::uint32_t max_records = 100;  ///< a hint: whole frames come back, the gateway cuts
-  std::uint64_t max_bytes =
-      1024 * 1024;  ///< as above; at least one frame comes back if there is any
-  std::chrono::milliseconds wait{
-      0};                     ///< hold the answer until there is a record, at most this long
-  bool linearizable = false;  ///< learn the end from the leader first
+  std::uint32_t durable_on = 0;                ///< replicas that are known to have synced it
+  std::uint32_t replicas = 0;                  ///< voters of the log
+  bool replayed = false;                       ///< see append_outcome
+  record_offset position{};                    ///< of the first record
+  std::vector<record_offset> other_offsets{};  ///< of the appends after the first
 };
 
 struct replica_info {
@@ -107,19 +81,9 @@ struct replica_info {
   bool healthy = true;
 };
 
-struct log_settings {
-  std::uint32_t replication_factor = 1;
-  std::uint64_t segment_bytes = 0;
-  std::uint64_t segment_ms = 0;
-  std::uint64_t retention_bytes = 0;  ///< 0: keep for ever
-  std::uint64_t retention_ms = 0;     ///< 0: keep for ever
-  std::uint64_t max_record_bytes = 0;
-  std::string compression = "none";
-};
-
 struct log_description {
-  std::string log;
-  log_settings settings;
+  std::uint64_t streams = 0;
+  std::uint64_t streams_max = 0;
   log_range bounds;
   std::uint64_t size_bytes = 0;
   term_id term;
@@ -133,12 +97,11 @@ struct cluster_change {
   enum class action : std::uint8_t {
     add_member,     ///< let in the node that waits at `peer`
     remove_member,  ///< its lead goes to another first
-    move_leader,    ///< of `log`, to `node`
+    move_leader,    ///< to `node`
   };
   action what = action::add_member;
   std::string node;      ///< id of the member
   std::string peer{};    ///< add_member
-  std::string log{};     ///< move_leader
   steady_time deadline;  ///< past it: outcome_unknown, or unavailable if not yet begun
 };
 
@@ -162,19 +125,20 @@ class backend_port {
 public:
   virtual ~backend_port() = default;
 
-  /// Appends a batch atomically. Completes once it is durable on a quorum, or with a failure:
-  /// not_found, too_large, expected_offset_missed, overloaded, unavailable, disk_full,
-  /// outcome_unknown; a stamped batch also with key_reused, sequence_gap, producer_fenced,
-  /// sequence_too_old. One that is stored already completes with its first receipt.
-  virtual request_id append(append_request request, completion<append_receipt> done) = 0;
+  /// Submits one command, or several appends as one (proto::encode_write); copies what they point
+  /// to. The node decides `may_create`. Completes once it is durable on a quorum and applied, or
+  /// with a failure: overloaded, unavailable, disk_full, outcome_unknown, or a refusal by the
+  /// state. Past the deadline: outcome_unknown, or unavailable if it has not begun. A duplicate
+  /// gets its first outcome.
+  virtual request_id write(std::span<proto::command> parts, steady_time deadline,
+                           completion<append_receipt> done) = 0;
 
-  /// Reads committed records. Fails with not_found (log), offset_not_written (start beyond the end;
-  /// a start that equals the end is no failure), offset_trimmed, overloaded (too many waiting),
-  /// unavailable, corruption, io_error.
+  /// Reads what is committed. Fails with not_found (stream or cursor) and offset_not_written, both
+  /// only after asking the leader; offset_trimmed, stream_deleted, overloaded (too many are
+  /// waiting), unavailable, corruption, io_error.
   virtual request_id read(read_request request, completion<read_reply> done) = 0;
 
-  virtual request_id describe_log(std::string log, completion<log_description> done) = 0;
-  virtual request_id list_logs(completion<std::vector<log_description>> done) = 0;
+  virtual request_id describe_log(completion<log_description> done) = 0;
   /// Asks this node, or the member that the question names; its `id`, `forwarded` and `deadline_ms`
   /// are filled in. Completes at the latest shortly after `deadline` (at most two minutes). Errors:
   /// not_found (no such node, actor, log), unavailable (the target node does not answer, or this
@@ -215,14 +179,12 @@ public:
   /// Why this node does not serve, one sentence each; empty when it does.
   [[nodiscard]] virtual std::vector<std::string> unready_reasons() const = 0;
 
-  /// The largest record the log takes, in bytes, or nothing when there is no such log. Cheap: asked
+  /// The largest record that the stream takes, or would take, in bytes. Cheap: asked
   /// per append, so that a too large record is refused before it has been read whole.
-  [[nodiscard]] virtual std::optional<std::uint64_t> max_record_bytes(
-      std::string_view log) const = 0;
+  [[nodiscard]] virtual std::uint64_t max_record_bytes(std::string_view stream) const = 0;
 
-  /// End of the committed range as last published, for the Cairn-Next-Offset header. Cheap (an
-  /// atomic load).
-  [[nodiscard]] virtual std::optional<record_offset> next_offset(std::string_view log) const = 0;
+  /// For the Cairn-Next-Offset header; nothing if this node knows no such stream. Cheap.
+  [[nodiscard]] virtual std::optional<record_offset> next_offset(std::string_view stream) const = 0;
 };
 
 }  // namespace cairn::net

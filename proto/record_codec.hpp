@@ -162,6 +162,8 @@ public:
   /// Records passed so far: next() gives the record with this number, from 0.
   [[nodiscard]] std::uint64_t position() const { return position_; }
 
+  /// The batch of the records that have not been passed.
+  [[nodiscard]] byte_span rest() const { return rest_; }
   [[nodiscard]] bool ok() const { return failed_.ok(); }
   /// corruption. @pre `!ok()`.
   [[nodiscard]] const error& failure() const { return failed_.error(); }

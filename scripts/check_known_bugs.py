@@ -3,7 +3,7 @@
 
 usage: check_known_bugs.py [ROOT]
 
-Every bug from 1 to 61 has a line; each file that a line names is there, with the tests that it names, and so is each
+Every bug from 1 to 65 has a line; each file that a line names is there, with the tests that it names, and so is each
 script. Prints one line per problem and exits 1 when there is any.
 """
 
@@ -11,7 +11,7 @@ import re
 import sys
 from pathlib import Path
 
-BUGS = 61
+BUGS = 65
 PLANTED = "sim/planted_bug_test.cpp"
 
 

@@ -34,9 +34,10 @@ OURS = {
 }
 
 ROOMS = [
-    "storage/base/", "storage/files/", "storage/segment/", "storage/log/", "storage/sim/",
+    "storage/base/", "storage/files/", "storage/segment/", "storage/runs/", "storage/log/", "storage/sim/",
     "proto/",
-    "actors/raft/", "actors/swim/", "actors/recorder/", "actors/wire/", "actors/state/", "actors/replica/",
+    "actors/raft/", "actors/swim/", "actors/recorder/", "actors/wire/", "actors/state/", "actors/streams/",
+    "actors/replica/",
     "actors/peer/", "actors/", "actors/events/", "actors/log/", "actors/cluster/", "actors/inspect/", "actors/node/",
     "net/", "net/http/", "net/records/", "net/tls/", "net/auth/",
     "net/peer/", "net/client/", "net/trace/", "net/server/", "net/handlers/", "net/grpc/",
@@ -74,13 +75,15 @@ EVERYTHING = list(LIBRARIES)
 
 ALLOWED = {
     "storage/base/": ["fmt", "xxhash"],
+    "storage/runs/": ["fmt", "boost"],
     "storage/": ["fmt", "xxhash", "zstd", "posix"],
     "proto/": ["fmt", "protobuf"],
     "actors/raft/": ["fmt"],
     "actors/swim/": ["fmt"],
     # What the simulator drives knows no CAF.
     "actors/recorder/": ["fmt"],
-    "actors/state/": ["fmt"],
+    "actors/state/": ["fmt", "boost"],
+    "actors/streams/": ["fmt", "boost"],
     "actors/wire/": ["fmt", "protobuf"],
     "actors/replica/": ["fmt"],
     "actors/": ["caf", "fmt", "spdlog", "posix"],
@@ -92,7 +95,7 @@ ALLOWED = {
 }
 
 # The cores are pure: no clock, thread, file, lock or random device.
-PURE = ["actors/raft/", "actors/swim/"]
+PURE = ["actors/raft/", "actors/swim/", "actors/state/"]
 PURE_HEADERS = {"thread", "mutex", "shared_mutex", "condition_variable", "fstream", "iostream", "filesystem", "future",
                 "atomic", "cstdio", "semaphore", "stop_token"}
 PURE_OURS = {"storage/base/log_line.hpp"}

@@ -6,6 +6,7 @@ set_source_files_properties(base/checksum.cpp PROPERTIES COMPILE_OPTIONS -O2)
 
 cairn_library(storage
   SRCS
+    files/block_file.cpp
     files/file_window.cpp
     files/paths.cpp
     files/posix_env.cpp
@@ -31,6 +32,9 @@ cairn_library(storage
     log/segmented_log_trim.cpp
     log/spare_segments.cpp
     log/verify.cpp
+    runs/memory_run_table.cpp
+    runs/run.cpp
+    runs/run_file.cpp
     segment/frame.cpp
     segment/index_entry.cpp
     segment/index_search.cpp

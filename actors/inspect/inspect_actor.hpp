@@ -58,6 +58,7 @@ struct inspect_actor_config {
   std::string cluster_id;  ///< empty: not a member yet
   caf::actor node;         ///< NodeActor; may be null
   caf::actor raft;         ///< RaftActor; null: not a member yet
+  caf::actor reader;       ///< lists streams; null like `raft`
   std::string log = "default";
   node_events_ptr events;                 ///< may be null
   std::shared_ptr<cluster_view> cluster;  ///< may be null, like the next three
@@ -129,6 +130,7 @@ private:
   void members(std::uint64_t ticket);
   void raft(std::uint64_t ticket);
   void log_state(std::uint64_t ticket);
+  void streams(std::uint64_t ticket);
   void events(std::uint64_t ticket, open_question& question);
   void wake_events();
   void hook(std::uint64_t ticket, const inspect_handler& handler, const char* what);

@@ -63,12 +63,16 @@ void fill_log(const log_report& report, const segment_directory* segments, v1::L
   out.set_next_offset(report.range.next.value());
   out.set_size_bytes(report.size_bytes);
   out.set_term(report.term.value());
+  out.set_streams(report.streams.streams);
   for (const auto& segment : report.segments) {
     auto& one = *out.add_segments();
     one.set_base_offset(segment.base_offset.value());
     one.set_next_offset(segment.next_offset.value());
     one.set_size_bytes(segment.size_bytes);
     one.set_sealed(segment.sealed);
+    one.set_cleaned(segment.base_index == log_index{});
+    one.set_dead_bytes(segment.dead_bytes);
+    out.set_dead_bytes(out.dead_bytes() + segment.dead_bytes);
     if (segments == nullptr) continue;
     if (const auto actor = segments->at(segment.base_index)) one.set_actor(actor.id());
   }

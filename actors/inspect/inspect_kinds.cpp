@@ -23,6 +23,8 @@ void inspect_state::answer_here(std::uint64_t ticket) {
       return raft(ticket);
     case v1::InspectRequest::kLogState:
       return log_state(ticket);
+    case v1::InspectRequest::kStreams:
+      return streams(ticket);
     case v1::InspectRequest::kEvents:
       return events(ticket, open);
     case v1::InspectRequest::kMetrics:
@@ -166,15 +168,41 @@ void inspect_state::raft(std::uint64_t ticket) {
 
 void inspect_state::log_state(std::uint64_t ticket) {
   if (needs_log(ticket)) return;
-  ask_actor<log_report>(ticket, config_.raft, "the log", ask_log{},
-                        [this](const log_report& report) {
-                          answer what;
-                          auto& state = *what.mutable_log_state();
-                          state = config_.log_limits;
-                          state.set_log(config_.log);
-                          fill_log(report, config_.segments.get(), state);
-                          return what;
-                        });
+  ask_actor<log_report>(
+      ticket, config_.raft, "the log", ask_log{}, [this](const log_report& report) {
+        answer what;
+        auto& state = *what.mutable_log_state();
+        state = config_.log_limits;
+        state.set_log(config_.log);
+        fill_log(report, config_.segments.get(), state);
+        if (config_.admission)
+          state.set_freed_bytes(config_.admission->stream_counts.get()->freed_bytes);
+        return what;
+      });
+}
+
+void inspect_state::streams(std::uint64_t ticket) {
+  if (needs_log(ticket)) return;
+  const v1::AskStreams& asked = open_.at(ticket).what.streams();
+  const read_request list{.subject = read_subject::streams,
+                          .stream = asked.prefix(),
+                          .max_records = 50,
+                          .name = asked.after()};
+  ask_actor<read_outcome>(ticket, config_.reader, "the reader", cold_read{list, {}},
+                          [](const read_outcome& got) {
+                            if (got.code != errc::none) return refused_answer(got.code, got.detail);
+                            answer what;
+                            what.mutable_streams()->set_next(got.reply.resume_after);
+                            for (const stream_info& stream : got.reply.streams) {
+                              auto& row = *what.mutable_streams()->add_streams();
+                              row.set_stream(stream.name);
+                              row.set_lowest_offset(stream.bounds.lowest.value());
+                              row.set_next_offset(stream.bounds.next.value());
+                              row.set_size_bytes(stream.bytes);
+                              row.set_last_append_ms(stream.last_append_ms);
+                            }
+                            return what;
+                          });
 }
 
 void inspect_state::hook(std::uint64_t ticket, const inspect_handler& handler, const char* what) {

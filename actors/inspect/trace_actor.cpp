@@ -21,7 +21,10 @@ shared_bytes record_of(std::uint64_t id) {
   const std::string value = fmt::format(R"({{"cairn_trace":"{:016x}"}})", id);
   proto::batch_encoder encoder;
   encoder.append(as_byte_span(value), proto::value_kind::json);
-  return encoder.finish().payload;
+  const shared_bytes records = encoder.finish().payload;
+  const proto::command append{
+      .stream = k_default_stream, .records = records.span(), .record_count = 1};
+  return proto::encode_write({&append, 1}).payload;
 }
 
 }  // namespace
@@ -99,7 +102,6 @@ void trace_state::append(std::uint64_t ticket) {
       {.id = ticket,
        .payload = std::move(payload),
        .record_count = 1,
-       .expected_offset = {},
        .deadline_ns = open.ends.received_ns + left_ns - std::min(left_ns / 2, k_rest_ns),
        .received_ns = open.ends.received_ns});
   self_->send(config_.raft, std::move(batch));

@@ -33,7 +33,6 @@ caf::behavior log_state::make_behavior() {
   return {
       [this](const persist& request) { write(request); },
       [this](const reserve_room& request) { reserve(request); },
-      [this](const save_sessions& request) { save(request); },
       [this](load_entries& wanted) { return load(wanted); },
       [this](const attach_raft& attached) {
         const auto busy = stats_.enter();
@@ -53,7 +52,7 @@ caf::behavior log_state::make_behavior() {
       },
       [this](const trim_log& decided) {
         const auto busy = stats_.enter();
-        trim(decided.begin);
+        trim(decided);
         refresh_segments();
         fence_if_needed();
         start_chores();
@@ -98,34 +97,13 @@ void log_state::reserve(const reserve_room& request) {
   const auto busy = stats_.enter();
   auto promise = self_->make_response_promise<room_reserved>();
   room_reserved answer;
-  if (const auto reserved = store_->reserve(request.bytes); !reserved) {
+  if (const auto reserved = store_->reserve(request.bytes, request.free_space); !reserved) {
     answer.code = reserved.code();
     answer.detail = reserved.error().detail;
   }
   answer.room_bytes = store_->room_bytes();
   answer.room_frames = store_->room_frames();
   promise.deliver(std::move(answer));
-  after_write();
-}
-
-void log_state::save(const save_sessions& request) {
-  const auto busy = stats_.enter();
-  auto promise = self_->make_response_promise<sessions_saved>();
-  trim({});  // a restart would forget a pending trim
-  const auto saved = closed_ ? status(error{errc::unavailable, "the log is closed"})
-                             : store_->save_sessions({request.index, request.state});
-  if (!saved && !store_->fenced()) {
-    log_warning(log_component::log)
-        .sparsely()
-        .field("log", store_->config().name)
-        .field("code", to_string(saved.code()))
-        .say(
-            "cannot save idempotency keys and producers: {}. The node retries; until then, "
-            "retention keeps the segments that contain them. Check the free disk space.",
-            saved.error().detail);
-  }
-  promise.deliver(sessions_saved{saved.code()});
-  apply_retention_now();  // it may have waited for this
   after_write();
 }
 
@@ -138,21 +116,20 @@ void log_state::after_write() {
   start_chores();
 }
 
-void log_state::trim(record_offset begin) {
+void log_state::trim(const trim_log& unused) {
   if (closed_) return;
-  const auto trimmed = store_->trim(begin);
-  if (store_->take_sessions_wanted() && raft_) self_->send(raft_, sessions_wanted{});
+  const auto trimmed = store_->trim(unused);
   if (!trimmed) return;
   events_.info(event_kind::segment)
       .sparsely()
       .field("what", "trimmed")
-      .field("lowest_offset", trimmed->lowest.value())
-      .say("retention removed the records below offset {}", trimmed->lowest.value());
+      .field("position", trimmed->lowest.value())
+      .say("released the segments below position {}", trimmed->lowest.value());
   if (raft_) self_->send(raft_, *trimmed);
 }
 
 void log_state::apply_retention_now() {
-  trim({});  // segments may have waited for a checkpoint
+  trim({});  // a segment may be sealed by now
   const admission_control& admission = store_->admission();
   const auto begin = store_->find_expired(
       {.log_ms = admission.log_time_ms.load(), .settled_ms = admission.settled_time_ms.load()});
@@ -289,10 +266,15 @@ void log_state::start_chores() {
 }
 
 log_report log_state::report() const {
+  auto segments = store_->streams()->all_segments(store_->log().segments());
+  std::uint64_t size_bytes = 0;
+  for (const segment_info& segment : segments)
+    size_bytes += segment.size_bytes;
   return {.range = store_->range(),
-          .size_bytes = store_->log().size_bytes(),
+          .size_bytes = size_bytes,
           .term = store_->term(),
-          .segments = store_->log().segments()};
+          .segments = std::move(segments),
+          .streams = store_->streams()->summary()};
 }
 
 std::string log_state::state_line() const {

@@ -11,7 +11,7 @@ raft_state::raft_state(caf::event_based_actor* self, raft_actor_config config)
     : self_(self),
       config_(std::move(config)),
       stats_(*config_.env, "raft", config_.log_name, config_.parent),
-      replica_(config_.replica, config_.boot, *config_.random),
+      replica_(config_.replica, config_.boot, *config_.random, std::move(config_.unapplied)),
       chronicle_(*config_.env, events_, peers_, config_.replica.core.self, config_.node_id),
       times_(config_.observer->times()) {
   replica_.set_time({config_.env->monotonic_ns(), config_.env->now_ms()});
@@ -106,15 +106,11 @@ caf::message_handler raft_state::storage_handlers() {
       },
       [this](const log_trimmed& trimmed) {
         entered();
-        replica_.log_trimmed(trimmed.start.index, trimmed.start_offset, trimmed.start_timestamp_ms);
+        replica_.log_trimmed(trimmed.start.index, trimmed.start_offset);
       },
-      [this](const sessions_saved& saved) {
+      [this](const copy_ended& result) {
         entered();
-        replica_.checkpointed(saved.code);
-      },
-      [this](sessions_wanted) {
-        entered();
-        replica_.want_checkpoint();
+        replica_.copied(result);
       },
   };
 }
@@ -191,7 +187,6 @@ void raft_state::flush() {
   config_.admission->settled_time_ms.store(replica_.settled_time(), std::memory_order_relaxed);
   time_taken(out, now_ns_);
   carry_out(out);
-  count_sessions();
   report_fence();
   finish_close();
 }
@@ -203,24 +198,20 @@ void raft_state::carry_out(replica_effects& out) {
     ++groups_;
     self_->send(config_.log, persist{std::move(out.persist)});
   }
-  if (out.trim) self_->send(config_.log, trim_log{*out.trim});
-  if (out.checkpoint) save(*out.checkpoint);
+  if (out.checkpoint_due) self_->send(config_.streams, run_chores{});
+  if (out.copy) self_->send(config_.streams, *out.copy, peers_.name_of(out.copy->from));
   time_sent(out.messages);
   send_messages(out.messages);
   send_appends(out.appends);
   send_outcomes(out.remote_outcomes);
   answer_clients(out);
   time_answered(out);
-  if (out.reserve_bytes) self_->send(config_.log, reserve_room{*out.reserve_bytes});
+  if (out.reserve) self_->send(config_.log, *out.reserve);
   for (const raft::load_request& load : out.loads)
     self_->send(config_.log, load_entries{load});
   answer_requests(out);
   take_notices(out.notices);
   take_changes(out);
-}
-
-void raft_state::save(const session_checkpoint& checkpoint) {
-  self_->send(config_.log, save_sessions{checkpoint.index, checkpoint.state});
 }
 
 // Readers first: an answer must not be ahead of them.
@@ -306,13 +297,6 @@ void raft_state::take_changes(const replica_effects& out) {
     self_->send(who, changed());
 }
 
-void raft_state::count_sessions() {
-  const session_counts counts = replica_.sessions().counts();
-  config_.admission->session_keys.store(counts.keys, std::memory_order_relaxed);
-  config_.admission->session_producers.store(counts.producers, std::memory_order_relaxed);
-  config_.admission->replayed_appends.store(counts.replays, std::memory_order_relaxed);
-}
-
 void raft_state::report_fence() {
   if (fence_reported_ || replica_.fence_reason().empty()) return;
   fence_reported_ = true;
@@ -362,7 +346,6 @@ caf::result<log_closed> raft_state::close() {
 void raft_state::finish_close() {
   if (!closing_ || log_closing_ || !(replica_.drained() || replica_.core().fenced())) return;
   log_closing_ = true;
-  if (const auto last = replica_.last_checkpoint()) save(*last);
   const auto tell = [this](const log_closed& closed) {
     closed_ = closed;
     for (auto& closer : std::exchange(closers_, {}))

@@ -36,13 +36,15 @@ struct raft_actor_config {
   storage::env* env = nullptr;  ///< outlives the actor
   peer_hub* hub = nullptr;      ///< likewise; null: there are no other nodes
   std::uint64_t parent = 0;
-  caf::actor node;    ///< NodeActor
-  caf::actor log;     ///< LogActor; this actor ends when that does
-  caf::actor repair;  ///< RepairActor; may be null
+  caf::actor node;     ///< NodeActor
+  caf::actor log;      ///< LogActor; this actor ends when that does
+  caf::actor repair;   ///< RepairActor; may be null
+  caf::actor streams;  ///< StreamsActor; may be null
   std::string log_name = "default";
   std::string cluster_id;  ///< envelopes of another cluster are dropped
   replica_config replica;
   raft::boot_state boot;
+  std::vector<raft::entry> unapplied;  ///< see stream_boot
   std::shared_ptr<raft::random_source> random;
   std::shared_ptr<admission_control> admission;
   std::shared_ptr<log_observer> observer;
@@ -73,12 +75,10 @@ private:
   void schedule_tick();
   void flush();
   void carry_out(replica_effects& out);
-  void save(const session_checkpoint& checkpoint);
   bool publish(const replica_effects& out);
   void answer_clients(replica_effects& out);
   void answer_requests(const replica_effects& out);
   void take_changes(const replica_effects& out);
-  void count_sessions();
   void report_fence();
   [[nodiscard]] client_token token_of(const caf::actor& port);
   void down(const caf::down_msg& message);

@@ -164,15 +164,8 @@ void raft_state::take_notices(const std::vector<raft::notice>& notices) {
 // --- out -----------------------------------------------------------------------------------------
 
 bool raft_state::send(raft::node_id to, wire::envelope_parts parts) {
-  const std::string node = peers_.name_of(to);
-  if (config_.hub == nullptr || node.empty()) return false;
-  return config_.hub->send(node, parts.lane,
-                           {.cluster_id = config_.cluster_id,
-                            .sender = {},
-                            .log = config_.log_name,
-                            .kind = parts.kind,
-                            .head = std::move(parts.head),
-                            .body = std::move(parts.body)});
+  return send_parts(config_.hub, peers_.name_of(to), config_.cluster_id, config_.log_name,
+                    std::move(parts));
 }
 
 // Batch messages by destination, in the core's order.

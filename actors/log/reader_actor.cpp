@@ -6,33 +6,6 @@
 
 namespace cairn::actors {
 
-read_outcome read_log(const storage::log_reader& reader, const segment_read& request,
-                      bool cached_only) {
-  auto start = request.from;
-  if (request.by_time) {
-    auto found = reader.find_time(request.time_ms, cached_only);
-    if (!found) return {found.code(), found.error().detail};
-    start = *found;
-  }
-  auto frames = reader.read(start, {.bytes_max = request.bytes_max,
-                                    .records_max = request.records_max,
-                                    .cached_only = cached_only});
-  if (!frames) return {frames.code(), frames.error().detail, {}, start};
-  read_outcome outcome;
-  outcome.reply.start = start;
-  outcome.reply.frames.reserve(frames->size());
-  for (auto& frame : *frames) {
-    outcome.reply.frames.push_back({.base_offset = frame.header.base_offset,
-                                    .record_count = frame.header.record_count,
-                                    .timestamp_ms = frame.header.timestamp_ms,
-                                    .term = frame.header.term,
-                                    .index = frame.header.index,
-                                    .payload = std::move(frame.payload)});
-  }
-  outcome.reply.bounds = {.lowest = reader.lowest_offset(), .next = reader.end_offset()};
-  return outcome;
-}
-
 reader_state::reader_state(caf::event_based_actor* self, reader_actor_config config)
     : self_(self),
       config_(std::move(config)),
@@ -53,13 +26,13 @@ caf::behavior reader_state::make_behavior() {
 
 read_outcome reader_state::read(const cold_read& work) {
   const auto busy = stats_.enter();
-  auto outcome = read_log(*config_.reader, work.request, false);
+  auto outcome = stream_reader(config_.streams, config_.reader).read(work.request, false);
   cold_read_done done;
   for (const auto& frame : outcome.reply.frames)
     done.size_bytes += frame.payload.size();
   read_bytes_ += done.size_bytes;
   if (outcome.code == errc::corruption || outcome.code == errc::io_error) ++faults_;
-  config_.admission->cold_reads.remove(1);
+  if (work.segment) config_.admission->cold_reads.remove(1);
   config_.observer->cold_read(outcome.code, done.size_bytes);
   self_->send(work.segment, std::move(done));
   return outcome;

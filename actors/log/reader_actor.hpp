@@ -22,6 +22,7 @@ struct reader_actor_config {
   std::shared_ptr<admission_control> admission;
   std::shared_ptr<log_observer> observer;
   std::shared_ptr<const storage::log_reader> reader;
+  std::shared_ptr<const applied_streams> streams{};
 };
 
 class reader_state {
@@ -47,10 +48,5 @@ using reader_actor = caf::stateful_actor<reader_state>;
 /// The answer to a load_entries.
 [[nodiscard]] loaded load_answer(const raft::load_request& request,
                                  result<std::vector<raft::entry>> entries);
-
-/// Executes `request` on any thread. With `cached_only`, returns would_block instead of waiting for
-/// the disk; ports try that first.
-[[nodiscard]] read_outcome read_log(const storage::log_reader& reader, const segment_read& request,
-                                    bool cached_only);
 
 }  // namespace cairn::actors

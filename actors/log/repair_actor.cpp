@@ -84,13 +84,8 @@ status repair_state::receive(const peer_envelope& envelope) {
 }
 
 bool repair_state::send(raft::node_id to, wire::envelope_parts parts) {
-  return config_.hub != nullptr && config_.hub->send(peers_.name_of(to), parts.lane,
-                                                     {.cluster_id = config_.cluster_id,
-                                                      .sender = {},
-                                                      .log = config_.log_name,
-                                                      .kind = parts.kind,
-                                                      .head = std::move(parts.head),
-                                                      .body = std::move(parts.body)});
+  return send_parts(config_.hub, peers_.name_of(to), config_.cluster_id, config_.log_name,
+                    std::move(parts));
 }
 
 void repair_state::drive() {

@@ -14,7 +14,7 @@ segment_state::segment_state(caf::event_based_actor* self, segment_actor_config 
 
 caf::behavior segment_state::make_behavior() {
   return {
-      [this](segment_read& request) { return read(request); },
+      [this](read_request& request) { return read(request); },
       [this](const cold_read_done& done) { finish(done); },
       [this](const segment_sealed& sealed) {
         const auto busy = stats_.enter();
@@ -29,7 +29,7 @@ caf::behavior segment_state::make_behavior() {
   };
 }
 
-caf::result<caf::message> segment_state::read(segment_read& request) {
+caf::result<caf::message> segment_state::read(read_request& request) {
   const auto busy = stats_.enter();
   const bool room = in_flight_ < config_.admission->segment_reads_max;
   if (!room || !config_.admission->cold_reads.try_add(1)) {

@@ -35,7 +35,7 @@ public:
   caf::behavior make_behavior();
 
 private:
-  caf::result<caf::message> read(segment_read& request);
+  caf::result<caf::message> read(read_request& request);
   void finish(const cold_read_done& done);
   [[nodiscard]] std::string state_line() const;
 

@@ -2,6 +2,7 @@
 // The interface through which actors reach other nodes. Implemented by apps/peer/peer_hub.hpp;
 // tests use tests/support/fake_hub.hpp.
 
+#include "actors/wire/envelope_parts.hpp"
 #include "actors/wire/peer_envelope.hpp"
 
 #include <caf/actor.hpp>
@@ -64,5 +65,13 @@ public:
   /// TCP statistics of the bulk lane to a node.
   [[nodiscard]] virtual peer_flow flow(const std::string& /*node*/) const { return {}; }
 };
+
+/// Sends an encoded message. False also without a hub, or without the node's name.
+inline bool send_parts(peer_hub* hub, const std::string& node, const std::string& cluster_id,
+                       const std::string& log, wire::envelope_parts parts) {
+  return hub != nullptr && !node.empty() &&
+         hub->send(node, parts.lane,
+                   {cluster_id, {}, log, parts.kind, std::move(parts.head), std::move(parts.body)});
+}
 
 }  // namespace cairn::actors

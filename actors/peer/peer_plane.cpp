@@ -310,7 +310,7 @@ void plane::attach_now(const std::shared_ptr<channel>& c) {
                             .handshake = handshake_of(node, actor, c->what_.dialled),
                             .published = published_.id(),
                             .message_data = caf::make_message_id().integer_value(),
-                            .envelope_type = caf::type_id_v<peer_envelope>,
+                            .envelope_type = caf::first_custom_type_id,  // see type_ids.hpp
                             .frame_bytes_max = c->what_.role == peer_role::observer
                                                    ? config_.observer_frame_bytes_max
                                                    : config_.frame_bytes_max,

@@ -62,7 +62,6 @@ void fields(A& a, T& x) {
 template <class A, like<snapshot> T>
 void fields(A& a, T& x) {
   pass(a, x.last, x.next_offset, x.config);
-  a.elided(x.state);
   pass(a, x.last_timestamp_ms);
 }
 

@@ -29,11 +29,10 @@ namespace cairn::raft {
 /// with nothing.
 struct boot_state {
   hard_state state;
-  log_position start;              ///< the entry before the first one kept
-  record_offset start_offset;      ///< of the first record after `start`
-  unix_ms start_timestamp_ms = 0;  ///< of the entry at `start`; 0: not known
-  configuration start_config;      ///< in effect there; empty if nothing is known
-  std::vector<term_run> terms;     ///< of the entries kept
+  log_position start;           ///< the entry before the first one kept
+  record_offset start_offset;   ///< of the first record after `start`
+  configuration start_config;   ///< in effect there; empty if nothing is known
+  std::vector<term_run> terms;  ///< of the entries kept
   log_index last;
   record_offset next_offset;                  ///< of the first record after `last`
   std::vector<config_history::item> configs;  ///< the config entries kept, ascending

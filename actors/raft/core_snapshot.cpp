@@ -1,5 +1,5 @@
-// Followers that lack entries which no longer exist: paper section 7. A snapshot here is small:
-// where the log starts, and the state that its earlier entries amounted to.
+// Followers that lack entries which no longer exist: paper section 7. A snapshot here only says
+// where the log starts. The driver copies the state before it passes the message in.
 
 #include "actors/raft/core.hpp"
 

@@ -61,13 +61,12 @@ struct commit_notice {
   log_index commit;  ///< never beyond what this follower has acknowledged
 };
 
-/// "Your log now starts at `next_offset` with this state": replaces the whole log (paper section
+/// "Your log now starts at `next_offset`": replaces the whole log (paper section
 /// 7).
 struct snapshot {
   log_position last;  ///< the last entry that the snapshot stands for
   record_offset next_offset;
   configuration config;  ///< in effect at `last`
-  shared_bytes state;    ///< the driver's, e.g. deduplication tables
   /// Timestamp of `last`; 0: unknown. Keeps timestamps from going back if the receiver becomes
   /// leader.
   unix_ms last_timestamp_ms = 0;

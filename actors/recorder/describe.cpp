@@ -60,8 +60,7 @@ struct body_text {
     return fmt::format("committed {}", b.commit.value());
   }
   std::string operator()(const raft::snapshot_request& b) const {
-    return fmt::format("log starts after {}, {} bytes of state", at(b.content.last),
-                       b.content.state.size());
+    return fmt::format("log starts after {}", at(b.content.last));
   }
   std::string operator()(const raft::timeout_now_request&) const { return "campaign now"; }
   std::string operator()(const raft::read_index_request& b) const {

@@ -2,6 +2,7 @@
 // State that a log's actors share with gateway ports: queue limits, and why the log is not ready.
 // It is shared memory, mostly atomic counters, so a refusal needs no message.
 
+#include "actors/streams/stream_store.hpp"
 #include "storage/base/ids.hpp"
 #include "storage/base/units.hpp"
 
@@ -103,10 +104,8 @@ public:
   std::atomic<std::uint64_t> checked_bytes{0};
   std::atomic<std::uint64_t> repaired_entries{0};
   std::atomic<std::uint64_t> damaged_entries{0};
-  // Likewise; written by the RaftActor.
-  std::atomic<std::uint64_t> session_keys{0};
-  std::atomic<std::uint64_t> session_producers{0};
-  std::atomic<std::uint64_t> replayed_appends{0};
+  // Likewise; written by the StreamsActor.
+  latest<stream_store_counts> stream_counts;
   /// The times that retention uses (log_clock::now() and settled()). At most a few ticks old; 0:
   /// not known yet.
   std::atomic<unix_ms> log_time_ms{0};

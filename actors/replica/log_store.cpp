@@ -75,6 +75,7 @@ log_store::log_store(storage::env& env, log_store_config config,
       log_(std::move(log)),
       reader_(log_->reader()) {
   admission_->size_bytes.store(log_->size_bytes(), std::memory_order_relaxed);
+  log_->keep_free(cleaner_room_bytes() / 2);
 }
 
 result<raft::boot_state> log_store::boot_state() const {
@@ -82,7 +83,6 @@ result<raft::boot_state> log_store::boot_state() const {
   const auto start = log_->start();
   boot.start = {start.index, start.term};
   boot.start_offset = start.next_offset;
-  boot.start_timestamp_ms = start.last_timestamp_ms;
   if (!start.configuration.empty()) {
     auto config = decode(start.configuration, start.index, config_.directory);
     if (!config) return config.error();
@@ -200,11 +200,9 @@ status log_store::carry_out(const raft::persist_batch& batch, commit_facts& fact
                               .term = content.last.term,
                               .next_offset = content.next_offset,
                               .configuration = raft::encode(content.config),
-                              .state = content.state,
                               .last_timestamp_ms = content.last_timestamp_ms});
       if (s.code() == errc::disk_full) return s;
       if (!s) return fence("reset of the log", s.error());
-      note_unsaved(content.last.index.next(), content.last.index.next());
     }
     next_step_ = step::truncate;
   }
@@ -239,7 +237,6 @@ status log_store::append(const std::vector<raft::entry>& entries, commit_facts& 
                                                         from.index.value(), from.codec)});
     }
     frames[i] = frame_of(from);
-    if (has_stamps(from)) note_unsaved(from.index, from.index);
     facts.records += from.record_count;
     facts.payload_bytes += from.payload.size();
   }
@@ -250,9 +247,22 @@ status log_store::append(const std::vector<raft::entry>& entries, commit_facts& 
   return fence("append", appended.error());
 }
 
-status log_store::reserve(std::uint64_t bytes) {
+// The cleaner writes a segment before it can remove one, and likewise the state. On a tiny disk it
+// gets what can be spared.
+std::uint64_t log_store::cleaner_room_bytes() const {
+  const auto free = env_.free_bytes(config_.directory);
+  const auto streams = admission_->stream_counts.get();
+  const std::uint64_t spare =
+      free ? *free / 8 + (log_->size_bytes() + streams->table_bytes) / 8 : 0;
+  return std::min(3 * config_.log.segment_bytes + streams->state_bytes, spare);
+}
+
+status log_store::reserve(std::uint64_t bytes, bool free_space) {
   if (fenced()) return error{errc::io_error, fence_reason_};
+  const std::uint64_t cleaner_bytes = cleaner_room_bytes();
+  log_->keep_free(free_space ? cleaner_bytes / 2 : cleaner_bytes + cleaner_bytes / 4);
   auto reserved = log_->reserve(bytes + k_control_room_bytes);
+  log_->keep_free(cleaner_bytes / 2);
   if (!reserved && log_->fenced()) return fence("reservation of space", reserved.error());
   return reserved;
 }
@@ -316,7 +326,8 @@ result<std::vector<raft::entry>> log_store::load(log_index first, log_index last
 }
 
 log_range log_store::range() const {
-  return {.lowest = reader_->lowest_offset(), .next = reader_->end_offset()};
+  return {.lowest = std::min(streams_->summary().applied.first_position, reader_->end_offset()),
+          .next = reader_->end_offset()};
 }
 
 // --- retention and the end -----------------------------------------------------------------------
@@ -341,7 +352,7 @@ std::optional<record_offset> log_store::find_expired(const retention_time& now) 
   if (fenced() || admission_->closing()) return std::nullopt;
   const auto& keep = config_.retention;
   if (keep.segment_ms == 0 && keep.ms == 0 && keep.bytes == 0) return std::nullopt;
-  const auto segments = log_->segments();
+  const auto segments = streams_->all_segments(log_->segments());
   if (segments.empty()) return std::nullopt;
   const auto& active = segments.back();
   if (keep.segment_ms != 0 && !active.sealed && active.next_offset > active.base_offset &&
@@ -357,9 +368,11 @@ std::optional<record_offset> log_store::find_expired(const retention_time& now) 
            time_ms - newest_ms > static_cast<unix_ms>(keep.ms);
   };
   const record_offset published = reader_->end_offset();
-  const record_offset lowest = log_->lowest_offset();
+  const record_offset lowest = range().lowest;
   record_offset begin = lowest;
-  std::uint64_t size_bytes = log_->size_bytes();
+  std::uint64_t size_bytes = 0;
+  for (const auto& segment : segments)
+    size_bytes += segment.size_bytes;
   for (const auto& segment : segments) {
     const bool too_much = keep.bytes != 0 && size_bytes > keep.bytes;
     if (!segment.sealed || segment.next_offset > published || !(too_much || is_old(segment))) break;
@@ -369,19 +382,20 @@ std::optional<record_offset> log_store::find_expired(const retention_time& now) 
   return begin > lowest ? std::optional(begin) : std::nullopt;
 }
 
-std::optional<log_trimmed> log_store::trim(record_offset begin) {
-  begin_ = std::max(begin_, begin);
+std::optional<log_trimmed> log_store::trim(const trim_log& unused) {
+  unused_ = {std::max(unused_.begin, unused.begin),
+             std::max(unused_.first_kept, unused.first_kept)};
+  log_->hold_from(unused_.first_kept);
   if (fenced()) return std::nullopt;
   const auto before = log_->first_index();
   const auto lowest_before = log_->lowest_offset();
-  report_trim("trimming", log_->trim_prefix(std::min(begin_, reader_->end_offset())));
+  report_trim("trimming", log_->trim_prefix(std::min(unused_.begin, reader_->end_offset())));
   admission_->size_bytes.store(log_->size_bytes(), std::memory_order_relaxed);
   if (log_->first_index() == before && log_->lowest_offset() == lowest_before) return std::nullopt;
   const auto start = log_->start();
   return log_trimmed{.start = {start.index, start.term},
                      .start_offset = start.next_offset,
-                     .lowest = log_->lowest_offset(),
-                     .start_timestamp_ms = start.last_timestamp_ms};
+                     .lowest = log_->lowest_offset()};
 }
 
 status log_store::close() {

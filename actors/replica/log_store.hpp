@@ -9,7 +9,7 @@
 #include "actors/replica/admission_control.hpp"
 #include "actors/replica/log_observer.hpp"
 #include "actors/replica/messages.hpp"
-#include "actors/replica/replica_sessions.hpp"
+#include "actors/streams/stream_store.hpp"
 #include "storage/files/env.hpp"
 #include "storage/log/hard_state.hpp"
 #include "storage/log/log_reader.hpp"
@@ -42,6 +42,11 @@ struct log_store_config {
   retention_config retention;
 };
 
+struct stream_boot {
+  std::unique_ptr<stream_store> store;
+  std::vector<raft::entry> unapplied;  ///< in the log, but not known to be committed
+};
+
 /// Owner: one thread at a time; the LogActor's once it runs. Other threads may use only the results
 /// of publisher() and reader().
 class log_store {
@@ -58,10 +63,11 @@ public:
 
   /// What a core starts with. Only before the first write(). corruption, io_error.
   [[nodiscard]] result<raft::boot_state> boot_state() const;
-  /// Loads the session state from the file `sessions` or the log's snapshot, then reads the later
-  /// entries. Call only before the first write(). Errors: corruption if the file is damaged and the
-  /// entries needed to rebuild it are gone; io_error; those of load().
-  [[nodiscard]] result<session_boot> load_sessions();
+  /// Loads the newest checkpoint into streams(), and applies the entries after it that are known to
+  /// be committed. Call it once, before boot_state(). Errors: corruption if the checkpoint is
+  /// damaged and the entries to rebuild it are gone; unsupported; io_error; those of load().
+  [[nodiscard]] result<stream_boot> load_streams(std::uint64_t scrub_interval_ns = 0);
+  [[nodiscard]] const std::shared_ptr<applied_streams>& streams() const { return streams_; }
 
   /// True if no configuration is known: a new log, or that of a node which ran alone before there
   /// were groups. Such a replica waits for a leader, or is told to bootstrap().
@@ -80,17 +86,12 @@ public:
   [[nodiscard]] const write_times& last_write() const { return last_write_; }
 
   /// Reserves space (see segmented_log::reserve), plus room for one control entry. The functions
-  /// below exclude that extra room: a full disk must still accept the trim that frees space.
-  [[nodiscard]] status reserve(std::uint64_t bytes);
+  /// below exclude that extra room: a full disk must still accept the trim that frees space. It
+  /// leaves room for the cleaner, and unless the entries `free_space`, also for those that do.
+  [[nodiscard]] status reserve(std::uint64_t bytes, bool free_space = false);
   [[nodiscard]] std::uint64_t room_bytes() const;
   /// 0 also when there is no room for the control entry.
   [[nodiscard]] std::uint64_t room_frames() const;
-
-  /// Durably replaces the file `sessions`. disk_full keeps the old file. Other errors fence the
-  /// store.
-  [[nodiscard]] status save_sessions(const session_checkpoint& checkpoint);
-  /// Whether retention has needed a newer checkpoint since the last call.
-  [[nodiscard]] bool take_sessions_wanted();
 
   /// Entries [first, last), as many as fit `bytes_max` but at least one, durable or not.
   /// invalid_argument below the first one kept, corruption, io_error.
@@ -104,11 +105,10 @@ public:
   /// Starts a new segment if the active one is too old. Returns a new start of the log if this
   /// node's age and size limits require one. Removes nothing: the leader decides for all replicas.
   [[nodiscard]] std::optional<record_offset> find_expired(const retention_time& now);
-  /// Applies a committed trim: the log starts at `begin`, also after a restart. Removes earlier
-  /// segments, but keeps unpublished entries, and stamped entries that the file `sessions` does not
-  /// cover (take_sessions_wanted). The next call or checkpoint removes the rest. Returns the new
-  /// start if it changed. Fences the store if the trim cannot be made durable.
-  std::optional<log_trimmed> trim(record_offset begin = {});
+  /// Removes the sealed and published segments that the streams no longer need; a later call
+  /// removes the rest. Returns the new start if it changed. Fences the store if the trim cannot be
+  /// made durable.
+  std::optional<log_trimmed> trim(const trim_log& unused = {});
 
   /// Syncs and closes. Fails with what storage says; io_error if fenced.
   [[nodiscard]] status close();
@@ -151,16 +151,12 @@ private:
   [[nodiscard]] status append(const std::vector<raft::entry>& entries, commit_facts& facts);
   void report_trim(const char* attempted, const status& outcome);
 
-  // log_store_sessions.cpp
-  [[nodiscard]] std::string sessions_path() const;
-  [[nodiscard]] result<session_table> stored_sessions(log_index& saved);
-  /// Entries from `first` on must stay until a checkpoint covers `last`.
-  void note_unsaved(log_index first, log_index last);
-  void hold_unsaved();
+  [[nodiscard]] status load_checkpoint(stream_store& store) const;
+  [[nodiscard]] std::uint64_t cleaner_room_bytes() const;
 
-  record_offset begin_;  // as decided
-  std::optional<log_index> first_unsaved_;
-  log_index last_unsaved_;
+  const std::shared_ptr<applied_streams> streams_ =
+      std::make_shared<applied_streams>(config_.log.segment_bytes);
+  trim_log unused_;
   raft::persist_ticket ticket_;
   step next_step_ = step::state;
   write_times last_write_;

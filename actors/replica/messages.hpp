@@ -38,6 +38,7 @@ struct persisted {
 /// Find room for entries of `bytes` together, counted as storage::frame_stride_bytes(payload).
 struct reserve_room {
   std::uint64_t bytes = 0;
+  bool free_space = false;  ///< the entries delete or trim, so they may use the last reserve
 };
 
 /// `code` is none if the space was reserved, otherwise disk_full. In both cases, up to
@@ -64,34 +65,16 @@ struct loaded {
   std::string detail;
 };
 
-/// Make this durable: `sessions` of the log's directory. Answered with sessions_saved.
-struct save_sessions {
-  log_index index;  ///< everything up to here is in it
-  shared_bytes state;
-};
-/// `code`: none, or disk_full (the old file is kept). Any other code means the log is fenced.
-struct sessions_saved {
-  errc code = errc::none;
-};
-/// To the RaftActor: retention waits for newer sessions.
-struct sessions_wanted {};
-
 /// To the RaftActor: this node's retention settings ask for a trim to `begin`. Followers ignore it.
 struct trim_wanted {
-  record_offset begin;
-};
-
-/// To the LogActor: apply a committed trim to `begin`. log_trimmed reports the change.
-struct trim_log {
   record_offset begin;
 };
 
 /// Every entry up to and including `start` has been removed; all of them were published.
 struct log_trimmed {
   raft::log_position start;
-  record_offset start_offset;      ///< of the first record after `start`
-  record_offset lowest;            ///< what readers may still ask for; not below start_offset
-  unix_ms start_timestamp_ms = 0;  ///< of the entry at `start`; 0: not known
+  record_offset start_offset;  ///< of the first record after `start`
+  record_offset lowest;        ///< what readers may still ask for; not below start_offset
 };
 
 /// Identifies a local client, such as a port. Chosen by the driver; never 0.

@@ -21,20 +21,18 @@ void move_to_end(std::vector<T>& to, std::vector<T>& from) {
 }  // namespace
 
 replica::replica(const replica_config& config, const raft::boot_state& boot,
-                 raft::random_source& random)
+                 raft::random_source& random, std::vector<raft::entry> unapplied)
     : config_(config),
       core_(config.core, boot, random, config.recorder.get()),
       incarnation_(random.next()),
       core_visible_(std::max(boot.start.index, boot.committed)),
       visible_(core_visible_),
       published_(boot.committed > boot.start.index ? boot.committed_offset : boot.start_offset),
-      start_timestamp_ms_(boot.start_timestamp_ms),
       clock_(config.core.self, boot.last_timestamp_ms),
-      found_trims_(config.sessions ? config.sessions->trims : std::vector<trim_decision>{}),
-      sessions_(config.sessions ? std::move(*config.sessions) : session_boot{}, boot.last,
-                boot.last_timestamp_ms) {
+      streams_(config.streams ? config.streams : std::make_shared<applied_streams>()),
+      unapplied_(unapplied.begin(), unapplied.end()),
+      first_position_(streams_->summary().applied.first_position) {
   CAIRN_CHECK(config_.tick_ns > 0, "a tick takes no time");
-  settle_sessions();
   elect_sole_voter();
 }
 
@@ -48,7 +46,7 @@ void replica::elect_sole_voter() {
 }
 
 log_range replica::range() const {
-  return {std::min(std::max(core_.log().start_offset(), trim_begin_), published_), published_};
+  return {std::min(first_position_, published_), published_};
 }
 
 // Two of the longest election timeouts.
@@ -63,8 +61,7 @@ void replica::tick(bool behind) {
   forward_paused_ = false;
   ask_again_ = true;
   if (room_pause_ticks_ > 0) --room_pause_ticks_;
-  sweep_aside();
-  sessions_.tick();
+  watch_expiry();
   sweep_open();
   sweep_forwards();
   sweep_barriers();
@@ -72,20 +69,17 @@ void replica::tick(bool behind) {
 
 replica_effects replica::take() {
   retry_persist();
-  // A new leader, an available snapshot or a resolved duplicate can create more work.
+  // A new leader or an available snapshot can create more work.
   for (bool more = true; more;) {
-    take_up_again();
-    propose_trim();
+    propose_control();
     propose_waiting();
     forward_waiting();
     ask_reads();
     more = take_ready();
-    more = more || (judge_again_ && !aside_.empty());
   }
   settle_reads();
   release_held();
   ask_for_room();
-  ask_for_checkpoint();
   gather_outcomes();
   wake_waiting();
   out_.range = range();
@@ -94,10 +88,8 @@ replica_effects replica::take() {
 
 // @returns true if there is new work.
 bool replica::take_ready() {
-  follow_trims();  // first: what is visible need not stay in memory
   raft::ready ready = core_.take_ready();
   if (ready.visible) core_visible_ = *ready.visible;
-  settle_sessions();
   publish_visible();
   for (raft::message& m : ready.messages)
     m.clock_ms = std::max<unix_ms>(now_.wall_ms, 1);
@@ -105,10 +97,7 @@ bool replica::take_ready() {
   move_to_end(out_.loads, ready.loads);
   if (ready.persist) {
     CAIRN_CHECK(!writing_, "a second write while one is in flight");
-    sessions_.given_out(*ready.persist);
-    clock_.stamped(sessions_.log_time_ms());
-    if (ready.persist->truncate_from || ready.persist->install) judge_again_ = true;
-    if (ready.persist->install) start_timestamp_ms_ = ready.persist->install->last_timestamp_ms;
+    follow_write(*ready.persist);
     writing_ = std::make_shared<const raft::persist_batch>(std::move(*ready.persist));
     out_.persist = writing_;
   }
@@ -118,6 +107,7 @@ bool replica::take_ready() {
     members_at_ = at;
     out_.members_changed = true;
   }
+  apply_visible();
   take_proposals(ready.proposals);
   take_reads(ready.reads);
   take_notices(ready.notices);
@@ -131,8 +121,6 @@ bool replica::take_ready() {
 void replica::take_leadership(const raft::leadership& lead) {
   out_.lead = lead;
   ask_again_ = true;
-  judge_again_ = true;
-  if (lead.as == raft::role::leader) sessions_.elected();
   forward_paused_ = false;
   // The old leader answers what it was sent, unless it is gone.
   const auto give_up_ns = now_.monotonic_ns + config_.core.election_ticks * config_.tick_ns;
@@ -160,23 +148,6 @@ void replica::take_notices(const std::vector<raft::notice>& notices) {
                              .code = done ? errc::none : errc::unavailable,
                              .detail = std::string(n.detail)});
     transfer_.reset();
-  }
-}
-
-// A snapshot says where our log starts: the follower then gets everything that we still have. The
-// table that goes with it may be newer than that start.
-void replica::give_snapshots(const std::vector<raft::snapshot_needed>& wanted) {
-  if (wanted.empty()) return;
-  const shared_bytes state = sessions_.state();
-  for (const raft::snapshot_needed& want : wanted) {
-    const raft::log_view& log = core_.log();
-    raft::snapshot content;
-    content.last = log.start();
-    content.next_offset = log.start_offset();
-    content.config = core_.configs().at(log.start().index);
-    content.state = state;
-    content.last_timestamp_ms = start_timestamp_ms_;
-    core_.step(raft::snapshot_available{want.peer, want.request, std::move(content)});
   }
 }
 
@@ -209,18 +180,20 @@ void replica::persisted(raft::persist_ticket ticket, errc code, const std::strin
     no_room_ = detail;
     retry_persist_ns_ = now_.monotonic_ns + k_retry_write_ns;
     disk_is_full(0);
+    release_early();
     return;
   }
   if (code != errc::none) return fence(detail);
   room_ = room;
   writing_.reset();
-  judge_again_ = true;
   core_.step(raft::persist_done{ticket});
 }
 
 void replica::fence(const std::string& reason) {
   fence_reason_ = reason;
   core_.step(raft::persist_failed{});
+  for (open_frame& frame : std::exchange(open_, {}))
+    lose(frame, "the leader's disk failed before the append was applied");
   refuse_waiting(errc::unavailable, fence_reason_);
 }
 
@@ -228,10 +201,8 @@ void replica::loaded(raft::node_id peer, std::uint64_t request, std::vector<raft
   core_.step(raft::entries_loaded{peer, request, std::move(entries)});
 }
 
-void replica::log_trimmed(log_index last_removed, record_offset start_offset,
-                          unix_ms start_timestamp_ms) {
+void replica::log_trimmed(log_index last_removed, record_offset start_offset) {
   if (core_.fenced() || last_removed <= core_.log().start().index) return;
-  start_timestamp_ms_ = start_timestamp_ms;
   core_.step(raft::log_trimmed{last_removed, start_offset});
 }
 
@@ -244,13 +215,7 @@ void replica::receive(raft::node_id from, raft::message m) {
     return;
   }
   if (m.clock_ms > 0) clock_.heard(from, m.clock_ms);
-  const auto* given = std::get_if<raft::snapshot_request>(&m.body);
-  if (given != nullptr && !replica_sessions::acceptable(given->content.state)) {
-    out_.notices.push_back(
-        {raft::notice_kind::message_refused, from, "a snapshot with a damaged state"});
-    return;
-  }
-  core_.step(std::move(m));
+  if (!defers_snapshot(m)) core_.step(std::move(m));
 }
 
 void replica::link_changed(raft::node_id node, bool up) {
@@ -318,30 +283,19 @@ void replica::close(const std::string& reason) {
 }
 
 bool replica::drained() const {
-  return waiting_.empty() && aside_.empty() && open_items_ == 0 && forwards_.empty() &&
-         held_.empty() && barrier_count_ == 0 && !new_misses_ && confirmed_misses_.empty() &&
-         std::none_of(rounds_.begin(), rounds_.end(),
-                      [](const auto& round) { return round.second.misses.has_value(); });
+  return waiting_.empty() && open_items_ == 0 && forwards_.empty() && held_.empty() &&
+         barrier_count_ == 0;
 }
 
 void replica::abandon(const std::string& reason) {
   close(reason);
   refuse_waiting(errc::unavailable, reason);
-  for (open_frame& frame : open_) {
-    open_items_ -= frame.items.size();
-    for (open_item& item : std::exchange(frame.items, {}))
-      fail(std::move(item), errc::outcome_unknown, reason);
-  }
+  for (open_frame& frame : std::exchange(open_, {}))
+    lose(frame, reason);
   while (!forwards_.empty())
     lose_forwards(forwards_.begin()->second.to, reason);
   for (held_answer& held : std::exchange(held_, {}))
     answer(held.item, held.facts);
-  for (auto& [id, round] : rounds_) {
-    if (round.misses) refuse_misses(std::move(*std::exchange(round.misses, {})));
-  }
-  if (new_misses_) refuse_misses(std::move(*std::exchange(new_misses_, {})));
-  for (pending_misses& misses : std::exchange(confirmed_misses_, {}))
-    refuse_misses(std::move(misses));
   end_all_barriers(reason);
 }
 

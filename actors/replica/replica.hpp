@@ -9,20 +9,14 @@
 //   publish(out.publish);                   // first: answers must not be ahead of readers
 //   carry out the rest, in any order
 //
-// Appends. The leader queues them while a write is in flight, then proposes the whole queue
-// (append_plan) without a timer. A follower forwards them to the leader in batches. Without a
-// leader, they wait for twice the longest election timeout. Every append gets exactly one outcome:
-//   none                    committed, and visible here if that does not take longer than 2 ticks;
-//                           `replayed`: it was stored before, under the same identity
-//   expected_offset_missed  by what is committed, and confirmed by a round of heartbeats
-//   outcome_unknown         the append or a duplicate may be in the log, and then leadership or the
-//                           link to the leader was lost, the disk failed, or the deadline passed
-//   key_reused, sequence_gap, producer_fenced, sequence_too_old
-//                           by its identity (session_overlay.hpp); a gap is confirmed likewise
-//   anything else           nothing was stored and nothing will be
-//
-// Once the leader knows what is committed, it checks an append's identity (proto/append_stamp.hpp)
-// before anything else. If a duplicate is in flight, the append waits for its result.
+// Appends, and other writes (proto/command.hpp). The leader queues them while a write to the disk
+// is in flight, then proposes the whole queue without a timer. A follower forwards them to the
+// leader in batches. Without a leader, they wait for twice the longest election timeout. The state
+// decides about them when their entry is applied. Every append gets exactly one outcome:
+//   none             committed, and applied here unless this node is seconds behind
+//   outcome_unknown  it may be in the log, but leadership, the link to the leader, the disk or
+//                    the deadline was lost before we knew
+//   anything else    this attempt stored nothing and never will
 //
 // A leader proposes only what fits the reserved space (reserve, room_reserved), so a full disk
 // refuses whole appends. It then transfers leadership, because another node may have space. The
@@ -31,12 +25,10 @@
 // not end it.
 
 #include "actors/recorder/recorded_core.hpp"
-#include "actors/replica/append_plan.hpp"
 #include "actors/replica/entry_times.hpp"
 #include "actors/replica/log_clock.hpp"
-#include "actors/replica/log_control.hpp"
 #include "actors/replica/messages.hpp"
-#include "actors/replica/replica_sessions.hpp"
+#include "actors/streams/stream_store.hpp"
 #include "actors/wire/append_codec.hpp"
 
 #include <deque>
@@ -69,12 +61,9 @@ struct replica_config {
   std::uint64_t room_wanted_bytes = 8 * k_mib_bytes;
   /// Linearizable reads that are not answered yet; likewise.
   std::size_t barriers_max = 32 * 1024;
-  /// Session state loaded by storage; the replica takes it. May be null.
-  std::shared_ptr<session_boot> sessions;
-  /// A session checkpoint is due after this many log bytes. The second limit applies if those bytes
-  /// have no stamps; the checkpoint then only speeds up the next start.
-  std::uint64_t checkpoint_bytes = 64 * k_mib_bytes;
-  std::uint64_t idle_checkpoint_bytes = 256 * k_mib_bytes;
+  /// Has applied all entries that the boot state knows to be committed. Null: those of an empty
+  /// log.
+  std::shared_ptr<applied_streams> streams;
   /// Records all inputs of the core. May be null.
   std::shared_ptr<flight_recorder> recorder;
 };
@@ -105,21 +94,19 @@ struct replica_effects {
   std::vector<outgoing_appends> appends;  ///< tell appends_dropped() about what cannot be sent
   std::vector<outgoing_outcomes> remote_outcomes;      ///< after `messages`, which tell the commit
   std::shared_ptr<const raft::persist_batch> persist;  ///< then persisted()
-  std::optional<std::uint64_t> reserve_bytes;          ///< then room_reserved()
-  std::optional<record_offset> trim;             ///< the log begins here, see log_store::trim; then
-                                                 ///< log_trimmed()
-  std::optional<session_checkpoint> checkpoint;  ///< after `persist` and `trim`; then
-                                                 ///< checkpointed()
-  std::vector<raft::load_request> loads;         ///< then loaded()
-  std::vector<client_outcomes> outcomes;         ///< one for each client
-  std::vector<proposed_entry> proposed;          ///< entries that appends became
-  time_tally queue;                              ///< how long these had waited
-  time_tally forward;                            ///< appends answered by the leader
-  log_index answered;                            ///< last entry answered; 0: none
-  std::uint64_t proposed_appends = 0;            ///< that became entries
-  std::uint64_t released_appends = 0;            ///< in `outcomes`
-  std::uint64_t released_bytes = 0;              ///< payloads of these
-  std::vector<client_token> advanced;            ///< of await(): `range.next` is beyond it
+  std::optional<reserve_room> reserve;                 ///< then room_reserved()
+  std::optional<copy_wanted> copy;                     ///< for the stream_store; then copied()
+  bool checkpoint_due = false;                         ///< the stream_store has work
+  std::vector<raft::load_request> loads;               ///< then loaded()
+  std::vector<client_outcomes> outcomes;               ///< one for each client
+  std::vector<proposed_entry> proposed;                ///< entries that appends became
+  time_tally queue;                                    ///< how long these had waited
+  time_tally forward;                                  ///< appends answered by the leader
+  log_index answered;                                  ///< last entry answered; 0: none
+  std::uint64_t proposed_appends = 0;                  ///< that became entries
+  std::uint64_t released_appends = 0;                  ///< in `outcomes`
+  std::uint64_t released_bytes = 0;                    ///< payloads of these
+  std::vector<client_token> advanced;                  ///< of await(): `range.next` is beyond it
   std::vector<barrier_answer> barriers;
   std::vector<request_answer> requests;
   std::vector<raft::notice> notices;
@@ -135,7 +122,9 @@ struct replica_effects {
 class replica {
 public:
   /// `random` outlives the replica. A group whose only voter is this replica elects itself at once.
-  replica(const replica_config& config, const raft::boot_state& boot, raft::random_source& random);
+  /// `unapplied`: see stream_boot.
+  replica(const replica_config& config, const raft::boot_state& boot, raft::random_source& random,
+          std::vector<raft::entry> unapplied = {});
 
   /// Sets the time for the following inputs. It must not go back.
   void set_time(const replica_time& now) {
@@ -151,10 +140,10 @@ public:
   // --- clients of this node ---------------------------------------------------------------------
 
   /// Each item is answered exactly once in replica_effects::outcomes. @pre ids are unique within
-  /// the client; every item has records.
+  /// the client.
   void append(client_token client, std::vector<append_item> items);
-  /// Asks for one `advanced` once the published end is beyond `beyond`, or an answer to an append
-  /// shows that. One request per client is kept; a later one replaces it.
+  /// Asks for one `advanced` once the published end is beyond `beyond`. One request per client is
+  /// kept; a later one replaces it.
   void await(client_token client, record_offset beyond);
   /// Asks for one barrier_answer, at the latest at `deadline_ns` (monotonic).
   void barrier(client_token client, std::uint64_t id, std::uint64_t deadline_ns);
@@ -185,12 +174,8 @@ public:
   /// Requests a trim to `begin`. The leader proposes it as an entry; followers ignore it. @pre
   /// `begin` is published.
   void want_trim(record_offset begin);
-  /// `start_timestamp_ms`: of the last one removed.
-  void log_trimmed(log_index last_removed, record_offset start_offset, unix_ms start_timestamp_ms);
-  /// Storage cannot remove old entries before there is a newer checkpoint.
-  void want_checkpoint() { sessions_.want_checkpoint(); }
-  /// none: durable. Otherwise the previous checkpoint stays valid.
-  void checkpointed(errc code) { sessions_.checkpointed(code == errc::none); }
+  void log_trimmed(log_index last_removed, record_offset start_offset);
+  void copied(const copy_ended& result);
 
   // --- the group --------------------------------------------------------------------------------
 
@@ -210,13 +195,8 @@ public:
   /// Answers all that is left: outcome_unknown where something may have been stored.
   void abandon(const std::string& reason);
 
-  /// The checkpoint to write at shutdown, so that the next start does not need to read the log.
-  [[nodiscard]] std::optional<session_checkpoint> last_checkpoint() const {
-    return core_.fenced() ? std::nullopt : sessions_.last_checkpoint();
-  }
-
   [[nodiscard]] const raft::core& core() const { return core_; }
-  [[nodiscard]] const replica_sessions& sessions() const { return sessions_; }
+  [[nodiscard]] applied_streams& streams() const { return *streams_; }
   [[nodiscard]] const raft::configuration& members() const { return core_.members(); }
   [[nodiscard]] bool leads() const { return core_.as() == raft::role::leader; }
   /// What readers may see.
@@ -236,7 +216,7 @@ public:
   /// The last entry that readers see.
   [[nodiscard]] log_index visible_index() const { return visible_; }
   /// Appends that wait to be proposed or sent, and those that are on their way.
-  [[nodiscard]] std::size_t waiting_count() const { return waiting_.size() + aside_.size(); }
+  [[nodiscard]] std::size_t waiting_count() const { return waiting_.size(); }
   [[nodiscard]] std::size_t open_count() const { return open_items_; }
   /// Distinguishes outcomes for this process from those for an earlier run of the node.
   [[nodiscard]] std::uint64_t incarnation() const { return incarnation_; }
@@ -245,7 +225,8 @@ private:
   /// Marks a transfer that the replica started itself.
   static constexpr std::uint64_t k_own_request = 0;
 
-  /// Who asked: a client of this node, or another node on behalf of one of its own.
+  /// Who asked: a client of this node, or another node on behalf of one of its own. Neither: this
+  /// replica.
   struct origin {
     client_token client = 0;
     raft::node_id node;
@@ -258,18 +239,20 @@ private:
   struct waiting_item {
     origin from;
     append_item item;
-    std::uint64_t held_until_ns = 0;   // without a leader
-    bool duplicate_in_flight = false;  // when it was last judged: it may be stored by now
+    std::uint64_t held_until_ns = 0;  // without a leader
+    bool frees_space = false;
   };
-  /// An append that is an entry by now, or is judged.
+  /// An append that is in an entry by now.
   struct open_item {
     origin from;
     append_outcome outcome;
     std::uint64_t size_bytes = 0;
     std::uint64_t deadline_ns = 0;
+    std::size_t place = 0;  // among the writes of its entry
   };
   struct open_frame {
     raft::proposal_id id;
+    raft::log_position entry;
     std::uint64_t size_bytes = 0;
     std::vector<open_item> items;
   };
@@ -284,16 +267,6 @@ private:
     client_token client = 0;
     std::uint64_t id = 0;
     std::uint64_t give_up_ns = 0;
-  };
-  /// Conditional and numbered appends that conflict with the log up to `judged_at`.
-  struct pending_misses {
-    log_index judged_at;
-    term_id term;
-    std::vector<open_item> items;
-  };
-  struct read_round {
-    std::vector<pending_barrier> barriers;
-    std::optional<pending_misses> misses;
   };
   struct answer_facts {
     std::uint32_t durable_on = 0;
@@ -312,7 +285,6 @@ private:
   void take_leadership(const raft::leadership& lead);
   void take_notices(const std::vector<raft::notice>& notices);
   void take_requests(const raft::proposal_answer& answer);
-  void give_snapshots(const std::vector<raft::snapshot_needed>& wanted);
   void publish_visible();
   void retry_persist();
   void fence(const std::string& reason);
@@ -321,8 +293,8 @@ private:
 
   // replica_time.cpp
   void watch_clocks();
-  void propose_trim();
-  void follow_trims();
+  void watch_expiry();
+  void propose_control();
 
   // replica_appends.cpp
   void wait(waiting_item item);
@@ -331,33 +303,27 @@ private:
   void ask_for_room();
   void disk_is_full(std::uint64_t refused_bytes);
   void room_is_found(std::uint64_t reserved_bytes);
-  void propose(std::vector<waiting_item> group);
-  [[nodiscard]] bool propose_frame(const storage::frame_input& frame);
+  void propose(std::span<const waiting_item> items, unix_ms timestamp_ms);
+  [[nodiscard]] append_item without_futile_records(const append_item& item);
   void count_proposed(proposed_entry& entry, const append_item& item);
   void take_proposals(const std::vector<raft::proposal_answer>& answers);
   void sweep_waiting();
   void sweep_open();
   void refuse_waiting(errc code, const std::string& detail);
-  void add_misses(pending_misses misses);
+  void lose(open_frame& frame, const std::string& why);
 
-  // replica_stamped.cpp
-  [[nodiscard]] bool may_judge() const;
-  [[nodiscard]] bool becomes_entry(waiting_item& item);
-  void expect(const append_item& item);
-  void put_aside(waiting_item item);
-  void take_up_again();
-  void sweep_aside();
-  void settle_sessions();
-  void replay(const waiting_item& item, const session_receipt& receipt);
-  void refuse_numbered(const waiting_item& item, const session_judgement& judged);
-  void ask_for_checkpoint();
+  // replica_apply.cpp
+  void follow_write(const raft::persist_batch& batch);
+  void apply_visible();
+  void release_early();
+  void give_snapshots(const std::vector<raft::snapshot_needed>& wanted);
+  [[nodiscard]] bool defers_snapshot(const raft::message& m);
 
   // replica_answers.cpp
   void answer(const open_item& item, const answer_facts& facts);
   void answer_when_visible(open_item item, const answer_facts& facts);
   void refuse(const waiting_item& item, errc code, std::string detail);
   void fail(open_item item, errc code, const std::string& detail);
-  [[nodiscard]] static errc honest(const waiting_item& item, errc code);
   void release_held();
   void gather_outcomes();
   void wake_waiting();
@@ -375,7 +341,6 @@ private:
   void settle_reads();
   void sweep_barriers();
   void end_all_barriers(const std::string& reason);
-  void refuse_misses(pending_misses misses);
   void end_barrier(const pending_barrier& barrier, errc code, std::string detail);
 
   const replica_config config_;
@@ -388,7 +353,6 @@ private:
   log_index core_visible_;
   log_index visible_;
   record_offset published_;
-  unix_ms start_timestamp_ms_;     // of the entry at the log's start; 0: not known
   raft::log_position members_at_;  // of the configuration that was last told
 
   // Time.
@@ -398,12 +362,16 @@ private:
   std::vector<clock_difference> suspects_;  // at the last check
   std::vector<clock_difference> wrong_clocks_;
 
-  // Trims.
-  std::vector<trim_decision> found_trims_;  // on disk at the start, and not known to be committed
-  log_index trims_seen_;                    // up to here all that are committed are known
-  record_offset trim_begin_;                // as decided
-  record_offset trim_wanted_;               // of a leader
-  record_offset trim_proposed_;             // likewise
+  // Streams.
+  const std::shared_ptr<applied_streams> streams_;
+  std::deque<raft::entry> unapplied_;      // given to storage
+  std::vector<append_outcome> applied_;    // of the last entry
+  std::optional<raft::message> snapshot_;  // waits for copied()
+  record_offset first_position_;           // as applied
+  record_offset trim_wanted_;              // of a leader
+  bool control_wanted_ = false;            // likewise
+  bool control_may_reserve_ = false;       // once per tick, on a full disk
+  log_index control_proposed_;             // likewise
 
   // Storage.
   std::shared_ptr<const raft::persist_batch> writing_;  // issued, not finished
@@ -411,6 +379,7 @@ private:
   write_room room_;
   std::uint64_t reserving_bytes_ = 0;   // 0: nothing is asked for
   bool reserving_for_appends_ = false;  // those that do not fit are refused if it fails
+  bool reserving_to_free_ = false;      // the same, and all of them free space
   std::uint64_t room_pause_ticks_ = 0;  // before more is reserved ahead of need
   std::string no_room_;                 // why there is no more, if so
   std::uint64_t room_missed_bytes_ =
@@ -421,12 +390,8 @@ private:
 
   // Appends.
   std::deque<waiting_item> waiting_;
-  std::vector<waiting_item> aside_;  // judged, and to be judged again
-  bool judge_again_ = false;         // something has changed for them
-  term_id settled_term_;             // of the last entry that is visible
-  std::vector<open_item> gaps_;      // of the group that is being made
-  replica_sessions sessions_;
-  std::deque<open_frame> open_;  // ascending in id
+  std::vector<proto::command> write_;  // of the item that is being looked at
+  std::deque<open_frame> open_;        // ascending in id
   std::uint64_t open_bytes_ = 0;
   std::size_t open_items_ = 0;
   std::uint64_t last_proposal_ = 0;
@@ -443,10 +408,8 @@ private:
   // Reads.
   std::vector<std::pair<client_token, record_offset>> awaiting_;
   std::vector<pending_barrier> waiting_barriers_;
-  std::map<raft::read_id, read_round> rounds_;
+  std::map<raft::read_id, std::vector<pending_barrier>> rounds_;
   std::multimap<log_index, pending_barrier> confirmed_;
-  std::optional<pending_misses> new_misses_;
-  std::vector<pending_misses> confirmed_misses_;
   std::uint64_t last_read_ = 0;
   std::size_t barrier_count_ = 0;
   bool ask_again_ = false;

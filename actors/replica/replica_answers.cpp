@@ -5,15 +5,9 @@
 #include <algorithm>
 
 namespace cairn::actors {
-namespace {
-
-/// Longest wait for a committed append to become visible here before it is answered. The wait lets
-/// the client read its record from this node. Answering earlier is safe: a quorum has it.
-constexpr std::uint64_t k_held_ticks = 2;
-
-}  // namespace
 
 void replica::answer(const open_item& item, const answer_facts& facts) {
+  if (item.from == origin{}) return;
   if (item.from.remote()) {
     --remote_items_;
     remote_bytes_ -= item.size_bytes;
@@ -26,15 +20,15 @@ void replica::answer(const open_item& item, const answer_facts& facts) {
     const bool first = to.replicas == 0;
     to.durable_on = first ? facts.durable_on : std::min(to.durable_on, facts.durable_on);
     to.replicas = facts.replicas;
-    to.range.next = std::max(to.range.next, item.outcome.offset.plus(item.outcome.count));
     if (!item.outcome.replayed) out_.answered = std::max(out_.answered, item.outcome.index);
   }
   to.items.push_back(item.outcome);
 }
 
+// The wait lets the client read its own write here. Answering earlier is safe: a quorum has it.
 void replica::answer_when_visible(open_item item, const answer_facts& facts) {
   if (item.outcome.index <= visible_) return answer(item, facts);
-  const std::uint64_t until_ns = now_.monotonic_ns + k_held_ticks * config_.tick_ns;
+  const std::uint64_t until_ns = std::min(item.deadline_ns, now_.monotonic_ns + hold_ns());
   held_.push_back({std::move(item), facts, until_ns});
 }
 
@@ -50,23 +44,15 @@ void replica::fail(open_item item, errc code, const std::string& detail) {
 void replica::refuse(const waiting_item& item, errc code, std::string detail) {
   open_item out{item.from, {}, item.item.payload.size(), 0};
   out.outcome.id = item.item.id;
-  fail(std::move(out), honest(item, code), detail);
-}
-
-// This attempt stored nothing, but its duplicate may be stored.
-errc replica::honest(const waiting_item& item, errc code) {
-  const bool of_the_moment = code == errc::unavailable || code == errc::overloaded ||
-                             code == errc::disk_full || code == errc::internal;
-  return item.duplicate_in_flight && of_the_moment ? errc::outcome_unknown : code;
+  fail(std::move(out), code, detail);
 }
 
 void replica::release_held() {
-  while (!held_.empty()) {
-    const held_answer& first = held_.front();
-    if (first.item.outcome.index > visible_ && first.until_ns > now_.monotonic_ns) return;
-    answer(first.item, first.facts);
-    held_.pop_front();
-  }
+  std::erase_if(held_, [this](const held_answer& held) {
+    if (held.item.outcome.index > visible_ && held.until_ns > now_.monotonic_ns) return false;
+    answer(held.item, held.facts);
+    return true;
+  });
 }
 
 // A quorum has the entry, or it would not be committed, even if we have stopped counting since.
@@ -77,17 +63,11 @@ replica::answer_facts replica::facts_at(log_index index) const {
 
 void replica::gather_outcomes() {
   for (auto& [to, outcomes] : std::exchange(outcomes_, {})) {
-    outcomes.range.lowest = range().lowest;
-    outcomes.range.next = std::max(outcomes.range.next, published_);
     if (to.remote()) {
       out_.remote_outcomes.push_back(
           {to.node, {to.incarnation, to.batch, std::move(outcomes), core_.leader()}});
       continue;
     }
-    // The answer carries the new end, so it wakes what waits in this client as well.
-    std::erase_if(awaiting_, [&, client = to.client](const auto& waiting) {
-      return waiting.first == client && waiting.second < outcomes.range.next;
-    });
     out_.outcomes.push_back({to.client, std::move(outcomes)});
   }
 }

@@ -9,6 +9,8 @@
 namespace cairn::actors {
 namespace {
 
+/// Appends share an entry up to this size. A larger one has its own.
+constexpr std::uint64_t k_merged_payload_bytes = 64 * k_kib_bytes;
 /// Smallest reservation, so that a full disk keeps some space for the node's other files.
 constexpr std::uint64_t k_room_least_bytes = k_mib_bytes;
 /// After a reservation ahead of need has failed.
@@ -17,21 +19,6 @@ constexpr std::uint64_t k_room_pause_ticks = 20;
 constexpr std::uint64_t k_room_missed_factor = 8;
 /// Pause between leadership transfers for a full disk, because all disks may be full.
 constexpr std::uint64_t k_transfer_pause_ticks = 100;
-
-shared_bytes joined(const std::vector<shared_bytes>& pieces) {
-  if (pieces.size() == 1) return pieces.front();
-  std::size_t size_bytes = 0;
-  for (const shared_bytes& piece : pieces)
-    size_bytes += piece.size();
-  auto buffer = std::make_shared_for_overwrite<std::byte[]>(size_bytes);
-  std::byte* to = buffer.get();
-  for (const shared_bytes& piece : pieces) {
-    if (!piece.empty()) std::memcpy(to, piece.data(), piece.size());
-    to += piece.size();
-  }
-  const byte_span view(buffer.get(), size_bytes);
-  return {std::move(buffer), view};
-}
 
 }  // namespace
 
@@ -49,11 +36,18 @@ void replica::wait(waiting_item item) {
                   fmt::format("a batch of {} bytes is over the limit of {}",
                               item.item.payload.size(), config_.core.entry_bytes_max));
   }
-  if (proto::is_stamped(item.item.payload.span())) {
-    const status stamp =
-        proto::check_single_stamp(item.item.payload.span(), item.item.record_count);
-    if (!stamp) return refuse(item, errc::invalid_argument, stamp.error().detail);
-  }
+  // Every replica must be able to apply it.
+  byte_span rest = item.item.payload.span();
+  std::uint64_t positions = 0;
+  const bool whole = proto::next_write(rest, write_) && rest.empty();
+  for (const proto::command& part : write_)
+    positions += part.positions();
+  if (!whole || positions != item.item.record_count)
+    return refuse(item, errc::invalid_argument, "malformed append");
+  using kind = proto::command_kind;
+  const kind what = write_[0].kind;
+  item.frees_space =
+      what == kind::remove || what == kind::trim || what == kind::expire || what == kind::configure;
   waiting_.push_back(std::move(item));
 }
 
@@ -65,22 +59,28 @@ void replica::propose_waiting() {
   if (!leads() || writing_ || transfer_ || waiting_.empty()) return;
   // The reservation does not cover the core's own entries, so write them first, alone.
   if (core_.log().last_index() > core_.handed_index()) return;
-  auto group = next_group();
-  if (!group.empty() || !gaps_.empty()) propose(std::move(group));
-  sessions_.end_expectations();
+  const std::vector<waiting_item> group = next_group();
+  const unix_ms timestamp_ms = log_time();
+  for (std::span rest(group); !rest.empty();) {
+    std::size_t count = 1;
+    for (auto bytes = rest[0].item.payload.size(); count < rest.size(); ++count) {
+      bytes += rest[count].item.payload.size();
+      if (bytes > std::min(k_merged_payload_bytes, config_.core.entry_bytes_max)) break;
+    }
+    propose(rest.first(count), timestamp_ms);
+    rest = rest.subspan(count);
+  }
 }
 
-// Takes as many waiting appends as fit the reserved space and the core's limit. Stamped appends
-// that must not be stored now are answered or deferred.
+// Takes as many waiting appends as fit the reserved space and the core's limit.
 std::vector<replica::waiting_item> replica::next_group() {
   std::vector<waiting_item> group;
   std::uint64_t room_bytes = 0;
   std::uint64_t open_bytes = open_bytes_;
-  record_offset end = core_.log().next_offset();
   while (!waiting_.empty()) {
     const append_item& next = waiting_.front().item;
-    const bool stamped = proto::is_stamped(next.payload.span());
-    if (stamped && !becomes_entry(waiting_.front())) {
+    if (next.deadline_ns < now_.monotonic_ns) {
+      refuse(waiting_.front(), errc::unavailable, "the request timed out before its write began");
       waiting_.pop_front();
       continue;
     }
@@ -90,13 +90,6 @@ std::vector<replica::waiting_item> replica::next_group() {
     const bool first = group.empty() && open_.empty();
     if (room_bytes > room_.bytes || group.size() >= room_.frames) break;
     if (!first && open_bytes > config_.core.uncommitted_bytes_max) break;
-    // append_plan will refuse it, so it must not use a producer sequence number.
-    const bool refused =
-        next.deadline_ns < now_.monotonic_ns || (next.conditional && next.expected_offset != end);
-    if (!refused) {
-      end = end.plus(next.record_count);
-      if (stamped) expect(next);
-    }
     group.push_back(std::move(waiting_.front()));
     waiting_.pop_front();
   }
@@ -115,15 +108,25 @@ void replica::ask_for_room() {
       wanted_bytes += storage::frame_stride_bytes(item.item.payload.size());
   }
   reserving_for_appends_ = wanted_bytes > room_.bytes || (wanted_bytes > 0 && room_.frames == 0);
+  if (control_wanted_ && room_.frames == 0 && wanted_bytes == 0 && !writing_ &&
+      std::exchange(control_may_reserve_, false)) {
+    reserving_bytes_ = 1;
+    out_.reserve = reserve_room{reserving_bytes_, true};
+    return;
+  }
+  reserving_to_free_ =
+      reserving_for_appends_ && std::ranges::all_of(waiting_, &waiting_item::frees_space);
   if (reserving_for_appends_) {
-    wanted_bytes = std::max(wanted_bytes, std::min(k_room_least_bytes, config_.room_wanted_bytes));
+    if (!reserving_to_free_)
+      wanted_bytes =
+          std::max(wanted_bytes, std::min(k_room_least_bytes, config_.room_wanted_bytes));
   } else {
     const bool enough = room_.bytes >= config_.room_wanted_bytes / 4 && !full;
     if (enough || room_pause_ticks_ > 0) return;
     wanted_bytes = full ? room_missed_bytes_ : config_.room_wanted_bytes;
   }
   reserving_bytes_ = wanted_bytes;
-  out_.reserve_bytes = wanted_bytes;
+  out_.reserve = reserve_room{wanted_bytes, reserving_to_free_};
 }
 
 // Require at least the normal reserve: less would soon run out.
@@ -156,7 +159,9 @@ void replica::room_reserved(errc code, const std::string& detail, const write_ro
   std::uint64_t used_bytes = 0;
   for (waiting_item& item : std::exchange(waiting_, {})) {
     const std::uint64_t bytes = storage::frame_stride_bytes(item.item.payload.size());
-    if (used_bytes + bytes > room_.bytes || waiting_.size() >= room_.frames) {
+    if (item.frees_space && !reserving_to_free_) {
+      waiting_.push_front(std::move(item));  // it asks for the last reserve next
+    } else if (used_bytes + bytes > room_.bytes || waiting_.size() >= room_.frames) {
       refuse(item, reason, no_room_);
       refused_bytes = std::max(refused_bytes, bytes);
     } else {
@@ -184,85 +189,56 @@ void replica::yield_leadership() {
   transfer(k_own_request, successor);
 }
 
-void replica::propose(std::vector<waiting_item> group) {
-  std::vector<append_item> items;
-  items.reserve(group.size());
-  for (const waiting_item& waiting : group)
-    items.push_back(waiting.item);
-  append_plan plan(items, {.next_offset = core_.log().next_offset(),
-                           .next_index = core_.log().last_index().next(),
-                           .term = core_.term(),
-                           .timestamp_ms = log_time(),
-                           .now_ns = now_.monotonic_ns});
-  bool taken = true;
-  const log_index first = core_.log().last_index().next();
-  for (const auto& frame : plan.frames())
-    taken = taken && propose_frame(frame);
-  const log_index last = core_.log().last_index();
-  pending_misses misses{last, core_.term(), {}};
-  for (std::size_t i = 0; i < group.size(); ++i) {
-    append_outcome& outcome = plan.outcomes()[i];
-    open_item item{group[i].from, std::move(outcome), group[i].item.payload.size(),
-                   group[i].item.deadline_ns};
-    if (item.outcome.code == errc::none && item.outcome.index <= last) {
-      // The core raises a timestamp that would go back.
-      item.outcome.timestamp_ms = core_.log().at(item.outcome.index).timestamp_ms;
-      const std::size_t behind = last.since(item.outcome.index);
-      open_[open_.size() - 1 - behind].items.push_back(std::move(item));
-      count_proposed(out_.proposed[out_.proposed.size() - 1 - behind], group[i].item);
-      ++open_items_;
-      ++out_.proposed_appends;
-    } else if (item.outcome.code == errc::none || !taken) {
-      // The entries it was checked against were not appended.
-      fail(std::move(item), errc::unavailable, "the leader could not take the append");
-    } else if (item.outcome.code == errc::expected_offset_missed) {
-      misses.items.push_back(std::move(item));
-    } else {
-      answer(item, {});
-    }
-  }
-  CAIRN_CHECK(last >= raft::prior(first), "the log of a leader became shorter");
-  for (open_item& item : std::exchange(gaps_, {})) {
-    if (taken) {
-      misses.items.push_back(std::move(item));
-    } else {
-      fail(std::move(item), errc::unavailable, "the leader could not take the append");
-    }
-  }
-  add_misses(std::move(misses));
+// Only the header of a duplicate or of a missed condition goes into the log.
+append_item replica::without_futile_records(const append_item& item) {
+  byte_span rest = item.payload.span();
+  CAIRN_CHECK(proto::next_write(rest, write_), "a malformed append was admitted");
+  const bool plain = write_.size() == 1 &&
+                     (write_[0].records.empty() || (!write_[0].identity && !write_[0].expected));
+  if (plain || !streams_->is_futile(write_)) return item;
+  for (proto::command& part : write_)
+    part.records = {};
+  return proto::encode_write(write_);
 }
 
-void replica::add_misses(pending_misses misses) {
-  if (misses.items.empty()) return;
-  if (!new_misses_) {
-    new_misses_ = std::move(misses);
+void replica::propose(std::span<const waiting_item> items, unix_ms timestamp_ms) {
+  const raft::proposal_id id(++last_proposal_);
+  raft::propose in;
+  in.id = id;
+  in.timestamp_ms = timestamp_ms;
+  wire::body_writer payload;
+  for (const waiting_item& waiting : items) {
+    const append_item item = without_futile_records(waiting.item);
+    payload.add(item.payload);
+    in.record_count += item.record_count;
+  }
+  const std::uint64_t payload_bytes = payload.size_bytes();
+  in.payload = payload.finish();
+  const log_index before = core_.log().last_index();
+  core_.step(std::move(in));
+  if (core_.log().last_index() == before) {
+    for (const waiting_item& item : items)
+      refuse(item, errc::unavailable, "the leader could not take the append");
     return;
   }
-  new_misses_->judged_at = misses.judged_at;
-  for (open_item& item : misses.items)
-    new_misses_->items.push_back(std::move(item));
-}
 
-bool replica::propose_frame(const storage::frame_input& frame) {
-  raft::propose in;
-  in.id = raft::proposal_id(++last_proposal_);
-  in.codec = static_cast<std::uint8_t>(frame.codec);
-  in.record_count = frame.record_count;
-  in.timestamp_ms = frame.timestamp_ms;
-  in.payload = joined(frame.payload);
-  const std::uint64_t payload_bytes = in.payload.size();
-  const log_index before = core_.log().last_index();
-  const raft::proposal_id id = in.id;
-  core_.step(std::move(in));
-  if (core_.log().last_index() == before) return false;
-  CAIRN_CHECK(core_.log().last_index() == frame.index, "frame {} became entry {}",
-              frame.index.value(), core_.log().last_index().value());
-  open_.push_back({id, raft::k_entry_overhead_bytes + payload_bytes, {}});
-  out_.proposed.push_back({.index = frame.index, .payload_bytes = payload_bytes});
-  open_bytes_ += open_.back().size_bytes;
+  open_frame& frame = open_.emplace_back(
+      open_frame{id, core_.log().last(), raft::k_entry_overhead_bytes + payload_bytes, {}});
+  out_.proposed.push_back({.index = frame.entry.index, .payload_bytes = payload_bytes});
+  frame.items.reserve(items.size());
+  for (const waiting_item& waiting : items) {
+    frame.items.push_back({waiting.from,
+                           {.id = waiting.item.id},
+                           waiting.item.payload.size(),
+                           waiting.item.deadline_ns,
+                           frame.items.size()});
+    count_proposed(out_.proposed.back(), waiting.item);
+  }
+  open_items_ += items.size();
+  out_.proposed_appends += items.size();
+  open_bytes_ += frame.size_bytes;
   room_.bytes -= std::min(room_.bytes, storage::frame_stride_bytes(payload_bytes));
   room_.frames -= std::min<std::uint64_t>(room_.frames, 1);
-  return true;
 }
 
 void replica::count_proposed(proposed_entry& entry, const append_item& item) {
@@ -274,27 +250,23 @@ void replica::count_proposed(proposed_entry& entry, const append_item& item) {
   entry.received_ns = entry.received_ns == 0 ? since_ns : std::min(entry.received_ns, since_ns);
 }
 
-// The core answers in the order of the log.
+// Committed entries stay open until they are applied.
 void replica::take_proposals(const std::vector<raft::proposal_answer>& answers) {
   for (const raft::proposal_answer& a : answers) {
     take_requests(a);
-    if (open_.empty() || open_.front().id != a.id) continue;
-    open_frame frame = std::move(open_.front());
-    open_.pop_front();
-    open_bytes_ -= frame.size_bytes;
-    open_items_ -= frame.items.size();
-    const bool ok = a.outcome == raft::proposal_outcome::ok;
-    const answer_facts facts = facts_at(a.position.index);
-    for (open_item& item : frame.items) {
-      if (ok) {
-        answer_when_visible(std::move(item), facts);
-      } else {
-        fail(std::move(item), errc::outcome_unknown,
-             core_.fenced() ? "the leader's disk failed before the append was known to be committed"
-                            : "leadership was lost before the append was known to be committed");
-      }
-    }
+    if (a.outcome != raft::proposal_outcome::unknown) continue;
+    const auto frame = std::ranges::find(open_, a.id, &open_frame::id);
+    if (frame == open_.end()) continue;
+    lose(*frame, "leadership was lost before the append was known to be committed");
+    open_.erase(frame);
   }
+}
+
+void replica::lose(open_frame& frame, const std::string& why) {
+  open_bytes_ -= frame.size_bytes;
+  open_items_ -= frame.items.size();
+  for (open_item& item : frame.items)
+    fail(std::move(item), errc::outcome_unknown, why);
 }
 
 // --- time ----------------------------------------------------------------------------------------
@@ -328,8 +300,6 @@ void replica::sweep_open() {
 
 void replica::refuse_waiting(errc code, const std::string& detail) {
   for (waiting_item& item : std::exchange(waiting_, {}))
-    refuse(item, code, detail);
-  for (waiting_item& item : std::exchange(aside_, {}))
     refuse(item, code, detail);
 }
 

@@ -49,8 +49,6 @@ void replica::send_forward(raft::node_id to, std::vector<waiting_item> items) {
     const std::uint64_t left_ms = (item.item.deadline_ns - now_.monotonic_ns) / 1'000'000;
     out.appends.items.push_back({.payload = item.item.payload,
                                  .record_count = item.item.record_count,
-                                 .conditional = item.item.conditional,
-                                 .expected_offset = item.item.expected_offset,
                                  .remaining_ms = static_cast<std::uint32_t>(
                                      std::min<std::uint64_t>(left_ms, wire::k_remaining_ms_max))});
     sent.items.emplace_back(std::move(item));
@@ -89,13 +87,8 @@ void replica::receive(raft::node_id from, const wire::forwarded_outcomes& answer
     }
     open_item out{item.from, outcome, item.item.payload.size(), item.item.deadline_ns};
     out.outcome.id = item.item.id;
-    out.outcome.code = honest(item, outcome.code);
-    if (outcome.code == errc::none) {
-      out_.forward.add(now_.monotonic_ns - sent.sent_ns);
-      answer_when_visible(std::move(out), facts);
-    } else {
-      answer(out, {});
-    }
+    if (outcome.code == errc::none) out_.forward.add(now_.monotonic_ns - sent.sent_ns);
+    answer_when_visible(std::move(out), facts);
   }
   if (sent.left == 0) forwards_.erase(found);
 }
@@ -139,8 +132,6 @@ void replica::receive(raft::node_id from, wire::forwarded_appends appends) {
     waiting_item item{{0, from, appends.incarnation, appends.batch}, {}, 0};
     item.item.id = position++;
     item.item.record_count = forwarded.record_count;
-    item.item.conditional = forwarded.conditional;
-    item.item.expected_offset = forwarded.expected_offset;
     item.item.received_ns = now_.monotonic_ns;
     item.item.deadline_ns = now_.monotonic_ns + std::uint64_t{forwarded.remaining_ms} * 1'000'000;
     item.item.payload = std::move(forwarded.payload);
@@ -149,8 +140,6 @@ void replica::receive(raft::node_id from, wire::forwarded_appends appends) {
     remote_bytes_ += size_bytes;
     if (!leads()) {
       refuse(item, errc::unavailable, "this node does not lead");
-    } else if (item.item.record_count == 0) {
-      refuse(item, errc::invalid_argument, "an append without records");
     } else if (remote_items_ > config_.forwarded_items_max ||
                (remote_bytes_ > config_.forwarded_bytes_max && remote_bytes_ > size_bytes)) {
       refuse(item, errc::overloaded,

@@ -1,4 +1,4 @@
-// Answers that need confirmed leadership: linearizable reads and append conflicts.
+// Linearizable reads, which need confirmed leadership.
 
 #include "actors/replica/replica.hpp"
 
@@ -33,13 +33,11 @@ void replica::end_barrier(const pending_barrier& barrier, errc code, std::string
 
 // One round for all that came in since the last one.
 void replica::ask_reads() {
-  if (new_misses_ && !leads()) refuse_misses(std::move(*std::exchange(new_misses_, {})));
   const bool ask = ask_again_ && core_.leader() != raft::k_nobody && !waiting_barriers_.empty();
-  if (!ask && !new_misses_) return;
+  if (!ask) return;
   ask_again_ = false;
   const raft::read_id id(++last_read_);
-  rounds_.emplace(id, read_round{std::exchange(waiting_barriers_, {}),
-                                 std::exchange(new_misses_, std::nullopt)});
+  rounds_.emplace(id, std::exchange(waiting_barriers_, {}));
   core_.step(raft::read_index{id});
 }
 
@@ -47,19 +45,12 @@ void replica::take_reads(const std::vector<raft::read_answer>& answers) {
   for (const raft::read_answer& a : answers) {
     auto found = rounds_.extract(a.id);
     if (found.empty()) continue;
-    read_round& round = found.mapped();
-    for (const pending_barrier& b : round.barriers) {
+    for (const pending_barrier& b : found.mapped()) {
       if (a.ok) {
         confirmed_.emplace(a.index, b);
       } else {
         waiting_barriers_.push_back(b);  // asked for again with the next tick or leader
       }
-    }
-    if (!round.misses) continue;
-    if (a.ok) {
-      confirmed_misses_.push_back(std::move(*round.misses));
-    } else {
-      refuse_misses(std::move(*round.misses));
     }
   }
 }
@@ -69,22 +60,6 @@ void replica::settle_reads() {
     end_barrier(confirmed_.begin()->second, errc::none, {});
     confirmed_.erase(confirmed_.begin());
   }
-  for (pending_misses& misses : std::exchange(confirmed_misses_, {})) {
-    if (!leads() || core_.term() != misses.term) {
-      refuse_misses(std::move(misses));
-    } else if (core_.commit_index() < misses.judged_at) {
-      confirmed_misses_.push_back(std::move(misses));
-    } else {
-      for (const open_item& item : misses.items)
-        answer(item, {});
-    }
-  }
-}
-
-// The entries they conflicted with may be lost. These appends were not stored in either case.
-void replica::refuse_misses(pending_misses misses) {
-  for (open_item& item : misses.items)
-    fail(std::move(item), errc::unavailable, "leadership was lost before the append was checked");
 }
 
 void replica::sweep_barriers() {
@@ -95,7 +70,7 @@ void replica::sweep_barriers() {
   };
   std::erase_if(waiting_barriers_, late);
   for (auto& [id, round] : rounds_)
-    std::erase_if(round.barriers, late);
+    std::erase_if(round, late);
   std::erase_if(confirmed_, [&late](const auto& known) { return late(known.second); });
 }
 
@@ -106,7 +81,7 @@ void replica::end_all_barriers(const std::string& reason) {
   };
   std::erase_if(waiting_barriers_, end);
   for (auto& [id, round] : rounds_)
-    std::erase_if(round.barriers, end);
+    std::erase_if(round, end);
   std::erase_if(confirmed_, [&end](const auto& known) { return end(known.second); });
 }
 

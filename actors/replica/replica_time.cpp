@@ -1,4 +1,4 @@
-// Log time, detection of wrong clocks, and trims. The leader decides trims through the log.
+// Log time, detection of wrong clocks, and retention. The leader decides through the log.
 
 #include "actors/replica/replica.hpp"
 #include "storage/segment/frame.hpp"
@@ -31,45 +31,49 @@ void replica::watch_clocks() {
   wrong_clocks_ = suspects_;
 }
 
-// --- trims ---------------------------------------------------------------------------------------
+// --- retention -----------------------------------------------------------------------------------
 
 void replica::want_trim(record_offset begin) {
-  if (leads()) trim_wanted_ = std::max(trim_wanted_, begin);
+  if (!leads() || begin <= std::max(trim_wanted_, first_position_)) return;
+  trim_wanted_ = begin;
+  control_wanted_ = true;
 }
 
-// Write the trim alone: storage reserves separate space for it, so that it can free a full disk.
-void replica::propose_trim() {
-  if (!leads()) trim_wanted_ = trim_proposed_ = {};
-  if (trim_wanted_ <= std::max(trim_proposed_, trim_begin_) || writing_ || transfer_) return;
+// Write it alone: storage reserves separate space for it, so that it can free a full disk.
+void replica::propose_control() {
+  if (!leads()) {
+    trim_wanted_ = {};
+    control_proposed_ = {};
+    control_wanted_ = false;
+  }
+  if (!control_wanted_ || writing_ || transfer_) return;
   if (core_.log().last_index() > core_.handed_index() || room_.frames == 0) return;
   raft::propose in;
   in.id = raft::proposal_id(++last_proposal_);
   in.kind = raft::entry_kind::control;
   in.timestamp_ms = log_time();
-  in.payload = encode_trim(trim_wanted_);
+  in.payload = encode_control({trim_wanted_, std::max<unix_ms>(settled_time(), 0)});
   const log_index before = core_.log().last_index();
   core_.step(std::move(in));
-  if (core_.log().last_index() > before) trim_proposed_ = trim_wanted_;
+  if (core_.log().last_index() == before) return;
+  control_wanted_ = false;
+  control_proposed_ = before.next();
 }
 
-// Committed is enough: a node whose disk is too full to write the entry needs it most. Entries that
-// were on disk at the start are not in memory; storage has said which of them are trims.
-void replica::follow_trims() {
-  const raft::log_view& log = core_.log();
-  const log_index commit = core_.commit_index();
-  record_offset begin = trim_begin_;
-  std::erase_if(found_trims_, [&](const trim_decision& found) {
-    if (found.index > commit) return false;
-    const bool there = log.term_of(found.index) == found.term;
-    if (there) begin = std::max(begin, found.begin);
-    return true;
-  });
-  for (log_index i = std::max(trims_seen_.next(), log.window_first()); i <= commit; i = i.next()) {
-    if (const auto decided = decode_trim(log.at(i))) begin = std::max(begin, decided->begin);
+void replica::watch_expiry() {
+  if (!leads() || !why_not().empty()) return;
+  control_may_reserve_ = true;
+  if (control_proposed_ <= visible_ && streams_->wants_time(log_time())) control_wanted_ = true;
+  if (waiting_.size() + open_items_ >= config_.forwarded_items_max / 8) return;
+  const unix_ms settled_ms = settled_time();
+  for (const std::string& stream : streams_->take_expired(settled_ms)) {
+    const proto::command expire{.kind = proto::command_kind::expire,
+                                .stream = stream,
+                                .number = static_cast<std::uint64_t>(settled_ms)};
+    append_item item = proto::encode_write({&expire, 1});
+    item.deadline_ns = now_.monotonic_ns + hold_ns();
+    wait({{}, std::move(item)});
   }
-  trims_seen_ = std::max(trims_seen_, commit);
-  if (begin == trim_begin_) return;
-  out_.trim = trim_begin_ = begin;
 }
 
 }  // namespace cairn::actors

@@ -2,6 +2,7 @@
 cairn_library(wire
   SRCS
     append_codec.cpp
+    copy_codec.cpp
     entry_codec.cpp
     envelope_parts.cpp
     raft_codec.cpp

@@ -1,8 +1,8 @@
 #include "actors/wire/append_codec.hpp"
 
 #include "actors/wire/head.hpp"
-#include "proto/append_stamp.hpp"
 #include "proto/cairn/v1/peer.pb.h"
+#include "proto/command.hpp"
 #include "storage/base/text.hpp"
 
 #include <algorithm>
@@ -18,16 +18,12 @@ error in_item(int item, const error& e) {
 result<forwarded_append> decode_append(const v1::ForwardedAppend& from, body_reader& body) {
   if (from.record_count() == 0) return refused("record_count", 0);
   if (from.payload_bytes() == 0) return refused("payload_bytes", 0);
-  if (record_offset(from.expected_offset()) >= raft::k_offset_limit) {
-    return refused("expected_offset", from.expected_offset());
-  }
   if (from.remaining_ms() > k_remaining_ms_max) {
     return refused("remaining_ms", from.remaining_ms());
   }
   auto payload = body.take(from.payload_bytes(), "payload");
   if (!payload) return payload.error();
-  return forwarded_append{std::move(*payload), from.record_count(), from.has_expected_offset(),
-                          record_offset(from.expected_offset()), from.remaining_ms()};
+  return forwarded_append{std::move(*payload), from.record_count(), from.remaining_ms()};
 }
 
 void put(v1::ForwardedOutcome* to, const append_outcome& outcome) {
@@ -41,37 +37,16 @@ void put(v1::ForwardedOutcome* to, const append_outcome& outcome) {
   to->set_index(outcome.index.value());
   to->set_replayed(outcome.replayed);
   to->set_expected_seq(outcome.expected_seq);
+  to->set_log_position(outcome.position.value());
+  to->set_part(outcome.part);
+  for (const record_offset offset : outcome.other_offsets)
+    to->add_other_offsets(offset.value());
 }
 
 // An unknown code must not be read as "nothing was stored".
 errc code_of(std::uint32_t number) {
-  const auto code = static_cast<errc>(std::min<std::uint32_t>(number, 255));
-  switch (code) {
-    case errc::none:
-    case errc::invalid_argument:
-    case errc::too_large:
-    case errc::not_found:
-    case errc::already_exists:
-    case errc::offset_not_written:
-    case errc::offset_trimmed:
-    case errc::expected_offset_missed:
-    case errc::unsupported:
-    case errc::overloaded:
-    case errc::unavailable:
-    case errc::disk_full:
-    case errc::would_block:
-    case errc::locked:
-    case errc::outcome_unknown:
-    case errc::key_reused:
-    case errc::sequence_gap:
-    case errc::producer_fenced:
-    case errc::sequence_too_old:
-    case errc::corruption:
-    case errc::io_error:
-    case errc::internal:
-      return code;
-  }
-  return errc::outcome_unknown;
+  const errc code = errc_of(number);
+  return static_cast<std::uint32_t>(code) == number ? code : errc::outcome_unknown;
 }
 
 result<append_outcome> decode_outcome(const v1::ForwardedOutcome& from) {
@@ -101,18 +76,11 @@ result<append_outcome> decode_outcome(const v1::ForwardedOutcome& from) {
   outcome.index = log_index(from.index());
   outcome.replayed = from.replayed();
   outcome.expected_seq = from.expected_seq();
+  outcome.position = record_offset(from.log_position());
+  outcome.part = from.part();
+  for (const std::uint64_t offset : from.other_offsets())
+    outcome.other_offsets.emplace_back(offset);
   return outcome;
-}
-
-status check_range(const v1::ForwardedOutcomes& from) {
-  if (record_offset(from.next_offset()) >= raft::k_offset_limit) {
-    return refused("next_offset", from.next_offset());
-  }
-  if (from.lowest_offset() > from.next_offset()) {
-    return refused("lowest_offset", from.lowest_offset());
-  }
-  if (from.durable_on() > from.replicas()) return refused("durable_on", from.durable_on());
-  return {};
 }
 
 }  // namespace
@@ -128,7 +96,6 @@ envelope_parts encode_appends(const forwarded_appends& appends) {
     auto* to = head.add_items();
     to->set_payload_bytes(item.payload.size());
     to->set_record_count(item.record_count);
-    if (item.conditional) to->set_expected_offset(item.expected_offset.value());
     to->set_remaining_ms(std::min(item.remaining_ms, k_remaining_ms_max));
     body.add(item.payload);
   }
@@ -156,14 +123,12 @@ result<forwarded_appends> decode_appends(const shared_bytes& head, const shared_
 }
 
 std::vector<envelope_parts> encode_outcomes(const forwarded_outcomes& outcomes) {
-  constexpr std::size_t k_outcome_head_bytes = 80;  // its numbers at their longest
+  constexpr std::size_t k_outcome_head_bytes = 100;  // its numbers at their longest
   v1::ForwardedOutcomes head;
   head.set_incarnation(outcomes.incarnation);
   head.set_batch(outcomes.batch);
   head.set_durable_on(outcomes.outcomes.durable_on);
   head.set_replicas(outcomes.outcomes.replicas);
-  head.set_lowest_offset(outcomes.outcomes.range.lowest.value());
-  head.set_next_offset(outcomes.outcomes.range.next.value());
   head.set_leader(outcomes.leader.value());
   std::vector<envelope_parts> out;
   std::size_t size_bytes = 0;
@@ -175,7 +140,8 @@ std::vector<envelope_parts> encode_outcomes(const forwarded_outcomes& outcomes) 
   for (const auto& item : outcomes.outcomes.items) {
     CAIRN_CHECK(item.id < k_items_max, "outcome of item {}", item.id);
     put(head.add_items(), item);
-    size_bytes += k_outcome_head_bytes + std::min(item.detail.size(), k_detail_bytes_max);
+    size_bytes += k_outcome_head_bytes + 10 * item.other_offsets.size() +
+                  std::min(item.detail.size(), k_detail_bytes_max);
     if (size_bytes >= k_head_bytes_wanted) flush();
   }
   if (head.items_size() > 0 || out.empty()) flush();
@@ -190,7 +156,7 @@ result<forwarded_outcomes> decode_outcomes(const shared_bytes& head, const share
     return error{errc::invalid_argument, "head is not a ForwardedOutcomes"};
   const auto count = static_cast<std::size_t>(from.items_size());
   if (count > k_items_max) return refused("outcomes of a message", count);
-  if (auto range = check_range(from); !range) return range.error();
+  if (from.durable_on() > from.replicas()) return refused("durable_on", from.durable_on());
   forwarded_outcomes outcomes;
   outcomes.incarnation = from.incarnation();
   outcomes.batch = from.batch();
@@ -203,8 +169,6 @@ result<forwarded_outcomes> decode_outcomes(const shared_bytes& head, const share
   }
   outcomes.outcomes.durable_on = from.durable_on();
   outcomes.outcomes.replicas = from.replicas();
-  outcomes.outcomes.range = {record_offset(from.lowest_offset()),
-                             record_offset(from.next_offset())};
   return outcomes;
 }
 

@@ -19,10 +19,8 @@ namespace cairn::wire {
 inline constexpr std::uint32_t k_remaining_ms_max = 3'600'000;
 
 struct forwarded_append {
-  shared_bytes payload;  ///< a serialized cairn.v1.RecordBatch: not looked into here
+  shared_bytes payload;  ///< one write (proto/command.hpp): not looked into here
   std::uint32_t record_count = 0;
-  bool conditional = false;        ///< append only if the next offset is `expected_offset`
-  record_offset expected_offset;   ///< only when `conditional`
   std::uint32_t remaining_ms = 0;  ///< of its deadline, when it was sent
 };
 

@@ -23,8 +23,10 @@ enum class peer_kind : std::uint8_t {
   answer = 6,
   inspect = 7,  ///< an operator's question; the only kind that an observer may send
   inspect_answer = 8,
+  copy = 9,
+  copy_answer = 10,
 };
-inline constexpr std::uint8_t k_peer_kind_last = 8;
+inline constexpr std::uint8_t k_peer_kind_last = 10;
 /// Kinds up to here are reserved for later versions. Unknown ones from a member are dropped and
 /// counted. A higher kind closes the link.
 inline constexpr std::uint8_t k_peer_kind_reserved_last = 63;

@@ -72,9 +72,7 @@ struct raft_encoder {
     put(out->mutable_last(), body.content.last);
     out->set_next_offset(body.content.next_offset.value());
     out->set_config(std::string(raft::encode(body.content.config).text()));
-    out->set_state_bytes(body.content.state.size());
     out->set_last_timestamp_ms(body.content.last_timestamp_ms);
-    payloads.add(body.content.state);
   }
   void operator()(const raft::timeout_now_request&) const { to.mutable_timeout_now_request(); }
   void operator()(const raft::read_index_request& body) const {
@@ -108,9 +106,8 @@ message_cost cost_of(const raft::message& m) {
     cost.head_bytes += k_entry_head_bytes * append->entries.size();
     for (const auto& e : append->entries)
       cost.body_bytes += e.payload.size();
-  } else if (const auto* install = std::get_if<raft::snapshot_request>(&m.body)) {
+  } else if (std::holds_alternative<raft::snapshot_request>(m.body)) {
     cost.head_bytes += raft::k_config_context_bytes_max + 4 * 9 * raft::k_members_max;
-    cost.body_bytes += install->content.state.size();
   }
   return cost;
 }
@@ -174,7 +171,7 @@ result<raft::message_body> decode_append(const v1::RaftAppendRequest& from, body
   return raft::message_body(std::move(append));
 }
 
-result<raft::message_body> decode_snapshot(const v1::RaftSnapshotRequest& from, body_reader& body) {
+result<raft::message_body> decode_snapshot(const v1::RaftSnapshotRequest& from) {
   auto config = raft::decode_configuration(shared_bytes::copy_of(as_byte_span(from.config())));
   if (!config) return config.error();
   if (from.last_timestamp_ms() < 0) {
@@ -182,11 +179,9 @@ result<raft::message_body> decode_snapshot(const v1::RaftSnapshotRequest& from, 
         errc::invalid_argument,
         fmt::format("last_timestamp_ms of a snapshot: {} is negative", from.last_timestamp_ms())};
   }
-  auto state = body.take(from.state_bytes(), "state of a snapshot");
-  if (!state) return state.error();
   return raft::message_body(
       raft::snapshot_request{{position(from.last()), record_offset(from.next_offset()),
-                              std::move(*config), std::move(*state), from.last_timestamp_ms()}});
+                              std::move(*config), from.last_timestamp_ms()}});
 }
 
 raft::message_body decode(const v1::RaftVoteRequest& from) {
@@ -223,7 +218,7 @@ result<raft::message_body> decode_body(const v1::RaftMessage& from, body_reader&
     case v1::RaftMessage::kCommitNotice:
       return raft::message_body(raft::commit_notice{log_index(from.commit_notice().commit())});
     case v1::RaftMessage::kSnapshotRequest:
-      return decode_snapshot(from.snapshot_request(), body);
+      return decode_snapshot(from.snapshot_request());
     case v1::RaftMessage::kTimeoutNowRequest:
       return raft::message_body(raft::timeout_now_request{});
     case v1::RaftMessage::kReadIndexRequest:

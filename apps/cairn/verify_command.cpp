@@ -1,3 +1,4 @@
+#include "actors/streams/stream_files.hpp"
 #include "apps/cairn/commands.hpp"
 #include "apps/cairn/progress_bar.hpp"
 #include "net/records/record_format.hpp"
@@ -93,16 +94,20 @@ int run_verify(const verify_options& options, const global_options& global) {
   bool damaged = false;
   for (const auto& log : logs) {
     progress_bar bar(!global.quiet);
-    const auto report =
-        storage::verify_log(*env, log, [&bar](std::uint64_t done, std::uint64_t total) {
-          bar.update({0, done, total});
-        });
+    auto report = storage::verify_log(*env, log, [&bar](std::uint64_t done, std::uint64_t total) {
+      bar.update({0, done, total});
+    });
     bar.clear();
     if (!report) {
       print_error(report.error().detail);
       damaged = true;
       continue;
     }
+    const actors::stream_files streams(*env, log);
+    for (const error& found : streams.verify())
+      report->findings.push_back({.level = storage::verify_finding::severity::damage,
+                                  .file = streams.directory(),
+                                  .what = found.detail});
     damaged = damaged || report->damaged();
     if (options.json_output) {
       fmt::print("{}\n", report_json(log, *report));

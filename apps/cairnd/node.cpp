@@ -291,7 +291,8 @@ void start_actors(running_node& node, const data_directory& data) {
     return node.end.wait_for_wake(static_cast<int>(time.count()));
   };
   node.actors.emplace(node.system, *node.env, std::move(parts));
-  node.backend.emplace(*node.actors, settings_of(node.config));
+  node.backend.emplace(*node.actors,
+                       append_rules{node.config.max_record_bytes, node.config.auto_create});
 }
 
 /// Waits until this node is a member and returns nullopt. Otherwise returns the exit code.
@@ -386,6 +387,7 @@ int serve(running_node& node, data_directory& data) {
                                     .node_id = config.node_id,
                                     .admission = actors.admission(),
                                     .reader = actors.reader(),
+                                    .streams = actors.streams(),
                                     .raft = actors.raft_view(),
                                     .cluster = actors.cluster_view(),
                                     .times = actors.observer().times(),

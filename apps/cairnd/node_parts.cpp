@@ -18,16 +18,6 @@ proto::cluster_member member_of(const node_config& config, const data_directory&
       .zone = config.zone};
 }
 
-net::log_settings settings_of(const node_config& config) {
-  net::log_settings settings;
-  settings.segment_bytes = config.log.segment_bytes;
-  settings.segment_ms = config.retention.segment_ms;
-  settings.retention_bytes = config.retention.bytes;
-  settings.retention_ms = config.retention.ms;
-  settings.max_record_bytes = config.max_record_bytes;
-  return settings;
-}
-
 net::gateway_config gateway_of(const node_config& config,
                                std::shared_ptr<prometheus::Registry> registry) {
   net::gateway_config http;

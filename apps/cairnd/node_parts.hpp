@@ -24,7 +24,6 @@ namespace cairn::apps {
                                              std::shared_ptr<prometheus::Registry> registry);
 
 /// The log's settings for HTTP clients and for the console.
-[[nodiscard]] net::log_settings settings_of(const node_config& config);
 [[nodiscard]] v1::LogState log_limits_of(const node_config& config);
 
 }  // namespace cairn::apps

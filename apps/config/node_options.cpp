@@ -264,10 +264,12 @@ std::vector<node_option> log_options() {
        parsed(
            number(1, 100'000), [](node_config & c) -> auto& { return c.log.open_segments_max; })},
       {"retention-bytes", "SIZE", "0",
-       "delete the oldest segments when the log exceeds this size; 0: keep everything",
+       "delete the oldest records of all streams when the log exceeds this size; 0: keep "
+       "everything",
        parsed(
            bytes(0), [](node_config & c) -> auto& { return c.retention.bytes; })},
-      {"retention-ms", "TIME", "0", "delete segments older than this; 0: keep everything",
+      {"retention-ms", "TIME", "0",
+       "delete the records of all streams in segments older than this; 0: keep everything",
        parsed(
            parse_milliseconds, [](node_config & c) -> auto& { return c.retention.ms; })},
       {"retention-check-ms", "TIME", "30s", "interval between retention checks",
@@ -284,7 +286,11 @@ std::vector<node_option> log_options() {
        "check the whole log for damage at least this often; 0: never",
        parsed(
            parse_milliseconds, [](node_config & c) -> auto& { return c.scrub_interval_ms; })},
-      {"max-record-bytes", "SIZE", "1MiB", "largest record accepted; larger ones get 413",
+      {"auto-create", "BOOL", "true", "create a stream with its first append; false: answer 404",
+       parsed(
+           parse_bool, [](node_config & c) -> auto& { return c.auto_create; })},
+      {"max-record-bytes", "SIZE", "1MiB",
+       "largest record for streams without their own limit; larger ones get 413",
        parsed(
            bytes(1, 16 * k_mib_bytes),
            [](node_config & c) -> auto& { return c.max_record_bytes; })},

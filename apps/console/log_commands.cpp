@@ -1,4 +1,4 @@
-// log, segments, where.
+// log, streams, segments, where.
 #include "apps/console/commands.hpp"
 #include "apps/console/human.hpp"
 
@@ -30,24 +30,25 @@ result<document> ask_log(asker& ask, const arguments& given) {
 
 std::string print_log(const document& learned, const arguments& /*given*/, const screen& on) {
   table list({{"NODE"},
-              {"LOWEST", align::right},
+              {"STREAMS", align::right},
+              {"FIRST", align::right},
               {"NEXT", align::right},
-              {"RECORDS", align::right},
               {"SIZE", align::right},
-              {"SEGMENTS", align::right},
-              {"TERM", align::right}});
+              {"DEAD", align::right},
+              {"FREED", align::right},
+              {"SEGMENTS", align::right}});
   const v1::LogState* settings = nullptr;
   for (const auto& one : learned.replies) {
     if (one.failure) {
-      list.add({one.node, "-", "-", "-", "-", "-", "-"});
+      list.add({one.node, "-", "-", "-", "-", "-", "-", "-"});
       continue;
     }
     const auto& log = one.answer.log_state();
     if (settings == nullptr) settings = &log;
-    list.add({one.node, count_text(log.lowest_offset()), count_text(log.next_offset()),
-              count_text(log.next_offset() - std::min(log.lowest_offset(), log.next_offset())),
-              bytes_text(log.size_bytes()), std::to_string(log.segments_size()),
-              std::to_string(log.term())});
+    list.add({one.node, count_text(log.streams()), count_text(log.lowest_offset()),
+              count_text(log.next_offset()), bytes_text(log.size_bytes()),
+              bytes_text(log.dead_bytes()), bytes_text(log.freed_bytes()),
+              std::to_string(log.segments_size())});
   }
   std::string text;
   if (settings != nullptr) {
@@ -61,6 +62,35 @@ std::string print_log(const document& learned, const arguments& /*given*/, const
     text = wrapped(text, on.columns, 2) + "\n";
   }
   return text + list.text(on) + silent_nodes_text(learned, on);
+}
+
+result<document> ask_streams(asker& ask, const arguments& given) {
+  v1::InspectRequest question;
+  question.mutable_streams()->set_prefix(given.word(0));
+  question.mutable_streams()->set_after(given.value("--after"));
+  auto learned = ask.new_document("streams");
+  const auto& one = learned.replies.emplace_back(ask.ask_one(given.value("--node"), question));
+  if (one.failure) return *one.failure;
+  return learned;
+}
+
+std::string print_streams(const document& learned, const arguments& /*given*/, const screen& on) {
+  const auto& page = learned.replies.front().answer.streams();
+  if (page.streams().empty()) return "no stream matches\n";
+  table list({{"STREAM"},
+              {"LOWEST", align::right},
+              {"NEXT", align::right},
+              {"SIZE", align::right},
+              {"LAST APPEND"}});
+  for (const auto& one : page.streams()) {
+    list.add({one.stream(), count_text(one.lowest_offset()), count_text(one.next_offset()),
+              bytes_text(one.size_bytes()), time_text(one.last_append_ms())});
+  }
+  return list.text(on) + (page.next().empty() ? "" : "for more, add --after " + page.next() + "\n");
+}
+
+const char* segment_state(const v1::SegmentState& segment) {
+  return segment.cleaned() ? "cleaned" : segment.sealed() ? "sealed" : "active";
 }
 
 const v1::SegmentState* holder_of(const v1::LogState& log, std::uint64_t offset) {
@@ -106,19 +136,18 @@ std::string print_holds(const document& learned, const std::string& word, const 
     if (segment != nullptr) {
       text += wrapped(
           fmt::format(
-              "{}: record {} of {} is in the segment at offset {} (records {} to {}, {}, {}{})",
-              one.node, count_text(offset), log.log(),
-              on.paint(tint::bold, std::to_string(segment->base_offset())),
+              "{}: position {} is in segment {} (positions {} to {}, {}, {}{})", one.node,
+              count_text(offset), on.paint(tint::bold, std::to_string(segment->base_offset())),
               count_text(segment->base_offset()), count_text(segment->next_offset() - 1),
-              bytes_text(segment->size_bytes()), segment->sealed() ? "sealed" : "active",
+              bytes_text(segment->size_bytes()), segment_state(*segment),
               segment->actor() == 0 ? std::string() : fmt::format(", actor {}", segment->actor())),
           on.columns, 4);
-    } else if (offset < log.lowest_offset()) {
-      text += fmt::format("{}: record {} {}: the lowest offset is {}", one.node, count_text(offset),
-                          on.paint(tint::yellow, "was deleted"), count_text(log.lowest_offset()));
+    } else if (offset < log.next_offset()) {
+      text += fmt::format("{}: position {} {}", one.node, count_text(offset),
+                          on.paint(tint::yellow, "was deleted"));
     } else {
       text +=
-          fmt::format("{}: record {} {}: the next offset is {}", one.node, count_text(offset),
+          fmt::format("{}: position {} {}: the next position is {}", one.node, count_text(offset),
                       on.paint(tint::yellow, "does not exist yet"), count_text(log.next_offset()));
     }
     text += "\n";
@@ -151,8 +180,8 @@ std::string print_segments(const document& learned, const arguments& given, cons
   const std::size_t bar_width = on.bar_columns() > 80 ? on.bar_columns() - 56 : 24;
   table list({{"SEGMENT", align::right},
               {"LAST", align::right},
-              {"RECORDS", align::right},
               {"SIZE", align::right},
+              {"DEAD", align::right},
               {"STATE"},
               {"", align::left, true}});
   for (std::size_t i = 0; i < count; ++i) {
@@ -166,15 +195,15 @@ std::string print_segments(const document& learned, const arguments& given, cons
     const auto records = one.next_offset() - std::min(one.base_offset(), one.next_offset());
     list.add({std::to_string(one.base_offset()),
               records == 0 ? "-" : std::to_string(one.next_offset() - 1),
-              count_text(records),
               bytes_text(one.size_bytes()),
-              one.sealed() ? "sealed" : "active",
+              bytes_text(one.dead_bytes()),
+              segment_state(one),
               {bar(static_cast<double>(one.size_bytes()), static_cast<double>(largest), bar_width,
                    on.utf8),
                one.sealed() ? tint::blue : tint::green}});
   }
   return list.text(on) +
-         on.paint(tint::dim, fmt::format("log {} on {}: {}, {}; 'where N' finds record N",
+         on.paint(tint::dim, fmt::format("log {} on {}: {}, {}; 'where N' finds position N",
                                          log.log(), from.node, count_of(count, "segment"),
                                          bytes_text(log.size_bytes()))) +
          "\n";
@@ -194,24 +223,34 @@ void add_log_commands(std::vector<command>& to) {
   const option node{"--node", "NODE", word_kind::node, "only this node"};
   to.push_back(
       {"log",
-       "the log on each node: offsets, size and settings",
-       "NEXT: the offset of the next record on this node, which is lower on a node that lags.",
+       "the log on each node: streams, size, cleaning and settings",
+       "FIRST and NEXT are positions in the log; NEXT is lower on a node that lags. DEAD: deleted, "
+       "trimmed or expired, but still on the disk. FREED: cleaned since the node started.",
        {{"LOG", word_kind::log}},
        {node},
        ask_log,
        print_log});
-  to.push_back({"segments",
-                "the segments of the log with their sizes",
-                "The log is stored in segment files, listed by their first record. Only the active "
-                "one is written. Segments can differ between nodes.",
-                {{"LOG", word_kind::log}},
-                {{"--holds", "N", word_kind::number, "find the segment of record N on every node"},
-                 {"--node", "NODE", word_kind::node, "this node (default: the linked one)"},
-                 {"--all", "", word_kind::text, "show more than 40 segments"}},
-                ask_segments,
-                print_segments});
+  to.push_back({"streams",
+                "the streams, in name order",
+                "Shows 50 at a time. Needs the permission to read all streams with this prefix. To "
+                "change streams, use 'cairn streams'.",
+                {{"PREFIX", word_kind::text}},
+                {{"--after", "NAME", word_kind::text, "start after this stream"}, node},
+                ask_streams,
+                print_streams});
+  to.push_back(
+      {"segments",
+       "the segments of the log with their sizes",
+       "The log is stored in segment files, listed by their first position. Only the active "
+       "one is written. Segments can differ between nodes.",
+       {{"LOG", word_kind::log}},
+       {{"--holds", "N", word_kind::number, "find the segment of position N on every node"},
+        {"--node", "NODE", word_kind::node, "this node (default: the linked one)"},
+        {"--all", "", word_kind::text, "show more than 40 segments"}},
+       ask_segments,
+       print_segments});
   to.push_back({"where",
-                "the segment of record N on each node",
+                "the segment of position N on each node",
                 "Same as 'segments --holds N'.",
                 {{"N", word_kind::number, true}, {"LOG", word_kind::log}},
                 {node},

@@ -6,7 +6,7 @@
 
 namespace cairn::apps {
 
-actor_backend::actor_backend(node_actors& actors, net::log_settings settings)
+actor_backend::actor_backend(node_actors& actors, append_rules settings)
     : actors_(actors), settings_(std::move(settings)) {}
 
 std::unique_ptr<net::backend_port> actor_backend::open_port(std::function<void()> wake) {
@@ -25,14 +25,14 @@ std::vector<std::string> actor_backend::unready_reasons() const {
   return reasons;
 }
 
-std::optional<std::uint64_t> actor_backend::max_record_bytes(std::string_view log) const {
-  if (log != log_name()) return std::nullopt;
-  return settings_.max_record_bytes;
+std::uint64_t actor_backend::max_record_bytes(std::string_view stream) const {
+  const std::uint64_t own =
+      actors_.has_log() ? actors_.streams()->settings_for(stream).max_record_bytes : 0;
+  return own != 0 ? own : settings_.max_record_bytes;
 }
 
-std::optional<record_offset> actor_backend::next_offset(std::string_view log) const {
-  if (log != log_name() || !actors_.has_log()) return std::nullopt;
-  return actors_.reader()->end_offset();
+std::optional<record_offset> actor_backend::next_offset(std::string_view stream) const {
+  return actors_.has_log() ? actors_.streams()->next_offset(stream) : std::nullopt;
 }
 
 }  // namespace cairn::apps

@@ -10,26 +10,32 @@
 
 namespace cairn::apps {
 
+/// This node's rules for the appends that it takes.
+struct append_rules {
+  std::uint64_t max_record_bytes = k_mib_bytes;  ///< for streams without their own limit
+  bool auto_create = true;
+};
+
 /// Thread-safe. `actors` outlives it, and it outlives its ports.
 class actor_backend : public net::backend {
 public:
-  actor_backend(node_actors& actors, net::log_settings settings);
+  actor_backend(node_actors& actors, append_rules settings);
 
   [[nodiscard]] std::unique_ptr<net::backend_port> open_port(std::function<void()> wake) override;
   [[nodiscard]] const std::string& node_id() const override;
   [[nodiscard]] std::vector<std::string> unready_reasons() const override;
-  [[nodiscard]] std::optional<std::uint64_t> max_record_bytes(std::string_view log) const override;
-  [[nodiscard]] std::optional<record_offset> next_offset(std::string_view log) const override;
+  [[nodiscard]] std::uint64_t max_record_bytes(std::string_view stream) const override;
+  [[nodiscard]] std::optional<record_offset> next_offset(std::string_view stream) const override;
 
   /// Node id of the leader; empty: unknown.
   [[nodiscard]] std::string leader() const { return actors_.raft_view()->get()->leader; }
   [[nodiscard]] node_actors& actors() const { return actors_; }
-  [[nodiscard]] const net::log_settings& settings() const { return settings_; }
+  [[nodiscard]] const append_rules& settings() const { return settings_; }
   [[nodiscard]] const std::string& log_name() const { return actors_.config().log.name; }
 
 private:
   node_actors& actors_;
-  const net::log_settings settings_;
+  const append_rules settings_;
   std::atomic<std::uint32_t> ports_ = 0;
 };
 

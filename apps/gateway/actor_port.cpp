@@ -80,9 +80,8 @@ void actor_port::run_ready() {
 
 // --- appends -------------------------------------------------------------------------------------
 
-std::optional<net::failure> actor_port::refusal(const net::append_request& request) const {
-  if (auto missing = missing_log(request.log)) return missing;
-  const auto bytes = request.batch.payload.size();
+std::optional<net::failure> actor_port::refusal(std::uint64_t bytes) const {
+  if (auto missing = missing_log()) return missing;
   if (bytes > storage::k_frame_payload_bytes_max) {
     return make_failure(errc::too_large, fmt::format("a batch of {} bytes is over the limit of {}",
                                                      bytes, storage::k_frame_payload_bytes_max));
@@ -100,26 +99,25 @@ std::optional<net::failure> actor_port::refusal(const net::append_request& reque
   return std::nullopt;
 }
 
-request_id actor_port::append(net::append_request request,
-                              net::completion<net::append_receipt> done) {
+request_id actor_port::write(std::span<proto::command> parts, net::steady_time deadline,
+                             net::completion<net::append_receipt> done) {
   const auto id = next_id_++;
-  if (auto refused = refusal(request)) {
+  for (proto::command& part : parts)
+    part.may_create = backend_.settings().auto_create;
+  append_item item = proto::encode_write(parts);
+  if (auto refused = refusal(item.payload.size())) {
     answer_later<net::append_receipt>(id, std::move(done), std::move(*refused));
     return id;
   }
   // Deadlines use the env's clock, as the log does, also in simulation.
   const auto now_ns = backend_.actors().env().monotonic_ns();
-  const auto left = request.deadline - std::chrono::steady_clock::now();
+  const auto left = deadline - std::chrono::steady_clock::now();
   const auto left_ns = std::chrono::duration_cast<std::chrono::nanoseconds>(left).count();
-  gathered_bytes_ += request.batch.payload.size();
-  gathered_.items.push_back(
-      {.id = id,
-       .payload = std::move(request.batch.payload),
-       .record_count = request.batch.record_count,
-       .conditional = request.expected_offset.has_value(),
-       .expected_offset = request.expected_offset.value_or(record_offset{}),
-       .deadline_ns = left_ns > 0 ? now_ns + static_cast<std::uint64_t>(left_ns) : 0,
-       .received_ns = now_ns});
+  item.id = id;
+  item.deadline_ns = left_ns > 0 ? now_ns + static_cast<std::uint64_t>(left_ns) : 0;
+  item.received_ns = now_ns;
+  gathered_bytes_ += item.payload.size();
+  gathered_.items.push_back(std::move(item));
   appends_.emplace(id, open_append{std::move(done), now_ns});
   if (gathered_bytes_ >= k_gathered_bytes_max) flush();
   return id;
@@ -150,22 +148,23 @@ void actor_port::receive_appends(append_outcomes& outcomes) {
                                .index = outcome.index,
                                .durable_on = outcomes.durable_on,
                                .replicas = outcomes.replicas,
-                               .replayed = outcome.replayed});
+                               .replayed = outcome.replayed,
+                               .position = outcome.position,
+                               .other_offsets = std::move(outcome.other_offsets)});
     } else {
       auto failure = make_failure(outcome.code, std::move(outcome.detail));
-      failure.bounds = outcomes.range;
+      if (outcome.index != log_index{} && outcome.code != errc::too_many_streams)
+        failure.part = outcome.part;
       if (outcome.code == errc::unavailable || outcome.code == errc::outcome_unknown) {
         failure.leader = backend_.leader();
       }
-      // This node's end may be lower or higher than the end that the append was checked against.
-      if (outcome.code == errc::expected_offset_missed) failure.bounds->next = outcome.offset;
+      if (outcome.code == errc::expected_offset_missed) failure.next_offset = outcome.offset;
       const bool told = outcome.code == errc::sequence_gap ||
                         (outcome.code == errc::sequence_too_old && outcome.expected_seq > 0);
       if (told) failure.expected_seq = outcome.expected_seq;
       done(std::move(failure));
     }
   }
-  log_grew(outcomes.range);
 }
 
 void actor_port::writer_down() {
@@ -216,7 +215,7 @@ void actor_port::receive(caf::mailbox_element& message) {
   } else if (content.match_elements<append_outcomes>()) {
     receive_appends(content.get_mutable_as<append_outcomes>(0));
   } else if (content.match_elements<actors::log_advanced>()) {
-    log_grew(content.get_as<actors::log_advanced>(0).range);
+    log_grew();
   } else if (content.match_elements<actors::wait_alarm>()) {
     alarm(content.get_as<actors::wait_alarm>(0).generation);
   } else if (content.match_elements<actors::describe>()) {
@@ -248,16 +247,9 @@ void actor_port::cancel(request_id id) {
   std::erase_if(questions_, [&](const auto& question) { return question.second.first == id; });
 }
 
-std::optional<net::failure> actor_port::missing_log(const std::string& stream) const {
-  if (stream != backend_.log_name())
-    return make_failure(errc::not_found, fmt::format("stream '{}' does not exist", stream));
+std::optional<net::failure> actor_port::missing_log() const {
   if (backend_.actors().has_log()) return std::nullopt;
   return make_failure(errc::unavailable, backend_.actors().why_no_log());
-}
-
-log_range actor_port::range() const {
-  const auto& reader = *backend_.actors().reader();
-  return {.lowest = reader.lowest_offset(), .next = reader.end_offset()};
 }
 
 }  // namespace cairn::apps

@@ -3,8 +3,8 @@
 //
 // Appends are collected and sent to the writer as one message at flush(). The log's thread replies
 // to our inbox. poll() serves reads from the page cache on this thread. Reads that need the disk go
-// to the SegmentActor. A read that waits for new records stays here until the log grows or the read
-// times out.
+// to the SegmentActor. A read that waits for new records stays here until its stream changes or the
+// read times out.
 //
 // Every accepted request is completed exactly once: from `ready_` (answers we know ourselves), from
 // the inbox, or, when the writer has died, by the notice of that (writer_down).
@@ -30,11 +30,10 @@ public:
   actor_port(const actor_port&) = delete;
   actor_port& operator=(const actor_port&) = delete;
 
-  request_id append(net::append_request request,
-                    net::completion<net::append_receipt> done) override;
-  request_id read(net::read_request request, net::completion<read_reply> done) override;
-  request_id describe_log(std::string log, net::completion<net::log_description> done) override;
-  request_id list_logs(net::completion<std::vector<net::log_description>> done) override;
+  request_id write(std::span<proto::command> parts, net::steady_time deadline,
+                   net::completion<net::append_receipt> done) override;
+  request_id read(read_request request, net::completion<read_reply> done) override;
+  request_id describe_log(net::completion<net::log_description> done) override;
   request_id inspect(v1::InspectRequest question, std::chrono::milliseconds deadline,
                      net::completion<net::inspect_answer> done) override;
   request_id change_cluster(net::cluster_change change,
@@ -48,9 +47,9 @@ private:
 
   /// A pending read. It holds no records: they are read when they can be delivered.
   struct open_read {
-    actors::segment_read request;
-    bool earliest = false;      // starts at the lowest offset, whatever that is when its turn comes
-    std::uint32_t repairs = 0;  // that it has waited for
+    read_request request;
+    record_offset position;                // where it has met the disk, or damage
+    std::uint32_t repairs = 0;             // that it has waited for
     std::optional<time_point> wait_until;  // for a record, if there is none
     net::completion<read_reply> done;
   };
@@ -78,10 +77,10 @@ private:
     net::completion<net::append_receipt> done;
     std::uint64_t received_ns = 0;  // env::monotonic_ns()
   };
-  [[nodiscard]] std::optional<net::failure> refusal(const net::append_request& request) const;
+  [[nodiscard]] std::optional<net::failure> refusal(std::uint64_t bytes) const;
 
   // Reads (actor_port_reads.cpp).
-  void read_after_barrier(request_id id, bool from_end);
+  void read_after_barrier(request_id id);
   void queue_read(request_id id);
   void run_reads();
   void run_cold_reads();
@@ -90,15 +89,14 @@ private:
   void take_outcome(request_id id, actors::read_outcome outcome);
   void fail_read(request_id id, errc code, std::string detail);
   void finish_read(request_id id, net::outcome<read_reply> outcome);
-  void wait_for_records(request_id id, record_offset end);
-  void await_commit(record_offset beyond);
-  void log_grew(const log_range& range);
+  void wait_for_records(request_id id, const actors::read_outcome& seen);
+  void await_commit();
+  void log_grew();
   void alarm(std::uint64_t generation);
   void set_alarm();
   void stop_waiting(request_id id);
-  /// Why this node cannot serve the stream at all, if so.
-  [[nodiscard]] std::optional<net::failure> missing_log(const std::string& stream) const;
-  [[nodiscard]] log_range range() const;
+  /// Why this node cannot serve streams at all, if so.
+  [[nodiscard]] std::optional<net::failure> missing_log() const;
 
   actor_backend& backend_;
   std::shared_ptr<port_inbox> inbox_;
@@ -122,6 +120,8 @@ private:
   std::deque<request_id> cold_queue_;    // likewise; these wait for the disk
   std::set<request_id> cold_in_flight_;
   std::set<std::pair<time_point, request_id>> waiting_;
+  std::set<std::pair<std::size_t, request_id>> waiting_by_stream_;  // by the hash of its name
+  record_offset changes_from_;                    // waiting reads have seen the log up to here
   std::optional<record_offset> awaiting_beyond_;  // what the writer was asked to tell us
   std::uint64_t alarm_generation_ = 0;
   std::optional<time_point> alarm_at_;

@@ -80,9 +80,9 @@ net::outcome<net::inspect_answer> inspect_outcome(caf::message& response) {
 
 }  // namespace
 
-request_id actor_port::describe_log(std::string log, net::completion<net::log_description> done) {
+request_id actor_port::describe_log(net::completion<net::log_description> done) {
   const auto id = next_id_++;
-  if (auto missing = missing_log(log)) {
+  if (auto missing = missing_log()) {
     answer_later<net::log_description>(id, std::move(done), *std::move(missing));
     return id;
   }
@@ -100,9 +100,6 @@ request_id actor_port::describe_log(std::string log, net::completion<net::log_de
 void actor_port::describe_storage(request_id id, const actors::raft_report& group,
                                   net::completion<net::log_description> done) {
   net::log_description log_now;
-  log_now.log = backend_.log_name();
-  log_now.settings = backend_.settings();
-  log_now.settings.replication_factor = static_cast<std::uint32_t>(group.members->voters.size());
   log_now.term = group.lead.term;
   log_now.leader = backend_.leader();
   log_now.replicas =
@@ -115,24 +112,13 @@ void actor_port::describe_storage(request_id id, const actors::raft_report& grou
           return;
         }
         const auto& report = *std::get<actors::log_report*>(response);
+        log_now.streams = report.streams.streams;
+        log_now.streams_max = report.streams.streams_max;
         log_now.bounds = report.range;
         log_now.size_bytes = report.size_bytes;
         log_now.segments = report.segments;
         done(std::move(log_now));
       });
-}
-
-request_id actor_port::list_logs(net::completion<std::vector<net::log_description>> done) {
-  return describe_log(backend_.log_name(),
-                      [done = std::move(done)](net::outcome<net::log_description> outcome) {
-                        if (auto* failure = std::get_if<net::failure>(&outcome)) {
-                          done(std::move(*failure));
-                        } else {
-                          std::vector<net::log_description> logs;
-                          logs.push_back(std::move(std::get<net::log_description>(outcome)));
-                          done(std::move(logs));
-                        }
-                      });
 }
 
 request_id actor_port::inspect(v1::InspectRequest question, std::chrono::milliseconds deadline,
@@ -149,8 +135,7 @@ request_id actor_port::change_cluster(net::cluster_change change,
     answer_later<net::cluster_changed>(id, std::move(done), make_failure(code, std::move(detail)));
     return id;
   };
-  if (auto missing = missing_log(backend_.log_name()))
-    return refuse(missing->code, missing->detail);
+  if (auto missing = missing_log()) return refuse(missing->code, missing->detail);
   const auto& cluster = backend_.actors().cluster();
   if (!cluster) return refuse(errc::unsupported, "this node is not part of a cluster");
   if (change.what == net::cluster_change::action::add_member) {
@@ -166,7 +151,7 @@ request_id actor_port::change_cluster(net::cluster_change change,
       .what = action_of(change.what),
       .node = std::move(change.node),
       .peer = std::move(change.peer),
-      .log = std::move(change.log),
+      .log = backend_.log_name(),
       .timeout_ms = static_cast<std::uint32_t>(std::clamp<std::int64_t>(left.count(), 1, 600'000))};
   return ask(
       cluster, caf::make_message(std::move(wish)), id,

@@ -1,6 +1,4 @@
 // Reads of a port: from the page cache, from the disk by way of a SegmentActor, or later.
-
-#include "actors/log/reader_actor.hpp"
 #include "apps/gateway/actor_port.hpp"
 #include "apps/gateway/port_failure.hpp"
 
@@ -8,10 +6,9 @@
 #include <fmt/format.h>
 
 namespace cairn::apps {
-
 namespace {
 
-/// How long a linearizable read waits for the leader's confirmation.
+/// How long a read waits for the leader's confirmation.
 constexpr std::uint64_t k_barrier_ns = 10'000'000'000;
 /// A read that still fails after this many repairs gives up.
 constexpr std::uint32_t k_repairs_max = 8;
@@ -19,29 +16,34 @@ constexpr std::size_t k_cold_in_flight_max = 8;
 /// One poll() reads no more than this, so that a crowd of readers does not delay appends.
 constexpr std::size_t k_poll_reads_max = 128;
 constexpr std::uint64_t k_poll_bytes_max = 2 * k_mib_bytes;
+/// In the place of a stream's hash: any change wakes the read.
+constexpr std::size_t k_any_stream = 0;
+
+std::size_t awaited_by(const read_request& request) {
+  return request.subject == read_subject::log ? k_any_stream
+                                              : std::hash<std::string_view>{}(request.stream);
+}
+
+bool is_at_end(const read_request& request, const read_reply& reply) {
+  if (!reply.frames.empty() || (request.waits_for_stream && reply.stream_id != 0)) return false;
+  return request.subject != read_subject::log || reply.searched_to >= reply.bounds.next;
+}
 
 }  // namespace
 
-request_id actor_port::read(net::read_request request, net::completion<read_reply> done) {
+request_id actor_port::read(read_request request, net::completion<read_reply> done) {
   const auto id = next_id_++;
-  if (auto missing = missing_log(request.log)) {
+  if (auto missing = missing_log()) {
     answer_later<read_reply>(id, std::move(done), *std::move(missing));
     return id;
   }
   open_read& read = reads_[id];
   read.done = std::move(done);
-  read.earliest = request.start == net::read_start::earliest;
-  const bool from_end = request.start == net::read_start::latest;
-  read.request = {.by_time = request.start == net::read_start::at_time,
-                  .time_ms = request.time_ms,
-                  .from = from_end ? range().next : request.offset,
-                  .bytes_max = request.max_bytes,
-                  .records_max = request.max_records};
-  if (request.wait.count() > 0) {
-    read.wait_until = backend_.actors().system().clock().now() + request.wait;
-  }
-  if (request.linearizable && !backend_.actors().admission()->reads_fenced()) {
-    read_after_barrier(id, from_end);
+  read.request = std::move(request);
+  if (read.request.wait.count() > 0)
+    read.wait_until = backend_.actors().system().clock().now() + read.request.wait;
+  if (read.request.linearizable && !backend_.actors().admission()->reads_fenced()) {
+    read_after_barrier(id);
   } else {
     queue_read(id);
   }
@@ -49,13 +51,13 @@ request_id actor_port::read(net::read_request request, net::completion<read_repl
 }
 
 // After the barrier, everything that was acknowledged before this read is visible.
-void actor_port::read_after_barrier(request_id id, bool from_end) {
+void actor_port::read_after_barrier(request_id id) {
+  reads_.at(id).request.linearizable = true;
   const actors::read_barrier barrier{backend_.actors().env().monotonic_ns() + k_barrier_ns};
   ask(backend_.actors().writer(), caf::make_message(barrier), id,
-      [this, id, from_end](caf::message& message) {
+      [this, id](caf::message& message) {
         auto passed = outcome_of<actors::barrier_answer>(message);
         if (passed.code != errc::none) return fail_read(id, passed.code, std::move(passed.detail));
-        if (from_end) reads_.at(id).request.from = passed.end;
         queue_read(id);
       });
 }
@@ -66,24 +68,24 @@ void actor_port::queue_read(request_id id) {
 }
 
 void actor_port::run_reads() {
-  // Many clients follow the end of the stream, and share one read.
-  std::optional<actors::segment_read> last;
+  if (queued_reads_.empty()) return;
+  const actors::stream_reader reader(backend_.actors().streams(), backend_.actors().reader());
+  // Many clients follow the end of a stream, and share one read.
+  std::optional<read_request> last;
   actors::read_outcome outcome;
   std::uint64_t read_bytes = 0;
   for (auto left = std::min(queued_reads_.size(), k_poll_reads_max); left > 0; --left) {
     const auto id = queued_reads_.front();
     const auto found = reads_.find(id);
-    if (found != reads_.end() && found->second.earliest)
-      found->second.request.from = range().lowest;
     if (found != reads_.end() && found->second.request != last) {
       if (read_bytes >= k_poll_bytes_max) return;
       last = found->second.request;
-      outcome = actors::read_log(*backend_.actors().reader(), *last, true);
+      outcome = reader.read(*last, true);
       std::uint64_t bytes = 0;
       for (const auto& frame : outcome.reply.frames)
         bytes += frame.payload.size();
       if (bytes > 0) backend_.actors().observer().cached_read(bytes);
-      read_bytes += bytes;
+      read_bytes += bytes + outcome.reply.frames.size() * sizeof(record_frame);
     }
     queued_reads_.pop_front();
     if (found != reads_.end()) take_outcome(id, outcome);
@@ -94,24 +96,28 @@ void actor_port::take_outcome(request_id id, actors::read_outcome outcome) {
   if (const auto& admission = *backend_.actors().admission(); admission.reads_fenced()) {
     return fail_read(id, errc::unavailable, admission.closed_reason());
   }
-  if (outcome.code == errc::would_block) return cold_queue_.push_back(id);
-  if (outcome.code == errc::corruption || outcome.code == errc::io_error) {
-    if (auto& request = reads_.at(id).request; outcome.failed_from) {
-      request.by_time = false;
-      request.from = *outcome.failed_from;
-    }
-    return read_after_repair(id, {outcome.code, std::move(outcome.detail)});
+  open_read& read = reads_.at(id);
+  read.position = outcome.last_position;
+  const errc code = outcome.code;
+  if (code == errc::would_block) return cold_queue_.push_back(id);
+  if (code == errc::corruption || code == errc::io_error)
+    return read_after_repair(id, {code, std::move(outcome.detail)});
+  // "Not there" is final only once this node has all that the leader has committed.
+  if ((code == errc::not_found || code == errc::offset_not_written) && !read.request.linearizable)
+    return read_after_barrier(id);
+  if (code == errc::offset_not_written || code == errc::offset_trimmed) {
+    return finish_read(
+        id, net::failure{
+                .code = code, .detail = std::move(outcome.detail), .bounds = outcome.reply.bounds});
   }
-  if (outcome.code != errc::none) return fail_read(id, outcome.code, std::move(outcome.detail));
-  if (outcome.reply.frames.empty() && reads_.at(id).wait_until) {
-    return wait_for_records(id, outcome.reply.start);
-  }
+  if (code != errc::none) return fail_read(id, code, std::move(outcome.detail));
+  if (read.wait_until && is_at_end(read.request, outcome.reply))
+    return wait_for_records(id, outcome);
   finish_read(id, std::move(outcome.reply));
 }
 
 void actor_port::fail_read(request_id id, errc code, std::string detail) {
   auto failure = make_failure(code, std::move(detail));
-  failure.bounds = range();
   if (code == errc::unavailable) failure.leader = backend_.leader();
   finish_read(id, std::move(failure));
 }
@@ -130,74 +136,97 @@ void actor_port::run_cold_reads() {
   }
 }
 
+// Reads of cleaned segments, and lists, count for the oldest segment of the log.
 void actor_port::read_cold(request_id id) {
-  const actors::segment_read& request = reads_.at(id).request;
-  // The start of a search by time is not known yet, so it counts for the lowest segment.
-  const auto segment =
-      backend_.actors().directory()->find(request.by_time ? record_offset{} : request.from);
-  if (!segment) return fail_read(id, errc::unavailable, "the log is closing");
-  cold_in_flight_.insert(id);
-  ask(segment, caf::make_message(request), id, [this, id](caf::message& message) {
+  const open_read& read = reads_.at(id);
+  const auto take = [this, id](caf::message& message) {
     cold_in_flight_.erase(id);
     take_outcome(id, outcome_of<actors::read_outcome>(message));
+  };
+  const auto ask_reader = [this, id, take] {
+    ask(backend_.actors().any_reader(),
+        caf::make_message(actors::cold_read{reads_.at(id).request, {}}), id, take);
+  };
+  cold_in_flight_.insert(id);
+  const auto segment = backend_.actors().directory()->find(read.position);
+  if (!segment) return ask_reader();
+  ask(segment, caf::make_message(read.request), id, [take, ask_reader](caf::message& message) {
+    if (message.match_elements<caf::error>()) return ask_reader();  // it has just been cleaned
+    take(message);
   });
 }
 
+// First the frames of the log. If that was not the cause, or no member has them, the run table with
+// all its records.
 void actor_port::read_after_repair(request_id id, error cause) {
   open_read& read = reads_.at(id);
   if (++read.repairs > k_repairs_max) return fail_read(id, cause.code, std::move(cause.detail));
-  ask(backend_.actors().repair(),
-      caf::make_message(
-          actors::await_repair{read.request.from, read.repairs > 1 && !read.request.by_time}),
-      id, [this, id](caf::message& message) {
-        auto left = outcome_of<actors::repair_result>(message);
-        if (left.code == errc::none) return queue_read(id);
-        actors::segment_read& request = reads_.at(id).request;
-        // It is not known where a search by time has failed, so try it once more.
-        if (request.by_time && reads_.at(id).repairs == 1) return queue_read(id);
-        if (request.by_time || left.first_damaged <= request.from) {
-          return fail_read(id, left.code, std::move(left.detail));
-        }
-        // The records before the damage are still good.
-        request.records_max = std::min(request.records_max, left.first_damaged.since(request.from));
-        queue_read(id);
+  const actors::await_repair wanted{read.position, read.repairs > 1};
+  ask(backend_.actors().repair(), caf::make_message(wanted), id,
+      [this, id, wanted](caf::message& message) {
+        auto frames = outcome_of<actors::repair_result>(message);
+        if (frames.first_damaged > *wanted.from) frames = {};
+        if (frames.code == errc::none && !wanted.again) return queue_read(id);
+        if (frames.code != errc::none && frames.code != errc::corruption)
+          return fail_read(id, frames.code, frames.detail);
+        ask(backend_.actors().streams_actor(), caf::make_message(wanted), id,
+            [this, id, wanted, frames](caf::message& response) {
+              const auto table = outcome_of<actors::repair_result>(response);
+              if (frames.code != errc::none && (table.code != errc::none || wanted.again))
+                return fail_read(id, frames.code, frames.detail);
+              if (table.code != errc::none) return fail_read(id, table.code, table.detail);
+              queue_read(id);
+            });
       });
 }
 
 // --- waiting -------------------------------------------------------------------------------------
 
-void actor_port::wait_for_records(request_id id, record_offset end) {
+void actor_port::wait_for_records(request_id id, const actors::read_outcome& seen) {
   if (auto& readers = backend_.actors().admission()->waiting_readers; !readers.try_add(1)) {
     return fail_read(id, errc::overloaded,
                      fmt::format("{} reads are already waiting for new records", readers.max()));
   }
   open_read& read = reads_.at(id);
-  read.earliest = false;
-  read.request.from = end;
+  read_request& request = read.request;
+  if (request.start != read_start::at_time &&
+      (request.start != read_start::earliest || request.subject == read_subject::log)) {
+    request.start = read_start::at_offset;
+    request.offset = std::max(seen.reply.start, seen.reply.searched_to);
+  }
+  request.stream_id = seen.reply.stream_id;
+  changes_from_ = waiting_.empty() ? seen.applied_to : std::min(changes_from_, seen.applied_to);
   waiting_.emplace(*read.wait_until, id);
-  await_commit(end);
+  waiting_by_stream_.emplace(awaited_by(request), id);
+  await_commit();
   set_alarm();
 }
 
-void actor_port::await_commit(record_offset beyond) {
-  if (awaiting_beyond_ && *awaiting_beyond_ <= beyond) return;
-  awaiting_beyond_ = beyond;
+void actor_port::await_commit() {
+  if (waiting_.empty() || (awaiting_beyond_ && *awaiting_beyond_ <= changes_from_)) return;
+  awaiting_beyond_ = changes_from_;
   caf::anon_send(backend_.actors().writer(),
-                 actors::await_commit{.port = companion_, .beyond = beyond});
+                 actors::await_commit{.port = companion_, .beyond = changes_from_});
 }
 
-void actor_port::log_grew(const log_range& grown) {
-  // The writer forgets what it was asked by the same rule.
-  if (!awaiting_beyond_ || grown.next <= *awaiting_beyond_) return;
+void actor_port::log_grew() {
+  const auto wake = [this](std::size_t first, std::size_t last) {
+    for (auto next = waiting_by_stream_.lower_bound({first, 0});
+         next != waiting_by_stream_.end() && next->first <= last;) {
+      const auto id = (next++)->second;
+      stop_waiting(id);
+      queue_read(id);
+    }
+  };
   awaiting_beyond_.reset();
-  for (auto next = waiting_.begin(); next != waiting_.end();) {
-    const auto id = (next++)->second;
-    if (reads_.at(id).request.from >= grown.next) continue;
-    stop_waiting(id);
-    queue_read(id);
+  if (const auto changed = backend_.actors().streams()->changed_since(changes_from_)) {
+    for (const std::size_t stream : *changed)
+      wake(stream, stream);
+    wake(k_any_stream, k_any_stream);
+  } else {
+    wake(0, SIZE_MAX);
   }
-  // These had seen the new end before this notice arrived.
-  if (!waiting_.empty()) await_commit(grown.next);
+  await_commit();
 }
 
 void actor_port::set_alarm() {
@@ -225,9 +254,10 @@ void actor_port::alarm(std::uint64_t generation) {
 }
 
 void actor_port::stop_waiting(request_id id) {
-  if (const auto& until = reads_.at(id).wait_until) {
-    backend_.actors().admission()->waiting_readers.remove(waiting_.erase({*until, id}));
-  }
+  const open_read& read = reads_.at(id);
+  if (!read.wait_until) return;
+  backend_.actors().admission()->waiting_readers.remove(waiting_.erase({*read.wait_until, id}));
+  waiting_by_stream_.erase({awaited_by(read.request), id});
 }
 
 }  // namespace cairn::apps

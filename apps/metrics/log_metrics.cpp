@@ -123,6 +123,32 @@ void collect_peers(const node_metric_sources& from, const actors::raft_report& r
   }
 }
 
+void collect_streams(const node_metric_sources& from, singles& log) {
+  const actors::streams_summary now = from.streams->summary();
+  log.gauge("cairn_streams", "Streams that exist", as_double(now.streams));
+  log.gauge("cairn_streams_max", "Streams that the cluster allows", as_double(now.streams_max));
+  log.gauge("cairn_log_session_keys", "Idempotency keys remembered", as_double(now.keys));
+  log.gauge("cairn_log_session_producers", "Producers remembered", as_double(now.producers));
+  log.counter("cairn_log_replayed_appends_total", "Retried appends that got the original receipt",
+              as_double(now.replays));
+  const auto files = from.admission->stream_counts.get();
+  log.gauge("cairn_streams_disk_bytes", "Size of checkpoints, run tables and cleaned segments",
+            as_double(files->state_bytes + files->table_bytes));
+  log.gauge("cairn_streams_dead_bytes", "Estimated disk space that cleaning could free",
+            as_double(files->dead_bytes));
+  log.gauge("cairn_streams_damaged_files",
+            "Damaged run tables and cleaned segments that are not repaired yet",
+            as_double(files->damaged_files));
+  log.counter("cairn_streams_checkpoints_total", "Checkpoints written",
+              as_double(files->checkpoints));
+  log.counter("cairn_streams_rewritten_bytes_total", "Bytes that the cleaner has written",
+              as_double(files->rewritten_bytes));
+  log.counter("cairn_streams_freed_bytes_total", "Bytes that the cleaner has freed",
+              as_double(files->freed_bytes));
+  log.counter("cairn_streams_copied_bytes_total", "Bytes of streams copied from other nodes",
+              as_double(files->copied_bytes));
+}
+
 }  // namespace
 
 void collect_log(const node_metric_sources& from, metric_families& to) {
@@ -146,18 +172,12 @@ void collect_log(const node_metric_sources& from, metric_families& to) {
               as_double(admission.repaired_entries.load()));
   log.gauge("cairn_log_damaged_entries", "Damaged entries that are not repaired yet",
             as_double(admission.damaged_entries.load()));
-  log.gauge("cairn_log_session_keys", "Idempotency keys remembered",
-            as_double(admission.session_keys.load()));
-  log.gauge("cairn_log_session_producers", "Producers remembered",
-            as_double(admission.session_producers.load()));
-  log.counter("cairn_log_replayed_appends_total",
-              "Retried appends that this node answered with the original receipt",
-              as_double(admission.replayed_appends.load()));
+  collect_streams(from, log);
   log.gauge("cairn_log_size_bytes", "Size of the log on disk",
             as_double(admission.size_bytes.load()));
-  log.gauge("cairn_log_lowest_offset", "Offset of the oldest record kept",
-            as_double(from.reader->lowest_offset().value()));
-  log.gauge("cairn_log_next_offset", "Offset of the next record, as seen by readers",
+  log.gauge("cairn_log_first_position", "Records of all streams below this position have expired",
+            as_double(from.streams->summary().applied.first_position.value()));
+  log.gauge("cairn_log_next_position", "Position of the next record, as seen by readers",
             as_double(from.reader->end_offset().value()));
   log.gauge("cairn_log_fenced", "1 after a failed write or sync; the log then rejects all writes",
             admission.fenced() ? 1 : 0);

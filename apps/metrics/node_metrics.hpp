@@ -30,6 +30,7 @@ struct node_metric_sources {
   std::string node_id;
   std::shared_ptr<actors::admission_control> admission;
   std::shared_ptr<storage::log_reader> reader;
+  std::shared_ptr<const actors::applied_streams> streams;
   std::shared_ptr<actors::raft_view> raft;
   std::shared_ptr<actors::cluster_view> cluster;
   std::shared_ptr<actors::append_times> times;

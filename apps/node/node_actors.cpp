@@ -8,6 +8,7 @@
 #include "actors/log/maintenance_actor.hpp"
 #include "actors/log/raft_actor.hpp"
 #include "actors/log/reader_actor.hpp"
+#include "actors/log/streams_actor.hpp"
 #include "actors/node/node_actor.hpp"
 #include "actors/type_ids.hpp"
 #include "actors/wire/envelope_parts.hpp"
@@ -119,15 +120,16 @@ status node_actors::open_and_spawn(storage::recovery_report& report,
     return store.error();
   }
   if (auto begun = begin_group(**store); !begun) return begun;
+  const auto scrub_ns = std::chrono::nanoseconds(config_.scrub_interval).count();
+  auto streams = (*store)->load_streams(static_cast<std::uint64_t>(scrub_ns));
   auto boot = (*store)->boot_state();
-  auto sessions = (*store)->load_sessions();
-  if (!boot || !sessions) {
+  if (!boot || !streams) {
     suspects = (*store)->log().scrubber().take_suspects();
-    return boot ? sessions.error() : boot.error();
+    return boot ? streams.error() : boot.error();
   }
   reader_ = (*store)->reader();
-  spawn(std::move(*store), *std::move(boot),
-        std::make_shared<actors::session_boot>(*std::move(sessions)));
+  streams_ = (*store)->streams();
+  spawn(std::move(*store), *std::move(boot), *std::move(streams));
   return {};
 }
 
@@ -164,7 +166,7 @@ void node_actors::introduce(const caf::actor& who, const char* kind, const std::
 }
 
 void node_actors::spawn(std::unique_ptr<actors::log_store> store, raft::boot_state boot,
-                        std::shared_ptr<actors::session_boot> sessions) {
+                        actors::stream_boot streams) {
   for (std::uint32_t i = 0; i < config_.readers; ++i) {
     const auto name = fmt::format("reader-{}", i);
     readers_.push_back(spawn_blocking<actors::reader_actor>(
@@ -174,7 +176,8 @@ void node_actors::spawn(std::unique_ptr<actors::log_store> store, raft::boot_sta
                                     .parent = node_.id(),
                                     .admission = admission_,
                                     .observer = config_.observer,
-                                    .reader = reader_}));
+                                    .reader = reader_,
+                                    .streams = streams_}));
   }
   maintenance_ = spawn_blocking<actors::maintenance_actor>(
       "maintenance", "maintenance",
@@ -192,7 +195,19 @@ void node_actors::spawn(std::unique_ptr<actors::log_store> store, raft::boot_sta
                                                                     .readers = readers_,
                                                                     .directory = directory_,
                                                                     .events = config_.events});
-  spawn_raft(publisher, std::move(boot), std::move(sessions));
+  streams_actor_ = spawn_blocking<actors::streams_actor>(
+      "streams", config_.log.name, std::move(streams.store),
+      actors::streams_actor_config{.env = &env_,
+                                   .hub = config_.hub,
+                                   .node = node_,
+                                   .log = log_,
+                                   .cluster_id = member_.cluster_id,
+                                   .log_name = config_.log.name,
+                                   .self = raft::node_id(member_.self.number),
+                                   .admission = admission_,
+                                   .events = config_.events});
+  spawn_raft(publisher, std::move(boot), std::move(streams.unapplied));
+  caf::anon_send(raft_, actors::watch_raft{streams_actor_});
   caf::anon_send(raft_, actors::watch_raft{repair_});
   if (config_.hub != nullptr) {
     spawn_cluster();
@@ -210,7 +225,7 @@ void node_actors::spawn(std::unique_ptr<actors::log_store> store, raft::boot_sta
 }
 
 void node_actors::spawn_raft(const storage::log_publisher& publisher, raft::boot_state boot,
-                             std::shared_ptr<actors::session_boot> sessions) {
+                             std::vector<raft::entry> unapplied) {
   actors::raft_actor_config raft;
   raft.env = &env_;
   raft.hub = config_.hub;
@@ -218,6 +233,8 @@ void node_actors::spawn_raft(const storage::log_publisher& publisher, raft::boot
   raft.node = node_;
   raft.log = log_;
   raft.repair = repair_;
+  raft.streams = streams_actor_;
+  raft.unapplied = std::move(unapplied);
   raft.log_name = config_.log.name;
   raft.cluster_id = member_.cluster_id;
   raft.boot = std::move(boot);
@@ -234,7 +251,7 @@ void node_actors::spawn_raft(const storage::log_publisher& publisher, raft::boot
   // Two ticks per heartbeat, the fewest possible, because each tick wakes a thread.
   const auto tick = std::chrono::nanoseconds(config_.heartbeat) / k_heartbeat_ticks;
   raft.replica.tick_ns = static_cast<std::uint64_t>(tick.count());
-  raft.replica.sessions = std::move(sessions);
+  raft.replica.streams = streams_;
   auto& core = raft.replica.core;
   core.self = raft::node_id(member_.self.number);
   core.heartbeat_ticks = k_heartbeat_ticks;
@@ -326,16 +343,17 @@ void node_actors::spawn_tracer() {
   inspect->cluster_id = member_.cluster_id;
   inspect->self.set_http(member_.self.http);
   inspect->raft = raft_;
+  inspect->reader = any_reader();
   inspect->hooks.trace = actors::trace_hook(tracer_);
   inspect->hooks.recorder = recorder_hook(recorder_, env_, config_.events);
   caf::anon_send(inspect_, actors::inspect_log_opened{std::move(inspect)});
 }
 
-status node_actors::close_log(std::chrono::milliseconds deadline) {
+status node_actors::close(const caf::actor& writer, std::chrono::milliseconds deadline) {
   admission_->set_closing();
   status outcome;
   caf::scoped_actor self{system_};
-  self->request(raft_, deadline, actors::close_log{})
+  self->request(writer, deadline, actors::close_log{})
       .receive(
           [&](const actors::log_closed& closed) {
             if (closed.code != errc::none) outcome = error{closed.code, closed.detail};
@@ -350,11 +368,12 @@ status node_actors::close_log(std::chrono::milliseconds deadline) {
 
 status node_actors::stop(std::chrono::milliseconds deadline) {
   if (std::exchange(stopped_, true)) return {};
-  const status outcome = has_log_ ? close_log(deadline) : status();
+  status outcome = has_log_ ? close(raft_, deadline) : status();
+  if (has_log_ && outcome) outcome = close(streams_actor_, deadline);
   end_join();
   // The root first, or it would treat the end of the others as a failure.
-  for (const auto& actor :
-       {node_, cluster_, membership_, inspect_, tracer_, raft_, log_, maintenance_, repair_}) {
+  for (const auto& actor : {node_, cluster_, membership_, inspect_, tracer_, raft_, log_,
+                            maintenance_, repair_, streams_actor_}) {
     if (actor) caf::anon_send_exit(actor, caf::exit_reason::user_shutdown);
   }
   for (const auto& reader : readers_) {

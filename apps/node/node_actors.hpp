@@ -96,7 +96,8 @@ public:
   /// and spawns the other actors. Errors as log_store::open; corruption also if the log is empty
   /// but the node is not new.
   [[nodiscard]] status open_log(node_membership member, storage::recovery_report& report);
-  /// Until this is true, do not call writer(), cluster(), repair(), recorder() or reader().
+  /// Until this is true, use no actor but node() and inspect(), nor recorder(), reader() or
+  /// streams().
   [[nodiscard]] bool has_log() const { return has_log_; }
   [[nodiscard]] std::string why_no_log() const { return *why_no_log_->get(); }
 
@@ -113,6 +114,9 @@ public:
   /// The ClusterActor, which accepts membership changes; null without a hub.
   [[nodiscard]] const caf::actor& cluster() const { return cluster_; }
   [[nodiscard]] const caf::actor& repair() const { return repair_; }
+  [[nodiscard]] const caf::actor& streams_actor() const { return streams_actor_; }
+  [[nodiscard]] const caf::actor& any_reader() const { return readers_.front(); }
+  [[nodiscard]] const std::shared_ptr<actors::applied_streams>& streams() const { return streams_; }
   /// The InspectActor, which answers operators.
   [[nodiscard]] const caf::actor& inspect() const { return inspect_; }
   [[nodiscard]] const std::shared_ptr<actors::raft_view>& raft_view() const { return raft_view_; }
@@ -148,17 +152,17 @@ private:
 
   [[nodiscard]] status begin_group(actors::log_store& store) const;
   void spawn(std::unique_ptr<actors::log_store> store, raft::boot_state boot,
-             std::shared_ptr<actors::session_boot> sessions);
+             actors::stream_boot streams);
   template <class Actor, class... Args>
   caf::actor spawn_blocking(const char* kind, const std::string& name, Args... args);
   void spawn_raft(const storage::log_publisher& publisher, raft::boot_state boot,
-                  std::shared_ptr<actors::session_boot> sessions);
+                  std::vector<raft::entry> unapplied);
   void spawn_cluster();
   void spawn_membership();
   void spawn_inspect();
   void spawn_tracer();
   void end_join();
-  [[nodiscard]] status close_log(std::chrono::milliseconds deadline);
+  [[nodiscard]] status close(const caf::actor& writer, std::chrono::milliseconds deadline);
   void introduce(const caf::actor& who, const char* kind, const std::string& name);
 
   caf::actor_system& system_;
@@ -186,6 +190,8 @@ private:
       std::make_shared<actors::membership_view>();
   caf::actor maintenance_;
   caf::actor repair_;
+  caf::actor streams_actor_;
+  std::shared_ptr<actors::applied_streams> streams_;
   std::vector<caf::actor> readers_;
   bool stopped_ = false;
 };

@@ -41,7 +41,7 @@ std::size_t number_of(peer_lane lane) {
 
 /// Why an observer may not do `what`; empty: it may.
 std::string objection_to(const net::gatekeeper& keeper, const net::peer_origin& from,
-                         net::action what, std::string_view request) {
+                         net::action what, std::string_view request, std::string_view prefix = {}) {
   net::caller who;
   auto refused = keeper.authenticate({.door = "console",
                                       .address = from.host,
@@ -49,7 +49,8 @@ std::string objection_to(const net::gatekeeper& keeper, const net::peer_origin& 
                                       .certificate_name = from.certificate.subject,
                                       .certificate_expires_s = from.certificate.expires_s},
                                      who);
-  if (!refused) refused = who.require(what);
+  if (!refused)
+    refused = what == net::action::read ? who.require_all(what, prefix) : who.require(what);
   return refused ? refused->detail : "";
 }
 
@@ -69,6 +70,8 @@ std::pair<net::action, std::string_view> permission_for(const v1::InspectRequest
     case ask::kMetrics:
     case ask::kRecorder:
       return {net::action::observe, "inspect"};
+    case ask::kStreams:
+      return {net::action::read, "streams"};
     case ask::kTrace:
       return {net::action::admin, "trace"};
     case ask::ASK_NOT_SET:
@@ -402,7 +405,8 @@ bool hub::permit(const peer_envelope& question) {
   }
   const auto [what, request] = permission_for(asked);
   v1::InspectAnswer refusal;
-  refusal.set_detail(objection_to(*config_.keeper, from->origin, what, request));
+  refusal.set_detail(
+      objection_to(*config_.keeper, from->origin, what, request, asked.streams().prefix()));
   if (refusal.detail().empty()) return true;
   refusal.set_id(asked.id());
   refusal.set_node(config_.node_id);

@@ -5,6 +5,7 @@ cairn_library(history_checker SRCS history_checker.cpp DEPS fmt::fmt)
 cairn_library(sim
   SRCS
     durable_log.cpp
+    model.cpp
     network.cpp
     run.cpp
     swarm.cpp
@@ -17,7 +18,7 @@ cairn_library(sim
     world_machines.cpp
     world_rot.cpp
     world_retention.cpp
-    world_sessions.cpp
+    world_streams.cpp
   DEPS
     cairn::history_checker cairn::proto cairn::raft cairn::replica cairn::sim_env cairn::storage cairn::wire)
 # Every file of it includes the same large headers.

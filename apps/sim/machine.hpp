@@ -58,6 +58,8 @@ struct machine {
   std::unique_ptr<actors::log_store> store;
   std::shared_ptr<actors::flight_recorder> recorder;  // usually null
   std::unique_ptr<actors::replica> replica;
+  std::unique_ptr<actors::stream_store> streams;
+  std::uint64_t streams_alarm = 0;             // only the latest counts
   std::unique_ptr<actors::log_repair> repair;  // null in runs without rot
   raft::core_status status;                    // after the last drive
   bool drive_due = false;

@@ -1,9 +1,7 @@
+// What the simulated clients write: a number that no other record has, and filler derived from it.
 #pragma once
-// What the simulated clients write. The replica does not parse records, so the format is simple: a
-// first byte that cannot start a stamp, a value, the total size, and filler derived from the value.
 
-#include "proto/append_stamp.hpp"
-#include "storage/base/bytes.hpp"
+#include "proto/record_codec.hpp"
 
 #include <cstdint>
 #include <optional>
@@ -12,56 +10,29 @@
 namespace cairn::sim {
 
 inline constexpr std::size_t k_record_bytes_min = 16;
-inline constexpr std::byte k_record_first_byte{0x0a};
-inline constexpr std::size_t k_record_head_bytes = 13;
 
 /// One record of `size_bytes` (at least k_record_bytes_min) for each value.
 [[nodiscard]] inline shared_bytes encode_records(const std::vector<std::uint64_t>& values,
                                                  std::size_t size_bytes) {
-  std::vector<std::byte> bytes(values.size() * size_bytes);
-  std::byte* at = bytes.data();
+  proto::batch_encoder encoder;
   for (const std::uint64_t value : values) {
-    at[0] = k_record_first_byte;
-    store_le(at + 1, value);
-    store_le(at + 9, static_cast<std::uint32_t>(size_bytes));
-    for (std::size_t i = k_record_head_bytes; i < size_bytes; ++i)
-      at[i] = static_cast<std::byte>(value + i);
-    at += size_bytes;
+    std::vector<std::byte> bytes(size_bytes, static_cast<std::byte>(value));
+    store_le(bytes.data(), value);
+    encoder.append(bytes, proto::value_kind::bytes);
   }
-  return shared_bytes::copy_of(bytes);
+  return encoder.finish().payload;
 }
 
-/// Takes one record from the front of `bytes`.
-[[nodiscard]] inline std::optional<std::uint64_t> decode_record(byte_span& bytes) {
-  if (bytes.size() < k_record_bytes_min || bytes[0] != k_record_first_byte) return std::nullopt;
-  const auto value = load_le<std::uint64_t>(bytes.data() + 1);
-  const auto size = load_le<std::uint32_t>(bytes.data() + 9);
-  if (size < k_record_bytes_min || size > bytes.size()) return std::nullopt;
-  for (std::size_t i = k_record_head_bytes; i < size; ++i) {
-    if (bytes[i] != static_cast<std::byte>(value + i)) return std::nullopt;
-  }
-  bytes = bytes.subspan(size);
-  return value;
-}
-
-/// The values in order, of appends with and without stamps; nothing if these are not records of
-/// ours.
-[[nodiscard]] inline std::optional<std::vector<std::uint64_t>> decode_records(byte_span bytes) {
+/// The values in order, up to the first record that is not one of ours.
+[[nodiscard]] inline std::vector<std::uint64_t> decode_records(byte_span bytes) {
   std::vector<std::uint64_t> values;
-  while (!bytes.empty()) {
-    byte_span records = bytes;
-    if (proto::is_stamped(bytes)) {
-      const auto stamp = proto::next_stamp(bytes);
-      if (!stamp) return std::nullopt;
-      records = records.first(records.size() - bytes.size()).last(stamp->record_bytes);
-    } else {
-      bytes = {};
-    }
-    while (!records.empty()) {
-      const auto value = decode_record(records);
-      if (!value) return std::nullopt;
-      values.push_back(*value);
-    }
+  proto::batch_reader reader(bytes);
+  for (proto::record_view record; reader.next(record);) {
+    const byte_span value = record.value;
+    if (value.size() < k_record_bytes_min ||
+        as_text(value).find_first_not_of(as_text(value)[0], 8) != std::string_view::npos)
+      break;
+    values.push_back(load_le<std::uint64_t>(value.data()));
   }
   return values;
 }

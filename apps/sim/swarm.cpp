@@ -99,7 +99,6 @@ void draw_identities(swarm& s, testing::sim_random& random) {
   s.identity_percent = d.sometimes(2, 20, 100);
   if (s.identity_percent == 0) return;
   s.give_up_percent = d.between(0, 30);
-  s.checkpoint_bytes = std::array<std::uint64_t, 3>{0, 4096, 64 * 1024}[random.below(3)];
 }
 
 // Likewise. Members that come and go could leave a majority of wrong clocks.
@@ -125,6 +124,13 @@ void draw_rot(swarm& s, testing::sim_random& random) {
   s.rot_ms = dice(random).sometimes(2, 50, 2000);
 }
 
+void draw_streams(swarm& s, testing::sim_random& random) {
+  dice d(random);
+  s.streams = 1 + d.sometimes(2, 1, 3) + d.sometimes(3, 1, 40);
+  s.lasting_streams = d.between(1, s.streams);
+  if (s.rot_ms == 0 && !random.one_in(4)) s.manage_ms = 1 + d.between(200, 3000) / s.streams;
+}
+
 }  // namespace
 
 swarm swarm::draw(testing::sim_random& random, std::uint64_t nodes) {
@@ -138,6 +144,7 @@ swarm swarm::draw(testing::sim_random& random, std::uint64_t nodes) {
   draw_clocks(s, random);
   draw_large_loss(s, random);
   draw_rot(s, random);
+  draw_streams(s, random);
   return s;
 }
 
@@ -168,16 +175,17 @@ std::string swarm::text() const {
   interval("members", member_ms);
   interval("transfer", transfer_ms);
   interval("trim", trim_ms);
+  interval("manage", manage_ms);
   if (retention_ms != 0) text += fmt::format(" (older than {} ms)", retention_ms);
   if (wrong_clocks != 0) text += fmt::format("; {} wrong clocks", wrong_clocks);
   text += fmt::format("\nall at once {} % down {} ms coups {} % relays {} % clock skew {} %",
                       all_percent, down_ms, coup_percent, relay_percent, clock_skew_percent);
   text += fmt::format(
       "\nclients {} think {} ms timeout {} ms batch {} record {} B conditional {} % reads {} % "
-      "linearizable {} % to leader {} % with identity {} % (given up {} %) checkpoint {} B",
+      "linearizable {} % to leader {} % with identity {} % (given up {} %) streams {}",
       clients, think_ms, client_timeout_ms, batch_records_max, record_bytes_max,
       conditional_percent, read_percent, linearizable_percent, leader_percent, identity_percent,
-      give_up_percent, checkpoint_bytes);
+      give_up_percent, streams);
   return text;
 }
 

@@ -52,6 +52,10 @@ struct swarm {
   std::uint64_t trim_ms = 0;       ///< retention is looked after
   std::uint64_t retention_ms = 0;  ///< what is older expires; 0: by size
 
+  std::uint64_t streams = 1;
+  std::uint64_t lasting_streams = 1;  ///< the first of them are never deleted
+  std::uint64_t manage_ms = 0;        ///< a stream is created, configured, trimmed or deleted
+
   std::uint64_t clients = 4;
   std::uint64_t think_ms = 100;  ///< between two calls of a client, at most
   std::uint64_t client_timeout_ms = 3'000;
@@ -60,7 +64,6 @@ struct swarm {
   std::uint64_t conditional_percent = 10;   ///< of appends
   std::uint64_t identity_percent = 0;       ///< of appends have a key or a producer's number
   std::uint64_t give_up_percent = 10;       ///< of these are not tried again when unanswered
-  std::uint64_t checkpoint_bytes = 0;       ///< of the log between two checkpoints; 0: the usual
   std::uint64_t read_percent = 40;          ///< of calls
   std::uint64_t linearizable_percent = 50;  ///< of reads
   std::uint64_t leader_percent = 50;        ///< of calls go to the leader, others anywhere

@@ -98,30 +98,19 @@ std::string truth::saw_commit(const raft::core& core, log_index from,
   return {};
 }
 
-const entry_facts* truth::last_before(record_offset offset) const {
-  if (offset > end()) return nullptr;
-  const auto after =
-      std::partition_point(committed_.begin(), committed_.end(),
-                           [offset](const entry_facts& e) { return e.next_offset() <= offset; });
-  for (auto at = after; at != committed_.begin();) {
-    if ((--at)->record_count > 0) return &*at;
-  }
-  return nullptr;
-}
-
 std::string truth::saw_ok(const append_outcome& outcome) const {
   if (outcome.index > committed() || outcome.index.value() == 0) {
     return fmt::format("an append was acknowledged at entry {}, but {} are committed",
                        outcome.index.value(), committed().value());
   }
   const entry_facts& entry = committed_[outcome.index.value() - 1];
-  const bool inside = outcome.offset >= entry.base_offset &&
-                      outcome.offset.plus(outcome.count) <= entry.next_offset();
+  const bool inside = outcome.position >= entry.base_offset &&
+                      outcome.position.plus(outcome.count) <= entry.next_offset();
   if (entry.term == outcome.term && inside && outcome.count > 0) return {};
   return fmt::format(
       "an append was acknowledged at ({}, {}), offset {}, but that entry is of term {} and has "
       "offsets [{}, {})",
-      outcome.index.value(), outcome.term.value(), outcome.offset.value(), entry.term.value(),
+      outcome.index.value(), outcome.term.value(), outcome.position.value(), entry.term.value(),
       entry.base_offset.value(), entry.next_offset().value());
 }
 

@@ -36,12 +36,13 @@ public:
   [[nodiscard]] std::string saw_ok(const append_outcome& outcome) const;
 
   [[nodiscard]] log_index committed() const { return log_index(committed_.size()); }
+  /// @pre it is committed.
+  [[nodiscard]] term_id term_of(log_index index) const {
+    return committed_[index.value() - 1].term;
+  }
   [[nodiscard]] record_offset end() const {
     return committed_.empty() ? record_offset(0) : committed_.back().next_offset();
   }
-  /// The last committed entry with records of which all are below `offset`. Null: there is none, or
-  /// `offset` is beyond the end.
-  [[nodiscard]] const entry_facts* last_before(record_offset offset) const;
   [[nodiscard]] std::uint64_t leader_count() const { return leaders_.size(); }
 
 private:

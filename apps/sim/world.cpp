@@ -60,7 +60,6 @@ actors::replica_config world::replica_config(std::uint64_t index) const {
   actors::replica_config config;
   config.core.self = machines_[index]->node;
   config.tick_ns = 50'000'000;
-  if (swarm_.checkpoint_bytes != 0) config.checkpoint_bytes = swarm_.checkpoint_bytes;
   if (!swarm_.small_windows) return config;
   // Down to one entry a message, one message at a time.
   config.core.append_bytes_max = swarm_.append_bytes;
@@ -85,6 +84,7 @@ void world::bootstrap() {
   entry.kind = raft::entry_kind::config;
   entry.payload = raft::encode(first);
   entry.timestamp_ms = k_epoch_ms;
+  written_[{entry.index, entry.term}] = entry;
   batch.entries.push_back(std::move(entry));
   for (std::uint64_t i = 0; i < machines_.size(); ++i) {
     machine& m = *machines_[i];
@@ -131,6 +131,7 @@ run_report world::run() {
   plan(fault_kind::clock_jump, swarm_.clock_jump_ms);
   plan(fault_kind::members, swarm_.member_ms);
   plan(fault_kind::transfer, swarm_.transfer_ms);
+  plan(fault_kind::manage, swarm_.manage_ms);
   plan(fault_kind::trim, swarm_.trim_ms);
   plan(fault_kind::large_loss, swarm_.large_loss_ms);
   const std::uint64_t fault_end_ns = swarm_.fault_ms * k_ns_per_ms;
@@ -140,9 +141,8 @@ run_report world::run() {
   if (failure_.empty()) wait_for_agreement();
   if (failure_.empty()) wait_for_expiry();
   if (failure_.empty()) check_answers();
-  if (failure_.empty()) check_sessions();
   if (failure_.empty()) check_disks();
-  if (failure_.empty()) read_everything();
+  if (failure_.empty()) check_streams();
   if (failure_.empty()) check_history();
 
   run_report report;
@@ -152,11 +152,14 @@ run_report world::run() {
   report.virtual_ns = time_.now_ns();
   report.appends_ok = appends_ok_;
   report.replays = replays_;
-  report.sessions_compared = stored_known_;
-  report.reads_ok = history_.reads.size();
+  report.cleanings = cleanings_;
+  report.copies = copies_;
+  for (const auto& [stream, calls] : histories_)
+    report.reads_ok += calls.reads.size();
   report.leaders = truth_.leader_count();
   report.restarts = restarts_;
-  for (const append_call& append : history_.appends) {
+  for (const attempts& tried : attempts_) {
+    const append_call& append = tried.parts[0].second;
     if (append.fate == append_fate::failed) ++report.appends_failed;
     if (append.fate == append_fate::unknown) ++report.appends_unknown;
   }
@@ -233,6 +236,8 @@ void world::check_disks() {
     const auto copy = m->disk.clone_durable(seed_);
     const auto opened = open_store(*copy);
     if (!opened) return fail(m->node.value() - 1, "would not start: " + opened.error().detail);
+    if (const auto streams = (*opened)->load_streams(); !streams && !m->flipped)
+      return fail(m->node.value() - 1, "would not start: " + streams.error().detail);
     const auto found = (*opened)->boot_state();
     if (!found) return fail(m->node.value() - 1, "would not start: " + found.error().detail);
     const raft::boot_state& boot = *found;
@@ -245,34 +250,23 @@ void world::check_disks() {
   }
 }
 
-void world::read_everything() {
-  const auto leads = leader();
-  for (const raft::node_id node : machines_[*leads]->replica->members().members()) {
-    machine& m = *machines_[node.value() - 1];
-    if (m.ruined) continue;
-    const auto reader = m.store->reader();
-    read_call read;
-    read.invoked = ++history_time_;
-    read.from = reader->lowest_offset().value();
-    read.end = reader->end_offset().value();
-    read.final = read.linearizable = true;
-    read.where = fmt::format("node {} at the end", node.value());
-    record_offset next(read.from);
-    while (next.value() < *read.end) {
-      auto records = read_records(m, next, record_offset(*read.end), 1000);
-      if (!records) return fail(node.value() - 1, "a final read failed");
-      if (records->empty()) return fail(node.value() - 1, "a final read got nothing");
-      read.records.insert(read.records.end(), records->begin(), records->end());
-      next = record_offset(read.records.back().offset + 1);
-    }
-    read.responded = ++history_time_;
-    history_.reads.push_back(std::move(read));
-  }
-}
-
 void world::check_history() {
-  const auto found = find_violation(history_);
-  if (found) fail(k_world, "history: " + found->rule + ": " + found->detail);
+  for (const attempts& tried : attempts_) {
+    const append_call& first = tried.parts[0].second;
+    if (first.fate == append_fate::failed && model_.find_value(first.values[0]) != nullptr)
+      return fail(k_world, "a rejected append was stored");
+    for (const auto& [stream, part] : tried.parts) {
+      if (!part.values.empty())
+        histories_[stream].appends.push_back(
+            {first.invoked, first.responded, first.fate, part.values, part.base});
+    }
+  }
+  for (std::uint64_t stream = 0; stream < swarm_.lasting_streams; ++stream) {
+    const auto found = find_violation(histories_[stream]);
+    if (found)
+      fail(k_world,
+           fmt::format("history of {}: {}: {}", stream_name(stream), found->rule, found->detail));
+  }
 }
 
 std::string world::states() const {

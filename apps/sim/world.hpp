@@ -9,6 +9,7 @@
 
 #include "apps/sim/history.hpp"
 #include "apps/sim/machine.hpp"
+#include "apps/sim/model.hpp"
 #include "apps/sim/network.hpp"
 #include "apps/sim/scheduler.hpp"
 #include "apps/sim/swarm.hpp"
@@ -34,15 +35,13 @@ struct run_report {
   std::uint64_t replays = 0;  ///< of these: answered with what was stored before
   std::uint64_t appends_failed = 0;
   std::uint64_t appends_unknown = 0;
-  bool sessions_compared = false;  ///< with what is committed, from the first entry on
+  std::uint64_t cleanings = 0;
+  std::uint64_t copies = 0;  ///< of the streams, to a node that was too far behind
   std::uint64_t reads_ok = 0;
   std::uint64_t leaders = 0;  ///< terms that had one
   std::uint64_t restarts = 0;
   std::string last_events;  ///< when something is broken
 };
-
-/// Of the log at a time, when the overlay is compared with it.
-inline constexpr std::uint64_t k_overlay_read_bytes = 1024 * 1024;
 
 class world {
 public:
@@ -55,6 +54,7 @@ public:
 
 private:
   static constexpr std::uint64_t k_world = ~std::uint64_t{0};  // no machine, in notes
+  static constexpr actors::client_token k_operator = 1000;
 
   enum class fault_kind : std::uint8_t {
     power_cut,
@@ -72,36 +72,40 @@ private:
     clock_jump,
     members,
     transfer,
-    trim
+    trim,
+    manage
   };
   /// A call that a client waits for.
   struct open_call {
     std::uint64_t client = 0;
     std::uint64_t machine = 0;
-    std::size_t position = 0;  // in history_.appends, for appends
+    std::size_t position = 0;  // in attempts_, for appends
     bool append = false;
-    bool waited_for = true;  // the client has not given up
-    std::uint64_t from = 0;  // of reads
+    bool waited_for = true;      // the client has not given up
+    std::uint64_t stream = 0;    // of reads
+    std::uint64_t from = 0;      // likewise
+    record_offset acknowledged;  // the end of all appends that were acknowledged before the call
     std::uint64_t invoked = 0;
     std::uint64_t begun_ns = 0;
-    std::optional<record_offset> expected;  // of conditional appends
   };
   /// An append as it is sent, perhaps several times.
   struct sent_append {
-    std::size_t position = 0;  // in history_.appends
+    std::size_t position = 0;  // in attempts_
     append_item item;          // without id and deadline
     bool numbered = false;     // of a producer
   };
   struct client {
-    std::uint64_t call = 0;                 // 0: none
-    std::uint64_t end = 0;                  // of the log, as far as this client knows
-    std::optional<sent_append> unanswered;  // has an identity, and is to be tried again
-    bool missed = false;                    // and its last attempt came to another offset
-    std::uint64_t epoch = 0;                // as a producer
+    std::uint64_t call = 0;                       // 0: none
+    std::map<std::uint64_t, std::uint64_t> ends;  // of each stream, as far as this client knows
+    std::optional<sent_append> unanswered;        // has an identity, and is to be tried again
+    bool missed = false;                          // and its last attempt came to another offset
+    std::uint64_t epoch = 0;                      // as a producer
     std::uint64_t next_seq = 0;
   };
   /// What became of the attempts of one append.
   struct attempts {
+    std::vector<std::pair<std::uint64_t, append_call>>
+        parts;  // by stream; the first has the fate and the times
     bool identity = false;
     std::uint64_t made = 0;
     std::uint64_t failed = 0;  // certainly
@@ -112,7 +116,6 @@ private:
   void calm_down();
   void wait_for_agreement();
   [[nodiscard]] bool converged() const;
-  void read_everything();
   void check_disks();
   void check_history();
   void check_answers();
@@ -123,6 +126,7 @@ private:
 
   // world_machines.cpp
   void start(std::uint64_t index);
+  void start_failed(std::uint64_t index, const error& why);
   void end(std::uint64_t index, testing::crash_keep keep);
   void on_machine(std::uint64_t index, std::uint64_t delay_ns, std::function<void(machine&)> what);
   void tick(std::uint64_t index);
@@ -135,7 +139,6 @@ private:
   void deliver(const packet& p);
   void disk_job(std::uint64_t index, std::function<void(machine&)> what);
   void persist(std::uint64_t index, std::shared_ptr<const raft::persist_batch> batch);
-  void save_sessions(std::uint64_t index, const actors::session_checkpoint& checkpoint);
   void links_changed();
   [[nodiscard]] actors::log_store_config store_config() const;
   [[nodiscard]] result<std::unique_ptr<actors::log_store>> open_store(testing::sim_env& disk) const;
@@ -148,12 +151,16 @@ private:
   void check_recovered(std::uint64_t index, const raft::boot_state& boot);
   [[nodiscard]] raft::hard_state durable_state_of(const machine& m) const;
 
-  // world_sessions.cpp
-  [[nodiscard]] std::optional<raft::entry> committed_entry(std::uint64_t index,
-                                                           log_index wanted) const;
-  void follow_sessions(std::uint64_t index);
-  void check_overlay(std::uint64_t index);
-  void check_sessions();
+  // world_streams.cpp
+  [[nodiscard]] static std::string stream_name(std::uint64_t number);
+  void drive_streams(std::uint64_t index);
+  void streams_later(std::uint64_t index, std::uint64_t delay_ns);
+  void manage_stream();
+  void follow_commits(std::uint64_t index);
+  [[nodiscard]] std::optional<read_call> read_stream(machine& m, std::uint64_t stream,
+                                                     std::uint64_t from, std::uint32_t count_max);
+  void read_everything(machine& m);
+  void check_streams();
 
   // world_faults.cpp
   void plan(fault_kind kind, std::uint64_t interval_ms);
@@ -182,9 +189,9 @@ private:
   [[nodiscard]] unix_ms true_ms() const;
   void jump_clock();
   void trim();
-  void trim_to(std::uint64_t index, record_offset begin);
+  void trim_to(std::uint64_t index, const actors::trim_log& unused);
   void check_stamps(std::uint64_t index, const raft::persist_batch& batch);
-  void check_trim(std::uint64_t index, record_offset begin);
+  void check_control(std::uint64_t index, const actors::log_control& control);
   void wait_for_expiry();
 
   // world_rot.cpp
@@ -202,7 +209,6 @@ private:
   void client_call(std::uint64_t id);
   void call_append(std::uint64_t call, open_call& open);
   [[nodiscard]] sent_append new_append(std::uint64_t id);
-  void give_identity(std::uint64_t id, sent_append& append);
   void attempt(std::uint64_t call, open_call& open, const sent_append& append);
   void append_ended(std::uint64_t index, const open_call& open, const append_outcome& outcome);
   void append_refused(std::uint64_t index, const open_call& open, const append_outcome& outcome);
@@ -214,9 +220,6 @@ private:
   void take_outcomes(std::uint64_t index, const actors::client_outcomes& answer);
   void take_barrier(std::uint64_t index, const actors::barrier_answer& answer);
   void take_request(std::uint64_t index, const actors::request_answer& answer);
-  [[nodiscard]] std::optional<std::vector<seen_record>> read_records(machine& m, record_offset from,
-                                                                     record_offset end,
-                                                                     std::uint64_t count_max);
 
   const std::uint64_t seed_;
   swarm swarm_;
@@ -229,10 +232,13 @@ private:
   std::vector<client> clients_;
   std::map<std::uint64_t, open_call> calls_;
   std::map<std::uint64_t, std::uint64_t> requests_;  // of operators, with the machine asked
-  history history_;
-  std::vector<attempts> attempts_;  // of history_.appends
-  actors::session_table stored_;    // of everything that is committed
-  bool stored_known_ = true;        // false: an entry of it was out of reach
+  std::map<std::uint64_t, history> histories_;       // by stream; appends are added at the end
+  std::vector<attempts> attempts_;
+  std::map<std::pair<log_index, term_id>, raft::entry> written_;  // by any node
+  model model_;
+  record_offset acknowledged_;
+  std::uint64_t cleanings_ = 0;
+  std::uint64_t copies_ = 0;
   std::uint64_t history_time_ = 0;  // counts: what comes first has the lower number
   std::uint64_t last_value_ = 0;
   std::uint64_t last_id_ = 0;

@@ -2,7 +2,6 @@
 
 #include "apps/sim/records.hpp"
 #include "apps/sim/world.hpp"
-#include "storage/log/log_reader.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>
@@ -10,7 +9,7 @@
 namespace cairn::sim {
 namespace {
 
-constexpr std::uint64_t k_read_records_max = 50;
+constexpr std::uint32_t k_read_records_max = 50;
 
 }  // namespace
 
@@ -31,6 +30,7 @@ void world::client_call(std::uint64_t id) {
   open_call& open = calls_[call];
   open.client = id;
   open.machine = index;
+  open.acknowledged = acknowledged_;
   open.begun_ns = time_.now_ns();
   open.invoked = ++history_time_;
   if (random_.below(100) < swarm_.read_percent) {
@@ -59,44 +59,49 @@ void world::call_append(std::uint64_t call, open_call& open) {
 }
 
 world::sent_append world::new_append(std::uint64_t id) {
-  sent_append fresh;
-  append_call append;
-  append.invoked = history_time_;
-  const std::uint64_t count = 1 + random_.below(swarm_.batch_records_max);
-  for (std::uint64_t i = 0; i < count; ++i)
-    append.values.push_back(++last_value_);
-  fresh.item.record_count = static_cast<std::uint32_t>(count);
-  fresh.item.payload =
-      encode_records(append.values, k_record_bytes_min + random_.below(swarm_.record_bytes_max));
-  if (random_.below(100) < swarm_.conditional_percent) {
-    fresh.item.conditional = true;
-    fresh.item.expected_offset = record_offset(clients_[id].end + (random_.one_in(8) ? 1 : 0));
-  }
-  fresh.position = history_.appends.size();
-  history_.appends.push_back(std::move(append));
-  attempts_.emplace_back();
-  if (swarm_.identity_percent != 0 && random_.below(100) < swarm_.identity_percent) {
-    give_identity(id, fresh);
-  }
-  return fresh;
-}
+  client& c = clients_[id];
+  sent_append fresh{.position = attempts_.size(), .item = {}};
+  attempts& tried = attempts_.emplace_back();
+  tried.identity = random_.below(100) < swarm_.identity_percent;
+  fresh.numbered = tried.identity && random_.coin();
+  const std::uint64_t first =
+      fresh.numbered ? id % swarm_.lasting_streams
+                     : random_.below(tried.identity ? swarm_.lasting_streams : swarm_.streams);
 
-void world::give_identity(std::uint64_t id, sent_append& append) {
-  const client& c = clients_[id];
-  append.numbered = random_.coin();
-  const auto who =
-      append.numbered
-          ? proto::identity_of_producer(fmt::format("client {}", id), c.epoch, c.next_seq)
-          : proto::identity_of_key(fmt::format("append {}", append.position));
-  append.item.payload =
-      proto::encode_append_stamp(who, {append.item.payload, append.item.record_count});
-  attempts_[append.position].identity = true;
+  std::vector<proto::command> write(
+      std::min(swarm_.streams, random_.one_in(4) ? 2 + random_.below(2) : 1));
+  std::deque<std::pair<std::string, shared_bytes>> owned;
+  for (std::size_t i = 0; i < write.size(); ++i) {
+    const std::uint64_t stream = (first + i) % swarm_.streams;
+    append_call& part = tried.parts.emplace_back(stream, append_call{}).second;
+    part.invoked = history_time_;
+    if (random_.below(100) < swarm_.conditional_percent)
+      write[i].expected = record_offset(c.ends[stream] + (random_.one_in(8) ? 1 : 0));
+    part.values.resize(i > 0 && write[i].expected && random_.coin()
+                           ? 0
+                           : 1 + random_.below(swarm_.batch_records_max));
+    for (std::uint64_t& value : part.values)
+      value = ++last_value_;
+    owned.emplace_back(
+        stream_name(stream),
+        encode_records(part.values, k_record_bytes_min + random_.below(swarm_.record_bytes_max)));
+    write[i].stream = owned.back().first;
+    write[i].records = owned.back().second.span();
+    write[i].record_count = static_cast<std::uint32_t>(part.values.size());
+  }
+  if (tried.identity) {
+    write[0].identity =
+        fresh.numbered
+            ? proto::identity_of_producer(fmt::format("client {}", id), c.epoch, c.next_seq)
+            : proto::identity_of_key(fmt::format("append {}", fresh.position));
+  }
+  fresh.item = proto::encode_write(write);
+  return fresh;
 }
 
 void world::attempt(std::uint64_t call, open_call& open, const sent_append& append) {
   append_item item = append.item;
   item.id = call;
-  if (item.conditional) open.expected = item.expected_offset;
   open.append = true;
   open.position = append.position;
   ++attempts_[append.position].made;
@@ -110,7 +115,8 @@ void world::attempt(std::uint64_t call, open_call& open, const sent_append& appe
 }
 
 void world::call_read(std::uint64_t call, open_call& open) {
-  const std::uint64_t end = clients_[open.client].end;
+  open.stream = random_.below(swarm_.streams);
+  const std::uint64_t end = clients_[open.client].ends[open.stream];
   const std::uint64_t back = std::min<std::uint64_t>(end, random_.below(40));
   open.from = random_.one_in(5) ? random_.below(end + 1) : end - back;
   const bool linearizable = random_.below(100) < swarm_.linearizable_percent;
@@ -154,6 +160,7 @@ void world::end_calls_of(std::uint64_t index) {
 }
 
 void world::take_outcomes(std::uint64_t index, const actors::client_outcomes& answer) {
+  if (answer.client == k_operator) return;
   for (const append_outcome& outcome : answer.outcomes.items) {
     note(index, "answers an append: id, code, offset", outcome.id,
          static_cast<std::uint64_t>(outcome.code), outcome.offset.value());
@@ -164,17 +171,18 @@ void world::take_outcomes(std::uint64_t index, const actors::client_outcomes& an
     const open_call& open = found->second;
     append_ended(index, open, outcome);
     if (!failure_.empty()) return;
-    const append_call& append = history_.appends[open.position];
-    std::uint64_t& end = clients_[open.client].end;
-    end = std::max({end, append.base + append.values.size() * (outcome.code == errc::none),
-                    answer.outcomes.range.next.value()});
+    if (outcome.code == errc::none || outcome.code == errc::expected_offset_missed) {
+      clients_[open.client].ends[attempts_[open.position].parts.at(outcome.part).first] =
+          outcome.offset.value() + outcome.count;
+    }
     end_call(outcome.id);
   }
 }
 
 void world::append_ended(std::uint64_t index, const open_call& open,
                          const append_outcome& outcome) {
-  append_call& append = history_.appends[open.position];
+  auto& parts = attempts_[open.position].parts;
+  append_call& append = parts[0].second;
   std::optional<sent_append>& unanswered = clients_[open.client].unanswered;
   const bool current = unanswered && unanswered->position == open.position;
   if (outcome.code == errc::outcome_unknown) return;
@@ -189,9 +197,20 @@ void world::append_ended(std::uint64_t index, const open_call& open,
   const std::string broken = truth_.saw_ok(outcome);
   if (!broken.empty()) return fail(index, broken);
   if (outcome.count != append.values.size()) return fail(index, "acknowledges another append");
-  if (open.expected && outcome.offset != *open.expected) {
-    return fail(index, fmt::format("append only at {} was done at {}", open.expected->value(),
-                                   outcome.offset.value()));
+  if (!outcome.replayed && outcome.position < open.acknowledged)
+    return fail(index, "an append is in the log before one that was acknowledged earlier");
+  acknowledged_ = std::max(acknowledged_, outcome.position.plus(outcome.count));
+  for (std::size_t i = 0; i < parts.size(); ++i) {
+    append_call& part = parts[i].second;
+    if (part.values.empty()) continue;
+    part.base = (i == 0 ? outcome.offset : outcome.other_offsets.at(i - 1)).value();
+    const model_record* const stored = model_.find_value(part.values[0]);
+    if (stored == nullptr || stored->offset != part.base ||
+        (i == 0 && stored->position != outcome.position.value())) {
+      return fail(
+          index, fmt::format("acknowledges value {} at offset {}, where the model does not have it",
+                             part.values[0], part.base));
+    }
   }
   ++appends_ok_;
   replays_ += outcome.replayed;
@@ -199,13 +218,8 @@ void world::append_ended(std::uint64_t index, const open_call& open,
     if (unanswered->numbered) ++clients_[open.client].next_seq;
     unanswered.reset();
   }
-  if (append.fate == append_fate::ok) {
-    if (append.base == outcome.offset.value()) return;
-    return fail(index, fmt::format("one append is acknowledged at offset {} and at {}", append.base,
-                                   outcome.offset.value()));
-  }
+  if (append.fate == append_fate::ok) return;
   append.fate = append_fate::ok;
-  append.base = outcome.offset.value();
   append.responded = ++history_time_;
 }
 
@@ -213,8 +227,8 @@ void world::append_ended(std::uint64_t index, const open_call& open,
 // attempt that it no longer cares about can come too late.
 void world::append_refused(std::uint64_t index, const open_call& open,
                            const append_outcome& outcome) {
-  append_call& append = history_.appends[open.position];
   attempts& tried = attempts_[open.position];
+  append_call& append = tried.parts[0].second;
   const std::optional<sent_append>& unanswered = clients_[open.client].unanswered;
   const bool current = unanswered && unanswered->position == open.position;
   switch (outcome.code) {
@@ -258,62 +272,25 @@ void world::finish_read(std::uint64_t call, std::optional<record_offset> end) {
   if (found == calls_.end()) return;
   const open_call open = found->second;
   machine& m = *machines_[open.machine];
-  const auto reader = m.store->reader();
-  read_call read;
-  read.invoked = open.invoked;
-  read.linearizable = end.has_value();
-  if (end && *end > reader->end_offset()) {
+  if (end &&
+      m.store->streams()->summary().applied.next_position < std::max(*end, open.acknowledged)) {
     return fail(open.machine, "a linearizable read may begin before its records are visible");
   }
-  read.end = end.value_or(reader->end_offset()).value();
-  read.from = std::min(*read.end, std::max(open.from, reader->lowest_offset().value()));
-  read.where = fmt::format("node {}", m.node.value());
-  auto records =
-      read_records(m, record_offset(read.from), record_offset(*read.end), k_read_records_max);
-  if (!records && !m.rot.empty()) {
+  auto read = read_stream(m, open.stream, open.from, k_read_records_max);
+  if (!read && !m.rot.empty()) {
     // The answer waits until the damage is repaired, or the client gives up.
     m.repair->look();
     return on_machine(open.machine, 20 * k_ns_per_ms,
                       [this, call, end](machine&) { finish_read(call, end); });
   }
-  if (records) {
-    read.records = std::move(*records);
-    read.responded = ++history_time_;
-    clients_[open.client].end = std::max(clients_[open.client].end, *read.end);
-    history_.reads.push_back(std::move(read));
+  if (read) {
+    read->linearizable = end.has_value();
+    read->invoked = open.invoked;
+    read->responded = ++history_time_;
+    clients_[open.client].ends[open.stream] = *read->end;
+    histories_[open.stream].reads.push_back(*std::move(read));
   }
   end_call(call);
-}
-
-// Nothing if the log was trimmed there meanwhile, or its disk failed.
-std::optional<std::vector<seen_record>> world::read_records(machine& m, record_offset from,
-                                                            record_offset end,
-                                                            std::uint64_t count_max) {
-  std::vector<seen_record> records;
-  if (from >= end) return records;
-  storage::read_limits limits;
-  limits.records_max = count_max;
-  const auto frames = m.store->reader()->read(from, limits);
-  if (!frames) {
-    const errc code = frames.code();
-    const bool excused = code == errc::offset_trimmed || code == errc::io_error ||
-                         (code == errc::corruption && (m.flipped || !m.rot.empty()));
-    if (!excused) fail(m.node.value() - 1, "a read failed: " + frames.error().detail);
-    return std::nullopt;
-  }
-  for (const storage::stored_frame& frame : *frames) {
-    const auto values = decode_records(frame.payload.span());
-    if (!values || values->size() != frame.header.record_count) {
-      fail(m.node.value() - 1, "a read returned bytes that nobody sent");
-      return std::nullopt;
-    }
-    for (std::uint64_t i = 0; i < values->size(); ++i) {
-      const record_offset offset = frame.header.base_offset.plus(i);
-      if (offset < from || offset >= end || records.size() >= count_max) continue;
-      records.push_back({offset.value(), (*values)[i]});
-    }
-  }
-  return records;
 }
 
 }  // namespace cairn::sim

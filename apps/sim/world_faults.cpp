@@ -51,6 +51,8 @@ void world::happen(fault_kind kind) {
       return change_members();
     case fault_kind::transfer:
       return transfer();
+    case fault_kind::manage:
+      return manage_stream();
     case fault_kind::trim:
       return trim();
   }

@@ -66,6 +66,10 @@ void world::carry_out(std::uint64_t index, actors::replica_effects& out) {
     if (!shown) return fail(index, "cannot publish: " + shown.error().detail);
     if (*shown != *out.publish) return fail(index, "storage and replica differ about an offset");
   }
+  if (out.persist) {
+    for (const raft::entry& e : out.persist->entries)
+      written_.try_emplace({e.index, e.term}, e);
+  }
   check_core(index);
   if (!failure_.empty()) return;
   if (out.lead) {
@@ -75,14 +79,11 @@ void world::carry_out(std::uint64_t index, actors::replica_effects& out) {
   send_messages(index, out.messages);
   send_appends(index, out);
   if (out.persist) persist(index, std::move(out.persist));
-  if (out.trim) {
-    check_trim(index, *out.trim);
-    disk_job(index, [this, index, begin = *out.trim](machine&) { trim_to(index, begin); });
-  }
-  if (out.checkpoint) save_sessions(index, *out.checkpoint);
-  if (out.reserve_bytes) {
-    disk_job(index, [this, index, bytes = *out.reserve_bytes](machine& self) {
-      const status room = self.store->reserve(bytes);
+  if (out.copy) m.streams->catch_up(*out.copy);
+  if (out.copy || out.checkpoint_due) streams_later(index, 0);
+  if (out.reserve) {
+    disk_job(index, [this, index, wanted = *out.reserve](machine& self) {
+      const status room = self.store->reserve(wanted.bytes, wanted.free_space);
       self.replica->room_reserved(room.code(), room ? "" : room.error().detail,
                                   {self.store->room_bytes(), self.store->room_frames()});
       if (self.store->fenced()) return end(index, testing::crash_keep::all);
@@ -163,6 +164,10 @@ void world::deliver(const packet& p) {
       }
     } else if (p.kind == actors::peer_kind::request || p.kind == actors::peer_kind::answer) {
       return deliver_repair(p, m);
+    } else if (p.kind == actors::peer_kind::copy || p.kind == actors::peer_kind::copy_answer) {
+      if (auto taken = m.streams->receive(from, p.kind, p.head, p.body); !taken)
+        return fail(p.to, taken.error().detail);
+      return drive_streams(p.to);
     } else if (p.kind == actors::peer_kind::append) {
       auto appends = wire::decode_appends(p.head, p.body);
       if (!appends) wrong = appends.error().detail;
@@ -198,7 +203,6 @@ void world::persist(std::uint64_t index, std::shared_ptr<const raft::persist_bat
     if (!failed) self.writing.reset();  // else any part of it may be on the disk
     if (done) check_persisted(index, *batch);
     if (done) check_stamps(index, *batch);
-    if (done) check_overlay(index);
     self.replica->persisted(batch->ticket, done.code(), done ? "" : done.error().detail,
                             {self.store->room_bytes(), self.store->room_frames()});
     drive(index);
@@ -208,17 +212,15 @@ void world::persist(std::uint64_t index, std::shared_ptr<const raft::persist_bat
   });
 }
 
-void world::save_sessions(std::uint64_t index, const actors::session_checkpoint& checkpoint) {
-  disk_job(index, [this, index, checkpoint](machine& self) {
-    trim_to(index, {});
-    if (!self.up()) return;
-    const status saved = self.store->save_sessions(checkpoint);
-    note(index, "saves its sessions: applied, code", checkpoint.index.value(),
-         static_cast<std::uint64_t>(saved.code()));
-    self.replica->checkpointed(saved.code());
-    if (self.store->fenced()) return end(index, testing::crash_keep::all);
-    drive_soon(index);
-  });
+void world::start_failed(std::uint64_t index, const error& why) {
+  machine& m = *machines_[index];
+  note(index, "does not start: code", static_cast<std::uint64_t>(why.code));
+  m.store.reset();
+  m.ruined = why.code == errc::corruption && m.flipped;
+  if (m.ruined) return;
+  if (!faults_ || why.code != errc::io_error) return fail(index, "does not start: " + why.detail);
+  m.disk.crash();
+  time_.after(random_.below(swarm_.down_ms * k_ns_per_ms) + 1, [this, index] { start(index); });
 }
 
 void world::start(std::uint64_t index) {
@@ -227,51 +229,27 @@ void world::start(std::uint64_t index) {
   ++m.life;
   set_clocks(m);
   auto opened = open_store(m.disk);
-  if (!opened) {
-    note(index, "does not start: code", static_cast<std::uint64_t>(opened.code()));
-    if (opened.code() == errc::corruption && m.flipped) {
-      m.ruined = true;
-      return;
-    }
-    if (!faults_ || opened.code() != errc::io_error) {
-      return fail(index, "does not start: " + opened.error().detail);
-    }
-    m.disk.crash();
-    return time_.after(random_.below(swarm_.down_ms * k_ns_per_ms) + 1,
-                       [this, index] { start(index); });
-  }
+  if (!opened) return start_failed(index, opened.error());
   m.store = std::move(*opened);
+  auto streams = m.store->load_streams();
+  if (!streams) return start_failed(index, streams.error());
   const auto found = m.store->boot_state();
   if (!found) return fail(index, "does not start: " + found.error().detail);
   const raft::boot_state& boot = *found;
-  auto sessions = m.store->load_sessions();
-  if (!sessions) {
-    note(index, "does not start: code of its sessions",
-         static_cast<std::uint64_t>(sessions.code()));
-    m.store.reset();
-    if (sessions.code() == errc::corruption && m.flipped) {
-      m.ruined = true;
-      return;
-    }
-    if (!faults_ || sessions.code() != errc::io_error) {
-      return fail(index, "does not start: " + sessions.error().detail);
-    }
-    m.disk.crash();
-    return time_.after(random_.below(swarm_.down_ms * k_ns_per_ms) + 1,
-                       [this, index] { start(index); });
-  }
   note(index, "starts: last entry, term, start", boot.last.value(), boot.state.term.value(),
        boot.start.index.value());
   check_recovered(index, boot);
   if (!failure_.empty()) return;
   actors::replica_config config = replica_config(index);
-  config.sessions = std::make_shared<actors::session_boot>(*std::move(sessions));
+  config.streams = m.store->streams();
+  m.streams = std::move(streams->store);
   if (swarm_.recorder_bytes != 0) {
     config.recorder = m.recorder = std::make_shared<actors::flight_recorder>(
         swarm_.recorder_bytes,
         actors::recorder_identity{"n", "c", "default", "sim", config.core, config.tick_ns});
   }
-  m.replica = std::make_unique<actors::replica>(config, boot, m.random);
+  m.replica =
+      std::make_unique<actors::replica>(config, boot, m.random, std::move(streams->unapplied));
   set_clocks(m);
   m.status = m.replica->core().status();
   m.status.commit = boot.start.index;  // a lone voter knows at once what is committed: look at it
@@ -279,6 +257,7 @@ void world::start(std::uint64_t index) {
   m.links.assign(machines_.size(), false);
   tick(index);
   begin_repair(index);
+  streams_later(index, 0);
   drive_soon(index);
   links_changed();
 }
@@ -309,6 +288,7 @@ void world::end(std::uint64_t index, testing::crash_keep keep) {
   m.rot.clear();
   m.disk.crash(keep);
   m.repair.reset();
+  m.streams.reset();
   m.replica.reset();
   m.store.reset();
   m.writing.reset();

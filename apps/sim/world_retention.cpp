@@ -55,15 +55,14 @@ void world::trim() {
   }
 }
 
-void world::trim_to(std::uint64_t index, record_offset begin) {
+void world::trim_to(std::uint64_t index, const actors::trim_log& unused) {
   machine& m = *machines_[index];
-  const auto trimmed = m.store->trim(begin);
-  if (m.store->take_sessions_wanted()) m.replica->want_checkpoint();
+  const auto trimmed = m.store->trim(unused);
   if (m.store->fenced()) return end(index, testing::crash_keep::all);
   if (!trimmed) return;
   note(index, "trims: up to entry, lowest offset", trimmed->start.index.value(),
        trimmed->lowest.value());
-  m.replica->log_trimmed(trimmed->start.index, trimmed->start_offset, trimmed->start_timestamp_ms);
+  m.replica->log_trimmed(trimmed->start.index, trimmed->start_offset);
   drive_soon(index);
 }
 
@@ -80,11 +79,16 @@ void world::check_stamps(std::uint64_t index, const raft::persist_batch& batch) 
   }
 }
 
-void world::check_trim(std::uint64_t index, record_offset begin) {
-  if (swarm_.retention_ms == 0 || !swarm_.true_time) return;
-  const entry_facts* newest = truth_.last_before(begin);
-  if (newest == nullptr) return fail(index, "trims what is not committed");
-  const unix_ms age_ms = true_ms() - newest->timestamp_ms;
+void world::check_control(std::uint64_t index, const actors::log_control& control) {
+  if (!swarm_.true_time) return;
+  if (control.settled_ms > true_ms() + k_ahead_max_ms)
+    return fail(index, "lets records expire by a time in the future");
+  const record_offset begin = control.begin;
+  if (swarm_.retention_ms == 0 || begin == record_offset{}) return;
+  const auto live = model_.live_records();
+  const auto kept = std::ranges::lower_bound(live, begin.value(), {}, &model_record::position);
+  if (kept == live.begin()) return;
+  const unix_ms age_ms = true_ms() - std::prev(kept)->time_ms;
   if (age_ms + k_ahead_max_ms >= static_cast<unix_ms>(swarm_.retention_ms)) return;
   fail(index, fmt::format("expired early: the record before offset {} is {} ms old, {} are kept",
                           begin.value(), age_ms, swarm_.retention_ms));
@@ -107,18 +111,19 @@ void world::wait_for_expiry() {
   }
   if (!failure_.empty()) return;
   const machine& first = *machines_[*leader()];
-  const record_offset lowest = first.store->log().lowest_offset();
+  const record_offset lowest = first.store->range().lowest;
   for (const raft::node_id node : first.replica->members().members()) {
     const machine& m = *machines_[node.value() - 1];
     if (m.ruined) continue;
     const auto& log = m.store->log();
-    if (log.lowest_offset() != lowest) {
+    if (m.store->range().lowest != lowest) {
       return fail(node.value() - 1, fmt::format("its log begins at offset {}, the leader's at {}",
-                                                log.lowest_offset().value(), lowest.value()));
+                                                m.store->range().lowest.value(), lowest.value()));
     }
     const auto segments = log.segments();
     const unix_ms old_ms = true_ms() - 2 * static_cast<unix_ms>(swarm_.retention_ms) - 5'000;
     if (segments.size() < 2 || segments.front().last_timestamp_ms >= old_ms) continue;
+    if (segments.front().next_offset == segments.front().base_offset) continue;
     if (&m != &first && segments.front().next_offset > lowest) continue;  // it rolled elsewhere
     return fail(node.value() - 1,
                 fmt::format("the segment at offset {} never expires; the log begins at {}",

@@ -73,7 +73,8 @@ private:
 
 class cairn_append : public http_wire {
 public:
-  explicit cairn_append(const work_plan& plan) : records_(plan.records_a_request) {
+  cairn_append(const work_plan& plan, shared_state& shared)
+      : records_(plan.records_a_request), streams_(plan.streams), shared_(shared) {
     const auto path = fmt::format("/v1/streams/{}/records", plan.name);
     const auto record = record_of(plan.record_bytes);
     if (plan.work == work_kind::append) {
@@ -85,7 +86,12 @@ public:
       lines += record + '\n';
     request_ = post(path, "application/x-ndjson", lines);
   }
-  void ask(std::string& out) override { out += request_; }
+  void ask(std::string& out) override {
+    const std::size_t name_end = out.size() + request_.find("/records");
+    out += request_;
+    constexpr std::uint64_t k_prime = 2'654'435'761;  // visits each stream once per round
+    if (streams_ > 0) out.insert(name_end, std::to_string(shared_.next_key++ * k_prime % streams_));
+  }
 
 protected:
   std::uint64_t records_in(std::string_view) override { return records_; }
@@ -93,6 +99,8 @@ protected:
 private:
   std::string request_;
   std::uint32_t records_;
+  std::uint64_t streams_;
+  shared_state& shared_;
 };
 
 /// Goes through a piece of the log page by page.
@@ -222,7 +230,7 @@ std::unique_ptr<wire> make_http_wire(const work_plan& plan, shared_state& shared
     return std::make_unique<etcd_append>(plan, shared);
   }
   if (reads) return std::make_unique<cairn_read>(plan, index, count);
-  return std::make_unique<cairn_append>(plan);
+  return std::make_unique<cairn_append>(plan, shared);
 }
 
 }  // namespace cairn::bench

@@ -78,7 +78,9 @@ int main(int argc, char** argv) {
       ->transform(CLI::CheckedTransformer(k_works));
   app.add_option("--address", addresses, "IPv4 address and port; connections are dealt in turn")
       ->required();
-  app.add_option("--name", plan.work.name, "of the log (Cairn), of the stream (NATS)");
+  app.add_option("--name", plan.work.name, "of the stream");
+  app.add_option("--streams", plan.work.streams,
+                 "Cairn: append to NAME0, NAME1 and so on, in a scattered order");
   app.add_option("--connections", plan.connections, "")->check(CLI::Range(1, 10000));
   app.add_option("--in-flight", plan.in_flight, "requests on a connection; above 1 for NATS alone")
       ->check(CLI::Range(1, 100000));

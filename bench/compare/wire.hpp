@@ -22,7 +22,8 @@ enum class work_kind : std::uint8_t {
 struct work_plan {
   peer_kind peer = peer_kind::cairn;
   work_kind work = work_kind::append;
-  std::string name = "default";  ///< of the log (Cairn), of the stream (NATS)
+  std::string name = "default";  ///< of the stream
+  std::uint64_t streams = 0;     ///< Cairn: single appends go to this many, NAME0, NAME1 and so on
   std::uint32_t record_bytes = 100;
   std::uint32_t records_a_request = 1;
   std::uint64_t end = 0;  ///< of the records to read

@@ -1,4 +1,4 @@
 # Only cairnd links with this.
 cairn_library(net_grpc
-  SRCS appends.cpp call.cpp connection.cpp manage.cpp methods.cpp reads.cpp server.cpp wire.cpp
+  SRCS appends.cpp call.cpp connection.cpp manage.cpp methods.cpp reads.cpp server.cpp streams.cpp wire.cpp
   DEPS cairn::net cairn::api_generated PkgConfig::nghttp2)

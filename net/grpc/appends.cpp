@@ -1,9 +1,11 @@
 // Produce, ProduceStream and Append.
 #include "net/grpc/methods.hpp"
 #include "net/handlers/append_identity.hpp"
+#include "net/handlers/stream_rules.hpp"
 #include "net/records/append_body.hpp"
 #include "proto/cairn/v1/api.pb.h"
 
+#include <deque>
 #include <fmt/format.h>
 
 namespace cairn::net::rpc {
@@ -21,11 +23,9 @@ error in_field(std::string_view path, const error& why) {
   return {why.code, fmt::format("{}: {}", path, why.detail)};
 }
 
-void submit(call& c, append_request request, completion<append_receipt> done) {
+void submit(call& c, std::span<proto::command> parts, completion<append_receipt> done) {
   const steady_time deadline = c.write_deadline();
-  request.log = c.stream;
-  request.deadline = deadline;
-  c.await(c.context.port->append(std::move(request), c.traced(std::move(done))), deadline);
+  c.await(c.context.port->write(parts, deadline, c.traced(std::move(done))), deadline);
 }
 
 /// Adds the record of a ProduceRequest. Its offset, term and type are not stored.
@@ -63,9 +63,9 @@ void produce_arrived(call& c, bool then_finish) {
     c.take();
   }
   auto records = encoder.finish();
-  append_request request;
-  request.batch = {std::move(records.payload), records.record_count};
-  submit(c, std::move(request), c.then<append_receipt>([&c, then_finish](const auto& receipt) {
+  proto::command part{
+      .stream = c.stream, .records = records.payload.span(), .record_count = records.record_count};
+  submit(c, {&part, 1}, c.then<append_receipt>([&c, then_finish](const auto& receipt) {
     std::string out;
     for (std::uint32_t i = 0; i < receipt.count; ++i) {
       std::string response;
@@ -114,29 +114,40 @@ status add_records(const call& c, std::string_view message, proto::batch_encoder
     }
     to.append(record);
   }
-  if (to.record_count() == 0) return invalid("records: must not be empty");
   return {};
 }
 
-std::optional<problem> add_stamp(const v1::AppendRequest& asked, proto::encoded_records& records) {
-  proto::append_identity identity;
+std::optional<problem> take_conditions(const v1::AppendRequest& asked, proto::command& to) {
+  if (asked.has_expected_offset()) to.expected = record_offset(asked.expected_offset());
   if (asked.has_idempotency_key()) {
     if (auto wrong = check_identity_name("field", "idempotency_key", asked.idempotency_key())) {
       return wrong;
     }
-    identity = proto::identity_of_key(asked.idempotency_key());
+    to.identity = proto::identity_of_key(asked.idempotency_key());
   } else if (asked.has_producer()) {
     const v1::Producer& producer = asked.producer();
     if (auto wrong = check_identity_name("field", "producer.id", producer.id())) return wrong;
     if (std::max(producer.epoch(), producer.seq()) >= proto::k_sequence_limit) {
       return bad_argument("producer: epoch and seq must be below 2^63");
     }
-    identity = proto::identity_of_producer(producer.id(), producer.epoch(), producer.seq());
-  } else {
-    return std::nullopt;
+    to.identity = proto::identity_of_producer(producer.id(), producer.epoch(), producer.seq());
   }
-  records.payload = proto::encode_append_stamp(identity, records);
   return std::nullopt;
+}
+
+v1::AppendResponse response_of(const std::string& stream, const append_receipt& receipt) {
+  v1::AppendResponse out;
+  out.set_stream(stream);
+  out.set_offset(receipt.offset.value());
+  out.set_count(receipt.count);
+  out.set_timestamp_ms(receipt.timestamp_ms);
+  out.set_position(receipt.position.value());
+  out.set_term(receipt.term.value());
+  out.set_index(receipt.index.value());
+  out.set_durable_on(receipt.durable_on);
+  out.set_replicas(receipt.replicas);
+  out.set_replayed(receipt.replayed);
+  return out;
 }
 
 }  // namespace
@@ -156,24 +167,55 @@ void append(call& c) {
   proto::batch_encoder encoder(message.size());
   if (!c.check(add_records(c, message, encoder))) return;
   auto records = encoder.finish();
-  if (!c.check(add_stamp(asked, records))) return;
-  append_request request;
-  request.batch = {std::move(records.payload), records.record_count};
-  if (asked.has_expected_offset()) request.expected_offset = record_offset(asked.expected_offset());
-  submit(c, std::move(request), c.then<append_receipt>([&c](const append_receipt& receipt) {
-    v1::AppendResponse out;
-    out.set_stream(c.stream);
-    out.set_offset(receipt.offset.value());
-    out.set_count(receipt.count);
-    out.set_timestamp_ms(receipt.timestamp_ms);
-    out.set_position(receipt.offset.value());  // with one stream, positions are its offsets
-    out.set_term(receipt.term.value());
-    out.set_index(receipt.index.value());
-    out.set_durable_on(receipt.durable_on);
-    out.set_replicas(receipt.replicas);
-    out.set_replayed(receipt.replayed);
-    c.answer(out);
+  if (records.record_count == 0) return c.fail(bad_argument("records: must not be empty"));
+  proto::command part{
+      .stream = c.stream, .records = records.payload.span(), .record_count = records.record_count};
+  if (!c.check(take_conditions(asked, part))) return;
+  submit(c, {&part, 1}, c.then<append_receipt>([&c](const append_receipt& receipt) {
+    c.answer(response_of(c.stream, receipt));
   }));
+}
+
+void append_many(call& c) {
+  std::vector<proto::command> parts;
+  std::deque<std::string> streams;
+  std::vector<shared_bytes> records;
+  std::vector<std::uint32_t> counts;
+  std::uint64_t total = 0;
+  std::string_view message = c.take();
+  c.max_record_bytes = message.size();  // check_appends() applies the limit of each stream
+  for (wire_field field; !message.empty() && parts.size() <= proto::k_parts_max;) {
+    if (!take_field(message, field) || !field.first)
+      return c.fail(bad_argument("invalid cairn.v1.AppendManyRequest"));
+    v1::AppendRequest asked;
+    proto::batch_encoder encoder;
+    if (!c.parse(without_records(*field.first), asked) ||
+        !c.check(add_records(c, *field.first, encoder)))
+      return;
+    total += counts.emplace_back(encoder.record_count());
+    if (total > k_batch_records_max)
+      return c.fail(
+          failure{errc::too_large, fmt::format("records: more than {}", k_batch_records_max)});
+    parts.push_back({.stream = streams.emplace_back(asked.stream()),
+                     .records = records.emplace_back(encoder.finish().payload).span(),
+                     .record_count = counts.back()});
+    if (!c.check(take_conditions(asked, parts.back()))) return;
+    if (parts.size() > 1 && parts.back().identity)
+      return c.fail(bad_argument("appends: only the first may have an identity"));
+  }
+  if (!c.check(check_appends(parts, c.who, c.context.node))) return;
+  submit(c, parts, [&c, streams, counts](const outcome<append_receipt>& got) {
+    c.settled();
+    if (const auto* failed = std::get_if<failure>(&got)) {
+      return c.fail(problem_of(
+          *failed, failed->part && *failed->part < streams.size() ? streams[*failed->part] : ""));
+    }
+    v1::AppendManyResponse out;
+    const auto receipts = receipts_of(std::get<append_receipt>(got), counts);
+    for (std::size_t i = 0; i < receipts.size(); ++i)
+      *out.add_appends() = response_of(streams[i], receipts[i]);
+    c.answer(out);
+  });
 }
 
 }  // namespace cairn::net::rpc

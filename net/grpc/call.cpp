@@ -1,5 +1,6 @@
 #include "net/grpc/call.hpp"
 
+#include "net/handlers/stream_rules.hpp"
 #include "net/http/router.hpp"
 #include "net/http/trace_context.hpp"
 #include "net/trace/tracer.hpp"
@@ -264,13 +265,11 @@ bool call::use_stream(std::string_view name) {
     has_stream_ = false;
   }
   if (stream.empty()) stream = "default";
-  if (!is_stream_name(stream)) return check(bad_stream_name(stream));
+  if (!check(check_stream_name(stream))) return false;
   // Before the lookup, so that a refusal does not reveal whether the stream exists.
   const bool again = std::exchange(has_stream_, true);
   if (!check(again ? who.recheck() : who.require(method_->needs.value(), stream))) return false;
-  const auto limit = context.node.max_record_bytes(stream);
-  if (!limit) return check(error{errc::not_found, fmt::format("unknown stream '{}'", stream)});
-  max_record_bytes = *limit;
+  max_record_bytes = context.node.max_record_bytes(stream);
   return true;
 }
 

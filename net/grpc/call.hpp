@@ -26,6 +26,7 @@ struct method {
   enum flag : std::uint8_t {
     many_requests = 1,  ///< `run` is called whenever messages have arrived
     anonymous = 2,      ///< needs neither token nor certificate
+    changes = 4,        ///< is a write, whatever it `needs`
   };
   std::string_view path;
   void (*run)(call&) = nullptr;
@@ -35,7 +36,7 @@ struct method {
 
   [[nodiscard]] bool takes_many() const { return (flags & many_requests) != 0; }
   [[nodiscard]] bool writes() const {
-    return needs && needs != action::read && needs != action::observe;
+    return (flags & changes) != 0 || (needs && needs != action::read && needs != action::observe);
   }
 };
 

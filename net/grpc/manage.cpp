@@ -1,4 +1,4 @@
-// Methods that describe or change streams and the cluster.
+// Methods that describe or change the cluster.
 #include "net/grpc/methods.hpp"
 #include "net/handlers/change.hpp"
 #include "proto/cairn/v1/api.pb.h"
@@ -8,18 +8,6 @@
 namespace cairn::net::rpc {
 
 namespace {
-
-v1::Stream stream_of(const log_description& log) {
-  v1::Stream out;
-  out.set_stream(log.log);
-  out.set_lowest_offset(log.bounds.lowest.value());
-  out.set_next_offset(log.bounds.next.value());
-  out.set_bytes(log.size_bytes);
-  out.mutable_settings()->set_retention_ms(log.settings.retention_ms);
-  out.mutable_settings()->set_retention_bytes(log.settings.retention_bytes);
-  out.mutable_settings()->set_max_record_bytes(log.settings.max_record_bytes);
-  return out;
-}
 
 void with_members(call& c, std::function<void(const v1::MemberList&)> use) {
   v1::InspectRequest question;
@@ -34,7 +22,6 @@ void change_cluster(call& c, cluster_change::action what, std::string node, std:
   const cluster_change change{.what = what,
                               .node = std::move(node),
                               .peer = std::move(peer),
-                              .log = "default",
                               .deadline = c.write_deadline()};
   if (!c.check(check_cluster_change(change))) return;
   auto done = c.then<cluster_changed>([&c](const cluster_changed& now) {
@@ -48,25 +35,6 @@ void change_cluster(call& c, cluster_change::action what, std::string node, std:
 }
 
 }  // namespace
-
-void get_stream(call& c) {
-  v1::GetStreamRequest asked;
-  if (!c.parse(c.take(), asked) || !c.use_stream(asked.stream())) return;
-  auto done = c.then<log_description>([&c](const auto& log) { c.answer(stream_of(log)); });
-  c.await(c.context.port->describe_log(c.stream, std::move(done)));
-}
-
-void list_streams(call& c) {
-  v1::ListStreamsRequest asked;
-  if (!c.parse(c.take(), asked)) return;
-  c.await(c.context.port->list_logs(c.then<std::vector<log_description>>([&c](const auto& logs) {
-    v1::ListStreamsResponse out;
-    for (const log_description& log : logs) {
-      if (c.who.may(action::read, log.log)) *out.add_streams() = stream_of(log);
-    }
-    c.answer(out);
-  })));
-}
 
 void get_servers(call& c) {
   proglog::v1::GetServersRequest asked;

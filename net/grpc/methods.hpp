@@ -10,6 +10,7 @@ namespace cairn::net::rpc {
 void produce(call& c);
 void produce_stream(call& c);
 void append(call& c);
+void append_many(call& c);
 
 // reads.cpp
 void consume(call& c);
@@ -17,9 +18,19 @@ void consume_stream(call& c);
 void read(call& c);
 void tail(call& c);
 
-// manage.cpp
+// streams.cpp
 void get_stream(call& c);
 void list_streams(call& c);
+void create_stream(call& c);
+void update_stream(call& c);
+void set_defaults(call& c);
+void trim_stream(call& c);
+void delete_stream(call& c);
+void get_cursors(call& c);
+void set_cursor(call& c);
+void delete_cursor(call& c);
+
+// manage.cpp
 void get_servers(call& c);
 void get_cluster(call& c);
 void add_member(call& c);

@@ -1,5 +1,6 @@
 // Consume, ConsumeStream, Read and Tail.
 #include "net/grpc/methods.hpp"
+#include "net/handlers/stream_rules.hpp"
 #include "proto/cairn/v1/api.pb.h"
 #include "proto/log/v1/log.pb.h"
 #include "proto/record_codec.hpp"
@@ -21,7 +22,7 @@ struct page_reader {
   void operator()(call& c) {
     if (!c.use_stream()) return;
     read_request step = request;
-    step.log = c.stream;
+    step.stream = c.stream;
     step.max_bytes = std::min(request.max_bytes, follows ? k_read_step_bytes : c.room_bytes());
     if (wait_at) step.offset = *wait_at;
     if (follows && (proglog || !first_page)) step.wait = c.context.limits.event_comment;
@@ -54,16 +55,13 @@ struct page_reader {
       request.start = read_start::at_offset;
     }
     request.offset = reply.start;
+    request.stream_id = reply.stream_id;
     request.linearizable = false;
     std::string out;
     if (!c.check(put_records(out, reply, std::min(request.max_bytes, c.room_bytes())))) return;
-    if (proglog && !follows && out.empty()) {
-      return on_failure(
-          c, {errc::offset_not_written,
-              fmt::format("offset {} is not written yet", reply.start.value()), reply.bounds});
-    }
     if (!proglog && (first_page || !out.empty())) {
       using page = v1::ReadResponse;
+      put_number(out, page::kStreamIdFieldNumber, reply.stream_id);
       put_bytes(out, page::kStreamFieldNumber, c.stream);
       put_number(out, page::kNextOffsetFieldNumber, request.offset.value());
       put_number(out, page::kEndOffsetFieldNumber,
@@ -135,6 +133,7 @@ void start_consuming(call& c, bool follows) {
   request.start = read_start::at_offset;
   request.offset = record_offset(asked.offset());
   request.max_records = follows ? k_read_limit_max : 1;
+  request.needs_record = !follows;
   request.max_bytes = 2 * k_read_bytes_default;  // usually a whole frame, so that it is read once
   c.next = page_reader{.request = request, .proglog = true, .follows = follows};
   c.next(c);
@@ -155,11 +154,16 @@ void start_reading(call& c, bool follows) {
     return;
   }
   read_request request;
-  request.start = asked.has_offset()    ? read_start::at_offset
-                  : asked.has_time_ms() ? read_start::at_time
-                  : asked.latest()      ? read_start::latest
-                                        : read_start::earliest;
-  request.offset = record_offset(asked.offset());
+  request.start = asked.has_offset()                   ? read_start::at_offset
+                  : asked.has_time_ms()                ? read_start::at_time
+                  : asked.latest() || asked.has_last() ? read_start::latest
+                  : asked.has_cursor()                 ? read_start::at_cursor
+                                                       : read_start::earliest;
+  if (asked.has_cursor() && !c.check(check_stream_name(asked.cursor(), "cursor"))) return;
+  request.name = asked.cursor();
+  request.may_be_missing = asked.may_be_missing();
+  request.stream_id = asked.stream_id();
+  request.offset = record_offset(asked.has_last() ? asked.last() : asked.offset());
   request.time_ms = asked.time_ms();
   request.max_records = follows ? k_read_limit_max : k_read_limit_default;
   if (asked.limit() != 0) request.max_records = asked.limit();

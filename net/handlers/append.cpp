@@ -1,6 +1,7 @@
-// Appending: POST /v1/streams/{stream}/records and proglog's POST /.
+// Appending: POST /v1/streams/{stream}/records, POST /v1/append and proglog's POST /.
 #include "net/handlers/append_identity.hpp"
 #include "net/handlers/handlers.hpp"
+#include "net/handlers/stream_rules.hpp"
 #include "net/http/json_out.hpp"
 #include "net/records/append_body.hpp"
 #include "net/records/proglog_json.hpp"
@@ -73,7 +74,7 @@ void append_receipt_json(std::string& out, std::string_view stream, const append
   out += ",\"timestamp\":\"";
   append_utc(out, receipt.timestamp_ms);
   out += "\",\"position\":";
-  append_number(out, receipt.offset.value());  // with one stream, positions are its offsets
+  append_number(out, receipt.position.value());
   out += ",\"term\":";
   append_number(out, receipt.term.value());
   out += ",\"index\":";
@@ -89,8 +90,11 @@ void answer_receipt(exchange& x, const append_receipt& receipt) {
   thread_local std::string body;
   thread_local std::string lines;
   body.clear();
-  append_receipt_json(body, x.parameters.log, receipt);
-  lines.assign("Location: /v1/streams/").append(x.parameters.log).append("/records/");
+  append_receipt_json(body, x.parameters.stream, receipt);
+  lines = "Location: /v1/streams/";
+  for (const char& c : x.parameters.stream)
+    lines += c == '/' ? std::string_view("%2F") : std::string_view(&c, 1);
+  lines += "/records/";
   append_number(lines, receipt.offset.value());
   lines += "\r\n";
   if (receipt.replayed) lines += k_replayed_line;
@@ -106,22 +110,44 @@ void on_appended(exchange& x, const outcome<append_receipt>& got) {
            receipt.replayed ? k_replayed_line : std::string_view{});
 }
 
-void submit(exchange& x, encoded_batch batch) {
-  worker_context& context = x.context();
-  append_request request;
-  request.log = x.parameters.log;
-  request.batch = std::move(batch);
-  if (x.parameters.identity) {
-    request.batch.payload = proto::encode_append_stamp(
-        *x.parameters.identity, {request.batch.payload, request.batch.record_count});
+void submit(exchange& x, const encoded_batch& batch) {
+  proto::command append{.stream = x.parameters.stream,
+                        .records = batch.payload.span(),
+                        .record_count = batch.record_count,
+                        .expected = x.parameters.expected_offset,
+                        .identity = x.parameters.identity};
+  submit_write(x, {&append, 1}, [&x](outcome<append_receipt> got) { on_appended(x, got); });
+}
+
+void on_appended_many(exchange& x, const std::vector<std::string>& streams,
+                      std::span<const std::uint32_t> counts, const outcome<append_receipt>& got) {
+  x.settled();
+  if (const auto* failed = std::get_if<failure>(&got)) {
+    return x.fail(problem_of(
+        *failed, failed->part && *failed->part < streams.size() ? streams[*failed->part] : ""));
   }
-  request.expected_offset = x.parameters.expected_offset;
-  request.deadline = context.now + std::chrono::milliseconds(x.parameters.timeout_ms);
-  // The node knows the outcome best. The gateway times out only if the node does not answer.
-  x.deadline = request.deadline + context.limits->backend_grace;
-  exchange* const waiting = &x;
-  auto done = x.traced([waiting](outcome<append_receipt> got) { on_appended(*waiting, got); });
-  x.pending = context.port->append(std::move(request), std::move(done));
+  const auto receipts = receipts_of(std::get<append_receipt>(got), counts);
+  std::string body = "{\"appends\":[";
+  for (std::size_t i = 0; i < receipts.size(); ++i) {
+    append_receipt_json(body, streams[i], receipts[i]);
+    body.back() = i + 1 < receipts.size() ? ',' : ']';
+  }
+  x.answer(201, k_json_type, body + "}\n",
+           receipts[0].replayed ? k_replayed_line : std::string_view{});
+}
+
+/// For the routes that take no other Cairn-... headers than an identity.
+std::optional<problem> check_plain_append(exchange& x, check_input& in) {
+  if (auto wrong = check_encoding(in.head)) return wrong;
+  if (auto wrong = check_json_only(x, in)) return wrong;
+  identity_fields identity;
+  for (const header_field& field : in.head.cairn_fields) {
+    if (!identity.take(field)) {
+      return bad_argument(fmt::format(
+          "the header {} is not for this path, use /v1/streams/{{stream}}/records", field.name));
+    }
+  }
+  return identity.finish(x.parameters.identity);
 }
 
 }  // namespace
@@ -139,6 +165,7 @@ std::optional<problem> check_append(exchange& x, check_input& in) {
           in.query.take_number("timeout_ms", 1, k_append_timeout_ms_max, x.parameters.timeout_ms)) {
     return wrong;
   }
+  x.parameters.max_record_bytes = x.context().node->max_record_bytes(x.parameters.stream);
   x.body_limit_bytes = x.context().limits->body_bytes;
   if (holds_one_record(*x.parameters.content.format)) {
     // An upper bound. The exact size is checked once the record has arrived.
@@ -166,22 +193,13 @@ void run_append(exchange& x, const request_head& head, std::string_view body) {
   options.headers = record_headers;
   auto batch = parse_append_body(body, options);
   if (!batch) return x.fail(failure{.code = batch.error().code, .detail = batch.error().detail});
-  submit(x, std::move(*batch));
+  submit(x, *batch);
 }
 
 std::optional<problem> check_proglog_produce(exchange& x, check_input& in) {
   // proglog's clients send any content type, curl's default for one.
-  if (auto wrong = check_encoding(in.head)) return wrong;
-  std::size_t chosen = 0;
-  if (auto wrong = negotiate_or_refuse(in.head, {&k_json_type, 1}, chosen)) return wrong;
-  identity_fields identity;
-  for (const header_field& field : in.head.cairn_fields) {
-    if (!identity.take(field)) {
-      return bad_argument(fmt::format(
-          "the header {} is not for this path, use /v1/streams/{{stream}}/records", field.name));
-    }
-  }
-  if (auto wrong = identity.finish(x.parameters.identity)) return wrong;
+  if (auto wrong = check_plain_append(x, in)) return wrong;
+  x.parameters.max_record_bytes = x.context().node->max_record_bytes(x.parameters.stream);
   x.body_limit_bytes = std::min(x.context().limits->body_bytes,
                                 x.parameters.max_record_bytes / 3 * 4 + std::uint64_t{1024});
   return std::nullopt;
@@ -190,7 +208,49 @@ std::optional<problem> check_proglog_produce(exchange& x, check_input& in) {
 void run_proglog_produce(exchange& x, const request_head&, std::string_view body) {
   auto batch = parse_proglog_produce(body, x.parameters.max_record_bytes);
   if (!batch) return x.fail(failure{.code = batch.error().code, .detail = batch.error().detail});
-  submit(x, std::move(*batch));
+  submit(x, *batch);
+}
+
+std::optional<problem> check_append_many(exchange& x, check_input& in) {
+  const std::string_view type = in.head.content_type.value_or("");
+  if (const auto format = classify_content_type(type).format;
+      format != body_format::json && format != body_format::records) {
+    return unsupported_media(
+        fmt::format("the content type is '{}', expected {}", type, k_json_type));
+  }
+  if (auto wrong = check_plain_append(x, in)) return wrong;
+  x.body_limit_bytes = x.context().limits->body_bytes;
+  return in.query.take_number("timeout_ms", 1, k_append_timeout_ms_max, x.parameters.timeout_ms);
+}
+
+void run_append_many(exchange& x, const request_head&, std::string_view body) {
+  const auto appends = parse_appends(body);
+  if (!appends) return x.fail(failure{.code = appends.code(), .detail = appends.error().detail});
+  std::vector<proto::command> parts;
+  std::vector<std::string> streams;
+  std::vector<std::uint32_t> counts;
+  for (const stream_append& one : *appends) {
+    parts.push_back({.stream = one.stream,
+                     .records = one.batch.payload.span(),
+                     .record_count = one.batch.record_count,
+                     .expected = one.expected});
+    streams.push_back(one.stream);
+    counts.push_back(one.batch.record_count);
+  }
+  if (auto wrong = check_appends(parts, x.who, *x.context().node)) return x.fail(*wrong);
+  parts[0].identity = x.parameters.identity;
+  submit_write(x, parts,
+               [&x, streams = std::move(streams), counts = std::move(counts)](
+                   outcome<append_receipt> got) { on_appended_many(x, streams, counts, got); });
+}
+
+void submit_write(exchange& x, std::span<proto::command> parts, completion<append_receipt> done) {
+  worker_context& context = x.context();
+  const steady_time deadline = context.now + std::chrono::milliseconds(x.parameters.timeout_ms);
+  // The node knows the outcome best. The gateway times out only if the node does not answer.
+  x.deadline = deadline + context.limits->backend_grace;
+  if (parts[0].kind == proto::command_kind::append) done = x.traced(std::move(done));
+  x.pending = context.port->write(parts, deadline, std::move(done));
 }
 
 }  // namespace cairn::net

@@ -3,7 +3,7 @@
 
 #include "net/http/problem.hpp"
 #include "net/http/request.hpp"
-#include "proto/append_stamp.hpp"
+#include "proto/command.hpp"
 
 #include <cstdint>
 #include <optional>

@@ -153,7 +153,6 @@ void run_move_leader(exchange& x, const request_head&, std::string_view body) {
   submit(x,
          {.what = cluster_change::action::move_leader,
           .node = std::move(fields->front()),
-          .log = x.parameters.log,
           .deadline = {}},
          append_leader_moved);
 }

@@ -1,4 +1,4 @@
-// Streams, the log, the cluster and actors as the node describes them.
+// The log, the cluster and actors as the node describes them.
 #include "net/handlers/describe_json.hpp"
 #include "net/handlers/handlers.hpp"
 #include "net/handlers/inspect.hpp"
@@ -8,61 +8,20 @@
 
 namespace cairn::net {
 
-namespace {
-
-/// Remembers what is waited for, and for how long.
-void wait_for(exchange& x, request_id pending) {
-  x.pending = pending;
-  x.deadline = x.context().now + x.context().limits->read_deadline;
-}
-
-/// Answers with what `append` makes of the value, or with the failure.
-template <class T, class Append>
-void answer_with(exchange& x, const outcome<T>& got, Append append) {
-  x.settled();
-  if (const auto* failed = std::get_if<failure>(&got)) return x.fail(*failed);
-  std::string text;
-  append(text, std::get<T>(got));
-  text += '\n';
-  x.answer(200, k_json_type, text);
-}
-
-void answer_described(exchange& x, void (*append)(std::string&, const log_description&)) {
-  exchange* const waiting = &x;
-  auto done = [waiting, append](const outcome<log_description>& got) {
-    answer_with(*waiting, got, append);
-  };
-  wait_for(x, x.context().port->describe_log(x.parameters.log, std::move(done)));
-}
-
-}  // namespace
-
 std::optional<problem> check_json_only(exchange&, check_input& in) {
   std::size_t chosen = 0;
   return negotiate_or_refuse(in.head, {&k_json_type, 1}, chosen);
 }
 
-void run_list_streams(exchange& x, const request_head&, std::string_view) {
-  exchange* const waiting = &x;
-  wait_for(x, x.context().port->list_logs([waiting](outcome<std::vector<log_description>> got) {
-    answer_with(*waiting, got, [&](std::string& out, const std::vector<log_description>& logs) {
-      out += "{\"streams\":[";
-      for (const log_description& log : logs) {
-        if (!waiting->who.may(action::read, log.log)) continue;
-        if (out.back() != '[') out += ',';
-        append_stream(out, log);
-      }
-      out += "]}";
-    });
-  }));
-}
-
-void run_describe_stream(exchange& x, const request_head&, std::string_view) {
-  answer_described(x, append_stream);
-}
-
 void run_describe_log(exchange& x, const request_head&, std::string_view) {
-  answer_described(x, append_log);
+  x.deadline = x.context().now + x.context().limits->read_deadline;
+  x.pending = x.context().port->describe_log([&x](const outcome<log_description>& got) {
+    x.settled();
+    if (const auto* failed = std::get_if<failure>(&got)) return x.fail(*failed);
+    std::string text;
+    append_log(text, std::get<log_description>(got));
+    x.answer(200, k_json_type, text + '\n');
+  });
 }
 
 std::optional<problem> check_inspection(exchange& x, check_input& in) {

@@ -4,28 +4,17 @@
 
 namespace cairn::net {
 
-void append_stream(std::string& out, const log_description& log) {
-  out += '{';
-  member(out, "stream", log.log);
-  member(out, "lowest_offset", log.bounds.lowest.value());
-  member(out, "next_offset", log.bounds.next.value());
-  member(out, "bytes", log.size_bytes);
-  append_json_key(out, "settings");
-  out += '{';
-  member(out, "retention_ms", log.settings.retention_ms);
-  member(out, "retention_bytes", log.settings.retention_bytes);
-  member(out, "max_record_bytes", log.settings.max_record_bytes);
-  out += "}}";
-}
-
-// With one stream, positions are its offsets, and every byte is live.
 void append_log(std::string& out, const log_description& log) {
   out += '{';
-  member(out, "streams", 1);
+  member(out, "streams", log.streams);
+  member(out, "streams_max", log.streams_max);
   member(out, "first_position", log.bounds.lowest.value());
   member(out, "next_position", log.bounds.next.value());
   member(out, "bytes", log.size_bytes);
-  member(out, "live_bytes", log.size_bytes);
+  std::uint64_t live_bytes = log.size_bytes;
+  for (const segment_info& segment : log.segments)
+    live_bytes -= segment.dead_bytes;
+  member(out, "live_bytes", live_bytes);
   member(out, "term", log.term.value());
   append_json_key(out, "leader");
   append_or_null(out, log.leader);
@@ -34,7 +23,7 @@ void append_log(std::string& out, const log_description& log) {
     member(out, "base_position", segment.base_offset.value());
     member(out, "next_position", segment.next_offset.value());
     member(out, "bytes", segment.size_bytes);
-    member(out, "live_bytes", segment.size_bytes);
+    member(out, "live_bytes", segment.size_bytes - segment.dead_bytes);
     member(out, "sealed", segment.sealed);
     out += '}';
   });

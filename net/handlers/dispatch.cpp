@@ -1,6 +1,7 @@
 #include "net/server/dispatch.hpp"
 
 #include "net/handlers/handlers.hpp"
+#include "net/handlers/stream_rules.hpp"
 #include "net/http/accept.hpp"
 #include "net/http/web_access.hpp"
 
@@ -78,17 +79,6 @@ std::optional<action> action_of(permission needs) {
   return std::nullopt;
 }
 
-std::optional<problem> take_stream(exchange& x, std::string_view name) {
-  x.parameters.log = name;
-  const auto max_record_bytes = x.context().node->max_record_bytes(name);
-  if (!max_record_bytes) {
-    return problem_of({.code = errc::not_found, .detail = fmt::format("unknown stream '{}'", name)},
-                      name);
-  }
-  x.parameters.max_record_bytes = *max_record_bytes;
-  return std::nullopt;
-}
-
 }  // namespace
 
 std::optional<problem> negotiate_or_refuse(const request_head& head,
@@ -121,8 +111,8 @@ std::optional<problem> check_request(exchange& x, const request_head& head,
   const route& row = *x.route;
   if (row.method != http_method::get) x.outcome = write_outcome::rejected;
   if (auto wrong = authenticate(x, head, client)) return wrong;
-  const std::string_view stream = match.stream.value_or("default");
-  if (!is_stream_name(stream)) return bad_stream_name(stream);
+  const std::string_view stream = match.stream.value_or(k_default_stream);
+  if (auto wrong = check_stream_name(stream)) return wrong;
   // Before the stream is looked up: a refusal must not reveal whether it exists.
   const auto needed = action_of(row.needs);
   if (auto wrong = needed ? x.who.require(*needed, stream) : std::nullopt) return wrong;
@@ -131,9 +121,7 @@ std::optional<problem> check_request(exchange& x, const request_head& head,
         501, to_string(errc::unsupported),
         fmt::format("{} {} is not supported by this version", head.method_text, row.pattern));
   }
-  if (match.stream || (needed && is_about_streams(*needed)) || has_trait(&row, k_about_log)) {
-    if (auto wrong = take_stream(x, stream)) return wrong;
-  }
+  if (match.stream || (needed && is_about_streams(*needed))) x.parameters.stream = stream;
   query_reader query;
   if (auto wrong = query.parse(target.query)) return wrong;
   check_input in{head, query, match.item};

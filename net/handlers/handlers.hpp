@@ -18,12 +18,30 @@ inline constexpr std::string_view k_bytes_type = "application/octet-stream";
 inline constexpr std::string_view k_event_comment = ":\n\n";
 
 // append.cpp
+/// Passes a write to the node, with the timeout of the request.
+void submit_write(exchange& x, std::span<proto::command> parts, completion<append_receipt> done);
+std::optional<problem> check_append_many(exchange& x, check_input& in);
+void run_append_many(exchange& x, const request_head& head, std::string_view body);
 std::optional<problem> check_append(exchange& x, check_input& in);
 void run_append(exchange& x, const request_head& head, std::string_view body);
 std::optional<problem> check_proglog_produce(exchange& x, check_input& in);
 void run_proglog_produce(exchange& x, const request_head& head, std::string_view body);
 
+// streams.cpp
+std::optional<problem> check_stream(exchange& x, check_input& in);
+std::optional<problem> check_cursors(exchange& x, check_input& in);
+std::optional<problem> check_list_streams(exchange& x, check_input& in);
+void run_describe_streams(exchange& x, const request_head& head, std::string_view body);
+std::optional<problem> check_change_stream(exchange& x, check_input& in);
+void run_command(exchange& x, proto::command_kind kind, std::string_view body);
+template <proto::command_kind Kind>
+void run_change(exchange& x, const request_head&, std::string_view body) {
+  run_command(x, Kind, body);
+}
+
 // read.cpp
+[[nodiscard]] std::optional<problem> take_consistency(exchange& x, query_reader& query);
+std::optional<problem> check_read_log(exchange& x, check_input& in);
 std::optional<problem> check_read_range(exchange& x, check_input& in);
 void run_read_range(exchange& x, const request_head& head, std::string_view body);
 std::optional<problem> check_read_record(exchange& x, check_input& in);
@@ -37,8 +55,6 @@ void answer_front_page(exchange& x);
 
 // describe.cpp
 std::optional<problem> check_json_only(exchange& x, check_input& in);
-void run_list_streams(exchange& x, const request_head& head, std::string_view body);
-void run_describe_stream(exchange& x, const request_head& head, std::string_view body);
 void run_describe_log(exchange& x, const request_head& head, std::string_view body);
 std::optional<problem> check_inspection(exchange& x, check_input& in);
 void run_describe_cluster(exchange& x, const request_head& head, std::string_view body);

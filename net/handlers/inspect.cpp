@@ -74,7 +74,7 @@ private:
       append_json_key(text, "node");
       append_json_lossy(text, node);
       append_json_key(text, "error");
-      text += to_json(problem_of(*failed, x_.parameters.log), write_outcome::not_a_write);
+      text += to_json(problem_of(*failed, x_.parameters.stream), write_outcome::not_a_write);
       text.pop_back();  // its end of line
     } else {
       write_(text, *std::get<inspect_answer>(got).what);
@@ -125,7 +125,7 @@ std::optional<problem> take_scope(exchange& x, query_reader& query) {
 void answer_inspection(exchange& x, v1::InspectRequest question, inspect_writer write) {
   // The node keeps to its own deadline; this one is for a node that does not.
   x.deadline = x.context().now + 2 * k_inspect_deadline + x.context().limits->backend_grace;
-  question.set_log(x.parameters.log);
+  question.set_log(x.parameters.stream);
   if (x.parameters.whole_cluster) {
     auto all = std::make_unique<gathering>(x, std::move(question), write);
     auto* const begun = all.get();

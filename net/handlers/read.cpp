@@ -1,6 +1,7 @@
 // Reading: a range, one record, proglog's GET /.
 #include "net/handlers/handlers.hpp"
 #include "net/handlers/record_response.hpp"
+#include "net/handlers/stream_rules.hpp"
 #include "net/http/rfc3339.hpp"
 #include "net/records/proglog_json.hpp"
 
@@ -11,17 +12,6 @@
 namespace cairn::net {
 
 namespace {
-
-std::optional<problem> take_consistency(exchange& x, query_reader& query) {
-  const auto text = query.take("consistency");
-  if (!text) return std::nullopt;
-  if (*text != "linearizable") {
-    return bad_argument(
-        fmt::format("query parameter 'consistency' is '{}', not 'linearizable'", *text));
-  }
-  x.parameters.read.linearizable = true;
-  return std::nullopt;
-}
 
 /// `from` or `from_time`, at most one of them.
 std::optional<problem> take_start(exchange& x, query_reader& query) {
@@ -42,13 +32,19 @@ std::optional<problem> take_start(exchange& x, query_reader& query) {
     read.time_ms = *time;
   } else if (from && *from == "latest") {
     read.start = read_start::latest;
+  } else if (from && from->starts_with("cursor:") && read.subject == read_subject::records) {
+    read.start = read_start::at_cursor;
+    read.name = from->substr(from->find(':') + 1);
+    return check_stream_name(read.name, "cursor");
   } else if (from && *from != "earliest") {
-    const auto offset = parse_exact_u64(*from);
+    const bool before_end = from->starts_with('-');
+    const auto offset = parse_exact_u64(from->substr(before_end ? 1 : 0));
     if (!offset) {
-      return bad_argument(fmt::format(
-          "query parameter 'from' is '{}', not an offset, 'earliest' or 'latest'", *from));
+      return bad_argument(
+          fmt::format("query parameter 'from' is '{}'; expected {}, -N, earliest or latest", *from,
+                      read.subject == read_subject::log ? "a position" : "an offset, cursor:NAME"));
     }
-    read.start = read_start::at_offset;
+    read.start = before_end ? read_start::latest : read_start::at_offset;
     read.offset = record_offset(*offset);
   }
   return std::nullopt;
@@ -57,13 +53,17 @@ std::optional<problem> take_start(exchange& x, query_reader& query) {
 /// Last-Event-ID overrides `from`: a browser that reconnects sends both.
 std::optional<problem> take_last_event(exchange& x, const request_head& head) {
   if (!head.last_event_id || head.last_event_id->empty()) return std::nullopt;
-  const auto last = parse_exact_u64(*head.last_event_id);
-  if (!last || *last == std::numeric_limits<std::uint64_t>::max()) {
-    return bad_argument(
-        fmt::format("the header Last-Event-ID is '{}', not an offset", *head.last_event_id));
+  const std::size_t dot = head.last_event_id->find('.');
+  const auto last = parse_exact_u64(head.last_event_id->substr(0, dot));
+  const auto stream_id =
+      parse_exact_u64(dot == std::string_view::npos ? "0" : head.last_event_id->substr(dot + 1));
+  if (!last || !stream_id || *last == std::numeric_limits<std::uint64_t>::max()) {
+    return bad_argument(fmt::format("the header Last-Event-ID is '{}', not the id of an event",
+                                    *head.last_event_id));
   }
   x.parameters.read.start = read_start::at_offset;
   x.parameters.read.offset = record_offset(*last + 1);
+  x.parameters.read.stream_id = *stream_id;
   return std::nullopt;
 }
 
@@ -76,13 +76,16 @@ std::optional<problem> take_amounts(exchange& x, query_reader& query) {
   if (auto wrong = query.take_number("wait_ms", 0, k_read_wait_ms_max, wait_ms)) return wrong;
   x.parameters.read.max_records = static_cast<std::uint32_t>(limit);
   x.parameters.read.max_bytes = max_bytes;
-  x.parameters.read.wait = std::chrono::milliseconds(wait_ms);
+  x.parameters.read.waits_for_stream = x.parameters.read.may_be_missing && !query.take("wait_ms");
+  x.parameters.read.wait =
+      std::chrono::milliseconds(x.parameters.read.waits_for_stream ? k_read_wait_ms_max : wait_ms);
   return std::nullopt;
 }
 
 void read_one(exchange& x) {
   x.parameters.read.start = read_start::at_offset;
   x.parameters.read.max_records = 1;
+  x.parameters.read.needs_record = true;
   record_response::start(x, record_response::shape::record);
 }
 
@@ -98,6 +101,11 @@ std::optional<problem> check_read_range(exchange& x, check_input& in) {
   x.parameters.format = formats.at(chosen);
   if (auto wrong = take_start(x, in.query)) return wrong;
   if (auto wrong = take_consistency(x, in.query)) return wrong;
+  if (const auto create = x.parameters.stream.empty() ? std::nullopt : in.query.take("create")) {
+    if (*create != "wait")
+      return bad_argument(fmt::format("query parameter 'create' is '{}', not 'wait'", *create));
+    x.parameters.read.may_be_missing = true;
+  }
   if (x.parameters.format != read_format::events) return take_amounts(x, in.query);
   for (const std::string_view name : {"limit", "max_bytes", "wait_ms"}) {
     if (in.query.take(name)) {
@@ -161,6 +169,26 @@ void run_proglog_consume(exchange& x, const request_head&, std::string_view body
   }
   x.parameters.read.offset = *x.parameters.offset;
   read_one(x);
+}
+
+std::optional<problem> take_consistency(exchange& x, query_reader& query) {
+  const auto text = query.take("consistency");
+  if (!text) return std::nullopt;
+  if (*text != "linearizable") {
+    return bad_argument(
+        fmt::format("query parameter 'consistency' is '{}', not 'linearizable'", *text));
+  }
+  x.parameters.read.linearizable = true;
+  return std::nullopt;
+}
+
+std::optional<problem> check_read_log(exchange& x, check_input& in) {
+  read_request& read = x.parameters.read;
+  read.subject = read_subject::log;
+  read.stream = in.query.take("prefix").value_or("");
+  if (auto wrong = check_prefix(read.stream)) return wrong;
+  if (auto wrong = x.who.require_all(action::read, read.stream)) return wrong;
+  return check_read_range(x, in);
 }
 
 }  // namespace cairn::net

@@ -34,7 +34,9 @@ record_response::record_response(exchange& x, shape wanted)
 
 void record_response::ask(read_request request) {
   const worker_context& context = x_.context();
-  request.log = x_.parameters.log;
+  request.subject = x_.parameters.read.subject;
+  request.stream = of_log() ? x_.parameters.read.stream : x_.parameters.stream;
+  request.may_be_missing = x_.parameters.read.may_be_missing;
   request.max_records = static_cast<std::uint32_t>(std::min(records_left_, k_read_limit_max));
   request.max_bytes = std::clamp<std::uint64_t>(bytes_left_, 1, k_read_step_bytes);
   x_.deadline = context.now + request.wait + context.limits->read_deadline;
@@ -47,17 +49,18 @@ void record_response::on_reply(outcome<read_reply> got) {
   x_.waits = shape_ == shape::events;
   if (const auto* failed = std::get_if<failure>(&got)) return fail(*failed);
   const auto& reply = std::get<read_reply>(got);
-  next_ = reply.start;
+  const record_offset start = !of_log()              ? reply.start
+                              : reply.frames.empty() ? reply.searched_to
+                                                     : reply.frames[0].position;
+  if (sent_bytes_ > 0 && start != next_) return x_.break_off();  // the record has gone
+  next_ = start;
+  stream_id_ = reply.stream_id;
   end_ = reply.bounds.next;
   if (!reply.frames.empty()) {
-    auto text = x_.context().records->add(x_.parameters.log, x_.parameters.format, reply,
-                                          records_left_, x_.context().now);
+    auto text =
+        x_.context().records->add(x_.parameters.format, reply, records_left_, x_.context().now);
     if (!text) return fail({.code = text.code(), .detail = text.error().detail});
     text_ = *std::move(text);
-  } else if (shape_ == shape::record) {
-    return fail({.code = errc::offset_not_written,
-                 .detail = fmt::format("offset {} is not written yet", next_.value()),
-                 .bounds = reply.bounds});
   } else if (shape_ == shape::events) {
     if (x_.status == 0) begin_body();
     return x_.put(k_event_comment);
@@ -74,7 +77,7 @@ bool record_response::complete() const {
 
 bool record_response::has_next() {
   if (text_ && text_->has(next_)) return true;
-  auto found = x_.context().records->find(x_.parameters.log, x_.parameters.format, next_);
+  auto found = x_.context().records->find(stream_id_, x_.parameters.format, next_);
   if (!found) return false;
   text_ = std::move(found);
   return true;
@@ -97,7 +100,7 @@ void record_response::fill(std::string& piece, std::size_t bytes_max) {
     if (sent_bytes_ < text.size()) return;
     sent_bytes_ = 0;
     first_ = false;
-    next_ = next_.next();
+    next_ = text_->after(next_);
     records_left_ = bytes_left_ == 0 ? 0 : records_left_ - 1;
   }
 }
@@ -107,9 +110,8 @@ void record_response::resume(exchange&) {
   std::string& piece = x_.context().scratch;
   piece.clear();
   if (x_.status == 0 && x_.parameters.format == read_format::json) {
-    piece += "{\"stream\":";
-    append_json_lossy(piece, x_.parameters.log);
-    piece += ",\"records\":[";
+    piece += of_log() ? R"({"records":[)"
+                      : fmt::format(R"({{"stream":"{}","records":[)", x_.parameters.stream);
   }
   fill(piece, x_.context().unsent->piece_bytes());
   if (complete()) {
@@ -123,7 +125,7 @@ void record_response::resume(exchange&) {
   const bool evicted = text_ && text_->ends.empty();
   text_.reset();
   if (evicted) return x_.wait_for_cache();
-  read_request more{.start = read_start::at_offset, .offset = next_};
+  read_request more{.stream_id = stream_id_, .start = read_start::at_offset, .offset = next_};
   if (shape_ == shape::events) more.wait = x_.context().limits->event_comment;
   ask(std::move(more));
 }
@@ -146,19 +148,20 @@ void record_response::begin_body() {
 
 void record_response::append_page_end(std::string& piece) const {
   if (x_.parameters.format != read_format::json) return;
-  piece += "],\"next_offset\":";
+  piece += of_log() ? "],\"next_position\":" : "],\"next_offset\":";
   append_number(piece, next_.value());
-  piece += ",\"end_offset\":";
+  piece += of_log() ? ",\"end_position\":" : ",\"end_offset\":";
   append_number(piece, std::max(end_, next_).value());
   piece += "}\n";
 }
 
 void record_response::fail(const failure& what) {
   x_.cancel_pending();
-  problem told = problem_of(what, x_.parameters.log);
+  const char* const unit = of_log() ? "position" : "offset";
+  problem told = problem_of(what, x_.parameters.stream);
   if (x_.status == 0) {
     if (x_.parameters.read.start == read_start::at_offset) {
-      told = std::move(told).with_fact("offset", x_.parameters.read.offset.value());
+      told = std::move(told).with_fact(unit, x_.parameters.read.offset.value());
     }
     // proglog has one status for all offsets that are out of range.
     if (x_.parameters.format == read_format::proglog && told.status == 410) told.status = 404;
@@ -170,7 +173,7 @@ void record_response::fail(const failure& what) {
   std::string last;
   append_page_end(last);
   if (shape_ == shape::events) {
-    told = std::move(told).with_fact("offset", next_.value());
+    told = std::move(told).with_fact(unit, next_.value());
     last = "event: error\ndata: " + to_json(told, write_outcome::not_a_write) + "\n";
   }
   x_.put(last);

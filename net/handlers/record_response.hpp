@@ -33,6 +33,7 @@ private:
   void begin_body();
   void append_page_end(std::string& piece) const;
   void fail(const failure& what);
+  [[nodiscard]] bool of_log() const { return x_.parameters.read.subject == read_subject::log; }
   [[nodiscard]] bool has_next();
   [[nodiscard]] bool complete() const;
   [[nodiscard]] std::string_view content_type() const;
@@ -40,6 +41,7 @@ private:
   exchange& x_;
   const shape shape_;
   record_cache::text_ptr text_;
+  std::uint64_t stream_id_ = 0;
   record_offset next_;          // the record to send next
   std::size_t sent_bytes_ = 0;  // of that record
   record_offset end_;           // of the stream, as the node last reported it

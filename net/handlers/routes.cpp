@@ -8,6 +8,7 @@ namespace cairn::net {
 std::span<const route> all_routes() {
   using enum http_method;
   using enum permission;
+  using kind = proto::command_kind;
   static constexpr auto k_routes = std::to_array<route>({
       {get, "/v1/streams/{stream}/records", read, check_read_range, run_read_range, k_pipelined},
       {post, "/v1/streams/{stream}/records", append, check_append, run_append, k_pipelined},
@@ -15,28 +16,31 @@ std::span<const route> all_routes() {
        k_pipelined},
       {get, "/", read, check_proglog_consume, run_proglog_consume, k_pipelined},
       {post, "/", append, check_proglog_produce, run_proglog_produce, k_pipelined},
-      {post, "/v1/append", subject},
-      {get, "/v1/log/records", subject},
+      {post, "/v1/append", subject, check_append_many, run_append_many, k_pipelined},
+      {get, "/v1/log/records", subject, check_read_log, run_read_range},
 
-      {get, "/v1/streams", subject, check_json_only, run_list_streams},
-      {get, "/v1/streams/{stream}", read, check_json_only, run_describe_stream},
-      {put, "/v1/streams/{stream}", manage},
-      {patch, "/v1/streams/{stream}", manage},
-      {del, "/v1/streams/{stream}", manage},
-      {post, "/v1/streams/{stream}/trim", manage},
-      {get, "/v1/streams/{stream}/cursors", read},
-      {get, "/v1/streams/{stream}/cursors/{name}", read},
-      {put, "/v1/streams/{stream}/cursors/{name}", read},
-      {del, "/v1/streams/{stream}/cursors/{name}", read},
-      {put, "/v1/defaults", subject},
+      {get, "/v1/streams", subject, check_list_streams, run_describe_streams},
+      {get, "/v1/streams/{stream}", read, check_stream, run_describe_streams},
+      {put, "/v1/streams/{stream}", manage, check_change_stream, run_change<kind::create>},
+      {patch, "/v1/streams/{stream}", manage, check_change_stream, run_change<kind::configure>},
+      {del, "/v1/streams/{stream}", manage, check_change_stream, run_change<kind::remove>},
+      {post, "/v1/streams/{stream}/trim", manage, check_change_stream, run_change<kind::trim>},
+      {get, "/v1/streams/{stream}/cursors", read, check_cursors, run_describe_streams},
+      {get, "/v1/streams/{stream}/cursors/{name}", read, check_cursors, run_describe_streams},
+      {put, "/v1/streams/{stream}/cursors/{name}", read, check_change_stream,
+       run_change<kind::set_cursor>},
+      {del, "/v1/streams/{stream}/cursors/{name}", read, check_change_stream,
+       run_change<kind::remove_cursor>},
+      {put, "/v1/defaults", subject, check_change_stream, run_change<kind::set_defaults>},
+      {put, "/v1/limits", admin, check_change_stream, run_change<kind::set_streams_max>},
 
       // Every client needs the members to find the cluster.
       {get, "/v1/cluster", subject, check_inspection, run_describe_cluster},
       {post, "/v1/cluster/members", admin, check_add_member, run_add_member},
       {del, "/v1/cluster/members/{id}", admin, check_remove_member, run_remove_member},
-      {get, "/v1/log", observe, check_json_only, run_describe_log, k_about_log},
-      {post, "/v1/log/leader", admin, check_move_leader, run_move_leader, k_about_log},
-      {get, "/v1/log/raft", observe, check_inspection, run_describe_raft, k_about_log},
+      {get, "/v1/log", observe, check_json_only, run_describe_log},
+      {post, "/v1/log/leader", admin, check_move_leader, run_move_leader},
+      {get, "/v1/log/raft", observe, check_inspection, run_describe_raft},
 
       {get, "/v1/actors", observe, check_inspection, run_list_actors},
       {get, "/v1/actors/{id}", observe, check_actor, run_describe_actor},

@@ -75,10 +75,13 @@ int status_of(errc code) {
     case errc::not_found:
       return 404;
     case errc::already_exists:
+    case errc::too_many_streams:
+    case errc::limit_reached:
       return 409;
     case errc::offset_not_written:
       return 404;
     case errc::offset_trimmed:
+    case errc::stream_deleted:
       return 410;
     case errc::expected_offset_missed:
       return 412;
@@ -116,6 +119,7 @@ problem problem_of(const failure& what, std::string_view log) {
                .with_fact("lowest_offset", what.bounds->lowest.value())
                .with_fact("next_offset", what.bounds->next.value());
   }
+  if (what.next_offset) made = std::move(made).with_fact("next_offset", what.next_offset->value());
   if (!what.leader.empty()) made = std::move(made).with_fact("leader", what.leader);
   if (what.expected_seq) {
     made = std::move(made).with_fact("expected_seq", *what.expected_seq);

@@ -45,11 +45,4 @@ bool is_stream_name(std::string_view name) {
   return true;
 }
 
-problem bad_stream_name(std::string_view name) {
-  return bad_argument(
-      fmt::format("invalid stream name '{}': expected 1 to {} of A-Z a-z 0-9 . _ - / : @ + =, not "
-                  "starting with _, without empty parts, '.' or '..' between slashes",
-                  name.substr(0, 80), k_stream_name_bytes_max));
-}
-
 }  // namespace cairn::net

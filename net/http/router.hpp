@@ -24,7 +24,5 @@ inline constexpr std::size_t k_stream_name_bytes_max = 512;
 /// True for 1 to k_stream_name_bytes_max characters of A-Z a-z 0-9 . _ - / : @ + = that do not
 /// start with '_' and have no empty, "." or ".." part between slashes.
 [[nodiscard]] bool is_stream_name(std::string_view name);
-/// 400, with the rules for names.
-[[nodiscard]] problem bad_stream_name(std::string_view name);
 
 }  // namespace cairn::net

@@ -52,6 +52,16 @@ struct append_body_options {
   std::uint32_t max_records = k_batch_records_max;
 };
 
+struct stream_append {
+  std::string stream;
+  std::optional<record_offset> expected;
+  encoded_batch batch;  ///< may be empty
+};
+
+/// Parses the body of POST /v1/append; errors as parse_append_body(). Names and the sizes of
+/// records are left for check_appends().
+[[nodiscard]] result<std::vector<stream_append>> parse_appends(std::string_view body);
+
 inline constexpr std::uint32_t k_record_headers_max = 64;
 inline constexpr std::size_t k_header_name_bytes_max = 128;
 inline constexpr std::size_t k_content_type_bytes_max = 256;

@@ -1,6 +1,6 @@
-// Parses application/vnd.cairn.records+json. simdjson's on-demand parser reads the structure around
-// the values. Each value is then checked as a separate JSON text, which keeps its bytes unchanged
-// and limits memory to max_record_bytes.
+// Parses application/vnd.cairn.records+json, and the body of POST /v1/append. simdjson's on-demand
+// parser reads the structure around the values. Each value is then checked as a separate JSON text,
+// which keeps its bytes unchanged and limits memory to max_record_bytes.
 #include "net/records/base64.hpp"
 #include "net/records/json_text.hpp"
 #include "net/records/record_limits.hpp"
@@ -53,42 +53,99 @@ struct pending_record {
 class batch_body_parser {
 public:
   batch_body_parser(std::string_view body, const append_body_options& options)
-      : options_(options), padded_(body), encoder_(body.size()) {}
+      : options_(options), padded_(body) {}
 
   result<encoded_batch> parse() {
-    ondemand::parser parser;
-    ondemand::document document;
-    if (const auto code = parser.iterate(padded_).get(document)) return broken("body", code);
-    if (auto good = read_root(document); !good) return good.error();
-    if (document.current_location().error() != simdjson::OUT_OF_BOUNDS)
-      return at("body", "unexpected data after the JSON object");
+    encoder_.reserve(padded_.size());
+    if (auto good = read_body("records"); !good) return good.error();
     if (encoder_.record_count() == 0) return at("records", "must not be empty");
     return to_batch(encoder_.finish());
   }
 
+  result<std::vector<stream_append>> parse_many() {
+    if (auto good = read_body("appends"); !good) return good.error();
+    return std::move(appends_);
+  }
+
 private:
-  status read_root(ondemand::document& document) {
+  /// An object with this one field.
+  status read_body(std::string_view only) {
+    ondemand::parser parser;
+    ondemand::document document;
+    if (const auto code = parser.iterate(padded_).get(document)) return broken("body", code);
+    if (auto good = read_root(document, only); !good) return good.error();
+    if (document.current_location().error() != simdjson::OUT_OF_BOUNDS)
+      return at("body", "unexpected data after the JSON object");
+    return {};
+  }
+
+  status read_root(ondemand::document& document, std::string_view only) {
     ondemand::object root;
     if (const auto code = document.get_object().get(root)) return broken("body", code);
     bool has_records = false;
     for (auto field : root) {
       std::string_view name;
       if (const auto code = field.unescaped_key().get(name)) return broken("body", code);
-      if (name != "records") return at(name.substr(0, 64), "unknown field");
-      if (has_records) return at("records", "duplicate field");
+      if (name != only) return at(name.substr(0, 64), "unknown field");
+      if (has_records) return at(only, "duplicate field");
       has_records = true;
       ondemand::array records;
-      if (const auto code = field.value().get_array().get(records)) return broken("records", code);
-      if (auto good = read_records(records); !good) return good;
+      if (const auto code = field.value().get_array().get(records)) return broken(only, code);
+      if (auto good = only == "records" ? read_records(records, only) : read_appends(records);
+          !good)
+        return good;
     }
-    if (!has_records) return at("records", "missing field");
+    if (!has_records) return at(only, "missing field");
     return {};
   }
 
-  status read_records(ondemand::array records) {
+  status read_appends(ondemand::array appends) {
+    for (auto element : appends) {
+      if (appends_.size() == proto::k_parts_max)
+        return at("appends", fmt::format("more than {} elements", proto::k_parts_max));
+      const auto path = fmt::format("appends[{}]", appends_.size());
+      ondemand::object append;
+      if (const auto code = element.get_object().get(append)) return broken(path, code);
+      if (auto good = read_append(append, path); !good) return good;
+    }
+    return {};
+  }
+
+  status read_append(ondemand::object append, const std::string& path) {
+    std::optional<std::string_view> stream;
+    std::optional<record_offset> expected;
+    bool has_records = false;
+    for (auto field : append) {
+      std::string_view name;
+      if (const auto code = field.unescaped_key().get(name)) return broken(path, code);
+      const std::string where = child(path, name);
+      ondemand::value value;
+      if (const auto code = field.value().get(value)) return broken(where, code);
+      if (name == "stream") {
+        if (auto good = read_string(value, stream, where); !good) return good;
+      } else if (name == "expected_offset") {
+        std::uint64_t number = 0;
+        if (value.get_uint64().get(number) != simdjson::SUCCESS)
+          return at(where, "expected a whole number, 0 or more");
+        if (std::exchange(expected, record_offset(number))) return at(where, "duplicate field");
+      } else if (name == "records") {
+        if (std::exchange(has_records, true)) return at(where, "duplicate field");
+        ondemand::array records;
+        if (const auto code = value.get_array().get(records)) return broken(where, code);
+        if (auto good = read_records(records, where); !good) return good;
+      } else {
+        return at(where, "unknown field");
+      }
+    }
+    if (!stream) return at(child(path, "stream"), "missing field");
+    appends_.push_back({std::string(*stream), expected, to_batch(encoder_.finish())});
+    return {};
+  }
+
+  status read_records(ondemand::array records, std::string_view where) {
     for (auto element : records) {
-      if (encoder_.record_count() >= options_.max_records) return too_many_records(options_);
-      const auto path = fmt::format("records[{}]", encoder_.record_count());
+      if (record_count_++ >= options_.max_records) return too_many_records(options_);
+      const auto path = fmt::format("{}[{}]", where, encoder_.record_count());
       ondemand::object record;
       if (const auto code = element.get_object().get(record)) return broken(path, code);
       if (auto good = read_record(record, path); !good) return good;
@@ -212,6 +269,8 @@ private:
   simdjson::padded_string padded_;
   proto::batch_encoder encoder_;
   pending_record pending_;
+  std::vector<stream_append> appends_;
+  std::uint32_t record_count_ = 0;  // of the whole body
 };
 
 }  // namespace
@@ -224,3 +283,13 @@ result<encoded_batch> parse_record_batch(std::string_view body,
 }
 
 }  // namespace cairn::net::detail
+
+namespace cairn::net {
+
+result<std::vector<stream_append>> parse_appends(std::string_view body) {
+  append_body_options options;
+  options.max_record_bytes = body.size();
+  return detail::batch_body_parser(body, options).parse_many();
+}
+
+}  // namespace cairn::net

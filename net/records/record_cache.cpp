@@ -4,6 +4,7 @@
 #include "net/records/append_body.hpp"
 #include "net/records/proglog_json.hpp"
 #include "net/records/record_format.hpp"
+#include "storage/base/text.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>
@@ -25,7 +26,8 @@ std::uint64_t estimated_text_bytes(const read_reply& reply, std::uint64_t record
 }
 
 void append_record(record_text& to, read_format format, record_formatter& formatter,
-                   unix_ms timestamp_ms, const proto::record_view& record) {
+                   std::uint64_t stream_id, unix_ms timestamp_ms,
+                   const proto::record_view& record) {
   const record_offset offset = to.first.plus(to.ends.size());
   switch (format) {
     case read_format::json:
@@ -36,7 +38,7 @@ void append_record(record_text& to, read_format format, record_formatter& format
       formatter.append_ndjson(to.text, offset, timestamp_ms, record);
       break;
     case read_format::events:
-      formatter.append_sse(to.text, offset, timestamp_ms, record);
+      formatter.append_sse(to.text, offset, stream_id, timestamp_ms, record);
       break;
     case read_format::bytes:
       if (to.ends.empty()) to.content_type = content_type_of(record);
@@ -49,6 +51,46 @@ void append_record(record_text& to, read_format format, record_formatter& format
   to.ends.push_back(to.text.size());
 }
 
+void append_stream_event(std::string& out, const record_frame& frame) {
+  std::vector<proto::command> event;
+  byte_span bytes = frame.payload.span();
+  const bool trims = proto::next_write(bytes, event) && event[0].kind == proto::command_kind::trim;
+  out += trims ? fmt::format(R"(,"event":"trimmed","before_offset":{})", event[0].number)
+               : R"(,"event":"deleted")";
+  out += fmt::format(R"(,"timestamp":"{}"}})", utc_text(frame.timestamp_ms));
+}
+
+status format_log(record_text& to, read_format format, const read_reply& reply,
+                  std::uint64_t records_max, std::uint64_t bytes_max) {
+  record_formatter formatter;
+  for (const record_frame& frame : reply.frames) {
+    proto::batch_reader reader(frame.payload.span());
+    for (std::uint32_t i = 0; i < std::max(frame.record_count, 1U); ++i) {
+      const record_offset position = to.searched_to = frame.position.plus(i);
+      if (to.ends.size() >= records_max || to.text.size() >= bytes_max) return {};
+      if (format == read_format::json) to.text += ',';
+      if (format == read_format::events) to.text += fmt::format("id: {}\ndata: ", position.value());
+      fmt::format_to(std::back_inserter(to.text), R"({{"position":{},"stream":"{}")",
+                     position.value(), frame.stream);
+      if (proto::record_view record; frame.record_count == 0) {
+        append_stream_event(to.text, frame);
+      } else if (reader.next(record)) {
+        const std::size_t brace = to.text.size();
+        formatter.append_json(to.text, frame.base_offset.plus(i), frame.timestamp_ms, record);
+        to.text[brace] = ',';
+      } else {
+        return error{errc::corruption,
+                     fmt::format("the record at position {} is malformed", position.value())};
+      }
+      if (format != read_format::json) to.text += format == read_format::events ? "\n\n" : "\n";
+      to.positions.push_back(position);
+      to.ends.push_back(to.text.size());
+    }
+  }
+  to.searched_to = reply.searched_to;
+  return {};
+}
+
 /// Stops at a malformed frame; that is an error only if there is no record before it.
 status format_reply(record_text& to, read_format format, const read_reply& reply,
                     std::uint64_t records_max) {
@@ -56,6 +98,7 @@ status format_reply(record_text& to, read_format format, const read_reply& reply
   const std::uint64_t bytes_max =
       std::max<std::uint64_t>(2 * k_read_step_bytes, reply.frames.front().payload.size() / 4);
   to.text.reserve(std::min(bytes_max, estimated_text_bytes(reply, records_max)));
+  if (reply.stream_id == 0) return format_log(to, format, reply, records_max, bytes_max);
   record_formatter formatter;
   record_offset next = to.first = reply.start;
   for (const record_frame& frame : reply.frames) {
@@ -64,7 +107,7 @@ status format_reply(record_text& to, read_format format, const read_reply& reply
     proto::batch_reader reader(frame.payload.span());
     if (next < frame.base_offset || !reader.skip(next.since(frame.base_offset))) break;
     for (proto::record_view record; next < end && reader.next(record); next = next.next()) {
-      append_record(to, format, formatter, frame.timestamp_ms, record);
+      append_record(to, format, formatter, reply.stream_id, frame.timestamp_ms, record);
       if (to.ends.size() >= records_max || to.text.size() >= bytes_max) return {};
     }
   }
@@ -74,8 +117,18 @@ status format_reply(record_text& to, read_format format, const read_reply& reply
 
 }  // namespace
 
+std::size_t record_text::number_of(record_offset offset) const {
+  if (positions.empty()) return offset < first ? ends.size() : offset.since(first);
+  return static_cast<std::size_t>(std::ranges::lower_bound(positions, offset) - positions.begin());
+}
+
+record_offset record_text::after(record_offset offset) const {
+  if (positions.empty()) return offset.next();
+  return offset == positions.back() ? searched_to : positions[number_of(offset) + 1];
+}
+
 std::string_view record_text::of(record_offset offset) const {
-  const std::size_t i = offset.since(first);
+  const std::size_t i = number_of(offset);
   const std::size_t begin = i == 0 ? 0 : ends[i - 1];
   return std::string_view(text).substr(begin, ends[i] - begin);
 }
@@ -85,28 +138,27 @@ struct record_cache::entry : record_text, std::enable_shared_from_this<entry> {
     if (cache != nullptr) cache->evict(*this);
   }
   [[nodiscard]] std::uint64_t size_bytes() const {
-    return text.capacity() + ends.capacity() * sizeof(std::size_t);
+    return text.capacity() + (ends.capacity() + positions.capacity()) * sizeof(std::size_t);
   }
 
   record_cache* cache = nullptr;  // null after eviction
   steady_time added;
-  std::map<key, entry*>::iterator by_first;
+  std::multimap<key, entry*>::iterator by_first;
   std::list<entry*>::iterator by_age;
 };
 
-record_cache::text_ptr record_cache::find(const std::string& stream, read_format format,
+record_cache::text_ptr record_cache::find(std::uint64_t stream_id, read_format format,
                                           record_offset offset) {
-  const auto after = by_first_.upper_bound({stream, format, offset});
-  if (after == by_first_.begin()) return nullptr;
+  const auto after = by_first_.upper_bound({stream_id, format, offset});
+  if (stream_id == 0 || after == by_first_.begin()) return nullptr;
   const auto& [name, found] = *std::prev(after);
-  if (name != std::tie(stream, format, found->first) || !found->has(offset)) return nullptr;
+  if (name != std::tie(stream_id, format, found->first) || !found->has(offset)) return nullptr;
   return found->shared_from_this();
 }
 
-result<record_cache::text_ptr> record_cache::add(const std::string& stream, read_format format,
-                                                 const read_reply& reply, std::uint64_t records_max,
-                                                 steady_time now) {
-  if (auto known = find(stream, format, reply.start)) return known;
+result<record_cache::text_ptr> record_cache::add(read_format format, const read_reply& reply,
+                                                 std::uint64_t records_max, steady_time now) {
+  if (auto known = find(reply.stream_id, format, reply.start)) return known;
   auto made = std::make_shared<entry>();
   if (auto done = format_reply(*made, format, reply, records_max); !done) return done.error();
   size_bytes_ += made->size_bytes();
@@ -114,7 +166,7 @@ result<record_cache::text_ptr> record_cache::add(const std::string& stream, read
     evict(*by_age_.front());
   made->cache = this;
   made->added = now;
-  made->by_first = by_first_.emplace(key{stream, format, reply.start}, made.get()).first;
+  made->by_first = by_first_.emplace(key{reply.stream_id, format, reply.start}, made.get());
   made->by_age = by_age_.insert(by_age_.end(), made.get());
   return text_ptr(std::move(made));
 }
@@ -131,6 +183,7 @@ void record_cache::evict(entry& old) {
   // Assignment would keep the memory.
   std::string().swap(old.text);
   std::vector<std::size_t>().swap(old.ends);
+  std::vector<record_offset>().swap(old.positions);
 }
 
 }  // namespace cairn::net

@@ -32,12 +32,19 @@ struct record_text {
   std::string text;
   std::string content_type;  ///< of the first record, for read_format::bytes
 
+  // Only of the whole log, where offsets are positions and have gaps.
+  std::vector<record_offset> positions;
+  record_offset searched_to;
+
+  /// The offset of the next record. @pre has(offset)
+  [[nodiscard]] record_offset after(record_offset offset) const;
   /// False for all offsets after eviction.
-  [[nodiscard]] bool has(record_offset offset) const {
-    return offset >= first && offset.since(first) < ends.size();
-  }
+  [[nodiscard]] bool has(record_offset offset) const { return number_of(offset) < ends.size(); }
   /// @pre has(offset)
   [[nodiscard]] std::string_view of(record_offset offset) const;
+
+private:
+  [[nodiscard]] std::size_t number_of(record_offset offset) const;
 };
 
 /// Owner: one gateway thread. Must outlive the texts that it returns. A text stays in the cache
@@ -51,15 +58,14 @@ public:
   record_cache(const record_cache&) = delete;
   record_cache& operator=(const record_cache&) = delete;
 
-  /// A text that has the record at `offset`, or null.
-  [[nodiscard]] text_ptr find(const std::string& stream, read_format format, record_offset offset);
+  /// A text that has the record at `offset`, or null. Texts of the whole log (id 0) are not shared.
+  [[nodiscard]] text_ptr find(std::uint64_t stream_id, read_format format, record_offset offset);
 
   /// A text that has the record at `reply.start`. If there is none, formats between one and
   /// `records_max` records of the reply, and evicts the oldest texts. corruption: a frame is
   /// malformed. @pre the reply has frames.
-  [[nodiscard]] result<text_ptr> add(const std::string& stream, read_format format,
-                                     const read_reply& reply, std::uint64_t records_max,
-                                     steady_time now);
+  [[nodiscard]] result<text_ptr> add(read_format format, const read_reply& reply,
+                                     std::uint64_t records_max, steady_time now);
 
   /// False while another text would evict one that has had little time to be sent. A response whose
   /// text was evicted waits for this; otherwise large records would keep evicting each other.
@@ -67,13 +73,13 @@ public:
 
 private:
   struct entry;
-  using key = std::tuple<std::string, read_format, record_offset>;
+  using key = std::tuple<std::uint64_t, read_format, record_offset>;
 
   void evict(entry& old);
 
   const std::uint64_t bytes_max_;
   std::uint64_t size_bytes_ = 0;
-  std::map<key, entry*> by_first_;
+  std::multimap<key, entry*> by_first_;
   std::list<entry*> by_age_;  // oldest first
 };
 

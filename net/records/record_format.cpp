@@ -138,10 +138,12 @@ void record_formatter::append_ndjson(std::string& out, record_offset offset, uni
   out += '\n';
 }
 
-void record_formatter::append_sse(std::string& out, record_offset offset, unix_ms timestamp_ms,
-                                  const proto::record_view& record) {
+void record_formatter::append_sse(std::string& out, record_offset offset, std::uint64_t stream_id,
+                                  unix_ms timestamp_ms, const proto::record_view& record) {
   out += "id: ";
   append_number(out, offset.value());
+  out += '.';
+  append_number(out, stream_id);
   out += "\ndata: ";
   append_json(out, offset, timestamp_ms, record);
   out += "\n\n";

@@ -30,9 +30,9 @@ public:
   void append_ndjson(std::string& out, record_offset offset, unix_ms timestamp_ms,
                      const proto::record_view& record);
 
-  /// Appends a server-sent event: `id:` the offset, `data:` the object, an empty line.
-  void append_sse(std::string& out, record_offset offset, unix_ms timestamp_ms,
-                  const proto::record_view& record);
+  /// Appends a server-sent event: `id:` OFFSET.STREAM_ID, `data:` the object, an empty line.
+  void append_sse(std::string& out, record_offset offset, std::uint64_t stream_id,
+                  unix_ms timestamp_ms, const proto::record_view& record);
 
 private:
   void append_timestamp(std::string& out, unix_ms timestamp_ms);

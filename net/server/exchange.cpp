@@ -38,14 +38,14 @@ void exchange::release() {
   cancel_pending();
   // Reuse the memory of small strings.
   std::string kept_out = std::move(out);
-  std::string kept_log = std::move(parameters.log);
+  std::string kept_log = std::move(parameters.stream);
   std::string kept_trace = std::move(traceparent_);
   recycle(kept_out);
   kept_log.clear();
   kept_trace.clear();
   *this = exchange{};
   out = std::move(kept_out);
-  parameters.log = std::move(kept_log);
+  parameters.stream = std::move(kept_log);
   traceparent_ = std::move(kept_trace);
 }
 
@@ -55,7 +55,7 @@ void exchange::take_traceparent(std::string_view value) {
 
 completion<append_receipt> exchange::traced(completion<append_receipt> appended) {
   if (context_->tracer == nullptr) return appended;
-  auto span = context_->tracer->watch({"http", parameters.log, traceparent_, started}, appended);
+  auto span = context_->tracer->watch({"http", parameters.stream, traceparent_, started}, appended);
   has_span_ = !span.empty();
   if (has_span_) traceparent_ = std::move(span);
   return appended;
@@ -76,8 +76,8 @@ void exchange::write_head(int answer_status, std::string_view content_type,
   status = answer_status;
   out += status_line_of(answer_status);
   out += context_->common_lines;
-  if (!parameters.log.empty() && answer_status != 401 && answer_status != 403) {
-    if (const auto next = context_->node->next_offset(parameters.log)) {
+  if (!parameters.stream.empty() && answer_status != 401 && answer_status != 403) {
+    if (const auto next = context_->node->next_offset(parameters.stream)) {
       out += "Cairn-Next-Offset: ";
       append_number(out, next->value());
       out += "\r\n";

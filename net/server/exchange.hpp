@@ -16,7 +16,7 @@
 #include "net/records/record_cache.hpp"
 #include "net/server/route.hpp"
 #include "net/server/unsent_output.hpp"
-#include "proto/append_stamp.hpp"
+#include "proto/command.hpp"
 
 #include <cstdint>
 #include <memory>
@@ -87,7 +87,7 @@ public:
 
 /// Parameters parsed from the request head, for the handler.
 struct request_parameters {
-  std::string log;
+  std::string stream;  ///< empty: the request is not about one stream
   std::optional<record_offset> offset;
   read_request read;
   read_format format = read_format::json;
@@ -161,7 +161,7 @@ public:
   /// Answers with a problem document; ends `stream`.
   void fail(const problem& what);
   /// fail() with an error of the node about the request's log.
-  void fail(const failure& what) { fail(problem_of(what, parameters.log)); }
+  void fail(const failure& what) { fail(problem_of(what, parameters.stream)); }
 
   /// Begins an answer that is put out in pieces. Without a length it is chunked, or ends with the
   /// connection in HTTP/1.0.

@@ -41,7 +41,6 @@ enum class permission : std::uint8_t {
 enum route_trait : std::uint8_t {
   k_pipelined = 1,  ///< cheap: the connection's next request may start meanwhile
   k_vital = 2,      ///< answered even beyond max_connections
-  k_about_log = 4,  ///< the handler gets `default` as `parameters.log`
 };
 
 struct route {

@@ -20,15 +20,13 @@ struct log_range {
   record_offset next;
 };
 
-/// One append: a serialized cairn.v1.RecordBatch that is stored whole or not at all.
+/// One write (proto/command.hpp): an append, or another command.
 struct append_item {
   request_id id = 0;
   shared_bytes payload;
-  std::uint32_t record_count = 0;
-  bool conditional = false;       ///< append only if the next offset is `expected_offset`
-  record_offset expected_offset;  ///< only when `conditional`
-  std::uint64_t deadline_ns = 0;  ///< env::monotonic_ns(); not begun by then: refused
-  std::uint64_t received_ns = 0;  ///< env::monotonic_ns() when it came in; 0: not known
+  std::uint32_t record_count = 0;  ///< the positions that it takes in the log
+  std::uint64_t deadline_ns = 0;   ///< env::monotonic_ns(); not begun by then: refused
+  std::uint64_t received_ns = 0;   ///< env::monotonic_ns() when it came in; 0: not known
 };
 
 /// The outcome of one append, by `code`. none: durable on a quorum, at the place in the other
@@ -36,23 +34,25 @@ struct append_item {
 struct append_outcome {
   request_id id = 0;
   errc code = errc::none;
-  std::string detail;
-  record_offset offset;
+  std::string detail{};
+  record_offset offset{};  ///< of the first record; with expected_offset_missed, the real one
   std::uint32_t count = 0;
   unix_ms timestamp_ms = 0;
-  term_id term;
-  log_index index;
-  /// It was stored before, under the same identity, and the fields say where; append_outcomes says
-  /// how many replicas have it now.
+  term_id term{};
+  log_index index{};  ///< of the entry that decided it; 0: it did not reach the log
+  /// Nothing has changed: this is the first outcome of a duplicate, or what a command asks for is
+  /// already so.
   bool replayed = false;
   std::uint64_t expected_seq = 0;  ///< with sequence_gap, sequence_too_old: the expected number
+  record_offset position{};        ///< of the first record
+  std::uint32_t part = 0;          ///< which append of several has failed
+  std::vector<record_offset> other_offsets{};  ///< of the appends after the first
 };
 
 struct append_outcomes {
   std::vector<append_outcome> items;
   std::uint32_t durable_on = 0;
   std::uint32_t replicas = 0;
-  log_range range;  ///< committed when this was sent; covers the items that succeeded
 };
 
 }  // namespace cairn

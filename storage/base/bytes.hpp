@@ -7,6 +7,7 @@
 #include <cstring>
 #include <memory>
 #include <span>
+#include <string>
 #include <string_view>
 #include <utility>
 
@@ -64,6 +65,13 @@ public:
     if (!bytes.empty()) std::memcpy(buffer.get(), bytes.data(), bytes.size());
     const byte_span view(buffer.get(), bytes.size());
     return {std::move(buffer), view};
+  }
+
+  /// Takes over `text` without a copy.
+  [[nodiscard]] static shared_bytes from(std::string&& text) {
+    auto owner = std::make_shared<const std::string>(std::move(text));
+    const byte_span view = as_byte_span(*owner);
+    return {std::move(owner), view};
   }
 
   /// Part of these bytes under the same owner. @pre `first + size <= this->size()`.

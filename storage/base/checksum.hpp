@@ -15,6 +15,11 @@ namespace cairn {
 /// The same over several pieces as if they stood in one buffer.
 [[nodiscard]] std::uint64_t checksum64(std::span<const byte_span> pieces, std::uint64_t seed = 0);
 
+/// The lower half of checksum64(), where millions are stored.
+[[nodiscard]] inline std::uint32_t checksum32(byte_span bytes) {
+  return static_cast<std::uint32_t>(checksum64(bytes));
+}
+
 /// XXH3-128 in its canonical order of bytes.
 using hash128 = std::array<std::byte, 16>;
 

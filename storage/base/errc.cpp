@@ -22,6 +22,12 @@ std::string_view to_string(errc code) {
       return "expected-offset-missed";
     case errc::unsupported:
       return "unsupported";
+    case errc::stream_deleted:
+      return "stream-deleted";
+    case errc::too_many_streams:
+      return "too-many-streams";
+    case errc::limit_reached:
+      return "limit-reached";
     case errc::overloaded:
       return "overloaded";
     case errc::unavailable:

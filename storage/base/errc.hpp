@@ -19,7 +19,11 @@ enum class errc : std::uint8_t {
   offset_trimmed = 6,          ///< below the lowest kept: start at `earliest`
   expected_offset_missed = 7,  ///< conditional append: somebody else was first; nothing was stored
   unsupported = 8,             ///< part of the contract that this node does not do yet
-  // The environment's fault: try again, elsewhere or later. Nothing was stored.
+  stream_deleted = 40,         ///< the stream that a reader was reading is gone: do not resume
+  too_many_streams = 41,       ///< delete some, or raise the cluster's limit
+  limit_reached =
+      42,            ///< too many cursors or defaults: delete some
+                     // The environment's fault: try again, elsewhere or later. Nothing was stored.
   overloaded = 10,   ///< a bounded queue is full: back off
   unavailable = 11,  ///< no leader, no quorum, shutting down, fenced
   disk_full = 12,    ///< no space for writes; reads still work

@@ -30,7 +30,8 @@ private:
   std::uint64_t value_ = 0;
 };
 
-/// Dense position of a record in its stream, from 0.
+/// Where a record stands, from 0: its offset in a stream, or its position in the log. Raft and
+/// segments know only positions.
 using record_offset = strong_u64<struct record_offset_tag>;
 /// Position of an entry (one frame, 0..n records) in Raft's log. The first entry has index 1; 0
 /// means "none".

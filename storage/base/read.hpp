@@ -1,32 +1,84 @@
+// What readers ask for and get. The same types travel from the gateway to storage and back.
 #pragma once
-// What readers get from the log. The same types travel from storage to the gateway.
 
-#include "storage/base/append.hpp"
+#include "storage/base/stream.hpp"
 
-#include <cstdint>
+#include <chrono>
+#include <functional>
+#include <memory>
 #include <vector>
 
 namespace cairn {
 
-/// One stored batch. The record at `base_offset + i` is the i-th of the payload.
-struct record_frame {
-  record_offset base_offset;
-  std::uint32_t record_count = 0;
-  unix_ms timestamp_ms = 0;  ///< of all of its records
-  term_id term;
-  log_index index;
-  shared_bytes payload;  ///< cairn.v1.RecordBatch, checksum verified
+enum class read_subject : std::uint8_t {
+  records,  ///< of one stream
+  log,      ///< the records of all streams with a prefix, in commit order; offsets are positions
+  stream,   ///< the description of one stream
+  streams,  ///< the descriptions of all streams with a prefix, by name
+  cursors,  ///< of one stream
 };
 
-/// the request's start, resolved to an offset
+enum class read_start : std::uint8_t {
+  at_offset,  ///< `read_request::offset`
+  earliest,   ///< the lowest offset kept
+  latest,     ///< `read_request::offset` records before the end
+  at_time,    ///< the first record that is not older than `read_request::time_ms`
+  at_cursor,  ///< the cursor `read_request::name`
+};
+
+struct read_request {
+  using name_filter = std::function<bool(std::string_view)>;
+
+  read_subject subject = read_subject::records;
+  std::string stream{};  ///< its name, or the prefix
+  /// From an earlier reply. If that stream has been deleted, the read fails with stream_deleted. 0:
+  /// any stream with this name.
+  std::uint64_t stream_id = 0;
+  read_start start = read_start::earliest;
+  record_offset offset{};
+  unix_ms time_ms = 0;
+  std::uint32_t max_records = 100;        ///< or streams. A hint for records: frames come whole
+  std::uint64_t max_bytes = 1024 * 1024;  ///< likewise; at least one frame comes if there is any
+  std::chrono::milliseconds wait{0};      ///< for a record, if there is none yet
+  bool linearizable = false;              ///< learn the end from the leader first
+  bool may_be_missing = false;            ///< a stream that does not exist counts as empty
+  bool waits_for_stream = false;  ///< `wait` ends when the stream exists, even without a record
+  bool needs_record = false;      ///< a start at the end fails with offset_not_written
+
+  std::string name{};    ///< of a cursor (empty: all), or where a list of streams resumes
+  bool grouped = false;  ///< a list groups names at the next slash
+  std::shared_ptr<const name_filter> shown{};  ///< streams in a list; any thread; null: all
+
+  bool operator==(const read_request&) const = default;
+};
+
+/// Neighbouring records of one stream. The record at `base_offset + i` is the i-th of the payload.
+struct record_frame {
+  record_offset base_offset;
+  std::uint32_t record_count = 0;  ///< 0: the payload is a command that deleted or trimmed
+  unix_ms timestamp_ms = 0;        ///< of all of its records
+  term_id term;
+  log_index index;
+  shared_bytes payload;      ///< cairn.v1.RecordBatch, checksum verified
+  record_offset position{};  ///< of the first record
+  std::string stream{};      ///< only with read_subject::log
+};
+
 struct read_reply {
-  record_offset start;  ///< the offset that the request's start turned out to mean
+  record_offset start;  ///< the request's start, as an offset
   std::vector<record_frame> frames;
-  log_range bounds;  ///< committed range known here when the frames were taken
+  log_range bounds;             ///< of the stream or log, when the frames were taken
+  std::uint64_t stream_id = 0;  ///< counts creations and is never reused; 0: no such stream
+  record_offset searched_to{};  ///< with read_subject::log: where the next read starts
+
+  std::vector<stream_info> streams{};
+  std::vector<std::string> groups{};
+  std::string resume_after{};  ///< empty: the list is complete
+  std::vector<cursor_info> cursors{};
 };
 
 struct segment_info {
-  log_index base_index;  ///< names the segment; no two have the same
+  log_index base_index;  ///< names the segment; 0 for a cleaned one
   record_offset base_offset;
   record_offset next_offset;  ///< base_offset if no entry has records
   std::uint64_t size_bytes = 0;
@@ -34,6 +86,7 @@ struct segment_info {
   // Of the first and the last entry; 0 while there is none.
   unix_ms first_timestamp_ms = 0;
   unix_ms last_timestamp_ms = 0;
+  std::uint64_t dead_bytes = 0;  ///< the cleaner's latest estimate
 };
 
 }  // namespace cairn

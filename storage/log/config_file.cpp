@@ -19,13 +19,10 @@ constexpr std::size_t k_at_count = 12;
 constexpr std::size_t k_head_bytes = 16;
 constexpr std::size_t k_at_config_term = 8;
 constexpr std::size_t k_at_config_bytes = 16;
-constexpr std::size_t k_at_state_bytes = 20;
 constexpr std::size_t k_config_head_bytes = 24;
 constexpr std::size_t k_checksum_bytes = 8;
-// Far more than is ever written: states come with installs, and two of them are kept at most.
 constexpr std::uint64_t k_file_bytes_max =
-    k_head_bytes + k_configs_max * (k_config_head_bytes + k_config_bytes_max) +
-    4 * k_start_state_bytes_max + k_checksum_bytes;
+    k_head_bytes + k_configs_max * (k_config_head_bytes + k_config_bytes_max) + k_checksum_bytes;
 
 void append_bytes(std::vector<std::byte>& to, byte_span bytes) {
   to.insert(to.end(), bytes.begin(), bytes.end());
@@ -40,17 +37,14 @@ std::vector<std::byte> encode_configs(const std::vector<stored_config>& configs)
   store_le(bytes.data() + k_at_version, k_version);
   store_le(bytes.data() + k_at_count, static_cast<std::uint32_t>(configs.size()));
   for (const auto& config : configs) {
-    CAIRN_CHECK(config.payload.size() <= k_config_bytes_max &&
-                    config.state.size() <= k_start_state_bytes_max,
-                "configuration of {} and {} bytes", config.payload.size(), config.state.size());
+    CAIRN_CHECK(config.payload.size() <= k_config_bytes_max, "configuration of {} bytes",
+                config.payload.size());
     std::array<std::byte, k_config_head_bytes> head{};
     store_le(head.data(), config.index.value());
     store_le(head.data() + k_at_config_term, config.term.value());
     store_le(head.data() + k_at_config_bytes, static_cast<std::uint32_t>(config.payload.size()));
-    store_le(head.data() + k_at_state_bytes, static_cast<std::uint32_t>(config.state.size()));
     append_bytes(bytes, head);
     append_bytes(bytes, config.payload.span());
-    append_bytes(bytes, config.state.span());
   }
   std::array<std::byte, k_checksum_bytes> checksum{};
   store_le(checksum.data(), checksum64(byte_span(bytes)));
@@ -82,15 +76,12 @@ result<std::vector<stored_config>> decode_configs(const shared_bytes& bytes,
     config.index = log_index(load_le<std::uint64_t>(head));
     config.term = term_id(load_le<std::uint64_t>(head + k_at_config_term));
     const auto payload = load_le<std::uint32_t>(head + k_at_config_bytes);
-    const auto state = load_le<std::uint32_t>(head + k_at_state_bytes);
     at += k_config_head_bytes;
-    if (payload > k_config_bytes_max || state > k_start_state_bytes_max ||
-        std::uint64_t{payload} + state > end - at) {
+    if (payload > k_config_bytes_max || payload > end - at) {
       return bad("impossible sizes");
     }
     config.payload = bytes.slice(at, payload);
-    config.state = bytes.slice(at + payload, state);
-    at += std::size_t{payload} + state;
+    at += payload;
     if (!configs.empty() && std::tie(configs.back().index, configs.back().term) >=
                                 std::tie(config.index, config.term)) {
       return bad("configurations out of order");

@@ -1,6 +1,5 @@
 #pragma once
-// The file "log.configs": the configurations of a log's Raft group, and what a driver keeps with
-// the start of the log. docs/formats/log_configs.md.
+// The file "log.configs": the configurations of a log's Raft group. docs/formats/log_configs.md.
 //
 // A configuration is written here, durably, before its entry goes into the log. So the file lists
 // at least the configuration entries of the log, and recovery looks up those few instead of reading
@@ -23,11 +22,9 @@ struct stored_config {
   log_index index;
   term_id term;
   shared_bytes payload;
-  shared_bytes state;  ///< of an install only: the driver's
 };
 
 inline constexpr std::uint64_t k_config_bytes_max = 256 * 1024;
-inline constexpr std::uint64_t k_start_state_bytes_max = 8 * 1024 * 1024;
 /// Older ones are forgotten.
 inline constexpr std::size_t k_configs_max = 1024;
 

@@ -1,5 +1,6 @@
 #include "storage/log/log_reader.hpp"
 
+#include "storage/base/checksum.hpp"
 #include "storage/log/log_shared.hpp"
 
 #include <algorithm>
@@ -136,6 +137,43 @@ std::size_t segment_of(const segment_list& list, record_offset offset) {
   const auto after = std::ranges::upper_bound(
       list, offset, {}, [](const auto& part) { return part->header.base_offset; });
   return after == list.begin() ? 0 : static_cast<std::size_t>(after - list.begin()) - 1;
+}
+
+/// Takes the runs that are in this segment from the front of `runs`. Reads close neighbours
+/// together.
+status read_runs_of(const segment& part, const segment_handles& handles, std::span<const run>& runs,
+                    bool cached_only, std::vector<shared_bytes>& to) {
+  constexpr std::uint64_t k_gap_bytes_max = 1024;
+  auto index = handles.search(part.entries.load(std::memory_order_acquire), cached_only);
+  const auto number_of = [&](const run& r) { return r.index - part.header.base_index.value(); };
+  if (number_of(runs[0]) >= index.size()) return error{errc::offset_trimmed, {}};
+  std::vector<std::uint64_t> starts;
+  while (!runs.empty() && number_of(runs[0]) < index.size()) {
+    starts.clear();
+    std::uint64_t end = 0;
+    for (const run& r : runs) {
+      if (number_of(r) >= index.size()) break;
+      const std::uint64_t start = index.at(number_of(r)).position + k_frame_header_bytes + r.at;
+      if (!starts.empty() && (start < end || start > end + k_gap_bytes_max)) break;
+      starts.push_back(start);
+      end = start + r.size;
+    }
+    if (!index.outcome()) return index.outcome();
+    auto owner = std::make_shared_for_overwrite<std::byte[]>(end - starts[0]);
+    const mutable_byte_span buffer(owner.get(), end - starts[0]);
+    const auto count = cached_only ? handles.store->pread_cached(buffer, starts[0])
+                                   : handles.store->pread(buffer, starts[0]);
+    if (!count) return count.error();
+    for (const std::uint64_t start : starts) {
+      const run& r = runs[0];
+      const byte_span bytes = buffer.subspan(start - starts[0], r.size);
+      if (start - starts[0] + r.size > *count || checksum32(bytes) != r.checksum)
+        return bad_frame(part, start - r.at - k_frame_header_bytes);
+      to.emplace_back(owner, bytes);
+      runs = runs.subspan(1);
+    }
+  }
+  return {};
 }
 
 /// How the entries of one segment are chosen: from where, and where to stop.
@@ -295,6 +333,27 @@ result<record_offset> log_reader::find_time(unix_ms time_ms, bool cached_only) c
     if (!done) return done.error();
   }
   return std::clamp(found, std::min(lowest_offset(), end), end);
+}
+
+status log_reader::read_runs(std::span<const run> runs, bool cached_only,
+                             std::vector<shared_bytes>& to) const {
+  const auto list = shared_->segments();
+  while (!runs.empty()) {
+    const auto after =
+        std::ranges::upper_bound(*list, log_index(runs[0].index), {},
+                                 [](const auto& part) { return part->header.base_index; });
+    status done = error{errc::offset_trimmed, {}};
+    if (after != list->begin()) {
+      const auto& part = *std::prev(after);
+      done = shared_->cache.use(part, cached_only, [&](const segment_handles& handles) {
+        return read_runs_of(*part, handles, runs, cached_only, to);
+      });
+    }
+    if (done.code() == errc::offset_trimmed)
+      return error{errc::unavailable, fmt::format("entry {} has just left the log", runs[0].index)};
+    if (!done) return done;
+  }
+  return {};
 }
 
 }  // namespace cairn::storage

@@ -6,6 +6,7 @@
 #include "storage/base/bytes.hpp"
 #include "storage/base/ids.hpp"
 #include "storage/base/result.hpp"
+#include "storage/runs/run.hpp"
 #include "storage/segment/frame.hpp"
 
 #include <cstdint>
@@ -58,6 +59,12 @@ public:
   /// Offset of the first record whose timestamp is not older than `time_ms`; the end when all are.
   /// Errors as read().
   [[nodiscard]] result<record_offset> find_time(unix_ms time_ms, bool cached_only = false) const;
+
+  /// Appends the verified bytes of each run; after a failure, of those before it. Errors:
+  /// unavailable (the entry has been trimmed), would_block, io_error, corruption. @pre positions
+  /// rise, and the entries are committed.
+  [[nodiscard]] status read_runs(std::span<const run> runs, bool cached_only,
+                                 std::vector<shared_bytes>& to) const;
 
 private:
   std::shared_ptr<log_shared> shared_;

@@ -6,14 +6,14 @@ namespace {
 
 // Byte positions of the fields, see docs/formats/hard_state.md.
 constexpr std::size_t k_at_lowest = 0;
-constexpr std::size_t k_at_version = 8;
+constexpr std::size_t k_at_start_version = 8;
 constexpr std::size_t k_at_flags = 12;
 constexpr std::size_t k_at_index = 16;
 constexpr std::size_t k_at_start_term = 24;
 constexpr std::size_t k_at_first_offset = 32;
 constexpr std::size_t k_at_time = 40;
 constexpr std::size_t k_bytes = 48;
-constexpr std::uint32_t k_version = 3;
+constexpr std::uint32_t k_start_version = 3;
 constexpr std::uint32_t k_flag_installing = 1;
 
 }  // namespace
@@ -21,7 +21,7 @@ constexpr std::uint32_t k_flag_installing = 1;
 std::vector<std::byte> encode_log_start(const log_start& start) {
   std::vector<std::byte> bytes(k_bytes);
   store_le(bytes.data() + k_at_lowest, start.lowest.value());
-  store_le(bytes.data() + k_at_version, k_version);
+  store_le(bytes.data() + k_at_start_version, k_start_version);
   store_le(bytes.data() + k_at_flags, start.installing ? k_flag_installing : 0U);
   store_le(bytes.data() + k_at_index, start.index.value());
   store_le(bytes.data() + k_at_start_term, start.term.value());
@@ -33,7 +33,7 @@ std::vector<std::byte> encode_log_start(const log_start& start) {
 std::optional<log_start> decode_log_start(byte_span value) {
   if (value.size() != k_bytes) return std::nullopt;
   const auto flags = load_le<std::uint32_t>(value.data() + k_at_flags);
-  if (load_le<std::uint32_t>(value.data() + k_at_version) != k_version ||
+  if (load_le<std::uint32_t>(value.data() + k_at_start_version) != k_start_version ||
       flags > k_flag_installing) {
     return std::nullopt;
   }

@@ -90,7 +90,6 @@ struct log_origin {
   term_id term;                   ///< of that entry
   record_offset next_offset;      ///< of the first record after it
   shared_bytes configuration;     ///< in force there; empty: none is known
-  shared_bytes state;             ///< the driver's, at most k_start_state_bytes_max
   unix_ms last_timestamp_ms = 0;  ///< of that entry: none after it is older; 0: not known
 };
 
@@ -152,8 +151,8 @@ public:
 
   /// Prevents all trims from removing entries from `first_held` on.
   void hold_from(log_index first_held) { first_held_ = first_held; }
-  /// Whether that has kept a trim from removing a segment since the last call.
-  [[nodiscard]] bool take_held_back() { return std::exchange(held_back_, false); }
+  /// Leaves this much of the disk to others; beyond it, writes fail with disk_full.
+  void keep_free(std::uint64_t bytes) { kept_free_bytes_ = bytes; }
 
   /// Makes the next append start a new segment, if the active one holds entries. What was appended
   /// is durable on return.
@@ -286,7 +285,7 @@ private:
   term_id last_term_;
   unix_ms last_timestamp_ms_ = 0;
   log_index first_held_{0xffff'ffff'ffff'ffff};
-  bool held_back_ = false;
+  std::uint64_t kept_free_bytes_ = 0;
   bool roll_before_next_ = false;
   bool fenced_ = false;
   bool closed_ = false;

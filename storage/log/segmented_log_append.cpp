@@ -206,7 +206,7 @@ status segmented_log::reserve_active(std::uint64_t end_bytes) {
   // Reserve a large step to save calls. If the disk is too full, reserve the exact size.
   const std::uint64_t generous = std::min(std::max(end_bytes, from + config_.prefill_bytes),
                                           std::max(end_bytes, config_.segment_bytes));
-  auto reserved = disk_has(generous - from, active_->store_path);
+  auto reserved = disk_has(generous - from + kept_free_bytes_, active_->store_path);
   if (reserved) reserved = active_->handles->store->allocate(from, generous - from);
   if (reserved) {
     active_->allocated_bytes = generous;
@@ -308,7 +308,8 @@ result<segmented_log::prepared_segment> segmented_log::prepare_segment(const run
   const std::uint64_t room =
       std::max(first_run.end_bytes, std::min(config_.segment_bytes, config_.prefill_bytes));
   if (room > out.origin.size_bytes) {
-    auto s = disk_has(room - out.origin.size_bytes + index_bytes(), out.origin.path);
+    auto s =
+        disk_has(room - out.origin.size_bytes + index_bytes() + kept_free_bytes_, out.origin.path);
     if (s) s = out.handles->store->allocate(0, room);
     if (s.code() == errc::disk_full) s = out.handles->store->allocate(0, first_run.end_bytes);
     if (!s) return fail(s.error());

@@ -20,11 +20,14 @@ constexpr std::uint64_t k_left_free_bytes = 256 * k_kib_bytes;
 // Do not try an allocation that will fail. It can use up the last free bytes, maybe permanently,
 // and make other writes fail.
 status segmented_log::disk_has(std::uint64_t bytes, const std::string& path) const {
-  const auto left = std::min(k_left_free_bytes, config_.segment_bytes / 4);
+  const auto left =
+      std::max(kept_free_bytes_, std::min(k_left_free_bytes, config_.segment_bytes / 4));
   const auto free = env_.free_bytes(directory_);
   if (!free || *free >= bytes + left) return {};
-  return error{errc::disk_full, fmt::format("{}: no room for {} bytes more, the disk has {} left",
-                                            path, bytes, *free)};
+  return error{errc::disk_full,
+               fmt::format("{}: no room for {} bytes more; the disk has {} left, and {} must stay "
+                           "free. Delete or trim streams, or add disk space",
+                           path, bytes, *free, left)};
 }
 
 bool segmented_log::has_entries_for(std::uint64_t bytes) const {

@@ -51,7 +51,7 @@ status segmented_log::note_configs(std::span<const frame_input> frames) {
       return error{errc::too_large, fmt::format("a configuration of {} bytes, the limit is {}",
                                                 bytes.size(), k_config_bytes_max)};
     }
-    next.push_back({frame.index, frame.term, shared_bytes::copy_of(bytes), {}});
+    next.push_back({frame.index, frame.term, shared_bytes::copy_of(bytes)});
   }
   if (next.size() == configs_.size()) return {};
   std::swap(configs_, next);
@@ -91,12 +91,10 @@ log_origin segmented_log::start() const {
                     .term = start_.term,
                     .next_offset = start_.first_offset,
                     .configuration = {},
-                    .state = {},
                     .last_timestamp_ms = start_.last_timestamp_ms};
   for (const auto& config : configs_) {
     if (config.index > start_.index) break;
     origin.configuration = config.payload;
-    if (config.index == start_.index) origin.state = config.state;
   }
   return origin;
 }
@@ -174,10 +172,9 @@ status segmented_log::install(const log_origin& origin) {
   CAIRN_CHECK(origin.next_offset.value() >= shared_->visible_end.load(),
               "install at offset {} below the published {}", origin.next_offset.value(),
               shared_->visible_end.load());
-  if (origin.configuration.size() > k_config_bytes_max ||
-      origin.state.size() > k_start_state_bytes_max) {
-    return error{errc::too_large, fmt::format("a start with {} and {} bytes of state",
-                                              origin.configuration.size(), origin.state.size())};
+  if (origin.configuration.size() > k_config_bytes_max) {
+    return error{errc::too_large,
+                 fmt::format("a configuration of {} bytes", origin.configuration.size())};
   }
   // Step 1 serves both logs: for the old one it lists a configuration that is not in it.
   std::vector<stored_config> next = configs_;
@@ -185,7 +182,7 @@ status segmented_log::install(const log_origin& origin) {
     return config.index < origin.index ||
            (config.index == origin.index && config.term < origin.term);
   });
-  next.insert(later, {origin.index, origin.term, origin.configuration, origin.state});
+  next.insert(later, {origin.index, origin.term, origin.configuration});
   if (auto s = write_config_file(env_, join_path(directory_, k_configs_name), next); !s) {
     return s.code() == errc::io_error ? fence(s) : s;
   }

@@ -55,9 +55,7 @@ log_start segmented_log::start_after(std::size_t count) const {
 bool segmented_log::may_go(const segment& part) {
   const log_index next = part.extent.next_index;
   if (!part.sealed || next.value() > shared_->visible_index.load() + 1) return false;
-  const bool held = next > first_held_;
-  held_back_ = held_back_ || held;
-  return !held;
+  return next <= first_held_;
 }
 
 std::size_t segmented_log::count_below(record_offset offset) {

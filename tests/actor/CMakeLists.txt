@@ -4,7 +4,6 @@ set(actor_test_pch <caf/all.hpp> <caf/scheduler/test_coordinator.hpp>
 
 cairn_test(actor_tests
   SRCS
-    append_plan_test.cpp
     append_test.cpp
     cluster_actor_test.cpp
     cluster_limits_test.cpp
@@ -13,7 +12,6 @@ cairn_test(actor_tests
     node_test.cpp
     raft_actor_test.cpp
     read_test.cpp
-    session_store_test.cpp
     stage_times_test.cpp
   DEPS cairn::node cairn::cluster_actors cairn::fake_hub cairn::sim_env
   PCH ${actor_test_pch} LABELS actor)

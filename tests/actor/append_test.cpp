@@ -1,4 +1,3 @@
-#include "actors/state/session_table.hpp"
 #include "tests/actor/backend_world.hpp"
 
 #include <algorithm>
@@ -91,8 +90,7 @@ TEST_CASE("append: an expected offset that is not the next one is refused with t
   world.port->flush();
   world.run();
   CHECK(missed.code() == errc::expected_offset_missed);
-  REQUIRE(missed.failure().bounds.has_value());
-  CHECK(missed.failure().bounds->next == record_offset{1});
+  CHECK(missed.failure().next_offset == record_offset{1});
   REQUIRE(met.ok());
   CHECK(met.value().offset == record_offset{1});
 }
@@ -147,28 +145,14 @@ TEST_CASE("append: what is larger than the whole queue goes alone, instead of ne
 TEST_CASE("append: a request whose time has run out is refused, not unknown") {
   backend_world world;
   world.env.advance_ms(10);
-  net::append_request request;
-  request.log = "default";
-  request.batch = {.payload = shared_bytes::copy_of(as_byte_span("late")), .record_count = 1};
-  request.deadline = std::chrono::steady_clock::now() - std::chrono::milliseconds(1);
   append_answer done;
-  world.port->append(std::move(request), done.completion());
+  world.timeout = -world.timeout;
+  world.append(done, "late");
+  world.timeout = -world.timeout;
   world.port->flush();
   world.run();
   CHECK(done.code() == errc::unavailable);
   CHECK(world.append_now("next") == record_offset{0});
-}
-
-TEST_CASE("append: another log than ours does not exist") {
-  backend_world world;
-  net::append_request request;
-  request.log = "other";
-  request.batch = {.payload = shared_bytes::copy_of(as_byte_span("x")), .record_count = 1};
-  append_answer done;
-  world.port->append(std::move(request), done.completion());
-  CHECK(done.calls == 0);
-  world.run();
-  CHECK(done.code() == errc::not_found);
 }
 
 TEST_CASE("append: a cancelled append happens, but its completion is not called") {
@@ -194,36 +178,6 @@ TEST_CASE("append: timestamps do not go back when the clock does") {
   world.run();
   REQUIRE(done.ok());
   CHECK(done.value().timestamp_ms == now + 5'000);
-}
-
-TEST_CASE(
-    "append: retention waits until it is written down which appends are stored, as does a close") {
-  backend_world world({}, backend_world::small_log(), {.bytes = 200'000});
-  const auto append = [&world](std::uint64_t key) {
-    proto::batch_encoder encoder;
-    encoder.append(as_byte_span(std::string(40 * k_kib_bytes, 'x')), proto::value_kind::text);
-    const auto who = proto::identity_of_key(fmt::format("key-{}", key));
-    return world.append_now(proto::encode_append_stamp(who, encoder.finish()).text());
-  };
-  for (std::uint64_t i = 0; i < 20; ++i)
-    CHECK(append(i) == record_offset(i));
-  CHECK(append(3) == record_offset(3));
-  CHECK(world.node->admission()->session_keys.load() == 20);
-  CHECK(world.node->admission()->replayed_appends.load() == 1);
-  read_answer got;
-  world.read(got, 0);
-  world.run();
-  CHECK(got.code() == errc::offset_trimmed);
-  const auto written = [&world] {
-    const auto bytes = world.env.bytes("/data/logs/default/sessions");
-    auto table = actors::session_table::parse(bytes);
-    REQUIRE(table.ok());
-    return std::move(*table);
-  };
-  CHECK(written().key_count() > 10);
-  CHECK(world.stop().ok());
-  CHECK(written().key_count() == 20);
-  CHECK(world.fatal_reasons.empty());
 }
 
 }  // namespace

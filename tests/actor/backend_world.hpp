@@ -6,6 +6,7 @@
 #include "apps/gateway/actor_backend.hpp"
 #include "proto/cairn/v1/inspect.pb.h"
 #include "storage/sim/sim_env.hpp"
+#include "tests/support/writes.hpp"
 
 #include <caf/all.hpp>
 #include <caf/scheduler/test_coordinator.hpp>
@@ -110,7 +111,7 @@ public:
     const auto started = node->open_log(member, recovery);
     CAIRN_CHECK(started.ok(), "{}", started.error().detail);
     backend = std::make_unique<apps::actor_backend>(
-        *node, net::log_settings{.max_record_bytes = k_mib_bytes});
+        *node, apps::append_rules{.max_record_bytes = k_mib_bytes});
     port = backend->open_port([this] { ++wakes; });
     run();
   }
@@ -151,19 +152,19 @@ public:
           .then([](const actors::log_closed&) {}, [](const caf::error&) {});
     });
     scheduler().run();
-    scheduler().inline_next_enqueue();
+    scheduler().after_next_enqueue([this] {
+      scheduler().run_once_lifo();
+      scheduler().inline_next_enqueue();
+    });
     return node->stop(std::chrono::seconds(1));
   }
 
   void append(append_answer& to, std::string_view text, std::uint32_t records = 1,
               std::optional<record_offset> expected = {}, net::backend_port* via = nullptr) {
-    net::append_request request;
-    request.log = "default";
-    request.batch.payload = shared_bytes::copy_of(as_byte_span(text));
-    request.batch.record_count = records;
-    request.expected_offset = expected;
-    request.deadline = std::chrono::steady_clock::now() + std::chrono::seconds(60);
-    to.id = (via == nullptr ? *port : *via).append(std::move(request), to.completion());
+    proto::command c = append_of(text, stream, records);
+    c.expected = expected;
+    to.id = (via == nullptr ? *port : *via)
+                .write({&c, 1}, std::chrono::steady_clock::now() + timeout, to.completion());
   }
 
   /// Appends one record and waits for its receipt.
@@ -177,9 +178,9 @@ public:
   }
 
   void read(read_answer& to, std::uint64_t from, std::chrono::milliseconds wait = {}) {
-    net::read_request request;
-    request.log = "default";
-    request.start = net::read_start::at_offset;
+    read_request request;
+    request.stream = stream;
+    request.start = read_start::at_offset;
     request.offset = record_offset{from};
     request.wait = wait;
     to.id = port->read(std::move(request), to.completion());
@@ -198,6 +199,8 @@ public:
     return done.ok() ? reports_of(done.value()) : std::vector<actors::actor_report>{};
   }
 
+  std::string stream = "default";  // of the next appends and reads
+  std::chrono::milliseconds timeout{60'000};
   sim_env env{7};
   std::shared_ptr<counting_observer> observer = std::make_shared<counting_observer>();
   storage::recovery_report recovery;

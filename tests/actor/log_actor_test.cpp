@@ -185,7 +185,7 @@ TEST_CASE("log actor: a load of what is gone says so") {
   world.run();
   const auto wanted = world.take<trim_wanted>();
   CHECK(world.count<log_trimmed>() == 0);
-  world.raft->send(world.log, trim_log{wanted.begin});
+  world.raft->send(world.log, trim_log{wanted.begin, raft::k_index_limit});
   world.run();
   const auto trimmed = world.take<log_trimmed>();
   CHECK(trimmed.lowest == wanted.begin);
@@ -219,7 +219,7 @@ TEST_CASE("log actor: new and removed segments are events, at a limited rate") {
     CHECK(world.write(30, 700).code == errc::none);
   CHECK(count("rolled") == 5);
   REQUIRE(world.publisher->publish(log_index(31)).ok());
-  world.raft->send(world.log, trim_log{record_offset(1)});
+  world.raft->send(world.log, trim_log{record_offset(1), raft::k_index_limit});
   world.run();
   CHECK(count("trimmed") == 1);
   lines.advance(10'000);
@@ -260,10 +260,8 @@ TEST_CASE("log actor: an install ends the segment actors of the old log") {
   batch->ticket = raft::persist_ticket(++world.ticket);
   raft::configuration config;
   config.voters = {raft::node_id(2)};
-  batch->install = raft::snapshot{.last = {log_index(100), term_id(1)},
-                                  .next_offset = record_offset(500),
-                                  .config = config,
-                                  .state = {}};
+  batch->install = raft::snapshot{
+      .last = {log_index(100), term_id(1)}, .next_offset = record_offset(500), .config = config};
   CHECK(world.ask<persisted>(persist{batch}).code == errc::none);
   CHECK(world.directory->size() == 0);
   world.next_index = log_index(101);

@@ -287,8 +287,6 @@ TEST_CASE("log store: a batch is on disk in Raft's order, wherever the power goe
 }
 
 TEST_CASE("log store: an install is the old log or the new one, wherever the power goes") {
-  session_table seen;
-  seen.advance(log_index(41));
   for (std::uint64_t stop = 1;; ++stop) {
     sim_env env(stop);
     CAPTURE(stop);
@@ -301,7 +299,6 @@ TEST_CASE("log store: an install is the old log or the new one, wherever the pow
     batch.install = raft::snapshot{.last = {log_index(40), term_id(4)},
                                    .next_offset = record_offset(90),
                                    .config = group_of({raft::node_id(2)}),
-                                   .state = seen.serialize(),
                                    .last_timestamp_ms = 1'600'000'000'000};
     make.back_to(log_index(41), record_offset(90));
     batch.entries = {make.entry(5, "after"), make.entry(5, "it")};
@@ -320,12 +317,8 @@ TEST_CASE("log store: an install is the old log or the new one, wherever the pow
       CHECK(boot.state == *batch.state);
       CHECK(boot.start == batch.install->last);
       CHECK(boot.start_offset == record_offset(90));
-      CHECK(boot.start_timestamp_ms == batch.install->last_timestamp_ms);
+      CHECK(store->log().start().last_timestamp_ms == batch.install->last_timestamp_ms);
       CHECK(boot.start_config == group_of({raft::node_id(2)}));
-      CHECK(store->log().start().state.text() == batch.install->state.text());
-      const auto sessions = store->load_sessions();
-      REQUIRE(sessions.ok());
-      CHECK(sessions->table.applied() == log_index(41));
       CHECK(store->publisher().published() == log_index(40));
       CHECK(boot.last >= log_index(40));
       if (written.ok()) CHECK(boot.last == log_index(42));
@@ -401,7 +394,7 @@ TEST_CASE("log store: a failed write, sync or save is never tried again") {
     const auto operations = env.operations();
     CHECK(store->write(batch).code() == errc::io_error);
     CHECK(store->reserve(100).code() == errc::io_error);
-    CHECK_FALSE(store->trim(record_offset(1)).has_value());
+    CHECK_FALSE(store->trim({record_offset(1), raft::k_index_limit}).has_value());
     CHECK(env.operations() == operations);
   }
 }
@@ -440,14 +433,14 @@ TEST_CASE("log store: a trim removes what is published and says where the log be
   const auto expired = store->find_expired({});
   REQUIRE(expired);
   CHECK(store->log().lowest_offset() == record_offset(0));  // somebody else decides
-  const auto trimmed = store->trim(*expired);
+  const auto trimmed = store->trim({*expired, raft::k_index_limit});
   REQUIRE(trimmed.has_value());
   CHECK(trimmed->start.index.value() > 5);
   CHECK(trimmed->start.index <= log_index(20));
   CHECK(trimmed->start.term == term_id(1));
   CHECK(trimmed->start_offset == batch.entries[trimmed->start.index.value() - 1].base_offset);
   CHECK(trimmed->lowest == trimmed->start_offset);
-  CHECK(trimmed->start_timestamp_ms ==
+  CHECK(store->log().start().last_timestamp_ms ==
         batch.entries[trimmed->start.index.value() - 2].timestamp_ms);
   CHECK(store->load(trimmed->start.index, log_index(20), 100).code() == errc::invalid_argument);
   store.reset();
@@ -456,7 +449,6 @@ TEST_CASE("log store: a trim removes what is published and says where the log be
   const auto boot = boot_of(*store);
   CHECK(boot.start == trimmed->start);
   CHECK(boot.start_offset == trimmed->start_offset);
-  CHECK(boot.start_timestamp_ms == trimmed->start_timestamp_ms);
   CHECK(boot.start_config == group_of({raft::node_id(1)}));
   CHECK(boot.configs.empty());
   CHECK_FALSE(store->blank());
@@ -494,7 +486,7 @@ TEST_CASE("log store: a trim decided beyond what is published continues with the
   must(store->write(make.of(1, 30, 900)));
   REQUIRE(store->publisher().publish(log_index(11)).ok());
   const record_offset published = store->range().next;
-  const auto part = store->trim(published.plus(5));
+  const auto part = store->trim({published.plus(5), raft::k_index_limit});
   REQUIRE(part);
   CHECK(part->lowest == published);
   REQUIRE(store->publisher().publish(log_index(31)).ok());

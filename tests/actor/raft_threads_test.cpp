@@ -12,6 +12,7 @@
 #include "storage/sim/sim_random.hpp"
 #include "tests/support/fake_hub.hpp"
 #include "tests/support/temporary_directory.hpp"
+#include "tests/support/writes.hpp"
 
 #include <caf/all.hpp>
 #include <doctest/doctest.h>
@@ -78,10 +79,10 @@ public:
     if (number == 1 && (*store)->blank()) {
       REQUIRE((*store)->bootstrap(actors::bootstrap_configuration("c", member_of(1))).ok());
     }
+    auto streams = (*store)->load_streams();
+    REQUIRE(streams.ok());
     auto boot = (*store)->boot_state();
     REQUIRE(boot.ok());
-    auto sessions = (*store)->load_sessions();
-    REQUIRE(sessions.ok());
     n.reader = (*store)->reader();
     const auto sink = system_.spawn<actors::node_actor>(
         actors::node_actor_config{.env = env_.get(), .node_id = "n", .on_fatal = {}});
@@ -103,7 +104,8 @@ public:
     raft.replica.core.self = raft::node_id(number);
     raft.replica.core.window_bytes_max = 64 * k_kib_bytes;  // older entries come from the files
     raft.replica.tick_ns = 20'000'000;
-    raft.replica.sessions = std::make_shared<actors::session_boot>(*std::move(sessions));
+    raft.replica.streams = (*store)->streams();
+    raft.unapplied = std::move(streams->unapplied);
     raft.boot = *std::move(boot);
     raft.random = std::make_shared<seeded>(number);
     raft.admission = n.admission;
@@ -194,10 +196,10 @@ public:
       batch.items.resize(1);
       auto& item = batch.items[0];
       item.id = ++last_id_;
-      item.payload = shared_bytes::copy_of(as_byte_span(std::string(size_bytes, 'r')));
+      item.payload = testing::write_of(testing::append_of(std::string(size_bytes, 'r'))).payload;
       item.record_count = 1;
       item.deadline_ns = env_->monotonic_ns() + 20'000'000'000;
-      REQUIRE(nodes_.at(to).admission->admit_append(size_bytes));
+      REQUIRE(nodes_.at(to).admission->admit_append(item.payload.size()));
       self_->send(nodes_.at(to).raft, std::move(batch));
     }
     std::map<errc, std::vector<std::uint64_t>> answers;

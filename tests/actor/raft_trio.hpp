@@ -8,6 +8,7 @@
 #include "storage/sim/sim_env.hpp"
 #include "storage/sim/sim_random.hpp"
 #include "tests/support/fake_hub.hpp"
+#include "tests/support/writes.hpp"
 
 #include <caf/all.hpp>
 #include <caf/scheduler/test_coordinator.hpp>
@@ -31,8 +32,7 @@ struct trio_log {
   std::vector<raft::entry> entries;
   raft::hard_state state;
   log_index published;
-  log_index sessions;  ///< written down
-  bool hold = false;   ///< keeps writes to itself
+  bool hold = false;  ///< keeps writes to itself
   bool broken = false;
   std::vector<std::pair<caf::actor, std::shared_ptr<const raft::persist_batch>>> held;
 
@@ -80,10 +80,6 @@ inline caf::behavior fake_log(caf::event_based_actor* self, std::shared_ptr<trio
         for (auto i = want.request.first; i < want.request.last; i = i.next())
           out.entries.push_back(log->entries.at(i.value() - 1));
         return out;
-      },
-      [log](const actors::save_sessions& save) {
-        log->sessions = save.index;
-        return actors::sessions_saved{};
       },
       [](const actors::attach_raft&) {},
       [](actors::close_log) { return actors::log_closed{}; },
@@ -146,6 +142,7 @@ public:
     config.cluster_id = "c";
     config.replica.core.self = raft::node_id(number);
     config.boot = boot(*n.log);
+    config.unapplied.assign(n.log->entries.begin(), n.log->entries.end());
     config.random = std::make_shared<trio_random>(number);
     config.admission = n.admission;
     config.observer = n.observer;
@@ -229,12 +226,11 @@ public:
   }
   void append(const client& from, std::uint64_t to, request_id id, bool conditional = false,
               std::uint64_t expected = 0) {
-    append_item item;
+    const std::string text = fmt::format("record {}", id);
+    proto::command c = testing::append_of(text);
+    if (conditional) c.expected = record_offset(expected);
+    append_item item = testing::write_of(c);
     item.id = id;
-    item.payload = shared_bytes::copy_of(as_byte_span(fmt::format("record {}", id)));
-    item.record_count = 1;
-    item.conditional = conditional;
-    item.expected_offset = record_offset(expected);
     item.deadline_ns = env.monotonic_ns() + 10'000'000'000;
     item.received_ns = env.monotonic_ns();
     CHECK(nodes_.at(to).admission->admit_append(item.payload.size()));

@@ -32,16 +32,16 @@ TEST_CASE("read: earliest, latest and a time find their start") {
   world.append_now("old");
   world.env.set_now_ms(now + 2'000);
   world.append_now("new");
-  net::read_request request;
-  request.log = "default";
+  read_request request;
+  request.stream = "default";
   read_answer earliest;
-  request.start = net::read_start::earliest;
+  request.start = read_start::earliest;
   world.port->read(request, earliest.completion());
   read_answer latest;
-  request.start = net::read_start::latest;
+  request.start = read_start::latest;
   world.port->read(request, latest.completion());
   read_answer at_time;
-  request.start = net::read_start::at_time;
+  request.start = read_start::at_time;
   request.time_ms = now + 1'500;
   world.port->read(request, at_time.completion());
   world.run();
@@ -105,9 +105,9 @@ TEST_CASE("read: a reader that waits in another port is woken too") {
   backend_world world;
   auto other = world.backend->open_port([] {});
   read_answer got;
-  net::read_request request;
-  request.log = "default";
-  request.start = net::read_start::latest;
+  read_request request;
+  request.stream = "default";
+  request.start = read_start::latest;
   request.wait = milliseconds(10'000);
   other->read(request, got.completion());
   other->poll();
@@ -248,7 +248,7 @@ TEST_CASE("read: a reader that saw a commit before its port was told is woken by
   world.read(first, 0, milliseconds(10'000));
   world.run();
   // The commit happens within a poll, just before the second read.
-  world.port->read({.log = "default"}, [&](const auto&) { commit(appended[0]); });
+  world.port->read({.stream = "default"}, [&](const auto&) { commit(appended[0]); });
   world.read(second, 1, milliseconds(10'000));
   world.run();
   REQUIRE(first.ok());
@@ -267,6 +267,21 @@ TEST_CASE("read: a crowd of cold reads waits its turn") {
     world.read(answer, 0);
   world.run();
   CHECK(std::ranges::all_of(got, &read_answer::ok));
+}
+
+TEST_CASE("read: a commit wakes only the readers of its stream") {
+  backend_world world;
+  read_answer other;
+  world.read(other, 0, milliseconds(10'000));
+  read_answer created;
+  world.port->read({.stream = "new", .wait = milliseconds(10'000), .may_be_missing = true},
+                   created.completion());
+  world.run();
+  world.stream = "new";
+  world.append_now("a");
+  CHECK(other.calls == 0);
+  REQUIRE(created.ok());
+  CHECK(created.value().frames.at(0).payload.text() == "a");
 }
 
 }  // namespace

@@ -6,6 +6,7 @@
 #include "storage/files/posix_env.hpp"
 #include "storage/sim/sim_env.hpp"
 #include "tests/support/temporary_directory.hpp"
+#include "tests/support/writes.hpp"
 
 #include <atomic>
 #include <caf/all.hpp>
@@ -89,7 +90,7 @@ struct real_node {
     actors = std::make_unique<apps::node_actors>(system, env, std::move(config));
     const auto started = actors->open_log(member, recovery);
     CAIRN_CHECK(started.ok(), "{}", started.error().detail);
-    backend = std::make_unique<apps::actor_backend>(*actors, net::log_settings{});
+    backend = std::make_unique<apps::actor_backend>(*actors, apps::append_rules{});
   }
 
   static storage::env* posix_env() {
@@ -105,12 +106,10 @@ struct real_node {
   std::unique_ptr<apps::actor_backend> backend;
 };
 
-net::append_request one_record(std::string_view text) {
-  net::append_request request;
-  request.log = "default";
-  request.batch = {.payload = shared_bytes::copy_of(as_byte_span(text)), .record_count = 1};
-  request.deadline = std::chrono::steady_clock::now() + seconds(30);
-  return request;
+void append_one(net::backend_port& port, std::string_view text,
+                net::completion<net::append_receipt> done) {
+  proto::command c = testing::append_of(text);
+  port.write({&c, 1}, std::chrono::steady_clock::now() + seconds(30), std::move(done));
 }
 
 /// Keeps `in_flight` appends open until `total` are answered; returns the offsets.
@@ -125,7 +124,7 @@ std::set<std::uint64_t> append_many(net::backend& backend, std::size_t total,
   const auto ask = [&](const auto& self) -> void {
     if (asked == total) return;
     ++asked;
-    loop.port().append(one_record(text), [&, self](net::outcome<net::append_receipt> outcome) {
+    append_one(loop.port(), text, [&, self](net::outcome<net::append_receipt> outcome) {
       ++answered;
       if (auto* receipt = std::get_if<net::append_receipt>(&outcome)) {
         offsets.insert(receipt->offset.value());
@@ -148,9 +147,9 @@ void follow(net::backend& backend, std::uint64_t records) {
   std::uint64_t next = 0;
   std::size_t failures = 0;
   const auto ask = [&](const auto& self) -> void {
-    net::read_request request;
-    request.log = "default";
-    request.start = net::read_start::at_offset;
+    read_request request;
+    request.stream = "default";
+    request.start = read_start::at_offset;
     request.offset = record_offset{next};
     request.wait = std::chrono::milliseconds(5'000);
     request.max_records = 1'000;
@@ -200,7 +199,7 @@ TEST_CASE("threads: a node that stops under load answers every append exactly on
   std::size_t answered = 0;
   std::size_t stored = 0;
   for (std::size_t i = 0; i < calls.size(); ++i) {
-    loop.port().append(one_record("x"), [&, i](net::outcome<net::append_receipt> outcome) {
+    append_one(loop.port(), "x", [&, i](net::outcome<net::append_receipt> outcome) {
       ++calls[i];
       ++answered;
       stored += std::holds_alternative<net::append_receipt>(outcome) ? 1 : 0;
@@ -221,7 +220,7 @@ TEST_CASE("threads: ports come and go while others work") {
     port_loop loop(*node.backend);
     std::size_t listed = 0;
     list_actors(loop.port(), [&](const auto& all) { listed = all.size(); });
-    loop.port().append(one_record("and forget"), [](net::outcome<net::append_receipt>) {});
+    append_one(loop.port(), "and forget", [](net::outcome<net::append_receipt>) {});
     CHECK(loop.run_until([&] { return listed > 0; }));
   }
 }
@@ -236,8 +235,8 @@ TEST_CASE("threads: a read from the disk works from the first moment after a sta
   env.set_reads_cached(false);
   real_node node(env, "/log");
   port_loop loop(*node.backend);
-  net::read_request request;
-  request.log = "default";
+  read_request request;
+  request.stream = "default";
   std::optional<net::outcome<read_reply>> got;
   loop.port().read(request, [&](net::outcome<read_reply> outcome) { got = outcome; });
   CHECK(loop.run_until([&] { return got.has_value(); }));
@@ -261,7 +260,7 @@ TEST_CASE("threads: while the disk hangs, refusals and descriptions are still an
   });
   port_loop loop(*node.backend);
   std::size_t stored = 0;
-  loop.port().append(one_record("hangs"), [&](net::outcome<net::append_receipt> outcome) {
+  append_one(loop.port(), "hangs", [&](net::outcome<net::append_receipt> outcome) {
     stored += std::holds_alternative<net::append_receipt>(outcome) ? 1 : 0;
   });
   loop.port().flush();

@@ -77,8 +77,7 @@ public:
                   append_outcome outcome = group->outcome;
                   outcome.id = item.id;
                   group->items.push_back(std::move(item));
-                  append_outcomes answer{
-                      .items = {outcome}, .durable_on = 2, .replicas = 3, .range = {}};
+                  append_outcomes answer{.items = {outcome}, .durable_on = 2, .replicas = 3};
                   self->send(batch.port, std::move(answer));
                 }
               },

@@ -55,6 +55,7 @@ cairn_cluster_test(console_link_test.py TIMEOUT 300)
 cairn_cluster_test(recorder_test.py TIMEOUT 300)
 cairn_cluster_test(lagging_test.py TIMEOUT 400)
 cairn_cluster_test(tracing_test.py TIMEOUT 180)
+cairn_cluster_test(streams_test.py TIMEOUT 400)
 cairn_cluster_test(transfer_test.py TIMEOUT 400)
 cairn_cluster_test(soak_test.py TIMEOUT 600 ARGUMENTS --minutes 1)
 

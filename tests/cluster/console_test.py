@@ -90,7 +90,7 @@ class ConsoleCase(Case):
 class Scripts(ConsoleCase):
     def test_each_command_answers_as_text_and_as_json(self):
         commands = ["nodes", "members", "tree", "mailbox", "raft", "log", "segments", f"where {RECORDS - 1}",
-                    "events", "metrics cairn_", "trace", "explain", "top", "help"]
+                    "events", "metrics cairn_", "trace", "explain", "top", "help", "streams"]
         text = self.say(*commands)
         for node in ("n1", "n2", "n3"):
             self.assertIn(node, text)
@@ -109,6 +109,12 @@ class Scripts(ConsoleCase):
             roles = {answer["node"]: answer["raft"]["role"] for answer in document["answers"]}
             self.assertEqual(roles.pop(self.leader.node_id), "leader")
             self.assertEqual(sorted(roles.values()), ["follower", "follower"])
+
+    def test_streams_are_listed_by_prefix(self):
+        found, none = (one["answers"][0]["streams"] for one in self.documents("streams def", "streams other"))
+        self.assertEqual([row["stream"] for row in found["streams"]], ["default"])
+        self.assertGreaterEqual(found["streams"][0]["next_offset"], RECORDS)
+        self.assertFalse(none.get("streams"))
 
     def test_every_record_is_in_one_segment(self):
         (document,) = self.documents("segments")

@@ -12,12 +12,13 @@ import time
 
 from rig.case import ClusterCase, main, say
 from rig.faults import Faults, wait_free_of_faults
+from rig.stream_load import StreamLoad
 
 options = argparse.Namespace(minutes=1.0, seed=None, nodes=3, only=None)
 
 
 class Soak(ClusterCase):
-    args = ("--segment-bytes", str(1 << 20))
+    args = ("--segment-bytes", str(1 << 20), "--scrub-interval", "5s")
     least_terms = 2
 
     def setUp(self):
@@ -34,6 +35,8 @@ class Soak(ClusterCase):
         names = options.only.split(",") if options.only else faults.all()
         self.begin(faults.make_cluster(options.nodes, self.args), pace_s=0.02, ranges=options.nodes, batch_max=6,
                    value_bytes=120)
+        streams = StreamLoad(self.cluster, self.seed)
+        self.addCleanup(streams.stop)
         begun = time.monotonic()
         deck, number = [], 0
         while time.monotonic() - begun < options.minutes * 60:
@@ -45,6 +48,7 @@ class Soak(ClusterCase):
             faults.run(name)
             wait_free_of_faults(self)
         say(f"  soak: faults {faults.done}")
+        say(f"  soak: {streams.conclude()}")
         self.conclude()
         say(f"  soak: CLEAN after {number} faults; seed {self.seed}")
 

@@ -11,6 +11,7 @@ import time
 from harness.case import main, wait_until
 from harness.node import cairn
 from harness.secure import Issuer, SecureCase, SecureNode, b64, bearer, openssl
+from harness.streams import Streams, path
 
 RECORDS = "/v1/streams/default/records"
 TEXT = {"Content-Type": "text/plain"}
@@ -139,6 +140,27 @@ class Policy(SecureCase):
         with node.client() as client:
             client.request("DELETE", "/v1/cluster/members/n9")
         node.wait_logged(audit="allowed", subject="admin", request="DELETE /v1/cluster/members/n9")
+
+    def test_requests_for_several_streams_are_checked_for_each(self):
+        self.certs.add_to_policy(*(f"p, a, a/**, {action}" for action in ("append", "read", "manage")),
+                                 "p, a, a/secret/*, read, deny", "p, a, seen, read")
+        node, token = self.start(), bearer(self.certs.token("a"))
+        api, one = Streams(node), {"stream": "a/open/1", "records": [{"value": 1}]}
+        api.append_many({"a/secret/1": [1], "b/1": [1]})
+        for other, status in (({**one, "stream": "seen"}, 403),
+                              ({"stream": "a/secret/1", "expected_offset": 1, "records": []}, 403),
+                              ({"stream": "seen", "expected_offset": 0, "records": []}, 201)):
+            api.call("POST", "/v1/append", {"appends": [one, other]}, status, **token)
+        self.assertEqual(api.values("a/open/1"), [1])
+        for prefix, status in {"": 403, "a": 403, "a/": 403, "a/open/": 200}.items():
+            api.get(f"/v1/log/records?prefix={prefix}", status, **token)
+        self.assertEqual([s["stream"] for s in api.get("/v1/streams", **token)["streams"]], ["a/open/1"])
+        self.assertEqual(api.get("/v1/streams?delimiter=/&prefix=a/", **token)["groups"], ["a/open/"])
+        for prefix, status in {"": 403, "a/": 200}.items():
+            api.call("PUT", "/v1/defaults", {"prefix": prefix, "settings": {"retention_ms": 1}}, status, **token)
+        for stream, status in {"a/secret/1": 403, "a/open/1": 200}.items():
+            api.call("PUT", path(stream, "/cursors/c"), {"offset": 0}, status, **token)
+        api.call("PUT", "/v1/limits", {"streams_max": 1}, 403, **token)
 
     def test_an_invalid_policy_is_refused_and_the_old_one_stays(self):
         node = self.start()

@@ -22,15 +22,17 @@ class Secure(SecureCase, RpcCase):
         client = self.client(self.start())
         tokens = {name: self.bearer(name) for name in ("nobody", "writer", "reader")}
         for_all = {"GetServers", "GetCluster", "ListStreams"}
-        allowed = {"nobody": set(), "writer": {"Produce", "ProduceStream", "Append"},
-                   "reader": {"Consume", "ConsumeStream", "Read", "Tail", "GetStream"}}
+        allowed = {"nobody": set(), "writer": {"Produce", "ProduceStream", "Append", "AppendMany"},
+                   "reader": {"Consume", "ConsumeStream", "Read", "Tail", "GetStream", "GetCursors", "SetCursor",
+                              "DeleteCursor"}}
+        many = api.AppendManyRequest(appends=[{"stream": "default", "records": [{}]}]).SerializeToString()
         for service in (*log.DESCRIPTOR.services_by_name.values(), *api.DESCRIPTOR.services_by_name.values()):
             for method in service.methods:
                 call = client.channel.unary_unary(f"/{service.full_name}/{method.name}")
                 self.refused("UNAUTHENTICATED", call, b"", 10)
                 for name, token in tokens.items():
                     if method.name not in allowed[name] | for_all:
-                        self.refused("PERMISSION_DENIED", call, b"", 10, token)
+                        self.refused("PERMISSION_DENIED", call, many if method.name == "AppendMany" else b"", 10, token)
         self.refused("UNAUTHENTICATED", client.read, [("authorization", "Bearer a.b.c")])
         self.refused("INVALID_ARGUMENT", client.read, tokens["reader"] * 2)
         self.assertEqual(client.append(b"1", metadata=tokens["writer"]).offset, 0)

@@ -104,6 +104,30 @@ class Cairn(RpcCase):
         self.assertEqual([one.stream for one in client.cairn.ListStreams(api.ListStreamsRequest()).streams],
                          ["default"])
 
+    def test_streams_and_cursors(self):
+        cairn = self.start().cairn
+        cairn.SetDefaults(api.SettingsRequest(stream="a/", settings={"expire_ms": 900_000}))
+        create = api.SettingsRequest(stream="a/1", settings={"retention_records": 5})
+        self.assertEqual([cairn.CreateStream(create).changed for _ in range(2)], [True, False])
+        cairn.UpdateStream(api.SettingsRequest(stream="a/1", settings={"max_record_bytes": 3}))
+        many = api.AppendManyRequest(appends=[{"stream": "a/1", "records": [{"value": b"1"}] * 3},
+                                              {"stream": "b", "expected_offset": 0, "records": [{"value": b"2"}]}])
+        self.assertEqual([one.count for one in cairn.AppendMany(many).appends], [3, 1])
+        self.assertEqual(self.refused("ABORTED", cairn.AppendMany, many)["stream"], "b")
+        many.appends[0].records[0].value = b"1234"
+        self.refused("RESOURCE_EXHAUSTED", cairn.AppendMany, many)
+        cairn.TrimStream(api.TrimStreamRequest(stream="a/1", before_offset=1))
+        stream, = cairn.ListStreams(api.ListStreamsRequest(prefix="a/")).streams
+        self.assertEqual((stream.lowest_offset, stream.next_offset, stream.settings.expire_ms), (1, 3, 900_000))
+        cursor = api.Cursor(stream="a/1", name="c", offset=2)
+        cairn.SetCursor(cursor)
+        page = cairn.Read(api.ReadRequest(stream="a/1", cursor="c"))
+        self.assertEqual([one.offset for one in page.records], [cairn.GetCursors(cursor).cursors[0].offset])
+        cairn.DeleteCursor(cursor)
+        self.refused("NOT_FOUND", cairn.GetCursors, cursor)
+        cairn.DeleteStream(api.GetStreamRequest(stream="a/1"))
+        self.refused("OUT_OF_RANGE", cairn.Read, api.ReadRequest(stream="a/1", stream_id=page.stream_id))
+
     def test_what_http_refuses_is_refused(self):
         client = self.start()
         for record in (b"{", b"", b"1 2", b"[" * 1001 + b"]" * 1001, {"value": b"\xff", "kind": TEXT},

@@ -82,8 +82,8 @@ class Identities(Case):
             first = place_of(append_as(node, key("k"), "once", **condition))
             self.assert_replay(append_as(node, key("k"), "once", **condition), first)
             self.assertEqual(append_as(node, key("other"), "twice", **condition).status, 412)
-            # What was refused has not used its key.
-            self.assertEqual(append_as(node, key("other"), "twice").status, 201)
+            # A retry gets the first answer.
+            self.assertEqual(append_as(node, key("other"), "twice").status, 412)
 
     def test_the_command_line(self):
         lines = [{"n": n} for n in range(3000)]

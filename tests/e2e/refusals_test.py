@@ -95,20 +95,16 @@ class Refusals(Case):
 
     def test_a_flag_wins_over_a_variable_over_a_file(self):
         file = self.dir / "node.toml"
-        file.write_text('retention_bytes = "64KiB"\nmax_record_bytes = 1000\nretention_ms = "2h"\n')
+        file.write_text('max_record_bytes = "1KiB"\nauto_create = false\n')
 
         def settings(name, *arguments, **env):
             with Node(self.dir / name, args=["--config", str(file), *arguments], env=env).start() as node:
                 with node.client() as client:
-                    return client.get("/v1/streams/default").json()["settings"]
-        found = settings("file")
-        self.assertEqual((found["retention_bytes"], found["max_record_bytes"], found["retention_ms"]),
-                         (65536, 1000, 7200000))
-        found = settings("variable", CAIRN_RETENTION_BYTES="131072", CAIRN_MAX_RECORD_BYTES="2000")
-        self.assertEqual((found["retention_bytes"], found["max_record_bytes"], found["retention_ms"]),
-                         (131072, 2000, 7200000))
-        found = settings("flag", "--retention-bytes", "256KiB", CAIRN_RETENTION_BYTES="131072")
-        self.assertEqual((found["retention_bytes"], found["max_record_bytes"]), (262144, 1000))
+                    new = client.request("POST", "/v1/streams/new/records", {"Content-Type": "text/plain"}, b"x")
+                    return client.get("/v1/streams/default").json()["settings"]["max_record_bytes"], new.status
+        self.assertEqual(settings("file"), (1024, 404))
+        self.assertEqual(settings("variable", CAIRN_MAX_RECORD_BYTES="2000", CAIRN_AUTO_CREATE="true"), (2000, 201))
+        self.assertEqual(settings("flag", "--max-record-bytes", "4KiB", CAIRN_MAX_RECORD_BYTES="2000"), (4096, 404))
 
     def test_a_taken_port(self):
         with socket.create_server(("127.0.0.1", 0)) as taken:

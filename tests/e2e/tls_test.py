@@ -1,5 +1,6 @@
 """HTTPS: certificates, their renewal, hostile handshakes, and nodes that would be open to everyone."""
 
+import contextlib
 import os
 import resource
 import shutil
@@ -79,8 +80,9 @@ class Tls(SecureCase):
             one.sendall((b"", hello[:20], hello)[i % 3])
         self.assertEqual(node.get(RECORDS, name="admin").status, 200)
         for one in crowd:
-            while one.recv(4096):
-                pass
+            with contextlib.suppress(ConnectionResetError):  # a busy node closes it before reading the hello
+                while one.recv(4096):
+                    pass
 
     def test_a_node_does_not_start_unprotected_or_with_wrong_files(self):
         self.certs.run("certs", "node", "n1", "localhost")

@@ -36,7 +36,6 @@ function(cairn_fuzzer name)
 endfunction()
 
 cairn_fuzzer(append_body DEPS cairn::net_records)
-cairn_fuzzer(append_stamp DEPS cairn::proto)
 cairn_fuzzer(frame DEPS cairn::storage)
 cairn_fuzzer(hard_state DEPS cairn::storage cairn::sim_env)
 cairn_fuzzer(http_request DEPS cairn::net_http)
@@ -50,7 +49,7 @@ cairn_fuzzer(token DEPS cairn::net_auth)
 cairn_fuzzer(record_codec DEPS cairn::proto)
 cairn_fuzzer(recorder_dump DEPS cairn::recorder)
 cairn_fuzzer(recovery DEPS cairn::storage cairn::sim_env)
-cairn_fuzzer(session_state DEPS cairn::sessions)
+cairn_fuzzer(stream_state DEPS cairn::streams)
 
 set_source_files_properties(fuzzers.cpp PROPERTIES COMPILE_DEFINITIONS "CAIRN_FUZZERS=${fuzzers}")
 

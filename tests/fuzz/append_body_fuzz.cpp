@@ -4,6 +4,7 @@
 #include "net/records/json_text.hpp"
 #include "net/records/proglog_json.hpp"
 #include "net/records/record_format.hpp"
+#include "net/records/stream_bodies.hpp"
 #include "storage/base/check.hpp"
 
 #include <array>
@@ -44,6 +45,13 @@ void check_batch(const encoded_batch& batch) {
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   if (size == 0) return 0;
   const std::string_view body(reinterpret_cast<const char*>(data) + 1, size - 1);
+  if (const auto several = parse_appends(body)) {
+    for (const stream_append& one : *several)
+      check_batch(one.batch);
+  }
+  proto::command c{.kind = static_cast<proto::command_kind>(data[0] % 10)};
+  std::string prefix;
+  (void)parse_command_body(body, c, prefix);
   const auto type = data[0] % (k_types.size() + 3);
   if (type < k_types.size()) {
     append_body_options options;

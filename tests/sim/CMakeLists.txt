@@ -17,7 +17,9 @@ target_compile_definitions(cluster_sim_tests PRIVATE
 if(NOT CAIRN_SANITIZE)
   set(planted_raft core.cpp core_read.cpp core_replication.cpp persist_queue.cpp)
   set(planted_storage log/recovery.cpp log/segmented_log.cpp)
-  set(planted_replica ${PROJECT_SOURCE_DIR}/actors/replica/replica_sessions.cpp)
+  set(planted_replica replica/replica_apply.cpp state/stream_commands.cpp state/stream_state.cpp
+    streams/stream_cleaner.cpp)
+  list(TRANSFORM planted_replica PREPEND ${PROJECT_SOURCE_DIR}/actors/)
   list(TRANSFORM planted_raft PREPEND ${PROJECT_SOURCE_DIR}/actors/raft/)
   list(TRANSFORM planted_storage PREPEND ${PROJECT_SOURCE_DIR}/storage/)
   add_library(planted_raft OBJECT ${planted_raft})

@@ -46,25 +46,27 @@ TEST_CASE("cluster: every promise is kept under every seed") {
   std::uint64_t restarts = 0;
   std::uint64_t leaders = 0;
   std::uint64_t replays = 0;
-  std::uint64_t unknown_sessions = 0;
+  std::uint64_t cleanings = 0;
+  std::uint64_t copies = 0;
   for (std::uint64_t seed = only != 0 ? only : 1; seed <= last; ++seed) {
     const sim::seed_result result = sim::run_seed(seed);
     appends += result.report.appends_ok;
     restarts += result.report.restarts;
     leaders += result.report.leaders;
     replays += result.report.replays;
-    unknown_sessions += result.report.sessions_compared ? 0 : 1;
+    cleanings += result.report.cleanings;
+    copies += result.report.copies;
     CHECK_MESSAGE(result.ok(), sim::failure_text(seed, 0, result));
   }
   MESSAGE(
-      fmt::format("{} acknowledged appends, {} of them replayed, {} leaders, {} restarts; {} seeds "
-                  "without a comparison of all sessions",
-                  appends, replays, leaders, restarts, unknown_sessions));
+      fmt::format("{} acknowledged appends, {} of them replayed, {} leaders, {} restarts, {} "
+                  "cleanings, {} copies",
+                  appends, replays, leaders, restarts, cleanings, copies));
   // A world in which nothing happens proves nothing.
   CHECK(appends > 100);
   CHECK(leaders > 1);
   if (only == 0) CHECK(replays > 0);
-  CHECK(10 * unknown_sessions <= last);
+  if (only == 0) CHECK(std::min(cleanings, copies) > 0);
 }
 
 TEST_CASE("cluster: a seed that failed once does not fail again") {

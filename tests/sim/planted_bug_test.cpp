@@ -36,7 +36,7 @@ void calm(sim::swarm& s) {
   s.power_cut_ms = s.kill_ms = s.pause_ms = s.partition_ms = s.isolate_ms = s.clog_ms = 0;
   s.sync_error_ms = s.disk_full_ms = s.disk_hang_ms = s.bit_flip_ms = s.clock_jump_ms = 0;
   s.member_ms = s.transfer_ms = s.trim_ms = s.coup_percent = s.identity_percent = 0;
-  s.rot_ms = 0;
+  s.rot_ms = s.manage_ms = 0;
   s.net = calm_swarm.net;
   s.disk_delay_us = calm_swarm.disk_delay_us;
   s.fault_ms = 10'000;
@@ -152,6 +152,33 @@ TEST_CASE(
 
 TEST_CASE("planted bug 54: an append counts as stored before it is committed") {
   must_be_found(54, 20, retries);
+}
+
+void changing_streams(sim::swarm& s) {
+  calm(s);
+  s.streams = 6;
+  s.lasting_streams = 2;
+  s.manage_ms = 200;
+  s.segment_bytes = 4096;
+  s.think_ms = 20;
+  s.conditional_percent = 40;
+  s.kill_ms = 1500;
+}
+
+TEST_CASE("planted bug 62: a condition is judged against old state") {
+  must_be_found(62, 20, changing_streams);
+}
+
+TEST_CASE("planted bug 63: a deleted stream comes back after kill -9") {
+  must_be_found(63, 20, changing_streams);
+}
+
+TEST_CASE("planted bug 64: the run table is off by one") {
+  must_be_found(64, 20, changing_streams);
+}
+
+TEST_CASE("planted bug 65: the cleaner drops a live run") {
+  must_be_found(65, 20, changing_streams);
 }
 
 }  // namespace cairn::testing

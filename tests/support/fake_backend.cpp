@@ -29,9 +29,9 @@ std::vector<std::string> fake_backend::unready_reasons() const {
   return state_->unready;
 }
 
-std::optional<std::uint64_t> fake_backend::max_record_bytes(std::string_view log) const {
+std::uint64_t fake_backend::max_record_bytes(std::string_view) const {
   const std::lock_guard lock(state_->mutex);
-  return log == k_fake_log ? std::optional(state_->max_record_bytes) : std::nullopt;
+  return state_->max_record_bytes;
 }
 
 std::optional<record_offset> fake_backend::next_offset(std::string_view log) const {
@@ -46,7 +46,7 @@ void fake_backend::append_json(const std::vector<std::string>& values) {
   }
   auto batch = encoder.finish();
   const std::lock_guard lock(state_->mutex);
-  state_->store({std::move(batch.payload), batch.record_count});
+  state_->append({std::string(k_fake_log), {std::move(batch.payload), batch.record_count}});
 }
 
 void fake_backend::trim(record_offset lowest) {

@@ -16,12 +16,20 @@ namespace cairn::test {
 using fake_inspector =
     std::function<std::optional<net::outcome<net::inspect_answer>>(const v1::InspectRequest&)>;
 
+struct append_request {
+  std::string stream;
+  net::encoded_batch batch;
+  std::optional<record_offset> expected_offset{};
+  std::optional<proto::append_identity> identity{};
+  net::steady_time deadline{};
+};
+
 struct asked_question {
   v1::InspectRequest what;
   std::chrono::milliseconds deadline{0};
 };
 
-/// Thread-safe. One log, `default`. An append is a frame of its own, with the timestamp
+/// Thread-safe. One stream, `default`. An append is a frame of its own, with the timestamp
 /// k_first_timestamp_ms plus its offset.
 class fake_backend final : public net::backend {
 public:
@@ -34,7 +42,7 @@ public:
   [[nodiscard]] std::unique_ptr<net::backend_port> open_port(std::function<void()> wake) override;
   [[nodiscard]] const std::string& node_id() const override;
   [[nodiscard]] std::vector<std::string> unready_reasons() const override;
-  [[nodiscard]] std::optional<std::uint64_t> max_record_bytes(std::string_view log) const override;
+  [[nodiscard]] std::uint64_t max_record_bytes(std::string_view stream) const override;
   [[nodiscard]] std::optional<record_offset> next_offset(std::string_view log) const override;
 
   // --- for tests ---------------------------------------------------------------------------------
@@ -69,8 +77,8 @@ public:
   /// What has been asked for so far.
   [[nodiscard]] std::size_t append_count() const;
   [[nodiscard]] std::size_t read_count() const;
-  [[nodiscard]] net::append_request last_append() const;
-  [[nodiscard]] net::read_request last_read() const;
+  [[nodiscard]] append_request last_append() const;
+  [[nodiscard]] read_request last_read() const;
   [[nodiscard]] net::cluster_change last_change() const;
   [[nodiscard]] std::size_t change_count() const;
 

@@ -15,7 +15,14 @@ public:
   port(const port&) = delete;
   port& operator=(const port&) = delete;
 
-  request_id append(append_request request, completion<append_receipt> done) override {
+  request_id write(std::span<proto::command> parts, net::steady_time deadline,
+                   completion<append_receipt> done) override {
+    const proto::command& c = parts[0];
+    append_request request{std::string(c.stream),
+                           {shared_bytes::copy_of(c.records), c.record_count},
+                           c.expected,
+                           c.identity,
+                           deadline};
     const std::lock_guard lock(node_->mutex);
     ++node_->appends;
     node_->last_append = request;
@@ -42,7 +49,7 @@ public:
                       box->post(id, [done, got = std::move(got)] { done(got); });
                       return;
                     }
-                    request.start = net::read_start::at_offset;  // "latest" means now
+                    request.start = read_start::at_offset;  // "latest" means now
                     request.offset = reply->start;
                     const auto until = std::chrono::steady_clock::now() + request.wait;
                     node->waiting.push_back({box, id, request, done, until});
@@ -51,12 +58,8 @@ public:
     return id;
   }
 
-  request_id describe_log(std::string log, completion<net::log_description> done) override {
-    if (log != k_fake_log) return answer(outcome<net::log_description>(no_such_log(log)), done);
+  request_id describe_log(completion<net::log_description> done) override {
     return answer(outcome<net::log_description>(describe()), done);
-  }
-  request_id list_logs(completion<std::vector<net::log_description>> done) override {
-    return answer(outcome<std::vector<net::log_description>>(std::vector{describe()}), done);
   }
   request_id inspect(v1::InspectRequest question, std::chrono::milliseconds deadline,
                      completion<net::inspect_answer> done) override {
@@ -127,8 +130,7 @@ private:
   net::log_description describe() const {
     const std::lock_guard lock(node_->mutex);
     net::log_description log;
-    log.log = k_fake_log;
-    log.settings.max_record_bytes = node_->max_record_bytes;
+    log.streams = 1;
     log.bounds = node_->bounds;
     log.term = term_id(3);
     log.leader = node_->node_id;

@@ -1,5 +1,7 @@
 #include "tests/support/fake_backend_state.hpp"
 
+#include "tests/support/writes.hpp"
+
 #include <algorithm>
 #include <fmt/format.h>
 
@@ -8,16 +10,6 @@ namespace cairn::test {
 namespace {
 
 constexpr std::chrono::seconds k_patience{10};
-constexpr std::size_t k_known_appends_max = 5;
-
-outcome<append_receipt> again(const known_append& known, const proto::append_stamp& stamp) {
-  if (known.body_hash != stamp.body_hash) {
-    return failure{.code = errc::key_reused, .detail = "it belongs to another body"};
-  }
-  auto receipt = known.receipt;
-  receipt.replayed = true;
-  return receipt;
-}
 
 }  // namespace
 
@@ -25,95 +17,54 @@ failure no_such_log(const std::string& log) {
   return {.code = errc::not_found, .detail = fmt::format("there is no log '{}'", log)};
 }
 
-append_receipt fake_backend::state::store(net::encoded_batch batch) {
-  const record_offset offset = bounds.next;
-  frames.push_back({offset, batch.record_count,
-                    k_first_timestamp_ms + static_cast<unix_ms>(offset.value()), term_id(3),
-                    log_index(frames.size() + 1), batch.payload});
-  bounds.next = offset.plus(batch.record_count);
-  answer_waiting(std::chrono::steady_clock::now());
-  const record_frame& frame = frames.back();
-  return {offset, frame.record_count, frame.timestamp_ms, frame.term, frame.index, 1, 1};
-}
-
-outcome<append_receipt> fake_backend::state::append(append_request request) {
+outcome<append_receipt> fake_backend::state::append(const append_request& request) {
   if (append_failure) return *append_failure;
-  if (request.log != k_fake_log) return no_such_log(request.log);
-  std::optional<proto::append_stamp> stamp;
-  if (auto rest = request.batch.payload.span(); proto::is_stamped(rest)) {
-    auto read = proto::next_stamp(rest);
-    CAIRN_CHECK(read.ok() && rest.empty(), "the gateway made a bad stamp");
-    stamp = *read;
-    if (auto decided = judge(*stamp)) return std::move(*decided);
+  if (request.stream != k_fake_log) return no_such_log(request.stream);
+  proto::command c =
+      testing::append_of(request.batch.payload.text(), k_fake_log, request.batch.record_count);
+  c.expected = request.expected_offset;
+  c.identity = request.identity;
+  const unix_ms now_ms = k_first_timestamp_ms + static_cast<unix_ms>(bounds.next.value());
+  actors::applied_entry applied;
+  CAIRN_CHECK(judge
+                  .apply(testing::entry_of_write({&c, 1}, log_index(frames.size() + 1), bounds.next,
+                                                 now_ms, term_id(3)),
+                         applied)
+                  .ok(),
+              "the gateway made a bad append");
+  const append_outcome& got = applied.outcomes[0];
+  if (got.code != errc::none) {
+    failure failed{got.code, got.detail};
+    if (got.code == errc::expected_offset_missed) failed.next_offset = got.offset;
+    if (got.code == errc::sequence_gap || got.code == errc::sequence_too_old)
+      failed.expected_seq = got.expected_seq;
+    return failed;
   }
-  if (request.expected_offset && *request.expected_offset != bounds.next) {
-    return failure{.code = errc::expected_offset_missed,
-                   .detail = "the next offset is another one",
-                   .bounds = bounds};
+  if (!got.replayed) {
+    frames.push_back({got.offset, got.count, now_ms, got.term, got.index, request.batch.payload});
+    bounds.next = got.offset.plus(got.count);
+    answer_waiting(std::chrono::steady_clock::now());
   }
-  const auto receipt = store(std::move(request.batch));
-  if (stamp) remember(*stamp, receipt);
-  return receipt;
-}
-
-std::optional<outcome<append_receipt>> fake_backend::state::judge(
-    const proto::append_stamp& stamp) {
-  const auto& who = stamp.identity;
-  if (!who.producer) {
-    const auto known = keys.find(who.hash);
-    if (known == keys.end()) return std::nullopt;
-    return again(known->second, stamp);
-  }
-  auto& producer = producers[who.hash];
-  if (who.epoch < producer.epoch) {
-    return failure{.code = errc::producer_fenced, .detail = "a newer epoch has begun"};
-  }
-  if (who.epoch > producer.epoch) producer = {.epoch = who.epoch, .next_seq = 0, .appends = {}};
-  if (const auto known = producer.appends.find(who.seq); known != producer.appends.end()) {
-    return again(known->second, stamp);
-  }
-  if (who.seq < producer.next_seq) {
-    return failure{.code = errc::sequence_too_old,
-                   .detail = "it was stored, where is no longer known",
-                   .expected_seq = producer.next_seq};
-  }
-  const bool begins = producer.next_seq == 0 && who.seq <= 1;
-  if (who.seq == producer.next_seq || begins) return std::nullopt;
-  return failure{.code = errc::sequence_gap,
-                 .detail = "an append is missing before this one",
-                 .expected_seq = producer.next_seq};
-}
-
-void fake_backend::state::remember(const proto::append_stamp& stamp,
-                                   const append_receipt& receipt) {
-  const auto& who = stamp.identity;
-  if (!who.producer) {
-    keys[who.hash] = {stamp.body_hash, receipt};
-    return;
-  }
-  auto& producer = producers[who.hash];
-  producer.next_seq = who.seq + 1;
-  producer.appends[who.seq] = {stamp.body_hash, receipt};
-  if (producer.appends.size() > k_known_appends_max) {
-    producer.appends.erase(producer.appends.begin());
-  }
+  return append_receipt{got.offset, got.count, got.timestamp_ms, got.term,    got.index,
+                        1,          1,         got.replayed,     got.position};
 }
 
 outcome<record_offset> fake_backend::state::start_of(const read_request& request) const {
   switch (request.start) {
-    case net::read_start::earliest:
+    case read_start::earliest:
       return bounds.lowest;
-    case net::read_start::latest:
+    case read_start::latest:
       return bounds.next;
-    case net::read_start::at_time:
+    case read_start::at_time:
       for (const record_frame& frame : frames) {
         if (frame.timestamp_ms >= request.time_ms) return frame.base_offset;
       }
       return bounds.next;
-    case net::read_start::at_offset:
+    case read_start::at_offset:
+    case read_start::at_cursor:
       break;
   }
-  if (request.offset > bounds.next) {
+  if (request.offset > bounds.next || (request.needs_record && request.offset == bounds.next)) {
     return failure{.code = errc::offset_not_written,
                    .detail = fmt::format("offset {} is beyond the end", request.offset.value()),
                    .bounds = bounds};
@@ -128,10 +79,12 @@ outcome<record_offset> fake_backend::state::start_of(const read_request& request
 
 outcome<read_reply> fake_backend::state::read(const read_request& request) const {
   if (read_failure) return *read_failure;
-  if (request.log != k_fake_log) return no_such_log(request.log);
+  if (request.subject != read_subject::streams && request.stream != k_fake_log)
+    return no_such_log(request.stream);
   const auto start = start_of(request);
   if (const auto* failed = std::get_if<failure>(&start)) return *failed;
-  read_reply reply{std::get<record_offset>(start), {}, bounds};
+  read_reply reply{std::get<record_offset>(start), {}, bounds, 1};
+  reply.streams.push_back({std::string(k_fake_log), bounds, 0, k_first_timestamp_ms, 0, {}});
   std::uint64_t bytes = 0;
   std::uint64_t records = 0;
   for (const record_frame& frame : frames) {

@@ -1,7 +1,8 @@
 #pragma once
 // The inside of fake_backend: its log, what is held back and what waits. For tests/support alone.
 
-#include "proto/append_stamp.hpp"
+#include "actors/state/stream_state.hpp"
+#include "proto/command.hpp"
 #include "tests/support/fake_backend.hpp"
 
 #include <condition_variable>
@@ -16,11 +17,9 @@
 namespace cairn::test {
 
 using net::append_receipt;
-using net::append_request;
 using net::completion;
 using net::failure;
 using net::outcome;
-using net::read_request;
 
 inline constexpr std::string_view k_fake_log = "default";
 
@@ -38,18 +37,6 @@ struct mailbox {
     arrived.emplace_back(id, std::move(completion));
     if (arrived.size() == 1) wake();
   }
-};
-
-/// What an append with an identity got.
-struct known_append {
-  std::uint64_t body_hash = 0;
-  append_receipt receipt;
-};
-
-struct known_producer {
-  std::uint64_t epoch = 0;
-  std::uint64_t next_seq = 0;
-  std::map<std::uint64_t, known_append> appends;  // the last k_known_appends_max of them
 };
 
 struct held_answer {
@@ -71,8 +58,7 @@ struct fake_backend::state {
   mutable std::mutex mutex;
   std::condition_variable changed;
   std::vector<record_frame> frames;
-  std::map<hash128, known_append> keys;
-  std::map<hash128, known_producer> producers;
+  actors::stream_state judge;
   log_range bounds;
   std::uint64_t max_record_bytes = 1024 * 1024;
   std::vector<std::string> unready;
@@ -95,11 +81,7 @@ struct fake_backend::state {
   std::thread clock;
 
   // All of these: with the mutex held.
-  append_receipt store(net::encoded_batch batch);
-  outcome<append_receipt> append(append_request request);
-  // What the identity alone decides: an answer, or nothing when it is to be stored.
-  std::optional<outcome<append_receipt>> judge(const proto::append_stamp& stamp);
-  void remember(const proto::append_stamp& stamp, const append_receipt& receipt);
+  outcome<append_receipt> append(const append_request& request);
   outcome<record_offset> start_of(const read_request& request) const;
   outcome<read_reply> read(const read_request& request) const;
   // A cluster of one with one actor, number 7.

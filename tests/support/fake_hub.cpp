@@ -43,6 +43,10 @@ const char* name_of(peer_kind kind) {
       return "inspect";
     case peer_kind::inspect_answer:
       return "inspect answer";
+    case peer_kind::copy:
+      return "copy";
+    case peer_kind::copy_answer:
+      return "copy answer";
   }
   return "?";
 }

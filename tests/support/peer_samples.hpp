@@ -36,8 +36,6 @@ public:
     for (auto& item : all.items) {
       item.payload = payload(1);
       item.record_count = 1 + static_cast<std::uint32_t>(random_.below(1000));
-      item.conditional = flip();
-      if (item.conditional) item.expected_offset = record_offset(number());
       item.remaining_ms = static_cast<std::uint32_t>(random_.below(wire::k_remaining_ms_max + 1));
     }
     return all;
@@ -54,6 +52,9 @@ public:
       item.code = flip() ? errc::none : errc::expected_offset_missed;
       item.detail = flip() ? "" : "next offset is 7";
       item.offset = record_offset(number());
+      item.position = record_offset(number());
+      item.part = static_cast<std::uint32_t>(random_.below(3));
+      item.other_offsets.resize(random_.below(3), item.position);
       item.count = static_cast<std::uint32_t>(random_.below(5));
       item.timestamp_ms = static_cast<unix_ms>(number());
       item.term = term_id(number());
@@ -64,8 +65,6 @@ public:
     all.outcomes.replicas = static_cast<std::uint32_t>(random_.below(8));
     all.outcomes.durable_on =
         static_cast<std::uint32_t>(random_.below(all.outcomes.replicas + std::uint64_t{1}));
-    all.outcomes.range.lowest = record_offset(number());
-    all.outcomes.range.next = all.outcomes.range.lowest.plus(random_.below(100));
     return all;
   }
 
@@ -171,7 +170,6 @@ private:
         return raft::snapshot_request{{{log_index(1 + number()), term_id(1 + number())},
                                        record_offset(number()),
                                        configuration(),
-                                       payload(0),
                                        static_cast<unix_ms>(number())}};
       case 9:
         return flip() ? raft::message_body(raft::timeout_now_request{})

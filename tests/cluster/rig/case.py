@@ -10,7 +10,7 @@ from harness.node import cairn
 from harness.online import OnlineChecker
 from harness.workload import read_all
 
-from .cluster import HEAL_TIMEOUT_S, STREAM, Cluster, end_of
+from .cluster import HEAL_TIMEOUT_S, LOG, STREAM, Cluster, end_of
 from .load import ClusterLoad
 from .replicas import differences, frames_of
 
@@ -95,8 +95,9 @@ class ClusterCase(Case):
             finals[node.node_id] = read_all(node.http_address)
         self.judge_history(finals)
         self.judge_answers()
+        position = min(wait_until(lambda: node.ask(LOG), HEAL_TIMEOUT_S, "its log")["next_position"] for node in asked)
         self.assert_usage_is_back(asked)
-        self.end_all(asked, final_check, end)
+        self.end_all(asked, final_check, position)
 
     def judge_history(self, finals):
         first, *others = finals.values()
@@ -163,7 +164,7 @@ class ClusterCase(Case):
         replicas = {name: frames_of(log) for name, log in logs.items()}
         self.assertEqual(differences(replicas, end), [], f"seed {self.seed}")
         counts = {name: len(frames) for name, frames in replicas.items()}
-        self.note(f"the frames up to offset {end} are the same on every disk; in all they have {counts}")
+        self.note(f"the frames up to position {end} are the same on every disk; in all they have {counts}")
 
 
 def usage(node):

@@ -14,7 +14,7 @@ from harness.case import wait_until
 from harness.workload import RECORDS
 
 from .clocks import Clocks, together
-from .cluster import STREAM, Cluster
+from .cluster import LOG, Cluster
 from .disks import Images, Shims, sync_directory
 from .network import Network, faulty
 from .replicas import places_of
@@ -250,17 +250,19 @@ class Faults:
         sync_directory(ballast.parent)  # else the next power cut brings it back
 
     def rot(self, killed=()):
-        """Another committed frame on each node. Reading it must succeed, at the latest when the others are back."""
+        """Another recent committed frame on each node. Each must repair it, unless it has cleaned the segment."""
         nodes = list(self.case.cluster)
-        end = min(wait_until(lambda: (node.ask(STREAM) or {}).get("next_offset"), 60, "records") for node in nodes)
+        end = min(wait_until(lambda: node.ask(LOG), 60, "its log")["next_position"] for node in nodes)
         places = [places_of(node) for node in nodes]
-        committed = [offset for offset in places[0] if offset < end][-self.rng.choice((50, 1 << 30)):]
-        offsets = self.rng.sample(committed, min(len(nodes), len(committed)))
-        for known, offset in zip(places, offsets):
-            known[offset].flip(self.rng.randrange(self.rng.choice((64, known[offset].size))))
+        committed = sorted(at for at in set.intersection(*map(set, places)) if at < end)[-self.rng.choice((10, 50)):]
+        chosen = [known[at] for known, at in zip(places, self.rng.sample(committed, min(len(nodes), len(committed))))]
+        good = [place.content() for place in chosen]
+        for place in chosen:
+            with contextlib.suppress(FileNotFoundError):
+                place.flip(self.rng.randrange(self.rng.choice((64, place.size))))
         self.kill_and_restart(killed)
-        for node, offset in zip(nodes, offsets):
-            wait_until(lambda: node.ask(f"{RECORDS}/{offset}"), 60, f"{node.node_id} repairs record {offset}")
+        for place, content in zip(chosen, good):
+            wait_until(lambda: place.content() in (content, None), 90, f"the repair of {place}")
 
     def rot_and_kill(self):
         self.rot(self.rng.choice(([self.some()], list(self.case.cluster))))

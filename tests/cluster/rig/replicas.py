@@ -1,11 +1,14 @@
 """What replicas hold on their disks, frame by frame, read without the product's code (docs/formats/segment.md)."""
 
+import ctypes
 import hashlib
 import os
 import struct
 from dataclasses import dataclass, field
 from pathlib import Path
 
+XXH3 = ctypes.CFUNCTYPE(ctypes.c_uint64, ctypes.c_char_p, ctypes.c_size_t, ctypes.c_uint64)(
+    ("XXH3_64bits_withSeed", ctypes.CDLL("libxxhash.so.0")))
 FILE_HEADER_BYTES = 64
 # Without the header's checksum, which belongs to the file, and the durable position, which is that of each node.
 FRAME = struct.Struct("<8xIIQQQQQ4xBB2x")
@@ -68,6 +71,17 @@ class Place:
     size: int  # of header and payload
     offset: int  # of its first record
 
+    def content(self):
+        """What is the same on every replica, if the header's checksum is right. None: the segment is gone."""
+        try:
+            data = self.path.read_bytes()
+        except FileNotFoundError:
+            return None
+        frame = data[self.position:self.position + self.size]
+        identity, = struct.unpack_from("<Q", data, 16)
+        intact = XXH3(frame[8:64], 56, identity) == int.from_bytes(frame[:8], "little")
+        return intact and frame[8:56] + frame[60:]
+
     def flip(self, byte):
         with open(self.path, "r+b") as file:
             old = os.pread(file.fileno(), 1, self.position + byte)
@@ -76,7 +90,10 @@ class Place:
 
 
 def places_in(path):
-    data = path.read_bytes()
+    try:
+        data = path.read_bytes()
+    except FileNotFoundError:
+        return []  # just cleaned
     frames = frames_in(data, *struct.unpack_from("<QQ", data, 24))
     return [Place(path, frame.position, frame.size, frame.base_offset) for frame in frames if frame.count]
 
@@ -103,7 +120,7 @@ def differences(replicas, end):
         last = max(with_records, default=0)
         committed[name] = {frame.index: frame for frame in frames if frame.index <= last}
         have = frames[last - frames[0].index].next_offset if with_records else 0
-        if have != end:
+        if have != end and frames and frames[0].base_offset < end:  # else all of it is in cleaned segments
             found.append(f"{name} holds records up to {have} of {end}")
     first_name, *others = committed
     for name in others:

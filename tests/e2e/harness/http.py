@@ -184,6 +184,7 @@ class EventStream:
             headers["Last-Event-ID"] = str(last_event_id)
         self.status, self.headers = self.http.stream(target, headers)
         self.comments = 0
+        self.last_id = ""
 
     def __enter__(self):
         return self
@@ -226,6 +227,7 @@ class EventStream:
                     fields[name] = value.removeprefix(b" ")
                 if b"data" in fields:
                     record = json.loads(fields[b"data"])
-                    if b"id" in fields and int(fields[b"id"]) != record["offset"]:
+                    self.last_id = fields.get(b"id", b"").decode()
+                    if self.last_id and int(self.last_id.split(".")[0]) != record.get("position", record.get("offset")):
                         raise AssertionError(f"event id {fields[b'id']} for {record}")
                     yield record

@@ -144,6 +144,7 @@ std::string raft_text(int i) {
 
 std::string log_text() {
   return R"(log_state { log: "default" lowest_offset: 0 next_offset: 45678 size_bytes: 152043520
+    streams: 1204 dead_bytes: 5242880 freed_bytes: 67108864
     term: 3 segment_bytes: 67108864 max_record_bytes: 1048576
     segments { base_offset: 0 next_offset: 20000 size_bytes: 67108864 sealed: true actor: 21 }
     segments { base_offset: 20000 next_offset: 39000 size_bytes: 66060288 sealed: true actor: 22 }

@@ -173,7 +173,6 @@ TEST_CASE("gateway: methods and paths that are not there are told apart [16, 19]
   for (const bad_case& bad : cases)
     check_case(f, bad);
   CHECK(f.ask(method("POST", "/livez")).header("allow") == "GET, HEAD");
-  CHECK(f.ask(method("DELETE", "/v1/streams/default")).status == 501);
   CHECK(f.get("http://anything/livez").status == 200);  // RFC 9112, 3.2.2
 }
 
@@ -265,7 +264,7 @@ TEST_CASE("gateway: queries are exact or refused by name [34, 39]") {
                                        "max_bytes=9223372036854775808",
                                        "wait_ms=60001",
                                        "wait_ms=1e9",
-                                       "from=-1",
+                                       "from=--1",
                                        "from=1.5",
                                        "from=1e309",
                                        "from=\"1\"",
@@ -388,18 +387,11 @@ TEST_CASE("gateway: Accept that nobody can serve is not acceptable") {
   CHECK(best.header("content-type") == "application/x-ndjson");
 }
 
-TEST_CASE("gateway: what comes later is refused, never ignored") {
+TEST_CASE("gateway: a wrong Cairn header is refused, never ignored") {
   gateway_fixture f;
   CHECK(f.post(k_records, "text/plain", "x", "Cairn-Exepcted-Offset: 1\r\n").status == 400);
   CHECK(f.post(k_records, "text/plain", "x", "Cairn-Expected-Offset: -1\r\n").status == 400);
   CHECK(f.post(k_records, "application/x-ndjson", "1\n", "Cairn-Key: k\r\n").status == 400);
-  for (const std::string_view request :
-       {"PUT /v1/streams/a", "PATCH /v1/streams/default", "DELETE /v1/streams/default",
-        "POST /v1/streams/default/trim", "PUT /v1/streams/default/cursors/c", "POST /v1/append",
-        "GET /v1/log/records", "GET /ui/"}) {
-    CHECK_MESSAGE(f.ask(fmt::format("{} HTTP/1.1\r\nHost: t\r\n\r\n", request)).status == 501,
-                  request);
-  }
   CHECK(f.node.append_count() == 0);
 }
 

@@ -175,11 +175,14 @@ TEST_CASE("gateway: what the node says about itself comes as JSON") {
   gateway_fixture f;
   f.node.append_json({"1"});
   CHECK(f.get("/v1/streams/default").body ==
-        "{\"stream\":\"default\",\"lowest_offset\":0,\"next_offset\":1,\"bytes\":0,\"settings\":{"
-        "\"retention_ms\":0,\"retention_bytes\":0,\"max_record_bytes\":1048576}}\n");
+        "{\"stream\":\"default\",\"lowest_offset\":0,\"next_offset\":1,\"bytes\":0,"
+        "\"created\":\"2023-11-14T22:13:20.000Z\",\"last_append\":null,\"settings\":{"
+        "\"retention_ms\":0,\"retention_bytes\":0,\"retention_records\":0,\"expire_ms\":0,"
+        "\"max_record_bytes\":1048576}}\n");
   CHECK(f.get("/v1/streams").body.starts_with("{\"streams\":[{\"stream\":\"default\","));
   CHECK(f.get("/v1/log").body ==
-        "{\"streams\":1,\"first_position\":0,\"next_position\":1,\"bytes\":0,\"live_bytes\":0,"
+        "{\"streams\":1,\"streams_max\":0,"
+        "\"first_position\":0,\"next_position\":1,\"bytes\":0,\"live_bytes\":0,"
         "\"term\":3,\"leader\":\"n1\",\"segments\":[{\"base_position\":0,\"next_position\":1,"
         "\"bytes\":4096,\"live_bytes\":4096,\"sealed\":false}],\"replicas\":[{\"node\":\"n1\","
         "\"role\":\"voter\",\"state\":\"leader\",\"match_position\":1,\"lag\":0,"

@@ -36,7 +36,6 @@ TEST_CASE("gateway: a member is added, removed, and leadership is moved") {
   CHECK(moved.status == 200);
   CHECK(moved.body == "{\"leader\":\"n2\",\"term\":4}\n");
   CHECK(f.node.last_change().what == net::cluster_change::action::move_leader);
-  CHECK(f.node.last_change().log == "default");
 }
 
 TEST_CASE("gateway: bad changes are refused by name and never reach the node") {

@@ -26,7 +26,7 @@ public:
     changed_.wait(lock, [this] { return released_; });
     return {};
   }
-  std::optional<std::uint64_t> max_record_bytes(std::string_view log) const override {
+  std::uint64_t max_record_bytes(std::string_view log) const override {
     return node_.max_record_bytes(log);
   }
   std::optional<record_offset> next_offset(std::string_view log) const override {

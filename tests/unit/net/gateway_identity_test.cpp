@@ -1,5 +1,5 @@
 // Idempotency-Key and Cairn-Producer-...: what the gateway takes, refuses and passes on.
-#include "proto/append_stamp.hpp"
+#include "proto/command.hpp"
 #include "tests/unit/net/gateway_fixture.hpp"
 
 #include <doctest/doctest.h>
@@ -16,16 +16,6 @@ std::string producer_lines(std::string_view id, std::string_view epoch, std::str
   return fmt::format(
       "Cairn-Producer-Id: {}\r\nCairn-Producer-Epoch: {}\r\nCairn-Producer-Seq: {}\r\n", id, epoch,
       seq);
-}
-
-proto::append_stamp last_stamp(const gateway_fixture& f) {
-  const auto batch = f.node.last_append().batch;
-  auto rest = batch.payload.span();
-  const auto stamp = proto::next_stamp(rest);
-  REQUIRE(stamp.ok());
-  CHECK(rest.empty());
-  CHECK(stamp->record_count == batch.record_count);
-  return *stamp;
 }
 
 TEST_CASE("gateway: a retry with the same key and body gets the first answer") {
@@ -59,11 +49,11 @@ TEST_CASE("gateway: a key with another body is refused, whatever makes the body 
 TEST_CASE("gateway: a key in quotes is the key between them [42]") {
   gateway_fixture f;
   REQUIRE(f.post(k_records, "text/plain", "x", key_line("a-b")).status == 201);
-  CHECK(last_stamp(f).identity == proto::identity_of_key("a-b"));
+  CHECK(f.node.last_append().identity == proto::identity_of_key("a-b"));
   CHECK(f.post(k_records, "text/plain", "x", key_line("\"a-b\"")).header("cairn-replayed") ==
         "true");
   CHECK(f.post(k_records, "text/plain", "x", key_line(R"("q\"b\\s")")).status == 201);
-  CHECK(last_stamp(f).identity == proto::identity_of_key(R"(q"b\s)"));
+  CHECK(f.node.last_append().identity == proto::identity_of_key(R"(q"b\s)"));
   CHECK(f.node.values().size() == 2);
 }
 
@@ -136,7 +126,7 @@ TEST_CASE("gateway: a producer's appends are stored once each and in order [42]"
     return f.post(k_records, "text/plain", body, producer_lines("p", epoch, seq));
   };
   CHECK(send("0", "0", "a").status == 201);
-  CHECK(last_stamp(f).identity == proto::identity_of_producer("p", 0, 0));
+  CHECK(f.node.last_append().identity == proto::identity_of_producer("p", 0, 0));
   CHECK(send("0", "0", "a").header("cairn-replayed") == "true");
   CHECK(send("0", "0", "b").status == 422);
   const auto gap = send("0", "2", "c");
@@ -180,7 +170,7 @@ TEST_CASE("gateway: proglog's path takes an identity, too, and ignores no header
 TEST_CASE("gateway: an append without an identity has no stamp") {
   gateway_fixture f;
   CHECK(f.post(k_records, "text/plain", "x").status == 201);
-  CHECK_FALSE(proto::is_stamped(f.node.last_append().batch.payload.span()));
+  CHECK_FALSE(f.node.last_append().identity);
 }
 
 }  // namespace

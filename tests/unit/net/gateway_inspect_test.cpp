@@ -137,7 +137,6 @@ TEST_CASE("gateway: the node and its replica are described with what is not know
   CHECK(raft.body.starts_with("{\"node\":\"n2\",\"number\":0,"));
   CHECK(raft.body.find("\"last_contact_ms\":null") != std::string::npos);
   CHECK(raft.body.find("\"cause\":\"no-heartbeat\"") != std::string::npos);
-  CHECK(f.node.questions().back().what.log() == "default");
 }
 
 TEST_CASE("gateway: whom to ask is judged before anybody is asked") {

@@ -12,7 +12,7 @@ using std::chrono::milliseconds;
 
 std::string event(int offset, std::string_view value) {
   return fmt::format(
-      "id: {0}\ndata: {{\"offset\":{0},\"timestamp\":\"2023-11-14T22:13:20.{0:03}Z\","
+      "id: {0}.1\ndata: {{\"offset\":{0},\"timestamp\":\"2023-11-14T22:13:20.{0:03}Z\","
       "\"value\":{1}}}\n\n",
       offset, value);
 }
@@ -79,8 +79,8 @@ TEST_CASE("gateway: Last-Event-ID resumes after it, whatever from says") {
                   std::string(k_events) + "Last-Event-ID: 1\r\n"));
   const auto first = client.read_past("\n\n");
   REQUIRE(first);
-  CHECK(first->find("id: 2\n") != std::string::npos);
-  CHECK(first->find("id: 1\n") == std::string::npos);
+  CHECK(first->find("id: 2.1\n") != std::string::npos);
+  CHECK(first->find("id: 1.1\n") == std::string::npos);
   CHECK(f.get(k_records, std::string(k_events) + "Last-Event-ID: x\r\n").status == 400);
   CHECK(
       f.get(k_records, std::string(k_events) + "Last-Event-ID: 18446744073709551615\r\n").status ==
@@ -124,10 +124,10 @@ TEST_CASE("gateway: a slow reader of a stream holds nothing but a step of it") {
     f.node.append_json({value});
   raw_client client(f.server->port(), 65536);
   client.send(get(k_records, k_events));
-  CHECK(client.read_past("id: 0\n").has_value());
+  CHECK(client.read_past("id: 0.1\n").has_value());
   const std::size_t reads = f.node.read_count();
   CHECK(reads < 12);  // of 30 steps: the rest waits for the reader
-  CHECK(client.read_past("id: 299\n").has_value());
+  CHECK(client.read_past("id: 299.1\n").has_value());
 }
 
 TEST_CASE("gateway: HEAD of a stream is answered with its head alone") {

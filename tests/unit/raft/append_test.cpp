@@ -128,10 +128,8 @@ TEST_CASE("append: a replica whose committed entries are contradicted serves no 
   }
   SUBCASE("by a snapshot") {
     node.receive(3, 3,
-                 snapshot_request{{.last = {log_index(2), term_id(3)},
-                                   .next_offset = {},
-                                   .config = three(),
-                                   .state = {}}});
+                 snapshot_request{
+                     {.last = {log_index(2), term_id(3)}, .next_offset = {}, .config = three()}});
   }
   REQUIRE_FALSE(node.notices.empty());
   CHECK(node.notices.back().kind == notice_kind::history_differs);

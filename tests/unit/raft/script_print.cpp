@@ -65,9 +65,8 @@ std::string show(const std::vector<entry>& entries) {
 }
 
 std::string show(const snapshot& content) {
-  return fmt::format("last {} offset {} config({}) state {}", print(content.last),
-                     content.next_offset.value(), print(content.config),
-                     print_bytes(content.state));
+  return fmt::format("last {} offset {} config({})", print(content.last),
+                     content.next_offset.value(), print(content.config));
 }
 
 struct body_text {

@@ -166,7 +166,6 @@ bool script_world::snapshot(std::uint64_t number, std::uint64_t last) {
     content.last = {index, *node.core->log().term_of(index)};
     content.next_offset = node.disk.offset_after(index);
     content.config = node.core->configs().at(index);
-    content.state = shared_bytes::copy_of(as_byte_span(fmt::format("to {}", index.value())));
     step(number, fmt::format("{} made snapshot #{}", number, request.request),
          snapshot_available{request.peer, request.request, std::move(content)});
   }

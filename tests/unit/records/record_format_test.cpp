@@ -85,9 +85,9 @@ TEST_CASE("record object: key and headers, as base64 where they are not UTF-8") 
 TEST_CASE("record event: offset as id, object as data, one line each") {
   const auto event =
       with_record(value_of("[\n1]"), [](std::string& out, const proto::record_view& view) {
-        record_formatter().append_sse(out, record_offset(7), k_moment_ms, view);
+        record_formatter().append_sse(out, record_offset(7), 1, k_moment_ms, view);
       });
-  CHECK(event == "id: 7\ndata: " + k_head + ",\"value\":[ 1]}\n\n");
+  CHECK(event == "id: 7.1\ndata: " + k_head + ",\"value\":[ 1]}\n\n");
 }
 
 TEST_CASE("record line: ends with a line feed and follows what is there") {

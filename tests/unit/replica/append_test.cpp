@@ -16,7 +16,7 @@ TEST_CASE("replica: a lone voter leads at once and publishes what it has") {
   CHECK(host.last_outcomes.replicas == 1);
   CHECK(host.published == record_offset(2));
   CHECK(host.released_appends == 2);
-  CHECK(host.released_bytes == 20);
+  CHECK(host.released_bytes == 2 * item_of(1).payload.size());
 }
 
 TEST_CASE("replica: what comes during a write becomes one entry of the next") {
@@ -37,7 +37,7 @@ TEST_CASE("replica: what comes during a write becomes one entry of the next") {
   REQUIRE(host.writing);
   REQUIRE(host.writing->entries.size() == 1);
   CHECK(host.writing->entries[0].record_count == 8);
-  CHECK(host.writing->entries[0].payload.size() == 80);
+  CHECK(host.writing->entries[0].payload.size() == 8 * item_of(1).payload.size());
   host.finish_write();
   host.run();
   CHECK(host.answer(9)->offset == record_offset(8));
@@ -56,7 +56,7 @@ TEST_CASE("replica: an append is acknowledged once a quorum has it, with the vot
     CHECK(group[n].published == record_offset(1));
 }
 
-TEST_CASE("replica: a committed append waits for its own node two ticks at most") {
+TEST_CASE("replica: a committed append is answered when its own node has applied it") {
   replica_group group(3);
   replica_host& leader = group.elect();
   leader.hold_writes = true;
@@ -64,10 +64,10 @@ TEST_CASE("replica: a committed append waits for its own node two ticks at most"
   group.deliver();
   CHECK(leader.it.core().commit_index() == leader.it.core().log().last_index());
   CHECK(leader.answer(1) == nullptr);
-  group.tick(3);
+  leader.hold_writes = false;
+  group.deliver();
   CHECK(leader.code(1) == errc::none);
-  CHECK(leader.last_outcomes.range.next == record_offset(1));
-  CHECK(leader.published == record_offset(0));
+  CHECK(leader.published == record_offset(1));
 }
 
 TEST_CASE("replica: a lost lead leaves what was proposed unknown") {
@@ -149,7 +149,7 @@ TEST_CASE("replica: a leader that is cut off says nobody was first") {
   old.it.append(1, {conditional(2, 0)});  // the log in memory ends at 1, but that may not last
   group.tick(30);
   CHECK(old.code(1) == errc::outcome_unknown);
-  CHECK(old.code(2) == errc::unavailable);
+  CHECK(old.code(2) == errc::outcome_unknown);
 }
 
 TEST_CASE("replica: a full disk refuses whole appends, and takes them again") {
@@ -413,6 +413,40 @@ TEST_CASE("replica: abandoned, everything has an answer") {
   CHECK(leader.answers[1].size() == 4);
   CHECK(leader.barriers.size() == 1);
   CHECK(leader.it.drained());
+}
+
+TEST_CASE("replica: the next leader knows a duplicate, and leaves its records out of the log") {
+  replica_group group(3);
+  const std::string body(10'000, 'x');
+  proto::command keyed = append_of(body);
+  keyed.identity = proto::identity_of_key("k");
+  append_item item = item_of(1, 1, 100'000);
+  item.payload = write_of(keyed).payload;
+  replica_host& old = group.elect();
+  old.it.append(1, {item});
+  old.it.append(2, {item});
+  group.deliver();
+  CHECK(old.answer(1, 2)->replayed);
+  group.isolate(group.number_of(old));
+  replica_host& next = group.elect();
+  replica_host& host = group.follower();
+  host.it.append(1, {item});
+  group.deliver();
+  REQUIRE(host.code(1) == errc::none);
+  CHECK(host.answer(1)->index == old.answer(1)->index);
+  CHECK(next.writes.back()->entries.at(0).payload.size() < 100);
+  CHECK(next.it.streams().next_offset("default") == record_offset(1));
+}
+
+TEST_CASE("replica: a malformed append does not reach the log") {
+  replica_host host(1, 1);
+  std::vector items{item_of(1), item_of(2)};
+  items[0].payload = items[0].payload.slice(0, 15);
+  items[1].record_count = 2;
+  host.it.append(1, items);
+  host.run();
+  CHECK(host.code(1) == errc::invalid_argument);
+  CHECK(host.code(2) == errc::invalid_argument);
 }
 
 }  // namespace cairn::testing

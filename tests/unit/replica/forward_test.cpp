@@ -132,7 +132,7 @@ TEST_CASE("forward: a leader takes only so much of other nodes") {
   wire::forwarded_appends many{1, 1, {}};
   for (int i = 0; i < 3; ++i) {
     wire::forwarded_append item;
-    item.payload = shared_bytes::copy_of(std::vector<std::byte>(30 * k_mib_bytes));
+    item.payload = item_of(1, 30 * k_mib_bytes).payload;
     item.record_count = 1;
     item.remaining_ms = 1'000;
     many.items.push_back(std::move(item));

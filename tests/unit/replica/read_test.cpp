@@ -59,7 +59,7 @@ TEST_CASE("barrier: a lone voter needs nobody") {
   CHECK(host.barriers[1].code == errc::none);
 }
 
-TEST_CASE("await: told once the end is beyond, unless an answer said so") {
+TEST_CASE("await: told once the end is beyond") {
   replica_group group(3);
   replica_host& leader = group.elect();
   leader.it.await(1, record_offset(0));
@@ -70,7 +70,7 @@ TEST_CASE("await: told once the end is beyond, unless an answer said so") {
   CHECK(leader.advanced.empty());
   leader.it.append(1, {item_of(1)});
   group.deliver();
-  CHECK(leader.advanced == std::set<actors::client_token>{2});
+  CHECK(leader.advanced == std::set<actors::client_token>{1, 2});
 }
 
 TEST_CASE("requests: a learner is added, and leadership is transferred") {
@@ -124,30 +124,27 @@ TEST_CASE("publish: what was on disk at the start is shown once the group says s
   CHECK(it.take().publish == record_offset(40));
 }
 
-TEST_CASE("snapshot: a follower that lacks what is gone starts where the leader's log starts") {
+TEST_CASE("snapshot: a follower keeps its log until it has copied the streams") {
   replica_group group(3);
   replica_host& leader = group.elect();
   const std::uint64_t lost = group.number_of(group.follower());
   group.isolate(lost);
   leader.it.append(1, {item_of(1)});
   group.tick(2);
-  leader.it.append(1, {item_of(2)});
-  group.tick(2);
-  const auto& log = leader.it.core().log();
-  const unix_ms start_time = 1'700'000'123'456;
-  leader.it.log_trimmed(raft::prior(log.last_index()), record_offset(1), start_time);
-  const std::string state(leader.it.sessions().state().text());
+  const actors::applied_point saved = leader.it.streams().summary().applied;
+  leader.it.streams().set_saved(saved);
+  leader.it.log_trimmed(saved.entry.index, saved.next_position);
   group.heal(lost);
-  group.tick(20);
-  CHECK(group[lost].it.range().lowest == record_offset(1));
-  CHECK(group[lost].published == record_offset(2));
-  bool installed = false;
-  for (const auto& batch : group[lost].writes) {
-    if (!batch->install) continue;
-    installed = batch->install->state.text() == state;
-    CHECK(batch->install->last_timestamp_ms == start_time);
-  }
-  CHECK(installed);
+  group.tick(250);
+  REQUIRE(group[lost].copies.size() == 1);
+  group[lost].it.copied({saved.entry.index, false});
+  group.tick(120);
+  REQUIRE(group[lost].copies.size() == 2);
+  CHECK(group[lost].published == record_offset(0));
+  group[lost].it.copied({saved.entry.index, true});
+  group.deliver();
+  CHECK(group[lost].published == record_offset(1));
+  CHECK(group[lost].writes.back()->install.value().last_timestamp_ms == saved.timestamp_ms);
 }
 
 TEST_CASE("start: what is known to be committed is shown before anybody is heard, the rest after") {

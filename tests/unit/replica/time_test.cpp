@@ -13,7 +13,7 @@ std::size_t decisions_in(const replica_host& host) {
   std::size_t found = 0;
   for (const auto& batch : host.writes) {
     for (const raft::entry& e : batch->entries)
-      found += actors::decode_trim(e) ? 1 : 0;
+      found += e.kind == raft::entry_kind::control ? 1 : 0;
   }
   return found;
 }
@@ -44,13 +44,12 @@ TEST_CASE("trim: the leader decides for all replicas, once, and no follower does
   group.deliver();
   group.follower().it.want_trim(record_offset(9));
   group.tick(10);
-  CHECK(leader.trims.empty());
+  CHECK(decisions_in(leader) == 0);
   for (int i = 0; i < 3; ++i) {
     leader.it.want_trim(record_offset(5));
     group.tick(4);
   }
   for (std::uint64_t number = 1; number <= 3; ++number) {
-    CHECK(group[number].trims == std::vector{record_offset(5)});
     CHECK(group[number].it.range().lowest == record_offset(5));
     CHECK(decisions_in(group[number]) == 1);
   }
@@ -67,5 +66,6 @@ TEST_CASE("trim: a decision is carried out where the disk is too full to write i
   leader.it.want_trim(record_offset(5));
   group.tick(4);
   REQUIRE(full.writing);
-  CHECK(full.trims == std::vector{record_offset(5)});
+  full.finish_write(errc::disk_full);
+  CHECK(full.it.streams().released_early() == record_offset(5));
 }

@@ -3,6 +3,7 @@
 
 #include "actors/replica/replica.hpp"
 #include "storage/sim/sim_random.hpp"
+#include "tests/support/writes.hpp"
 
 #include <doctest/doctest.h>
 #include <functional>
@@ -21,18 +22,17 @@ struct replica_random final : raft::random_source {
 
 [[nodiscard]] inline append_item item_of(request_id id, std::size_t size_bytes = 10,
                                          std::uint64_t deadline_ms = 10'000) {
-  append_item item;
+  append_item item = write_of(append_of(std::string(size_bytes, 'x')));
   item.id = id;
-  item.payload = shared_bytes::copy_of(as_byte_span(std::string(size_bytes, 'x')));
-  item.record_count = 1;
   item.deadline_ns = deadline_ms * 1'000'000;
   return item;
 }
 
 [[nodiscard]] inline append_item conditional(request_id id, std::uint64_t expected_offset) {
   append_item item = item_of(id);
-  item.conditional = true;
-  item.expected_offset = record_offset(expected_offset);
+  proto::command c = append_of("conditional");
+  c.expected = record_offset(expected_offset);
+  item.payload = write_of(c).payload;
   return item;
 }
 
@@ -65,9 +65,9 @@ struct replica_host {
       more = false;
       actors::replica_effects out = it.take();
       keep(out);
-      if (out.reserve_bytes) {
+      if (out.reserve) {
         ++reservations;
-        const bool full = *out.reserve_bytes > room_bytes;
+        const bool full = out.reserve->bytes > room_bytes;
         it.room_reserved(full ? errc::disk_full : errc::none, full ? "no room" : "",
                          {room_bytes, room_frames});
         more = true;
@@ -88,7 +88,7 @@ struct replica_host {
   }
   void keep(actors::replica_effects& out) {
     if (out.publish) published = *out.publish;
-    if (out.trim) trims.push_back(*out.trim);
+    if (out.copy) copies.push_back(*out.copy);
     for (auto& m : out.messages)
       messages.push_back(std::move(m));
     for (auto& a : out.appends)
@@ -142,7 +142,7 @@ struct replica_host {
   std::set<actors::client_token> advanced;
   std::vector<actors::request_answer> requests;
   record_offset published;
-  std::vector<record_offset> trims;
+  std::vector<actors::copy_wanted> copies;
   unix_ms clock_error_ms = 0;
   bool disk_full = false;
   int changes_of_full = 0;

@@ -130,11 +130,12 @@ TEST_CASE("shown: of a log that began again, nothing of the old one") {
   auto log = open_shown_log(env);
   append_entries(*log, 5);
   publish(*log, 5);
-  REQUIRE(log->install({.index = log_index(50),
-                        .term = term_id(4),
-                        .next_offset = record_offset(70),
-                        .configuration = {},
-                        .state = {}})
+  REQUIRE(log->install({
+                           .index = log_index(50),
+                           .term = term_id(4),
+                           .next_offset = record_offset(70),
+                           .configuration = {},
+                       })
               .ok());
   log.reset();
   env.kill();

@@ -21,7 +21,6 @@ const log_origin k_origin{.index = log_index(50),
                           .term = term_id(4),
                           .next_offset = record_offset(70),
                           .configuration = bytes_of("config of the snapshot"),
-                          .state = bytes_of("state of the snapshot"),
                           .last_timestamp_ms = 1'800'000'000'000};
 
 /// A log of three segments with a configuration, one more entry not published.
@@ -51,7 +50,6 @@ void check_new(const segmented_log& log) {
   CHECK(start.term == k_origin.term);
   CHECK(start.next_offset == k_origin.next_offset);
   CHECK(start.configuration.text() == k_origin.configuration.text());
-  CHECK(start.state.text() == k_origin.state.text());
   CHECK(log.next_index() == log_index(51));
   CHECK(log.next_offset() == record_offset(70));
   CHECK(log.lowest_offset() == record_offset(70));
@@ -86,7 +84,6 @@ TEST_CASE("install: the log restarts after the snapshot and takes entries") {
   env.crash();
   log = open_log(env);
   CHECK(log->start().configuration.text() == "config of the snapshot");
-  CHECK(log->start().state.text() == "state of the snapshot");
   REQUIRE(log->configs().size() == 1);
   CHECK(log->configs()[0].index == log_index(52));
   REQUIRE(log->term_runs().ok());
@@ -222,14 +219,13 @@ TEST_CASE("log start: bytes that no version wrote are refused, not guessed") {
 }
 
 TEST_CASE("config file: every flipped bit and every cut is noticed") {
-  const std::vector<storage::stored_config> configs{
-      {log_index(1), term_id(1), bytes_of("a"), {}},
-      {log_index(7), term_id(2), bytes_of("bc"), bytes_of("state")}};
+  const std::vector<storage::stored_config> configs{{log_index(1), term_id(1), bytes_of("a")},
+                                                    {log_index(7), term_id(2), bytes_of("bc")}};
   const auto bytes = storage::encode_configs(configs);
   const auto back = storage::decode_configs(shared_bytes::copy_of(bytes), "f");
   REQUIRE(back.ok());
   REQUIRE(back->size() == 2);
-  CHECK((*back)[1].state.text() == "state");
+  CHECK((*back)[1].payload.text() == "bc");
   for (std::size_t i = 0; i < bytes.size() * 8; ++i) {
     auto bad = bytes;
     bad[i / 8] ^= std::byte(1U << (i % 8));

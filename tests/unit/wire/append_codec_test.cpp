@@ -95,8 +95,6 @@ TEST_CASE("append codec: appends out of range are refused, with item and field n
   CHECK(says(append_refusal([](item& i) { i.set_payload_bytes(5); }), "5 bytes of the body"));
   CHECK(says(append_refusal([](item& i) { i.set_payload_bytes(3); }), "belong to nothing"));
   CHECK(says(append_refusal([](item& i) { i.set_payload_bytes(k_all_ones); }), "4 are left"));
-  CHECK(says(append_refusal([](item& i) { i.set_expected_offset(k_all_ones); }),
-             "expected_offset: 18446744073709551615"));
   CHECK(says(append_refusal([](item& i) { i.set_remaining_ms(3'600'001); }), "remaining_ms"));
 }
 
@@ -110,8 +108,6 @@ TEST_CASE("append codec: outcomes out of range are refused, with the field named
   CHECK(says(outcome_refusal([](head&, item& i) { i.set_timestamp_ms(-1); }), "timestamp_ms"));
   CHECK(says(outcome_refusal([](head&, item& i) { i.set_expected_seq(k_all_ones); }),
              "expected_seq"));
-  CHECK(says(outcome_refusal([](head& h, item&) { h.set_next_offset(k_all_ones); }), "next_"));
-  CHECK(says(outcome_refusal([](head& h, item&) { h.set_lowest_offset(1); }), "lowest_offset"));
   CHECK(says(outcome_refusal([](head& h, item&) { h.set_durable_on(1); }), "durable_on"));
   CHECK_FALSE(decode_outcomes({}, bytes("x")).ok());
 }

@@ -46,9 +46,8 @@ struct body_shown {
     return fmt::format("{}", b.commit.value());
   }
   std::string operator()(const raft::snapshot_request& b) const {
-    return fmt::format("{} {} '{}' '{}' {}", shown(b.content.last), b.content.next_offset.value(),
-                       raft::encode(b.content.config).text(), b.content.state.text(),
-                       b.content.last_timestamp_ms);
+    return fmt::format("{} {} '{}' {}", shown(b.content.last), b.content.next_offset.value(),
+                       raft::encode(b.content.config).text(), b.content.last_timestamp_ms);
   }
   std::string operator()(const raft::timeout_now_request&) const { return {}; }
   std::string operator()(const raft::read_index_request& b) const {
@@ -67,8 +66,7 @@ inline std::string shown(const raft::message& m) {
 inline std::string shown(const wire::forwarded_appends& appends) {
   auto text = fmt::format("{} {}:", appends.incarnation, appends.batch);
   for (const auto& i : appends.items) {
-    text += fmt::format(" [{} {} {} {} '{}']", i.record_count, i.conditional,
-                        i.expected_offset.value(), i.remaining_ms, i.payload.text());
+    text += fmt::format(" [{} {} '{}']", i.record_count, i.remaining_ms, i.payload.text());
   }
   return text;
 }
@@ -80,12 +78,11 @@ inline std::string shown(const append_outcome& o) {
 }
 
 inline std::string shown(const wire::forwarded_outcomes& all) {
-  auto text =
-      fmt::format("{} {} on {} of {} [{}, {}) leader {}:", all.incarnation, all.batch,
-                  all.outcomes.durable_on, all.outcomes.replicas, all.outcomes.range.lowest.value(),
-                  all.outcomes.range.next.value(), all.leader.value());
+  auto text = fmt::format("{} {} on {} of {} leader {}:", all.incarnation, all.batch,
+                          all.outcomes.durable_on, all.outcomes.replicas, all.leader.value());
   for (const auto& item : all.outcomes.items)
-    text += shown(item);
+    text += fmt::format("{} {} {} {}", shown(item), item.position.value(), item.part,
+                        item.other_offsets.size());
   return text;
 }
 

@@ -1,0 +1,145 @@
+#include "actors/log/streams_actor.hpp"
+
+#include "actors/log/repair_actor.hpp"
+
+namespace cairn::actors {
+
+streams_state::streams_state(caf::event_based_actor* self, std::unique_ptr<stream_store> store,
+                             streams_actor_config config)
+    : self_(self),
+      store_(std::move(store)),
+      config_(std::move(config)),
+      stats_(*config_.env, "streams", config_.log_name, config_.node.id()),
+      events_(config_.events, log_component::log, source_name("streams", config_.log_name)) {}
+
+caf::behavior streams_state::make_behavior() {
+  if (config_.hub != nullptr) {
+    config_.hub->route(peer_kind::copy, config_.log_name, caf::actor{self_});
+    config_.hub->route(peer_kind::copy_answer, config_.log_name, caf::actor{self_});
+  }
+  return {
+      [this](const raft_changed& changed) {
+        peers_.update(*changed.members);
+        std::vector<raft::node_id> others = changed.members->members();
+        std::erase(others, config_.self);
+        store_->set_peers(std::move(others));
+        drive();
+      },
+      [this](run_chores) { drive(); },
+      [this](caf::tick_atom, std::uint64_t alarm_ns) {
+        if (alarm_ns != alarm_ns_) return;
+        alarm_ns_ = UINT64_MAX;
+        drive();
+      },
+      // A node that has just joined knows the leader's name only from its link.
+      [this](const copy_wanted& wanted, const std::string& leader) {
+        raft_ = caf::actor_cast<caf::actor>(self_->current_sender());
+        static_cast<void>(peers_.admit(leader, wanted.from));
+        store_->catch_up(wanted);
+        drive();
+      },
+      [this](const peer_envelope& envelope) { receive(envelope); },
+      [this](const await_repair& request) { return repair(request); },
+      [this](close_log) {
+        // Without this checkpoint the next start only takes longer.
+        const status saved =
+            std::exchange(closed_, true) || config_.admission->fenced() ? status() : store_->save();
+        return saved.code() == errc::io_error ? log_closed{saved.code(), saved.error().detail}
+                                              : log_closed{};
+      },
+      [this](describe) {
+        stats_.count();
+        return stats_.report(self_->id(), self_->mailbox().size(), state_line());
+      },
+  };
+}
+
+caf::result<repair_result> streams_state::repair(const await_repair& request) {
+  if (closed_ || waiting_count_ >= repair_state::k_waiting_max)
+    return repair_result{errc::overloaded, "too many reads are waiting for a repair"};
+  auto promise = self_->make_response_promise<repair_result>();
+  waiting_[request.from.value_or(record_offset{})].push_back(promise);
+  ++waiting_count_;
+  drive();
+  return promise;
+}
+
+void streams_state::receive(const peer_envelope& envelope) {
+  const auto from = peers_.number_of(envelope.sender);
+  if (!from || envelope.cluster_id != config_.cluster_id)
+    return report_ignored_message(events_, envelope.sender, "unknown sender");
+  if (closed_ || config_.admission->reads_fenced()) return;
+  if (auto taken = store_->receive(*from, envelope.kind, envelope.head, envelope.body); !taken) {
+    return report_ignored_message(events_, envelope.sender, taken.error().detail);
+  }
+  drive();
+}
+
+void streams_state::drive() {
+  if (closed_ || config_.admission->fenced()) return;
+  const auto busy = stats_.enter();
+  for (auto it = waiting_.begin(); it != waiting_.end();) {
+    const status left = store_->repair(it->first);
+    if (left.code() == errc::would_block) {
+      ++it;
+      continue;
+    }
+    for (auto& promise : it->second)
+      promise.deliver(repair_result{left.code(), left ? "" : left.error().detail});
+    waiting_count_ -= it->second.size();
+    it = waiting_.erase(it);
+  }
+  stream_effects out = store_->work();
+  config_.admission->stream_counts.set(store_->counts());
+  for (const stream_event& event : out.events)
+    report(event);
+  for (auto& [to, parts] : out.messages)
+    send_parts(config_.hub, peers_.name_of(to), config_.cluster_id, config_.log_name,
+               std::move(parts));
+  if (out.trim) self_->send(config_.log, *out.trim);
+  if (out.copied) self_->send(raft_, *out.copied);
+  if (!out.fenced.empty()) {
+    const std::string why = "cannot write the streams to disk: " + out.fenced;
+    config_.admission->fence(why);
+    return self_->send(config_.node, log_fenced{why});
+  }
+  if (out.due_ns >= alarm_ns_) return;
+  alarm_ns_ = out.due_ns;
+  const std::uint64_t pause_ns = out.due_ns - std::min(out.due_ns, config_.env->monotonic_ns());
+  self_->delayed_send(self_, std::chrono::nanoseconds(pause_ns), caf::tick_atom_v, out.due_ns);
+}
+
+void streams_state::report(const stream_event& event) const {
+  using kind = stream_event::kind;
+  const auto line = [&](log_level level, event_kind of, const char* field, const char* value) {
+    return events_.at(level, of)
+        .sparsely(static_cast<std::uint64_t>(event.what))
+        .field(field, value);
+  };
+  switch (event.what) {
+    case kind::cleaned:
+      return line(log_level::info, event_kind::segment, "what", "cleaned").say("{}", event.text);
+    case kind::copying:
+      return line(log_level::info, event_kind::segment, "what", "copying").say("{}", event.text);
+    case kind::copied:
+      return line(log_level::info, event_kind::segment, "what", "copied").say("{}", event.text);
+    case kind::damaged:
+      return line(log_level::warning, event_kind::disk, "state", "damaged")
+          .say("{}. Check the disk (dmesg, smartctl).", event.text);
+    case kind::repaired:
+      return line(log_level::info, event_kind::disk, "state", "repaired").say("{}", event.text);
+    case kind::trouble:
+      return line(log_level::warning, event_kind::segment, "what", "delayed")
+          .say("{}. The node keeps trying.", event.text);
+  }
+}
+
+std::string streams_state::state_line() const {
+  const stream_store_counts counts = store_->counts();
+  return fmt::format(
+      "{} checkpoints; {} bytes dead, {} freed, {} rewritten, {} copied from other nodes",
+      counts.checkpoints, counts.dead_bytes, counts.freed_bytes, counts.rewritten_bytes,
+      counts.copied_bytes);
+}
+
+}  // namespace cairn::actors

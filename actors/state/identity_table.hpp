@@ -1,0 +1,101 @@
+// Which appends the log has already: the state behind Idempotency-Key and Cairn-Producer-*.
+// docs/append_once.md has the rules.
+#pragma once
+
+#include "actors/state/state_rows.hpp"
+#include "proto/command.hpp"
+
+#include <boost/unordered/unordered_flat_set.hpp>
+#include <deque>
+#include <list>
+#include <map>
+#include <set>
+
+namespace cairn::actors {
+
+/// The same on all replicas. Only tests use other values.
+struct identity_limits {
+  unix_ms guaranteed_ms = 600'000;    ///< nothing is forgotten sooner
+  std::size_t keys_max = 13'000'000;  ///< more than 20,000 a second for that time
+  std::size_t producers_max = 1'000'000;
+  std::size_t kept_longer = 65'536;  ///< the newest keys, and the newest producers
+  unix_ms key_age_ms_max = 86'400'000;
+};
+
+/// Pure. Owner: one thread at a time.
+class identity_table {
+public:
+  explicit identity_table(const identity_limits& limits) : limits_(limits) {}
+
+  /// The answer that a write gets because of its identity; nothing if it is new. `stream_id`
+  /// belongs to its first stream; 0: that does not exist.
+  [[nodiscard]] std::optional<append_outcome> judge(std::span<const proto::command> write,
+                                                    std::uint64_t stream_id) const;
+  /// Keeps the outcome of a new write that was stored, or has missed its condition.
+  void remember(const proto::command& first, std::uint64_t stream_id,
+                const append_outcome& outcome);
+  /// Forgets a bounded number of identities that are old at this time of the log.
+  void forget_old(unix_ms now_ms);
+
+  [[nodiscard]] std::size_t key_count() const { return keys_.size(); }
+  [[nodiscard]] std::size_t producer_count() const { return producers_.size(); }
+
+  /// See the functions of stream_state with the same names.
+  void take_changes(state_rows& to, bool all);
+  void restore(row_kind kind, std::uint64_t number, varint_reader& value);
+  void finish_restore();
+
+private:
+  /// A write to several streams has one for each of them.
+  struct receipt {
+    hash128 name{};
+    std::uint64_t body_hash = 0;
+    std::uint64_t stream_id = 0;
+    std::uint64_t offset = 0;
+    std::uint64_t position = 0;  // of a missed condition: which part of the write it was
+    unix_ms timestamp_ms = 0;
+    std::uint64_t term = 0;  // 0: it has missed a condition
+    std::uint64_t index = 0;
+  };
+  struct by_name {
+    std::size_t operator()(const receipt* r) const;
+    bool operator()(const receipt* a, const receipt* b) const { return a->name == b->name; }
+  };
+  using key_index = boost::unordered_flat_set<const receipt*, by_name, by_name>;
+  struct producer {
+    std::uint64_t row = 0;
+    hash128 name{};
+    std::uint64_t epoch = 0;
+    std::uint64_t last_seq = 0;
+    std::vector<std::vector<receipt>> writes{};  // the last few, up to last_seq
+
+    [[nodiscard]] const receipt& last() const { return writes.back().front(); }
+  };
+
+  [[nodiscard]] std::optional<append_outcome> judge_key(std::span<const proto::command> write,
+                                                        std::uint64_t stream_id) const;
+  [[nodiscard]] std::optional<append_outcome> judge_producer(const proto::command& first,
+                                                             std::uint64_t stream_id) const;
+  [[nodiscard]] static append_outcome replay(const receipt& r, const proto::command& first);
+  [[nodiscard]] const receipt* find_key(const hash128& name) const;
+  void index_key(const receipt& r);
+  void drop_writes(producer& of, std::size_t kept);
+  static void put(std::string& to, const receipt& r);
+  [[nodiscard]] static receipt take(varint_reader& from);
+
+  const identity_limits limits_;
+  std::deque<receipt> keys_;               // oldest first
+  std::uint64_t first_key_ = 0;            // number of keys_[0]
+  std::array<key_index, 64> key_indexes_;  // several, so that growing one is quick
+  std::list<producer> producers_;          // most recently used last
+  std::map<hash128, std::list<producer>::iterator> producers_by_name_;
+  std::uint64_t last_producer_ = 0;
+  std::uint64_t producer_receipts_ = 0;
+
+  // As of the last take_changes().
+  std::uint64_t saved_first_key_ = 0;
+  std::uint64_t saved_end_key_ = 0;
+  std::map<std::uint64_t, const producer*> changed_producers_;  // by row; null: forgotten
+};
+
+}  // namespace cairn::actors

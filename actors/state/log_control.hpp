@@ -1,0 +1,40 @@
+// Control entries: the leader's decisions about retention. docs/formats/segment.md has the layout.
+#pragma once
+
+#include "actors/raft/types.hpp"
+#include "storage/base/varint.hpp"
+
+#include <optional>
+
+namespace cairn::actors {
+
+struct log_control {
+  record_offset begin;     ///< records of all streams below this position have expired
+  unix_ms settled_ms = 0;  ///< the time for retention by age, see log_clock::settled()
+};
+
+[[nodiscard]] inline shared_bytes encode_control(const log_control& control) {
+  std::string bytes;
+  put_numbers(bytes, control.begin.value(), control.settled_ms);
+  return shared_bytes::from(std::move(bytes));
+}
+
+/// Nothing if the entry is malformed.
+[[nodiscard]] inline std::optional<log_control> decode_control(const raft::entry& e) {
+  varint_reader from(e.payload.text());
+  log_control control;
+  from.numbers(control.begin, control.settled_ms);
+  if (!from.ok() || !from.empty() || control.begin > e.base_offset || control.settled_ms < 0)
+    return std::nullopt;
+  return control;
+}
+
+/// The last entry that a state includes.
+struct applied_point {
+  raft::log_position entry;
+  record_offset next_position;
+  unix_ms timestamp_ms = 0;
+  record_offset first_position;  ///< see log_control::begin
+};
+
+}  // namespace cairn::actors

@@ -1,0 +1,167 @@
+// Applies the commands that are not appends.
+#include "actors/state/stream_state.hpp"
+#include "storage/base/planted_bug.hpp"
+
+#include <fmt/format.h>
+
+namespace cairn::actors {
+namespace {
+
+using proto::command_kind;
+
+stream_settings changed_by(const proto::command& c, stream_settings settings) {
+  for (std::size_t i = 0; i < c.settings.size(); ++i) {
+    if (c.settings[i]) settings.*k_stream_settings[i].value = *c.settings[i];
+  }
+  return settings;
+}
+
+append_outcome beyond_end(const stream_state::stream& s, std::uint64_t offset) {
+  return {.code = errc::invalid_argument,
+          .detail = fmt::format("offset {} is beyond the end of stream '{}'; its next offset is {}",
+                                offset, s.name, s.next_offset)};
+}
+
+}  // namespace
+
+stream_settings stream_state::defaults_for(std::string_view name) const {
+  // The longest prefix wins. It is also a prefix of every text that sorts between it and the name.
+  for (auto after = defaults_.upper_bound(name); after != defaults_.begin();
+       after = defaults_.upper_bound(name)) {
+    const auto& [prefix, settings] = *std::prev(after);
+    if (name.starts_with(prefix)) return settings;
+    name = {name.begin(), std::ranges::mismatch(name, prefix).in1};
+  }
+  return {};
+}
+
+append_outcome stream_state::manage(const proto::command& c, const context& at) {
+  if (c.kind == command_kind::set_streams_max) {
+    streams_max_ = c.number;
+    return {};
+  }
+  if (c.kind == command_kind::set_defaults) {
+    defaults_.erase(std::string(c.stream));
+    if (c.settings == settings_change{}) return {};
+    if (defaults_.size() >= k_defaults_max)
+      return {
+          .code = errc::limit_reached,
+          .detail = fmt::format("{} prefixes already have defaults; remove some", k_defaults_max)};
+    defaults_.emplace(c.stream, changed_by(c, {}));
+    return {};
+  }
+  if (c.cursor.empty()) at.out.changed.push_back(std::hash<std::string_view>{}(c.stream));
+  if (stream* const s = lookup(c.stream)) return manage_stream(*s, c, at);
+  if (c.kind != command_kind::create)
+    return {.code = errc::not_found, .detail = fmt::format("stream '{}' does not exist", c.stream)};
+  if (by_id_.size() >= streams_max_) return too_many_streams();
+  create(c.stream, changed_by(c, defaults_for(c.stream)));
+  return {};
+}
+
+append_outcome stream_state::manage_stream(stream& s, const proto::command& c, const context& at) {
+  const bool removes = c.kind == command_kind::remove ||
+                       (c.kind == command_kind::configure && changed_by(c, {}).expire_ms != 0);
+  if (removes && s.name == k_default_stream)
+    return {.code = errc::invalid_argument,
+            .detail = "the stream 'default' always exists; trim it to remove its records"};
+  switch (c.kind) {
+    case command_kind::create:
+      if (changed_by(c, defaults_for(s.name)) == s.settings() || changed_by(c, {}) == s.settings())
+        return {.replayed = true};
+      return {.code = errc::already_exists,
+              .detail = fmt::format("stream '{}' already exists with other settings", s.name)};
+    case command_kind::configure:
+      configure(s, changed_by(c, s.settings()));
+      break;
+    case command_kind::expire:
+      if (expiry_of(s) == 0 || static_cast<std::uint64_t>(expiry_of(s)) > c.number)
+        return {.replayed = true};
+      [[fallthrough]];
+    case command_kind::remove:
+      remove(s);
+      add_run(at.bytes, at.position, at);
+      break;
+    case command_kind::trim:
+      if (c.number > s.next_offset) return beyond_end(s, c.number);
+      if (c.number <= floor_of(s).offset) return {.replayed = true};
+      if (!s.limited) s.limited = std::make_unique<stream::limits>();
+      s.limited->floor.offset = c.number;
+      touch(s);
+      add_run(at.bytes, at.position, at);
+      break;
+    default:
+      return change_cursor(s, c);
+  }
+  ++removals_;
+  return {};
+}
+
+void stream_state::configure(stream& s, const stream_settings& settings) {
+  if (settings == s.settings()) return;
+  if (!s.limited) s.limited = std::make_unique<stream::limits>();
+  s.limited->floor = floor_of(s);  // a longer retention brings nothing back
+  s.limited->settings = settings;
+  queue_expiry(s, expiry_of(s));
+  watch_age(s);
+  touch(s);
+}
+
+void stream_state::remove(stream& s) {
+  const std::uint64_t id = s.id;
+  for (auto it = cursors_.lower_bound({id, {}}); it != cursors_.end() && it->first.first == id;
+       it = cursors_.erase(it))
+    changed_cursors_[it->second.row] = nullptr;
+  queue_expiry(s, 0);
+  touch(s);
+  if (planted(63)) std::erase(changed_streams_, id);
+  ordered_.erase(&s);
+  by_name_.erase(&s);
+  by_id_.erase(id);
+}
+
+append_outcome stream_state::change_cursor(stream& s, const proto::command& c) {
+  cursor_map::key_type key(s.id, c.cursor);
+  auto found = cursors_.find(key);
+  const bool exists = found != cursors_.end();
+  if (c.kind == command_kind::remove_cursor) {
+    if (!exists)
+      return {.code = errc::not_found,
+              .detail = fmt::format("stream '{}' has no cursor '{}'", s.name, c.cursor)};
+    changed_cursors_[found->second.row] = nullptr;
+    cursors_.erase(found);
+    --s.cursor_count;
+    return {};
+  }
+  const record_offset now = exists ? found->second.offset : record_offset{};
+  if (c.expected && *c.expected != now) {
+    return {.code = errc::expected_offset_missed,
+            .detail = fmt::format("expected cursor '{}' at offset {}, but it is at {}", c.cursor,
+                                  c.expected->value(), now.value()),
+            .offset = now};
+  }
+  if (c.number > s.next_offset) return beyond_end(s, c.number);
+  if (!exists) {
+    if (s.cursor_count >= k_stream_cursors_max || cursors_.size() >= k_cursors_max) {
+      return {.code = errc::limit_reached,
+              .detail = fmt::format("too many cursors: the limit is {} per stream and {} in total",
+                                    k_stream_cursors_max, k_cursors_max)};
+    }
+    found = cursors_.emplace(std::move(key), cursor{++last_cursor_row_, {}}).first;
+    ++s.cursor_count;
+  }
+  found->second.offset = record_offset(c.number);
+  changed_cursors_[found->second.row] = &*found;
+  return {.offset = found->second.offset};
+}
+
+std::vector<cursor_info> stream_state::cursors(const stream& of, const std::string& name) const {
+  std::vector<cursor_info> found;
+  for (auto it = cursors_.lower_bound({of.id, name}); it != cursors_.end(); ++it) {
+    if (it->first.first != of.id || (!name.empty() && it->first.second != name)) break;
+    found.push_back({it->first.second, it->second.offset});
+  }
+  return found;
+}
+
+}  // namespace cairn::actors

@@ -1,0 +1,133 @@
+// The state as rows. docs/formats/streams.md.
+#include "actors/state/stream_state.hpp"
+
+namespace cairn::actors {
+namespace {
+
+void put_settings(std::string& to, const stream_settings& settings) {
+  for (const stream_setting& setting : k_stream_settings)
+    put_numbers(to, settings.*setting.value);
+}
+
+stream_settings take_settings(varint_reader& from) {
+  stream_settings settings;
+  for (const stream_setting& setting : k_stream_settings)
+    settings.*setting.value = std::min(from.number(), k_setting_max);
+  return settings;
+}
+
+void put_stream(std::string& to, const stream_state::stream& s) {
+  put_text(to, s.name);
+  put_numbers(to, s.next_offset, s.total_bytes, s.last_position, s.created_ms, s.last_append_ms);
+  if (!s.limited) return;
+  put_settings(to, s.limited->settings);
+  put_numbers(to, s.limited->floor.offset, s.limited->floor.bytes, s.limited->floor.time_ms);
+}
+
+}  // namespace
+
+state_rows stream_state::take_changes(bool all) {
+  state_rows rows;
+  std::string value;
+  put_numbers(value, applied_.entry.index.value(), applied_.entry.term.value(),
+              applied_.next_position.value(), applied_.timestamp_ms,
+              applied_.first_position.value(), last_stream_id_, last_cursor_row_, streams_max_,
+              settled_ms_, control_ms_, ahead_since_ms_, last_expiry_ms_, shortest_age_ms_);
+  for (const auto& [prefix, settings] : defaults_) {
+    put_text(value, prefix);
+    put_settings(value, settings);
+  }
+  rows.add(row_kind::log, 0, value);
+  identities_.take_changes(rows, all);
+
+  if (all) {
+    changed_streams_.clear();
+    changed_cursors_.clear();
+    for (const stream* s : ordered_)
+      changed_streams_.push_back(s->id);
+    for (const auto& known : cursors_)
+      changed_cursors_[known.second.row] = &known;
+  }
+  for (const std::uint64_t id : std::exchange(changed_streams_, {})) {
+    value.clear();
+    if (const auto found = by_id_.find(id); found != by_id_.end()) {
+      put_stream(value, *found->second);
+      found->second->changed = false;
+    }
+    rows.add(row_kind::stream, id, value);
+  }
+  for (const auto& [row, known] : std::exchange(changed_cursors_, {})) {
+    value.clear();
+    if (known != nullptr) {
+      put_numbers(value, known->first.first, known->second.offset.value());
+      put_text(value, known->first.second);
+    }
+    rows.add(row_kind::cursor, row, value);
+  }
+  return rows;
+}
+
+void stream_state::restore_stream(std::uint64_t id, varint_reader& from) {
+  const std::string_view name = from.text();
+  std::unique_ptr<stream>& s = by_id_[id];
+  if (!s) {  // all but the default stream
+    s = std::make_unique<stream>();
+    s->name = name;
+    s->id = id;
+    if (!by_name_.insert(s.get()).second) return from.fail();
+  }
+  from.numbers(s->next_offset, s->total_bytes, s->last_position, s->created_ms, s->last_append_ms);
+  if (std::min(s->created_ms, s->last_append_ms) < 0 ||
+      std::max(s->created_ms, s->last_append_ms) > unix_ms{k_setting_max})
+    return from.fail();
+  if (from.empty()) return;
+  s->limited = std::make_unique<stream::limits>();
+  s->limited->settings = take_settings(from);
+  from.numbers(s->limited->floor.offset, s->limited->floor.bytes, s->limited->floor.time_ms);
+  queue_expiry(*s, expiry_of(*s));
+}
+
+bool stream_state::restore(std::uint64_t key, std::string_view value) {
+  const auto kind = static_cast<row_kind>(key % (1U << k_row_kind_bits));
+  const std::uint64_t number = key >> k_row_kind_bits;
+  varint_reader from(value);
+  if (kind > row_kind::producer) return false;
+  if (kind == row_kind::log) {
+    from.numbers(applied_.entry.index, applied_.entry.term, applied_.next_position,
+                 applied_.timestamp_ms, applied_.first_position, last_stream_id_, last_cursor_row_,
+                 streams_max_, settled_ms_, control_ms_, ahead_since_ms_, last_expiry_ms_,
+                 shortest_age_ms_);
+    while (!from.empty()) {
+      const std::string_view prefix = from.text();
+      defaults_.emplace(prefix, take_settings(from));
+    }
+  } else if (kind == row_kind::stream) {
+    restore_stream(number, from);
+  } else if (kind == row_kind::cursor) {
+    const std::uint64_t id = from.number();
+    const record_offset offset(from.number());
+    cursors_.emplace(cursor_map::key_type(id, from.text()), cursor{number, offset});
+  } else {
+    identities_.restore(kind, number, from);
+  }
+  return from.ok() && from.empty();
+}
+
+void stream_state::finish_restore() {
+  // Sorting first is several times faster than inserting in any order.
+  std::vector<std::pair<std::string_view, const stream*>> sorted;
+  sorted.reserve(by_id_.size());
+  for (const auto& [id, s] : by_id_)
+    sorted.emplace_back(s->name, s.get());
+  std::sort(sorted.begin(), sorted.end());
+  ordered_.clear();
+  for (const auto& [name, s] : sorted)
+    ordered_.insert(ordered_.end(), s);
+  for (const auto& [key, known] : cursors_) {
+    if (const auto found = by_id_.find(key.first); found != by_id_.end())
+      ++found->second->cursor_count;
+  }
+  identities_.finish_restore();
+}
+
+}  // namespace cairn::actors

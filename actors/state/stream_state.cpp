@@ -1,0 +1,211 @@
+// Applies entries and their appends.
+#include "actors/state/stream_state.hpp"
+
+#include "storage/base/planted_bug.hpp"
+
+#include <fmt/format.h>
+
+namespace cairn::actors {
+
+std::size_t stream_state::name_hash::operator()(name_of of) const {
+  // An address differs between processes, so clients cannot prepare names that collide.
+  return checksum64(as_byte_span(of.name), reinterpret_cast<std::uintptr_t>(&k_default_stream));
+}
+
+stream_state::stream_state(const identity_limits& limits) : identities_(limits) {
+  create(k_default_stream, {});
+}
+
+stream_state::stream* stream_state::lookup(std::string_view name) const {
+  const auto found = by_name_.find(name);
+  return found == by_name_.end() ? nullptr : *found;
+}
+
+const stream_state::stream* stream_state::find(std::uint64_t id) const {
+  const auto found = by_id_.find(id);
+  return found == by_id_.end() ? nullptr : found->second.get();
+}
+
+void stream_state::touch(stream& s) {
+  if (!std::exchange(s.changed, true)) changed_streams_.push_back(s.id);
+}
+
+stream_state::stream& stream_state::create(std::string_view name, const stream_settings& settings) {
+  stream& s = *(by_id_[++last_stream_id_] = std::make_unique<stream>());
+  s.name = name;
+  s.id = last_stream_id_;
+  s.created_ms = applied_.timestamp_ms;
+  by_name_.insert(&s);
+  ordered_.insert(&s);
+  touch(s);
+  configure(s, settings);
+  return s;
+}
+
+append_outcome stream_state::too_many_streams() const {
+  return {
+      .code = errc::too_many_streams,
+      .detail = fmt::format(
+          "the cluster allows {} streams; delete some, or raise streams_max with PUT /v1/limits",
+          streams_max_)};
+}
+
+status stream_state::apply(const raft::entry& e, applied_entry& out) {
+  const auto unreadable = [&e] {
+    return error{
+        errc::unsupported,
+        fmt::format("cannot apply entry {}: another version of Cairn wrote it", e.index.value())};
+  };
+  out.outcomes.clear();
+  out.runs.clear();
+  out.changed.clear();
+  out.void_bytes = 0;
+  if (applied_.entry.index == log_index{}) lookup(k_default_stream)->created_ms = e.timestamp_ms;
+  applied_ = {e.position(), e.next_offset(), e.timestamp_ms, applied_.first_position};
+  identities_.forget_old(e.timestamp_ms);
+  if (e.kind == raft::entry_kind::control) {
+    const auto control = decode_control(e);
+    if (!control) return unreadable();
+    follow(*control);
+  }
+
+  context at{e, out, e.base_offset.value()};
+  for (byte_span rest = e.payload.span(); e.kind == raft::entry_kind::data && !rest.empty();) {
+    at.bytes = rest;
+    if (!proto::next_write(rest, write_)) return unreadable();
+    at.bytes = at.bytes.first(at.bytes.size() - rest.size());
+    const bool appends = write_[0].kind == proto::command_kind::append;
+    append_outcome& outcome =
+        out.outcomes.emplace_back(appends ? append(at) : manage(write_[0], at));
+    if (outcome.index == log_index{}) outcome.index = e.index;
+    if (!appends || outcome.code != errc::none || outcome.replayed)
+      out.void_bytes += at.bytes.size();
+    for (const proto::command& part : write_)
+      at.position += part.positions();
+  }
+  if (at.position != e.next_offset().value()) return unreadable();
+  for (storage::run& r : out.runs)
+    r.checksum = checksum32(e.payload.span().subspan(r.at, r.size));
+  if (out.runs.empty()) out.void_bytes = e.size_bytes();
+  return {};
+}
+
+// Identity first, then existence, then the condition.
+append_outcome stream_state::append(const context& at) {
+  targets_.clear();
+  for (const proto::command& part : write_)
+    targets_.push_back(lookup(part.stream));
+  const auto first_id = [this] { return targets_[0] == nullptr ? 0 : targets_[0]->id; };
+  if (write_[0].identity && !planted(53)) {
+    if (auto known = identities_.judge(write_, first_id())) return *std::move(known);
+  }
+  append_outcome outcome = check_append();
+  outcome.timestamp_ms = at.entry.timestamp_ms;
+  outcome.term = at.entry.term;
+  outcome.index = at.entry.index;
+  outcome.position = record_offset(at.position);
+  std::uint64_t position = at.position;
+  for (std::size_t i = 0; i < write_.size() && outcome.code == errc::none; ++i) {
+    const proto::command& part = write_[i];
+    stream*& s = targets_[i];
+    if (s == nullptr && i > 0) s = lookup(part.stream);  // never create a name twice
+    if (s == nullptr && part.record_count > 0) s = &create(part.stream, defaults_for(part.stream));
+    (i == 0 ? outcome.offset : outcome.other_offsets.emplace_back()) =
+        record_offset(s == nullptr ? 0 : s->next_offset);
+    if (part.record_count > 0) store(*s, part, position, at);
+    position += part.positions();
+  }
+  if (write_[0].identity &&
+      (outcome.code == errc::none || outcome.code == errc::expected_offset_missed)) {
+    identities_.remember(write_[0], first_id(), outcome);
+  }
+  return outcome;
+}
+
+append_outcome stream_state::check_append() {
+  std::uint64_t created = 0;
+  for (std::uint32_t i = 0; i < write_.size(); ++i) {
+    const proto::command& part = write_[i];
+    const stream* const s = targets_[i];
+    if (s == nullptr && part.record_count > 0) {
+      if (!part.may_create)
+        return {.code = errc::not_found,
+                .detail = fmt::format("stream '{}' does not exist; create it first", part.stream),
+                .part = i};
+      ++created;
+    }
+    const record_offset next(s == nullptr ? 0 : s->next_offset);
+    if (part.expected && *part.expected != next &&
+        !(planted(62) && part.expected->next() == next)) {
+      return {.code = errc::expected_offset_missed,
+              .detail = fmt::format("expected offset {}, but the next offset is {}",
+                                    part.expected->value(), next.value()),
+              .offset = next,
+              .part = i};
+    }
+    const std::uint64_t limit =
+        (s == nullptr ? defaults_for(part.stream) : s->settings()).max_record_bytes;
+    if (limit != 0 && part.records.size() > limit &&
+        proto::largest_record_bytes(part.records) > limit) {
+      return {.code = errc::too_large,
+              .detail =
+                  fmt::format("stream '{}' takes records of at most {} bytes", part.stream, limit),
+              .part = i};
+    }
+  }
+  if (created > 0 && by_id_.size() + created > streams_max_) return too_many_streams();
+  if (std::ranges::any_of(write_, &proto::command::stripped)) {
+    return {.code = errc::unavailable, .detail = "the stream changed during the append; try again"};
+  }
+  return {.count = write_[0].record_count};
+}
+
+bool stream_state::is_futile(std::span<const proto::command> write) const {
+  if (write[0].identity && !planted(53)) {
+    const stream* const s = find(write[0].stream);
+    const auto known = identities_.judge(write, s == nullptr ? 0 : s->id);
+    // Entries that are not applied yet may fill a gap, or make room.
+    if (known && known->code != errc::sequence_gap && known->code != errc::overloaded) return true;
+  }
+  return std::ranges::any_of(write, [this](const proto::command& part) {
+    const stream* const s = part.expected ? find(part.stream) : nullptr;
+    return s != nullptr && part.expected->value() < s->next_offset;
+  });
+}
+
+storage::run& stream_state::add_run(byte_span bytes, std::uint64_t position, const context& at) {
+  return at.out.runs.emplace_back(
+      storage::run{.stream = storage::k_event_stream,
+                   .count = 1,
+                   .position = position,
+                   .time_ms = static_cast<std::uint64_t>(at.entry.timestamp_ms),
+                   .term = at.entry.term.value(),
+                   .index = at.entry.index.value(),
+                   .at = static_cast<std::uint64_t>(bytes.data() - at.entry.payload.data()),
+                   .size = bytes.size()});
+}
+
+void stream_state::store(stream& s, const proto::command& part, std::uint64_t position,
+                         const context& at) {
+  storage::run* last = at.out.runs.empty() ? nullptr : &at.out.runs.back();
+  if (last != nullptr && last->stream == s.id && last->position + last->count == position) {
+    last->count += part.record_count;
+    last->size = static_cast<std::uint64_t>(part.records.data() - at.entry.payload.data()) +
+                 part.records.size() - last->at;
+  } else {
+    last = &add_run(part.records, position, at);
+    last->stream = s.id;
+    last->offset = s.next_offset + (planted(64) && s.next_offset % 50 == 7 ? 1 : 0);
+    last->count = part.record_count;
+    last->previous = std::exchange(s.last_position, position);
+    last->bytes_before = s.total_bytes;
+    at.out.changed.push_back(std::hash<std::string_view>{}(s.name));
+  }
+  s.next_offset += part.record_count;
+  s.total_bytes = last->bytes_before + last->size;
+  s.last_append_ms = at.entry.timestamp_ms;
+  watch_age(s);
+  touch(s);
+}
+
+}  // namespace cairn::actors

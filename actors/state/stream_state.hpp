@@ -1,0 +1,186 @@
+// What the committed entries amount to: streams, cursors, defaults, keys and producers. It depends
+// on the log alone, so every replica gives a write the same outcome. docs/adr/0040-streams.md.
+//
+// Retention is a rule, not work: floor_of() says which runs of a stream are live, and nothing
+// happens when one expires.
+#pragma once
+
+#include "actors/state/identity_table.hpp"
+#include "actors/state/log_control.hpp"
+#include "storage/base/result.hpp"
+#include "storage/runs/run.hpp"
+
+#include <boost/unordered/unordered_flat_map.hpp>
+#include <memory>
+
+namespace cairn::actors {
+
+/// What applying one entry has produced.
+struct applied_entry {
+  std::vector<append_outcome> outcomes;  ///< one for each write, without ids
+  std::vector<storage::run> runs;
+  std::vector<std::size_t> changed;  ///< std::hash of the names of changed streams
+  std::uint64_t void_bytes = 0;      ///< of the entry, that no reader will ever need
+};
+
+/// Pure. Owner: one thread at a time.
+class stream_state {
+public:
+  static constexpr std::uint64_t k_streams_max_default = 2'000'000;
+  static constexpr std::size_t k_cursors_max = 2'000'000;
+  static constexpr std::uint32_t k_stream_cursors_max = 10'000;
+  static constexpr std::size_t k_defaults_max = 1000;
+  /// Readers of the whole log see a deletion or trim for this long.
+  static constexpr std::uint64_t k_event_age_ms = 7 * 86'400'000;
+
+  struct stream {
+    /// Most streams have none.
+    struct limits {
+      stream_settings settings;
+      storage::run_floor floor;  ///< from trims, and from earlier settings
+      unix_ms queued_ms = 0;     ///< its place in expiring_
+    };
+
+    std::string name;
+    std::uint64_t id = 0;
+    std::uint64_t next_offset = 0;
+    std::uint64_t total_bytes = 0;    ///< of all its runs, live or not
+    std::uint64_t last_position = 0;  ///< of its last run
+    unix_ms created_ms = 0;
+    unix_ms last_append_ms = 0;
+    std::unique_ptr<limits> limited;
+    std::uint32_t cursor_count = 0;
+    bool changed = false;
+
+    [[nodiscard]] stream_settings settings() const {
+      return limited ? limited->settings : stream_settings{};
+    }
+  };
+
+  /// Hashes, compares and orders streams by name.
+  struct name_of {
+    name_of(const stream* s) : name(s->name) {}     // NOLINT(*-explicit-*)
+    name_of(std::string_view text) : name(text) {}  // NOLINT(*-explicit-*)
+    std::string_view name;
+  };
+  struct name_order {
+    using is_transparent = void;
+    bool operator()(name_of a, name_of b) const { return a.name < b.name; }
+  };
+  using ordered_streams = std::set<const stream*, name_order>;
+
+  /// The state of an empty log.
+  explicit stream_state(const identity_limits& limits = {});
+
+  /// Applies the next committed entry, and replaces the content of `out`. unsupported: this version
+  /// cannot read it; the state must not be used further.
+  [[nodiscard]] status apply(const raft::entry& e, applied_entry& out);
+  /// True if the write is a duplicate, or its expected offset has passed: its records are not
+  /// needed.
+  [[nodiscard]] bool is_futile(std::span<const proto::command> write) const;
+
+  [[nodiscard]] const applied_point& applied() const { return applied_; }
+  /// Null: there is none. Valid until the next apply().
+  [[nodiscard]] const stream* find(std::string_view name) const { return lookup(name); }
+  [[nodiscard]] const stream* find(std::uint64_t id) const;
+  [[nodiscard]] const ordered_streams& streams() const { return ordered_; }
+  [[nodiscard]] std::uint64_t streams_max() const { return streams_max_; }
+  [[nodiscard]] std::uint64_t last_stream_id() const { return last_stream_id_; }
+  /// What a new stream with this name would get.
+  [[nodiscard]] stream_settings defaults_for(std::string_view name) const;
+  /// All cursors of the stream by name, or only `name` if that is not empty.
+  [[nodiscard]] std::vector<cursor_info> cursors(const stream& of, const std::string& name) const;
+  [[nodiscard]] const identity_table& identities() const { return identities_; }
+
+  /// Where the live records start. Never falls.
+  [[nodiscard]] storage::run_floor floor_of(const stream& s) const;
+  [[nodiscard]] storage::run_floor floor_of_events() const;
+  /// Rises when runs may have died for another reason than their stream's retention.
+  [[nodiscard]] std::uint64_t removals() const { return removals_; }
+
+  /// For the leader: true if a control entry with this time of the log may let records expire.
+  [[nodiscard]] bool wants_time(unix_ms log_ms) const;
+  /// For the leader: streams whose `expire_ms` has passed. Names them again after a few seconds.
+  [[nodiscard]] std::vector<std::string> take_expired(unix_ms settled_ms);
+
+  /// The rows that have changed since the last call, or `all` rows. Equal states have equal rows.
+  [[nodiscard]] state_rows take_changes(bool all);
+  /// Loads a row into a new state. Pass the newest checkpoint first, each key only once, and no
+  /// deleted rows. False: malformed.
+  [[nodiscard]] bool restore(std::uint64_t key, std::string_view value);
+  void finish_restore();
+
+private:
+  struct name_hash {
+    using is_transparent = void;
+    std::size_t operator()(name_of of) const;
+    bool operator()(name_of a, name_of b) const { return a.name == b.name; }
+  };
+  struct cursor {
+    std::uint64_t row = 0;
+    record_offset offset;
+  };
+  using cursor_map = std::map<std::pair<std::uint64_t, std::string>, cursor>;
+  /// The write that is being applied.
+  struct context {
+    const raft::entry& entry;
+    applied_entry& out;
+    std::uint64_t position = 0;
+    byte_span bytes{};
+  };
+
+  // stream_state.cpp
+  [[nodiscard]] stream* lookup(std::string_view name) const;
+  [[nodiscard]] append_outcome append(const context& at);
+  [[nodiscard]] append_outcome check_append();
+  void store(stream& s, const proto::command& part, std::uint64_t position, const context& at);
+  static storage::run& add_run(byte_span bytes, std::uint64_t position, const context& at);
+  stream& create(std::string_view name, const stream_settings& settings);
+  [[nodiscard]] append_outcome too_many_streams() const;
+  void touch(stream& s);
+
+  // stream_commands.cpp
+  [[nodiscard]] append_outcome manage(const proto::command& c, const context& at);
+  [[nodiscard]] append_outcome manage_stream(stream& s, const proto::command& c, const context& at);
+  [[nodiscard]] append_outcome change_cursor(stream& s, const proto::command& c);
+  void configure(stream& s, const stream_settings& settings);
+  void remove(stream& s);
+
+  // stream_retention.cpp
+  void follow(const log_control& control);
+  [[nodiscard]] std::uint64_t oldest_kept_ms(std::uint64_t age_ms) const;
+  void watch_age(const stream& s);
+  [[nodiscard]] static unix_ms expiry_of(const stream& s);
+  void queue_expiry(stream& s, unix_ms at_ms);
+
+  // stream_rows.cpp
+  void restore_stream(std::uint64_t id, varint_reader& from);
+
+  applied_point applied_;
+  std::uint64_t last_stream_id_ = 0;
+  std::uint64_t last_cursor_row_ = 0;
+  std::uint64_t streams_max_ = k_streams_max_default;
+  boost::unordered_flat_map<std::uint64_t, std::unique_ptr<stream>> by_id_;
+  boost::unordered_flat_set<stream*, name_hash, name_hash> by_name_;
+  ordered_streams ordered_;
+  cursor_map cursors_;
+  std::map<std::string, stream_settings, std::less<>> defaults_;
+  identity_table identities_;
+
+  // Time for retention, as of the last control entry.
+  unix_ms settled_ms_ = 0;
+  unix_ms control_ms_ = 0;      // that entry's timestamp
+  unix_ms ahead_since_ms_ = 0;  // settled_ms_ when timestamps were found in the future; else 0
+  unix_ms last_expiry_ms_ = 0;  // no record expires by age later than this
+  std::uint64_t shortest_age_ms_ = 0;  // of the streams that have such records; 0: none has
+
+  // Not part of the replicated state.
+  std::set<std::pair<unix_ms, std::uint64_t>> expiring_;  // no later than their real time; ids
+  std::uint64_t removals_ = 0;
+  std::vector<std::uint64_t> changed_streams_;
+  std::map<std::uint64_t, const cursor_map::value_type*> changed_cursors_;  // null: removed
+  std::vector<proto::command> write_;
+  std::vector<stream*> targets_;  // of write_; null: missing
+};
+
+}  // namespace cairn::actors

@@ -1,0 +1,190 @@
+#include "actors/streams/applied_streams.hpp"
+
+#include "actors/state/stream_state.hpp"
+
+namespace cairn::actors {
+
+const storage::run_table& run_tables::operator[](std::size_t i) const {
+  if (i < files.size()) return *files[i];
+  return *recent[i - files.size()];
+}
+
+std::size_t run_tables::find(std::uint64_t position) const {
+  std::size_t low = 0;
+  for (std::size_t high = size(); high - low > 1;) {
+    const std::size_t middle = (low + high) / 2;
+    ((*this)[middle].begin <= position ? low : high) = middle;
+  }
+  return low;
+}
+
+applied_streams::applied_streams(std::uint64_t checkpoint_bytes)
+    : checkpoint_bytes_(std::min(checkpoint_bytes, k_checkpoint_bytes_max)),
+      state_(std::make_unique<stream_state>()),
+      last_(std::make_unique<applied_entry>()) {
+  start_table({});
+}
+
+applied_streams::~applied_streams() = default;
+
+void applied_streams::start_table(run_tables tables) {
+  unsaved_ = {.begin = state_->applied().next_position.value()};
+  unsaved_commands_ = 0;
+  checkpoint_due_ = false;
+  tables.recent.push_back(std::make_shared<storage::memory_run_table>(unsaved_.begin));
+  tables_ = std::make_shared<run_tables>(std::move(tables));
+}
+
+status applied_streams::apply(const raft::entry& e, std::vector<append_outcome>& outcomes) {
+  constexpr std::size_t k_changes_max = 64 * 1024;
+  outcomes.clear();
+  const std::lock_guard lock(mutex_);
+  const applied_point before = state_->applied();
+  if (e.index <= before.entry.index) return {};
+  CAIRN_CHECK(e.base_offset == before.next_position, "entry {} does not follow entry {}",
+              e.index.value(), before.entry.index.value());
+  if (auto done = state_->apply(e, *last_); !done) return done;
+  outcomes.swap(last_->outcomes);
+  tables_->recent.back()->add(last_->runs);
+  for (const append_outcome& outcome : outcomes)
+    replays_ += outcome.replayed && outcome.count > 0;
+  for (const std::size_t name : last_->changed)
+    changes_.emplace_back(e.base_offset, name);
+  for (; changes_.size() > k_changes_max; changes_.pop_front())
+    changes_from_ = changes_.front().first.next();
+
+  unsaved_.log_bytes += e.size_bytes();
+  unsaved_.void_bytes += last_->void_bytes;
+  unsaved_commands_ += std::max(outcomes.size(), last_->runs.size());
+  if (unsaved_.log_bytes >= checkpoint_bytes_ || unsaved_commands_ >= k_checkpoint_commands ||
+      state_->applied().first_position > before.first_position)
+    checkpoint_due_ = true;
+  return {};
+}
+
+bool applied_streams::is_futile(std::span<const proto::command> write) const {
+  const std::lock_guard lock(mutex_);
+  return state_->is_futile(write);
+}
+
+bool applied_streams::wants_time(unix_ms log_ms) const {
+  const std::lock_guard lock(mutex_);
+  return state_->wants_time(log_ms);
+}
+
+std::vector<std::string> applied_streams::take_expired(unix_ms settled_ms) {
+  const std::lock_guard lock(mutex_);
+  return state_->take_expired(settled_ms);
+}
+
+std::shared_ptr<const run_tables> applied_streams::tables() const {
+  const std::lock_guard lock(mutex_);
+  return tables_;
+}
+
+streams_summary applied_streams::summary() const {
+  const std::lock_guard lock(mutex_);
+  return {.applied = state_->applied(),
+          .saved = saved_,
+          .streams = state_->streams().size(),
+          .streams_max = state_->streams_max(),
+          .keys = state_->identities().key_count(),
+          .producers = state_->identities().producer_count(),
+          .replays = replays_,
+          .removals = state_->removals()};
+}
+
+std::optional<record_offset> applied_streams::next_offset(std::string_view stream) const {
+  const std::lock_guard lock(mutex_);
+  const auto* const found = state_->find(stream);
+  return found == nullptr ? std::nullopt : std::optional(record_offset(found->next_offset));
+}
+
+stream_settings applied_streams::settings_for(std::string_view stream) const {
+  const std::lock_guard lock(mutex_);
+  const auto* const found = state_->find(stream);
+  return found == nullptr ? state_->defaults_for(stream) : found->settings();
+}
+
+std::optional<std::vector<std::size_t>> applied_streams::changed_since(
+    record_offset& position) const {
+  const std::lock_guard lock(mutex_);
+  const record_offset from = std::exchange(position, state_->applied().next_position);
+  if (from < changes_from_) return std::nullopt;
+  std::vector<std::size_t> names;
+  for (auto it = changes_.rbegin(); it != changes_.rend() && it->first >= from; ++it)
+    names.push_back(it->second);
+  return names;
+}
+
+std::vector<segment_info> applied_streams::all_segments(
+    const std::vector<segment_info>& of_log) const {
+  const auto now = tables();
+  std::vector<segment_info> all;
+  for (const auto& file : now->files) {
+    const storage::run_file_info& info = file->info;
+    if (!info.cleaned) break;
+    if (info.file_bytes == 0) continue;
+    all.push_back({{},
+                   record_offset(info.begin),
+                   record_offset(info.end),
+                   info.file_bytes,
+                   true,
+                   static_cast<unix_ms>(info.first_ms),
+                   static_cast<unix_ms>(info.last_ms),
+                   file->dead_bytes()});
+  }
+  for (segment_info segment : of_log) {
+    const std::uint64_t begin = segment.base_offset.value();
+    const std::uint64_t end = segment.next_offset.value();
+    double dead = 0;  // positions
+    for (auto i = now->find(begin); i < now->files.size() && now->files[i]->begin < end; ++i) {
+      const storage::run_file& file = *now->files[i];
+      const double share = file.info.log_bytes == 0
+                               ? 1
+                               : static_cast<double>(file.dead_bytes()) /
+                                     static_cast<double>(file.info.disk_bytes());
+      dead +=
+          share * static_cast<double>(std::min(end, file.info.end) - std::max(begin, file.begin));
+    }
+    if (end > begin)
+      segment.dead_bytes = static_cast<std::uint64_t>(dead / static_cast<double>(end - begin) *
+                                                      static_cast<double>(segment.size_bytes));
+    all.push_back(segment);
+  }
+  return all;
+}
+
+checkpoint applied_streams::take_checkpoint(bool complete) {
+  const std::lock_guard lock(mutex_);
+  unsaved_.end = state_->applied().next_position.value();
+  checkpoint taken{state_->applied(), state_->take_changes(complete), complete,
+                   tables_->recent.back(), unsaved_};
+  start_table(*tables_);
+  return taken;
+}
+
+void applied_streams::set_files(run_files files) {
+  const std::uint64_t end = files.empty() ? 0 : files.back()->info.end;
+  const std::lock_guard lock(mutex_);
+  auto recent = tables_->recent;
+  if (recent.back()->begin == end) recent = {recent.back()};
+  tables_ = std::make_shared<run_tables>(run_tables{std::move(files), std::move(recent)});
+}
+
+void applied_streams::set_saved(const applied_point& saved) {
+  const std::lock_guard lock(mutex_);
+  saved_ = saved;
+}
+
+bool applied_streams::replace(std::unique_ptr<stream_state> state, run_files files) {
+  const std::lock_guard lock(mutex_);
+  if (state->applied().entry.index < state_->applied().entry.index) return false;
+  state_.swap(state);  // the old one is freed without the lock
+  changes_.clear();
+  changes_from_ = state_->applied().next_position;
+  start_table({std::move(files), {}});
+  return true;
+}
+
+}  // namespace cairn::actors

@@ -1,0 +1,126 @@
+// The applied state of one log with its run tables, shared between threads. The replica applies
+// entries, a stream_store writes checkpoints and cleans, and any thread reads (stream_reader.hpp).
+#pragma once
+
+#include "actors/state/log_control.hpp"
+#include "actors/state/state_rows.hpp"
+#include "proto/command.hpp"
+#include "storage/base/read.hpp"
+#include "storage/base/units.hpp"
+#include "storage/runs/run_table.hpp"
+
+#include <deque>
+#include <mutex>
+#include <utility>
+
+namespace cairn::actors {
+
+class stream_state;
+struct applied_entry;
+
+using run_files = std::vector<std::shared_ptr<storage::run_file>>;
+
+/// All run tables, by position and without gaps.
+struct run_tables {
+  run_files files;
+  /// The last one takes new runs. One before it is on its way to a file.
+  std::vector<std::shared_ptr<storage::memory_run_table>> recent;
+
+  [[nodiscard]] std::size_t size() const { return files.size() + recent.size(); }
+  [[nodiscard]] const storage::run_table& operator[](std::size_t i) const;
+  /// The number of the table that covers `position`.
+  [[nodiscard]] std::size_t find(std::uint64_t position) const;
+};
+
+struct streams_summary {
+  applied_point applied;
+  applied_point saved;  ///< by the newest durable checkpoint
+  std::uint64_t streams = 0;
+  std::uint64_t streams_max = 0;
+  std::uint64_t keys = 0;
+  std::uint64_t producers = 0;
+  std::uint64_t replays = 0;   ///< duplicate appends since this node started
+  std::uint64_t removals = 0;  ///< see stream_state
+};
+
+/// Everything that has changed since the checkpoint before.
+struct checkpoint {
+  applied_point at;
+  state_rows rows;
+  bool complete = false;  ///< it has all rows
+  std::shared_ptr<const storage::memory_run_table> table;
+  storage::run_file_info info;  ///< its positions and log bytes
+};
+
+/// Thread-safe. No function waits for the disk.
+class applied_streams {
+public:
+  static constexpr std::uint64_t k_checkpoint_bytes_max = 64 * k_mib_bytes;
+  static constexpr std::uint64_t k_checkpoint_commands = 128 * 1024;
+
+  /// A checkpoint is due after `checkpoint_bytes` of entries.
+  explicit applied_streams(std::uint64_t checkpoint_bytes = k_checkpoint_bytes_max);
+  ~applied_streams();
+
+  // --- for the replica: see stream_state ---------------------------------------------------------
+
+  /// Does nothing, and gives no outcomes, if a copied state includes the entry already.
+  [[nodiscard]] status apply(const raft::entry& e, std::vector<append_outcome>& outcomes);
+  /// A committed log_control says so, but the disk is too full to write it. It needs that most.
+  void release_early(record_offset begin) { released_ = std::max(released_.load(), begin); }
+  [[nodiscard]] bool is_futile(std::span<const proto::command> write) const;
+  [[nodiscard]] bool wants_time(unix_ms log_ms) const;
+  [[nodiscard]] std::vector<std::string> take_expired(unix_ms settled_ms);
+
+  // --- for readers -------------------------------------------------------------------------------
+
+  /// Calls `look(state, tables)` while nothing is applied. It must be quick.
+  template <class Look>
+  auto with_state(Look look) const {
+    const std::lock_guard lock(mutex_);
+    return look(std::as_const(*state_), tables_);
+  }
+  [[nodiscard]] std::shared_ptr<const run_tables> tables() const;
+  [[nodiscard]] streams_summary summary() const;
+  [[nodiscard]] std::optional<record_offset> next_offset(std::string_view stream) const;
+  /// Of the stream, or those that it would be created with.
+  [[nodiscard]] stream_settings settings_for(std::string_view stream) const;
+  /// std::hash of the names of the streams that have changed at or after `position`, which then
+  /// moves to the end. Nothing: too long ago, any stream may have changed.
+  [[nodiscard]] std::optional<std::vector<std::size_t>> changed_since(
+      record_offset& position) const;
+  /// Puts the cleaned segments in front of the log's own, and estimates the dead bytes of all.
+  [[nodiscard]] std::vector<segment_info> all_segments(
+      const std::vector<segment_info>& of_log) const;
+
+  // --- for the stream_store ----------------------------------------------------------------------
+
+  [[nodiscard]] bool checkpoint_due() const { return checkpoint_due_; }
+  [[nodiscard]] record_offset released_early() const { return released_; }
+  /// Starts a new run table. The old one serves readers until set_files() replaces it.
+  [[nodiscard]] checkpoint take_checkpoint(bool complete);
+  void set_files(run_files files);
+  void set_saved(const applied_point& saved);
+  /// Replaces everything, unless this state is newer. `files` end where `state` does.
+  [[nodiscard]] bool replace(std::unique_ptr<stream_state> state, run_files files);
+
+private:
+  void start_table(run_tables tables);
+
+  const std::uint64_t checkpoint_bytes_;
+  std::atomic<bool> checkpoint_due_ = false;
+  std::atomic<record_offset> released_;
+
+  mutable std::mutex mutex_;  // guards the rest
+  std::unique_ptr<stream_state> state_;
+  std::shared_ptr<const run_tables> tables_;
+  const std::unique_ptr<applied_entry> last_;
+  applied_point saved_;
+  storage::run_file_info unsaved_;
+  std::uint64_t unsaved_commands_ = 0;
+  std::uint64_t replays_ = 0;
+  std::deque<std::pair<record_offset, std::size_t>> changes_;  // with their entry's position
+  record_offset changes_from_;
+};
+
+}  // namespace cairn::actors

@@ -1,0 +1,82 @@
+// The files in `<log>/streams`: the manifest, state files and run files. docs/formats/streams.md.
+#pragma once
+
+#include "actors/streams/applied_streams.hpp"
+
+namespace cairn::actors {
+
+/// Blocks of rows. A row in a newer file, or earlier in the same file, replaces another with its
+/// key.
+struct state_file_info {
+  std::uint64_t number = 0;
+  std::uint64_t bytes = 0;
+  log_index index;  ///< the last entry that it includes
+
+  [[nodiscard]] std::string name() const;
+};
+
+/// Names the files that count. Others are left over from an interrupted change.
+struct manifest {
+  std::uint64_t last_number = 0;
+  std::vector<state_file_info> states;  ///< oldest first
+  run_files tables;
+  run_files copied;  ///< of an unfinished copy; they follow the leading cleaned `tables`
+};
+
+/// Waits for the disk. Errors of reads as block_reader; of writes disk_full, io_error.
+class stream_files {
+public:
+  stream_files(storage::env& env, const std::string& log_directory);
+
+  /// An empty manifest if there is none.
+  [[nodiscard]] result<manifest> read_manifest() const;
+  /// Atomic, and durable on return.
+  [[nodiscard]] status write_manifest(const manifest& content) const;
+  /// Removes the files that `content` does not name. Only while nothing reads or writes them.
+  void remove_others(const manifest& content) const;
+
+  /// Reads all files, and returns what is wrong with each.
+  [[nodiscard]] std::vector<error> verify() const;
+
+  /// Calls `row(key, value)` for each row that counts. It returns false if that is malformed.
+  [[nodiscard]] status read_rows(
+      std::span<const state_file_info> states,
+      const std::function<bool(std::uint64_t, std::string_view)>& row) const;
+  [[nodiscard]] result<std::unique_ptr<stream_state>> read_state(
+      std::span<const state_file_info> states) const;
+
+  [[nodiscard]] std::shared_ptr<storage::run_file> open(const storage::run_file_info& info) const;
+  [[nodiscard]] std::string path(const std::string& name) const;
+  [[nodiscard]] const std::string& directory() const { return directory_; }
+  [[nodiscard]] storage::env& env() const { return env_; }
+
+private:
+  storage::env& env_;
+  const std::string directory_;
+};
+
+/// Writes one cleaned segment.
+class cleaned_writer {
+public:
+  cleaned_writer(const stream_files& files, std::uint64_t number, std::uint64_t begin)
+      : files_(files),
+        info_{.number = number, .cleaned = true, .begin = begin},
+        to_(files.env(), files.path(info_.name())) {}
+
+  /// @pre positions rise.
+  void add(storage::run r, std::string_view bytes);
+  /// Including the memory for its runs.
+  [[nodiscard]] std::uint64_t size_bytes() const {
+    return to_.size_bytes() + runs_.size() * sizeof(storage::run);
+  }
+  /// Durable on return. It covers the positions up to `end`.
+  [[nodiscard]] result<std::shared_ptr<storage::run_file>> finish(std::uint64_t end);
+
+private:
+  const stream_files& files_;
+  storage::run_file_info info_;
+  storage::block_writer to_;
+  std::vector<storage::run> runs_;
+};
+
+}  // namespace cairn::actors

@@ -1,0 +1,446 @@
+#include "actors/streams/stream_reader.hpp"
+
+#include "actors/state/stream_state.hpp"
+#include "proto/record_codec.hpp"
+
+namespace cairn::actors {
+namespace {
+
+using storage::run;
+using storage::run_floor;
+
+/// Runs or streams that are looked at under the state's lock at a time.
+constexpr std::size_t k_look_rows = 1024;
+constexpr std::uint64_t k_search_bytes_max = 64 * k_mib_bytes;
+
+/// A copy of a stream's row. Its lowest offset and bytes are not known yet.
+struct stream_view {
+  stream_info info;
+  std::uint64_t id = 0;
+  std::uint64_t total_bytes = 0;
+  std::uint64_t last_position = 0;
+  run_floor floor;
+  std::shared_ptr<const run_tables> tables;
+};
+
+stream_view view_of(const stream_state& state, const stream_state::stream& s,
+                    std::shared_ptr<const run_tables> tables) {
+  const run_floor floor = state.floor_of(s);
+  return {{s.name,
+           {record_offset(floor.offset), record_offset(s.next_offset)},
+           s.total_bytes,
+           s.created_ms,
+           s.last_append_ms,
+           s.settings()},
+          s.id,
+          s.total_bytes,
+          s.last_position,
+          floor,
+          std::move(tables)};
+}
+
+record_frame frame_of(const run& r) {
+  const auto count = static_cast<std::uint32_t>(r.stream == storage::k_event_stream ? 0 : r.count);
+  return {record_offset(r.offset), count, static_cast<unix_ms>(r.time_ms), term_id(r.term),
+          log_index(r.index),      {},    record_offset(r.position)};
+}
+
+/// Appends the bytes of runs of one table; after a failure, of those before it.
+status read_runs(const storage::log_reader& log, const run_tables& tables, std::size_t table,
+                 std::span<const run> runs, bool cached_only, std::vector<shared_bytes>& to) {
+  if (table < tables.files.size() && tables.files[table]->info.cleaned)
+    return tables.files[table]->read(runs, cached_only, to);
+  return log.read_runs(runs, cached_only, to);
+}
+
+/// One read.
+class reading {
+public:
+  reading(const applied_streams& streams, const storage::log_reader& log,
+          const read_request& request, bool cached_only, read_outcome& out)
+      : streams_(streams),
+        log_(log),
+        request_(request),
+        cached_only_(cached_only),
+        out_(out),
+        reply_(out.reply) {}
+
+  status run_all() {
+    if (request_.subject == read_subject::log) return read_log();
+    if (request_.subject == read_subject::streams) return list_streams();
+    stream_view s;
+    if (auto found = open_stream(s); !found || s.id == 0) return found;
+    if (request_.subject == read_subject::cursors) return {};
+    if (request_.subject == read_subject::records) return read_records(s);
+    const status described = find_lowest(s);
+    reply_.streams.push_back(std::move(s.info));
+    return described;
+  }
+
+private:
+  status open_stream(stream_view& s) {
+    const bool wants_cursor =
+        request_.subject == read_subject::cursors || request_.start == read_start::at_cursor;
+    const bool id_known = streams_.with_state([&](const stream_state& state, const auto& tables) {
+      out_.applied_to = state.applied().next_position;
+      if (const auto* const found = state.find(request_.stream)) {
+        s = view_of(state, *found, tables);
+        if (wants_cursor) reply_.cursors = state.cursors(*found, request_.name);
+      }
+      return request_.stream_id <= state.last_stream_id();
+    });
+    // This node may be behind the one that the reader has used before.
+    if (!id_known)
+      return error{errc::not_found, fmt::format("stream '{}' with the number {} does not exist",
+                                                request_.stream, request_.stream_id)};
+    reply_.stream_id = s.id;
+    reply_.bounds = s.info.bounds;
+    if (request_.stream_id != 0 && request_.stream_id != s.id) {
+      return error{errc::stream_deleted, fmt::format("stream '{}' was deleted{}", request_.stream,
+                                                     s.id == 0 ? "" : " and created again")};
+    }
+    if (s.id == 0 && request_.may_be_missing) {
+      if (request_.start == read_start::at_offset) reply_.start = request_.offset;
+      return {};
+    }
+    if (s.id == 0)
+      return error{errc::not_found, fmt::format("stream '{}' does not exist", request_.stream)};
+    if (wants_cursor && !request_.name.empty() && reply_.cursors.empty()) {
+      return error{errc::not_found,
+                   fmt::format("stream '{}' has no cursor '{}'", request_.stream, request_.name)};
+    }
+    return {};
+  }
+
+  /// Replaces runs_.
+  status find(const stream_view& s, std::size_t table, const run_floor& from,
+              std::size_t count_max) {
+    runs_.clear();
+    out_.last_position = record_offset((*s.tables)[table].begin);
+    const status found = (*s.tables)[table].find(s.id, from, count_max, cached_only_, runs_);
+    std::erase_if(runs_, [&](const run& r) { return r.position > s.last_position; });
+    return found;
+  }
+
+  // The tables that have the stream's first runs from `from` on, oldest first. Each run names the
+  // one before it, so this visits only tables that have the stream. In a long log it also tries the
+  // middle, which turns the walk into a binary search for busy streams.
+  result<std::vector<std::size_t>> locate(const stream_view& s, const run_floor& from) {
+    std::vector<std::size_t> chain;
+    std::size_t low = s.tables->find(from.position);
+    for (std::size_t table = s.tables->find(s.last_position); table >= low;) {
+      if (auto found = find(s, table, {}, 1); !found) return found.error();
+      if (runs_.empty()) break;  // cleaned
+      chain.push_back(table);
+      if (!from.keeps(runs_[0]) || runs_[0].offset <= from.offset) break;
+      const std::size_t before = s.tables->find(runs_[0].previous);
+      if (before == table) break;  // likewise
+      table = before;
+      if (table < low + 4) continue;
+      const std::size_t middle = (low + table) / 2;
+      if (auto found = find(s, middle, {}, 1); !found) return found.error();
+      if (runs_.empty()) continue;
+      if (from.keeps(runs_[0]) && runs_[0].offset > from.offset) {
+        chain.clear();
+        table = middle;
+      } else {
+        low = middle;
+      }
+    }
+    std::ranges::reverse(chain);
+    return chain;
+  }
+
+  /// Leaves the first run that `from` keeps in runs_, and returns its first offset or the end.
+  result<record_offset> find_first(const stream_view& s, const run_floor& from) {
+    runs_.clear();
+    if (from.offset >= s.info.bounds.next.value()) return s.info.bounds.next;
+    const auto chain = locate(s, from);
+    if (!chain) return chain.error();
+    for (const std::size_t table : *chain) {
+      if (auto found = find(s, table, from, 1); !found) return found.error();
+      if (!runs_.empty()) return record_offset(std::max(from.offset, runs_[0].offset));
+    }
+    return s.info.bounds.next;
+  }
+
+  status find_lowest(stream_view& s) {
+    if (s.floor == run_floor{}) return {};
+    const auto lowest = find_first(s, s.floor);
+    if (!lowest) return lowest.error();
+    s.info.bounds.lowest = reply_.bounds.lowest = *lowest;
+    s.info.bytes = 0;
+    for (const run& r : runs_)
+      s.info.bytes =
+          s.total_bytes - r.bytes_before - r.size * (lowest->value() - r.offset) / r.count;
+    return {};
+  }
+
+  status find_start(stream_view& s) {
+    if (s.floor != run_floor{.offset = s.floor.offset}) {
+      if (auto found = find_lowest(s); !found) return found;
+    }
+    if (request_.start != read_start::at_time) return set_start("offset");
+    run_floor from = s.floor;
+    from.time_ms = std::max(from.time_ms, wanted_ms());
+    const auto first = find_first(s, from);
+    if (!first) return first.error();
+    reply_.start = *first;
+    return {};
+  }
+
+  status set_start(std::string_view unit) {
+    const auto [lowest, next] = reply_.bounds;
+    record_offset& start = reply_.start = lowest;
+    if (request_.start == read_start::at_offset) start = request_.offset;
+    if (request_.start == read_start::at_cursor && !reply_.cursors.empty())
+      start = reply_.cursors[0].offset;
+    if (request_.start == read_start::latest)
+      start = record_offset(next.value() - std::min(request_.offset.value(), next.since(lowest)));
+    if (start < next || (start == next && !request_.needs_record)) return {};
+    return error{errc::offset_not_written, fmt::format("{} {} is not written yet; the end is {}",
+                                                       unit, start.value(), next.value())};
+  }
+
+  [[nodiscard]] std::uint64_t wanted_ms() const {
+    return request_.start == read_start::at_time
+               ? static_cast<std::uint64_t>(std::max<unix_ms>(request_.time_ms, 0))
+               : 0;
+  }
+
+  /// Counts a run against the limits. False: the reply is full without it.
+  bool take(const run& r, std::uint64_t records) {
+    if (records_ > 0 && (records_ >= request_.max_records || bytes_ + r.size > request_.max_bytes))
+      return false;
+    records_ += records;
+    bytes_ += r.size;
+    return true;
+  }
+
+  status read_records(stream_view& s) {
+    if (auto found = find_start(s); !found) return found;
+    if (reply_.start < reply_.bounds.lowest) {
+      return error{errc::offset_trimmed,
+                   fmt::format("offset {} is below the lowest offset {}", reply_.start.value(),
+                               reply_.bounds.lowest.value())};
+    }
+    if (reply_.start == reply_.bounds.next) return {};
+    std::uint64_t next = reply_.start.value();
+    const auto chain = locate(s, {.offset = next});
+    if (!chain) return chain.error();
+    for (const std::size_t table : *chain) {
+      const std::size_t wanted =
+          std::clamp<std::uint64_t>(request_.max_records - records_, 1, k_look_rows);
+      if (auto found = find(s, table, {.offset = next}, wanted); !found) return found;
+      std::size_t count = 0;
+      for (const run& r : runs_) {
+        if (r.offset > next || !take(r, r.offset + r.count - next)) break;
+        next = r.offset + r.count;
+        ++count;
+      }
+      std::vector<shared_bytes> bytes;
+      const status read =
+          read_runs(log_, *s.tables, table, std::span(runs_).first(count), cached_only_, bytes);
+      for (std::size_t i = 0; i < bytes.size(); ++i)
+        reply_.frames.emplace_back(frame_of(runs_[i])).payload = std::move(bytes[i]);
+      if (!read) {
+        out_.last_position = record_offset(runs_[bytes.size()].position);
+        return read;
+      }
+      if (count < runs_.size() || count == wanted || records_ >= request_.max_records) break;
+    }
+    if (!reply_.frames.empty()) return {};
+    // The cleaner of this node, or of the one that it has copied, knew later entries.
+    return error{
+        errc::unavailable,
+        fmt::format("offset {} is being removed, and this node is still catching up", next)};
+  }
+
+  status read_log() {
+    const auto tables = streams_.with_state([&](const stream_state& state, const auto& now) {
+      reply_.bounds = {state.applied().first_position, state.applied().next_position};
+      return now;
+    });
+    const record_offset end = out_.applied_to = reply_.bounds.next;
+    if (auto found = set_start("position"); !found) return found;
+    record_offset& next = reply_.searched_to = std::max(reply_.start, reply_.bounds.lowest);
+    for (std::uint64_t searched = 0, rows = 0;
+         next < end && reply_.frames.empty() && searched < k_search_bytes_max;) {
+      if (cached_only_ && rows >= k_look_rows)
+        return error{errc::would_block, "the search takes long"};
+      out_.last_position = next;
+      const std::size_t table = tables->find(next.value());
+      runs_.clear();
+      if (auto found =
+              (*tables)[table].scan(next.value(), wanted_ms(), k_look_rows, cached_only_, runs_);
+          !found)
+        return found;
+      std::erase_if(runs_, [&](const run& r) { return r.position >= end.value(); });
+      rows += runs_.size();
+      for (const run& r : runs_)
+        searched += r.size + sizeof(run);
+      const record_offset table_end =
+          table + 1 < tables->size() ? record_offset((*tables)[table + 1].begin) : end;
+      const record_offset from =
+          std::exchange(next, runs_.size() < k_look_rows
+                                  ? table_end
+                                  : record_offset(runs_.back().position + runs_.back().count));
+      if (auto read = read_matching(*tables, table, from.value()); !read) return read;
+    }
+    return {};
+  }
+
+  /// Adds what is live of runs_ and has the prefix.
+  status read_matching(const run_tables& tables, std::size_t table, std::uint64_t from) {
+    std::vector<run> chosen;
+    std::vector<std::pair<std::string, std::uint64_t>> facts;  // name, records to skip
+    streams_.with_state([&](const stream_state& state, const auto&) {
+      for (const run& r : runs_) {
+        const auto* const s = state.find(r.stream);
+        if (s == nullptr ? r.stream != storage::k_event_stream
+                         : !s->name.starts_with(request_.stream))
+          continue;
+        const run_floor floor = s == nullptr ? state.floor_of_events() : state.floor_of(*s);
+        if (!floor.keeps(r)) continue;
+        const std::uint64_t skipped = std::max(std::max(floor.offset, r.offset) - r.offset,
+                                               std::max(from, r.position) - r.position);
+        if (!take(r, r.count - skipped)) {
+          reply_.searched_to = record_offset(r.position);
+          break;
+        }
+        chosen.push_back(r);
+        facts.emplace_back(s == nullptr ? "" : s->name, skipped);
+      }
+    });
+    std::vector<shared_bytes> bytes;
+    const status read = read_runs(log_, tables, table, chosen, cached_only_, bytes);
+    if (!read)
+      out_.last_position = reply_.searched_to = record_offset(chosen[bytes.size()].position);
+    for (std::size_t i = 0; i < bytes.size(); ++i)
+      add_log_frame(chosen[i], bytes[i], std::move(facts[i].first), facts[i].second);
+    if (reply_.frames.empty()) records_ = bytes_ = 0;  // all were events of other streams
+    return read;
+  }
+
+  void add_log_frame(const run& r, const shared_bytes& bytes, std::string stream,
+                     std::uint64_t skipped) {
+    byte_span rest = bytes.span();
+    if (r.stream == storage::k_event_stream) {
+      std::vector<proto::command> event;
+      if (byte_span all = rest;
+          !proto::next_write(all, event) || !event[0].stream.starts_with(request_.stream))
+        return;
+      stream = event[0].stream;
+    } else if (proto::batch_reader records(rest); records.skip(skipped)) {
+      rest = records.rest();
+    }
+    record_frame& frame = reply_.frames.emplace_back(frame_of(r));
+    frame.base_offset = frame.base_offset.plus(skipped);
+    frame.position = frame.position.plus(skipped);
+    frame.record_count -= static_cast<std::uint32_t>(skipped);
+    frame.payload = bytes.slice(bytes.size() - rest.size(), rest.size());
+    frame.stream = std::move(stream);
+  }
+
+  /// The group that a name belongs to in a list; empty: none.
+  [[nodiscard]] std::string_view group_of(std::string_view name) const {
+    const bool groups = request_.grouped && name.starts_with(request_.stream);
+    return groups ? name.substr(0, name.find('/', request_.stream.size()) + 1) : std::string_view();
+  }
+
+  status list_streams() {
+    if (cached_only_) return error{errc::would_block, "a list may take long"};
+    // No name has the characters 0x01 and 0x7f.
+    const auto after = [this](std::string_view name) {
+      return group_of(name).empty() ? std::string(name) + '\x01'
+                                    : std::string(group_of(name)) + '\x7f';
+    };
+    std::string from = std::max(request_.stream, after(request_.name));
+    std::string last;
+    for (;;) {
+      std::vector<stream_view> views;
+      streams_.with_state([&](const stream_state& state, const auto& tables) {
+        for (auto it = state.streams().lower_bound(std::string_view(from));
+             it != state.streams().end(); ++it) {
+          if (!(*it)->name.starts_with(request_.stream) || views.size() == 32) break;
+          views.push_back(view_of(state, **it, tables));
+        }
+      });
+      if (views.empty()) return {};
+      for (stream_view& s : views) {
+        if (s.info.name < from) continue;
+        from = s.info.name + '\x01';
+        if (request_.shown && !(*request_.shown)(s.info.name)) continue;
+        if (reply_.streams.size() + reply_.groups.size() >= request_.max_records) {
+          reply_.resume_after = std::move(last);
+          return {};
+        }
+        from = after(s.info.name);
+        if (const auto group = group_of(s.info.name); !group.empty()) {
+          last = reply_.groups.emplace_back(group);
+          continue;
+        }
+        if (auto found = find_lowest(s); !found) return found;
+        last = reply_.streams.emplace_back(std::move(s.info)).name;
+      }
+    }
+  }
+
+  const applied_streams& streams_;
+  const storage::log_reader& log_;
+  const read_request& request_;
+  const bool cached_only_;
+  read_outcome& out_;
+  read_reply& reply_;
+  std::vector<run> runs_;
+  std::uint64_t records_ = 0;
+  std::uint64_t bytes_ = 0;
+};
+
+}  // namespace
+
+read_outcome stream_reader::read(const read_request& request, bool cached_only) const {
+  for (bool again = false;; again = true) {
+    read_outcome out;
+    const status done = reading(*streams_, *log_, request, cached_only, out).run_all();
+    if (done || !out.reply.frames.empty()) return out;
+    if (done.code() == errc::unavailable && !again) continue;  // the cleaner has just moved them
+    out.code = done.code();
+    out.detail = done.error().detail;
+    return out;
+  }
+}
+
+result<live_runs> stream_reader::read_live(std::uint64_t from, std::uint64_t end,
+                                           std::uint64_t bytes_max) const {
+  const auto tables = streams_->tables();
+  const std::size_t table = tables->find(from);
+  std::vector<run> runs;
+  if (auto found = (*tables)[table].scan(from, 0, k_look_rows, false, runs); !found)
+    return found.error();
+  live_runs live;
+  live.next = table + 1 < tables->size() ? std::min(end, (*tables)[table + 1].begin) : end;
+  if (runs.size() == k_look_rows)
+    live.next = std::min(end, runs.back().position + runs.back().count);
+  streams_->with_state([&](const stream_state& state, const auto&) {
+    std::uint64_t bytes = 0;
+    for (const run& r : runs) {
+      if (bytes_max != 0 && bytes >= bytes_max) live.next = std::min(live.next, r.position);
+      if (r.position >= live.next) break;
+      const auto* const s = state.find(r.stream);
+      if (s == nullptr ? r.stream != storage::k_event_stream || !state.floor_of_events().keeps(r)
+                       : !state.floor_of(*s).keeps(r))
+        continue;
+      const stream_settings keep = s == nullptr ? stream_settings{} : s->settings();
+      live.can_expire |= (keep.retention_ms | keep.retention_bytes | keep.retention_records) != 0;
+      live.runs.push_back(r);
+      bytes += r.size;
+    }
+  });
+  if (bytes_max == 0) return live;
+  if (auto read = read_runs(*log_, *tables, table, live.runs, false, live.bytes); !read)
+    return read.error();
+  return live;
+}
+
+}  // namespace cairn::actors

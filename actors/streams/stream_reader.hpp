@@ -1,0 +1,48 @@
+// Reads streams: finds runs in the run tables, and their records in the log or in cleaned segments.
+#pragma once
+
+#include "actors/streams/applied_streams.hpp"
+#include "storage/log/log_reader.hpp"
+
+namespace cairn::actors {
+
+struct read_outcome {
+  errc code = errc::none;
+  std::string detail{};
+  read_reply reply{};             ///< after a failure, as far as it is known
+  record_offset applied_to{};     ///< the end of the log that the read has seen
+  record_offset last_position{};  ///< where it was looking last; after a failure, the cause is near
+};
+
+/// Live runs of one table, in the order of their positions.
+struct live_runs {
+  std::vector<storage::run> runs;
+  std::vector<shared_bytes> bytes;  ///< of each run, if asked for
+  std::uint64_t next = 0;           ///< the position where the search continues
+  bool can_expire = false;          ///< retention will end one of them
+};
+
+/// Thread-safe. Copies share the log.
+class stream_reader {
+public:
+  stream_reader(std::shared_ptr<const applied_streams> streams,
+                std::shared_ptr<const storage::log_reader> log)
+      : streams_(std::move(streams)), log_(std::move(log)) {}
+
+  /// Answers from this node's state; `wait` and `linearizable` are for the caller. May return fewer
+  /// records than there are, for example those before damage. Errors: not_found (stream or cursor),
+  /// stream_deleted, offset_not_written (beyond the end), offset_trimmed, corruption, io_error,
+  /// overloaded; would_block if `cached_only` and it would need the disk or much time.
+  [[nodiscard]] read_outcome read(const read_request& request, bool cached_only) const;
+
+  /// The first live runs in the positions [from, end), with about `bytes_max` of their bytes (0:
+  /// without bytes). There may be none although `next < end`. @pre from < end; both are applied.
+  [[nodiscard]] result<live_runs> read_live(std::uint64_t from, std::uint64_t end,
+                                            std::uint64_t bytes_max) const;
+
+private:
+  std::shared_ptr<const applied_streams> streams_;
+  std::shared_ptr<const storage::log_reader> log_;
+};
+
+}  // namespace cairn::actors

@@ -1,0 +1,276 @@
+// Checkpoints, the manifest, and the order of background work.
+#include "actors/streams/stream_store.hpp"
+
+#include "actors/state/stream_state.hpp"
+
+namespace cairn::actors {
+namespace {
+
+constexpr std::uint64_t k_idle_look_ns = 1'000'000'000;
+constexpr std::size_t k_state_files_max = 32;
+constexpr std::uint64_t k_table_memory_bytes = 64 * k_mib_bytes;
+
+}  // namespace
+
+stream_store::stream_store(storage::env& env, const stream_store_config& config,
+                           std::shared_ptr<applied_streams> streams,
+                           std::shared_ptr<const storage::log_reader> log)
+    : config_(config),
+      files_(env, config.log_directory),
+      streams_(std::move(streams)),
+      reader_(streams_, std::move(log)),
+      last_request_(env.random_u64()) {}
+
+stream_store::~stream_store() = default;
+
+status stream_store::load(const std::function<bool(raft::log_position, bool)>& fits) {
+  if (auto made = files_.env().make_directories(files_.directory()); !made) return made;
+  // A killed process may have left a manifest whose name is not durable yet.
+  if (auto synced = files_.env().sync_directory(files_.directory()); !synced) return synced;
+  auto found = files_.read_manifest();
+  if (!found) return found.error();
+  auto state = files_.read_state(found->states);
+  if (!state) return state.error();
+  const applied_point at = (*state)->applied();
+  if (!fits(at.entry,
+            std::ranges::any_of(found->tables, [](const auto& t) { return !t->info.cleaned; }))) {
+    return error{errc::corruption,
+                 fmt::format("{}: the checkpoint at entry {} does not match the log",
+                             files_.directory(), at.entry.index.value())};
+  }
+  manifest_ = *std::move(found);
+  saved_ = at;
+  CAIRN_CHECK(streams_->replace(*std::move(state), manifest_.tables),
+              "entries were applied before the checkpoint was loaded");
+  streams_->set_saved(saved_);
+  files_.remove_others(manifest_);
+  next_scrubbed_ = last_request_ % (manifest_.tables.size() + 1);  // a node may restart often
+  return {};
+}
+
+status stream_store::reset() {
+  files_.remove_others({});
+  return files_.env().sync_directory(files_.directory());
+}
+
+void stream_store::tell(stream_event::kind what, std::string text) {
+  out_.events.push_back({what, std::move(text)});
+}
+
+stream_effects stream_store::work() {
+  if (fenced_.empty()) drive_copy();
+  if (fenced_.empty() && now_ns() >= write_at_ns_) {
+    const status done = step();
+    if (done.code() == errc::io_error) {
+      fenced_ = done.error().detail;
+    } else if (!done) {
+      write_at_ns_ = now_ns() + k_idle_look_ns;
+      tell(stream_event::kind::trouble, "cannot save or clean the streams: " + done.error().detail);
+    }
+  }
+  if (fenced_.empty() && !uncommitted_) release();
+  out_.fenced = fenced_;
+  out_.due_ns = now_ns() + k_idle_look_ns;
+  if (fenced_.empty())
+    out_.due_ns =
+        std::min(out_.due_ns, job_ ? job_->again_ns : std::max(write_at_ns_, clean_at_ns_));
+  return std::exchange(out_, {});
+}
+
+status stream_store::step() {
+  const bool wanted = unwritten_ || state_damaged_ || streams_->checkpoint_due();
+  const status saved = wanted ? save() : commit();
+  if (saved.code() == errc::io_error) return saved;
+  // Also if the disk was too full for the checkpoint: cleaning makes room.
+  if (!job_ && now_ns() >= clean_at_ns_) {
+    if (auto cleaned = clean(); !cleaned) return cleaned;
+  }
+  if (!saved) return saved;
+  scrub();
+  return merge_states();
+}
+
+status stream_store::save() {
+  if (!fenced_.empty()) return error{errc::io_error, fenced_};
+  if (unwritten_) {
+    if (auto written = write_checkpoint(); !written) return written;
+  }
+  if (state_damaged_ || streams_->summary().applied.entry != saved_.entry) {
+    unwritten_ = streams_->take_checkpoint(std::exchange(state_damaged_, false));
+    if (auto written = write_checkpoint(); !written) return written;
+  }
+  return commit();
+}
+
+status stream_store::write_checkpoint() {
+  state_file_info state{++manifest_.last_number, 0, unwritten_->at.entry.index};
+  storage::block_writer rows(files_.env(), files_.path(state.name()));
+  for (const std::string& block : unwritten_->rows.blocks)
+    rows.add_block(block);
+  state.bytes = rows.size_bytes();
+  if (auto written = rows.finish(); !written) return written;
+
+  storage::run_file_info info = unwritten_->info;
+  info.number = state.number;
+  storage::block_writer runs(files_.env(), files_.path(info.name()));
+  if (auto written = storage::write_run_file(runs, unwritten_->table->runs(), info); !written) {
+    old_states_.push_back(files_.path(state.name()));
+    return written;
+  }
+  if (unwritten_->complete) {
+    replace_states(state);
+  } else {
+    manifest_.states.push_back(state);
+  }
+  replace_tables(manifest_.tables.size(), manifest_.tables.size(),
+                 info.log_bytes == 0 ? run_files{} : run_files{files_.open(info)});
+  saved_ = unwritten_->at;
+  unwritten_.reset();
+  ++counts_.checkpoints;
+  if (!job_ && !manifest_.copied.empty() &&
+      saved_.next_position.value() >= manifest_.copied.back()->info.end)
+    drop_copied(0);
+  return {};
+}
+
+// Once the changes are as large as the oldest file, so that the cost follows the changes.
+status stream_store::merge_states() {
+  const auto& states = manifest_.states;
+  if (states.size() < 4 || now_ns() < keep_states_until_ns_) return {};
+  if (states.size() < k_state_files_max && counts().state_bytes < 2 * states.front().bytes)
+    return {};
+  state_file_info merged{++manifest_.last_number, 0, states.back().index};
+  storage::block_writer to(files_.env(), files_.path(merged.name()));
+  state_rows rows;
+  const status read = files_.read_rows(states, [&](std::uint64_t key, std::string_view value) {
+    rows.add(key, value);
+    if (rows.blocks.size() > 1) {
+      to.add_block(rows.blocks.front());
+      rows.blocks.erase(rows.blocks.begin());
+    }
+    return true;
+  });
+  if (!read) {
+    state_is_damaged(read.error());
+    return {};
+  }
+  to.add_block(rows.blocks.front());
+  merged.bytes = to.size_bytes();
+  if (auto written = to.finish(); !written) return written;
+  replace_states(merged);
+  return commit();
+}
+
+void stream_store::replace_states(const state_file_info& only) {
+  for (const state_file_info& old : std::exchange(manifest_.states, {only}))
+    old_states_.push_back(files_.path(old.name()));
+  uncommitted_ = true;
+}
+
+void stream_store::replace_tables(std::size_t first, std::size_t end, const run_files& with) {
+  run_files& tables = manifest_.tables;
+  const auto gone = std::ranges::subrange(tables.begin() + static_cast<std::ptrdiff_t>(first),
+                                          tables.begin() + static_cast<std::ptrdiff_t>(end));
+  for (const auto& old : gone) {
+    facts_.erase(old->info.number);
+    old_tables_.push_back(old);
+  }
+  tables.insert(tables.erase(gone.begin(), gone.end()), with.begin(), with.end());
+  streams_->set_files(tables);
+  uncommitted_ = true;
+}
+
+status stream_store::commit() {
+  if (!uncommitted_) return {};
+  if (auto written = files_.write_manifest(manifest_); !written) return written;
+  uncommitted_ = false;
+  streams_->set_saved(saved_);
+  return {};
+}
+
+// What the durable manifest no longer needs.
+void stream_store::release() {
+  if (caught_up_) out_.copied = copy_ended{*std::exchange(caught_up_, {}), true};
+  std::erase_if(old_states_,
+                [this](const std::string& path) { return files_.env().remove(path).ok(); });
+  std::erase_if(old_tables_, [this](const auto& old) {
+    return old.use_count() == 1 && files_.env().remove(old->path).ok();
+  });
+  const trim_log unused{
+      std::max({record_offset(cleaned_end()), saved_.first_position, streams_->released_early()}),
+      saved_.entry.index.next()};
+  if (unused != trimmed_ && (unused.begin.value() > 0 || cleaned_count() > 0) && !keeps_log())
+    out_.trim = trimmed_ = unused;
+
+  std::uint64_t memory_bytes = 0;
+  for (auto table = manifest_.tables.rbegin(); table != manifest_.tables.rend(); ++table) {
+    memory_bytes += (*table)->memory_bytes();
+    if (memory_bytes > k_table_memory_bytes) (*table)->unload();
+  }
+}
+
+// One file at a time, and the state files after the last. The log has its own scrubber.
+void stream_store::scrub() {
+  const std::size_t steps = manifest_.tables.size() + 1;
+  if (config_.scrub_interval_ns == 0 || now_ns() < scrub_at_ns_) return;
+  constexpr std::uint64_t k_pause_ns_max = 600 * k_idle_look_ns;
+  if (std::exchange(scrub_at_ns_,
+                    now_ns() + std::min(k_pause_ns_max, config_.scrub_interval_ns / steps)) == 0)
+    return;
+  if (const std::size_t i = next_scrubbed_++ % steps; i + 1 < steps) {
+    if (auto good = manifest_.tables[i]->verify(); !good)
+      table_is_damaged(*manifest_.tables[i], good.error());
+    return;
+  }
+  if (auto good = files_.read_rows(manifest_.states, [](auto, auto) { return true; }); !good)
+    state_is_damaged(good.error());
+  if (files_.read_manifest().code() == errc::corruption) uncommitted_ = true;
+}
+
+void stream_store::state_is_damaged(const error& why) {
+  if (why.code != errc::corruption || std::exchange(state_damaged_, true)) return;
+  tell(stream_event::kind::damaged, why.detail + ". Writing it again from memory");
+}
+
+void stream_store::table_is_damaged(const storage::run_file& table, const error& why) {
+  if (why.code != errc::corruption && why.code != errc::io_error) return;
+  std::optional<error>& known = facts_[table.info.number].damage;
+  if (known) return;
+  known = why;
+  tell(stream_event::kind::damaged, why.detail);
+}
+
+std::size_t stream_store::cleaned_count() const {
+  const auto in_log =
+      std::ranges::find_if(manifest_.tables, [](const auto& t) { return !t->info.cleaned; });
+  return static_cast<std::size_t>(in_log - manifest_.tables.begin());
+}
+
+std::uint64_t stream_store::cleaned_end() const {
+  const std::size_t count = cleaned_count();
+  return count == 0 ? 0 : manifest_.tables[count - 1]->info.end;
+}
+
+bool stream_store::short_of_space() const {
+  const auto free = files_.env().free_bytes(files_.directory());
+  return free && *free < 4 * (config_.segment_bytes + counts().state_bytes);
+}
+
+bool stream_store::keeps_log() const {
+  return now_ns() < keep_log_until_ns_ && !short_of_space();
+}
+
+stream_store_counts stream_store::counts() const {
+  stream_store_counts counts = counts_;
+  for (const state_file_info& state : manifest_.states)
+    counts.state_bytes += state.bytes;
+  for (const auto& table : manifest_.tables) {
+    counts.table_bytes += table->info.file_bytes;
+    counts.dead_bytes += table->dead_bytes();
+  }
+  for (const auto& [number, facts] : facts_)
+    counts.damaged_files += facts.damage.has_value();
+  return counts;
+}
+
+}  // namespace cairn::actors

@@ -1,0 +1,199 @@
+// Keeps the streams of one log on disk: writes checkpoints, cleans, and copies from other members
+// what this node lacks or has lost. No CAF and no threads, so both the StreamsActor and the
+// simulator can drive it. docs/adr/0040-streams.md.
+//
+//   store.receive(...); store.catch_up(...);   // as many as there are
+//   stream_effects out = store.work();         // again at out.due_ns, or when a checkpoint is due
+#pragma once
+
+#include "actors/streams/stream_files.hpp"
+#include "actors/streams/stream_reader.hpp"
+#include "actors/wire/copy_codec.hpp"
+
+#include <map>
+
+namespace cairn::actors {
+
+struct stream_store_config {
+  std::string log_directory;
+  std::uint64_t segment_bytes = 64 * k_mib_bytes;
+  std::uint64_t scrub_interval_ns = 0;  ///< all files are read once in this time; 0: never
+};
+
+/// The log may drop what lies below both.
+struct trim_log {
+  record_offset begin;
+  log_index first_kept;
+
+  bool operator==(const trim_log&) const = default;
+};
+
+/// The leader no longer has the entries that this node needs, but a checkpoint.
+struct copy_wanted {
+  raft::node_id from;
+  log_index index;    ///< the checkpoint's last entry
+  record_offset end;  ///< the position after it
+};
+
+/// Answers the latest copy_wanted.
+struct copy_ended {
+  log_index index;
+  bool done = false;  ///< the streams are durable up to there, and need nothing of the log
+};
+
+struct stream_event {
+  enum class kind : std::uint8_t { cleaned, copying, copied, damaged, repaired, trouble };
+  kind what = kind::cleaned;
+  std::string text;
+};
+
+struct stream_effects {
+  std::vector<std::pair<raft::node_id, wire::envelope_parts>> messages;  ///< may be lost
+  std::optional<trim_log> trim;
+  std::optional<copy_ended> copied;
+  std::vector<stream_event> events;
+  std::string fenced;  ///< not empty: a write has failed, and the node must stop
+  std::uint64_t due_ns = 0;
+};
+
+struct stream_store_counts {
+  std::uint64_t state_bytes = 0;
+  std::uint64_t table_bytes = 0;  ///< run files and cleaned segments
+  std::uint64_t dead_bytes = 0;   ///< in those and in the log
+  std::uint64_t damaged_files = 0;
+  // Since the start.
+  std::uint64_t checkpoints = 0;
+  std::uint64_t rewritten_bytes = 0;
+  std::uint64_t freed_bytes = 0;
+  std::uint64_t copied_bytes = 0;
+};
+
+/// Owner: one thread, which may wait for the disk.
+class stream_store {
+public:
+  stream_store(storage::env& env, const stream_store_config& config,
+               std::shared_ptr<applied_streams> streams,
+               std::shared_ptr<const storage::log_reader> log);
+  ~stream_store();
+
+  /// Loads the newest checkpoint if `fits(its last entry, whether it needs the log's entries)`.
+  /// Otherwise, or if it is damaged: corruption, and nothing has changed. Call this first.
+  [[nodiscard]] status load(const std::function<bool(raft::log_position, bool)>& fits);
+  /// Instead: removes all files, so that the log is applied from its first entry.
+  [[nodiscard]] status reset();
+  /// Writes a checkpoint if anything has changed; durable on return. disk_full: try again later.
+  /// io_error: the node must stop.
+  [[nodiscard]] status save();
+
+  /// Does what is due, at most about one segment of it.
+  [[nodiscard]] stream_effects work();
+
+  /// The other members.
+  void set_peers(std::vector<raft::node_id> peers) { peers_ = std::move(peers); }
+  /// Replaces an earlier one, and keeps the records that it has copied.
+  void catch_up(const copy_wanted& wanted);
+  /// invalid_argument: malformed.
+  [[nodiscard]] status receive(raft::node_id from, peer_kind kind, const shared_bytes& head,
+                               const shared_bytes& body);
+  /// A reader has failed at this position. If its table or records are damaged, they are copied
+  /// from another member. Returns would_block while that is in progress (ask again after work()),
+  /// ok if it may read again, else why not.
+  [[nodiscard]] status repair(record_offset position);
+
+  [[nodiscard]] stream_store_counts counts() const;
+
+private:
+  /// What the cleaner and the repair know of a run file.
+  struct table_facts {
+    std::optional<std::uint64_t> removals;  // when its live bytes were measured
+    log_index applied;                      // likewise
+    bool can_expire = false;
+    std::optional<error> damage;
+    std::uint64_t repair_at_ns = 0;  // 0: not tried yet
+  };
+  /// One copy from another member. It has one request open at a time.
+  struct copy_job {
+    std::optional<copy_wanted> wanted;  // nothing: it replaces `damaged`
+    std::shared_ptr<storage::run_file> damaged;
+    std::vector<raft::node_id> sources;  // the last one is being asked
+    bool silent = false;                 // one of them did not answer
+    wire::copy_request request;
+    std::uint32_t attempts = 0;
+    std::uint64_t again_ns = 0;
+    state_file_info state;
+    std::unique_ptr<storage::block_writer> state_writer;
+    std::unique_ptr<cleaned_writer> writer;
+  };
+
+  // stream_store.cpp
+  [[nodiscard]] status step();
+  [[nodiscard]] status write_checkpoint();
+  [[nodiscard]] status merge_states();
+  void replace_states(const state_file_info& only);
+  void replace_tables(std::size_t first, std::size_t end, const run_files& with);
+  [[nodiscard]] status commit();
+  void release();
+  void scrub();
+  void state_is_damaged(const error& why);
+  void table_is_damaged(const storage::run_file& table, const error& why);
+  void tell(stream_event::kind what, std::string text);
+  [[nodiscard]] std::size_t cleaned_count() const;
+  [[nodiscard]] std::uint64_t cleaned_end() const;
+  [[nodiscard]] bool short_of_space() const;
+  [[nodiscard]] bool keeps_log() const;
+  [[nodiscard]] std::uint64_t now_ns() const { return files_.env().monotonic_ns(); }
+
+  // stream_cleaner.cpp
+  [[nodiscard]] status clean();
+  [[nodiscard]] bool measure_next();
+  [[nodiscard]] status measure(storage::run_file& table, std::uint64_t read_bytes);
+  [[nodiscard]] std::pair<std::size_t, std::size_t> choose_in_log() const;
+  [[nodiscard]] std::pair<std::size_t, std::size_t> choose_cleaned() const;
+  [[nodiscard]] std::size_t fill_segment(std::size_t first, std::size_t end) const;
+  [[nodiscard]] status rewrite(std::size_t first, std::size_t end);
+
+  // stream_copy.cpp
+  [[nodiscard]] status serve_state(const wire::copy_request& request, wire::copy_answer& answer);
+  [[nodiscard]] status serve_runs(const wire::copy_request& request, wire::copy_answer& answer);
+  void drive_copy();
+  void ask(std::uint64_t from);
+  [[nodiscard]] status take_state(const wire::copy_answer& answer);
+  [[nodiscard]] status take_runs(const wire::copy_answer& answer);
+  [[nodiscard]] status finish_catch_up();
+  void copy_failed(const error& why);
+  void end_job();
+  void drop_copied(std::uint64_t beyond);
+
+  const stream_store_config config_;
+  const stream_files files_;
+  const std::shared_ptr<applied_streams> streams_;
+  const stream_reader reader_;
+  stream_effects out_;
+  stream_store_counts counts_;
+  std::string fenced_;
+
+  manifest manifest_;
+  applied_point saved_;       // by the files of manifest_
+  bool uncommitted_ = false;  // the manifest on disk is older
+  std::optional<checkpoint> unwritten_;
+  bool state_damaged_ = false;
+  std::vector<std::string> old_states_;  // paths; removed after the next commit
+  run_files old_tables_;                 // likewise, once nobody reads them
+  trim_log trimmed_;
+  std::map<std::uint64_t, table_facts> facts_;  // by file number
+
+  std::uint64_t write_at_ns_ = 0;  // after a full disk
+  std::uint64_t clean_at_ns_ = 0;
+  std::uint64_t scrub_at_ns_ = 0;
+  std::size_t next_measured_ = 0;
+  std::size_t next_scrubbed_ = 0;
+
+  std::vector<raft::node_id> peers_;
+  std::optional<copy_job> job_;
+  std::optional<log_index> caught_up_;  // reported after the next commit
+  std::uint64_t last_request_;
+  std::uint64_t keep_states_until_ns_ = 0;  // another member is copying them
+  std::uint64_t keep_log_until_ns_ = 0;     // and will need the entries after them
+};
+
+}  // namespace cairn::actors

@@ -1,0 +1,42 @@
+#include "actors/wire/copy_codec.hpp"
+
+#include "actors/wire/head.hpp"
+#include "proto/cairn/v1/peer.pb.h"
+#include "storage/base/text.hpp"
+
+namespace cairn::wire {
+
+envelope_parts encode_copy(const copy_request& request) {
+  v1::CopyRequest head;
+  head.set_id(request.id);
+  head.set_state(request.state.value());
+  head.set_from(request.from);
+  head.set_end(request.end);
+  return {peer_kind::copy, peer_lane::control, head_bytes(head), {}};
+}
+
+envelope_parts encode_copy(const copy_answer& answer) {
+  v1::CopyAnswer head;
+  head.set_id(answer.id);
+  head.set_refusal(clean_text(answer.refusal));
+  head.set_next(answer.next);
+  head.set_end(answer.end);
+  return {peer_kind::copy_answer, peer_lane::bulk, head_bytes(head), answer.piece};
+}
+
+result<copy_request> decode_copy_request(const shared_bytes& head, const shared_bytes& body) {
+  if (auto sizes = check_sizes(head, body); !sizes) return sizes.error();
+  v1::CopyRequest from;
+  if (!parse_head(head, from))
+    return error{errc::invalid_argument, "the head is not a CopyRequest"};
+  return copy_request{from.id(), log_index(from.state()), from.from(), from.end()};
+}
+
+result<copy_answer> decode_copy_answer(const shared_bytes& head, const shared_bytes& body) {
+  if (auto sizes = check_sizes(head, body); !sizes) return sizes.error();
+  v1::CopyAnswer from;
+  if (!parse_head(head, from)) return error{errc::invalid_argument, "the head is not a CopyAnswer"};
+  return copy_answer{from.id(), clean_text(from.refusal()), from.next(), from.end(), body};
+}
+
+}  // namespace cairn::wire

@@ -1,0 +1,35 @@
+// Copying state and records from another member <-> peer envelopes (cairn.v1.CopyRequest and
+// CopyAnswer). docs/protocol/peer.md.
+#pragma once
+
+#include "actors/wire/envelope_parts.hpp"
+#include "storage/base/ids.hpp"
+
+namespace cairn::wire {
+
+/// Asks for the next piece: of the checkpoint at entry `state` from byte `from` on, or, if `state`
+/// is 0, of the live runs in the positions [from, end).
+struct copy_request {
+  std::uint64_t id = 0;
+  log_index state;
+  std::uint64_t from = 0;
+  std::uint64_t end = 0;
+};
+
+struct copy_answer {
+  std::uint64_t id = 0;
+  std::string refusal{};   ///< why there is no piece; empty: there is one
+  std::uint64_t next = 0;  ///< `from` of the next request
+  std::uint64_t end = 0;   ///< of a checkpoint: its size. It changes when the sender merges files
+  shared_bytes piece{};    ///< has its own checksums
+};
+
+[[nodiscard]] envelope_parts encode_copy(const copy_request& request);
+[[nodiscard]] envelope_parts encode_copy(const copy_answer& answer);
+/// invalid_argument. The receiver checks the numbers against what it has, or has asked for.
+[[nodiscard]] result<copy_request> decode_copy_request(const shared_bytes& head,
+                                                       const shared_bytes& body);
+[[nodiscard]] result<copy_answer> decode_copy_answer(const shared_bytes& head,
+                                                     const shared_bytes& body);
+
+}  // namespace cairn::wire

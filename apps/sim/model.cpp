@@ -1,0 +1,118 @@
+#include "apps/sim/model.hpp"
+
+#include "actors/state/log_control.hpp"
+#include "apps/sim/records.hpp"
+
+#include <algorithm>
+
+namespace cairn::sim {
+
+model::model() {
+  open(k_default_stream, 0);
+}
+
+model::stream& model::open(std::string_view name, unix_ms time_ms) {
+  const auto [known, added] = ids_.try_emplace(std::string(name), streams_.size() + 1);
+  if (added) streams_[known->second].active_ms = time_ms;
+  return streams_[known->second];
+}
+
+void model::apply(const raft::entry& e) {
+  applied_ = e.index;
+  if (e.kind == raft::entry_kind::control) {
+    const actors::log_control control = actors::decode_control(e).value();
+    first_position_ = std::max(first_position_, control.begin.value());
+    settled_ms_ = std::max(settled_ms_, std::min(control.settled_ms, e.timestamp_ms));
+    for (const auto& [name, id] : ids_)
+      expire(streams_[id]);
+  }
+  std::uint64_t position = e.base_offset.value();
+  std::vector<proto::command> write;
+  for (byte_span rest = e.payload.span(); e.record_count > 0 && proto::next_write(rest, write);) {
+    if (write[0].kind == proto::command_kind::append) {
+      append(write, position, e.timestamp_ms);
+    } else {
+      manage(write[0], e.timestamp_ms);
+    }
+    for (const proto::command& part : write)
+      position += part.positions();
+  }
+}
+
+// Our clients use identities only in streams that are never deleted, and leave out no number.
+void model::append(const std::vector<proto::command>& write, std::uint64_t position,
+                   unix_ms time_ms) {
+  const auto& who = write[0].identity;
+  if (who && keys_.contains(who->hash)) return;
+  if (who && producers_.contains(who->hash) &&
+      producers_[who->hash] >= std::pair(who->epoch, who->seq))
+    return;
+  const bool missed = std::ranges::any_of(write, [this](const proto::command& part) {
+    const auto found = ids_.find(std::string(part.stream));
+    return part.expected && part.expected->value() !=
+                                (found == ids_.end() ? 0 : streams_[found->second].records.size());
+  });
+  if (!missed && std::ranges::any_of(write, &proto::command::stripped)) return;
+  if (who && !who->producer) keys_.insert(who->hash);
+  if (missed) return;
+  if (who && who->producer) producers_[who->hash] = {who->epoch, who->seq};
+  for (const proto::command& part : write) {
+    if (part.records.empty()) ++position;
+    for (const std::uint64_t value : decode_records(part.records)) {
+      stream& s = open(part.stream, time_ms);
+      s.records.push_back(by_value_[value] = {std::string(part.stream), s.records.size(),
+                                              position++, value, time_ms});
+      s.active_ms = time_ms;
+      expire(s);
+    }
+  }
+}
+
+void model::manage(const proto::command& c, unix_ms time_ms) {
+  using kind = proto::command_kind;
+  if (ids_.contains(std::string(c.stream)) == (c.kind == kind::create)) return;
+  stream& s = open(c.stream, time_ms);
+  for (std::size_t i = 0; i < c.settings.size(); ++i) {
+    if (c.settings[i]) s.settings.*k_stream_settings[i].value = *c.settings[i];
+  }
+  if (c.kind == kind::trim && c.number <= s.records.size()) s.lowest = std::max(s.lowest, c.number);
+  expire(s);
+  const bool idle = s.settings.expire_ms != 0 &&
+                    static_cast<std::uint64_t>(s.active_ms) + s.settings.expire_ms <= c.number;
+  if (c.kind != kind::remove && !(c.kind == kind::expire && idle)) return;
+  s.lowest = s.records.size();
+  ids_.erase(std::string(c.stream));
+}
+
+void model::expire(stream& s) const {
+  const stream_settings& keep = s.settings;
+  for (; s.lowest < s.records.size(); ++s.lowest) {
+    const model_record& oldest = s.records[s.lowest];
+    const bool too_many =
+        keep.retention_records != 0 && s.records.size() - s.lowest > keep.retention_records;
+    const bool too_old = keep.retention_ms != 0 &&
+                         settled_ms_ - oldest.time_ms > static_cast<unix_ms>(keep.retention_ms);
+    if (!too_many && !too_old && oldest.position >= first_position_) return;
+  }
+}
+
+const model::stream* model::find(std::uint64_t id) const {
+  const auto found = streams_.find(id);
+  return found == streams_.end() ? nullptr : &found->second;
+}
+
+const model_record* model::find_value(std::uint64_t value) const {
+  const auto found = by_value_.find(value);
+  return found == by_value_.end() ? nullptr : &found->second;
+}
+
+std::vector<model_record> model::live_records() const {
+  std::vector<model_record> live;
+  for (const auto& [id, s] : streams_)
+    live.insert(live.end(), s.records.begin() + static_cast<std::ptrdiff_t>(s.lowest),
+                s.records.end());
+  std::ranges::sort(live, {}, &model_record::position);
+  return live;
+}
+
+}  // namespace cairn::sim

@@ -1,0 +1,62 @@
+// What the streams must contain. A naive second implementation of the applied state: it keeps every
+// record in memory, and knows no runs, checkpoints or cleaning.
+#pragma once
+
+#include "actors/raft/types.hpp"
+#include "proto/command.hpp"
+
+#include <map>
+#include <set>
+
+namespace cairn::sim {
+
+struct model_record {
+  std::string stream;
+  std::uint64_t offset = 0;
+  std::uint64_t position = 0;
+  std::uint64_t value = 0;
+  unix_ms time_ms = 0;
+
+  bool operator==(const model_record&) const = default;
+};
+
+class model {
+public:
+  struct stream {
+    std::vector<model_record> records;
+    std::uint64_t lowest = 0;
+    stream_settings settings;
+    unix_ms active_ms = 0;
+  };
+
+  model();
+  /// The next committed entry.
+  void apply(const raft::entry& e);
+
+  [[nodiscard]] log_index applied() const { return applied_; }
+  /// Also deleted streams. Null: there never was one with this id.
+  [[nodiscard]] const stream* find(std::uint64_t id) const;
+  /// Of the streams that exist.
+  [[nodiscard]] const std::map<std::string, std::uint64_t>& ids() const { return ids_; }
+  /// Null: it was never stored.
+  [[nodiscard]] const model_record* find_value(std::uint64_t value) const;
+  /// In the order of the log.
+  [[nodiscard]] std::vector<model_record> live_records() const;
+
+private:
+  void append(const std::vector<proto::command>& write, std::uint64_t position, unix_ms time_ms);
+  void manage(const proto::command& c, unix_ms time_ms);
+  stream& open(std::string_view name, unix_ms time_ms);
+  void expire(stream& s) const;
+
+  log_index applied_;
+  std::map<std::uint64_t, stream> streams_;
+  std::map<std::string, std::uint64_t> ids_;
+  std::map<std::uint64_t, model_record> by_value_;
+  std::set<hash128> keys_;
+  std::map<hash128, std::pair<std::uint64_t, std::uint64_t>> producers_;  // epoch, number
+  std::uint64_t first_position_ = 0;
+  unix_ms settled_ms_ = 0;
+};
+
+}  // namespace cairn::sim

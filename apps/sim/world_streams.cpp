@@ -1,0 +1,191 @@
+// Streams: their background work, their operators, and the comparison with the model.
+#include "apps/sim/records.hpp"
+#include "apps/sim/world.hpp"
+
+namespace cairn::sim {
+namespace {
+
+void add_records(std::vector<model_record>& to, const record_frame& frame,
+                 const std::string& stream) {
+  std::uint64_t i = 0;
+  for (const std::uint64_t value : decode_records(frame.payload.span())) {
+    to.push_back({stream, frame.base_offset.value() + i, frame.position.value() + i, value,
+                  frame.timestamp_ms});
+    ++i;
+  }
+}
+
+}  // namespace
+
+std::string world::stream_name(std::uint64_t number) {
+  return number == 0 ? std::string(k_default_stream) : fmt::format("s/{}", number);
+}
+
+void world::drive_streams(std::uint64_t index) {
+  machine& m = *machines_[index];
+  // A crash in the middle of a checkpoint, of cleaning or of a copy.
+  const bool crashes = faults_ && swarm_.power_cut_ms != 0 && m.rot.empty() && random_.one_in(60);
+  if (crashes) m.disk.stop_at(m.disk.operations() + 1 + random_.below(30));
+  actors::stream_effects out = m.streams->work();
+  if (crashes)
+    return end(index, random_.coin() ? testing::crash_keep::at_random : testing::crash_keep::all);
+  if (!out.fenced.empty()) return end(index, testing::crash_keep::all);
+  for (const actors::stream_event& event : out.events) {
+    note(index, "streams: event", static_cast<std::uint64_t>(event.what));
+    cleanings_ += event.what == actors::stream_event::kind::cleaned;
+    copies_ += event.what == actors::stream_event::kind::copied;
+  }
+  for (auto& [to, parts] : out.messages)
+    net_.send({index, to.value() - 1, parts.kind, std::move(parts.head), std::move(parts.body)});
+  if (out.trim)
+    disk_job(index, [this, index, unused = *out.trim](machine&) { trim_to(index, unused); });
+  if (out.copied) {
+    on_machine(index, random_.below(swarm_.disk_delay_us * 1000),
+               [this, index, result = *out.copied](machine& self) {
+                 self.replica->copied(result);
+                 drive_soon(index);
+               });
+  }
+  streams_later(index, std::max(out.due_ns, time_.now_ns()) - time_.now_ns());
+}
+
+void world::streams_later(std::uint64_t index, std::uint64_t delay_ns) {
+  on_machine(index, delay_ns + 1 + random_.below(swarm_.disk_delay_us * 1000),
+             [this, index, alarm = ++machines_[index]->streams_alarm](machine& m) {
+               if (m.streams_alarm == alarm) drive_streams(index);
+             });
+}
+
+// The model knows what each of these must do, so nobody looks at the answer.
+void world::manage_stream() {
+  using kind = proto::command_kind;
+  const std::uint64_t number = random_.below(swarm_.streams);
+  const bool lasts = number < swarm_.lasting_streams;
+  const std::string name = stream_name(number);
+  const auto known = model_.ids().find(name);
+  proto::command c{.kind = std::array{kind::create, kind::configure, kind::trim, kind::set_cursor,
+                                      lasts ? kind::trim : kind::remove}[random_.below(5)],
+                   .stream = name};
+  c.number = known == model_.ids().end() ? 0 : model_.find(known->second)->records.size() + 1;
+  c.number -= random_.below(std::min<std::uint64_t>(c.number, 20) + 1);
+  if (c.kind == kind::set_cursor) c.cursor = "c";
+  if (c.kind == kind::create || c.kind == kind::configure) {
+    if (swarm_.true_time && random_.coin()) c.settings[0] = 1000 * random_.below(5);
+    if (random_.coin()) c.settings[2] = 5 * random_.below(5);
+    if (!lasts && random_.one_in(3)) c.settings[3] = 500 * random_.below(5);
+  }
+  const std::uint64_t index = any_machine();
+  on_machine(index, 0, [this, index, item = proto::encode_write({&c, 1})](machine& m) mutable {
+    item.deadline_ns = time_.now_ns() + k_ns_per_s;
+    m.replica->append(k_operator, {std::move(item)});
+    drive_soon(index);
+  });
+}
+
+void world::follow_commits(std::uint64_t index) {
+  while (model_.applied() < truth_.committed()) {
+    const log_index next = model_.applied().next();
+    const raft::entry e = written_.at({next, truth_.term_of(next)});
+    if (e.kind == raft::entry_kind::control)
+      check_control(index, actors::decode_control(e).value());
+    model_.apply(e);
+  }
+  if (machines_[index]->store->streams()->summary().applied.entry.index > truth_.committed())
+    fail(index, "has applied what is not committed");
+}
+
+// Nothing if the records have gone, or the disk has failed.
+std::optional<read_call> world::read_stream(machine& m, std::uint64_t stream, std::uint64_t from,
+                                            std::uint32_t count_max) {
+  const std::uint64_t index = m.node.value() - 1;
+  const actors::stream_reader reader(m.store->streams(), m.store->reader());
+  read_request request{.stream = stream_name(stream),
+                       .start = read_start::at_offset,
+                       .offset = record_offset(from),
+                       .max_records = count_max};
+  actors::read_outcome got = reader.read(request, false);
+  if (got.code == errc::offset_trimmed || got.code == errc::offset_not_written) {
+    request.offset = std::clamp(request.offset, got.reply.bounds.lowest, got.reply.bounds.next);
+    got = reader.read(request, false);
+  }
+  read_call read;
+  read.where = fmt::format("node {}, stream {}", m.node.value(), request.stream);
+  read.from = got.reply.start.value();
+  read.end = got.reply.bounds.next.value();
+  if (got.code == errc::not_found) return read;
+
+  const model::stream* const expected = model_.find(got.reply.stream_id);
+  if (expected == nullptr || got.reply.bounds.lowest.value() > expected->lowest ||
+      *read.end > expected->records.size()) {
+    fail(index, read.where + " has other offsets than the model");
+    return std::nullopt;
+  }
+  if (got.code != errc::none) {
+    const bool excused = got.code == errc::io_error ||
+                         (got.code == errc::unavailable && read.from < expected->lowest) ||
+                         (got.code == errc::corruption && (m.flipped || !m.rot.empty()));
+    if (!excused) fail(index, "a read failed: " + got.detail);
+    return std::nullopt;
+  }
+  std::vector<model_record> records;
+  for (const record_frame& frame : got.reply.frames)
+    add_records(records, frame, request.stream);
+  for (const model_record& record : records) {
+    if (record.offset >= *read.end || record != expected->records[record.offset])
+      fail(index, fmt::format("{} has a wrong record at offset {}", read.where, record.offset));
+    if (record.offset >= read.from) read.records.push_back({record.offset, record.value});
+  }
+  return read;
+}
+
+void world::read_everything(machine& m) {
+  const std::uint64_t index = m.node.value() - 1;
+  for (std::uint64_t stream = 0; stream < swarm_.streams && failure_.empty(); ++stream) {
+    const std::uint64_t invoked = ++history_time_;
+    auto read = read_stream(m, stream, 0, 1000);
+    while (read && read->from + read->records.size() < *read->end) {
+      const auto more = read_stream(m, stream, read->from + read->records.size(), 1000);
+      if (!more || more->records.empty()) return fail(index, "a final read got nothing");
+      read->records.insert(read->records.end(), more->records.begin(), more->records.end());
+    }
+    if (!read) return fail(index, "a final read failed");
+    read->final = read->linearizable = true;
+    read->invoked = invoked;
+    read->responded = ++history_time_;
+    histories_[stream].reads.push_back(*std::move(read));
+  }
+
+  const actors::stream_reader reader(m.store->streams(), m.store->reader());
+  std::vector<model_record> records;
+  for (record_offset next; next < truth_.end();) {
+    const auto got = reader.read(
+        {.subject = read_subject::log, .start = read_start::at_offset, .offset = next}, false);
+    if (got.code != errc::none || got.reply.searched_to <= next)
+      return fail(index, "cannot read the whole log: " + got.detail);
+    for (const record_frame& frame : got.reply.frames)
+      add_records(records, frame, frame.stream);
+    next = got.reply.searched_to;
+  }
+  if (const auto live = model_.live_records(); records != live) {
+    return fail(index, fmt::format("the {} records of its log differ from the {} of the model",
+                                   records.size(), live.size()));
+  }
+  if (m.store->streams()->summary().streams != model_.ids().size())
+    fail(index, "it has other streams than the model");
+}
+
+// Members that have restarted or copied their state must not differ from the others.
+void world::check_streams() {
+  std::vector<std::string> first;
+  for (const raft::node_id node : machines_[*leader()]->replica->members().members()) {
+    machine& m = *machines_[node.value() - 1];
+    if (m.ruined) continue;
+    read_everything(m);
+    const auto rows = m.store->streams()->take_checkpoint(true).rows.blocks;
+    if (first.empty()) first = rows;
+    if (rows != first)
+      return fail(node.value() - 1, "its state differs from that of another member");
+  }
+}
+
+}  // namespace cairn::sim

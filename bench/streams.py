@@ -1,0 +1,176 @@
+#!/usr/bin/env python3
+"""Measures three nodes with a million streams, beside one stream and NATS JetStream in the same run.
+
+Takes about five minutes and 10 GB of disk. docs/performance.md has results.
+"""
+
+import argparse
+import contextlib
+import json
+import os
+import re
+import resource
+import select
+import shutil
+import socket
+import statistics
+import subprocess
+import sys
+import tempfile
+import time
+from pathlib import Path
+
+sys.dont_write_bytecode = True
+sys.path.insert(0, str(Path(__file__).resolve().parent / "compare"))
+
+import failover
+from clusters import HOST, Cairn, Nats, Trouble, http_json, nats_request
+
+
+def show(what, value):
+    print(f"{what:<58}{value}", flush=True)
+
+
+@contextlib.contextmanager
+def running(kind, program, *more):
+    with tempfile.TemporaryDirectory(dir=options.work) as work:
+        cluster = kind(program, 3, Path(work) / "nodes", *more)
+        try:
+            cluster.start()
+            yield cluster
+        finally:
+            cluster.stop()
+
+
+def load(cluster, *arguments, connections=256):
+    command = [options.bin / "compare_load", "--peer", cluster.kind, "--connections", connections, "--warm-up", 0,
+               "--address", f"{HOST}:{cluster.client_port(cluster.leader())}", "--seconds", options.seconds, *arguments,
+               *[word for pid in cluster.pids() for word in ("--pid", pid)]]
+    found = json.loads(subprocess.run(list(map(str, command)), check=True, stdout=subprocess.PIPE).stdout)
+    if found["refusals"]:
+        raise Trouble(found["refusal"])
+    return {**found, "rate": found["records"] / found["seconds"],
+            "cpu_us": 1e6 * sum(found["server_cpu_s"]) / found["records"]}
+
+
+def compare(cases):
+    """Runs the cases in turn, several times, and shows medians. Ratios are to the first case of the same round."""
+    rounds = [{name: case() for name, case in cases.items()} for _ in range(options.rounds)]
+    for name in cases:
+        rate, p50, p99, cpu = (statistics.median(one[name][key] for one in rounds)
+                               for key in ("rate", "p50_us", "p99_us", "cpu_us"))
+        ratio = statistics.median(one[name]["rate"] / one[next(iter(cases))]["rate"] for one in rounds)
+        show(name, f"{rate:9,.0f}/s  ratio {ratio:.2f}  p50 {p50:.0f} us  p99 {p99:.0f} us  CPU {cpu:.1f} us")
+
+
+def append_many(port, names, value):
+    appends = [{"stream": name, "records": [{"value": value}]} for name in names]
+    http_json(port, "POST", "/v1/append", {"appends": appends}, 30)
+
+
+def fill(cluster):
+    """Ten records in each stream, none next to another. Every thousandth record goes to `rare`."""
+    port = cluster.client_port(cluster.leader())
+    for first in range(0, 10 * options.streams, 999):
+        append_many(port, [f"user{n % options.streams}" for n in range(first, first + 999)] + ["rare"], "x" * 98)
+
+
+def cpu_s(pid):
+    return sum(map(int, Path(f"/proc/{pid}/stat").read_text().split()[13:15])) / os.sysconf("SC_CLK_TCK")
+
+
+def at_rest(cluster):
+    time.sleep(3 * options.seconds)
+    before = list(map(cpu_s, cluster.pids()))
+    time.sleep(3 * options.seconds)
+    idle = max(cpu_s(pid) - was for pid, was in zip(cluster.pids(), before)) / (3 * options.seconds)
+    show("memory and idle CPU of the busiest node", f"{cluster.resident_mb():.0f} MB, {100 * idle:.1f} %")
+    end = http_json(cluster.client_port(cluster.leader()), "GET", "/v1/streams/rare")["next_offset"]
+    compare({f"read {end:,} scattered records": lambda: load(cluster, "--work", "read", "--name", "rare", "--end", end,
+                                                             "--records-a-request", 10000, connections=1)})
+
+
+def restarts(cluster):
+    index = (cluster.leader() + 1) % 3
+    for how, stop in (("kill -9", subprocess.Popen.kill), ("a clean stop", subprocess.Popen.terminate)):
+        stop(cluster.processes[index])
+        cluster.processes[index].wait()
+        begun = time.monotonic()
+        cluster.start_node(index)
+        cluster.wait_ready()
+        show(f"start after {how}", f"{time.monotonic() - begun:.1f} s")
+    show("failover", ", ".join(f"{failover.measure(cluster):.2f} s" for _ in range(options.rounds)))
+
+
+def readers(cluster, count):
+    """One record a second for each reader, in a hundred appends. Times count from before the append."""
+    leader = cluster.leader()
+    port, before_mb, poll, sockets = cluster.client_port(leader), cluster.memory_mb(leader), select.epoll(), {}
+    for n in range(count):
+        one = socket.create_connection((HOST, port))
+        one.sendall(f"GET /v1/streams/user{n}/records?from=latest HTTP/1.1\r\nHost: {HOST}\r\n"
+                    "Accept: text/event-stream\r\n\r\n".encode())
+        one.recv(4096)
+        sockets[one.fileno()] = one
+        poll.register(one, select.EPOLLIN)
+    delays, begun, ticks = [], time.monotonic(), int(200 * options.seconds)
+    for tick in range(1, ticks + 1):
+        append_many(port, [f"user{n}" for n in range(tick % 100, count, 100)], time.monotonic())
+        while len(delays) < tick * count // 100:
+            for descriptor, _ in poll.poll():
+                sent = re.findall(rb'"value":([\d.]+)', sockets[descriptor].recv(65536))
+                delays += [time.monotonic() - float(at) for at in sent]
+        time.sleep(max(0, begun + tick / 100 - time.monotonic()))
+    show(f"{count:,} event streams, {len(delays) / (time.monotonic() - begun):,.0f} records/s",
+         f"{cluster.memory_mb(leader) - before_mb:.0f} MB more, "
+         f"p99 {1e3 * sorted(delays)[len(delays) * 99 // 100]:.1f} ms")
+    for one in sockets.values():
+        one.close()
+
+
+def beside_others():
+    with running(Cairn, options.bin / "cairnd") as cluster, contextlib.ExitStack() as others:
+        cases = {"one stream": lambda: load(cluster)}
+        if options.baseline:
+            old = others.enter_context(running(Cairn, options.baseline))
+            cases["one stream, baseline"] = lambda: load(old)
+        if options.nats:
+            nats = others.enter_context(running(Nats, options.nats))
+            cases["one stream, NATS with syncs"] = lambda: load(nats, "--name", nats.name)
+        compare(cases)
+        compare({"one stream": cases["one stream"], "first appends to new streams":
+                 lambda: load(cluster, "--name", f"{time.time():.2f}-", "--streams", 1 << 30)})
+        if options.nats:
+            begun = time.monotonic()
+            for n in range(100):
+                nats_request(nats.client_port(0), f"$JS.API.STREAM.CREATE.s{n}", {"name": f"s{n}", "num_replicas": 3})
+            show("new NATS streams, one after the other", f"{100 / (time.monotonic() - begun):9,.0f}/s")
+
+
+def main():
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    beside_others()
+    with running(Cairn, options.bin / "cairnd", [] if options.smoke else ["--max-connections", "11000"]) as cluster:
+        fill(cluster)
+        at_rest(cluster)
+        restarts(cluster)
+        readers(cluster, options.streams // 10 if options.smoke else 10_000)
+        compare({f"appends over {count:,} streams":
+                 lambda count=count: load(cluster, "--name", "user", "--streams", count)
+                 for count in (1, 100, min(10_000, options.streams), options.streams)})
+
+
+if __name__ == "__main__":
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--bin", type=Path, default=Path("build/release/bin"), help="has cairnd and compare_load")
+    parser.add_argument("--work", help="directory for the data, on a real disk")
+    parser.add_argument("--nats", default=shutil.which("nats-server"), help="nats-server 2.10 or newer")
+    parser.add_argument("--baseline", help="another cairnd to compare with")
+    parser.add_argument("--streams", type=int, default=1_000_000, help="at least 10,000")
+    parser.add_argument("--seconds", type=float, default=3, help="of each measurement")
+    parser.add_argument("--rounds", type=int, default=5)
+    parser.add_argument("--smoke", action="store_true", help="only check that it runs")
+    options = parser.parse_args()
+    if options.smoke:
+        options.streams, options.seconds, options.rounds, options.nats = 1000, 0.2, 1, None
+    main()

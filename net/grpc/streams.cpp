@@ -1,0 +1,157 @@
+// Methods that describe or change streams and cursors.
+#include "net/grpc/methods.hpp"
+#include "net/handlers/stream_rules.hpp"
+#include "proto/cairn/v1/api.pb.h"
+
+#include <fmt/format.h>
+
+namespace cairn::net::rpc {
+namespace {
+
+using proto::command_kind;
+
+// The fields have the names of the settings.
+const google::protobuf::FieldDescriptor* field_of(const stream_setting& setting) {
+  return v1::StreamSettings::descriptor()->FindFieldByName(std::string(setting.name));
+}
+
+v1::Stream stream_of(stream_info info, const backend& node) {
+  v1::Stream out;
+  out.set_stream(info.name);
+  out.set_lowest_offset(info.bounds.lowest.value());
+  out.set_next_offset(info.bounds.next.value());
+  out.set_bytes(info.bytes);
+  out.set_created_ms(info.created_ms);
+  out.set_last_append_ms(info.last_append_ms);
+  if (info.settings.max_record_bytes == 0)
+    info.settings.max_record_bytes = node.max_record_bytes(info.name);
+  for (const stream_setting& setting : k_stream_settings)
+    v1::StreamSettings::GetReflection()->SetUInt64(out.mutable_settings(), field_of(setting),
+                                                   info.settings.*setting.value);
+  return out;
+}
+
+void submit_command(call& c, proto::command command) {
+  if (!c.check(check_command(command))) return;
+  auto done = c.then<append_receipt>([&c](const append_receipt& receipt) {
+    v1::StreamChange out;
+    out.set_changed(!receipt.replayed);
+    c.answer(out);
+  });
+  const steady_time deadline = c.write_deadline();
+  c.await(c.context.port->write({&command, 1}, deadline, std::move(done)), deadline);
+}
+
+void submit_settings(call& c, command_kind kind) {
+  v1::SettingsRequest asked;
+  if (!c.parse(c.take(), asked)) return;
+  const bool of_prefix = kind == command_kind::set_defaults;
+  if (!(of_prefix ? c.check(check_prefix(asked.stream())) &&
+                        c.check(c.who.require_all(action::manage, asked.stream()))
+                  : c.use_stream(asked.stream())))
+    return;
+  proto::command command{.kind = kind, .stream = of_prefix ? asked.stream() : c.stream};
+  const auto& fields = *v1::StreamSettings::GetReflection();
+  for (std::size_t i = 0; i < k_stream_settings.size(); ++i) {
+    const auto* const field = field_of(k_stream_settings[i]);
+    if (fields.HasField(asked.settings(), field))
+      command.settings[i] = fields.GetUInt64(asked.settings(), field);
+  }
+  submit_command(c, command);
+}
+
+void submit_cursor(call& c, command_kind kind) {
+  v1::Cursor asked;
+  if (!c.parse(c.take(), asked) || !c.use_stream(asked.stream())) return;
+  proto::command command{
+      .kind = kind, .stream = c.stream, .cursor = asked.name(), .number = asked.offset()};
+  if (asked.has_expected()) command.expected = record_offset(asked.expected());
+  submit_command(c, command);
+}
+
+}  // namespace
+
+void get_stream(call& c) {
+  v1::GetStreamRequest asked;
+  if (!c.parse(c.take(), asked) || !c.use_stream(asked.stream())) return;
+  auto done = c.then<read_reply>(
+      [&c](const read_reply& got) { c.answer(stream_of(got.streams.at(0), c.context.node)); });
+  c.await(
+      c.context.port->read({.subject = read_subject::stream, .stream = c.stream}, std::move(done)));
+}
+
+void list_streams(call& c) {
+  v1::ListStreamsRequest asked;
+  if (!c.parse(c.take(), asked) || !c.check(check_prefix(asked.prefix()))) return;
+  if (asked.limit() > k_read_limit_max)
+    return c.fail(bad_argument(fmt::format("limit: must be at most {}", k_read_limit_max)));
+  read_request list{.subject = read_subject::streams,
+                    .stream = asked.prefix(),
+                    .name = asked.after(),
+                    .grouped = asked.grouped(),
+                    .shown = readable_by(c.who)};
+  if (asked.limit() != 0) list.max_records = asked.limit();
+  auto done = c.then<read_reply>([&c](const read_reply& got) {
+    v1::ListStreamsResponse out;
+    for (const stream_info& info : got.streams)
+      *out.add_streams() = stream_of(info, c.context.node);
+    for (const std::string& group : got.groups)
+      out.add_groups(group);
+    out.set_next(got.resume_after);
+    c.answer(out);
+  });
+  c.await(c.context.port->read(std::move(list), std::move(done)));
+}
+
+void get_cursors(call& c) {
+  v1::Cursor asked;
+  if (!c.parse(c.take(), asked) || !c.use_stream(asked.stream())) return;
+  if (!asked.name().empty() && !c.check(check_stream_name(asked.name(), "cursor"))) return;
+  auto done = c.then<read_reply>([&c](const read_reply& got) {
+    v1::Cursors out;
+    for (const cursor_info& cursor : got.cursors) {
+      v1::Cursor& one = *out.add_cursors();
+      one.set_name(cursor.name);
+      one.set_offset(cursor.offset.value());
+    }
+    c.answer(out);
+  });
+  c.await(c.context.port->read(
+      {.subject = read_subject::cursors, .stream = c.stream, .name = asked.name()},
+      std::move(done)));
+}
+
+void trim_stream(call& c) {
+  v1::TrimStreamRequest asked;
+  if (!c.parse(c.take(), asked) || !c.use_stream(asked.stream())) return;
+  submit_command(c,
+                 {.kind = command_kind::trim, .stream = c.stream, .number = asked.before_offset()});
+}
+
+void delete_stream(call& c) {
+  v1::GetStreamRequest asked;
+  if (!c.parse(c.take(), asked) || !c.use_stream(asked.stream())) return;
+  submit_command(c, {.kind = command_kind::remove, .stream = c.stream});
+}
+
+void create_stream(call& c) {
+  submit_settings(c, command_kind::create);
+}
+
+void update_stream(call& c) {
+  submit_settings(c, command_kind::configure);
+}
+
+void set_defaults(call& c) {
+  submit_settings(c, command_kind::set_defaults);
+}
+
+void set_cursor(call& c) {
+  submit_cursor(c, command_kind::set_cursor);
+}
+
+void delete_cursor(call& c) {
+  submit_cursor(c, command_kind::remove_cursor);
+}
+
+}  // namespace cairn::net::rpc

@@ -1,0 +1,86 @@
+#include "net/handlers/stream_rules.hpp"
+
+#include "net/http/router.hpp"
+#include "net/limits.hpp"
+
+#include <fmt/format.h>
+#include <set>
+
+namespace cairn::net {
+
+std::optional<problem> check_stream_name(std::string_view name, std::string_view what) {
+  if (is_stream_name(name)) return std::nullopt;
+  return bad_argument(
+      fmt::format("invalid {} name '{}': expected 1 to {} of A-Z a-z 0-9 . _ - / : @ + =, not "
+                  "starting with _, without empty parts, '.' or '..' between slashes",
+                  what, name.substr(0, 80), k_stream_name_bytes_max));
+}
+
+std::optional<problem> check_prefix(std::string_view prefix, std::string_view what) {
+  if (is_stream_name(prefix) || is_stream_name(std::string(prefix) + 'a')) return std::nullopt;
+  return bad_argument(
+      fmt::format("invalid {} '{}': no stream name starts with it", what, prefix.substr(0, 80)));
+}
+
+std::optional<problem> check_appends(std::span<const proto::command> parts, caller& who,
+                                     const backend& node) {
+  if (parts.empty() || parts.size() > proto::k_parts_max)
+    return bad_argument(fmt::format("appends: expected 1 to {} elements", proto::k_parts_max));
+  std::set<std::string_view> names;
+  for (const proto::command& part : parts) {
+    if (auto wrong = check_stream_name(part.stream)) return wrong;
+    if (!names.insert(part.stream).second)
+      return bad_argument(fmt::format("appends: stream '{}' is named twice", part.stream));
+    if (part.record_count == 0 && !part.expected)
+      return bad_argument(
+          fmt::format("appends: stream '{}' needs records or an expected_offset", part.stream));
+    if (auto wrong =
+            who.require(part.record_count == 0 ? action::read : action::append, part.stream))
+      return wrong;
+  }
+  for (const proto::command& part : parts) {
+    const std::uint64_t limit = node.max_record_bytes(part.stream);
+    if (part.records.size() <= limit || proto::largest_record_bytes(part.records) <= limit)
+      continue;
+    return problem_of({.code = errc::too_large,
+                       .detail = fmt::format("stream '{}' takes records of at most {} bytes",
+                                             part.stream, limit)},
+                      part.stream);
+  }
+  return std::nullopt;
+}
+
+std::optional<problem> check_command(const proto::command& c) {
+  using kind = proto::command_kind;
+  for (std::size_t i = 0; i < c.settings.size(); ++i) {
+    const bool of_record = k_stream_settings[i].value == &stream_settings::max_record_bytes;
+    const std::uint64_t limit = of_record ? gateway_limits{}.body_bytes : k_setting_max;
+    if (c.settings[i] > limit)
+      return bad_argument(fmt::format("{}: must be at most {}", k_stream_settings[i].name, limit));
+  }
+  if (c.kind == kind::set_streams_max && c.number == 0)
+    return bad_argument("streams_max: must be at least 1");
+  if (c.kind == kind::set_cursor || c.kind == kind::remove_cursor)
+    return check_stream_name(c.cursor, "cursor");
+  return check_prefix(c.stream);
+}
+
+std::shared_ptr<const read_request::name_filter> readable_by(caller who) {
+  return std::make_shared<read_request::name_filter>(
+      [who = std::move(who)](std::string_view name) { return who.may(action::read, name); });
+}
+
+std::vector<append_receipt> receipts_of(append_receipt whole,
+                                        std::span<const std::uint32_t> counts) {
+  const std::vector<record_offset> offsets = std::exchange(whole.other_offsets, {});
+  std::vector<append_receipt> receipts{whole};
+  for (std::size_t i = 1; i < counts.size() && i <= offsets.size(); ++i) {
+    whole.position = whole.position.plus(std::max(counts[i - 1], 1U));
+    whole.offset = offsets[i - 1];
+    whole.count = counts[i];
+    receipts.push_back(whole);
+  }
+  return receipts;
+}
+
+}  // namespace cairn::net

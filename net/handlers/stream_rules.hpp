@@ -1,0 +1,30 @@
+// The rules for requests about streams, the same for HTTP and gRPC.
+#pragma once
+
+#include "net/auth/gatekeeper.hpp"
+#include "net/backend.hpp"
+#include "net/http/problem.hpp"
+
+namespace cairn::net {
+
+/// 400 unless `name` is valid for a stream; cursors follow the same rule. `what` names it.
+[[nodiscard]] std::optional<problem> check_stream_name(std::string_view name,
+                                                       std::string_view what = "stream");
+/// 400 unless a valid name can start with `prefix`.
+[[nodiscard]] std::optional<problem> check_prefix(std::string_view prefix,
+                                                  std::string_view what = "prefix");
+
+/// Checks names, permissions and record sizes of an append to several streams.
+[[nodiscard]] std::optional<problem> check_appends(std::span<const proto::command> parts,
+                                                   caller& who, const backend& node);
+/// Checks the values of any other command, but not the permission for it.
+[[nodiscard]] std::optional<problem> check_command(const proto::command& c);
+
+/// For read_request::shown. `who` must not be used afterwards.
+[[nodiscard]] std::shared_ptr<const read_request::name_filter> readable_by(caller who);
+
+/// The receipt of each part of an append, given the numbers of their records.
+[[nodiscard]] std::vector<append_receipt> receipts_of(append_receipt whole,
+                                                      std::span<const std::uint32_t> counts);
+
+}  // namespace cairn::net

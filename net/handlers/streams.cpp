@@ -1,0 +1,157 @@
+// Lists, describes and manages streams, with their cursors, defaults and limits.
+#include "net/handlers/handlers.hpp"
+#include "net/handlers/json_members.hpp"
+#include "net/handlers/stream_rules.hpp"
+#include "net/records/stream_bodies.hpp"
+
+namespace cairn::net {
+namespace {
+
+using proto::command_kind;
+
+void append_stream(std::string& out, const stream_info& stream, const backend& node) {
+  out += '{';
+  member(out, "stream", stream.name);
+  member(out, "lowest_offset", stream.bounds.lowest.value());
+  member(out, "next_offset", stream.bounds.next.value());
+  member(out, "bytes", stream.bytes);
+  time_member(out, "created", stream.created_ms);
+  time_member(out, "last_append", stream.last_append_ms);
+  append_json_key(out, "settings");
+  out += '{';
+  stream_settings settings = stream.settings;
+  if (settings.max_record_bytes == 0)
+    settings.max_record_bytes = node.max_record_bytes(stream.name);
+  for (const stream_setting& setting : k_stream_settings)
+    member(out, setting.name, settings.*setting.value);
+  out += "}}";
+}
+
+void append_cursor(std::string& out, std::string_view stream, const cursor_info& cursor) {
+  out += '{';
+  member(out, "stream", stream);
+  member(out, "name", cursor.name);
+  member(out, "offset", cursor.offset.value());
+  out += '}';
+}
+
+std::string reply_json(const read_request& asked, const read_reply& reply, const backend& node) {
+  std::string out;
+  if (asked.subject == read_subject::stream) {
+    append_stream(out, reply.streams.at(0), node);
+  } else if (asked.subject == read_subject::streams) {
+    out += '{';
+    if (asked.grouped)
+      list_member(out, "groups", reply.groups,
+                  [&](const std::string& group) { append_json_lossy(out, group); });
+    list_member(out, "streams", reply.streams,
+                [&](const stream_info& stream) { append_stream(out, stream, node); });
+    if (!reply.resume_after.empty()) member(out, "next", reply.resume_after);
+    out += '}';
+  } else if (asked.name.empty()) {
+    out += '{';
+    member(out, "stream", asked.stream);
+    list_member(out, "cursors", reply.cursors,
+                [&](const cursor_info& cursor) { append_cursor(out, asked.stream, cursor); });
+    out += '}';
+  } else {
+    append_cursor(out, asked.stream, reply.cursors.at(0));
+  }
+  return out += '\n';
+}
+
+void answer_read(exchange& x, int status) {
+  x.deadline = x.context().now + x.context().limits->read_deadline;
+  x.pending =
+      x.context().port->read(x.parameters.read, [&x, status](const outcome<read_reply>& got) {
+        x.settled();
+        if (const auto* reply = std::get_if<read_reply>(&got))
+          return x.answer(status, k_json_type,
+                          reply_json(x.parameters.read, *reply, *x.context().node));
+        if (x.outcome == write_outcome::not_a_write) return x.fail(std::get<failure>(got));
+        // The change has happened, whatever came after it.
+        x.answer(status, k_json_type, fmt::format("{{\"stream\":\"{}\"}}\n", x.parameters.stream));
+      });
+}
+
+void on_changed(exchange& x, command_kind kind, const std::string& body,
+                outcome<append_receipt> got) {
+  x.settled();
+  if (auto* failed = std::get_if<failure>(&got)) {
+    const auto cursor_at = std::exchange(failed->next_offset, {});
+    problem told = problem_of(*failed, x.parameters.stream);
+    return x.fail(cursor_at ? std::move(told).with_fact("offset", cursor_at->value()) : told);
+  }
+  const auto& receipt = std::get<append_receipt>(got);
+  if (kind == command_kind::remove || kind == command_kind::remove_cursor)
+    return x.answer(204, {}, {});
+  if (x.parameters.stream.empty()) return x.answer(200, k_json_type, body + '\n');
+  if (kind == command_kind::set_cursor) {
+    std::string out;
+    append_cursor(out, x.parameters.stream, {x.parameters.read.name, receipt.offset});
+    return x.answer(200, k_json_type, out + '\n');
+  }
+  x.parameters.read = {.subject = read_subject::stream, .stream = x.parameters.stream};
+  answer_read(x, kind == command_kind::create && !receipt.replayed ? 201 : 200);
+}
+
+}  // namespace
+
+std::optional<problem> check_stream(exchange& x, check_input& in) {
+  x.parameters.read = {.subject = read_subject::stream, .stream = x.parameters.stream};
+  if (auto wrong = check_json_only(x, in)) return wrong;
+  return take_consistency(x, in.query);
+}
+
+std::optional<problem> check_cursors(exchange& x, check_input& in) {
+  if (auto wrong = check_stream(x, in)) return wrong;
+  x.parameters.read.subject = read_subject::cursors;
+  x.parameters.read.name = in.item;
+  return in.item.empty() ? std::nullopt : check_stream_name(in.item, "cursor");
+}
+
+std::optional<problem> check_list_streams(exchange& x, check_input& in) {
+  if (auto wrong = check_stream(x, in)) return wrong;
+  read_request& list = x.parameters.read;
+  list.subject = read_subject::streams;
+  list.stream = in.query.take("prefix").value_or("");
+  list.name = in.query.take("after").value_or("");
+  list.shown = readable_by(x.who);
+  const std::string_view delimiter = in.query.take("delimiter").value_or("");
+  list.grouped = delimiter == "/";
+  if (!list.grouped && !delimiter.empty())
+    return bad_argument(
+        fmt::format("query parameter 'delimiter' is '{}'; only '/' is supported", delimiter));
+  std::uint64_t limit = k_read_limit_default;
+  if (auto wrong = in.query.take_number("limit", 1, k_read_limit_max, limit)) return wrong;
+  list.max_records = static_cast<std::uint32_t>(limit);
+  return check_prefix(list.stream);
+}
+
+void run_describe_streams(exchange& x, const request_head&, std::string_view) {
+  answer_read(x, 200);
+}
+
+// Any content type: the body can only be JSON, and `curl -d` says otherwise.
+std::optional<problem> check_change_stream(exchange& x, check_input& in) {
+  if (x.method != http_method::del) x.body_limit_bytes = 4 * k_kib_bytes;
+  x.parameters.read.name = in.item;
+  if (auto wrong = check_json_only(x, in)) return wrong;
+  return in.query.take_number("timeout_ms", 1, k_append_timeout_ms_max, x.parameters.timeout_ms);
+}
+
+void run_command(exchange& x, command_kind kind, std::string_view body) {
+  proto::command c{.kind = kind, .stream = x.parameters.stream, .cursor = x.parameters.read.name};
+  std::string prefix;
+  if (auto good = parse_command_body(body, c, prefix); !good)
+    return x.fail(bad_argument(good.error().detail));
+  auto wrong = check_command(c);
+  if (!wrong && kind == command_kind::set_defaults)
+    wrong = x.who.require_all(action::manage, prefix);
+  if (wrong) return x.fail(*wrong);
+  submit_write(x, {&c, 1}, [&x, kind, body = std::string(body)](outcome<append_receipt> got) {
+    on_changed(x, kind, body, std::move(got));
+  });
+}
+
+}  // namespace cairn::net

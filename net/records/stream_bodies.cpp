@@ -1,0 +1,90 @@
+#include "net/records/stream_bodies.hpp"
+
+#include <algorithm>
+#include <fmt/format.h>
+#include <simdjson.h>
+#include <vector>
+
+namespace cairn::net {
+namespace {
+
+using body_field = std::optional<simdjson::dom::element>;
+
+error bad_field(std::string_view name, std::string_view what) {
+  return {errc::invalid_argument, fmt::format("{}: {}", name.substr(0, 64), what)};
+}
+
+/// In the order of `names`, of which the first `required` must be there.
+result<std::vector<body_field>> fields_of(simdjson::dom::element value, std::string_view path,
+                                          const std::vector<std::string_view>& names,
+                                          std::size_t required) {
+  simdjson::dom::object object;
+  if (value.get_object().get(object) != simdjson::SUCCESS)
+    return bad_field(path, "expected a JSON object");
+  std::vector<body_field> found(names.size());
+  for (const auto field : object) {
+    const auto i = static_cast<std::size_t>(std::ranges::find(names, field.key) - names.begin());
+    if (i == names.size())
+      return bad_field(field.key,
+                       fmt::format("unknown field; expected {}", fmt::join(names, ", ")));
+    if (std::exchange(found[i], field.value)) return bad_field(field.key, "duplicate field");
+  }
+  for (std::size_t i = 0; i < required; ++i) {
+    if (!found[i]) return bad_field(names[i], "missing field");
+  }
+  return found;
+}
+
+status read_whole_number(simdjson::dom::element value, std::string_view name, std::uint64_t& to) {
+  if (value.get_uint64().get(to) == simdjson::SUCCESS) return {};
+  return bad_field(name, "expected a whole number, 0 or more");
+}
+
+status read_settings(simdjson::dom::element value, std::string_view path, settings_change& to) {
+  std::vector<std::string_view> names;
+  for (const stream_setting& setting : k_stream_settings)
+    names.push_back(setting.name);
+  const auto fields = fields_of(value, path, names, 0);
+  if (!fields) return fields.error();
+  for (std::size_t i = 0; i < names.size(); ++i) {
+    const body_field& field = (*fields)[i];
+    if (field) to[i] = 0;
+    if (!field || field->is_null()) continue;
+    if (auto good = read_whole_number(*field, names[i], *to[i]); !good) return good;
+  }
+  return {};
+}
+
+}  // namespace
+
+status parse_command_body(std::string_view body, proto::command& c, std::string& prefix) {
+  using kind = proto::command_kind;
+  if (c.kind == kind::remove || c.kind == kind::remove_cursor) return {};
+  const simdjson::padded_string text(body.empty() ? std::string_view("{}") : body);
+  simdjson::dom::parser parser;
+  simdjson::dom::element root;
+  if (parser.parse(text).get(root) != simdjson::SUCCESS) return bad_field("body", "invalid JSON");
+  if (c.kind == kind::create || c.kind == kind::configure)
+    return read_settings(root, "body", c.settings);
+  if (c.kind == kind::set_defaults) {
+    const auto fields = fields_of(root, "body", {"prefix", "settings"}, 2);
+    if (!fields) return fields.error();
+    std::string_view given;
+    if (fields->front()->get_string().get(given) != simdjson::SUCCESS)
+      return bad_field("prefix", "expected a string");
+    c.stream = prefix = given;
+    return read_settings(*fields->back(), "settings", c.settings);
+  }
+  std::vector<std::string_view> names{c.kind == kind::trim ? "before_offset" : "streams_max"};
+  if (c.kind == kind::set_cursor) names = {"offset", "expected"};
+  const auto fields = fields_of(root, "body", names, 1);
+  if (!fields) return fields.error();
+  if (names.size() > 1 && fields->back()) {
+    std::uint64_t expected = 0;
+    if (auto good = read_whole_number(*fields->back(), names[1], expected); !good) return good;
+    c.expected = record_offset(expected);
+  }
+  return read_whole_number(*fields->front(), names[0], c.number);
+}
+
+}  // namespace cairn::net

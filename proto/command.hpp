@@ -1,0 +1,81 @@
+// Commands: what data entries carry. A command is a header, followed by its records if it is an
+// append. Every replica applies them in order (actors/state). Layout in docs/formats/record.md.
+//
+// To a reader of cairn.v1.RecordBatch a header is an unknown field. So neighbouring appends are one
+// batch without a copy.
+#pragma once
+
+#include "storage/base/checksum.hpp"
+#include "storage/base/stream.hpp"
+
+#include <optional>
+#include <span>
+#include <vector>
+
+namespace cairn::proto {
+
+/// Epochs and numbers of producers are below this: one more never overflows.
+inline constexpr std::uint64_t k_sequence_limit = std::uint64_t{1} << 63;
+/// Streams in one atomic append.
+inline constexpr std::size_t k_parts_max = 1000;
+
+/// Identifies an append across nodes and retries, within its stream.
+struct append_identity {
+  hash128 hash{};         ///< of the idempotency key, or of the producer's id
+  bool producer = false;  ///< false: `epoch` and `seq` are 0
+  std::uint64_t epoch = 0;
+  std::uint64_t seq = 0;
+
+  bool operator==(const append_identity&) const = default;
+};
+
+[[nodiscard]] append_identity identity_of_key(std::string_view key);
+/// @pre both numbers < k_sequence_limit.
+[[nodiscard]] append_identity identity_of_producer(std::string_view id, std::uint64_t epoch,
+                                                   std::uint64_t seq);
+
+/// The numbers are those on disk.
+enum class command_kind : std::uint8_t {
+  append = 0,     ///< `records`, if the next offset is `expected`
+  create = 1,     ///< with `settings`
+  configure = 2,  ///< changes `settings`
+  remove = 3,
+  expire = 4,      ///< removes the stream if its `expire_ms` had passed at the time `number`
+  trim = 5,        ///< below the offset `number`
+  set_cursor = 6,  ///< `cursor` to `number`, if it is at `expected`
+  remove_cursor = 7,
+  set_defaults = 8,     ///< `settings` for new streams with the prefix `stream`
+  set_streams_max = 9,  ///< to `number`
+};
+
+/// Points into memory of its creator.
+struct command {
+  command_kind kind = command_kind::append;
+  std::string_view stream{};
+  byte_span records{};  ///< cairn.v1.RecordBatch
+  std::uint32_t record_count = 0;
+  std::optional<record_offset> expected{};
+  std::optional<append_identity> identity{};  ///< only in the first command of a write
+  std::uint64_t body_hash = 0;                ///< of the whole write; set by encode_write()
+  bool may_create = true;                     ///< an append creates a missing stream
+  std::string_view cursor{};
+  std::uint64_t number = 0;
+  settings_change settings{};
+
+  /// The leader expected a refusal or a duplicate, and left the records out.
+  [[nodiscard]] bool stripped() const { return record_count > 0 && records.empty(); }
+  /// How many positions it takes in the log.
+  [[nodiscard]] std::uint32_t positions() const { return records.empty() ? 1 : record_count; }
+};
+
+/// Encodes a write: one command, or up to k_parts_max appends to different streams that are applied
+/// together or not at all. Sets the item's `payload` and `record_count`.
+[[nodiscard]] append_item encode_write(std::span<const command> parts);
+
+/// Takes one write from the front of `rest`. Does not check the records. False: malformed.
+[[nodiscard]] bool next_write(byte_span& rest, std::vector<command>& parts);
+
+/// The size of the largest record as `max_record_bytes` counts it: value, key and headers.
+[[nodiscard]] std::uint64_t largest_record_bytes(byte_span records);
+
+}  // namespace cairn::proto

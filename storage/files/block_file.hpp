@@ -1,0 +1,62 @@
+// Files that are written once, from front to back. A block is a size, a checksum and that many
+// bytes.
+#pragma once
+
+#include "storage/files/env.hpp"
+
+#include <memory>
+#include <string>
+
+namespace cairn::storage {
+
+inline constexpr std::uint64_t k_block_header_bytes = 12;
+
+void put_block(std::string& to, std::string_view content);
+
+/// Owner: one thread. Removes the file on destruction, unless finish() has succeeded.
+class block_writer {
+public:
+  block_writer(env& env, std::string path) : env_(env), path_(std::move(path)) {}
+  ~block_writer();
+  block_writer(const block_writer&) = delete;
+  block_writer& operator=(const block_writer&) = delete;
+
+  /// Errors are kept for finish().
+  void add_bytes(std::string_view bytes);
+  void add_block(std::string_view content);
+  [[nodiscard]] std::uint64_t size_bytes() const { return written_ + buffer_.size(); }
+  /// File and name are durable on return. disk_full, io_error.
+  [[nodiscard]] status finish();
+
+private:
+  [[nodiscard]] status flush();
+
+  env& env_;
+  const std::string path_;
+  std::unique_ptr<file> file_;
+  std::string buffer_;
+  std::uint64_t written_ = 0;
+  status outcome_;
+  bool finished_ = false;
+};
+
+/// Opens the file at the first read. Errors: corruption if it is missing, unreadable or not what
+/// was written; overloaded without a free descriptor; would_block only with `cached_only`.
+class block_reader {
+public:
+  block_reader(env& env, std::string path, bool cached_only = false)
+      : env_(env), path_(std::move(path)), cached_only_(cached_only) {}
+
+  [[nodiscard]] result<shared_bytes> bytes(std::uint64_t at, std::uint64_t size);
+  /// The content of the block that starts at `at`, and ends at `end` or before.
+  [[nodiscard]] result<shared_bytes> block(std::uint64_t at, std::uint64_t end);
+  [[nodiscard]] error damage(std::uint64_t at) const;
+
+private:
+  env& env_;
+  const std::string path_;
+  const bool cached_only_;
+  std::unique_ptr<file> file_;
+};
+
+}  // namespace cairn::storage

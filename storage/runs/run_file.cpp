@@ -1,0 +1,183 @@
+#include "storage/base/checksum.hpp"
+#include "storage/base/units.hpp"
+#include "storage/files/paths.hpp"
+#include "storage/runs/run_table.hpp"
+
+namespace cairn::storage {
+namespace {
+
+constexpr std::size_t k_block_runs = 64;
+
+}  // namespace
+
+std::string run_file_info::name() const {
+  return fmt::format("{:010}{}", number, cleaned ? ".cleaned" : ".runs");
+}
+
+status write_run_file(block_writer& to, std::span<const run> runs, run_file_info& info) {
+  if (runs.empty()) return {};
+  std::vector<std::pair<std::uint64_t, const run*>> order;
+  order.reserve(runs.size());
+  for (const run& r : runs) {
+    order.emplace_back(r.stream, &r);
+    info.run_bytes += r.size;
+  }
+  std::vector<run> firsts;
+  std::vector<run> block;
+  std::string starts;
+  std::string bytes;
+  for (const bool by_stream : {false, true}) {
+    if (by_stream) std::ranges::sort(order);
+    for (const auto& row : order) {
+      block.push_back(*row.second);
+      if (block.size() < k_block_runs && &row != &order.back()) continue;
+      firsts.push_back(block.front());
+      put_numbers(starts, to.size_bytes());
+      encode_runs(bytes, block);
+      to.add_block(bytes);
+      bytes.clear();
+      block.clear();
+    }
+  }
+  info.directory_at = to.size_bytes();
+  put_numbers(bytes, info.number);
+  put_text(bytes, starts);
+  encode_runs(bytes, firsts);
+  to.add_block(bytes);
+  info.file_bytes = to.size_bytes();
+  info.first_ms = runs.front().time_ms;
+  info.last_ms = runs.back().time_ms;
+  return to.finish();
+}
+
+run_file::run_file(env& env, const std::string& directory, const run_file_info& facts)
+    : run_table(facts.begin),
+      info(facts),
+      path(join_path(directory, facts.name())),
+      live_bytes(facts.run_bytes),
+      env_(env) {}
+
+result<std::shared_ptr<const run_file::block_list>> run_file::blocks(bool cached_only) const {
+  if (auto known = directory_.get(); !known->firsts.empty() || info.file_bytes == 0) return known;
+  if (cached_only) return error{errc::would_block, "the run table is not in memory"};
+  block_reader file(env_, path);
+  const auto bytes = file.block(info.directory_at, info.file_bytes);
+  if (!bytes) return bytes.error();
+  varint_reader from(bytes->text());
+  const std::uint64_t number = from.number();
+  auto list = std::make_shared<block_list>();
+  for (varint_reader starts(from.text()); !starts.empty();)
+    list->starts.push_back(starts.number());
+  if (number != info.number || !decode_runs(from.rest(), list->firsts) ||
+      list->firsts.size() != list->starts.size())
+    return file.damage(info.directory_at);
+  list->starts.push_back(info.directory_at);
+  directory_.set(*list);
+  return {std::move(list)};
+}
+
+// The wanted runs are neighbours, and neither `before` nor `after`.
+template <class Before, class After>
+status run_file::search(bool by_stream, Before before, After after, std::size_t count_max,
+                        bool cached_only, std::vector<run>& to) const {
+  const auto list = blocks(cached_only);
+  if (!list) return list.error();
+  const std::size_t half = (*list)->firsts.size() / 2;
+  const auto firsts = std::span((*list)->firsts).subspan(by_stream ? half : 0, half);
+  const auto starts = std::span((*list)->starts).subspan(by_stream ? half : 0);
+  auto i = static_cast<std::size_t>(std::ranges::partition_point(firsts, before) - firsts.begin());
+  if (i == 0 && count_max == 1 && half > 0) {
+    if (!after(firsts[0])) to.push_back(firsts[0]);
+    return {};
+  }
+  block_reader file(env_, path, cached_only);
+  std::vector<run> block;
+  block.reserve(k_block_runs);
+  for (i -= i > 0 ? 1 : 0; i < half && !after(firsts[i]); ++i) {
+    const auto bytes = file.block(starts[i], starts[i + 1]);
+    if (!bytes) return bytes.error();
+    block.clear();
+    if (!decode_runs(bytes->text(), block) || block.empty() || block[0] != firsts[i])
+      return file.damage(starts[i]);
+    for (const run& r : block) {
+      if (before(r) || after(r)) continue;
+      to.push_back(r);
+      if (--count_max == 0) return {};
+    }
+  }
+  return {};
+}
+
+status run_file::find(std::uint64_t stream, const run_floor& from, std::size_t count_max,
+                      bool cached_only, std::vector<run>& to) const {
+  const auto before = [&](const run& r) {
+    return r.stream == stream ? !from.keeps(r) : r.stream < stream;
+  };
+  const auto after = [&](const run& r) { return r.stream > stream; };
+  return search(true, before, after, count_max, cached_only, to);
+}
+
+status run_file::scan(std::uint64_t position, std::uint64_t time_ms, std::size_t count_max,
+                      bool cached_only, std::vector<run>& to) const {
+  if (info.last_ms < time_ms) return {};
+  const auto before = [&](const run& r) {
+    return r.position + r.count <= position || r.time_ms < time_ms;
+  };
+  const auto after = [](const run&) { return false; };
+  return search(false, before, after, count_max, cached_only, to);
+}
+
+status run_file::read(std::span<const run> runs, bool cached_only,
+                      std::vector<shared_bytes>& to) const {
+  block_reader file(env_, path, cached_only);
+  while (!runs.empty()) {
+    const std::uint64_t start = runs[0].at;
+    std::uint64_t end = start;
+    std::size_t count = 0;
+    for (; count < runs.size() && runs[count].at == end; ++count)
+      end += runs[count].size;
+    const auto bytes = file.bytes(start, end - start);
+    if (!bytes) return bytes.error();
+    for (const run& r : runs.first(count)) {
+      shared_bytes one = bytes->slice(r.at - start, r.size);
+      if (checksum32(one.span()) != r.checksum) return file.damage(r.at);
+      to.push_back(std::move(one));
+    }
+    runs = runs.subspan(count);
+  }
+  return {};
+}
+
+status run_file::verify() const {
+  if (auto opened = env_.open(path, open_mode::read)) (*opened)->drop_cache();
+  unload();
+  const auto never = [](const run&) { return false; };
+  std::vector<run> runs;
+  for (const bool by_stream : {true, false}) {
+    runs.clear();
+    if (auto s = search(by_stream, never, never, SIZE_MAX, false, runs); !s) return s;
+  }
+  for (std::span<const run> rest = runs; info.cleaned && !rest.empty();) {
+    std::size_t count = 0;
+    while (count < rest.size() && rest[count].at - rest[0].at < k_mib_bytes)
+      ++count;
+    std::vector<shared_bytes> bytes;
+    if (auto s = read(rest.first(count), false, bytes); !s) return s;
+    rest = rest.subspan(count);
+  }
+  return {};
+}
+
+std::uint64_t run_file::memory_bytes() const {
+  return directory_.get()->firsts.size() * (sizeof(run) + sizeof(std::uint64_t));
+}
+
+std::uint64_t run_file::dead_bytes() const {
+  if (live_bytes == 0) return info.disk_bytes();
+  const double share =
+      static_cast<double>(info.run_bytes - live_bytes) / static_cast<double>(info.run_bytes);
+  return info.void_bytes + static_cast<std::uint64_t>(
+                               share * static_cast<double>(info.disk_bytes() - info.void_bytes));
+}
+
+}  // namespace cairn::storage

@@ -1,0 +1,122 @@
+// Run tables find records: (stream, offset) or position -> run. Each covers a range of positions.
+// The newest one is in memory; the others are files that never change. docs/adr/0040-streams.md.
+#pragma once
+
+#include "storage/base/latest.hpp"
+#include "storage/files/block_file.hpp"
+#include "storage/runs/run.hpp"
+
+#include <atomic>
+#include <memory>
+#include <mutex>
+#include <vector>
+
+namespace cairn::storage {
+
+/// Thread-safe. Errors as block_reader.
+class run_table {
+public:
+  explicit run_table(std::uint64_t first_position) : begin(first_position) {}
+  virtual ~run_table() = default;
+
+  /// Appends the first `count_max` runs of `stream` that `from` keeps.
+  [[nodiscard]] virtual status find(std::uint64_t stream, const run_floor& from,
+                                    std::size_t count_max, bool cached_only,
+                                    std::vector<run>& to) const = 0;
+  /// Appends the first `count_max` runs that end after `position` and are not older than `time_ms`.
+  [[nodiscard]] virtual status scan(std::uint64_t position, std::uint64_t time_ms,
+                                    std::size_t count_max, bool cached_only,
+                                    std::vector<run>& to) const = 0;
+
+  const std::uint64_t begin;
+};
+
+class memory_run_table final : public run_table {
+public:
+  explicit memory_run_table(std::uint64_t first_position);
+  ~memory_run_table() override;
+
+  /// @pre positions rise.
+  void add(std::span<const run> runs);
+  /// Not while another thread adds.
+  [[nodiscard]] const std::vector<run>& runs() const { return runs_; }
+
+  status find(std::uint64_t stream, const run_floor& from, std::size_t count_max, bool cached_only,
+              std::vector<run>& to) const override;
+  status scan(std::uint64_t position, std::uint64_t time_ms, std::size_t count_max,
+              bool cached_only, std::vector<run>& to) const override;
+
+private:
+  struct by_stream;
+
+  mutable std::mutex mutex_;
+  std::vector<run> runs_;
+  const std::unique_ptr<by_stream> by_stream_;
+};
+
+/// What the manifest says of a run file.
+struct run_file_info {
+  std::uint64_t number = 0;  ///< names the file
+  /// The file is a cleaned segment: it has the records, too. Otherwise they are in the log.
+  bool cleaned = false;
+  std::uint64_t begin = 0;  ///< positions [begin, end)
+  std::uint64_t end = 0;
+  std::uint64_t file_bytes = 0;  ///< 0: no runs, and no file
+  std::uint64_t directory_at = 0;
+  std::uint64_t log_bytes = 0;   ///< of its entries; 0 if cleaned
+  std::uint64_t run_bytes = 0;   ///< sum of the runs' sizes
+  std::uint64_t void_bytes = 0;  ///< part of log_bytes that has only changed the state, or nothing
+  std::uint64_t first_ms = 0;    ///< of the first and the last run
+  std::uint64_t last_ms = 0;
+
+  [[nodiscard]] std::string name() const;
+  [[nodiscard]] std::uint64_t disk_bytes() const { return file_bytes + log_bytes; }
+};
+
+/// Writes the table after whatever `to` has already, finishes it, and completes `info`. @pre `runs`
+/// are in the order of their positions.
+[[nodiscard]] status write_run_file(block_writer& to, std::span<const run> runs,
+                                    run_file_info& info);
+
+/// Keeps no descriptor open. The first run of each block stays in memory after the first use.
+class run_file final : public run_table {
+public:
+  run_file(env& env, const std::string& directory, const run_file_info& facts);
+
+  status find(std::uint64_t stream, const run_floor& from, std::size_t count_max, bool cached_only,
+              std::vector<run>& to) const override;
+  status scan(std::uint64_t position, std::uint64_t time_ms, std::size_t count_max,
+              bool cached_only, std::vector<run>& to) const override;
+  /// Appends the verified bytes of each run. @pre info.cleaned; positions rise.
+  [[nodiscard]] status read(std::span<const run> runs, bool cached_only,
+                            std::vector<shared_bytes>& to) const;
+  /// Reads the whole file from the disk.
+  [[nodiscard]] status verify() const;
+
+  [[nodiscard]] std::uint64_t memory_bytes() const;
+  /// Frees that memory until the next use.
+  void unload() const { directory_.set({}); }
+  /// An estimate of what cleaning would free, from live_bytes.
+  [[nodiscard]] std::uint64_t dead_bytes() const;
+
+  const run_file_info info;
+  const std::string path;
+  std::atomic<std::uint64_t> live_bytes;  ///< of info.run_bytes, when the cleaner last looked
+
+private:
+  /// The first half of the blocks is ordered by position, the second by stream.
+  struct block_list {
+    std::vector<run> firsts;
+    std::vector<std::uint64_t> starts;  // and the end of the last block
+  };
+
+  [[nodiscard]] result<std::shared_ptr<const block_list>> blocks(bool cached_only) const;
+  template <class Before, class After>
+  [[nodiscard]] status search(bool by_stream, Before before, After after, std::size_t count_max,
+                              bool cached_only, std::vector<run>& to) const;
+
+  env& env_;
+  mutable latest<block_list> directory_;
+};
+
+}  // namespace cairn::storage

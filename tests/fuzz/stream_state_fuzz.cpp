@@ -1,0 +1,45 @@
+// Commands as they may come from a peer: a write that parses can be applied, and the resulting
+// state can be saved and loaded. Also rows and runs as they may come in a copy.
+#include "actors/state/stream_state.hpp"
+
+namespace {
+
+bool restore_rows(cairn::actors::stream_state& state, std::string_view rows) {
+  std::set<std::uint64_t> seen;
+  for (cairn::varint_reader from(rows); !from.empty();) {
+    const std::uint64_t key = from.number();
+    const std::string_view value = from.text();
+    if (seen.insert(key).second && !value.empty() && !state.restore(key, value)) return false;
+  }
+  state.finish_restore();
+  return true;
+}
+
+}  // namespace
+
+extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+  using namespace cairn;
+  constexpr actors::identity_limits k_limits{3, 20, 5, 2, 10};
+  byte_span rest{reinterpret_cast<const std::byte*>(data), std::min<std::size_t>(size, 8192)};
+  std::vector<storage::run> runs;
+  (void)storage::decode_runs(as_text(rest), runs);
+  actors::stream_state hostile(k_limits);
+  (void)restore_rows(hostile, as_text(rest));
+
+  actors::stream_state state(k_limits);
+  actors::applied_entry out;
+  for (std::vector<proto::command> write; proto::next_write(rest, write);) {
+    const append_item item = proto::encode_write(write);
+    const actors::applied_point at = state.applied();
+    const raft::entry e{
+        at.entry.index.next(), term_id(1),       raft::entry_kind::data, 0,
+        item.record_count,     at.next_position, at.timestamp_ms + 1,    item.payload};
+    CAIRN_CHECK(state.apply(e, out).ok() && out.outcomes.size() == 1,
+                "a valid write is not applied");
+  }
+  const auto saved = state.take_changes(true).blocks;
+  actors::stream_state loaded(k_limits);
+  CAIRN_CHECK(restore_rows(loaded, saved[0]) && loaded.take_changes(true).blocks == saved,
+              "the state does not load");
+  return 0;
+}

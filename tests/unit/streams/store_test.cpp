@@ -1,0 +1,228 @@
+// Streams on a simulated disk: checkpoints, cleaning, copies and damage.
+#include "actors/replica/log_store.hpp"
+#include "storage/sim/sim_env.hpp"
+#include "tests/support/writes.hpp"
+
+#include <doctest/doctest.h>
+
+namespace cairn::testing {
+namespace {
+
+constexpr std::uint64_t k_segment = 16 * k_kib_bytes;
+
+/// A log that commits what it writes.
+struct stored_streams {
+  stored_streams() { REQUIRE(open().ok()); }
+
+  status open() {
+    store.reset();
+    log.reset();
+    storage::recovery_report report;
+    const storage::log_config sizes{
+        .segment_bytes = k_segment, .prefill_bytes = 4096, .spare_segments_max = 0};
+    log = std::move(
+        *actors::log_store::open(env, {"default", "/log", sizes, {}},
+                                 std::make_shared<actors::admission_control>(actors::log_limits{}),
+                                 std::make_shared<actors::log_observer>(), report));
+    REQUIRE(log->publisher().publish(raft::prior(log->log().next_index())).ok());
+    auto boot = log->load_streams(k_hour_ns);
+    if (!boot) return boot.error();
+    store = std::move(boot->store);
+    return {};
+  }
+
+  void write(const proto::command& c) {
+    raft::persist_batch batch;
+    const raft::entry& e = batch.entries.emplace_back(
+        entry_of_write({&c, 1}, log->log().next_index(), log->log().next_offset(), env.now_ms()));
+    batch.ticket = raft::persist_ticket(e.index.value());
+    if (e.index == log_index(1)) batch.state = {term_id(1), {}};
+    REQUIRE(log->write(batch).ok());
+    REQUIRE(log->publisher().publish(e.index).ok());
+    std::vector<append_outcome> outcomes;
+    REQUIRE(log->streams()->apply(e, outcomes).ok());
+    if (log->streams()->checkpoint_due()) REQUIRE(store->save().ok());
+  }
+
+  /// Every `step`th of `count` appends goes to "kept", the others to "junk".
+  void fill(int count, int step) {
+    for (int i = 0; i < count; ++i) {
+      const std::string text = fmt::format("{:500}", i);
+      write(append_of(text, i % step == 0 ? "kept" : "junk"));
+      if (i % step == 0) kept += text;
+    }
+  }
+  void delete_junk() { write({.kind = proto::command_kind::remove, .stream = "junk"}); }
+
+  /// Background work; `peer` answers its requests.
+  void work(int rounds = 60, stored_streams* peer = nullptr) {
+    while (rounds-- > 0) {
+      env.advance_ms(1000);
+      const actors::stream_effects out = store->work();
+      if (out.trim) log->trim(*out.trim);
+      if (out.copied) copied = out.copied->done;
+      for (const auto& [to, request] : out.messages) {
+        if (peer == nullptr) continue;
+        REQUIRE(peer->store->receive(to, request.kind, request.head, request.body).ok());
+        for (const auto& [from, answer] : peer->store->work().messages)
+          REQUIRE(store->receive(from, answer.kind, answer.head, answer.body).ok());
+      }
+    }
+  }
+
+  [[nodiscard]] actors::read_outcome read(std::uint64_t offset, std::uint32_t count = 100) const {
+    return actors::stream_reader(log->streams(), log->reader())
+        .read({.stream = "kept",
+               .start = read_start::at_offset,
+               .offset = record_offset(offset),
+               .max_records = count},
+              false);
+  }
+  [[nodiscard]] bool has(const std::string& expected) const {
+    std::string text;
+    for (auto got = read(0); !got.reply.frames.empty(); got = read(text.size() / 500)) {
+      for (const record_frame& frame : got.reply.frames)
+        text += frame.payload.text();
+    }
+    return text == expected;
+  }
+  [[nodiscard]] std::string first_file(std::string_view suffix) const {
+    for (const std::string& name : env.durable_names("/log/streams")) {
+      if (name.ends_with(suffix) && env.exists("/log/streams/" + name))
+        return "/log/streams/" + name;
+    }
+    return {};
+  }
+
+  static constexpr std::uint64_t k_hour_ns = 3'600'000'000'000;
+  sim_env env{5};
+  std::unique_ptr<actors::log_store> log;
+  std::unique_ptr<actors::stream_store> store;
+  std::string kept;
+  bool copied = false;
+};
+
+TEST_CASE(
+    "store: every record is found, in busy and in rare streams, and a live log is not copied") {
+  for (const int step : {1, 7, 90}) {
+    stored_streams s;
+    s.fill(1500, step);
+    s.work();
+    REQUIRE(s.open().ok());
+    CHECK(s.has(s.kept));
+    for (std::size_t i = 0; i < s.kept.size() / 500; ++i)
+      REQUIRE(s.read(i, 1).reply.frames.at(0).payload.text() == s.kept.substr(500 * i, 500));
+    CHECK(s.first_file(".cleaned").empty());
+  }
+}
+
+TEST_CASE("store: space comes back from behind and between live records") {
+  stored_streams s;
+  s.fill(100, 1);
+  s.fill(2000, 10);
+  s.delete_junk();
+  s.work();
+  CHECK(s.has(s.kept));
+  CHECK(s.env.used_bytes() < s.kept.size() * 3 / 2 + 4 * k_segment);
+  s.write({.kind = proto::command_kind::trim, .stream = "kept", .number = 290});
+  s.work();
+  CHECK(s.env.used_bytes() < 5 * k_segment);
+  CHECK(s.read(289).code == errc::offset_trimmed);
+  CHECK(s.read(290).code == errc::none);
+}
+
+TEST_CASE("store: a power cut at any step of a checkpoint or of cleaning loses nothing") {
+  for (std::uint64_t step = 1, steps = 1; step <= steps + 1; ++step) {
+    stored_streams s;
+    s.fill(130, 4);
+    s.delete_junk();
+    const std::uint64_t before = s.env.operations();
+    if (step > 1) s.env.stop_at(before + step - 1);
+    if (s.store->save()) s.work(5);
+    if (step == 1) steps = s.env.operations() - before;
+    s.env.crash(crash_keep::at_random);
+    REQUIRE(s.open().ok());
+    REQUIRE(s.has(s.kept));
+    REQUIRE_FALSE(s.log->streams()->next_offset("junk"));
+  }
+}
+
+TEST_CASE("store: a full disk delays a checkpoint, and a failed sync stops the node") {
+  stored_streams s;
+  s.fill(10, 1);
+  s.env.set_capacity_bytes(s.env.used_bytes());
+  CHECK(s.store->save().code() == errc::disk_full);
+  s.env.set_capacity_bytes(std::nullopt);
+  s.fill(10, 1);
+  CHECK(s.has(s.kept));
+  s.env.fail(sim_op::sync_data, 1, errc::io_error);
+  CHECK_FALSE(s.store->work().fenced.empty());
+  CHECK(s.store->save().code() == errc::io_error);
+}
+
+TEST_CASE("store: a damaged checkpoint is rebuilt, unless its entries are gone") {
+  for (const char* suffix : {".state", "manifest"}) {
+    stored_streams s;
+    s.fill(200, 4);
+    s.env.flip_bit(s.first_file(suffix), 14, 1);
+    REQUIRE(s.open().ok());
+    CHECK(s.has(s.kept));
+    s.delete_junk();
+    s.work();
+    s.env.flip_bit(s.first_file(suffix), 14, 1);
+    s.work(8000);  // the scrub writes it again
+    REQUIRE(s.open().ok());
+    s.env.flip_bit(s.first_file(suffix), 14, 1);
+    CHECK(s.open().code() == errc::corruption);
+    CHECK_FALSE(s.first_file(".cleaned").empty());
+  }
+}
+
+TEST_CASE("store: a damaged or missing file is copied from a member whose files differ") {
+  for (const bool cleaned : {false, true}) {
+    stored_streams s;
+    stored_streams peer;
+    for (stored_streams* each : {&s, &peer}) {
+      each->fill(200, 4);
+      each->delete_junk();
+    }
+    (cleaned ? s : peer).work();
+    if (cleaned) s.env.flip_bit(s.first_file(".cleaned"), 14, 1);
+    if (!cleaned) REQUIRE(s.env.remove(s.first_file(".runs")).ok());
+    const actors::read_outcome failed = s.read(0);
+    REQUIRE(failed.code == errc::corruption);
+    CHECK(s.store->repair(failed.last_position).code() == errc::corruption);  // it is alone
+    s.store->set_peers({raft::node_id(2)});
+    CHECK(s.store->repair(failed.last_position).code() == errc::would_block);
+    s.work(10, &peer);
+    CHECK(s.store->repair(failed.last_position).ok());
+    REQUIRE(s.open().ok());
+    CHECK(s.has(s.kept));
+  }
+}
+
+TEST_CASE("store: a copy resumes after a restart, and shows nothing before it is complete") {
+  stored_streams leader;
+  leader.fill(6000, 1);
+  REQUIRE(leader.store->save().ok());
+  const actors::applied_point saved = leader.log->streams()->summary().saved;
+  const actors::copy_wanted wanted{raft::node_id(2), saved.entry.index, saved.next_position};
+  stored_streams s;
+  s.store->catch_up(wanted);
+  s.work(4, &leader);
+  CHECK_FALSE(s.copied);
+  CHECK(s.read(0).code == errc::not_found);
+  s.env.crash(crash_keep::at_random);
+  REQUIRE(s.open().ok());
+  s.store->catch_up(wanted);
+  s.work(3);  // lost
+  s.work(10, &leader);
+  CHECK(s.copied);
+  CHECK(s.store->counts().copied_bytes < leader.kept.size() / 2);
+  REQUIRE(s.open().ok());
+  CHECK(s.has(leader.kept));
+}
+
+}  // namespace
+
+}  // namespace cairn::testing
