@@ -43,11 +43,12 @@ void fill(bench_log& log, const read_case& c, std::uint64_t size_bytes) {
 double range_bytes_per_s(const log_reader& reader, std::uint64_t bytes_max) {
   const stopwatch time;
   std::uint64_t bytes = 0;
-  for (record_offset at = reader.lowest_offset(); at < reader.end_offset();) {
-    const auto frames = must(reader.read(at, {.bytes_max = bytes_max}));
+  for (log_index at(1);;) {
+    const auto frames = must(reader.read_entries(at, {.bytes_max = bytes_max}));
+    if (frames.empty()) break;
     for (const auto& frame : frames)
       bytes += frame.payload.size();
-    at = frames.back().header.next_offset();
+    at = frames.back().header.index.next();
   }
   return static_cast<double>(bytes) / time.seconds();
 }
@@ -111,19 +112,14 @@ void measure_reads(env& env, const scratch_dir& scratch, const storage_options& 
 
     const std::uint64_t records = reader->end_offset().value();
     const auto by_offset = random_calls(calls, records, [&](std::uint64_t offset) {
-      const auto got = must(reader->read(record_offset(offset), {.records_max = 1}));
+      const auto got =
+          must(reader->read_entries(log_index(offset / c.records_per_frame + 1), {.bytes_max = 1}));
       if (got.size() != 1) die("a random read did not find one frame");
     });
     into.add(name + ", random offset: median", median(by_offset), "us",
              c.frame_bytes <= 4 * k_kib_bytes ? std::optional(at_most(5)) : std::nullopt);
     into.add(name + ", random offset: 99 %", quantile(by_offset, 0.99), "us");
 
-    const unix_ms first_ms = log.log().segments().front().first_timestamp_ms;
-    const auto span_ms = static_cast<std::uint64_t>(log.log().last_timestamp_ms() - first_ms);
-    const auto by_time = random_calls(calls, span_ms, [&](std::uint64_t later_ms) {
-      static_cast<void>(must(reader->find_time(first_ms + static_cast<unix_ms>(later_ms))));
-    });
-    into.add(name + ", find_time: median", median(by_time), "us");
     remove_tree(scratch.path("log"));
   }
 }

@@ -4,7 +4,6 @@
 #include "storage/log/log_shared.hpp"
 
 #include <algorithm>
-#include <limits>
 #include <utility>
 
 namespace cairn::storage {
@@ -110,35 +109,6 @@ status read_some(const segment& part, const segment_handles& handles, readable& 
                     into);
 }
 
-/// The header of frame `i`. bad_frame unless the store has just that one where the index says.
-result<frame_header> read_header(const segment& part, file& store, index_search& index,
-                                 std::uint64_t i, bool cached_only) {
-  const std::uint64_t position = index.at(i).position;
-  if (!index.outcome()) return index.outcome().error();
-  frame_header_bytes bytes{};
-  auto count = cached_only ? store.pread_cached(bytes, position) : store.pread(bytes, position);
-  if (!count) return count.error();
-  const auto head = byte_span(bytes).first(*count);
-  const auto frame = decode_frame_header(head, part.header.identity);
-  if (frame && frame->index == part.header.base_index.plus(i)) return *frame;
-  return bad_frame(part, position, frame ? byte_span() : head);
-}
-
-/// The time of a segment's first entry; later than any time while readers see none.
-unix_ms first_time(const segment& part) {
-  return part.published_entries.load(std::memory_order_acquire) == 0
-             ? std::numeric_limits<unix_ms>::max()
-             : part.first_timestamp_ms.load(std::memory_order_relaxed);
-}
-
-/// The last segment that begins at or before `offset`: earlier ones that begin there hold no
-/// records. @pre there is one.
-std::size_t segment_of(const segment_list& list, record_offset offset) {
-  const auto after = std::ranges::upper_bound(
-      list, offset, {}, [](const auto& part) { return part->header.base_offset; });
-  return after == list.begin() ? 0 : static_cast<std::size_t>(after - list.begin()) - 1;
-}
-
 /// Takes the runs that are in this segment from the front of `runs`. Reads close neighbours
 /// together.
 status read_runs_of(const segment& part, const segment_handles& handles, std::span<const run>& runs,
@@ -176,12 +146,6 @@ status read_runs_of(const segment& part, const segment_handles& handles, std::sp
   return {};
 }
 
-/// How the entries of one segment are chosen: from where, and where to stop.
-struct budget {
-  std::uint64_t bytes = 0;
-  std::uint64_t records = 0;
-};
-
 }  // namespace
 
 log_reader::log_reader(std::shared_ptr<log_shared> shared) : shared_(std::move(shared)) {}
@@ -192,72 +156,6 @@ record_offset log_reader::lowest_offset() const {
 
 record_offset log_reader::end_offset() const {
   return record_offset(shared_->visible_end.load(std::memory_order_acquire));
-}
-
-result<std::vector<stored_frame>> log_reader::read(record_offset from,
-                                                   const read_limits& limits) const {
-  const record_offset end = end_offset();  // before the list: what is visible is in the list
-  std::vector<stored_frame> frames;
-  if (from > end) {
-    return error{errc::offset_not_written,
-                 fmt::format("offset {} is beyond the end {}", from.value(), end.value())};
-  }
-  if (from < lowest_offset()) {
-    return error{errc::offset_trimmed, fmt::format("offset {} is below the lowest {}", from.value(),
-                                                   lowest_offset().value())};
-  }
-  if (from == end) return frames;
-  const auto list = shared_->segments();
-  if (list->empty() || list->front()->header.base_offset > from) {
-    return error{errc::offset_trimmed, fmt::format("offset {} has been trimmed", from.value())};
-  }
-  budget left{limits.bytes_max, std::max<std::uint64_t>(limits.records_max, 1)};
-  record_offset next = from;
-  for (std::size_t i = segment_of(*list, from); i < list->size() && next < end; ++i) {
-    const auto& part = (*list)[i];
-    if (i + 1 < list->size() && (*list)[i + 1]->header.base_offset <= next) continue;  // no records
-    const std::size_t before = frames.size();
-    bool segment_done = false;
-    auto done =
-        shared_->cache.use(part, limits.cached_only, [&](const segment_handles& handles) -> status {
-          frames.resize(before);
-          readable known = published_part(*part, handles, limits.cached_only);
-          if (known.index.size() == 0) return {};
-          const auto relative = [&](record_offset o) { return o.since(part->header.base_offset); };
-          const std::uint64_t first = known.index.find_by_offset(relative(next));
-          // Stop before what is not visible, and before more records than were asked for.
-          const std::uint64_t last = known.index.count_below_offset(
-              std::min(relative(end), relative(next) + left.records));
-          if (auto s = read_some(*part, handles, known, first, last, left.bytes, limits, frames);
-              !s) {
-            return s;
-          }
-          segment_done = first + frames.size() - before == known.index.size();
-          if (frames.size() == before) return {};
-          const auto& head = frames[before].header;
-          if (head.base_offset > next || frames.back().header.next_offset() <= next) {
-            return bad_frame(*part, known.index.at(first).position);
-          }
-          return {};
-        });
-    if (!done) {
-      // Return a partial result, unless that would hide damage.
-      if (before > 0 && done.code() == errc::would_block) break;
-      return done.error();
-    }
-    if (frames.size() == before || !segment_done) break;
-    std::uint64_t used = 0;
-    for (std::size_t k = before; k < frames.size(); ++k)
-      used += frames[k].header.stride_bytes();
-    const record_offset reached = frames.back().header.next_offset();
-    const std::uint64_t records = reached > next ? reached.since(next) : 0;
-    if (used >= left.bytes || records >= left.records) break;
-    left.bytes -= used;
-    left.records -= records;
-    next = reached;
-  }
-  std::erase_if(frames, [](const auto& f) { return f.header.kind != frame_kind::data; });
-  return frames;
 }
 
 result<std::vector<stored_frame>> log_reader::read_entries(log_index from,
@@ -298,41 +196,6 @@ result<std::vector<stored_frame>> log_reader::read_entries(log_index from,
     bytes_left -= used;
   }
   return frames;
-}
-
-result<record_offset> log_reader::find_time(unix_ms time_ms, bool cached_only) const {
-  const record_offset end = end_offset();
-  const auto list = shared_->segments();
-  // Segments rise in time. The first that begins at or after `time_ms` holds an answer, the one
-  // before it may hold an earlier one.
-  const auto at_or_after = std::ranges::lower_bound(
-      *list, time_ms, {}, [](const auto& part) { return first_time(*part); });
-  record_offset found = at_or_after == list->end() ? end : (*at_or_after)->header.base_offset;
-  if (at_or_after != list->begin()) {
-    const auto& part = *(at_or_after - 1);
-    auto done =
-        shared_->cache.use(part, cached_only, [&](const segment_handles& handles) -> status {
-          auto index =
-              handles.search(part->published_entries.load(std::memory_order_acquire), cached_only);
-          const std::uint64_t i = index.find_by_time(ms_between(first_time(*part), time_ms));
-          if (!index.outcome()) return index.outcome();
-          // Believe the index only if the store says the same of both sides: after a power cut an
-          // entry may be that of a frame that stood there before, with another time.
-          if (i > 0) {
-            auto before = read_header(*part, *handles.store, index, i - 1, cached_only);
-            if (!before) return before.error();
-            if (before->timestamp_ms >= time_ms) return bad_frame(*part, index.at(i - 1).position);
-          }
-          if (i == index.size()) return {};
-          auto first = read_header(*part, *handles.store, index, i, cached_only);
-          if (!first) return first.error();
-          if (first->timestamp_ms < time_ms) return bad_frame(*part, index.at(i).position);
-          found = first->base_offset;
-          return {};
-        });
-    if (!done) return done.error();
-  }
-  return std::clamp(found, std::min(lowest_offset(), end), end);
 }
 
 status log_reader::read_runs(std::span<const run> runs, bool cached_only,

@@ -26,12 +26,10 @@ struct stored_frame {
 /// Limits of a read. The first frame is always returned, even if it exceeds them.
 struct read_limits {
   std::uint64_t bytes_max = 1024 * 1024;  ///< of frames
-  std::uint64_t records_max =
-      0xffff'ffff;           ///< enough frames to cover that many records from the start on
-  bool cached_only = false;  ///< fail with would_block rather than wait for the disk
-  /// read_entries() only: stop before this entry.
+  bool cached_only = false;               ///< fail with would_block rather than wait for the disk
+  /// Stop before this entry.
   log_index before{0xffff'ffff'ffff'ffff};
-  /// read_entries() only: nothing that has not been published. Needed on any thread but the log's.
+  /// Nothing that has not been published. Needed on any thread but the log's.
   bool published_only = false;
 };
 
@@ -43,22 +41,12 @@ public:
   [[nodiscard]] record_offset lowest_offset() const;
   [[nodiscard]] record_offset end_offset() const;
 
-  /// Data frames in offset order that cover records from `from` on; the first may begin before it.
-  /// Empty when `from` is the end. The bytes are copied once, from the page cache into the buffer
-  /// that is returned. offset_not_written beyond the end, offset_trimmed below the lowest,
-  /// would_block, io_error, corruption (names file and position).
-  [[nodiscard]] result<std::vector<stored_frame>> read(record_offset from,
-                                                       const read_limits& limits) const;
-
   /// Frames of every kind in index order from `from` on, also unpublished ones: what Raft sends to
-  /// a follower. Empty when `from` is the next index. invalid_argument below the first index; else
-  /// as read(). Only the log's owner thread may read above the published end.
+  /// a follower. Empty when `from` is the next index. invalid_argument below the first index;
+  /// offset_trimmed, would_block, io_error, corruption (names file and position). Only the log's
+  /// owner thread may read above the published end.
   [[nodiscard]] result<std::vector<stored_frame>> read_entries(log_index from,
                                                                const read_limits& limits) const;
-
-  /// Offset of the first record whose timestamp is not older than `time_ms`; the end when all are.
-  /// Errors as read().
-  [[nodiscard]] result<record_offset> find_time(unix_ms time_ms, bool cached_only = false) const;
 
   /// Appends the verified bytes of each run; after a failure, of those before it. Errors:
   /// unavailable (the entry has been trimmed), would_block, io_error, corruption. @pre positions

@@ -160,6 +160,8 @@ result<store_extent> segmented_log::extent_before(const std::shared_ptr<segment>
 }
 
 status segmented_log::reopen_for_writing(const std::shared_ptr<segment>& target) {
+  // An active index is never rebuilt, so it must not inherit a wrong entry.
+  if (target->sealed) target->index_suspect = true;
   std::vector<index_entry> entries;
   auto read = shared_->cache.use(target, false, [&](const segment_handles& handles) -> status {
     auto all = handles.read_entries(target->extent.frames);

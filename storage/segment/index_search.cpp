@@ -99,17 +99,8 @@ std::uint64_t index_search::count_below_offset(std::uint64_t relative_offset) {
   return count_while([&](const index_entry& e) { return e.relative_offset < relative_offset; });
 }
 
-std::uint64_t index_search::find_by_offset(std::uint64_t relative_offset) {
-  const std::uint64_t above = count_below_offset(relative_offset + 1);
-  return above == 0 ? 0 : above - 1;
-}
-
 std::uint64_t index_search::count_to_position(std::uint64_t position) {
   return count_while([&](const index_entry& e) { return e.position <= position; });
-}
-
-std::uint64_t index_search::find_by_time(std::uint64_t relative_time_ms) {
-  return count_while([&](const index_entry& e) { return e.relative_time_ms < relative_time_ms; });
 }
 
 }  // namespace cairn::storage

@@ -65,13 +65,8 @@ public:
 
   /// How many entries begin before `relative_offset`.
   [[nodiscard]] std::uint64_t count_below_offset(std::uint64_t relative_offset);
-  /// The last entry whose records begin at or before `relative_offset`: with frames of no records
-  /// in front of a data frame at the same offset, the data frame.
-  [[nodiscard]] std::uint64_t find_by_offset(std::uint64_t relative_offset);
   /// How many entries begin at or before `position`.
   [[nodiscard]] std::uint64_t count_to_position(std::uint64_t position);
-  /// The first entry that is not older; size() when all are older.
-  [[nodiscard]] std::uint64_t find_by_time(std::uint64_t relative_time_ms);
 
   [[nodiscard]] const status& outcome() const { return outcome_; }
 

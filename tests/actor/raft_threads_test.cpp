@@ -264,9 +264,7 @@ TEST_CASE("replicas on threads: a group grows, loses its leader, and gets it bac
 
   group.start(first);
   CHECK(group.until([&] { return group[first].reader->end_offset() == record_offset(1'600); }));
-  const auto frames = group[first].reader->read(
-      record_offset(0),
-      {.bytes_max = 64 * k_mib_bytes, .records_max = 10'000, .cached_only = false});
+  const auto frames = group[first].reader->read_entries(log_index(1), {.published_only = true});
   REQUIRE(frames.ok());
   CHECK(frames->front().header.base_offset == record_offset(0));
 }

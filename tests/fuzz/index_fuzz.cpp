@@ -24,10 +24,6 @@ void search(byte_span bytes) {
   for (const std::uint64_t key : {0ULL, 1ULL, 64ULL, 1000ULL, 0xffffffffULL, 0x100000000ULL}) {
     CAIRN_CHECK(index.count_below_offset(key) <= entries.size(), "beyond the end");
     CAIRN_CHECK(index.count_to_position(key) <= entries.size(), "beyond the end");
-    CAIRN_CHECK(index.find_by_time(key) <= entries.size(), "beyond the end");
-    if (!entries.empty()) {
-      CAIRN_CHECK(index.find_by_offset(key) < entries.size(), "beyond the end");
-    }
   }
 }
 
@@ -41,7 +37,7 @@ void check_same(const sim_env& seed, const std::string& name, byte_span index) {
   std::uint64_t expected = 1;
   auto offset = record_offset();
   while (offset < (*log)->next_offset()) {
-    const auto some = reader->read(offset, {.bytes_max = 400});
+    const auto some = reader->read_entries(log_index(expected), {.bytes_max = 400});
     CAIRN_CHECK(some.ok() && !some->empty(), "read at {}", offset.value());
     for (const auto& frame : *some) {
       CAIRN_CHECK(frame.header.base_offset == offset, "offset {}", offset.value());
@@ -51,8 +47,6 @@ void check_same(const sim_env& seed, const std::string& name, byte_span index) {
     }
   }
   CAIRN_CHECK(expected == 16, "{} entries", expected);
-  const auto time = reader->find_time(1'700'000'000'003);
-  CAIRN_CHECK(time.ok() && time->value() == 3, "find by time");
 }
 
 }  // namespace

@@ -69,8 +69,6 @@ void check_log(storage::segmented_log& log) {
                 index.value());
     index = index.next();
   }
-  [[maybe_unused]] const auto by_offset = reader->read(log.lowest_offset(), {});
-  [[maybe_unused]] const auto by_time = reader->find_time(1'700'000'000'007);
 }
 
 }  // namespace

@@ -64,7 +64,7 @@ struct member {
   }
 
   [[nodiscard]] errc read(std::uint64_t offset) const {
-    return store->reader()->read(record_offset(offset), {.bytes_max = 1}).code();
+    return store->reader()->read_entries(log_index(offset + 1), {.bytes_max = 1}).code();
   }
   /// Reads the log with entry after entry, as a reader does that meets damage in the middle.
   [[nodiscard]] std::vector<std::uint64_t> unreadable() const {
@@ -184,8 +184,7 @@ TEST_CASE("repair: neighbours that are damaged on different members are repaired
   const auto lost = group[0].unreadable();
   REQUIRE(lost.size() > 2);
   // The others have each lost one of them.
-  auto& reader = *group[1].store->reader();
-  REQUIRE(reader.read(record_offset(lost[0]), {.bytes_max = 1}).ok());
+  REQUIRE(group[1].read(lost[0]) == errc::none);
   const auto spoil = [&](member& m, std::uint64_t offset) {
     const auto bytes = m.env.bytes(m.stores[1]);
     const std::string wanted(30, static_cast<char>('a' + (offset + 1) % 26));

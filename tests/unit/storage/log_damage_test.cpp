@@ -79,20 +79,10 @@ outcome try_damaged(const written_log& log, sim_env& disk, const std::string& fi
     REQUIRE(got->front().header.base_offset == entry.base_offset);
     REQUIRE(got->front().payload.text() == entry.payload);
     if (entry.record_count == 0) continue;
-    // By time: the first record that is not older, wherever it stands.
-    const auto same_time = std::find_if(entries.begin(), entries.end(), [&](const auto& other) {
-      return other.record_count > 0 && other.timestamp_ms >= entry.timestamp_ms;
-    });
-    const auto by_time = reader->find_time(entry.timestamp_ms);
-    if (by_time.ok()) {
-      REQUIRE(*by_time == same_time->base_offset);
-    } else {
-      names_file(by_time.error());
-      result = outcome::refused_read;
-    }
-    const auto by_offset = reader->read(entry.base_offset, {.bytes_max = 1});
-    REQUIRE(by_offset.ok());
-    REQUIRE(by_offset->front().payload.text() == entry.payload);
+    std::vector<shared_bytes> records;
+    const storage::run whole = entry.as_run();
+    REQUIRE(reader->read_runs({&whole, 1}, false, records).ok());
+    REQUIRE(records[0].text() == entry.payload);
   }
   return result;
 }

@@ -197,9 +197,7 @@ TEST_CASE("log: readers continue while a sync hangs") {
   }
   const auto reader = h.log().reader();
   CHECK(reader->end_offset() == published);
-  const auto got = reader->read(record_offset(), {});
-  CHECK(got.ok());
-  CHECK(reader->find_time(0).ok());
+  CHECK(reader->read_entries(log_index(1), {.published_only = true}).ok());
   {
     const std::lock_guard lock(mutex);
     released = true;
@@ -224,6 +222,7 @@ TEST_CASE(
   std::atomic<int> failures{0};
   std::atomic<std::uint64_t> frames_read{0};
   const auto reader = h.log().reader();
+  const auto publisher = h.log().publisher();
   const auto fail = [&](const std::string& why) {
     ++failures;
     FAIL_CHECK(why);
@@ -231,22 +230,21 @@ TEST_CASE(
   const auto read_along = [&](std::uint64_t seed) {
     sim_random random(seed);
     while (!stop) {
-      const auto low = reader->lowest_offset();
-      auto from = low.plus(random.below(reader->end_offset().value() - low.value() + 1));
-      const auto got = reader->read(from, {.bytes_max = random.below(8000)});
-      if (got.code() == errc::offset_trimmed) continue;  // trimmed in between
+      const std::uint64_t last = publisher.published().value();
+      log_index from(last - random.below(std::min<std::uint64_t>(last, 30)));
+      const auto got =
+          reader->read_entries(from, {.bytes_max = random.below(8000), .published_only = true});
+      if (got.code() == errc::offset_trimmed || got.code() == errc::invalid_argument)
+        continue;  // trimmed
       if (!got) {
         fail("read: " + got.error().detail);
         continue;
       }
       for (const auto& frame : *got) {
-        if (frame.header.base_offset > from || frame.header.next_offset() <= from) fail("a gap");
-        from = frame.header.next_offset();
+        if (frame.header.index != from) fail("a gap");
+        from = from.next();
         ++frames_read;
       }
-      const auto at =
-          reader->find_time(1'700'000'000'000 + static_cast<unix_ms>(random.below(200)));
-      if (!at && at.code() != errc::offset_trimmed) fail("find_time: " + at.error().detail);
     }
   };
   std::vector<std::thread> readers;

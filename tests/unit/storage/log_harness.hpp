@@ -3,6 +3,7 @@
 // step is done to both, then they are compared. After a crash the log may have lost what was never
 // acknowledged, and nothing else.
 
+#include "storage/base/checksum.hpp"
 #include "storage/log/log_reader.hpp"
 #include "storage/log/segmented_log.hpp"
 #include "storage/sim/sim_env.hpp"
@@ -27,6 +28,13 @@ struct model_entry {
   std::string payload;
 
   [[nodiscard]] record_offset next_offset() const { return base_offset.plus(record_count); }
+  /// The payload without its first `skipped` bytes.
+  [[nodiscard]] storage::run as_run(std::size_t skipped = 0) const {
+    return {.index = index.value(),
+            .at = skipped,
+            .size = payload.size() - skipped,
+            .checksum = checksum32(as_byte_span(payload).subspan(skipped))};
+  }
 };
 
 /// Small segments, so that a few appends cross many edges.
@@ -118,8 +126,7 @@ private:
   void compare_random_read();
   void check_views() const;
   void check_raft_views() const;
-  void check_read(record_offset from, const storage::read_limits& limits) const;
-  void check_time(unix_ms time) const;
+  void check_runs(std::span<const storage::run> runs, bool cached_only) const;
   [[nodiscard]] std::vector<storage::stored_frame> read_all_entries() const;
 
   storage::env& env_;

@@ -140,69 +140,35 @@ void log_harness::check_raft_views() const {
   }
 }
 
-void log_harness::check_read(record_offset from, const read_limits& limits) const {
-  auto got = log_->reader()->read(from, limits);
-  if (from < lowest_) {
-    REQUIRE(got.code() == errc::offset_trimmed);
-    return;
+void log_harness::check_runs(std::span<const storage::run> runs, bool cached_only) const {
+  std::vector<shared_bytes> got;
+  const status read = log_->reader()->read_runs(runs, cached_only, got);
+  if (!cached_only || read.code() != errc::would_block) {
+    must(read);
+    REQUIRE(got.size() == runs.size());
   }
-  if (from > published_) {
-    REQUIRE(got.code() == errc::offset_not_written);
-    return;
-  }
-  if (limits.cached_only && got.code() == errc::would_block) return;
-  must(got);
-  auto want = std::find_if(entries_.begin(), entries_.end(), [&](const model_entry& entry) {
-    return entry.kind == frame_kind::data && entry.next_offset() > from;
-  });
-  std::uint64_t bytes = 0;
-  auto end = from;
-  for (const auto& frame : *got) {
-    while (want != entries_.end() && want->kind != frame_kind::data)
-      ++want;
-    REQUIRE(want != entries_.end());
-    REQUIRE(want->next_offset() <= published_);
-    compare_entry(frame, *want);
-    bytes += frame.header.stride_bytes();
-    end = want->next_offset();
-    ++want;
-  }
-  if (from == published_) REQUIRE(got->empty());
-  if (from < published_) REQUIRE_FALSE(got->empty());
-  if (got->size() > 1) REQUIRE(bytes <= limits.bytes_max + storage::k_frame_header_bytes);
-  // No more than the limits ask for.
-  if (got->size() > 1) {
-    REQUIRE(got->back().header.base_offset.since(from) < limits.records_max);
-  }
-}
-
-void log_harness::check_time(unix_ms time) const {
-  auto want = published_;
-  for (const auto& entry : entries_) {
-    if (entry.kind != frame_kind::data || entry.next_offset() > published_) continue;
-    if (entry.timestamp_ms < time || entry.next_offset() <= lowest_) continue;
-    want = std::max(lowest_, entry.base_offset);
-    break;
-  }
-  const auto got = log_->reader()->find_time(time);
-  must(got);
-  REQUIRE_MESSAGE(*got == want,
-                  fmt::format("time {}: offset {}, expected {}", time, got->value(), want.value()));
+  for (std::size_t i = 0; i < got.size(); ++i)
+    REQUIRE(got[i].text() == entries_[runs[i].index - 1].payload.substr(runs[i].at));
 }
 
 void log_harness::compare_random_read() {
-  read_limits limits;
-  if (random_.coin()) limits.bytes_max = random_.below(6000);
-  if (random_.coin()) limits.records_max = 1 + random_.below(12);
-  limits.cached_only = random_.one_in(4);
-  const auto span = published_.value() - std::min(published_.value(), lowest_.value());
-  const auto low = lowest_.value() - std::min<std::uint64_t>(lowest_.value(), 2);
-  check_read(record_offset(low + random_.below(span + 5)), limits);
-  if (!entries_.empty()) {
-    const auto first = entries_.front().timestamp_ms;
-    const auto length = static_cast<std::uint64_t>(entries_.back().timestamp_ms - first);
-    check_time(first - 1 + static_cast<unix_ms>(random_.below(length + 4)));
+  const log_index first = log_->first_index();
+  const log_index from = first.plus(random_.below(next_index().since(first) + 1));
+  const read_limits limits{.bytes_max = random_.below(6000)};
+  const auto got = log_->reader()->read_entries(from, limits);
+  must(got);
+  REQUIRE(got->empty() == (from == next_index()));
+  std::vector<storage::run> runs;
+  std::uint64_t bytes = 0;
+  for (std::size_t i = 0; i < got->size(); ++i) {
+    const model_entry& want = entries_.at(from.value() - 1 + i);
+    compare_entry((*got)[i], want);
+    bytes += (*got)[i].header.stride_bytes();
+    if (!want.payload.empty() && random_.coin())
+      runs.push_back(want.as_run(random_.below(want.payload.size())));
   }
+  if (got->size() > 1) REQUIRE(bytes <= limits.bytes_max + storage::k_frame_header_bytes);
+  check_runs(runs, random_.one_in(4));
 }
 
 void log_harness::compare_everything() {
@@ -213,23 +179,11 @@ void log_harness::compare_everything() {
   REQUIRE(first + all.size() == entries_.size());
   for (std::size_t i = 0; i < all.size(); ++i)
     compare_entry(all[i], entries_[first + i]);
-  // By offset: every record once, in order, dense.
-  auto from = lowest_;
-  const auto reader = log_->reader();
-  while (from < published_) {
-    const auto some = reader->read(from, {.bytes_max = 3000});
-    must(some);
-    REQUIRE_FALSE(some->empty());
-    for (const auto& frame : *some) {
-      REQUIRE(frame.header.base_offset <= from);
-      REQUIRE(frame.header.next_offset() > from);
-      from = frame.header.next_offset();
-    }
+  std::vector<storage::run> runs;
+  for (const model_entry& entry : std::span(entries_).subspan(first)) {
+    if (!entry.payload.empty()) runs.push_back(entry.as_run());
   }
-  REQUIRE(from == std::max(lowest_, published_));
-  check_read(lowest_, {});
-  check_read(published_, {});
-  check_read(published_.plus(1), {});
+  check_runs(runs, false);
 }
 
 void log_harness::check_everything() {

@@ -71,11 +71,8 @@ TEST_CASE("index: a search in a file answers as one in memory does") {
         for (int again = 0; again < 2; ++again) {
           const std::uint64_t offset = random.below(entries.back().relative_offset + 3ULL);
           const std::uint64_t position = random.below(entries.back().position + 100ULL);
-          const std::uint64_t time = random.below(entries.back().relative_time_ms + 3ULL);
-          REQUIRE(disk.find_by_offset(offset) == memory.find_by_offset(offset));
           REQUIRE(disk.count_below_offset(offset) == memory.count_below_offset(offset));
           REQUIRE(disk.count_to_position(position) == memory.count_to_position(position));
-          REQUIRE(disk.find_by_time(time) == memory.find_by_time(time));
           if (shown == 0) continue;
           const auto number = random.below(shown);
           REQUIRE(disk.at(number) == entries[number]);

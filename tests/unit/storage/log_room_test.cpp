@@ -50,9 +50,7 @@ TEST_CASE("publisher: readers see entries one by one, also those that were found
     const auto entries = reader->read_entries(log_index(1), {.published_only = true});
     REQUIRE(entries.ok());
     CHECK(entries->size() == index);
-    const auto records = reader->read(record_offset(0), {});
-    REQUIRE(records.ok());
-    CHECK(records->size() == offset);
+    CHECK(reader->end_offset() == record_offset(offset));
   }
   CHECK(*publisher.publish(log_index(2)) == record_offset(6));
   CHECK(reader->end_offset() == record_offset(6));
@@ -81,12 +79,13 @@ TEST_CASE("publisher: another thread publishes while the writer appends, rolls a
       if (now == last) std::this_thread::yield();
       if (now > last) REQUIRE(publisher.publish(log_index(now)).ok());
       last = now;
-      const auto end = reader->end_offset();
-      const auto from =
-          std::max(reader->lowest_offset(), record_offset(end.value() - end.value() / 8));
-      const auto frames = reader->read(from, {.bytes_max = 2000});
-      if (frames.ok() && from < end) CHECK_FALSE(frames->empty());
-      if (!frames.ok()) CHECK(frames.code() == errc::offset_trimmed);
+      const log_index end = publisher.published();
+      if (end == log_index{}) continue;
+      const auto frames = reader->read_entries(log_index(end.value() - end.value() / 8),
+                                               {.bytes_max = 2000, .published_only = true});
+      const bool trimmed =
+          frames.code() == errc::offset_trimmed || frames.code() == errc::invalid_argument;
+      CHECK((trimmed || (frames.ok() && !frames->empty())));
     }
   });
   for (std::uint64_t i = 2; i <= k_entries; ++i) {

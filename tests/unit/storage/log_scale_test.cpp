@@ -58,10 +58,13 @@ std::size_t open_descriptors() {
 }
 
 std::string payload_at(const storage::log_reader& reader, std::uint64_t offset) {
-  const auto got = reader.read(record_offset(offset), {.bytes_max = 1});
-  REQUIRE_MESSAGE(got.ok(), (got.ok() ? "" : got.error().detail));
-  REQUIRE(got->size() == 1);
-  return std::string(got->front().payload.text());
+  for (log_index at(offset + 1);; at = at.next()) {  // some entries have no record
+    const auto got = reader.read_entries(at, {.bytes_max = 1});
+    REQUIRE_MESSAGE(got.ok(), (got.ok() ? "" : got.error().detail));
+    REQUIRE(got->size() == 1);
+    if (got->front().header.next_offset().value() > offset)
+      return std::string(got->front().payload.text());
+  }
 }
 
 }  // namespace
@@ -103,11 +106,8 @@ TEST_CASE("scale: ten thousand segments need few descriptors, and every one is r
   for (std::uint64_t i = 0; i < k_segments; i += 7)
     REQUIRE(payload_at(*reader, i) == fmt::format("record {}", i));
   CHECK(open_descriptors() <= before + 2 * config.open_segments_max + 8);
-  const auto at = reader->find_time(1'700'000'000'000 + 5000);
-  REQUIRE(at.ok());
-  CHECK(at->value() == 4999);
   // One read over many of them.
-  const auto many = reader->read(record_offset(100), {.bytes_max = 1 * k_mib_bytes});
+  const auto many = reader->read_entries(log_index(100), {.bytes_max = 1 * k_mib_bytes});
   REQUIRE(many.ok());
   CHECK(many->size() > 1000);
   REQUIRE(log->trim_prefix(record_offset(k_segments - 10)).ok());
@@ -144,7 +144,7 @@ TEST_CASE("scale: frames are written and found up to the last position of a 4 Gi
   const auto last_of_first = parts[0].next_offset.value() - 1;
   const auto reader = log->reader();
   for (const auto offset : {last_of_first, last_of_first - 1, last_of_first + 1}) {
-    const auto got = reader->read(record_offset(offset), {.bytes_max = 1});
+    const auto got = reader->read_entries(log_index(offset + 1), {.bytes_max = 1});
     REQUIRE(got.ok());
     REQUIRE(got->size() == 1);
     CHECK(got->front().header.base_offset.value() == offset);

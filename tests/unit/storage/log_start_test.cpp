@@ -60,7 +60,7 @@ void check_new(const segmented_log& log) {
   CHECK(log.configs().empty());
   CHECK(log.term_runs()->empty());
   CHECK(log.reader()->end_offset() == record_offset(70));
-  CHECK(log.reader()->read(record_offset(3), {}).code() == errc::offset_trimmed);
+  CHECK(log.reader()->lowest_offset() == record_offset(70));
 }
 
 }  // namespace
@@ -93,7 +93,7 @@ TEST_CASE("install: the log restarts after the snapshot and takes entries") {
   CHECK(log->publisher().published() <= log_index(52));  // as far as the mark has survived
   REQUIRE(log->publisher().publish(log_index(51)).ok());
   CHECK(log->reader()->end_offset() == record_offset(71));
-  const auto frames = log->reader()->read(record_offset(70), {});
+  const auto frames = log->reader()->read_entries(log_index(51), {.bytes_max = 1});
   REQUIRE(frames.ok());
   REQUIRE(frames->size() == 1);
   CHECK((*frames)[0].payload.text() == "first");

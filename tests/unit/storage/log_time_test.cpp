@@ -46,16 +46,11 @@ TEST_CASE("time: a log that was idle for weeks or years before its first record 
       env.crash();
       log = open_log(env, true);
       const auto reader = log->reader();
-      const auto records = reader->read(record_offset(0), {});
-      REQUIRE(records.ok());
-      REQUIRE(records->size() == 2);
-      CHECK((*records)[0].payload.text() == "entry 3");
-      CHECK((*records)[1].payload.text() == "entry 6");
-      CHECK(reader->read_entries(log_index(1), {})->size() == 6);
-      CHECK(reader->find_time(k_now_ms)->value() == 0);
-      CHECK(reader->find_time(later)->value() == 0);
-      CHECK(reader->find_time(later + 1)->value() == 1);
-      CHECK(reader->find_time(later + 3 * days * k_day_ms + 1)->value() == 2);
+      const auto entries = reader->read_entries(log_index(1), {});
+      REQUIRE(entries.ok());
+      REQUIRE(entries->size() == 6);
+      CHECK((*entries)[2].header.timestamp_ms == later);
+      CHECK((*entries)[5].payload.text() == "entry 6");
       const auto checked = storage::verify_log(env, "/log", {});
       REQUIRE(checked.ok());
       CHECK_FALSE(checked->damaged());
@@ -74,11 +69,11 @@ TEST_CASE("time: segments without records are trimmed like others") {
   REQUIRE(log->publisher().publish(log_index(7)).ok());
   must(log->trim_prefix(record_offset(1)));
   CHECK(log->lowest_offset() == record_offset(1));
-  CHECK(log->reader()->read(record_offset(1), {})->size() == 1);
+  CHECK(log->reader()->read_entries(log_index(7), {})->size() == 1);
   log.reset();
   env.crash();
   log = open_log(env, true);
-  CHECK(log->reader()->read(record_offset(1), {})->size() == 1);
+  CHECK(log->reader()->read_entries(log_index(7), {})->size() == 1);
   CHECK(log->next_index() == log_index(8));
 }
 
@@ -91,11 +86,7 @@ TEST_CASE("time: the first and the last moment that a clock can show are taken")
   REQUIRE(log->publisher().publish(log_index(6)).ok());
   for (int i = 0; i < 2; ++i) {
     const auto reader = log->reader();
-    CHECK(reader->find_time(std::numeric_limits<unix_ms>::min())->value() == 0);
-    CHECK(reader->find_time(2)->value() == 2);
-    CHECK(reader->find_time(k_now_ms + 1)->value() == 3);
-    CHECK(reader->find_time(k_last)->value() == 4);
-    CHECK(reader->read(record_offset(0), {})->size() == 6);
+    CHECK(reader->read_entries(log_index(1), {})->size() == 6);
     log.reset();
     env.crash();
     log = open_log(env, true);

@@ -49,12 +49,13 @@ void append_one(segmented_log& log, const std::string& payload, unix_ms time = 0
 }
 
 std::string value_at(const segmented_log& log, std::uint64_t offset) {
-  read_limits one;
-  one.records_max = 1;
-  auto frames = log.reader()->read(record_offset(offset), one);
-  REQUIRE_MESSAGE(frames.ok(), (frames.ok() ? "" : frames.error().detail));
-  REQUIRE(frames->size() == 1);
-  return std::string(frames->front().payload.text());
+  for (log_index at(offset + 1);; at = at.next()) {  // some entries have no record
+    const auto got = log.reader()->read_entries(at, {.bytes_max = 1});
+    REQUIRE_MESSAGE(got.ok(), (got.ok() ? "" : got.error().detail));
+    REQUIRE(got->size() == 1);
+    if (got->front().header.next_offset().value() > offset)
+      return std::string(got->front().payload.text());
+  }
 }
 
 std::string numbered(std::uint64_t i) {
@@ -123,30 +124,11 @@ TEST_CASE("segmented log: a range read stops at its budgets and never splits a f
   recovery_report report;
   auto log = open_log(env, report);
   fill(*log, 0, 100);
-  read_limits limits;
-  limits.records_max = 10;
-  CHECK(log->reader()->read(record_offset(3), limits)->size() == 10);
-  limits.records_max = 1000;
-  auto all = log->reader()->read(record_offset(0), limits);
-  REQUIRE(all.ok());
-  CHECK(all->size() == 100);
-  limits.bytes_max = 1;
-  CHECK(log->reader()->read(record_offset(5), limits)->size() == 1);
-  CHECK(log->reader()->read(record_offset(100), limits)->empty());
-  CHECK(log->reader()->read(record_offset(101), limits).code() == errc::offset_not_written);
-}
-
-TEST_CASE("segmented log: find_time gives the first record that is not older") {
-  sim_env env(3);
-  recovery_report report;
-  auto log = open_log(env, report);
-  fill(*log, 0, 100);
-  CHECK(log->reader()->find_time(0)->value() == 0);
-  for (std::uint64_t i = 0; i < 100; ++i) {
-    const auto time = static_cast<unix_ms>(1000 + i * 10);
-    CHECK(log->reader()->find_time(time)->value() == i);
-    CHECK(log->reader()->find_time(time + 1)->value() == i + 1);
-  }
+  const auto reader = log->reader();
+  CHECK(reader->read_entries(log_index(3), {.before = log_index(13)})->size() == 10);
+  CHECK(reader->read_entries(log_index(1), {})->size() == 100);
+  CHECK(reader->read_entries(log_index(5), {.bytes_max = 1})->size() == 1);
+  CHECK(reader->read_entries(log_index(101), {})->empty());
 }
 
 TEST_CASE("segmented log: a trimmed prefix is gone and stays gone") {
@@ -157,7 +139,7 @@ TEST_CASE("segmented log: a trimmed prefix is gone and stays gone") {
   const auto before = log->segments().size();
   REQUIRE(log->trim_prefix(record_offset(101)).ok());
   CHECK(log->segments().size() < before);
-  CHECK(log->reader()->read(record_offset(100), {}).code() == errc::offset_trimmed);
+  CHECK(log->reader()->read_entries(log_index(1), {}).code() == errc::invalid_argument);
   check_all(*log, 101, 200);
   CHECK(log->trim_prefix(record_offset(201)).code() == errc::invalid_argument);
   env.crash();
@@ -271,7 +253,8 @@ TEST_CASE("log: its last record can be read while more are published") {
   std::thread reads([&] {
     const auto reader = log->reader();
     while (!stop && trouble.empty()) {
-      const auto got = reader->read(record_offset(reader->end_offset().value() - 1), {});
+      const auto got =
+          reader->read_entries(log_index(reader->end_offset().value()), {.published_only = true});
       if (!got) trouble = got.error().detail;
     }
   });
