@@ -124,7 +124,7 @@ void log_state::trim(const trim_log& unused) {
       .sparsely()
       .field("what", "trimmed")
       .field("position", trimmed->lowest.value())
-      .say("released the segments below position {}", trimmed->lowest.value());
+      .say("removed the segments below position {}", trimmed->lowest.value());
   if (raft_) self_->send(raft_, *trimmed);
 }
 
@@ -201,7 +201,7 @@ bool log_state::refresh_segments() {
         .field("what", "rolled")
         .field("base_offset", now.back().base_offset.value())
         .field("segments", segments_.size())
-        .say("started a new segment at offset {}", now.back().base_offset.value());
+        .say("started a new segment at position {}", now.back().base_offset.value());
   }
   return rolled;
 }
@@ -281,8 +281,8 @@ std::string log_state::state_line() const {
   const auto range = store_->range();
   const auto* state = closed_ ? "closed" : store_->fenced() ? "fenced" : "open";
   return fmt::format(
-      "{} in term {}, offsets [{}, {}) of {}, {} bytes in {} segments, {} writes, {} loads", state,
-      store_->term().value(), range.lowest.value(), range.next.value(),
+      "{} in term {}, positions [{}, {}) of {}, {} bytes in {} segments, {} writes, {} loads",
+      state, store_->term().value(), range.lowest.value(), range.next.value(),
       store_->log().next_offset().value(), store_->log().size_bytes(), segments_.size(), writes_,
       loads_);
 }

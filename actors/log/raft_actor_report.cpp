@@ -78,7 +78,8 @@ std::string raft_state::state_line() const {
   const raft::core& core = replica_.core();
   const log_range range = replica_.range();
   return fmt::format(
-      "{}{} in term {}, leader {}, entries ({}, {}] committed to {}, offsets [{}, {}), {} voters, "
+      "{}{} in term {}, leader {}, entries ({}, {}] committed to {}, positions [{}, {}), {} "
+      "voters, "
       "{} appends waiting, {} in flight, {} writes",
       core.fenced() ? "fenced " : "", name_of(core.as()), core.term().value(),
       core.leader() == raft::k_nobody ? "unknown" : peers_.name_of(core.leader()),

@@ -54,7 +54,7 @@ void segment_state::finish(const cold_read_done& done) {
 std::string segment_state::state_line() const {
   const auto& segment = config_.segment;
   const auto next = segment.sealed ? segment.next_offset : config_.reader->end_offset();
-  return fmt::format("{} offsets [{}, {}), {} reads in flight, {} done, {} bytes",
+  return fmt::format("{} positions [{}, {}), {} reads in flight, {} done, {} bytes",
                      segment.sealed ? "sealed" : "active", segment.base_offset.value(),
                      next.value(), in_flight_, reads_, read_bytes_);
 }

@@ -37,8 +37,8 @@ std::string affected(const repair_event& event) {
   const std::uint64_t first = event.first_offset.value();
   if (event.entries == 0) return "a segment file";
   if (event.records == 0) return fmt::format("entry {}", event.first_index.value());
-  if (event.records == 1) return fmt::format("record {}", first);
-  return fmt::format("records {} to {}", first, first + event.records - 1);
+  if (event.records == 1) return fmt::format("log position {}", first);
+  return fmt::format("log positions {} to {}", first, first + event.records - 1);
 }
 
 log_repair::log_repair(storage::log_scrubber scrubber, const repair_config& config,

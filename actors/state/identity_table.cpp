@@ -51,7 +51,7 @@ append_outcome identity_table::replay(const receipt& r, const proto::command& fi
     return {
         .code = errc::expected_offset_missed,
         .detail = fmt::format(
-            "the first request with this key missed its expected offset; the next offset was {}",
+            "this key was used with a wrong expected offset (next offset was {}); use a new key",
             r.offset),
         .offset = record_offset(r.offset),
         .replayed = true,

@@ -64,7 +64,7 @@ append_outcome stream_state::manage_stream(stream& s, const proto::command& c, c
                        (c.kind == command_kind::configure && changed_by(c, {}).expire_ms != 0);
   if (removes && s.name == k_default_stream)
     return {.code = errc::invalid_argument,
-            .detail = "the stream 'default' always exists; trim it to remove its records"};
+            .detail = "the stream 'default' cannot be deleted or expire; trim it instead"};
   switch (c.kind) {
     case command_kind::create:
       if (changed_by(c, defaults_for(s.name)) == s.settings() || changed_by(c, {}) == s.settings())

@@ -13,7 +13,7 @@ constexpr std::uint64_t k_first_timeout_ns = 500'000'000;
 constexpr std::uint64_t k_keep_ns = 10'000'000'000;
 constexpr std::uint64_t k_repair_pause_ns = 30'000'000'000;
 
-const error k_bad_piece{errc::corruption, "a member has sent a damaged piece"};
+const error k_bad_piece{errc::corruption, "a member has sent damaged data"};
 
 }  // namespace
 
@@ -64,7 +64,7 @@ status stream_store::serve_state(const wire::copy_request& request, wire::copy_a
       answer.next = request.from + piece.size();
     }
   }
-  if (piece.empty()) return error{errc::not_found, "the leader has a newer checkpoint by now"};
+  if (piece.empty()) return error{errc::not_found, "the leader has a newer checkpoint"};
   answer.piece = shared_bytes::from(std::move(piece));
   return {};
 }
@@ -170,7 +170,7 @@ status stream_store::take_state(const wire::copy_answer& answer) {
   copy_job& job = *job_;
   if (job.request.from == 0) job.state.bytes = answer.end;
   if (answer.end != job.state.bytes)
-    return error{errc::unavailable, "the leader has a newer checkpoint by now"};
+    return error{errc::unavailable, "the leader has a newer checkpoint"};
   if (answer.piece.empty() || answer.next != job.request.from + answer.piece.size())
     return k_bad_piece;
   job.state_writer->add_bytes(answer.piece.text());
@@ -243,7 +243,7 @@ status stream_store::finish_catch_up() {
   tables.resize(kept);
   tables.insert(tables.end(), manifest_.copied.begin(), manifest_.copied.end());
   if (!streams_->replace(*std::move(state), std::move(tables)))
-    return error{errc::unavailable, "this node has caught up without it"};
+    return error{errc::unavailable, "this node has caught up and no longer needs the copy"};
 
   replace_tables(kept, manifest_.tables.size(), std::exchange(manifest_.copied, {}));
   replace_states(job_->state);

@@ -91,7 +91,7 @@ private:
     });
     // This node may be behind the one that the reader has used before.
     if (!id_known)
-      return error{errc::not_found, fmt::format("stream '{}' with the number {} does not exist",
+      return error{errc::not_found, fmt::format("stream '{}' with id {} does not exist",
                                                 request_.stream, request_.stream_id)};
     reply_.stream_id = s.id;
     reply_.bounds = s.info.bounds;

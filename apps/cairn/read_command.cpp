@@ -269,9 +269,9 @@ void add_tail_command(CLI::App& app, const global_options& global, int& code) {
       ->excludes(count);
   command
       ->add_option("--cursor", options->cursor,
-                   "Continue after the last record that was printed with this cursor, which the "
-                   "cluster keeps. After a crash records may repeat, but none is skipped. A new "
-                   "cursor starts at the earliest record, or as --from or --lines say")
+                   "Start at this cursor and advance it while printing. The cluster stores "
+                   "the cursor. After a crash records may repeat, but none is skipped. A new "
+                   "cursor starts at the earliest record, unless you give --from or --lines")
       ->option_text("NAME");
   add_format(*command, options->format);
   command->footer(

@@ -100,15 +100,14 @@ result<std::string> set_stream(net::log_client& client, const streams_options& o
 }
 
 result<std::string> set_stream_defaults(net::log_client& client, const streams_options& options) {
-  return told_after(
-      client.set_defaults(options.list.prefix, options.settings),
-      fmt::format("New streams that start with '{}' get these settings.", options.list.prefix));
+  return told_after(client.set_defaults(options.list.prefix, options.settings),
+                    fmt::format("Replaced the defaults for the prefix '{}'.", options.list.prefix));
 }
 
 result<std::string> trim_stream(net::log_client& client, const streams_options& options) {
   return told_after(
       client.trim(options.stream, options.before_offset),
-      fmt::format("{} has no records before offset {}.", options.stream, options.before_offset));
+      fmt::format("{} was trimmed before offset {}.", options.stream, options.before_offset));
 }
 
 result<std::string> delete_stream(net::log_client& client, const streams_options& options) {
@@ -159,16 +158,16 @@ void add_settings(CLI::App& command, streams_options& options) {
   add("retention_ms", "TIME", k_times,
       "Remove records older than this: milliseconds, or 30s, 5m, 12h, 7d");
   add("retention_bytes", "SIZE", k_sizes,
-      "Remove the oldest records beyond this size: bytes, or 64KiB, 5MB, 1GiB");
-  add("retention_records", "COUNT", k_counts, "Remove the oldest records beyond this number");
+      "Remove old records when the stream exceeds this size: bytes, or 64KiB, 5MB, 1GiB");
+  add("retention_records", "COUNT", k_counts, "Keep only the newest COUNT records");
   add("expire_ms", "TIME", k_times, "Delete the stream after this long without an append");
-  add("max_record_bytes", "SIZE", k_sizes, "Refuse larger records");
+  add("max_record_bytes", "SIZE", k_sizes, "Refuse records larger than this");
 }
 
 void add_list_options(CLI::App& command, net::list_call& list) {
   command.add_option("--prefix", list.prefix, "Only names that start with this");
   command.add_option("--after", list.after, "Only names after this one");
-  command.add_option("--delimiter", list.delimiter, "/ groups names at their next slash");
+  command.add_option("--delimiter", list.delimiter, "'/': group names like directories");
   command.add_option("--limit,-n", list.limit, "Maximum number of streams")
       ->transform(whole_number(1))
       ->option_text("COUNT [all]");
@@ -197,20 +196,19 @@ void add_streams_command(CLI::App& app, const global_options& global, int& code)
                    "-o json | jq -r '.streams[].stream'");
   auto& describe = add("describe", describe_stream, "Show offsets, size and settings of a stream",
                        "default -o json | jq .next_offset");
-  auto& create = add("create", create_stream, "Create a stream; a first append does that too",
+  auto& create = add("create", create_stream, "Create a stream with the given settings",
                      "orders --retention-ms 30d");
-  auto& set = add("set", set_stream, "Change settings of a stream; 'none' clears one",
+  auto& set = add("set", set_stream, "Change a stream's settings; 'none' clears a setting",
                   "orders --retention-bytes 1GiB --retention-ms none");
-  auto& defaults =
-      add("defaults", set_stream_defaults, "Choose settings for streams that are created later",
-          "chat/ --expire-ms 7d");
+  auto& defaults = add("defaults", set_stream_defaults,
+                       "Replace the default settings for new streams", "chat/ --expire-ms 7d");
   auto& trim = add("trim", trim_stream, "Remove the records before an offset",
                    "orders --before-offset 1000");
   auto& remove =
       add("delete", delete_stream, "Delete a stream with its records and cursors", "orders");
   add_list_options(list, options->list);
   describe.add_option("STREAM", options->stream, "The stream")->capture_default_str();
-  defaults.add_option("PREFIX", options->list.prefix, "The start of their names")->required();
+  defaults.add_option("PREFIX", options->list.prefix, "Prefix of the stream names")->required();
   for (auto* command : {&create, &set, &trim, &remove})
     command->add_option("STREAM", options->stream, "The stream")->required();
   for (auto* command : {&create, &set, &defaults})

@@ -11,15 +11,16 @@ namespace cairn::net {
 std::optional<problem> check_stream_name(std::string_view name, std::string_view what) {
   if (is_stream_name(name)) return std::nullopt;
   return bad_argument(
-      fmt::format("invalid {} name '{}': expected 1 to {} of A-Z a-z 0-9 . _ - / : @ + =, not "
-                  "starting with _, without empty parts, '.' or '..' between slashes",
+      fmt::format("invalid {} name '{}': expected 1 to {} characters from "
+                  "A-Z a-z 0-9 . _ - / : @ + =; it must not start with '_', and no part between "
+                  "slashes may be empty, '.' or '..'",
                   what, name.substr(0, 80), k_stream_name_bytes_max));
 }
 
 std::optional<problem> check_prefix(std::string_view prefix, std::string_view what) {
   if (is_stream_name(prefix) || is_stream_name(std::string(prefix) + 'a')) return std::nullopt;
   return bad_argument(
-      fmt::format("invalid {} '{}': no stream name starts with it", what, prefix.substr(0, 80)));
+      fmt::format("invalid {} '{}': a name cannot start with this", what, prefix.substr(0, 80)));
 }
 
 std::optional<problem> check_appends(std::span<const proto::command> parts, caller& who,

@@ -59,9 +59,10 @@ status segmented_log::load(recovery_report& report) {
     spares_->prepare_one();
   }
   if (next_offset_ < start_.lowest) {
-    return error{errc::corruption,
-                 fmt::format("{}: the log starts at offset {}, but its records end at offset {}",
-                             directory_, start_.lowest.value(), next_offset_.value())};
+    return error{
+        errc::corruption,
+        fmt::format("{}: the log starts at position {}, but its records end at position {}",
+                    directory_, start_.lowest.value(), next_offset_.value())};
   }
   shared_->visible_index = start_.index.value();
   shared_->unpublished.reset(durable_index_,
@@ -138,7 +139,7 @@ status segmented_log::load_segments(const std::vector<log_index>& bases, recover
   if (!header) return header.error();
   if (header->base_offset != start_.first_offset) {
     return error{errc::corruption,
-                 fmt::format("{}: the first segment begins at offset {}, not at {}", directory_,
+                 fmt::format("{}: the first segment begins at position {}, not at {}", directory_,
                              header->base_offset.value(), start_.first_offset.value())};
   }
   for (std::size_t i = 0; i + 1 < bases.size(); ++i) {

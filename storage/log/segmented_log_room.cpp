@@ -25,7 +25,7 @@ status segmented_log::disk_has(std::uint64_t bytes, const std::string& path) con
   const auto free = env_.free_bytes(directory_);
   if (!free || *free >= bytes + left) return {};
   return error{errc::disk_full,
-               fmt::format("{}: no room for {} bytes more; the disk has {} left, and {} must stay "
+               fmt::format("{}: no room for {} more bytes; the disk has {} left, and {} must stay "
                            "free. Delete or trim streams, or add disk space",
                            path, bytes, *free, left)};
 }
@@ -73,7 +73,7 @@ status segmented_log::reserve(std::uint64_t bytes) {
   const std::uint64_t end = active_->extent.end_bytes + bytes;
   if (end > k_segment_bytes_max) {
     return error{errc::too_large,
-                 fmt::format("{}: no room for {} bytes more", active_->store_path, bytes)};
+                 fmt::format("{}: no room for {} more bytes", active_->store_path, bytes)};
   }
   if (auto s = reserve_active(end); !s) return s.code() == errc::io_error ? fence(s) : s;
   room_end_ = std::max(room_end_, end);

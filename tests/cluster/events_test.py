@@ -116,7 +116,7 @@ class Events(Case):
             self.assertIn(f"{leader.node_id} is ready", texts)
             self.assertTrue(any("n2 joined as a learner" in text for text in texts), texts)
             self.assertTrue(any("n2 was promoted to voter" in text for text in texts), texts)
-            self.assertTrue(any("started a new segment at offset" in text for text in texts), texts)
+            self.assertTrue(any("started a new segment at position" in text for text in texts), texts)
             self.assertEqual([event["id"] for event in told],
                              sorted((event["id"] for event in told), key=lambda text: int(text.rsplit(".", 1)[1])))
             # Another node tells the same about it, and says nothing when there is no such node.

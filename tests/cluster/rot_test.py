@@ -109,7 +109,7 @@ class Rot(Case):
         with first.client() as client:
             lost = client.get(f"{RECORDS}/20")
             self.assertEqual((lost.status, lost.json()["code"]), (500, "corruption"))
-            self.assertIn("record 20", lost.json()["detail"])
+            self.assertIn("position 20", lost.json()["detail"])
             self.assertEqual(client.get(f"{RECORDS}?limit=25").json()["next_offset"], 20)
             self.assertEqual(client.get(f"{RECORDS}?limit=25&from_time=0").json()["next_offset"], 20)
             self.assertEqual(client.get(f"{RECORDS}/21").status, 200)

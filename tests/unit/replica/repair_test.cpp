@@ -215,7 +215,7 @@ TEST_CASE("repair: what is damaged everywhere is named, refused, and tried again
   CHECK_FALSE(m.repair->busy());
   const auto verdict = m.repair->verdict(record_offset(lost[0]));
   CHECK(verdict.code == errc::corruption);
-  CHECK(verdict.detail.find("record " + std::to_string(lost[0])) != std::string::npos);
+  CHECK(verdict.detail.find("position " + std::to_string(lost[0])) != std::string::npos);
   CHECK(verdict.detail.find(m.stores[1]) != std::string::npos);
   CHECK(m.repair->verdict(record_offset(lost[0] + 1)).code == errc::none);
   CHECK(m.events.back().what == repair_event::kind::stuck);
