@@ -49,7 +49,7 @@ groups:
         annotations:
           summary: "fdatasync on {{ $labels.instance }} takes {{ $value }} s"
       - alert: CairnAppendsRefused
-        expr: sum by (instance, code) (rate(cairn_log_append_failures_total{code!~"expected-offset-missed|key-reused|sequence-.*|producer-fenced"}[5m])) > 0
+        expr: sum by (instance, code) (rate(cairn_log_append_failures_total{code!~"expected-offset-missed|not-found|already-exists|key-reused|sequence-.*|producer-fenced"}[5m])) > 0
         for: 1m
         labels: {severity: warning}
         annotations:

@@ -37,7 +37,7 @@ struct append_identity {
 /// The numbers are those on disk.
 enum class command_kind : std::uint8_t {
   append = 0,     ///< `records`, if the next offset is `expected`
-  create = 1,     ///< with `settings`
+  create = 1,     ///< `number` is the record limit of the node that took it
   configure = 2,  ///< changes `settings`
   remove = 3,
   expire = 4,      ///< removes the stream if its `expire_ms` had passed at the time `number`

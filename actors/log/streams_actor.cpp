@@ -4,15 +4,16 @@
 
 namespace cairn::actors {
 
-streams_state::streams_state(caf::event_based_actor* self, std::unique_ptr<stream_store> store,
-                             streams_actor_config config)
+streams_actor_state::streams_actor_state(caf::event_based_actor* self,
+                                         std::unique_ptr<stream_store> store,
+                                         streams_actor_config config)
     : self_(self),
       store_(std::move(store)),
       config_(std::move(config)),
       stats_(*config_.env, "streams", config_.log_name, config_.node.id()),
       events_(config_.events, log_component::log, source_name("streams", config_.log_name)) {}
 
-caf::behavior streams_state::make_behavior() {
+caf::behavior streams_actor_state::make_behavior() {
   if (config_.hub != nullptr) {
     config_.hub->route(peer_kind::copy, config_.log_name, caf::actor{self_});
     config_.hub->route(peer_kind::copy_answer, config_.log_name, caf::actor{self_});
@@ -54,7 +55,7 @@ caf::behavior streams_state::make_behavior() {
   };
 }
 
-caf::result<repair_result> streams_state::repair(const await_repair& request) {
+caf::result<repair_result> streams_actor_state::repair(const await_repair& request) {
   if (closed_ || waiting_count_ >= repair_state::k_waiting_max)
     return repair_result{errc::overloaded, "too many reads are waiting for a repair"};
   auto promise = self_->make_response_promise<repair_result>();
@@ -64,7 +65,7 @@ caf::result<repair_result> streams_state::repair(const await_repair& request) {
   return promise;
 }
 
-void streams_state::receive(const peer_envelope& envelope) {
+void streams_actor_state::receive(const peer_envelope& envelope) {
   const auto from = peers_.number_of(envelope.sender);
   if (!from || envelope.cluster_id != config_.cluster_id)
     return report_ignored_message(events_, envelope.sender, "unknown sender");
@@ -75,7 +76,7 @@ void streams_state::receive(const peer_envelope& envelope) {
   drive();
 }
 
-void streams_state::drive() {
+void streams_actor_state::drive() {
   if (closed_ || config_.admission->fenced()) return;
   const auto busy = stats_.enter();
   for (auto it = waiting_.begin(); it != waiting_.end();) {
@@ -109,7 +110,7 @@ void streams_state::drive() {
   self_->delayed_send(self_, std::chrono::nanoseconds(pause_ns), caf::tick_atom_v, out.due_ns);
 }
 
-void streams_state::report(const stream_event& event) const {
+void streams_actor_state::report(const stream_event& event) const {
   using kind = stream_event::kind;
   const auto line = [&](log_level level, event_kind of, const char* field, const char* value) {
     return events_.at(level, of)
@@ -134,7 +135,7 @@ void streams_state::report(const stream_event& event) const {
   }
 }
 
-std::string streams_state::state_line() const {
+std::string streams_actor_state::state_line() const {
   const stream_store_counts counts = store_->counts();
   return fmt::format(
       "{} checkpoints; {} bytes dead, {} freed, {} rewritten, {} copied from other nodes",

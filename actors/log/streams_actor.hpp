@@ -26,12 +26,12 @@ struct streams_actor_config {
   node_events_ptr events;  ///< may be null
 };
 
-class streams_state {
+class streams_actor_state {
 public:
   static constexpr const char* name = "cairn.streams";
 
-  streams_state(caf::event_based_actor* self, std::unique_ptr<stream_store> store,
-                streams_actor_config config);
+  streams_actor_state(caf::event_based_actor* self, std::unique_ptr<stream_store> store,
+                      streams_actor_config config);
   caf::behavior make_behavior();
 
 private:
@@ -54,6 +54,6 @@ private:
   bool closed_ = false;
 };
 
-using streams_actor = caf::stateful_actor<streams_state>;
+using streams_actor = caf::stateful_actor<streams_actor_state>;
 
 }  // namespace cairn::actors

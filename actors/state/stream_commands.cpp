@@ -16,6 +16,15 @@ stream_settings changed_by(const proto::command& c, stream_settings settings) {
   return settings;
 }
 
+/// Descriptions show the node's record limit for a stream without one, so both count as the same.
+bool asks_for(const proto::command& create, const stream_settings& defaults,
+              const stream_settings& existing) {
+  stream_settings wanted = changed_by(create, defaults);
+  if (existing.max_record_bytes == 0 && wanted.max_record_bytes == create.number)
+    wanted.max_record_bytes = 0;
+  return wanted == existing;
+}
+
 append_outcome beyond_end(const stream_state::stream& s, std::uint64_t offset) {
   return {.code = errc::invalid_argument,
           .detail = fmt::format("offset {} is beyond the end of stream '{}'; its next offset is {}",
@@ -67,11 +76,12 @@ append_outcome stream_state::manage_stream(stream& s, const proto::command& c, c
             .detail = "the stream 'default' cannot be deleted or expire; trim it instead"};
   switch (c.kind) {
     case command_kind::create:
-      if (changed_by(c, defaults_for(s.name)) == s.settings() || changed_by(c, {}) == s.settings())
+      if (asks_for(c, defaults_for(s.name), s.settings()) || asks_for(c, {}, s.settings()))
         return {.replayed = true};
       return {.code = errc::already_exists,
               .detail = fmt::format("stream '{}' already exists with other settings", s.name)};
     case command_kind::configure:
+      if (changed_by(c, s.settings()) == s.settings()) return {};
       configure(s, changed_by(c, s.settings()));
       break;
     case command_kind::expire:
@@ -136,8 +146,9 @@ append_outcome stream_state::change_cursor(stream& s, const proto::command& c) {
   const record_offset now = exists ? found->second.offset : record_offset{};
   if (c.expected && *c.expected != now) {
     return {.code = errc::expected_offset_missed,
-            .detail = fmt::format("expected cursor '{}' at offset {}, but it is at {}", c.cursor,
-                                  c.expected->value(), now.value()),
+            .detail = fmt::format("expected cursor '{}' at offset {}, but it {}", c.cursor,
+                                  c.expected->value(),
+                                  exists ? fmt::format("is at {}", now.value()) : "does not exist"),
             .offset = now};
   }
   if (c.number > s.next_offset) return beyond_end(s, c.number);

@@ -88,13 +88,15 @@ public:
   [[nodiscard]] std::uint64_t last_stream_id() const { return last_stream_id_; }
   /// What a new stream with this name would get.
   [[nodiscard]] stream_settings defaults_for(std::string_view name) const;
+  [[nodiscard]] const auto& defaults() const { return defaults_; }
   /// All cursors of the stream by name, or only `name` if that is not empty.
   [[nodiscard]] std::vector<cursor_info> cursors(const stream& of, const std::string& name) const;
   [[nodiscard]] const identity_table& identities() const { return identities_; }
 
   /// Where the live records start. Never falls.
   [[nodiscard]] storage::run_floor floor_of(const stream& s) const;
-  [[nodiscard]] storage::run_floor floor_of_events() const;
+  /// The floor that keeps this run. Nothing: the run is dead.
+  [[nodiscard]] std::optional<storage::run_floor> floor_if_live(const storage::run& r) const;
   /// Rises when runs may have died for another reason than their stream's retention.
   [[nodiscard]] std::uint64_t removals() const { return removals_; }
 

@@ -31,6 +31,7 @@ void applied_streams::start_table(run_tables tables) {
   unsaved_ = {.begin = state_->applied().next_position.value()};
   unsaved_commands_ = 0;
   checkpoint_due_ = false;
+  unsaved_dead_ = 0;
   tables.recent.push_back(std::make_shared<storage::memory_run_table>(unsaved_.begin));
   tables_ = std::make_shared<run_tables>(std::move(tables));
 }
@@ -137,7 +138,8 @@ std::vector<segment_info> applied_streams::all_segments(
   for (segment_info segment : of_log) {
     const std::uint64_t begin = segment.base_offset.value();
     const std::uint64_t end = segment.next_offset.value();
-    double dead = 0;  // positions
+    const std::uint64_t unsaved = end - std::clamp(now->recent.back()->begin, begin, end);
+    double dead = unsaved_dead_ * static_cast<double>(unsaved);  // positions
     for (auto i = now->find(begin); i < now->files.size() && now->files[i]->begin < end; ++i) {
       const storage::run_file& file = *now->files[i];
       const double share = file.info.log_bytes == 0

@@ -100,6 +100,8 @@ public:
   /// Starts a new run table. The old one serves readers until set_files() replaces it.
   [[nodiscard]] checkpoint take_checkpoint(bool complete);
   void set_files(run_files files);
+  /// For all_segments(): the share of the newest table that is dead, from 0 to 1.
+  void set_unsaved_dead(double share) { unsaved_dead_ = share; }
   void set_saved(const applied_point& saved);
   /// Replaces everything, unless this state is newer. `files` end where `state` does.
   [[nodiscard]] bool replace(std::unique_ptr<stream_state> state, run_files files);
@@ -110,6 +112,7 @@ private:
   const std::uint64_t checkpoint_bytes_;
   std::atomic<bool> checkpoint_due_ = false;
   std::atomic<record_offset> released_;
+  std::atomic<double> unsaved_dead_ = 0;
 
   mutable std::mutex mutex_;  // guards the rest
   std::unique_ptr<stream_state> state_;

@@ -45,16 +45,34 @@ bool stream_store::measure_next() {
     if (bytes >= applied_streams::k_checkpoint_bytes_max / 4) return true;
     storage::run_file& table = *manifest_.tables[next_measured_];
     table_facts& facts = facts_[table.info.number];
-    const bool current = facts.removals == now.removals &&
-                         (!facts.can_expire || facts.applied == now.applied.entry.index);
-    if (current || facts.damage || table.live_bytes == 0) continue;
+    if (facts.is_current(now) || facts.damage || table.live_bytes == 0) continue;
     bytes += table.info.disk_bytes() + 64 * k_kib_bytes;
     if (!measure(table, 0)) continue;
     facts.removals = now.removals;
     facts.applied = now.applied.entry.index;
   }
   next_measured_ = 0;
+  measure_unsaved(now);
   return false;
+}
+
+// Only for reports: these runs cannot be cleaned before their checkpoint.
+void stream_store::measure_unsaved(const streams_summary& now) {
+  if (unsaved_facts_.is_current(now)) return;
+  unsaved_facts_ = {now.removals, now.applied.entry.index};
+  const std::uint64_t end = now.applied.next_position.value();
+  double dead_bytes = 0;
+  double live_bytes = 0;
+  for (std::uint64_t from = streams_->tables()->recent.back()->begin; from < end;) {
+    const auto live = reader_.read_live(from, end, 0);
+    if (!live) return;
+    for (const storage::run& r : live->runs)
+      live_bytes += static_cast<double>(r.size);
+    dead_bytes += static_cast<double>(live->dead_bytes);
+    unsaved_facts_.can_expire |= live->can_expire;
+    from = live->next;
+  }
+  streams_->set_unsaved_dead(dead_bytes / std::max(dead_bytes + live_bytes, 1.0));
 }
 
 // With `read_bytes`, it also verifies the live records.

@@ -68,6 +68,7 @@ public:
   status run_all() {
     if (request_.subject == read_subject::log) return read_log();
     if (request_.subject == read_subject::streams) return list_streams();
+    if (request_.subject == read_subject::defaults) return list_defaults();
     stream_view s;
     if (auto found = open_stream(s); !found || s.id == 0) return found;
     if (request_.subject == read_subject::cursors) return {};
@@ -297,12 +298,10 @@ private:
     streams_.with_state([&](const stream_state& state, const auto&) {
       for (const run& r : runs_) {
         const auto* const s = state.find(r.stream);
-        if (s == nullptr ? r.stream != storage::k_event_stream
-                         : !s->name.starts_with(request_.stream))
-          continue;
-        const run_floor floor = s == nullptr ? state.floor_of_events() : state.floor_of(*s);
-        if (!floor.keeps(r)) continue;
-        const std::uint64_t skipped = std::max(std::max(floor.offset, r.offset) - r.offset,
+        if (s != nullptr && !s->name.starts_with(request_.stream)) continue;
+        const auto floor = state.floor_if_live(r);
+        if (!floor) continue;
+        const std::uint64_t skipped = std::max(std::max(floor->offset, r.offset) - r.offset,
                                                std::max(from, r.position) - r.position);
         if (!take(r, r.count - skipped)) {
           reply_.searched_to = record_offset(r.position);
@@ -340,6 +339,17 @@ private:
     frame.record_count -= static_cast<std::uint32_t>(skipped);
     frame.payload = bytes.slice(bytes.size() - rest.size(), rest.size());
     frame.stream = std::move(stream);
+  }
+
+  status list_defaults() {
+    streams_.with_state([&](const stream_state& state, const auto&) {
+      for (const auto& [prefix, settings] : state.defaults()) {
+        if (!prefix.starts_with(request_.stream)) continue;
+        reply_.streams.emplace_back().name = prefix;
+        reply_.streams.back().settings = settings;
+      }
+    });
+    return {};
   }
 
   /// The group that a name belongs to in a list; empty: none.
@@ -427,10 +437,11 @@ result<live_runs> stream_reader::read_live(std::uint64_t from, std::uint64_t end
     for (const run& r : runs) {
       if (bytes_max != 0 && bytes >= bytes_max) live.next = std::min(live.next, r.position);
       if (r.position >= live.next) break;
-      const auto* const s = state.find(r.stream);
-      if (s == nullptr ? r.stream != storage::k_event_stream || !state.floor_of_events().keeps(r)
-                       : !state.floor_of(*s).keeps(r))
+      if (!state.floor_if_live(r)) {
+        live.dead_bytes += r.size;
         continue;
+      }
+      const auto* const s = state.find(r.stream);
       const stream_settings keep = s == nullptr ? stream_settings{} : s->settings();
       live.can_expire |= (keep.retention_ms | keep.retention_bytes | keep.retention_records) != 0;
       live.runs.push_back(r);

@@ -19,6 +19,7 @@ struct live_runs {
   std::vector<storage::run> runs;
   std::vector<shared_bytes> bytes;  ///< of each run, if asked for
   std::uint64_t next = 0;           ///< the position where the search continues
+  std::uint64_t dead_bytes = 0;     ///< of the runs that were skipped
   bool can_expire = false;          ///< retention will end one of them
 };
 

@@ -220,6 +220,7 @@ void stream_store::scrub() {
   if (const std::size_t i = next_scrubbed_++ % steps; i + 1 < steps) {
     if (auto good = manifest_.tables[i]->verify(); !good)
       table_is_damaged(*manifest_.tables[i], good.error());
+    facts_[manifest_.tables[i]->info.number].removals.reset();  // its events may have expired
     return;
   }
   if (auto good = files_.read_rows(manifest_.states, [](auto, auto) { return true; }); !good)

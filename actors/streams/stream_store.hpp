@@ -108,8 +108,12 @@ private:
     std::optional<std::uint64_t> removals;  // when its live bytes were measured
     log_index applied;                      // likewise
     bool can_expire = false;
-    std::optional<error> damage;
+    std::optional<error> damage{};
     std::uint64_t repair_at_ns = 0;  // 0: not tried yet
+
+    [[nodiscard]] bool is_current(const streams_summary& now) const {
+      return removals == now.removals && (!can_expire || applied == now.applied.entry.index);
+    }
   };
   /// One copy from another member. It has one request open at a time.
   struct copy_job {
@@ -146,6 +150,7 @@ private:
   // stream_cleaner.cpp
   [[nodiscard]] status clean();
   [[nodiscard]] bool measure_next();
+  void measure_unsaved(const streams_summary& now);
   [[nodiscard]] status measure(storage::run_file& table, std::uint64_t read_bytes);
   [[nodiscard]] std::pair<std::size_t, std::size_t> choose_in_log() const;
   [[nodiscard]] std::pair<std::size_t, std::size_t> choose_cleaned() const;
@@ -185,6 +190,7 @@ private:
   std::uint64_t write_at_ns_ = 0;  // after a full disk
   std::uint64_t clean_at_ns_ = 0;
   std::uint64_t scrub_at_ns_ = 0;
+  table_facts unsaved_facts_;
   std::size_t next_measured_ = 0;
   std::size_t next_scrubbed_ = 0;
 

@@ -51,7 +51,7 @@ void print_report(const std::string& directory, const storage::verify_report& re
     fmt::print("{}: {}: at byte {}: {}\n", level_name(finding), finding.file,
                finding.position_bytes, finding.what);
   }
-  fmt::print("{}: {} to {}, {} records in {} frames in {} segments, {}: {}\n", directory,
+  fmt::print("{}: {} to {}, {} positions in {} frames in {} segments, {}: {}\n", directory,
              report.lowest_offset.value(), report.next_offset.value(), with_commas(report.records),
              with_commas(report.frames), report.segments,
              human_bytes(static_cast<double>(report.bytes)),

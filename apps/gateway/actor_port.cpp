@@ -104,6 +104,8 @@ request_id actor_port::write(std::span<proto::command> parts, net::steady_time d
   const auto id = next_id_++;
   for (proto::command& part : parts)
     part.may_create = backend_.settings().auto_create;
+  if (parts[0].kind == proto::command_kind::create)
+    parts[0].number = backend_.settings().max_record_bytes;
   append_item item = proto::encode_write(parts);
   if (auto refused = refusal(item.payload.size())) {
     answer_later<net::append_receipt>(id, std::move(done), std::move(*refused));

@@ -127,8 +127,8 @@ void collect_streams(const node_metric_sources& from, singles& log) {
   const actors::streams_summary now = from.streams->summary();
   log.gauge("cairn_streams", "Streams that exist", as_double(now.streams));
   log.gauge("cairn_streams_max", "Streams that the cluster allows", as_double(now.streams_max));
-  log.gauge("cairn_log_session_keys", "Idempotency keys remembered", as_double(now.keys));
-  log.gauge("cairn_log_session_producers", "Producers remembered", as_double(now.producers));
+  log.gauge("cairn_log_idempotency_keys", "Idempotency keys remembered", as_double(now.keys));
+  log.gauge("cairn_log_producers", "Producers remembered", as_double(now.producers));
   log.counter("cairn_log_replayed_appends_total", "Retried appends that got the original receipt",
               as_double(now.replays));
   const auto files = from.admission->stream_counts.get();

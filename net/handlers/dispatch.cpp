@@ -28,6 +28,7 @@ std::optional<problem> find_route(exchange& x, const request_head& head,
     match = *found;
     return std::nullopt;
   }
+  if (method != http_method::get) x.outcome = write_outcome::rejected;
   std::vector<std::string_view> allowed;
   for (const route& row : all_routes()) {
     if (!match_path(row.pattern, target)) continue;
@@ -39,8 +40,10 @@ std::optional<problem> find_route(exchange& x, const request_head& head,
                         fmt::format("the method '{}' is not known", head.method_text));
   }
   if (allowed.empty()) {
+    const bool of_stream = head.target.starts_with("/v1/streams/");
     return make_problem(404, to_string(errc::not_found),
-                        fmt::format("there is nothing at '{}'", path_of(head)));
+                        fmt::format("unknown path '{}'{}", path_of(head),
+                                    of_stream ? "; write a slash in a stream name as %2F" : ""));
   }
   return make_problem(405, "method-not-allowed",
                       fmt::format("{} is not allowed on {}", head.method_text, x.route->pattern))

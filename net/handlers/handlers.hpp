@@ -31,6 +31,7 @@ void run_proglog_produce(exchange& x, const request_head& head, std::string_view
 std::optional<problem> check_stream(exchange& x, check_input& in);
 std::optional<problem> check_cursors(exchange& x, check_input& in);
 std::optional<problem> check_list_streams(exchange& x, check_input& in);
+std::optional<problem> check_list_defaults(exchange& x, check_input& in);
 void run_describe_streams(exchange& x, const request_head& head, std::string_view body);
 std::optional<problem> check_change_stream(exchange& x, check_input& in);
 void run_command(exchange& x, proto::command_kind kind, std::string_view body);

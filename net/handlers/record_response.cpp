@@ -116,7 +116,13 @@ void record_response::resume(exchange&) {
   fill(piece, x_.context().unsent->piece_bytes());
   if (complete()) {
     append_page_end(piece);
-    if (x_.status == 0) return x_.answer(200, content_type(), piece);
+    // NDJSON without a record has no other way to say that it has advanced.
+    if (x_.status == 0)
+      return x_.answer(200, content_type(), piece,
+                       of_log()
+                           ? fmt::format("Cairn-Next-Position: {}\r\nCairn-End-Position: {}\r\n",
+                                         next_.value(), std::max(end_, next_).value())
+                           : "");
     x_.put(piece);
     return x_.finish_stream();
   }

@@ -31,6 +31,7 @@ std::span<const route> all_routes() {
        run_change<kind::set_cursor>},
       {del, "/v1/streams/{stream}/cursors/{name}", read, check_change_stream,
        run_change<kind::remove_cursor>},
+      {get, "/v1/defaults", subject, check_list_defaults, run_describe_streams},
       {put, "/v1/defaults", subject, check_change_stream, run_change<kind::set_defaults>},
       {put, "/v1/limits", admin, check_change_stream, run_change<kind::set_streams_max>},
 

@@ -9,6 +9,14 @@ namespace {
 
 using proto::command_kind;
 
+void append_settings(std::string& out, const stream_settings& settings) {
+  append_json_key(out, "settings");
+  out += '{';
+  for (const stream_setting& setting : k_stream_settings)
+    member(out, setting.name, settings.*setting.value);
+  out += '}';
+}
+
 void append_stream(std::string& out, const stream_info& stream, const backend& node) {
   out += '{';
   member(out, "stream", stream.name);
@@ -17,14 +25,11 @@ void append_stream(std::string& out, const stream_info& stream, const backend& n
   member(out, "bytes", stream.bytes);
   time_member(out, "created", stream.created_ms);
   time_member(out, "last_append", stream.last_append_ms);
-  append_json_key(out, "settings");
-  out += '{';
   stream_settings settings = stream.settings;
   if (settings.max_record_bytes == 0)
     settings.max_record_bytes = node.max_record_bytes(stream.name);
-  for (const stream_setting& setting : k_stream_settings)
-    member(out, setting.name, settings.*setting.value);
-  out += "}}";
+  append_settings(out, settings);
+  out += '}';
 }
 
 void append_cursor(std::string& out, std::string_view stream, const cursor_info& cursor) {
@@ -47,6 +52,15 @@ std::string reply_json(const read_request& asked, const read_reply& reply, const
     list_member(out, "streams", reply.streams,
                 [&](const stream_info& stream) { append_stream(out, stream, node); });
     if (!reply.resume_after.empty()) member(out, "next", reply.resume_after);
+    out += '}';
+  } else if (asked.subject == read_subject::defaults) {
+    out += '{';
+    list_member(out, "defaults", reply.streams, [&](const stream_info& one) {
+      out += '{';
+      member(out, "prefix", one.name);
+      append_settings(out, one.settings);
+      out += '}';
+    });
     out += '}';
   } else if (asked.name.empty()) {
     out += '{';
@@ -126,6 +140,15 @@ std::optional<problem> check_list_streams(exchange& x, check_input& in) {
   if (auto wrong = in.query.take_number("limit", 1, k_read_limit_max, limit)) return wrong;
   list.max_records = static_cast<std::uint32_t>(limit);
   return check_prefix(list.stream);
+}
+
+std::optional<problem> check_list_defaults(exchange& x, check_input& in) {
+  if (auto wrong = check_stream(x, in)) return wrong;
+  read_request& list = x.parameters.read;
+  list.subject = read_subject::defaults;
+  list.stream = in.query.take("prefix").value_or("");
+  if (auto wrong = check_prefix(list.stream)) return wrong;
+  return x.who.require_all(action::manage, list.stream);
 }
 
 void run_describe_streams(exchange& x, const request_head&, std::string_view) {

@@ -11,11 +11,12 @@
 namespace cairn {
 
 enum class read_subject : std::uint8_t {
-  records,  ///< of one stream
-  log,      ///< the records of all streams with a prefix, in commit order; offsets are positions
-  stream,   ///< the description of one stream
-  streams,  ///< the descriptions of all streams with a prefix, by name
-  cursors,  ///< of one stream
+  records,   ///< of one stream
+  log,       ///< the records of all streams with a prefix, in commit order; offsets are positions
+  stream,    ///< the description of one stream
+  streams,   ///< the descriptions of all streams with a prefix, by name
+  cursors,   ///< of one stream
+  defaults,  ///< for new streams with a prefix; listed as streams whose name is their prefix
 };
 
 enum class read_start : std::uint8_t {

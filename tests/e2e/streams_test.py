@@ -39,6 +39,9 @@ class Api(Case):
         api = self.api
         api.append("chat/1", 1, 404)
         api.call("PUT", "/v1/defaults", {"prefix": "chat/", "settings": {"max_record_bytes": 5}}, 200)
+        self.assertEqual([one["prefix"] for one in api.get("/v1/defaults")["defaults"]], ["chat/"])
+        self.assertEqual(api.get("/v1/defaults?prefix=d")["defaults"], [])
+        api.call("PUT", path("default"), api.get(path("default"))["settings"], 200)
         for status in (201, 200):
             settings = api.call("PUT", path("chat/1"), {"retention_records": 2}, status)["settings"]
             self.assertEqual((settings["retention_records"], settings["max_record_bytes"]), (2, 5))
@@ -96,6 +99,16 @@ class Api(Case):
         api.call("DELETE", path("s", "/cursors/c"), status=204)
         self.assertEqual(api.get(path("s", "/cursors"))["cursors"], [])
         api.get(path("s", "/records?from=cursor:c"), 404)
+
+    def test_an_empty_page_of_the_log_says_where_to_continue(self):
+        self.api.append_many({"a": range(5)})
+        page = self.api.call("GET", "/v1/log/records?prefix=b", Accept="application/x-ndjson")
+        self.assertEqual((page.body, page.headers["cairn-next-position"]), (b"", "5"))
+
+    def test_deleted_records_count_as_dead_before_a_checkpoint(self):
+        self.api.append("big", "x" * 100_000)
+        self.api.call("DELETE", path("big"), status=204)
+        wait_until(lambda: self.api.get("/v1/log")["live_bytes"] < 10_000, 30, "live_bytes falls")
 
     def test_no_reader_confuses_a_stream_with_its_successor(self):
         reader = self.events(path("s", "/records?create=wait"))
