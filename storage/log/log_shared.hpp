@@ -65,6 +65,9 @@ public:
   template <class Read>
   [[nodiscard]] status use(const std::shared_ptr<segment>& target, bool cached_only,
                            const Read& read) {
+    std::shared_lock reading(target->reopen_mutex, std::try_to_lock);
+    if (!reading && cached_only) return error{errc::would_block, "segment is being reopened"};
+    if (!reading) reading.lock();
     for (bool again = false;; again = true) {
       auto handles = acquire(target, cached_only);
       auto done = handles ? read(**handles) : status(handles.error());

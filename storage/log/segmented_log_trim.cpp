@@ -170,6 +170,8 @@ status segmented_log::reopen_for_writing(const std::shared_ptr<segment>& target)
     return {};
   });
   if (!read) return read;
+  const std::lock_guard no_readers(target->reopen_mutex);
+  target->index_suspect = false;
   {
     // From here on a chore that seals the segment either has ended or will do nothing.
     const std::lock_guard lock(target->handles_mutex);

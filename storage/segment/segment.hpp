@@ -13,6 +13,7 @@
 #include <cstdint>
 #include <memory>
 #include <mutex>
+#include <shared_mutex>
 #include <string>
 #include <vector>
 
@@ -70,6 +71,10 @@ public:
   std::atomic<bool> sealed{false};
   /// Set when a lookup met an entry that the store contradicts: the next open rebuilds the index.
   std::atomic<bool> index_suspect{false};
+
+  /// Shared by readers, and exclusive while a sealed segment becomes the active one again: the old
+  /// handles do not know the entries that come then. Locked before handles_mutex.
+  std::shared_mutex reopen_mutex;
 
   // For the cache.
   std::mutex handles_mutex;
