@@ -253,7 +253,7 @@ std::uint64_t log_store::cleaner_room_bytes() const {
   const auto free = env_.free_bytes(config_.directory);
   const auto streams = admission_->stream_counts.get();
   const std::uint64_t spare =
-      free ? *free / 8 + (log_->size_bytes() + streams->table_bytes) / 8 : 0;
+      free ? *free / 8 + (log_->size_bytes() + streams->table_bytes + streams->state_bytes) / 8 : 0;
   return std::min(3 * config_.log.segment_bytes + streams->state_bytes, spare);
 }
 

@@ -21,6 +21,12 @@ hash128 name_in_stream(const proto::command& first, std::size_t part) {
   return checksum128(as_byte_span(bytes));
 }
 
+/// An identity ends when all streams of its append are deleted. Ids rise, so a stream that was
+/// created again is newer than all of them.
+bool has_ended(std::uint64_t newest_id_then, std::uint64_t oldest_id_now) {
+  return newest_id_then != 0 && (oldest_id_now == 0 || oldest_id_now > newest_id_then);
+}
+
 std::size_t shard_of(const hash128& name) {
   return std::to_integer<std::size_t>(name.back()) % 64;
 }
@@ -72,13 +78,10 @@ std::optional<append_outcome> identity_table::judge(std::span<const proto::comma
                                      : judge_key(write, stream_id);
 }
 
-// A key outlives its stream until the name is used again, so that a late retry does not bring a
-// deleted stream back.
 std::optional<append_outcome> identity_table::judge_key(std::span<const proto::command> write,
                                                         std::uint64_t stream_id) const {
   const receipt* const known = find_key(name_in_stream(write[0], 0));
-  if (known == nullptr ||
-      (stream_id != 0 && known->stream_id != 0 && known->stream_id != stream_id)) {
+  if (known == nullptr || has_ended(known->stream_id, stream_id)) {
     if (keys_.size() + write.size() <= limits_.keys_max) return std::nullopt;
     return append_outcome{
         .code = errc::overloaded,
@@ -105,8 +108,7 @@ std::optional<append_outcome> identity_table::judge_producer(const proto::comman
   };
   const auto found = producers_by_name_.find(name_in_stream(first, 0));
   const producer* known = found == producers_by_name_.end() ? nullptr : &*found->second;
-  if (known != nullptr && known->last().stream_id != 0 && known->last().stream_id != stream_id)
-    known = nullptr;
+  if (known != nullptr && has_ended(known->last().stream_id, stream_id)) known = nullptr;
 
   if (known == nullptr || who.epoch > known->epoch) {
     if (who.seq > k_first_seq_max) return gap(0);

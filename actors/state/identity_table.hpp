@@ -28,10 +28,11 @@ public:
   explicit identity_table(const identity_limits& limits) : limits_(limits) {}
 
   /// The answer that a write gets because of its identity; nothing if it is new. `stream_id`
-  /// belongs to its first stream; 0: that does not exist.
+  /// is the lowest id of its streams; 0: none exists.
   [[nodiscard]] std::optional<append_outcome> judge(std::span<const proto::command> write,
                                                     std::uint64_t stream_id) const;
-  /// Keeps the outcome of a new write that was stored, or has missed its condition.
+  /// Keeps the outcome of a new write that was stored, or has missed its condition. `stream_id` is
+  /// the highest id of its streams; 0: the first does not exist.
   void remember(const proto::command& first, std::uint64_t stream_id,
                 const append_outcome& outcome);
   /// Forgets a bounded number of identities that are old at this time of the log.

@@ -90,7 +90,7 @@ append_outcome stream_state::manage_stream(stream& s, const proto::command& c, c
       [[fallthrough]];
     case command_kind::remove:
       remove(s);
-      add_run(at.bytes, at.position, at);
+      add_event(at);
       break;
     case command_kind::trim:
       if (c.number > s.next_offset) return beyond_end(s, c.number);
@@ -98,13 +98,18 @@ append_outcome stream_state::manage_stream(stream& s, const proto::command& c, c
       if (!s.limited) s.limited = std::make_unique<stream::limits>();
       s.limited->floor.offset = c.number;
       touch(s);
-      add_run(at.bytes, at.position, at);
+      add_event(at);
       break;
     default:
       return change_cursor(s, c);
   }
   ++removals_;
   return {};
+}
+
+void stream_state::add_event(const context& at) {
+  add_run(at.bytes, at.position, at).bytes_before = event_bytes_;
+  event_bytes_ += at.bytes.size();
 }
 
 void stream_state::configure(stream& s, const stream_settings& settings) {
@@ -144,7 +149,8 @@ append_outcome stream_state::change_cursor(stream& s, const proto::command& c) {
     return {};
   }
   const record_offset now = exists ? found->second.offset : record_offset{};
-  if (c.expected && *c.expected != now) {
+  // A consumer of a deleted stream must not move a cursor in its successor.
+  if (c.expected && (!exists || *c.expected != now)) {
     return {.code = errc::expected_offset_missed,
             .detail = fmt::format("expected cursor '{}' at offset {}, but it {}", c.cursor,
                                   c.expected->value(),

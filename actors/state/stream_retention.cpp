@@ -7,6 +7,9 @@ namespace {
 /// Times that differ by more come from a wrong clock.
 constexpr unix_ms k_wrong_time_ms = 60'000;
 
+/// Between commits of the time, while records with a retention of at least ten pauses can expire.
+constexpr std::array<unix_ms, 3> k_time_pauses_ms{500, 5000, 60'000};
+
 std::uint64_t all_but(std::uint64_t total, std::uint64_t kept) {
   return kept == 0 ? 0 : total - std::min(total, kept);
 }
@@ -26,7 +29,6 @@ void stream_state::follow(const log_control& control) {
   if (settled_ms_ >= before_ms) ahead_since_ms_ = 0;
   if (ahead_since_ms_ == 0 && control_ms_ - settled_ms_ > k_wrong_time_ms)
     ahead_since_ms_ = settled_ms_;
-  if (settled_ms_ > last_expiry_ms_) shortest_age_ms_ = 0;
 }
 
 // Records with timestamps in the future expire by the log's time, but only after those before them
@@ -52,6 +54,7 @@ std::optional<storage::run_floor> stream_state::floor_if_live(const storage::run
   const stream* const s = find(r.stream);
   if (s == nullptr && r.stream != storage::k_event_stream) return std::nullopt;
   const storage::run_floor of_events{
+      .bytes = all_but(event_bytes_, k_event_bytes_max),
       .time_ms = all_but(static_cast<std::uint64_t>(applied_.timestamp_ms), k_event_age_ms),
       .position = applied_.first_position.value()};
   const storage::run_floor floor = s == nullptr ? of_events : floor_of(*s);
@@ -59,16 +62,20 @@ std::optional<storage::run_floor> stream_state::floor_if_live(const storage::run
 }
 
 void stream_state::watch_age(const stream& s) {
-  const std::uint64_t age_ms = s.limited ? s.limited->settings.retention_ms : 0;
+  const auto age_ms = static_cast<unix_ms>(s.limited ? s.limited->settings.retention_ms : 0);
   if (age_ms == 0 || s.next_offset == 0) return;
-  last_expiry_ms_ = std::max(last_expiry_ms_, s.last_append_ms + static_cast<unix_ms>(age_ms));
-  if (shortest_age_ms_ == 0 || age_ms < shortest_age_ms_) shortest_age_ms_ = age_ms;
+  std::size_t i = k_time_pauses_ms.size() - 1;
+  while (i > 0 && age_ms < 10 * k_time_pauses_ms[i])
+    --i;
+  last_expiry_ms_[i] = std::max(last_expiry_ms_[i], s.last_append_ms + age_ms);
 }
 
 bool stream_state::wants_time(unix_ms log_ms) const {
-  const auto pause_ms =
-      std::clamp<unix_ms>(static_cast<unix_ms>(shortest_age_ms_ / 10), 500, 60'000);
-  return shortest_age_ms_ != 0 && log_ms - control_ms_ >= pause_ms;
+  for (std::size_t i = 0; i < k_time_pauses_ms.size(); ++i) {
+    if (last_expiry_ms_[i] != 0 && last_expiry_ms_[i] >= settled_ms_)
+      return log_ms - control_ms_ >= k_time_pauses_ms[i];
+  }
+  return false;
 }
 
 unix_ms stream_state::expiry_of(const stream& s) {

@@ -32,7 +32,8 @@ state_rows stream_state::take_changes(bool all) {
   put_numbers(value, applied_.entry.index.value(), applied_.entry.term.value(),
               applied_.next_position.value(), applied_.timestamp_ms,
               applied_.first_position.value(), last_stream_id_, last_cursor_row_, streams_max_,
-              settled_ms_, control_ms_, ahead_since_ms_, last_expiry_ms_, shortest_age_ms_);
+              settled_ms_, control_ms_, ahead_since_ms_, last_expiry_ms_[0], last_expiry_ms_[1],
+              last_expiry_ms_[2], event_bytes_);
   for (const auto& [prefix, settings] : defaults_) {
     put_text(value, prefix);
     put_settings(value, settings);
@@ -95,8 +96,8 @@ bool stream_state::restore(std::uint64_t key, std::string_view value) {
   if (kind == row_kind::log) {
     from.numbers(applied_.entry.index, applied_.entry.term, applied_.next_position,
                  applied_.timestamp_ms, applied_.first_position, last_stream_id_, last_cursor_row_,
-                 streams_max_, settled_ms_, control_ms_, ahead_since_ms_, last_expiry_ms_,
-                 shortest_age_ms_);
+                 streams_max_, settled_ms_, control_ms_, ahead_since_ms_, last_expiry_ms_[0],
+                 last_expiry_ms_[1], last_expiry_ms_[2], event_bytes_);
     while (!from.empty()) {
       const std::string_view prefix = from.text();
       defaults_.emplace(prefix, take_settings(from));

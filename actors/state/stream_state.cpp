@@ -90,15 +90,23 @@ status stream_state::apply(const raft::entry& e, applied_entry& out) {
   return {};
 }
 
+std::optional<append_outcome> stream_state::judge_identity(
+    std::span<const proto::command> write) const {
+  if (!write[0].identity || planted(53)) return std::nullopt;
+  std::uint64_t oldest_id = 0;
+  for (const proto::command& part : write) {
+    const stream* const s = find(part.stream);
+    if (s != nullptr && (oldest_id == 0 || s->id < oldest_id)) oldest_id = s->id;
+  }
+  return identities_.judge(write, oldest_id);
+}
+
 // Identity first, then existence, then the condition.
 append_outcome stream_state::append(const context& at) {
   targets_.clear();
   for (const proto::command& part : write_)
     targets_.push_back(lookup(part.stream));
-  const auto first_id = [this] { return targets_[0] == nullptr ? 0 : targets_[0]->id; };
-  if (write_[0].identity && !planted(53)) {
-    if (auto known = identities_.judge(write_, first_id())) return *std::move(known);
-  }
+  if (auto known = judge_identity(write_)) return *std::move(known);
   append_outcome outcome = check_append();
   outcome.timestamp_ms = at.entry.timestamp_ms;
   outcome.term = at.entry.term;
@@ -117,7 +125,10 @@ append_outcome stream_state::append(const context& at) {
   }
   if (write_[0].identity &&
       (outcome.code == errc::none || outcome.code == errc::expected_offset_missed)) {
-    identities_.remember(write_[0], first_id(), outcome);
+    std::uint64_t newest_id = 0;
+    for (const stream* s : targets_)
+      newest_id = std::max(newest_id, s == nullptr ? 0 : s->id);
+    identities_.remember(write_[0], targets_[0] == nullptr ? 0 : newest_id, outcome);
   }
   return outcome;
 }
@@ -161,12 +172,9 @@ append_outcome stream_state::check_append() {
 }
 
 bool stream_state::is_futile(std::span<const proto::command> write) const {
-  if (write[0].identity && !planted(53)) {
-    const stream* const s = find(write[0].stream);
-    const auto known = identities_.judge(write, s == nullptr ? 0 : s->id);
-    // Entries that are not applied yet may fill a gap, or make room.
-    if (known && known->code != errc::sequence_gap && known->code != errc::overloaded) return true;
-  }
+  const auto known = judge_identity(write);
+  // Entries that are not applied yet may fill a gap, or make room.
+  if (known && known->code != errc::sequence_gap && known->code != errc::overloaded) return true;
   return std::ranges::any_of(write, [this](const proto::command& part) {
     const stream* const s = part.expected ? find(part.stream) : nullptr;
     return s != nullptr && part.expected->value() < s->next_offset;

@@ -30,8 +30,10 @@ public:
   static constexpr std::size_t k_cursors_max = 2'000'000;
   static constexpr std::uint32_t k_stream_cursors_max = 10'000;
   static constexpr std::size_t k_defaults_max = 1000;
-  /// Readers of the whole log see a deletion or trim for this long.
+  /// Readers of the whole log see a deletion or trim for this long, or until this many bytes of
+  /// them follow.
   static constexpr std::uint64_t k_event_age_ms = 7 * 86'400'000;
+  static constexpr std::uint64_t k_event_bytes_max = std::uint64_t{64} << 20U;
 
   struct stream {
     /// Most streams have none.
@@ -135,6 +137,8 @@ private:
   [[nodiscard]] stream* lookup(std::string_view name) const;
   [[nodiscard]] append_outcome append(const context& at);
   [[nodiscard]] append_outcome check_append();
+  [[nodiscard]] std::optional<append_outcome> judge_identity(
+      std::span<const proto::command> write) const;
   void store(stream& s, const proto::command& part, std::uint64_t position, const context& at);
   static storage::run& add_run(byte_span bytes, std::uint64_t position, const context& at);
   stream& create(std::string_view name, const stream_settings& settings);
@@ -147,6 +151,7 @@ private:
   [[nodiscard]] append_outcome change_cursor(stream& s, const proto::command& c);
   void configure(stream& s, const stream_settings& settings);
   void remove(stream& s);
+  void add_event(const context& at);
 
   // stream_retention.cpp
   void follow(const log_control& control);
@@ -161,6 +166,7 @@ private:
   applied_point applied_;
   std::uint64_t last_stream_id_ = 0;
   std::uint64_t last_cursor_row_ = 0;
+  std::uint64_t event_bytes_ = 0;  // of all events, live or not
   std::uint64_t streams_max_ = k_streams_max_default;
   boost::unordered_flat_map<std::uint64_t, std::unique_ptr<stream>> by_id_;
   boost::unordered_flat_set<stream*, name_hash, name_hash> by_name_;
@@ -173,8 +179,8 @@ private:
   unix_ms settled_ms_ = 0;
   unix_ms control_ms_ = 0;      // that entry's timestamp
   unix_ms ahead_since_ms_ = 0;  // settled_ms_ when timestamps were found in the future; else 0
-  unix_ms last_expiry_ms_ = 0;  // no record expires by age later than this
-  std::uint64_t shortest_age_ms_ = 0;  // of the streams that have such records; 0: none has
+  // No record expires by age later than this: for short, medium and long retention.
+  std::array<unix_ms, 3> last_expiry_ms_{};
 
   // Not part of the replicated state.
   std::set<std::pair<unix_ms, std::uint64_t>> expiring_;  // no later than their real time; ids

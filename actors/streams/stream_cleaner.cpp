@@ -23,7 +23,8 @@ status stream_store::clean() {
   clean_at_ns_ = begun_ns + k_rest_ns;
   const bool more = measure_next();
   const std::uint64_t measured_ns = now_ns();
-  auto range = choose_cleaned();
+  auto range = choose_damaged();
+  if (range.first == range.second) range = choose_cleaned();
   if (range.first == range.second && !keeps_log()) range = choose_in_log();
   if (range.first < range.second) {
     if (auto done = rewrite(range.first, range.second); !done) return done;
@@ -66,8 +67,7 @@ void stream_store::measure_unsaved(const streams_summary& now) {
   for (std::uint64_t from = streams_->tables()->recent.back()->begin; from < end;) {
     const auto live = reader_.read_live(from, end, 0);
     if (!live) return;
-    for (const storage::run& r : live->runs)
-      live_bytes += static_cast<double>(r.size);
+    live_bytes += static_cast<double>(live->live_bytes);
     dead_bytes += static_cast<double>(live->dead_bytes);
     unsaved_facts_.can_expire |= live->can_expire;
     from = live->next;
@@ -85,8 +85,7 @@ status stream_store::measure(storage::run_file& table, std::uint64_t read_bytes)
       table_is_damaged(table, live.error());
       return live.error();
     }
-    for (const storage::run& r : live->runs)
-      live_bytes += r.size;
+    live_bytes += live->live_bytes;
     can_expire = can_expire || live->can_expire;
     from = live->next;
   }
@@ -132,6 +131,18 @@ std::pair<std::size_t, std::size_t> stream_store::choose_in_log() const {
       end = i + 1;
   }
   return {first, fill_segment(first, end)};
+}
+
+// One that no member has repaired. It can be written again if no live record is affected.
+std::pair<std::size_t, std::size_t> stream_store::choose_damaged() {
+  const std::uint64_t removals = streams_->summary().removals;
+  for (std::size_t i = 0; i < manifest_.tables.size(); ++i) {
+    table_facts& facts = facts_[manifest_.tables[i]->info.number];
+    if (!facts.damage || facts.removals == removals) continue;
+    if (measure(*manifest_.tables[i], k_mib_bytes)) return {i, i + 1};
+    facts.removals = removals;
+  }
+  return {};
 }
 
 // The one with the most dead bytes, or small neighbours.

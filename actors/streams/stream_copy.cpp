@@ -195,11 +195,17 @@ status stream_store::take_runs(const wire::copy_answer& answer) {
   varint_reader unchecked = piece;
   for (const storage::run& r : runs) {
     const bool fits = r.position >= position && r.position < answer.next &&
-                      r.previous <= r.position && r.count > 0 &&
+                      r.previous <= r.position && r.count > r.cut &&
                       r.count <= answer.next - r.position;
     if (!fits || checksum32(as_byte_span(unchecked.bytes(r.size))) != r.checksum || !unchecked.ok())
       return k_bad_piece;
     position = r.position + r.count;
+  }
+  if (!job.wanted) {
+    // Members that have failed at an earlier record may have the next damaged one.
+    const raft::node_id source = std::exchange(job.sources, peers_).back();
+    std::erase(job.sources, source);
+    job.sources.push_back(source);
   }
   if (!job.writer)
     job.writer =
@@ -265,7 +271,9 @@ void stream_store::copy_failed(const error& why) {
   if (!job_->sources.empty()) return ask(job_->request.from);
   if (job_->wanted) {
     out_.copied = copy_ended{job_->wanted->index, false};
-    tell(stream_event::kind::trouble, "cannot copy the streams from the leader: " + why.detail);
+    tell(stream_event::kind::trouble,
+         "cannot copy the streams from the leader: " + why.detail +
+             (why.code == errc::disk_full ? ". Add disk space, or replace this node" : ""));
   } else {
     table_facts& facts = facts_[job_->damaged->info.number];
     facts.repair_at_ns = now_ns() + (job_->silent ? 4 * k_first_timeout_ns : k_repair_pause_ns);

@@ -40,9 +40,36 @@ stream_view view_of(const stream_state& state, const stream_state::stream& s,
 }
 
 record_frame frame_of(const run& r) {
-  const auto count = static_cast<std::uint32_t>(r.stream == storage::k_event_stream ? 0 : r.count);
-  return {record_offset(r.offset), count, static_cast<unix_ms>(r.time_ms), term_id(r.term),
-          log_index(r.index),      {},    record_offset(r.position)};
+  const auto count =
+      static_cast<std::uint32_t>(r.stream == storage::k_event_stream ? 0 : r.count - r.cut);
+  return {record_offset(r.offset + r.cut),
+          count,
+          static_cast<unix_ms>(r.time_ms),
+          term_id(r.term),
+          log_index(r.index),
+          {},
+          record_offset(r.position + r.cut)};
+}
+
+/// How many of the run's stored records are below `offset`.
+std::uint64_t records_below(const run& r, std::uint64_t offset) {
+  return offset - std::min(offset, r.offset + r.cut);
+}
+
+/// An estimate, and less than its size if any record remains.
+std::uint64_t bytes_of_first(const run& r, std::uint64_t records) {
+  return r.size * records / (r.count - r.cut);
+}
+
+void cut_front(run& r, shared_bytes& bytes, std::uint64_t records) {
+  proto::batch_reader rest(bytes.span());
+  if (records == 0 || !rest.skip(records)) return;
+  const std::uint64_t gone_bytes = r.size - rest.rest().size();
+  r.cut += records;
+  r.bytes_before += gone_bytes;
+  r.size -= gone_bytes;
+  bytes = bytes.slice(gone_bytes, r.size);
+  r.checksum = checksum32(bytes.span());
 }
 
 /// Appends the bytes of runs of one table; after a failure, of those before it.
@@ -173,7 +200,7 @@ private:
     s.info.bytes = 0;
     for (const run& r : runs_)
       s.info.bytes =
-          s.total_bytes - r.bytes_before - r.size * (lowest->value() - r.offset) / r.count;
+          s.total_bytes - r.bytes_before - bytes_of_first(r, records_below(r, lowest->value()));
     return {};
   }
 
@@ -235,7 +262,7 @@ private:
       if (auto found = find(s, table, {.offset = next}, wanted); !found) return found;
       std::size_t count = 0;
       for (const run& r : runs_) {
-        if (r.offset > next || !take(r, r.offset + r.count - next)) break;
+        if (r.offset + r.cut > next || !take(r, r.offset + r.count - next)) break;
         next = r.offset + r.count;
         ++count;
       }
@@ -301,9 +328,9 @@ private:
         if (s != nullptr && !s->name.starts_with(request_.stream)) continue;
         const auto floor = state.floor_if_live(r);
         if (!floor) continue;
-        const std::uint64_t skipped = std::max(std::max(floor->offset, r.offset) - r.offset,
-                                               std::max(from, r.position) - r.position);
-        if (!take(r, r.count - skipped)) {
+        const std::uint64_t skipped = records_below(
+            r, std::max(floor->offset, r.offset + std::max(from, r.position) - r.position));
+        if (!take(r, r.count - r.cut - skipped)) {
           reply_.searched_to = record_offset(r.position);
           break;
         }
@@ -321,23 +348,17 @@ private:
     return read;
   }
 
-  void add_log_frame(const run& r, const shared_bytes& bytes, std::string stream,
-                     std::uint64_t skipped) {
-    byte_span rest = bytes.span();
+  void add_log_frame(run r, shared_bytes bytes, std::string stream, std::uint64_t skipped) {
     if (r.stream == storage::k_event_stream) {
       std::vector<proto::command> event;
-      if (byte_span all = rest;
+      if (byte_span all = bytes.span();
           !proto::next_write(all, event) || !event[0].stream.starts_with(request_.stream))
         return;
       stream = event[0].stream;
-    } else if (proto::batch_reader records(rest); records.skip(skipped)) {
-      rest = records.rest();
     }
+    cut_front(r, bytes, skipped);
     record_frame& frame = reply_.frames.emplace_back(frame_of(r));
-    frame.base_offset = frame.base_offset.plus(skipped);
-    frame.position = frame.position.plus(skipped);
-    frame.record_count -= static_cast<std::uint32_t>(skipped);
-    frame.payload = bytes.slice(bytes.size() - rest.size(), rest.size());
+    frame.payload = std::move(bytes);
     frame.stream = std::move(stream);
   }
 
@@ -429,6 +450,7 @@ result<live_runs> stream_reader::read_live(std::uint64_t from, std::uint64_t end
   if (auto found = (*tables)[table].scan(from, 0, k_look_rows, false, runs); !found)
     return found.error();
   live_runs live;
+  std::vector<std::uint64_t> trimmed;  // records of each live run
   live.next = table + 1 < tables->size() ? std::min(end, (*tables)[table + 1].begin) : end;
   if (runs.size() == k_look_rows)
     live.next = std::min(end, runs.back().position + runs.back().count);
@@ -437,10 +459,12 @@ result<live_runs> stream_reader::read_live(std::uint64_t from, std::uint64_t end
     for (const run& r : runs) {
       if (bytes_max != 0 && bytes >= bytes_max) live.next = std::min(live.next, r.position);
       if (r.position >= live.next) break;
-      if (!state.floor_if_live(r)) {
-        live.dead_bytes += r.size;
-        continue;
-      }
+      const auto floor = state.floor_if_live(r);
+      const std::uint64_t dead_bytes =
+          floor ? bytes_of_first(r, trimmed.emplace_back(records_below(r, floor->offset))) : r.size;
+      live.dead_bytes += dead_bytes;
+      live.live_bytes += r.size - dead_bytes;
+      if (!floor) continue;
       const auto* const s = state.find(r.stream);
       const stream_settings keep = s == nullptr ? stream_settings{} : s->settings();
       live.can_expire |= (keep.retention_ms | keep.retention_bytes | keep.retention_records) != 0;
@@ -449,8 +473,13 @@ result<live_runs> stream_reader::read_live(std::uint64_t from, std::uint64_t end
     }
   });
   if (bytes_max == 0) return live;
-  if (auto read = read_runs(*log_, *tables, table, live.runs, false, live.bytes); !read)
-    return read.error();
+  if (auto read = read_runs(*log_, *tables, table, live.runs, false, live.bytes); !read) {
+    if (live.bytes.empty()) return read.error();
+    live.next = live.runs[live.bytes.size()].position;  // the next call fails
+    live.runs.resize(live.bytes.size());
+  }
+  for (std::size_t i = 0; i < live.runs.size(); ++i)
+    cut_front(live.runs[i], live.bytes[i], trimmed[i]);
   return live;
 }
 

@@ -17,10 +17,11 @@ struct read_outcome {
 /// Live runs of one table, in the order of their positions.
 struct live_runs {
   std::vector<storage::run> runs;
-  std::vector<shared_bytes> bytes;  ///< of each run, if asked for
+  std::vector<shared_bytes> bytes;  ///< of each run, if asked for; trimmed records are cut
   std::uint64_t next = 0;           ///< the position where the search continues
-  std::uint64_t dead_bytes = 0;     ///< of the runs that were skipped
-  bool can_expire = false;          ///< retention will end one of them
+  std::uint64_t live_bytes = 0;     ///< estimated; 0 only without runs
+  std::uint64_t dead_bytes = 0;
+  bool can_expire = false;  ///< retention will end one of them
 };
 
 /// Thread-safe. Copies share the log.

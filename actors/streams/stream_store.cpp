@@ -139,6 +139,9 @@ status stream_store::merge_states() {
   if (states.size() < 4 || now_ns() < keep_states_until_ns_) return {};
   if (states.size() < k_state_files_max && counts().state_bytes < 2 * states.front().bytes)
     return {};
+  if (const auto free = files_.env().free_bytes(files_.directory());
+      free && *free < counts().state_bytes && states.size() < k_state_files_max)
+    return {};
   state_file_info merged{++manifest_.last_number, 0, states.back().index};
   storage::block_writer to(files_.env(), files_.path(merged.name()));
   state_rows rows;
@@ -238,6 +241,7 @@ void stream_store::table_is_damaged(const storage::run_file& table, const error&
   std::optional<error>& known = facts_[table.info.number].damage;
   if (known) return;
   known = why;
+  facts_[table.info.number].removals.reset();
   tell(stream_event::kind::damaged, why.detail);
 }
 

@@ -154,6 +154,7 @@ private:
   [[nodiscard]] status measure(storage::run_file& table, std::uint64_t read_bytes);
   [[nodiscard]] std::pair<std::size_t, std::size_t> choose_in_log() const;
   [[nodiscard]] std::pair<std::size_t, std::size_t> choose_cleaned() const;
+  [[nodiscard]] std::pair<std::size_t, std::size_t> choose_damaged();
   [[nodiscard]] std::size_t fill_segment(std::size_t first, std::size_t end) const;
   [[nodiscard]] status rewrite(std::size_t first, std::size_t end);
 

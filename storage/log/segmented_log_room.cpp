@@ -33,7 +33,8 @@ status segmented_log::disk_has(std::uint64_t bytes, const std::string& path) con
 bool segmented_log::has_entries_for(std::uint64_t bytes) const {
   const std::uint64_t capacity = active_->handles->writable_entries().size();
   const std::uint64_t left = capacity - active_->extent.frames;
-  const std::uint64_t wanted = bytes / k_bytes_per_entry_expected + 1;
+  const std::uint64_t wanted =
+      bytes / k_bytes_per_entry_expected + 2;  // the last one is for a control entry
   return left > 0 && left >= std::min(wanted, capacity / 2);
 }
 

@@ -8,7 +8,7 @@ namespace {
 
 constexpr std::array k_run_fields{&run::stream,   &run::offset,       &run::count,   &run::position,
                                   &run::previous, &run::bytes_before, &run::time_ms, &run::term,
-                                  &run::index,    &run::at,           &run::size};
+                                  &run::index,    &run::at,           &run::size,    &run::cut};
 
 // Small negative differences become small numbers.
 std::uint64_t zigzag(std::uint64_t difference) {

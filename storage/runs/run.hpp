@@ -12,7 +12,7 @@ namespace cairn::storage {
 /// The `stream` of runs that hold a command which deleted or trimmed a stream.
 inline constexpr std::uint64_t k_event_stream = 0;
 
-/// The same on every replica, except for `at`.
+/// The same on every replica, except for `at` and for what the cleaner has cut.
 struct run {
   std::uint64_t stream = 0;        ///< its id
   std::uint64_t offset = 0;        ///< of the first record
@@ -25,6 +25,7 @@ struct run {
   std::uint64_t index = 0;  ///< of the entry
   std::uint64_t at = 0;     ///< first byte in the entry's payload, or in a cleaned segment
   std::uint64_t size = 0;
+  std::uint64_t cut = 0;       ///< the first records are gone; their bytes count as `bytes_before`
   std::uint32_t checksum = 0;  ///< checksum32() of those bytes
 
   bool operator==(const run&) const = default;

@@ -123,8 +123,19 @@ status run_file::scan(std::uint64_t position, std::uint64_t time_ms, std::size_t
   const auto before = [&](const run& r) {
     return r.position + r.count <= position || r.time_ms < time_ms;
   };
-  const auto after = [](const run&) { return false; };
-  return search(false, before, after, count_max, cached_only, to);
+  const auto never = [](const run&) { return false; };
+  const std::size_t known = to.size();
+  const status found = search(false, before, never, count_max, cached_only, to);
+  if (found.code() != errc::corruption || cached_only) return found;
+  // The other order has the same runs.
+  std::vector<run> all;
+  if (!search(true, never, never, SIZE_MAX, false, all)) return found;
+  std::erase_if(all, before);
+  std::ranges::sort(all, {}, &run::position);
+  all.resize(std::min(all.size(), count_max));
+  to.resize(known);
+  to.insert(to.end(), all.begin(), all.end());
+  return {};
 }
 
 status run_file::read(std::span<const run> runs, bool cached_only,

@@ -99,6 +99,7 @@ class Api(Case):
         api.call("DELETE", path("s", "/cursors/c"), status=204)
         self.assertEqual(api.get(path("s", "/cursors"))["cursors"], [])
         api.get(path("s", "/records?from=cursor:c"), 404)
+        api.call("PUT", path("s", "/cursors/c"), {"offset": 4, "expected": 0}, 412)
 
     def test_an_empty_page_of_the_log_says_where_to_continue(self):
         self.api.append_many({"a": range(5)})
@@ -109,6 +110,26 @@ class Api(Case):
         self.api.append("big", "x" * 100_000)
         self.api.call("DELETE", path("big"), status=204)
         wait_until(lambda: self.api.get("/v1/log")["live_bytes"] < 10_000, 30, "live_bytes falls")
+
+    def test_space_comes_back_from_batches_that_are_partly_trimmed(self):
+        values = [f"{n:1000}" for n in range(300)]
+        for n in range(50):
+            self.api.append_many({f"s{n}": values})
+            self.api.call("POST", path(f"s{n}", "/trim"), {"before_offset": 298}, 200)
+        wait_until(lambda: self.api.get("/v1/log")["bytes"] < 4 << 20, 60, "space comes back")
+        self.restart()
+        self.assertEqual(self.api.log_by_stream(), {f"s{n}": values[298:] for n in range(50)})
+        self.assertEqual(self.api.get(path("s0", "/records/299"))["value"], values[299])
+
+    def test_an_identity_ends_with_the_last_of_its_streams(self):
+        producer = {"Cairn_Producer_Id": "p", "Cairn_Producer_Epoch": "0", "Cairn_Producer_Seq": "0"}
+        for a, b, identity in (("a", "b", {"Idempotency_Key": "k"}), ("c", "d", producer)):
+            self.api.append_many({a: [1], b: [1]}, **identity)
+            for deleted, status_of_first in ((a, 404), (b, 200)):
+                self.api.call("DELETE", path(deleted), status=204)
+                self.api.append_many({a: [1], b: [1]}, **identity)
+                self.api.get(path(a), status_of_first)
+                self.assertEqual(self.api.values(b), [1])
 
     def test_no_reader_confuses_a_stream_with_its_successor(self):
         reader = self.events(path("s", "/records?create=wait"))
@@ -149,6 +170,17 @@ class FullDisk(Case):
                 wait_until(lambda: api.get("/v1/log")["bytes"] < 4 << 20, 60, node.output)
                 wait_until(lambda: api.append("junk", "x" * 100_000, None).status == 201, 60, node.output)
             self.assertEqual(api.values("kept"), kept)
+
+    def test_deletes_continue_when_they_have_filled_the_index_of_a_segment(self):
+        with tmpfs(self.dir / "disk", 24), Node(self.dir / "disk" / "n1", args=["--segment-bytes", "256KiB"],
+                                                log=self.dir / "n1.log").start() as node:
+            api = Streams(node)
+            for first in range(0, 1500, 500):
+                api.append_many({f"s{n}": [1] for n in range(first, first + 500)})
+            while api.append("big", "x" * 50_000, None).status == 201:
+                pass
+            for n in range(1500):
+                api.call("DELETE", path(f"s{n}"), status=204)
 
 
 if __name__ == "__main__":

@@ -142,7 +142,6 @@ TEST_CASE("state: a stream that is created again is another stream") {
   const std::uint64_t old_id = s.plain.find("s")->id;
   s({.kind = command_kind::remove, .stream = "s"});
   CHECK(s(at(2, append_of("x", "s"))).code == errc::expected_offset_missed);
-  CHECK(s(keyed("k")).replayed);
   CHECK(s.plain.find("s") == nullptr);
   CHECK(s(numbered(0, 0)).offset == record_offset(0));
   CHECK(s(keyed("k")).offset == record_offset(1));
@@ -221,6 +220,11 @@ TEST_CASE("state: the time is wanted only while records can expire") {
   CHECK(s.loaded->wants_time(s.now_ms));
   s.tick(s.now_ms += 1001);
   CHECK_FALSE(s.loaded->wants_time(s.now_ms + 600'000));
+  s({.kind = command_kind::create, .stream = "slow", .settings = {86'400'000}});
+  s.write({append_of("x", "s"), append_of("x", "slow")});
+  s.tick(s.now_ms += 1001);
+  CHECK_FALSE(s.loaded->wants_time(s.now_ms + 59'000));
+  CHECK(s.loaded->wants_time(s.now_ms + 60'000));
 }
 
 TEST_CASE("state: an append saves a stream that was about to expire") {

@@ -54,15 +54,16 @@ struct stored_streams {
   }
   void delete_junk() { write({.kind = proto::command_kind::remove, .stream = "junk"}); }
 
-  /// Background work; `peer` answers its requests.
-  void work(int rounds = 60, stored_streams* peer = nullptr) {
+  /// Background work; `peers` are the nodes 2 and following.
+  void work(int rounds = 60, stored_streams* peers = nullptr) {
     while (rounds-- > 0) {
       env.advance_ms(1000);
       const actors::stream_effects out = store->work();
       if (out.trim) log->trim(*out.trim);
       if (out.copied) copied = out.copied->done;
       for (const auto& [to, request] : out.messages) {
-        if (peer == nullptr) continue;
+        if (peers == nullptr) continue;
+        stored_streams* const peer = peers + (to.value() - 2);
         REQUIRE(peer->store->receive(to, request.kind, request.head, request.body).ok());
         for (const auto& [from, answer] : peer->store->work().messages)
           REQUIRE(store->receive(from, answer.kind, answer.head, answer.body).ok());
@@ -199,6 +200,35 @@ TEST_CASE("store: a damaged or missing file is copied from a member whose files 
     REQUIRE(s.open().ok());
     CHECK(s.has(s.kept));
   }
+}
+
+TEST_CASE("store: a node that is alone reads and cleans past a damaged block of a table") {
+  stored_streams s;
+  s.fill(600, 10);
+  s.env.flip_bit(s.first_file(".runs"), 20, 1);
+  s.work(8000);  // the scrub finds it
+  const std::uint64_t before = s.env.used_bytes();
+  s.delete_junk();
+  s.work();
+  CHECK(s.has(s.kept));
+  CHECK(s.store->counts().damaged_files == 0);
+  CHECK(s.env.used_bytes() < before / 3);
+}
+
+TEST_CASE("store: a file is repaired from members that are damaged elsewhere") {
+  std::array<stored_streams, 3> nodes;
+  for (std::size_t i = 0; i < nodes.size(); ++i) {
+    nodes[i].fill(200, 4);
+    nodes[i].delete_junk();
+    nodes[i].work();
+    for (const std::size_t record : {i, i + 3})
+      nodes[i].env.flip_bit(nodes[i].first_file(".cleaned"), 500 * record, 1);
+  }
+  stored_streams& s = nodes[0];
+  s.store->set_peers({raft::node_id(2), raft::node_id(3)});
+  CHECK(s.store->repair(s.read(0).last_position).code() == errc::would_block);
+  s.work(20, &nodes[1]);
+  CHECK(s.has(s.kept));
 }
 
 TEST_CASE("store: a copy resumes after a restart, and shows nothing before it is complete") {
