@@ -30,6 +30,8 @@ public:
   virtual void close() = 0;
   /// The peer's verified certificate, once something has been read. Empty without TLS.
   [[nodiscard]] virtual certificate_facts certificate() const { return {}; }
+  /// True if the peer has sent a part of a TLS handshake.
+  [[nodiscard]] virtual bool has_begun_tls() const { return false; }
   /// Why TLS has failed, or empty.
   [[nodiscard]] virtual std::string tls_failure() const { return {}; }
 };

@@ -54,13 +54,21 @@ void peer_endpoint::impl::accepted(peer_socket socket) {
   });
 }
 
-/// With too many unfinished connections, closes the oldest one that has sent nothing. Nodes send
-/// their hello immediately.
+/// With too many unfinished connections, closes one that has sent no hello. A node's TLS handshake
+/// takes round trips, so age alone would let a flood push it out. First go those of the host that
+/// has most, of these the silent ones, of these the oldest.
 bool peer_endpoint::impl::make_room() {
   if (half_open_.size() < config_.limits.half_open) return true;
-  const auto silent =
-      std::find_if(half_open_.begin(), half_open_.end(), [](const auto& c) { return !c->heard(); });
-  if (silent == half_open_.end()) return false;
+  const auto host_of = [](const connection_ptr& c) {
+    return std::string_view(c->remote()).substr(0, c->remote().rfind(':'));
+  };
+  std::map<std::string_view, std::size_t> counts;
+  for (const auto& c : half_open_)
+    ++counts[host_of(c)];
+  const auto silent = std::ranges::max_element(half_open_, {}, [&](const connection_ptr& c) {
+    return std::tuple(!c->heard(), counts[host_of(c)], !c->stream().has_begun_tls());
+  });
+  if (silent == half_open_.end() || (*silent)->heard()) return false;
   const auto c = *silent;
   half_open_.erase(silent);
   c->close();

@@ -184,7 +184,8 @@ void peer_endpoint::impl::on_answer(const std::string& key, const attempt_ptr& a
   if (!frame) {
     const bool foreign = frame.code() == errc::invalid_argument;
     return fail(key, a, foreign ? peer_refusal::not_a_peer : peer_refusal::unreachable, false,
-                fmt::format("no link to {}: {}", key, frame.error().detail));
+                fmt::format("no link to {}: {}{}", key, frame.error().detail,
+                            tls_ ? "" : "; if it uses TLS, this side needs certificates too"));
   }
   if (frame->header.type == peer_frame_type::refusal) {
     auto note = decode_refusal(frame->body);

@@ -151,6 +151,7 @@ public:
   certificate_facts certificate() const override {
     return (tls_ ? tls_->peer() : std::nullopt).value_or(certificate_facts{});
   }
+  bool has_begun_tls() const override { return tls_ && tls_->has_received(); }
   std::string tls_failure() const override { return tls_ ? tls_->failure() : ""; }
 
 private:

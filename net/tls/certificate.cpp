@@ -3,6 +3,7 @@
 #include "net/tls/openssl.hpp"
 
 #include <algorithm>
+#include <arpa/inet.h>
 #include <cctype>
 #include <ctime>
 #include <fmt/format.h>
@@ -111,6 +112,24 @@ certificate_facts facts_of(const X509& certificate) {
   std::tm end{};
   if (ASN1_TIME_to_tm(X509_get0_notAfter(&certificate), &end) == 1) facts.expires_s = timegm(&end);
   return facts;
+}
+
+std::vector<std::string> hosts_of(std::string_view pem) {
+  const auto chain = parse_certificates(pem);
+  if (chain.empty()) return {};
+  const owned<GENERAL_NAMES, GENERAL_NAMES_free> names(static_cast<GENERAL_NAMES*>(
+      X509_get_ext_d2i(chain[0].get(), NID_subject_alt_name, nullptr, nullptr)));
+  std::vector<std::string> hosts;
+  for (int i = 0; i < sk_GENERAL_NAME_num(names.get()); ++i) {
+    const GENERAL_NAME* const name = sk_GENERAL_NAME_value(names.get(), i);
+    if (name->type == GEN_DNS) hosts.push_back(text_of(name->d.ia5));
+    const int bytes = name->type == GEN_IPADD ? name->d.ip->length : 0;
+    if (bytes != 4 && bytes != 16) continue;
+    char text[INET6_ADDRSTRLEN];
+    hosts.emplace_back(
+        inet_ntop(bytes == 4 ? AF_INET : AF_INET6, name->d.ip->data, text, sizeof text));
+  }
+  return hosts;
 }
 
 result<certificate_and_key> create_authority(const std::string& cluster,

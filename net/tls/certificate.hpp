@@ -24,6 +24,9 @@ struct certificate_facts {
   [[nodiscard]] bool names_node(std::string_view node_id) const;
 };
 
+/// The host names and IP addresses of the first certificate in `pem`; none if it is invalid.
+[[nodiscard]] std::vector<std::string> hosts_of(std::string_view pem);
+
 /// Both as PEM.
 struct certificate_and_key {
   std::string certificate;

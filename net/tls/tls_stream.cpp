@@ -7,6 +7,23 @@
 
 namespace cairn::net {
 
+namespace {
+
+/// SSL_get_error() would report errors of other connections of this thread. Looking is much cheaper
+/// than clearing.
+void forget_errors() {
+  if (ERR_peek_error() != 0) ERR_clear_error();
+}
+
+std::string take_failure() {
+  const int reason = ERR_GET_REASON(ERR_peek_error());
+  const std::string text = take_openssl_error();
+  if (reason == SSL_R_HTTP_REQUEST) return std::string(tls_stream::k_plain_http);
+  return reason == SSL_R_WRONG_VERSION_NUMBER ? "the other side does not use TLS" : text;
+}
+
+}  // namespace
+
 tls_stream::tls_stream(const tls_material& material, int descriptor)
     : ssl_(SSL_new(material.context.get())) {
   CAIRN_CHECK(ssl_ != nullptr && SSL_set_fd(ssl_, descriptor) == 1, "no memory for TLS");
@@ -38,7 +55,7 @@ tls_state tls_stream::state_after(int returned) {
       failure_ = "the connection was lost";
       return tls_state::failed;
     default:
-      failure_ = take_openssl_error();
+      failure_ = take_failure();
       if (const long verdict = SSL_get_verify_result(ssl_); verdict != X509_V_OK) {
         failure_.append(": ").append(X509_verify_cert_error_string(verdict));
       }
@@ -51,7 +68,7 @@ void tls_stream::offer_http2() {
 }
 
 tls_state tls_stream::handshake() {
-  ERR_clear_error();  // SSL_get_error() would report errors of other connections of this thread
+  forget_errors();
   return state_after(SSL_do_handshake(ssl_));
 }
 
@@ -62,7 +79,7 @@ std::optional<certificate_facts> tls_stream::peer() const {
 }
 
 tls_step tls_stream::read(char* to, std::size_t size) {
-  ERR_clear_error();
+  forget_errors();
   errno = 0;
   std::size_t count = 0;
   const int returned = SSL_read_ex(ssl_, to, size, &count);
@@ -73,12 +90,16 @@ tls_step tls_stream::read(char* to, std::size_t size) {
   return {state, returned == 1 ? count : 0};
 }
 
+bool tls_stream::has_received() const {
+  return BIO_number_read(SSL_get_rbio(ssl_)) > 0;
+}
+
 bool tls_stream::has_input() const {
   return SSL_has_pending(ssl_) == 1;
 }
 
 tls_step tls_stream::write(std::string_view bytes) {
-  ERR_clear_error();
+  forget_errors();
   tls_step step;
   while (step.state == tls_state::done && step.bytes < bytes.size()) {
     std::size_t count = 0;

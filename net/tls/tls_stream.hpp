@@ -51,6 +51,10 @@ public:
   /// Tells the other side that nothing follows, if the socket has room.
   void end_output();
 
+  /// True if any byte has been read from the socket.
+  [[nodiscard]] bool has_received() const;
+
+  static constexpr std::string_view k_plain_http = "the client sent plain HTTP";  ///< a failure()
   [[nodiscard]] const std::string& failure() const { return failure_; }
 
 private:
