@@ -257,6 +257,8 @@ status start_gateway(running_node& node, const data_directory& data) {
   auto http = gateway_of(node.config, node.registry);
   http.tls = node.security.tls;
   http.keeper = node.security.keeper;
+  http.cluster_id = node.cluster_id;
+  http.excluded = {node.actors->cluster_view(), &node.actors->cluster_view()->unready};
   if (const auto& endpoint = node.config.trace_endpoint) {
     http.tracer =
         &node.tracer.emplace(*endpoint, node.config.trace_sample, *node.backend, *node.registry);
@@ -272,6 +274,7 @@ status start_gateway(running_node& node, const data_directory& data) {
   if (!gateway) return gateway.error();
   node.gateway = *std::move(gateway);
   node.grpc->serve({std::move(http), node.config.grpc_compat == "proglog"}, *node.backend);
+  log_info(log_component::node).say("gRPC at {}", to_text(node.config.grpc));
   node.http->set(to_text(http_address(node)));
   node.ports_written = write_ports(data, node.config, node.gateway->port(), *node.hub).ok();
   return {};
@@ -436,7 +439,7 @@ int run_node(const node_config& wanted, decltype(net::rpc::listen)& listen_grpc)
             process_open_files_max());
   }
   running_node node(config, lines);
-  auto security = start_security(config, *node.registry);
+  auto security = start_security(config, *node.registry, node.events);
   if (!security) return failed("cannot set up TLS and authentication", security.error());
   node.security = *std::move(security);
 

@@ -17,14 +17,19 @@ struct reloadable {
   prometheus::Gauge* failing = nullptr;
   std::string failure{};  // logged once
 
-  void poll() {
+  // `explain` looks at the latest event with the field `reload`.
+  void poll(const actors::event_source& events) {
     const auto changed = reload();
     const auto before = std::exchange(failure, changed ? "" : changed.error().detail);
     failing->Set(changed ? 0 : 1);
-    if (changed && *changed) {
-      log_info(log_component::node).field("audit", "reloaded").say("reloaded the {}", name);
+    if (changed && (*changed || !before.empty())) {
+      events.at(log_level::info, actors::event_kind::node)
+          .field("audit", "reloaded")
+          .field("reload", name)
+          .say("reloaded the {}", name);
     } else if (!changed && failure != before) {
-      log_error(log_component::node)
+      events.error(actors::event_kind::fault)
+          .field("reload", name)
           .say(
               "cannot reload the {}: {}. The previous version stays in use. Fix the file: the node "
               "cannot start with it.",
@@ -33,13 +38,14 @@ struct reloadable {
   }
 };
 
-void reload_until(const std::stop_token& stop, std::vector<reloadable> parts) {
+void reload_until(const std::stop_token& stop, std::vector<reloadable> parts,
+                  const actors::event_source& events) {
   std::mutex mutex;
   std::unique_lock lock(mutex);
   std::condition_variable_any timer;
   while (!timer.wait_for(lock, stop, k_reload_interval, [&] { return stop.stop_requested(); })) {
     for (auto& part : parts)
-      part.poll();
+      part.poll(events);
   }
 }
 
@@ -53,7 +59,8 @@ void collect_expiry(const net::tls_material& material, metric_families& to) {
 
 }  // namespace
 
-result<node_security> start_security(const node_config& config, node_registry& registry) {
+result<node_security> start_security(const node_config& config, node_registry& registry,
+                                     actors::node_events_ptr events) {
   node_security made;
   std::vector<reloadable> parts;
   if (config.has_tls()) {
@@ -85,11 +92,13 @@ result<node_security> start_security(const node_config& config, node_registry& r
   if (parts.empty()) return made;
   auto& failing = prometheus::BuildGauge()
                       .Name("cairn_security_reload_failing")
-                      .Help("1 while changed files are refused and the previous ones stay in use")
+                      .Help("1 if the last reload failed; the previous files stay in use")
                       .Register(registry);
   for (auto& part : parts)
     part.failing = &failing.Add({{"files", part.name}});
-  made.reloader = std::jthread(reload_until, std::move(parts));
+  made.reloader = std::jthread(reload_until, std::move(parts),
+                               actors::event_source(std::move(events), log_component::node,
+                                                    actors::source_name("node", config.node_id)));
   return made;
 }
 

@@ -1,6 +1,7 @@
 #pragma once
 // A node's certificates, token keys and policy, and the thread that reloads them.
 
+#include "actors/events/node_events.hpp"
 #include "apps/config/node_config.hpp"
 #include "apps/metrics/metric_families.hpp"
 #include "net/auth/gatekeeper.hpp"
@@ -20,6 +21,7 @@ struct node_security {
 
 /// Reads the files and adds their metrics. invalid_argument names the file that is wrong.
 [[nodiscard]] result<node_security> start_security(const node_config& config,
-                                                   node_registry& registry);
+                                                   node_registry& registry,
+                                                   actors::node_events_ptr events);
 
 }  // namespace cairn::apps

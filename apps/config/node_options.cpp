@@ -129,7 +129,7 @@ std::vector<node_option> cluster_options() {
            parse_bool, [](node_config & c) -> auto& { return c.bootstrap; })},
       {"join", "HOST:PORT[,...]", "",
        "join the cluster of these nodes, given by their --peer addresses. 'none': wait for 'cairn "
-       "cluster add'. Ignored once this node is a member",
+       "cluster add'. A member uses it only to find nodes whose addresses have changed",
        set_join},
       {"leave", "", "false",
        "leave the cluster on SIGTERM or SIGINT; for nodes that will not return",
@@ -192,7 +192,8 @@ std::vector<node_option> security_options() {
   return {
       {"certs-dir", "DIR", "",
        "turn on TLS and authentication with the files that 'cairn certs' creates: ca.crt, "
-       "NODE_ID.crt, NODE_ID.key, jwks.json and policy.csv. The next flags name single files. All "
+       "NODE_ID.crt, NODE_ID.key, jwks.json and policy.csv. --tls-* and --auth-* set individual "
+       "files. All "
        "are reloaded when they change",
        parsed(
            any_text, [](node_config & c) -> auto& { return c.certs_dir; })},
@@ -310,8 +311,8 @@ std::vector<node_option> trace_options() {
        "send traces of appends to this collector (OTLP over HTTP), such as http://localhost:4318",
        parsed(
            net::parse_trace_endpoint, [](node_config & c) -> auto& { return c.trace_endpoint; })},
-      {"trace-sample", "SHARE", "0.01",
-       "share of appends to trace, from 0 to 1. If a request has a traceparent, that decides",
+      {"trace-sample", "RATIO", "0.01",
+       "sampling ratio for appends, from 0 to 1. The sampled flag of a traceparent overrides it",
        parsed(
            parse_share, [](node_config & c) -> auto& { return c.trace_sample; })},
   };

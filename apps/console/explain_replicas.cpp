@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <fmt/format.h>
+#include <map>
 
 namespace cairn::console {
 
@@ -227,6 +228,18 @@ void explain_writes(const situation& seen, std::vector<finding>& into) {
   }
 }
 
+/// A revocation in a file that does not load has no effect, so this is a problem until it loads.
+static void explain_reloads(const node_view& one, std::vector<finding>& into) {
+  std::map<std::string, const v1::Event*> last;
+  for (const auto& event : one.events) {
+    if (event.fields().contains("reload")) last[event.fields().at("reload")] = &event;
+  }
+  for (const auto& [files, event] : last) {
+    if (event->severity() != "error") continue;
+    into.push_back({k_topic_nodes, weight::bad, fmt::format("{} {}", one.node, event->text())});
+  }
+}
+
 void explain_nodes(const situation& seen, std::vector<finding>& into) {
   for (const auto& one : seen.nodes) {
     if (one.silent) {
@@ -239,6 +252,7 @@ void explain_nodes(const situation& seen, std::vector<finding>& into) {
       into.push_back(
           {k_topic_nodes, weight::bad, fmt::format("{} is not ready: {}.", one.node, why)});
     }
+    explain_reloads(one, into);
     for (const auto& clock : one.raft.wrong_clocks()) {
       into.push_back(
           {k_topic_nodes, weight::bad,
@@ -261,7 +275,8 @@ void explain_nodes(const situation& seen, std::vector<finding>& into) {
       const bool recent = event.time_ms() > seen.now_ms - k_recent_ms;
       const bool trouble = event.kind() == "fault" || event.kind() == "disk" ||
                            event.kind() == "backpressure" || event.severity() == "error";
-      if (recent && trouble) troubles.emplace_back(one.node, &event);
+      if (recent && trouble && !event.fields().contains("reload"))
+        troubles.emplace_back(one.node, &event);
     }
   }
   const auto skipped = troubles.size() > k_troubles_told ? troubles.size() - k_troubles_told : 0;

@@ -18,11 +18,15 @@ namespace cairn::net {
 
 namespace {
 
-constexpr auto k_audit = log_component::gateway;
 constexpr std::size_t k_remembered_max = 4096;  // tokens and certificates; also addresses
 constexpr std::int64_t k_issuer_ahead_s = 60;
 constexpr unsigned k_forgeries_max = 50;  // per address and window
 constexpr std::chrono::milliseconds k_forgery_window{5'000};
+
+/// With an observer the line is built at any log level, and with the field `audit` it is written.
+log_line audit_line() {
+  return {log_component::gateway, log_level::warning, [](log_record&) {}};
+}
 
 problem unauthenticated(std::string detail, bool has_token) {
   return make_problem(401, "unauthenticated", std::move(detail))
@@ -89,9 +93,9 @@ struct gatekeeper::impl {
 };
 
 std::string gatekeeper::impl::objection_to(const token_claims& claims, const policy& by) const {
-  if (claims.issuer != config.issuer) return "the token is from another issuer ('iss')";
+  if (claims.issuer != config.issuer) return "the token's 'iss' does not match --auth-issuer";
   if (std::ranges::count(claims.audiences, config.audience) == 0) {
-    return "the token is for another audience ('aud')";
+    return "the token's 'aud' does not match --auth-audience";
   }
   return by.is_revoked(claims.id) ? "the token has been revoked" : "";
 }
@@ -164,7 +168,7 @@ struct caller::state {
         .field("token_id", standing ? standing->claims.id : "")
         .field("action", what ? to_string(*what) : "")
         .field(is_prefix ? "prefix" : "stream", stream)
-        .field("door", door)
+        .field("protocol", door)
         .field("request", request)
         .field("client", address)
         .say("{}", text);
@@ -174,7 +178,7 @@ struct caller::state {
     ++keeper->refusals;
     // Limited per subject, so that strangers cannot hide what a known client tries.
     const auto source = standing ? 1 + std::hash<std::string>{}(standing->claims.subject) % 64 : 0;
-    audit(log_warning(k_audit).sparsely(source), "refused", "a request was refused: " + why.detail);
+    audit(audit_line().sparsely(source), "refused", "a request was refused: " + why.detail);
     if (why.status != 403) standing = nullptr;
     return why;
   }
@@ -224,7 +228,7 @@ struct caller::state {
     is_prefix = all;
     if (auto refused = check_requirement()) return refused;
     if (wanted == action::manage || wanted == action::admin) {
-      audit(log_warning(k_audit), "allowed", sentence("uses"));
+      audit(audit_line(), "allowed", sentence("uses"));
     }
     return std::nullopt;
   }
@@ -233,6 +237,7 @@ struct caller::state {
     const auto text = fmt::format("'{}' {} the permission '{}'", standing->claims.subject, verb,
                                   to_string(*what));
     if (!is_about_streams(*what)) return text;
+    if (is_prefix && stream.empty()) return text + " for all streams";
     return fmt::format("{} for {} '{}'", text,
                        is_prefix ? "all streams that begin with" : "the stream", stream);
   }
@@ -246,6 +251,14 @@ std::optional<problem> caller::require_all(action what, std::string_view prefix)
   return state_ ? state_->require(what, prefix, true) : std::nullopt;
 }
 
+std::optional<problem> caller::require_some(action what) {
+  return may_some(what, {}) ? std::nullopt : require_all(what, {});
+}
+
+void caller::audit(std::string_view text) const {
+  if (state_) state_->audit(audit_line(), "allowed", text);
+}
+
 std::optional<problem> caller::recheck() {
   return state_ ? state_->check_requirement() : std::nullopt;
 }
@@ -256,6 +269,10 @@ bool caller::may(action what, std::string_view stream) const {
 
 bool caller::may_some(action what, std::string_view prefix) const {
   return !state_ || (state_->standing && state_->standing->rights.allows_some(what, prefix));
+}
+
+std::string caller::private_hash(std::string_view text) const {
+  return hash_of(fmt::format("{}\n{}", subject(), text));
 }
 
 std::string_view caller::subject() const {

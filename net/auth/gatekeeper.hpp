@@ -49,14 +49,21 @@ public:
   [[nodiscard]] std::optional<problem> require(action what, std::string_view stream = {});
   /// The same for every possible name that begins with `prefix`.
   [[nodiscard]] std::optional<problem> require_all(action what, std::string_view prefix);
+  /// Refuses a subject that has `what` for no stream. Ask before a large body is held in memory.
+  [[nodiscard]] std::optional<problem> require_some(action what);
   /// Repeats the latest requirement. Responses without an end call it about once a second, so that
   /// they stop when a token expires or the policy changes. Cheap if neither has happened.
   [[nodiscard]] std::optional<problem> recheck();
+
+  /// Adds to the audit log what an allowed request is about, if its path does not say.
+  void audit(std::string_view text) const;
 
   /// For filtering lists: no lock, no allocation, no audit.
   [[nodiscard]] bool may(action what, std::string_view stream = {}) const;
   /// For groups in lists: see subject_rights::allows_some().
   [[nodiscard]] bool may_some(action what, std::string_view prefix) const;
+  /// SHA-256 of the subject and `text`: no other subject can get the same 32 bytes.
+  [[nodiscard]] std::string private_hash(std::string_view text) const;
   /// Empty while authentication is off.
   [[nodiscard]] std::string_view subject() const;
 

@@ -139,6 +139,10 @@ result<policy> policy::parse(std::string_view text) {
       return error{errc::invalid_argument, fmt::format("line {}: {}", line, added.error().detail)};
     }
   }
+  for (const auto& id : made.revoked_) {
+    if (!made.rules_.contains(id) && !made.groups_.contains(id)) continue;
+    return bad_field(id, "a token's id after 'r', not a subject; see 'cairn tokens show'");
+  }
   std::ranges::sort(made.revoked_);
   return made;
 }
@@ -161,9 +165,14 @@ status policy::add_line(std::string_view text, std::size_t line) {
   }
   const auto name = next();
   const auto object = next();
-  constexpr std::string_view k_name = "a name of 1 to 256 bytes without quotes or stars";
+  constexpr std::string_view k_name = "a name of 1 to 256 bytes without quotes or '*'";
   if (!is_subject_name(name)) return bad_field(name, k_name);
   if (kind == "r") {
+    // A note or a pasted space would become part of the id, and nothing would be revoked.
+    if (std::ranges::any_of(name,
+                            [](unsigned char c) { return c <= ' ' || c > '~' || c == '#'; })) {
+      return bad_field(name, "a token's id in ASCII, without spaces or '#'");
+    }
     revoked_.emplace_back(name);
     return {};
   }

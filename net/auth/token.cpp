@@ -158,7 +158,7 @@ result<token_claims> parse_claims(std::string_view json) {
   dom::parser parser;
   dom::object object;
   if (!parse_object(parser, json, object)) {
-    return invalid("the token's claims are not a JSON object with distinct names");
+    return invalid("the token's claims are not a JSON object without duplicate keys");
   }
   token_claims claims;
   claims.subject = text_at(object, "sub");
@@ -202,7 +202,8 @@ result<token_keys> token_keys::parse(std::string_view jwks) {
     owned_key key(public_key_of(jwk, algorithm));
     ERR_clear_error();
     if (!key) {
-      return invalid(fmt::format("key {} is damaged, or RSA without 2048 to 8192 bits", number));
+      return invalid(
+          fmt::format("key {} is invalid; RSA keys must have 2048 to 8192 bits", number));
     }
     made.keys_.push_back({std::string(text_at(jwk, "kid")), algorithm, std::move(key)});
   }
@@ -219,7 +220,7 @@ result<std::string> token_keys::verify(std::string_view token) const {
       !parse_object(parser, from_base64url(token.substr(0, first)), header)) {
     return invalid("the token is not a JWT");
   }
-  if (has(header, "crit")) return invalid("the token needs extensions ('crit')");
+  if (has(header, "crit")) return invalid("the token's 'crit' header is not supported");
   const std::string signature = from_base64url(token.substr(second + 1));
   for (const entry& one : keys_) {
     if (one.algorithm != text_at(header, "alg")) continue;

@@ -24,6 +24,7 @@ error in_field(std::string_view path, const error& why) {
 }
 
 void submit(call& c, std::span<proto::command> parts, completion<append_receipt> done) {
+  scope_identity(parts[0], c.who);
   const steady_time deadline = c.write_deadline();
   c.await(c.context.port->write(parts, deadline, c.traced(std::move(done))), deadline);
 }

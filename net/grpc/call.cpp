@@ -65,12 +65,14 @@ void call::on_header(std::string_view name, std::string_view value) {
     authorization_ = value;
   } else if (name == "traceparent") {
     if (is_traceparent(value)) traceparent_ = value;
-  } else if (name == "cairn-stream" && stream.empty() && !value.empty()) {
+  } else if (name == "cairn-stream") {
+    if (!stream.empty() || value.empty()) {
+      bad_header_ = bad_argument("the metadata 'cairn-stream' is empty or repeated");
+    }
     stream = value;
   } else if (name.starts_with("cairn-") || name == "idempotency-key") {
     // A client that sends HTTP's conditions must not believe that they hold.
-    bad_header_ =
-        bad_argument(fmt::format("the metadata '{}' is unknown, empty or repeated", name));
+    bad_header_ = bad_argument(fmt::format("unknown metadata key '{}'", name));
   }
 }
 
@@ -95,12 +97,13 @@ std::optional<problem> call::refusal() const {
 }
 
 void call::on_headers_end() {
+  const auto authorization = std::exchange(authorization_, {});  // not kept by long calls
   if (!check(refusal())) return;
   const auto& keeper = context.config.gateway.keeper;
   if (keeper && (method_->flags & method::anonymous) == 0) {
     presented_identity from = owner_.identity();
     from.request = method_->path;
-    if (authorization_) from.authorization = *authorization_;
+    if (authorization) from.authorization = *authorization;
     if (!check(keeper->authenticate(from, who))) return;
   }
   const auto needs = method_->needs;
@@ -124,7 +127,11 @@ void call::on_data(std::string_view bytes) {
   if (in_.empty()) input_since_ = context.now;
   in_ += bytes;
   credit_bytes_ += bytes.size();
-  if (!account_input()) {
+  // The stream is not known yet, but only writers may use the memory that all share.
+  if (held_bytes_ == 0 && in_.size() > k_accounted_bytes &&
+      !check(who.require_some(action::append))) {
+    tidy_input();
+  } else if (!account_input()) {
     fail(problem_with(errc::overloaded, "too many large requests are in memory"));
     tidy_input();
   }
@@ -202,7 +209,8 @@ void call::advance() {
       check_input();
       if (!ended() && peek() && (method_->takes_many() || input_ended_)) {
         has_run_ = true;
-        method_->run(*this);
+        // The token may have expired or been revoked while the message arrived.
+        if (check(who.recheck())) method_->run(*this);
       }
     }
   }
@@ -214,7 +222,11 @@ void call::tick() {
   const gateway_limits& limits = context.limits;
   if ((has_output() || ended()) && now > output_moved_ + limits.write) return evict();
   if (!accepted_ || ended()) return;
-  if (is_endless() && has_stream_ && !check(who.recheck())) return;
+  if ((waits || pending_ == 0) && !check(who.recheck())) return;
+  if (const auto why = waits ? context.config.gateway.excluded->get() : nullptr;
+      why && !why->empty()) {
+    return fail(problem_with(errc::unavailable, *why));
+  }
   const bool writing = pending_ != 0 && method_->writes();
   if (now > deadline_) {
     return fail(make_problem(408, "timeout", "the deadline of the call has passed"));

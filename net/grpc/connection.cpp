@@ -80,7 +80,9 @@ struct connection::callbacks {
 
   // By default it is dropped. Without its cairn-stream, an append would go to the wrong stream.
   static int invalid_header(nghttp2_session*, const nghttp2_frame*, const std::uint8_t*,
-                            std::size_t, const std::uint8_t*, std::size_t, std::uint8_t, void*) {
+                            std::size_t, const std::uint8_t*, std::size_t, std::uint8_t,
+                            void* self) {
+    of(self).close_at_ = steady_time::max();  // received() is not called for this frame
     return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
   }
 
@@ -102,11 +104,13 @@ struct connection::callbacks {
     call* const to = c.find(head.stream_id);
     if (to == nullptr || (head.type != NGHTTP2_HEADERS && head.type != NGHTTP2_DATA)) return 0;
     if (is_request(*frame)) to->on_headers_end();
+    if (!to->who.subject().empty()) c.stranger_since_ = steady_time::max();
     if ((head.flags & NGHTTP2_FLAG_END_STREAM) != 0) to->on_input_end();
     return 0;
   }
 
   static int invalid_frame(nghttp2_session*, const nghttp2_frame*, int why, void* self) {
+    of(self).close_at_ = steady_time::max();
     // A client may start too many calls before it has seen our settings.
     if (why != NGHTTP2_ERR_REFUSED_STREAM) of(self).strike(false);
     return 0;
@@ -187,7 +191,8 @@ connection::connection(boost::asio::ip::tcp::socket socket, call_context& contex
       session_(callbacks::new_session(*this)),
       close_at_(context.now + context.limits.handshake),
       busy_at_(context.now),
-      written_at_(context.now) {
+      written_at_(context.now),
+      stranger_since_(context.config.gateway.keeper ? context.now : steady_time::max()) {
   boost::system::error_code ignored;  // the first read reports a broken socket
   socket_.non_blocking(true, ignored);
   address_ = socket_.remote_endpoint(ignored).address().to_string();
@@ -351,6 +356,11 @@ void connection::pump() {
 void connection::tick() {
   const steady_time now = context_.now;
   if (now > close_at_ || (!out_.empty() && now > written_at_ + context_.limits.write)) {
+    return close();
+  }
+  // Anyone may watch the health, but not at the cost of clients that have credentials.
+  if (now - context_.limits.handshake > stranger_since_ &&
+      context_.config.gateway.usage->connections > context_.limits.max_connections / 4 * 3) {
     return close();
   }
   if (strikes_ > 0) --strikes_;

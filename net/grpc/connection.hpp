@@ -34,6 +34,8 @@ public:
   /// False once everything has been sent and only the client has yet to close.
   [[nodiscard]] bool serves() const { return !closed() && !lingering_; }
 
+  [[nodiscard]] bool shakes_hands() const { return shaking_hands_ && !closed(); }
+
   void wake() override;
   [[nodiscard]] presented_identity identity() const override;
   [[nodiscard]] std::size_t window_bytes(std::int32_t id) const override;
@@ -65,10 +67,11 @@ private:
   nghttp2_session* session_ = nullptr;
   std::map<std::int32_t, open_call> calls_;
   std::string out_;
-  steady_time close_at_;     // for the handshake, for a call's headers, and for lingering
-  steady_time busy_at_;      // when it last had a call
-  steady_time written_at_;   // when `out_` was last empty or shrank
-  std::size_t strikes_ = 0;  // control and invalid frames since the last response
+  steady_time close_at_;        // for the handshake, for a call's headers, and for lingering
+  steady_time busy_at_;         // when it last had a call
+  steady_time written_at_;      // when `out_` was last empty or shrank
+  std::size_t strikes_ = 0;     // control and invalid frames since the last response
+  steady_time stranger_since_;  // max() once a call has had a subject, or if none needs one
   bool is_due_ = false;
   bool shaking_hands_ = false;
   bool awaits_read_ = false;

@@ -24,6 +24,7 @@ void change_cluster(call& c, cluster_change::action what, std::string node, std:
                               .peer = std::move(peer),
                               .deadline = c.write_deadline()};
   if (!c.check(check_cluster_change(change))) return;
+  c.who.audit("the request is about the node " + change.node);
   auto done = c.then<cluster_changed>([&c](const cluster_changed& now) {
     v1::ClusterChange out;
     out.set_changed(now.changed);

@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 #include <google/protobuf/descriptor.pb.h>
+#include <google/protobuf/text_format.h>
 #include <set>
 
 namespace cairn::net::rpc {
@@ -43,7 +44,9 @@ void check_health(call& c) {
 void watch_health(call& c) {
   grpc::health::v1::HealthCheckRequest request;
   if (!c.parse(c.take(), request)) return;
-  c.next = [service = request.service(), told = health::UNKNOWN](call& watch) mutable {
+  constexpr std::size_t k_name_bytes_max = 64;  // longer names are unknown anyway
+  c.next = [service = request.service().substr(0, k_name_bytes_max),
+            told = health::UNKNOWN](call& watch) mutable {
     const health now = health_of(watch, service);
     if (std::exchange(told, now.status()) != now.status()) watch.send(now);
     watch.waits = watch.context.draining;  // ends after it has said NOT_SERVING
@@ -61,6 +64,20 @@ void add_with_imports(const FileDescriptor& file, Files& out) {
     add_with_imports(*file.dependency(i), out);
 }
 
+/// The details that trailers_of() sends, so that tools such as grpcurl can print them.
+constexpr const char* k_error_details = R"(
+  name: "google/rpc/error_details.proto" package: "google.rpc" syntax: "proto3"
+  message_type { name: "LocalizedMessage"
+    field { name: "locale" number: 1 type: TYPE_STRING }
+    field { name: "message" number: 2 type: TYPE_STRING } }
+  message_type { name: "ErrorInfo"
+    field { name: "reason" number: 1 type: TYPE_STRING }
+    field { name: "domain" number: 2 type: TYPE_STRING }
+    field { name: "metadata" number: 3 label: LABEL_REPEATED type_name: "MetadataEntry" }
+    nested_type { name: "MetadataEntry" options { map_entry: true }
+      field { name: "key" number: 1 type: TYPE_STRING }
+      field { name: "value" number: 2 type: TYPE_STRING } } })";
+
 /// Only the files of the API. The generated pool also has the messages between nodes.
 std::unique_ptr<const google::protobuf::DescriptorPool> api_pool() {
   reflection::v1::FileDescriptorResponse files;
@@ -73,6 +90,9 @@ std::unique_ptr<const google::protobuf::DescriptorPool> api_pool() {
     file.ParseFromString(files.file_descriptor_proto(i));
     pool->BuildFile(file);
   }
+  google::protobuf::FileDescriptorProto details;
+  google::protobuf::TextFormat::ParseFromString(k_error_details, &details);
+  pool->BuildFile(details);
   return pool;
 }
 

@@ -90,7 +90,13 @@ private:
   }
 
   void pump() {
+    bool has_shaken = false;
     for (const auto& one : std::exchange(due_, {})) {
+      // One handshake in each round, so that a flood of them does not hold up running calls.
+      if (one->shakes_hands() && std::exchange(has_shaken, true)) {
+        due_.push_back(one);
+        continue;
+      }
       one->pump();
       if (!one->closed() || all_.erase(one) == 0) continue;
       open_.Decrement();
@@ -195,6 +201,11 @@ private:
     tcp::socket socket(*ios_[turn]);
     acceptor_.accept(socket, failed);
     if (failed) {
+      if (failed == asio::error::no_descriptors) {
+        log_warning(log_component::gateway)
+            .sparsely()
+            .say("cannot accept gRPC connections: {}", failed.message());
+      }
       pause_.expires_after(k_accept_pause);
       return pause_.async_wait([this](const boost::system::error_code&) { accept_later(); });
     }

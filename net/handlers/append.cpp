@@ -212,6 +212,9 @@ void run_proglog_produce(exchange& x, const request_head&, std::string_view body
 }
 
 std::optional<problem> check_append_many(exchange& x, check_input& in) {
+  if (in.head.chunked || in.head.content_length > k_accounted_bytes) {
+    if (auto wrong = x.who.require_some(action::append)) return wrong;
+  }
   const std::string_view type = in.head.content_type.value_or("");
   if (const auto format = classify_content_type(type).format;
       format != body_format::json && format != body_format::records) {
@@ -250,6 +253,7 @@ void submit_write(exchange& x, std::span<proto::command> parts, completion<appen
   // The node knows the outcome best. The gateway times out only if the node does not answer.
   x.deadline = deadline + context.limits->backend_grace;
   if (parts[0].kind == proto::command_kind::append) done = x.traced(std::move(done));
+  scope_identity(parts[0], x.who);
   x.pending = context.port->write(parts, deadline, std::move(done));
 }
 

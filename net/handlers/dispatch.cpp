@@ -113,6 +113,11 @@ std::optional<problem> check_request(exchange& x, const request_head& head,
   if (auto wrong = find_route(x, head, target, match)) return wrong;
   const route& row = *x.route;
   if (row.method != http_method::get) x.outcome = write_outcome::rejected;
+  if (head.cluster_id && *head.cluster_id != x.context().cluster_id) {
+    return make_problem(
+        421, "wrong-cluster",
+        fmt::format("this node is not a member of the cluster '{}'", *head.cluster_id));
+  }
   if (auto wrong = authenticate(x, head, client)) return wrong;
   const std::string_view stream = match.stream.value_or(k_default_stream);
   if (auto wrong = check_stream_name(stream)) return wrong;

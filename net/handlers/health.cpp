@@ -40,6 +40,7 @@ void run_readyz(exchange& x, const request_head&, std::string_view) {
   facts += ']';
   problem unready = problem_of({.code = errc::unavailable, .detail = std::move(detail)}, {});
   unready.facts += facts;
+  if (x.context().cluster_id.empty()) unready = std::move(unready).with_fact("state", "joining");
   x.fail(unready);
 }
 

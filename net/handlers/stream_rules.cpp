@@ -3,6 +3,7 @@
 #include "net/http/router.hpp"
 #include "net/limits.hpp"
 
+#include <cstring>
 #include <fmt/format.h>
 #include <set>
 
@@ -49,6 +50,12 @@ std::optional<problem> check_appends(std::span<const proto::command> parts, call
                       part.stream);
   }
   return std::nullopt;
+}
+
+void scope_identity(proto::command& write, const caller& who) {
+  if (!write.identity || who.subject().empty()) return;
+  hash128& hash = write.identity->hash;
+  std::memcpy(hash.data(), who.private_hash(as_text(hash)).data(), hash.size());
 }
 
 std::optional<problem> check_command(const proto::command& c) {

@@ -27,4 +27,8 @@ namespace cairn::net {
 [[nodiscard]] std::vector<append_receipt> receipts_of(append_receipt whole,
                                                       std::span<const std::uint32_t> counts);
 
+/// Makes an idempotency key or producer id private to the subject of `who`. Otherwise one subject
+/// could fence another's producer, or test guesses of its records. Call it once for each write.
+void scope_identity(proto::command& write, const caller& who);
+
 }  // namespace cairn::net

@@ -51,6 +51,7 @@ struct request_head {
   std::optional<std::string_view> authorization;
   std::optional<std::string_view> traceparent;
   std::optional<std::string_view> last_event_id;
+  std::optional<std::string_view> cluster_id;
   std::vector<header_field> fields;        ///< all, as sent
   std::vector<header_field> cairn_fields;  ///< Cairn-* and Idempotency-Key
 

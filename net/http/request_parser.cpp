@@ -56,7 +56,7 @@ private:
   bool asks_to_close_ = false;
   bool asks_to_keep_ = false;
   /// Fields that may occur only once.
-  const std::array<single_field, 9> single_fields_{{
+  const std::array<single_field, 10> single_fields_{{
       {"Host", &host_},
       {"Content-Type", &head_.content_type},
       {"Content-Length", &length_},
@@ -66,6 +66,7 @@ private:
       {"Expect", &expect_},
       {"traceparent", &head_.traceparent},
       {"Last-Event-ID", &head_.last_event_id},
+      {"Cairn-Cluster", &head_.cluster_id},
   }};
 };
 

@@ -48,7 +48,8 @@ struct worker_context {
   const unsent_output* unsent = nullptr;
   std::string scratch;       ///< reusable memory; its content is valid within one call only
   steady_time now{};         ///< once per round of the loop
-  std::string common_lines;  ///< Cairn-Node and Date, each with CRLF
+  std::string common_lines;  ///< Cairn-Node, Cairn-Cluster and Date, each with CRLF
+  std::string cluster_id;    ///< empty until the node has joined
   std::uint64_t span_seed = 0;
   bool draining = false;
   std::size_t node_event_streams = 0;  ///< open ones

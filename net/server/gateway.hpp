@@ -5,6 +5,7 @@
 #include "net/backend.hpp"
 #include "net/http/web_access.hpp"
 #include "net/limits.hpp"
+#include "storage/base/latest.hpp"
 #include "storage/base/result.hpp"
 
 #include <atomic>
@@ -39,6 +40,10 @@ struct gateway_config {
   std::shared_ptr<const tls_credentials> tls;  ///< null: plain HTTP. Else ignore SIGPIPE
   std::shared_ptr<const gatekeeper> keeper;    ///< null: everybody may do everything
   append_tracer* tracer = nullptr;             ///< null: no traces. Outlives the gateway
+  /// Empty until the node has joined a cluster. Not null.
+  std::shared_ptr<const latest<std::string>> cluster_id = std::make_shared<latest<std::string>>();
+  /// Why the node gets no more records, as after its removal; else empty. Not null.
+  std::shared_ptr<const latest<std::string>> excluded = std::make_shared<latest<std::string>>();
   /// What GET /metrics shows; the gateway registers its own metrics here. Not null.
   std::shared_ptr<prometheus::Registry> registry;
 };

@@ -88,6 +88,15 @@ void session::check_deadlines(steady_time now) {
       if (x.status != 0) return abort();
       x.fail(*refused);
     }
+    if (x.done || !x.waits || x.route->needs == permission::observe) continue;
+    // Readers would wait in vain, so they must move to another node.
+    const auto excluded = home_.shared().config.excluded->get();
+    if (excluded->empty()) continue;
+    if (x.status == 0) {
+      x.fail(failure{.code = errc::unavailable, .detail = *excluded});
+    } else if (x.stream) {
+      x.stream->drain(x);
+    }
   }
   if (has_output() && now - write_progress_ > home_.limits().write) return drop_slow_reader();
   if (lingering_) {

@@ -151,6 +151,10 @@ std::optional<problem> session::check(exchange& x) {
     crowded.status = 503;  // as those get who are turned away without being heard
     return std::move(crowded).closing();
   }
+  if (x.parameters.format == read_format::events) {
+    const auto excluded = home_.shared().config.excluded->get();
+    if (!excluded->empty()) return problem_of({.code = errc::unavailable, .detail = *excluded}, {});
+  }
   if (!head_.has_body()) return std::nullopt;
   if (x.body_limit_bytes == 0) return bad_argument("this request takes no body");
   if (head_.content_length && *head_.content_length > x.body_limit_bytes) {
@@ -244,6 +248,8 @@ bool session::advance_chunks() {
 }
 
 void session::finish_body() {
+  // The token may have expired or been revoked while the body arrived.
+  if (auto refused = receiving_->who.recheck()) return refuse_body(*std::move(refused));
   run_request(*receiving_, head_, body_.view());
   body_.release();
   held_head_.release();

@@ -12,6 +12,15 @@ loop_socket::wait_type wait_of(tls_state state) {
   return state == tls_state::wants_write ? loop_socket::wait_write : loop_socket::wait_read;
 }
 
+std::string use_https_response() {
+  const std::string body = to_json(make_problem(400, "https-required", "this port uses HTTPS"),
+                                   write_outcome::not_a_write);
+  return fmt::format(
+      "HTTP/1.1 400 Bad Request\r\nContent-Type: application/problem+json\r\n"
+      "Content-Length: {}\r\nConnection: close\r\n\r\n{}",
+      body.size(), body);
+}
+
 }  // namespace
 
 void session::await_handshake(tls_state wanted) {
@@ -36,6 +45,9 @@ void session::continue_handshake() {
         .sparsely()
         .field("client", client_address())
         .say("a TLS handshake failed: {}", tls_->failure());
+    if (boost::system::error_code ignored; tls_->failure() == tls_stream::k_plain_http) {
+      socket_.write_some(boost::asio::buffer(use_https_response()), ignored);
+    }
     // Lingers, so that the client can read the alert.
     tls_.reset();
     handshaking_ = false;

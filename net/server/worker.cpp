@@ -76,10 +76,13 @@ worker::~worker() = default;
 void worker::refresh_clock() {
   context_.now = std::chrono::steady_clock::now();
   const std::time_t wall = std::time(nullptr);
-  if (wall == date_second_) return;
+  if (wall == date_second_ && !context_.cluster_id.empty()) return;
   date_second_ = wall;
   context_.common_lines =
       fmt::format("Cairn-Node: {}\r\n{}", shared_.node.node_id(), date_line(wall));
+  context_.cluster_id = *shared_.config.cluster_id->get();
+  if (context_.cluster_id.empty()) return;
+  context_.common_lines += fmt::format("Cairn-Cluster: {}\r\n", context_.cluster_id);
 }
 
 void worker::run() {

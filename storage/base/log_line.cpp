@@ -78,6 +78,12 @@ std::string with_count(std::string text, std::uint64_t held) {
                      repeat_limiter<log_record>::k_interval_ms / 1'000);
 }
 
+/// Whoever may change log levels must not be able to switch the audit log off.
+bool is_wanted(const log_record& line) {
+  return log_enabled(line.component, line.level) ||
+         (!line.fields.empty() && line.fields.front().key == "audit");
+}
+
 }  // namespace
 
 std::string_view to_string(log_component component) {
@@ -124,7 +130,7 @@ void tell_log_repeats() {
     due = all.repeats.due(now_ms);
   }
   for (auto& held : due) {
-    if (!log_enabled(held.last_passed.component, held.last_passed.level)) continue;
+    if (!is_wanted(held.last_passed)) continue;
     held.last_passed.message = with_count(std::move(held.last_passed.message), held.count);
     sink->take(held.last_passed);
   }
@@ -171,7 +177,7 @@ void log_line::finish(std::string message) {
       all.repeats.passed(place_, std::move(kept));
     }
   }
-  if (sink && log_enabled(line_.component, line_.level)) sink->take(line_);
+  if (sink && is_wanted(line_)) sink->take(line_);
 }
 
 }  // namespace cairn

@@ -34,6 +34,13 @@ class Hostile(RpcCase):
         self.assertLess(len(self.node.output().splitlines()), 50)
         self.assertEqual(self.node.stop(), 0)
 
+    def test_an_invalid_header_does_not_end_other_calls_later(self):
+        with Raw(self.node) as raw:
+            longer_than_the_header_timeout = header_block("/log.v1.Log/ConsumeStream", ("grpc-timeout", "11S"))
+            raw.send(request(1, longer_than_the_header_timeout, prefixed(b"")) +
+                     request(3, header_block("/log.v1.Log/Produce", ("note", "trailing space ")), RECORD))
+            self.assertEqual(raw.status(), DEADLINE_EXCEEDED)
+
     def test_bad_calls_get_a_status_and_store_nothing(self):
         cases = [(PRODUCE, struct.pack(">BI", 0, 16 * MIB + 1), RESOURCE_EXHAUSTED),
                  (PRODUCE, struct.pack(">BI", 0, 2**31), RESOURCE_EXHAUSTED),

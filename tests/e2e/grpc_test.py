@@ -194,6 +194,8 @@ class Cairn(RpcCase):
                     pool.Add(descriptor_pb2.FileDescriptorProto.FromString(file))
                 for method in pool.FindServiceByName(service.name).methods:  # each one exists
                     self.refused("INVALID_ARGUMENT", channel.unary_unary(f"/{service.name}/{method.name}"), b"\xff")
+            for details in ("google.rpc.ErrorInfo", "google.rpc.LocalizedMessage"):
+                self.assertTrue(ask(file_containing_symbol=details).HasField("file_descriptor_response"))
             message = message_factory.MessageFactory(pool).GetPrototype
             append = pool.FindMethodByName("cairn.v1.Cairn.Append")
             answer = channel.unary_unary("/cairn.v1.Cairn/Append")(

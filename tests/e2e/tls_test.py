@@ -39,7 +39,7 @@ class Tls(SecureCase):
         self.certs.issue("expired", "DNS:admin", days=-1)
         for name in (None, "expired", Certs(self.dir / "other").dir / "admin"):
             self.assertRaises((NotSent, Unknown), node.get, "/livez", name=name)
-        self.assertRaises(Unknown, Http(node.http_address).get, "/livez")
+        self.assertEqual(Http(node.http_address).get("/livez").status, 400)
         for version in ("-tls1", "-tls1_1"):
             done = subprocess.run(["openssl", "s_client", version, "-cipher", "ALL:@SECLEVEL=0", node.ports["http"]],
                                   input=b"", capture_output=True, timeout=30)

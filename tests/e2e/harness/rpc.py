@@ -110,8 +110,10 @@ def request(stream, block, body, flags=END_STREAM):
 class Raw:
     """An HTTP/2 connection that sends what it is told, and nothing else."""
 
-    def __init__(self, node, window=65535):
+    def __init__(self, node, window=65535, tls=None):
         self.socket = socket.create_connection(address_of(node.ports, "grpc"), 30)
+        if tls:
+            self.socket = tls.wrap_socket(self.socket, server_hostname="localhost")
         self.input = self.socket.makefile("rb")
         self.decoder = hpack.Decoder()
         self.send(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(SETTINGS, payload=struct.pack(">HI", 4, window)))
