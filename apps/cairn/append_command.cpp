@@ -25,6 +25,7 @@ struct append_options : append_settings {
   std::uint64_t batch_bytes = k_mib_bytes;
   std::uint64_t from_line = 1;
   bool json_output = false;
+  bool atomic = false;
 };
 
 class input_file {
@@ -90,10 +91,9 @@ void print_how_to_continue(const append_options& options, const append_outcome& 
   } else if (producer.empty()) {
     fmt::print(stderr, " Check the others with 'cairn tail'.\n");
   } else {
-    fmt::print(
-        stderr,
-        " To store nothing twice, repeat the command\n  within 10 minutes with --producer {}\n",
-        producer);
+    fmt::print(stderr,
+               " To avoid duplicates, repeat the command\n  within 10 minutes with --producer {}\n",
+               producer);
   }
 }
 
@@ -115,15 +115,47 @@ line_source_options source_options_of(const append_options& options, bool is_fil
   made.format = options.format;
   made.batch_lines_max = options.batch_records.value_or(k_batch_records);
   made.batch_bytes_max = options.batch_bytes;
-  made.full_batches = options.has_identity();
+  made.full_batches = options.has_identity() || options.atomic;
   // A repeated run must produce the same batches, and input from a pipe may pause at any time. So
   // each line becomes a batch, to be sent when it arrives.
   if (!options.producer.empty() && !is_file && !options.batch_records) made.batch_lines_max = 1;
-  if (!options.idempotency_key.empty()) {
+  if (!options.idempotency_key.empty() || options.atomic) {
     made.batch_lines_max = k_append_lines_max;
     made.batch_bytes_max = k_append_bytes_max;
   }
   return made;
+}
+
+/// The body for POST /v1/append, from all lines.
+result<std::string> atomic_body(line_source& source) {
+  auto batch = source.next();
+  if (!batch) return batch.error();
+  if (!*batch) return error{errc::invalid_argument, "the input is empty"};
+  const auto more = source.next();
+  if (!more) return more.error();
+  if (*more) return error{errc::too_large, "the input does not fit in one append (16 MB)"};
+  std::string& lines = (*batch)->body;
+  if (lines.ends_with('\n')) lines.pop_back();
+  std::ranges::replace(lines, '\n', ',');
+  return R"({"appends":[)" + lines + "]}";
+}
+
+int append_atomically(line_source& source, const append_options& options,
+                      const global_options& global) {
+  const auto body = atomic_body(source);
+  if (!body) {
+    print_error(body.error().detail);
+    return exit_code_of({});
+  }
+  const auto client = open_client(global);
+  if (!client) return exit_usage;
+  const auto receipts = client->append_many_json(*body, options.idempotency_key);
+  if (!receipts) return report_failure(*client, receipts.error(), global);
+  if (global.quiet && !options.json_output) return exit_ok;
+  for (const net::receipt& one : *receipts)
+    fmt::print("{{\"offset\":{},\"count\":{},\"replayed\":{}}}\n", one.offset, one.count,
+               one.replayed);
+  return exit_ok;
 }
 
 int run_append(const append_options& options, const global_options& global) {
@@ -139,6 +171,7 @@ int run_append(const append_options& options, const global_options& global) {
     print_error(good.error().detail);
     return exit_failed;
   }
+  if (options.atomic) return append_atomically(source, options, global);
   // Not while the user types the input.
   progress_bar bar(!global.quiet && ::isatty(input.descriptor()) != 1);
   progress shown;
@@ -237,6 +270,12 @@ void add_append_command(CLI::App& app, const global_options& global, int& code) 
       ->transform(whole_number(1, std::uint64_t{1} << 62U))
       ->capture_default_str();
   add_identity_options(*command, *options);
+  command
+      ->add_flag("--atomic", options->atomic,
+                 "Append to several streams instead of --stream, all or nothing. Each line is "
+                 R"({"stream":"a","records":[{"value":1}]}, optionally with "expected_offset". )"
+                 "Prints a receipt for each line")
+      ->excludes("--producer", "--format", "--batch-records", "--batch-bytes");
   command->add_flag("--json,-j", options->json_output, "Print the result as JSON");
   command->footer(
       "Lines are sent in batches, and each batch is stored completely or not at all. An invalid\n"

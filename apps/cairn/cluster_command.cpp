@@ -87,6 +87,9 @@ void print_members(const json::object& cluster,
 std::string log_as_leader_tells(net::log_client& client, const json::object& cluster,
                                 const global_options& global) {
   const auto log = client.get("/v1/log");
+  if (const auto& refused = client.failure().refused; !log && refused && refused->status == 403) {
+    print_error("ROLE and LAG need the permission 'observe'");
+  }
   if (!log) return {};
   json::error_code failure;
   const auto parsed = json::parse(*log, failure);
@@ -97,10 +100,14 @@ std::string log_as_leader_tells(net::log_client& client, const json::object& clu
     if (!member.is_object() || text_in(member.as_object(), "id") != leader) continue;
     auto options = global;
     options.retry_s = 0;
-    options.servers = (global.servers.starts_with("https:") ? "https://" : "") +
+    options.servers = (global.servers.starts_with("https:")  ? "https://"
+                       : global.servers.starts_with("http:") ? "http://"
+                                                             : "") +
                       text_in(member.as_object(), "http");
     options.timeout_s = std::min(options.timeout_s, 2.0);
-    const auto other = net::log_client::open(client_options_of(options));
+    auto same_cluster = client_options_of(options);
+    same_cluster.cluster_id = client.cluster_id();
+    const auto other = net::log_client::open(std::move(same_cluster));
     if (!other) break;
     if (const auto told = (*other)->get("/v1/log")) return *told;
   }

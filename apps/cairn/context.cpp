@@ -82,7 +82,11 @@ int report_failure(const net::log_client& client, const error& why, const global
   if (code == exit_unknown) {
     fmt::print(stderr, "  The change may have happened.\n");
   } else if (refused && refused->status == 401) {
+    const auto& given = options.credentials;
+    if (!given.token.empty() || !given.token_file.empty() || !given.cert_file.empty()) return code;
     fmt::print(stderr, "  Say who you are with --cert and --key, --token-file or CAIRN_TOKEN.\n");
+  } else if (refused && refused->code == "https-required") {
+    fmt::print(stderr, "  Add --ca FILE, or start the address with https://.\n");
   } else if (!refused && why.detail.find("certificate") != std::string::npos) {
     fmt::print(stderr, "  Check --ca, --cert and --key, and the host name in --server.\n");
   } else if (code == exit_unreachable) {

@@ -43,9 +43,10 @@ void add_global_options(CLI::App& app, global_options& options) {
                             const char* help) {
     app.add_option(flag, into, help)->envname(variable)->type_name("FILE");
   };
-  add_file("--ca", "CAIRN_CA", who.ca_file,
-           "Trust nodes signed by this authority. With --ca or --cert, addresses without a scheme "
-           "mean HTTPS");
+  add_file(
+      "--ca", "CAIRN_CA", who.ca_file,
+      "Trust nodes signed by this CA. With --ca, --cert or a token, addresses without a scheme "
+      "mean HTTPS");
   add_file("--cert", "CAIRN_CERT", who.cert_file, "Your client certificate");
   add_file("--key", "CAIRN_KEY", who.key_file, "The key of --cert");
   add_file("--token-file", "CAIRN_TOKEN_FILE", who.token_file,
@@ -97,6 +98,11 @@ bool told_better(const CLI::App& app, const CLI::ParseError& problem) {
   if (problem.get_exit_code() == 0) return false;
   const auto commands = app.get_subcommands();
   const auto rest = app.remaining(true);
+  if (std::ranges::any_of(
+          rest, [](const auto& w) { return w == "--token" || w.starts_with("--token="); })) {
+    print_error("use --token-file FILE or CAIRN_TOKEN: other users could see --token");
+    return true;
+  }
   if (commands.empty()) {
     if (rest.empty()) {
       print_error(fmt::format("missing command: one of {}", command_names(app)));

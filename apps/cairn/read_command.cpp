@@ -23,6 +23,9 @@ struct read_options {
   std::string stream = "default";
   std::string from = "earliest";
   std::string from_time;
+  bool all = false;
+  std::string prefix;
+  bool follow = false;
   std::uint64_t limit = k_no_limit;
   print_format format = print_format::ndjson;
 };
@@ -111,6 +114,29 @@ private:
   bool without_leader_ = false;
 };
 
+int read_whole_log(net::log_client& client, const read_options& options,
+                   const net::read_from& start, const global_options& global) {
+  output out;
+  record_printer printer(options.format, out);
+  if (options.follow) end_without_reader();
+  net::read_call call{.from = start, .linearizable = true};
+  std::optional<std::uint64_t> end;
+  for (auto left = options.limit; left > 0 && (options.follow || !end || call.from.offset < end);) {
+    call.limit = std::min(left, k_page_records);
+    const auto page = client.read_log(options.prefix, call, [&](const net::stored_record& record) {
+      printer.print(record);
+      return true;
+    });
+    out.flush();
+    if (!page) return report_failure(client, page.error(), global);
+    left -= std::min(left, page->count);
+    if (!end) end = page->end_position;
+    call = {.from = {page->next_position}, .wait = k_long_poll};
+  }
+  printer.finish();
+  return exit_ok;
+}
+
 int run_read(const read_options& options, const global_options& global) {
   const auto start = parse_from(options.from, options.from_time);
   if (!start) {
@@ -119,6 +145,7 @@ int run_read(const read_options& options, const global_options& global) {
   }
   auto client = open_client(global);
   if (!client) return exit_usage;
+  if (options.all) return read_whole_log(*client, options, *start, global);
   return reading(*client, global, options.format).run(options.stream, *start, options.limit);
 }
 
@@ -162,14 +189,15 @@ result<std::uint64_t> open_cursor(net::log_client& client, const tail_options& o
 // offset out of a stream that was deleted and created again.
 int tail_cursor(net::log_client& client, const tail_options& options, const net::read_from& start,
                 const global_options& global) {
+  const auto opened = open_cursor(client, options, start);
+  if (!opened) return report_failure(client, opened.error(), global);
   // What was printed before a signal is still saved.
   auto patient = client_options_of(global);
+  patient.cluster_id = client.cluster_id();
   patient.interrupted = nullptr;
   patient.on_retry = [](const error&) { return !interrupted().load(); };
   const auto saver = open_client(std::move(patient));
   if (!saver) return exit_usage;
-  const auto opened = open_cursor(client, options, start);
-  if (!opened) return report_failure(client, opened.error(), global);
   output out;
   record_printer printer(options.format, out);
   std::optional<std::uint64_t> end;
@@ -244,11 +272,17 @@ void add_read_command(CLI::App& app, const global_options& global, int& code) {
   command->add_option("--limit,-n", options->limit, "Maximum number of records")
       ->transform(whole_number(1, std::uint64_t{1} << 62U))
       ->option_text("COUNT [all]");
+  auto* all = command->add_flag("--all", options->all,
+                                "Read all streams instead of --stream, in commit order, with "
+                                "deletions and trims. --from is then a position");
+  command->add_option("--prefix", options->prefix, "Only streams that start with this")->needs(all);
+  command->add_flag("--follow,-f", options->follow, "Wait for new records")->needs(all);
   add_format(*command, options->format);
   command->footer(
       "Examples:\n"
       "  cairn read --from 41 --limit 1\n"
       "  cairn read --from-time 2026-11-22T21:00:00Z --format raw > values.ndjson\n"
+      "  cairn read --all --prefix orders/ -f\n"
       "  cairn read | jq .value.MESSAGE\n");
   command->callback([options, &global, &code] { code = run_read(*options, global); });
 }

@@ -15,12 +15,26 @@ int run_ready(const global_options& global) {
   return code;
 }
 
+int run_joining(const global_options& global) {
+  auto client = open_client(global);
+  if (!client) return exit_usage;
+  const auto answer = client->get("/readyz");
+  if (answer) return exit_failed;
+  const auto& refused = client->failure().refused;
+  if (refused && refused->state == "joining") return exit_ok;
+  return report_failure(*client, answer.error(), global);
+}
+
 }  // namespace
 
 void add_ready_command(CLI::App& app, const global_options& global, int& code) {
   auto* ready = app.add_subcommand("ready", "Exit with 0 if the node is ready, for health checks");
   ready->footer("Example:\n  cairn --timeout 2 --quiet ready && echo serving\n");
-  ready->callback([&global, &code] { code = run_ready(global); });
+  const auto* joining =
+      ready->add_flag("--joining")
+          ->description("Exit with 0 only if the node is empty and waits to join a cluster");
+  ready->callback(
+      [&global, &code, joining] { code = *joining ? run_joining(global) : run_ready(global); });
 }
 
 }  // namespace cairn::cli

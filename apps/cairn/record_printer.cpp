@@ -18,6 +18,7 @@ void record_printer::print(const net::stored_record& record) {
     any_ = true;
     return out_.write(record.json);
   }
+  if (!record.event.empty() && format_ != print_format::ndjson) return;  // it has no value
   if (format_ == print_format::text && record.is_json && record.value.starts_with('"')) {
     boost::json::error_code failure;
     const auto text = boost::json::parse(record.value, failure);

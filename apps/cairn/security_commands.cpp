@@ -22,7 +22,7 @@ namespace {
 constexpr std::string_view k_first_policy =
     R"(# Who may do what. Only what is listed is allowed, and a deny wins.
 #
-#   p, SUBJECT or GROUP, STREAMS, ACTION[, deny]     * stays within slashes, ** crosses them
+#   p, SUBJECT or GROUP, STREAMS, ACTION[, deny]     * matches anything except /, ** also /
 #   g, SUBJECT, GROUP
 #   r, ID OF A REVOKED TOKEN
 
@@ -117,7 +117,7 @@ result<int> run_certs_init(const security_flags& flags) {
 result<int> run_certs_issue(const security_flags& flags) {
   if (flags.name == "ca" || flags.name == "token") {
     return error{errc::invalid_argument,
-                 fmt::format("'{0}': choose another name, {0}.key is the cluster's", flags.name)};
+                 fmt::format("the name '{}' is reserved: choose another", flags.name)};
   }
   const auto certificate = read_from_init(flags, "ca.crt");
   if (!certificate) return certificate.error();
@@ -128,6 +128,42 @@ result<int> run_certs_issue(const security_flags& flags) {
   if (!made) return made.error();
   return save_files(flags, "add --renew to replace it",
                     {{flags.name + ".crt", made->certificate}, {flags.name + ".key", made->key}});
+}
+
+// A renewal that dropped a name would lock out the clients that use it.
+result<int> run_certs_node(const security_flags& given) {
+  auto flags = given;
+  const auto old = net::read_small_file(flags.path(flags.name + ".crt"));
+  for (auto& host : net::hosts_of(old ? *old : "")) {
+    if (std::ranges::count(flags.hosts, host) == 0) flags.hosts.push_back(std::move(host));
+  }
+  if (flags.hosts.empty()) return error{errc::invalid_argument, "a new certificate needs a HOST"};
+  return run_certs_issue(flags);
+}
+
+void warn_if_without_rights(const security_flags& flags) {
+  const auto text = net::read_small_file(flags.path("policy.csv"));
+  const auto policy = text ? net::policy::parse(*text) : text.error();
+  if (!policy) return;
+  const auto rights = policy->rights_of(flags.name);
+  using net::action;
+  for (const auto what :
+       {action::append, action::read, action::manage, action::observe, action::admin}) {
+    if (rights.allows_some(what, {})) return;
+  }
+  fmt::print(stderr, "'{}' has no permissions in {} yet.\n", flags.name, flags.path("policy.csv"));
+}
+
+result<int> run_tokens_show(const security_flags& flags) {
+  const auto token = net::read_small_file(flags.name);
+  if (!token) return token.error();
+  const auto jwks = read_from_init(flags, "jwks.json");
+  const auto keys = jwks ? net::token_keys::parse(*jwks) : jwks.error();
+  if (!keys) return keys.error();
+  const auto claims = keys->verify(token->substr(0, token->find_first_of(" \r\n")));
+  if (!claims) return error{errc::corruption, flags.name + ": " + claims.error().detail};
+  fmt::print("{}\n", *claims);
+  return exit_ok;
 }
 
 result<int> run_tokens_create(const security_flags& flags) {
@@ -147,6 +183,7 @@ result<int> run_tokens_create(const security_flags& flags) {
   const auto token = net::sign_token(*key, claims);
   if (!token) return error{errc::corruption, flags.path("token.key") + ": " + token.error().detail};
   fmt::print("{}\n", *token);
+  warn_if_without_rights(flags);
   fmt::print(stderr, "Valid until {}. To revoke it, add this line to the policy: r, {}\n",
              utc_text(claims.expires_s * 1000), claims.id);
   return exit_ok;
@@ -156,7 +193,9 @@ result<int> run_auth_can(const security_flags& flags) {
   const auto what = net::parse_action(flags.action);
   if (!what) return what.error();
   if (net::is_about_streams(*what) && !flags.prefix && !net::is_stream_name(flags.stream)) {
-    return error{errc::invalid_argument, fmt::format("'{}': expected a stream name", flags.stream)};
+    return error{errc::invalid_argument,
+                 flags.stream.empty() ? fmt::format("the action '{}' needs a STREAM", flags.action)
+                                      : fmt::format("'{}': expected a stream name", flags.stream)};
   }
   const std::string path = flags.policy.empty() ? flags.path("policy.csv") : flags.policy;
   const auto text = net::read_small_file(path);
@@ -168,7 +207,7 @@ result<int> run_auth_can(const security_flags& flags) {
                            ? rights.decide_all(*what, flags.stream)
                            : rights.decide(*what, flags.stream);
   if (verdict.line == 0) {
-    fmt::print("no: no line of {} allows it\n", path);
+    fmt::print("no: {} has no matching rule\n", path);
     return exit_failed;
   }
   std::istringstream lines(*text);
@@ -193,7 +232,9 @@ std::pair<CLI::App*, security_flags*> add_file_command(CLI::App& parent, const c
     flags->expires = expires;
     command->add_option("--expires", flags->expires, "Lifetime: a number with s, m, h or d")
         ->check([](const std::string& text) -> std::string {
-          return lifetime_of(text).count() > 0 ? "" : "'" + text + "': expected 1s to 36500d";
+          return lifetime_of(text).count() > 0
+                     ? ""
+                     : "'" + text + "': expected a number with s, m, h or d, from 1s to 36500d";
         })
         ->capture_default_str();
   }
@@ -213,16 +254,18 @@ void add_certs_commands(CLI::App& app, int& code) {
       "  cairn certs node n1 localhost 127.0.0.1\n"
       "  cairn certs client admin\n"
       "  cairnd --node-id n1 --certs-dir certs\n");
-  const auto [init, of_init] = add_file_command(
-      *certs, "init", "Create a CA, a key for tokens and a policy", "3650d", run_certs_init, code);
+  const auto [init, of_init] =
+      add_file_command(*certs, "init", "Create a CA, a token signing key and a policy", "3650d",
+                       run_certs_init, code);
   init->add_option("--cluster", of_init->cluster, "Name of the cluster in its certificates")
       ->capture_default_str();
   const auto [node, of_node] = add_file_command(*certs, "node", "Create the certificate of a node",
-                                                "365d", run_certs_issue, code);
+                                                "365d", run_certs_node, code);
   node->add_option("NAME", of_node->name, "Its --node-id")->required();
-  node->add_option("HOST", of_node->hosts, "Host names and IP addresses that clients use for it")
-      ->required();
-  node->add_flag("--renew", of_node->renew, "Replace its certificate and key");
+  node->add_option("HOST", of_node->hosts, "Host names and IP addresses that clients use for it");
+  node->add_flag(
+      "--renew", of_node->renew,
+      "Replace its certificate and key. Keeps its hosts; to drop one, delete NAME.crt first");
   const auto [client, of_client] = add_file_command(
       *certs, "client", "Create the certificate of a client", "365d", run_certs_issue, code);
   client->add_option("NAME", of_client->name, "Its subject in the policy")->required();
@@ -234,7 +277,7 @@ void add_certs_commands(CLI::App& app, int& code) {
 void add_security_commands(CLI::App& app, const global_options&, int& code) {
   add_certs_commands(app, code);
 
-  auto* const tokens = app.add_subcommand("tokens", "Create bearer tokens");
+  auto* const tokens = app.add_subcommand("tokens", "Create and show bearer tokens");
   tokens->require_subcommand(1)->footer(
       "Example:\n  cairn tokens create --subject ci --expires 90d > ci.token\n");
   const auto [create, of_create] = add_file_command(*tokens, "create", "Sign a token and print it",
@@ -244,6 +287,11 @@ void add_security_commands(CLI::App& app, const global_options&, int& code) {
       ->capture_default_str();
   create->add_option("--audience", of_create->audience, "The nodes' --auth-audience")
       ->capture_default_str();
+
+  const auto [show, of_show] = add_file_command(
+      *tokens, "show", "Check a token's signature and print its claims; 'jti' is its id", nullptr,
+      run_tokens_show, code);
+  show->add_option("FILE", of_show->name, "File with the token")->required();
 
   auto* const auth = app.add_subcommand("auth", "Check a policy file");
   auth->require_subcommand(1)->footer("Example:\n  cairn auth can ci append builds/main\n");

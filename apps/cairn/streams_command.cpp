@@ -88,6 +88,24 @@ result<std::string> describe_stream(net::log_client& client, const streams_optio
   return std::string();
 }
 
+result<std::string> list_cursors(net::log_client& client, const streams_options& options) {
+  const auto cursors = client.cursors(options.stream);
+  if (!cursors) return cursors.error();
+  if (options.output == "json") {
+    std::string members;
+    for (const auto& [name, offset] : *cursors) {
+      net::append_json_string(members += members.empty() ? "" : ",", name);
+      members += fmt::format(":{}", offset);
+    }
+    fmt::print("{{{}}}\n", members);
+    return std::string();
+  }
+  fmt::print("{:<32} {:>14}\n", "CURSOR", "OFFSET");
+  for (const auto& [name, offset] : *cursors)
+    fmt::print("{:<32} {:>14}\n", name, offset);
+  return std::string();
+}
+
 result<std::string> create_stream(net::log_client& client, const streams_options& options) {
   const auto is_new = client.create(options.stream, options.settings);
   if (!is_new) return is_new.error();
@@ -196,6 +214,7 @@ void add_streams_command(CLI::App& app, const global_options& global, int& code)
                    "-o json | jq -r '.streams[].stream'");
   auto& describe = add("describe", describe_stream, "Show offsets, size and settings of a stream",
                        "default -o json | jq .next_offset");
+  auto& cursors = add("cursors", list_cursors, "List the cursors of a stream", "orders");
   auto& create = add("create", create_stream, "Create a stream with the given settings",
                      "orders --retention-ms 30d");
   auto& set = add("set", set_stream, "Change a stream's settings; 'none' clears a setting",
@@ -207,13 +226,14 @@ void add_streams_command(CLI::App& app, const global_options& global, int& code)
   auto& remove =
       add("delete", delete_stream, "Delete a stream with its records and cursors", "orders");
   add_list_options(list, options->list);
-  describe.add_option("STREAM", options->stream, "The stream")->capture_default_str();
+  for (auto* command : {&describe, &cursors})
+    command->add_option("STREAM", options->stream, "The stream")->capture_default_str();
   defaults.add_option("PREFIX", options->list.prefix, "Prefix of the stream names")->required();
   for (auto* command : {&create, &set, &trim, &remove})
     command->add_option("STREAM", options->stream, "The stream")->required();
   for (auto* command : {&create, &set, &defaults})
     add_settings(*command, *options);
-  for (auto* command : {&list, &describe})
+  for (auto* command : {&list, &describe, &cursors})
     add_output(*command, *options);
   trim.add_option("--before-offset,--before", options->before_offset, "The first offset to keep")
       ->transform(whole_number(0))

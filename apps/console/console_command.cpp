@@ -47,7 +47,8 @@ std::vector<std::string> find_peers(const global_options& global) {
 
 /// Null: plain text.
 result<std::shared_ptr<net::tls_credentials>> tls_of(const net::client_credentials& given) {
-  if (!given.imply_tls()) return std::shared_ptr<net::tls_credentials>();
+  if (given.ca_file.empty() && given.cert_file.empty())
+    return std::shared_ptr<net::tls_credentials>();
   if (given.ca_file.empty() || given.cert_file.empty()) {
     return error{errc::invalid_argument,
                  "the console needs both --ca and --cert, because the peer port takes no tokens. "
@@ -87,9 +88,11 @@ int run(const console_flags& flags, const global_options& global) {
   if (const auto linked = (*link)->connect(options.timeout); !linked) {
     if (interrupted().load()) return exit_interrupted;
     print_error(linked.error().detail);
+    // The link reports its reasons only as text.
+    if (linked.error().detail.find("refused the link (policy)") != std::string::npos)
+      return exit_failed;
     fmt::print(stderr,
-               "  Is a node running? --node takes peer addresses (cairnd --peer, not --http), now "
-               "HOST:PORT[,...]\n");
+               "  Is a node running? --node takes peer addresses (cairnd --peer, not --http).\n");
     if (!*tls) fmt::print(stderr, "  If the nodes use TLS, add --ca, --cert and --key.\n");
     return linked.error().code == errc::unavailable ? exit_unreachable : exit_failed;
   }

@@ -62,6 +62,8 @@ server_problem to_problem(const http_answer& answer) {
     return found;
   }
   found.code = text_of(document, "code");
+  found.stream = text_of(document, "stream");
+  found.state = text_of(document, "state");
   found.title = text_of(document, "title");
   found.detail = text_of(document, "detail");
   // After a server error only "rejected" is certain.

@@ -11,16 +11,19 @@
 
 namespace cairn::net {
 
-/// All parts are optional. Certificates and keys are PEM files.
+/// All parts are optional. Certificates and keys are PEM files. Files are read again after a
+/// failure, so a client outlives their renewal.
 struct client_credentials {
-  std::string ca_file;     ///< authorities that sign the nodes' certificates; empty: the system's
+  std::string ca_file;     ///< CAs that sign the nodes' certificates; empty: the system's
   std::string cert_file;   ///< this client's certificate
   std::string key_file;    ///< its key; empty: it is in `cert_file`
   std::string token;       ///< a bearer token
-  std::string token_file;  ///< overrides `token`; read again when a node answers 401
+  std::string token_file;  ///< overrides `token`
 
-  /// True if addresses without a scheme mean HTTPS.
-  [[nodiscard]] bool imply_tls() const { return !ca_file.empty() || !cert_file.empty(); }
+  /// True if addresses without a scheme mean HTTPS. Only "http://" sends a token in plain text.
+  [[nodiscard]] bool imply_tls() const {
+    return !ca_file.empty() || !cert_file.empty() || !token.empty() || !token_file.empty();
+  }
 };
 
 struct client_options {
@@ -33,7 +36,7 @@ struct client_options {
   std::chrono::milliseconds request_timeout{30'000};
   /// A call is repeated for this long after its first failure, if repeating is safe and may help.
   std::chrono::milliseconds retry_for{30'000};
-  /// Replaces a shorter `retry_for` once the client has found a cluster of several nodes.
+  /// Minimum retry time in a cluster of several nodes, even if `retry_for` is 0.
   std::chrono::milliseconds failover_for{20'000};
   /// The pause between attempts doubles up to twenty times this. Nodes may ask for longer ones.
   std::chrono::milliseconds first_pause{50};
@@ -46,6 +49,9 @@ struct client_options {
   const std::atomic<bool>* interrupted = nullptr;
   /// Called before each retry, on the thread of the call. Return false to give up. May be empty.
   std::function<bool(const error& why)> on_retry{};
+  /// Nodes of other clusters count as unreachable. Empty: the cluster of the first node that
+  /// answers.
+  std::string cluster_id{};
 };
 
 }  // namespace cairn::net

@@ -22,6 +22,11 @@ struct stored_record : client_record {
   std::uint64_t offset = 0;
   std::string timestamp;  ///< RFC 3339
   std::string json;       ///< the whole record object, as the node sent it
+  // Only from log_client::read_log():
+  std::string stream;
+  std::uint64_t position = 0;
+  /// Empty for a record. "deleted", or "trimmed" with `offset` as the first one that is kept.
+  std::string event;
 };
 
 }  // namespace cairn::net

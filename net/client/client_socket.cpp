@@ -12,6 +12,7 @@
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 namespace cairn::net {
@@ -25,6 +26,12 @@ std::string tls_reason() {
   const auto code = ERR_get_error();
   ERR_clear_error();
   if (ERR_GET_LIB(code) == ERR_LIB_SYS) return std::strerror(ERR_GET_REASON(code));
+  if (ERR_GET_REASON(code) == SSL_R_TLSV1_ALERT_UNKNOWN_CA) {
+    return "the node does not trust the CA of this client's certificate";
+  }
+  if (ERR_GET_REASON(code) == SSL_R_WRONG_VERSION_NUMBER) {
+    return "the node does not use TLS; for plain text, start its address with http://";
+  }
   const char* reason = ERR_reason_error_string(code);
   return reason != nullptr ? reason : k_closed;
 }
@@ -71,9 +78,23 @@ status configure_tls(SSL_CTX* tls, const client_credentials& credentials) {
   }
   if (SSL_CTX_use_PrivateKey_file(tls, key.c_str(), SSL_FILETYPE_PEM) != 1 ||
       SSL_CTX_check_private_key(tls) != 1) {
-    return unusable("the key in", key, tls_reason());
+    const bool differs = ERR_GET_LIB(ERR_peek_error()) == ERR_LIB_X509;
+    std::string why = tls_reason();
+    if (key == cert) why = "it contains no private key; name a key file too (--key)";
+    if (differs) why = fmt::format("it does not match the certificate '{}'", cert);
+    return unusable("the key in", key, why);
   }
   return {};
+}
+
+std::string versions_of(const client_credentials& credentials) {
+  std::string all;
+  for (const auto& name : {credentials.ca_file, credentials.cert_file, credentials.key_file}) {
+    struct stat file {};
+    if (::stat(name.c_str(), &file) != 0) continue;
+    all += fmt::format("{} {}.{} ", file.st_ino, file.st_ctim.tv_sec, file.st_ctim.tv_nsec);
+  }
+  return all;
 }
 
 // OpenSSL's own socket writer raises SIGPIPE, and a library must leave signals to its program.
@@ -124,21 +145,31 @@ result<client_access> client_access::load(const client_credentials& credentials,
   access.token_ = *std::move(token);
   if (std::none_of(servers.begin(), servers.end(), [](const auto& one) { return one.tls; }))
     return access;
-  ERR_clear_error();
-  access.tls_.reset(SSL_CTX_new(TLS_client_method()), SSL_CTX_free);
-  if (!access.tls_) return error{errc::internal, "cannot set up TLS: " + tls_reason()};
-  if (auto good = configure_tls(access.tls_.get(), credentials); !good) return good.error();
+  if (auto good = access.load_tls(credentials); !good) return good.error();
   return access;
 }
 
-bool client_access::renew_token(const client_credentials& credentials) {
+status client_access::load_tls(const client_credentials& credentials) {
+  auto versions = versions_of(credentials);
+  ERR_clear_error();
+  std::shared_ptr<SSL_CTX> tls(SSL_CTX_new(TLS_client_method()), SSL_CTX_free);
+  if (!tls) return error{errc::internal, "cannot set up TLS: " + tls_reason()};
+  if (auto good = configure_tls(tls.get(), credentials); !good) return good;
+  tls_ = std::move(tls);
+  tls_versions_ = std::move(versions);
+  return {};
+}
+
+bool client_access::renew(const client_credentials& credentials) {
   const auto token = read_token(credentials);
-  return token && std::exchange(token_, *token) != *token;
+  const bool new_token = token && std::exchange(token_, *token) != *token;
+  return (tls_ && versions_of(credentials) != tls_versions_ && load_tls(credentials)) || new_token;
 }
 
 std::string client_access::fields_for(const server_address& server) const {
   auto fields = fmt::format("Host: {}\r\n", server.authority());
   if (!token_.empty()) fields += fmt::format("Authorization: Bearer {}\r\n", token_);
+  if (!cluster_id.empty()) fields += fmt::format("Cairn-Cluster: {}\r\n", url_escaped(cluster_id));
   return fields;
 }
 

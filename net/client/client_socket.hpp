@@ -24,14 +24,20 @@ public:
   static result<client_access> load(const client_credentials& credentials,
                                     const std::vector<server_address>& servers);
 
-  /// Reads the token again. True if it is valid and has changed.
-  bool renew_token(const client_credentials& credentials);
+  /// Reads the files again. True if they are valid and have changed; only new connections show a
+  /// new certificate.
+  bool renew(const client_credentials& credentials);
 
-  /// The header lines that every request needs: Host, and Authorization if there is a token.
+  /// The header lines that every request needs: Host, Authorization and Cairn-Cluster.
   [[nodiscard]] std::string fields_for(const server_address& server) const;
+
+  std::string cluster_id;  ///< if set, nodes of other clusters refuse the requests
 
 private:
   friend class client_socket;
+  status load_tls(const client_credentials& credentials);
+
+  std::string tls_versions_;  // of the files behind `tls_`
   std::shared_ptr<ssl_ctx_st> tls_;
   std::string token_;
 };

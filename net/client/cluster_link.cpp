@@ -26,6 +26,7 @@ constexpr const char* k_members_target = "/v1/cluster";
 cluster_link::cluster_link(client_options options, const std::vector<server_address>& servers,
                            client_access access)
     : options_(std::move(options)), access_(std::move(access)) {
+  access_.cluster_id = options_.cluster_id;
   for (const auto& server : servers)
     nodes_.emplace_back(server, server.host, *this).named = true;
 }
@@ -93,6 +94,13 @@ result<http_answer> cluster_link::attempt(const http_request& request, node_choi
       return fail({garbled ? client_phase::garbled : client_phase::lost, std::nullopt, true},
                   answer.error());
     }
+    // Addresses are reused, for example by the pods of another cluster.
+    if (answer->status == 421) {
+      tried += (tried.empty() ? "" : "; ") + latest_server_ + ": " + to_problem(*answer).detail;
+      avoid(*one);
+      continue;
+    }
+    if (access_.cluster_id.empty()) access_.cluster_id = answer->cluster_id;
     if (answer->status / 100 == 2) {
       one->avoided_for = 0s;
       return answer;
@@ -106,7 +114,7 @@ result<http_answer> cluster_link::attempt(const http_request& request, node_choi
 }
 
 result<http_answer> cluster_link::attempt(cluster_call& call) {
-  if (call.to != node_choice::named && clock::now() >= learn_at_) {
+  if ((call.to != node_choice::named || call.endless) && clock::now() >= learn_at_) {
     const auto members = attempt({.target = k_members_target}, node_choice::named);
     // The call itself has not been sent.
     if (!members && !failure_.refused) return fail({failure_.phase}, members.error());
@@ -207,7 +215,12 @@ result<http_answer> cluster_link::run(cluster_call& call) {
       return error{errc::unavailable, "interrupted"};
     }
     const bool unauthorized = failure_.refused && failure_.refused->status == 401;
-    if (unauthorized && access_.renew_token(options_.credentials)) continue;
+    // An expired certificate may also fail the handshake.
+    if ((unauthorized || !failure_.refused) && access_.renew(options_.credentials)) {
+      for (auto& one : nodes_)
+        one.http.disconnect();
+      if (unauthorized || failure_.phase == client_phase::unreachable) continue;
+    }
     if (!may_pass() || (failure_.outcome_unknown && !call.repeatable)) return answer;
     if (options_.on_retry && !options_.on_retry(answer.error())) return answer;
     // Even without time for retries: find out what became of a write, and replace an old

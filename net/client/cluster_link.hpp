@@ -47,6 +47,7 @@ public:
   [[nodiscard]] const client_failure& failure() const { return failure_; }
   [[nodiscard]] const client_options& options() const { return options_; }
   [[nodiscard]] const std::string& latest_server() const { return latest_server_; }
+  [[nodiscard]] const std::string& cluster_id() const { return access_.cluster_id; }
 
 private:
   using clock = std::chrono::steady_clock;

@@ -83,6 +83,7 @@ private:
 void read_fields(const response_reader& reader, http_answer& answer) {
   answer.status = reader.status();
   answer.next_offset = parse_exact_u64(reader.field("Cairn-Next-Offset").value_or(""));
+  answer.cluster_id = reader.field("Cairn-Cluster").value_or("");
   answer.replayed = reader.field("Cairn-Replayed") == "true";
   const auto wait_s = parse_exact_u64(reader.field("Retry-After").value_or(""));
   if (wait_s) answer.retry_after_s = static_cast<std::uint32_t>(std::min(*wait_s, k_wait_s_max));

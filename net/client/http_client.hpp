@@ -30,6 +30,7 @@ struct http_answer {
   std::optional<std::uint64_t> next_offset;  ///< Cairn-Next-Offset
   bool replayed = false;                     ///< Cairn-Replayed: true
   std::optional<std::uint32_t> retry_after_s;
+  std::string cluster_id;  ///< Cairn-Cluster
 };
 
 /// Not thread-safe. `options` and `access` must outlive it.
@@ -45,6 +46,8 @@ public:
 
   /// unavailable.
   status connect(std::chrono::milliseconds timeout);
+
+  void disconnect() { socket_.close(); }
 
   /// Returns the response, with any status. unavailable: connection lost, timeout or interrupted;
   /// corruption: invalid or too large response. @pre connected

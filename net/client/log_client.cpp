@@ -83,8 +83,7 @@ std::string cursor_path(std::string_view stream, std::string_view name) {
   return fmt::format("{}/cursors/{}", stream_path(stream), url_escaped(name));
 }
 
-std::string records_from(std::string_view stream, const read_from& from) {
-  const auto path = stream_path(stream);
+std::string records_from(std::string_view path, const read_from& from) {
   if (from.offset) return fmt::format("{}/records?from={}", path, *from.offset);
   if (from.time) return fmt::format("{}/records?from_time={}", path, url_escaped(*from.time));
   return fmt::format("{}/records?from={}", path, from.latest ? "latest" : "earliest");
@@ -118,15 +117,19 @@ cluster_call call_to_append(const append_call& append, const std::optional<produ
   return call;
 }
 
+result<receipt> take_receipt(cluster_link& link, const http_answer& answer,
+                             const boost::json::object& told) {
+  const auto offset = number_of(told, "offset");
+  const auto count = number_of(told, "count");
+  if (!offset || !count) return invalid_answer(link, answer, true);
+  link.saw_term(number_of(told, "term").value_or(0));
+  return receipt{*offset, *count, answer.replayed};
+}
+
 result<receipt> run_append(cluster_link& link, cluster_call& call) {
   const auto answer = link.run(call);
   if (!answer) return answer.error();
-  const auto document = answer_object(answer->body);
-  const auto offset = number_of(document, "offset");
-  const auto count = number_of(document, "count");
-  if (!offset || !count) return invalid_answer(link, *answer, true);
-  link.saw_term(number_of(document, "term").value_or(0));
-  return receipt{*offset, *count, answer->replayed};
+  return take_receipt(link, *answer, answer_object(answer->body));
 }
 
 }  // namespace
@@ -176,6 +179,78 @@ result<receipt> log_client::append(const append_call& call) {
   return forgotten ? append(call) : stored;
 }
 
+result<std::vector<receipt>> log_client::append_many(const std::vector<append_part>& parts,
+                                                     std::string_view idempotency_key) {
+  std::string body = R"({"appends":[)";
+  for (const append_part& part : parts) {
+    if (&part != parts.data()) body += ',';
+    body += R"({"stream":)" + boost::json::serialize(boost::json::string_view(part.stream));
+    if (part.expected_offset)
+      body += fmt::format(R"(,"expected_offset":{})", *part.expected_offset);
+    body += R"(,"records":[)";
+    for (const client_record& record : part.records) {
+      const auto object = to_record_object(record);
+      if (!object)
+        return link_->fail({}, {object.code(), part.stream + ": " + object.error().detail});
+      body.append(&record == part.records.data() ? "" : ",").append(*object);
+    }
+    body += "]}";
+  }
+  return append_many_json(body += "]}", idempotency_key);
+}
+
+result<std::vector<receipt>> log_client::append_many_json(std::string_view body,
+                                                          std::string_view idempotency_key) {
+  const auto key = idempotency_key.empty() ? random_producer_id() : std::string(idempotency_key);
+  if (key.find_first_of("\r\n") != key.npos) {
+    return link_->fail({}, {errc::invalid_argument, fmt::format("line break in '{}'", key)});
+  }
+  cluster_call call{
+      .request = {"POST", "/v1/append", {{"Idempotency-Key", key}}, "application/json", body},
+      .to = node_choice::leader};
+  auto answer = link_->run(call);
+  if (!answer) return answer.error();
+  if (idempotency_key.empty()) answer->replayed = false;
+  const auto document = answer_object(answer->body);
+  std::vector<receipt> receipts;
+  for (const auto& told : array_of(document, "appends")) {
+    if (!told.is_object()) return invalid_answer(*link_, *answer, true);
+    const auto one = take_receipt(*link_, *answer, told.get_object());
+    if (!one) return one.error();
+    receipts.push_back(*one);
+  }
+  if (receipts.empty()) return invalid_answer(*link_, *answer, true);
+  return receipts;
+}
+
+// As JSON, because NDJSON cannot say how far the node has searched.
+result<log_summary> log_client::read_log(std::string_view prefix, const read_call& call,
+                                         const record_handler& handler) {
+  bool linearizable = call.linearizable;
+  cluster_call page{.request = {.silence = call.wait}, .to = reader_of(*link_)};
+  page.prepare = [&] {
+    page.request.target =
+        fmt::format("{}&prefix={}&limit={}&max_bytes={}&wait_ms={}{}",
+                    records_from("/v1/log", call.from), url_escaped(prefix), call.limit,
+                    call.max_bytes, call.wait.count(), linearizable ? k_linearizable : "");
+  };
+  const auto answer = run_read(*link_, page, linearizable);
+  if (!answer) return answer.error();
+  log_summary summary;
+  stored_record record;
+  status parsed;
+  const auto take = [&](std::string_view object) {
+    parsed = parse_record_object(object, record);
+    ++summary.count;
+    summary.next_position = record.position + 1;
+    return parsed && handler(record);
+  };
+  if (!parse_log_page(answer->body, take, summary.next_position, summary.end_position) || !parsed) {
+    return invalid_answer(*link_, *answer);
+  }
+  return summary;
+}
+
 result<read_summary> log_client::read(const read_call& call, const record_handler& handler) {
   stored_record record;
   status parsed;
@@ -185,11 +260,12 @@ result<read_summary> log_client::read(const read_call& call, const record_handle
       .request = {.fields = {{"Accept", "application/x-ndjson"}}, .silence = call.wait},
       .to = reader_of(*link_)};
   page.prepare = [&] {
-    page.request.target = fmt::format(
-        "{}&limit={}&max_bytes={}&wait_ms={}{}",
-        records_from(call.stream, count == 0 ? call.from : read_from{record.offset + 1}),
-        call.limit - count, call.max_bytes, count == 0 ? call.wait.count() : 0,
-        linearizable ? k_linearizable : "");
+    page.request.target =
+        fmt::format("{}&limit={}&max_bytes={}&wait_ms={}{}",
+                    records_from(stream_path(call.stream),
+                                 count == 0 ? call.from : read_from{record.offset + 1}),
+                    call.limit - count, call.max_bytes, count == 0 ? call.wait.count() : 0,
+                    linearizable ? k_linearizable : "");
   };
   page.request.on_line = [&](std::string_view line) {
     if (line.empty()) return true;
@@ -221,7 +297,8 @@ status log_client::follow(std::string_view stream, read_from from, const record_
   cluster_call events{
       .request = {.silence = k_event_silence}, .to = reader_of(*link_), .endless = true};
   events.prepare = [&] {
-    events.request.target = records_from(stream, from).append(linearizable ? k_linearizable : "");
+    events.request.target =
+        records_from(stream_path(stream), from).append(linearizable ? k_linearizable : "");
     events.request.fields = {{"Accept", "text/event-stream"}};
     if (!delivered_id.empty()) events.request.fields.emplace_back("Last-Event-ID", delivered_id);
   };
@@ -303,6 +380,20 @@ status log_client::remove(std::string_view stream) {
   return without_answer(tell_leader(*link_, "DELETE", stream_path(stream)));
 }
 
+result<std::map<std::string, std::uint64_t>> log_client::cursors(std::string_view stream) {
+  const auto answer = ask(*link_, node_choice::leader, stream_path(stream) + "/cursors");
+  if (!answer) return answer.error();
+  const auto document = answer_object(answer->body);
+  if (!document.contains("cursors")) return invalid_answer(*link_, *answer);
+  std::map<std::string, std::uint64_t> all;
+  for (const auto& one : array_of(document, "cursors")) {
+    const auto offset = one.is_object() ? number_of(one.get_object(), "offset") : std::nullopt;
+    if (!offset) return invalid_answer(*link_, *answer);
+    all.emplace(text_of(one.get_object(), "name"), *offset);
+  }
+  return all;
+}
+
 result<std::uint64_t> log_client::cursor(std::string_view stream, std::string_view name) {
   const auto answer = ask(*link_, node_choice::leader, cursor_path(stream, name));
   if (!answer) return answer.error();
@@ -352,6 +443,10 @@ result<std::size_t> log_client::learn_servers() {
 
 const client_failure& log_client::failure() const {
   return link_->failure();
+}
+
+const std::string& log_client::cluster_id() const {
+  return link_->cluster_id();
 }
 
 const std::string& log_client::latest_server() const {

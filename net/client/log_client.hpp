@@ -37,6 +37,13 @@ struct append_call {
   std::optional<producer_place> producer{};
 };
 
+/// One stream's part of an atomic append. Without records it only checks `expected_offset`.
+struct append_part {
+  std::string stream;
+  std::vector<client_record> records{};
+  std::optional<std::uint64_t> expected_offset{};
+};
+
 /// Where to start: at most one of these; default: the earliest record.
 struct read_from {
   std::optional<std::uint64_t> offset{};
@@ -58,6 +65,12 @@ struct read_summary {
   std::optional<std::uint64_t> end_offset;  ///< of the stream, if the node told it
 };
 
+struct log_summary {
+  std::uint64_t count = 0;          ///< records and events passed to the handler
+  std::uint64_t next_position = 0;  ///< where to continue; may advance although `count` is 0
+  std::optional<std::uint64_t> end_position;  ///< not known if the handler stopped the read
+};
+
 /// Return false to stop. The record is valid during the call. Must not use the same client.
 using record_handler = std::function<bool(const stored_record&)>;
 
@@ -72,7 +85,7 @@ struct stream_summary {
   std::string created;      ///< RFC 3339; may be empty
   std::string last_append;  ///< RFC 3339; may be empty
   setting_values settings;  ///< lists omit them
-  std::string json;         ///< all that the node told
+  std::string json;         ///< the complete response
 };
 
 struct list_call {
@@ -92,7 +105,7 @@ struct listed_streams {
 ///
 /// Errors of all calls: unavailable (no complete response in time, or interrupted), corruption
 /// (invalid response), otherwise the code and text of the node's refusal. failure() then has the
-/// facts, above all whether a write may have happened.
+/// details, above all whether a write may have happened.
 class log_client {
 public:
   /// Does not connect yet. invalid_argument: a malformed address, or unusable credentials.
@@ -103,8 +116,21 @@ public:
   /// as an append of producer_id(). Creates the stream if the node allows that.
   result<receipt> append(const append_call& call);
 
+  /// Stores all parts or none, and returns a receipt for each. Without a key it uses a random one,
+  /// so that retries are safe. expected_offset_missed: failure().refused->stream names the stream.
+  result<std::vector<receipt>> append_many(const std::vector<append_part>& parts,
+                                           std::string_view idempotency_key = {});
+  /// The same for a complete body of POST /v1/append.
+  result<std::vector<receipt>> append_many_json(std::string_view body,
+                                                std::string_view idempotency_key = {});
+
   /// Reads one page. A follower may be a moment behind, unless the call is linearizable.
   result<read_summary> read(const read_call& call, const record_handler& handler);
+
+  /// Reads one page of all streams that start with `prefix`, in commit order, with their deletions
+  /// and trims. `call.from.offset` is a position; `call.stream` is not used.
+  result<log_summary> read_log(std::string_view prefix, const read_call& call,
+                               const record_handler& handler);
 
   /// Passes on each record once and in order, across failures of nodes, until `handler` returns
   /// false. Fails if the stream is deleted, even if it is created again.
@@ -123,6 +149,8 @@ public:
   status trim(std::string_view stream, std::uint64_t before_offset);
   status remove(std::string_view stream);
 
+  /// The offsets of all cursors of a stream, by name. not_found: no such stream.
+  result<std::map<std::string, std::uint64_t>> cursors(std::string_view stream);
   /// The offset that a cursor holds. not_found: no such cursor or stream.
   result<std::uint64_t> cursor(std::string_view stream, std::string_view name);
   /// expected_offset_missed: the cursor does not hold `expected`.
@@ -139,10 +167,12 @@ public:
   /// Learns the members now, not when a call needs them. Returns the number of known addresses.
   result<std::size_t> learn_servers();
 
-  /// The facts of the latest call that failed.
+  /// The details of the latest call that failed.
   [[nodiscard]] const client_failure& failure() const;
   /// host:port of the node that got the latest request.
   [[nodiscard]] const std::string& latest_server() const;
+  /// The only cluster that this client talks to; empty until it is known.
+  [[nodiscard]] const std::string& cluster_id() const;
   /// Random. The first append has epoch 0 and number 0.
   [[nodiscard]] const std::string& producer_id() const { return producer_id_; }
 

@@ -23,8 +23,8 @@ struct producer_options {
 
 /// Thread-safe. Owns a thread, which sends the batches and runs the callbacks.
 ///
-/// The first batch that fails for good ends the producer, so that the stream has no record after a
-/// missing one. Records get outcome_unknown if they may be stored; with any other error they are
+/// If a batch fails permanently, the producer stops. This prevents gaps.
+/// Records get outcome_unknown if they may be stored; with any other error they are
 /// not.
 class producer {
 public:

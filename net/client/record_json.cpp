@@ -50,7 +50,10 @@ bool take_headers(ondemand::value value, bool is_base64, client_record& into) {
 bool take_member(std::string_view name, ondemand::value value, stored_record& into) {
   const bool is_base64 = name.ends_with("_base64");
   if (is_base64) name = name.substr(0, name.rfind('_'));
-  if (name == "offset") return !value.get_uint64().get(into.offset);
+  if (name == "position") return !value.get_uint64().get(into.position);
+  if (name == "stream") return take_string(value, false, into.stream);
+  if (name == "event") return take_string(value, false, into.event);
+  if (name == "offset" || name == "before_offset") return !value.get_uint64().get(into.offset);
   if (name == "timestamp") return take_string(value, false, into.timestamp);
   if (name == "key") return take_string(value, is_base64, into.key.emplace());
   if (name == "headers") return take_headers(value, is_base64, into);
@@ -103,6 +106,9 @@ status parse_record_object(std::string_view line, stored_record& into) {
   thread_local ondemand::parser parser;
   into.json.assign(line).append(simdjson::SIMDJSON_PADDING, ' ');
   into.value.clear();
+  into.offset = 0;
+  into.timestamp.clear();
+  into.event.clear();
   into.key.reset();
   into.headers.clear();
   ondemand::document document;
@@ -120,8 +126,25 @@ status parse_record_object(std::string_view line, stored_record& into) {
     has_offset = has_offset || name == "offset";
   }
   into.json.resize(line.size());
-  if (!has_offset) return broken();
+  if (!has_offset && into.event.empty()) return broken();
   return {};
+}
+
+bool parse_log_page(std::string_view page, const std::function<bool(std::string_view)>& take,
+                    std::uint64_t& next_position, std::optional<std::uint64_t>& end_position) {
+  const simdjson::padded_string text(page);
+  ondemand::parser parser;
+  ondemand::document document;
+  ondemand::array records;
+  if (parser.iterate(text).get(document) || document["records"].get(records)) return false;
+  for (auto item : records) {
+    ondemand::object record;
+    std::string_view raw;
+    if (item.get(record) || record.raw_json().get(raw)) return false;
+    if (!take(raw.substr(0, raw.rfind('}') + 1))) return true;
+  }
+  return !document["next_position"].get(next_position) &&
+         !document["end_position"].get(end_position.emplace());
 }
 
 }  // namespace cairn::net

@@ -4,6 +4,7 @@
 #include "net/client/client_record.hpp"
 #include "storage/base/result.hpp"
 
+#include <functional>
 #include <string_view>
 
 namespace cairn::net {
@@ -13,5 +14,12 @@ namespace cairn::net {
 
 /// Fills `into` and reuses its memory. corruption: `line` is not a record object.
 [[nodiscard]] status parse_record_object(std::string_view line, stored_record& into);
+
+/// Passes on the record objects of a JSON page of the log, until `take` returns false. Sets the
+/// positions only if it gets to the end. False: the page is invalid.
+[[nodiscard]] bool parse_log_page(std::string_view page,
+                                  const std::function<bool(std::string_view)>& take,
+                                  std::uint64_t& next_position,
+                                  std::optional<std::uint64_t>& end_position);
 
 }  // namespace cairn::net

@@ -30,7 +30,8 @@ class Package(Case):
         self.tool("cmake", "-G", "Ninja", "-B", "build", f"-DCMAKE_PREFIX_PATH={prefix}")
         self.tool("cmake", "--build", "build")
         flags = self.tool("pkg-config", "--cflags", "--libs", "cairn-client", PKG_CONFIG_PATH=f"{prefix}/lib/pkgconfig")
-        self.tool("g++", "-std=c++20", "example.cpp", *flags.split())
+        (self.dir / "streams.cpp").write_text(re.findall("```cpp\n(.*?)```", page, re.S)[1])
+        self.tool("g++", "-std=c++20", "streams.cpp", f"-Wl,-rpath,{prefix}/lib", *flags.split())
         return self.dir / "build/example"
 
     def test_the_example_outlives_the_only_node_that_it_was_told(self):
@@ -49,6 +50,8 @@ class Package(Case):
             self.assertEqual(process.returncode, 0, said)
             expected = b'{"run":"start"}\n' + b"".join(b"%d\n" % n for n in range(1, RECORDS + 1))
             self.assertTrue(out == expected, "records are missing, repeated or out of order")
+            self.assertEqual(self.tool("./a.out", leader.http), "accounts/ada 100\naccounts/ada -5\naccounts/bob 5\n")
+            self.assertEqual(subprocess.run([self.dir / "a.out", leader.http]).returncode, 1, "its condition fails")
 
 
 if __name__ == "__main__":

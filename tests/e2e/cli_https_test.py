@@ -2,11 +2,13 @@
 """The command line, and so the client library, with a node that has TLS and authentication."""
 
 import json
+import socket
 import subprocess
 
 from harness.case import bin_dir, main, wait_until
-from harness.node import clean_environment
-from harness.secure import SecureCase, bearer
+from harness.http import Http
+from harness.node import cairn, clean_environment
+from harness.secure import SecureCase, bearer, openssl
 
 STREAM = "/v1/streams/default"
 
@@ -51,6 +53,40 @@ class Credentials(SecureCase):
         writer.communicate(b"2\n", timeout=60)
         self.assertEqual(writer.returncode, 0)
         self.assertEqual(self.node.get(STREAM, name="admin").json()["next_offset"], 2)
+
+    def test_a_writer_outlives_its_certificate(self):
+        self.certs.add_to_policy("g, app, group:admins")
+        self.certs.run("certs", "client", "app")
+        wait_until(lambda: self.node.get(STREAM, name="app").status == 200, 30, "the policy")
+        self.certs.run("certs", "client", "app", "--renew", "--expires", "8s")
+        old = self.enterContext(self.node.client(name="app"))
+        writer = self.spawn("append", CAIRN_CERT="app.crt", CAIRN_KEY="app.key")
+        writer.stdin.write(b"1\n")
+        writer.stdin.flush()
+        wait_until(lambda: old.get(STREAM).json().get("next_offset") == 1, 30, "the first record")
+        self.certs.run("certs", "client", "app", "--renew")
+        wait_until(lambda: old.get(STREAM).status == 401, 30, "the end of the old certificate")
+        writer.communicate(b"2\n", timeout=60)
+        self.assertEqual(writer.returncode, 0)
+
+    def test_a_token_travels_in_plain_text_only_on_request(self):
+        for scheme in ("", "http://"):
+            with socket.create_server(("127.0.0.1", 0)) as server:
+                server.settimeout(30)
+                self.spawn("-s", "%s%s:%d" % (scheme, *server.getsockname()), "read", CAIRN_CA="", CAIRN_TOKEN="secret")
+                with server.accept()[0] as connection:
+                    self.assertEqual(b"secret" in connection.recv(9999), bool(scheme))
+
+    def test_plain_http_is_told_about_https(self):
+        with Http(self.node.http_address) as plain:
+            self.assertEqual(plain.get(STREAM).json()["code"], "https-required")
+        self.assertIn(b"--ca", cairn("-s", self.node.http, "read").stderr)
+
+    def test_a_renewed_certificate_keeps_its_hosts(self):
+        self.certs.run("certs", "node", "n1", "::1", "--renew")
+        self.certs.run("certs", "node", "n1", "--renew")
+        text = openssl("x509", "-in", self.certs.dir / "n1.crt", "-noout", "-ext", "subjectAltName").decode()
+        self.assertEqual([text.count(host) for host in ("localhost", "127.0.0.1", "0:0:1")], [1, 1, 1])
 
 
 if __name__ == "__main__":

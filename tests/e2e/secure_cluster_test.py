@@ -42,6 +42,16 @@ class SecureCluster(SecureCase):
         except OSError:
             return None
 
+    def test_a_flood_does_not_push_out_a_peer_that_is_far_away(self):
+        self.certs.run("certs", "node", "n2", "localhost")
+        address = address_of(self.start().ports, "peer")
+        peer = self.enterContext(self.certs.context("n2").wrap_socket(socket.create_connection(address, 10),
+                                                                      server_hostname="localhost"))
+        flood = [self.enterContext(socket.create_connection(address, 10)) for _ in range(70)]
+        self.assertEqual(flood[0].recv(1), b"")
+        peer.sendall(frame(HELLO, "n2"))
+        self.assertEqual(verdict(peer), "welcome")
+
     def test_a_peer_is_only_who_its_certificate_says(self):
         self.certs.add_to_policy("p, viewer, **, observe")
         node, other, context = self.start(), Certs(self.dir / "other"), self.certs.context
@@ -98,13 +108,13 @@ class SecureCluster(SecureCase):
             files = self.certs.dir
             return cairn("--server", node.ports["http"], "--ca", files / "ca.crt", "--cert", files / f"{name}.crt",
                          "--key", files / f"{name}.key", *words, **more).returncode
-        for name, codes in {"viewer": (0, 1, 1), "writer": (3, 3, 0), "admin": (0, 0, 0)}.items():
+        for name, codes in {"viewer": (0, 1, 1), "writer": (1, 1, 0), "admin": (0, 0, 0)}.items():
             self.certs.run("certs", "client", name, "--renew")
             self.assertEqual((run(name, "console", "-c", "raft"), run(name, "console", "-c", "trace"),
                               run(name, "append", "-", input=b"1\n")), codes, name)
-        node.wait_logged(audit="refused", door="console", subject="writer", action="observe")
-        node.wait_logged(audit="refused", door="console", subject="viewer", action="admin")
-        node.wait_logged(audit="allowed", door="console", subject="admin", request="trace")
+        node.wait_logged(audit="refused", protocol="console", subject="writer", action="observe")
+        node.wait_logged(audit="refused", protocol="console", subject="viewer", action="admin")
+        node.wait_logged(audit="allowed", protocol="console", subject="admin", request="trace")
         self.assertEqual(cairn("console", "--node", node.ports["peer"], "-c", "raft").returncode, 3)
 
     def test_the_commands_of_the_documentation(self):
@@ -115,8 +125,7 @@ class SecureCluster(SecureCase):
         six, append, token, read = re.findall(r"```sh\n(.*?)```", (REPOSITORY / "docs/security.md").read_text(), re.S)
         self.assertEqual(len(six.splitlines()), 6)
         shutil.rmtree(self.certs.dir)
-        ready = "until curl -fsk --fail-early https://localhost:808{1,2,3}/readyz; do :; done\n"
-        script = f"ip link set lo up\n{six}{ready}{append}{token}until ({read}) 2>&1 | grep hello; do :; done"
+        script = f"ip link set lo up\n{six}{append}{token}until ({read}) 2>&1 | grep hello; do :; done"
         done = subprocess.run([*alone, "bash", "-ec", script], cwd=self.dir, capture_output=True, text=True, timeout=60,
                               env={"PATH": f"{bin_dir()}:{os.environ['PATH']}"})
         self.assertEqual(done.returncode, 0, done.stderr)

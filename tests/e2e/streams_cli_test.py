@@ -44,6 +44,40 @@ class Streams(Case):
         with self.node.client() as client:
             return client.get(target).json()
 
+    def test_an_atomic_append_stores_all_or_nothing(self):
+        lines = (b'{"stream":"a","records":[{"value":1.50},{"value":2}]}\n'
+                 b'{"stream":"b","expected_offset":0,"records":[{"value":3}]}\n')
+        self.cairn("append", "--atomic", input=lines + b"{\n", code=FAILED)
+        for replayed in (False, True):
+            told = self.cairn("append", "--atomic", "--idempotency-key", "k", input=lines)
+            self.assertEqual([json.loads(line) for line in told.split()],
+                             [{"offset": 0, "count": count, "replayed": replayed} for count in (2, 1)])
+        self.cairn("append", "--atomic", input=lines, code=FAILED)
+        self.assertEqual(self.cairn("read", "--all", "--format", "raw"), "1.50\n2\n3\n")
+
+    def test_the_whole_log_is_read_in_pages_with_its_events(self):
+        self.assertEqual(self.cairn("read", "--all"), "")
+        self.append(range(10_005))
+        self.append([7], stream="gone")
+        self.cairn("streams", "trim", NAME, "--before", "2")
+        self.cairn("streams", "delete", "gone")
+        self.assertEqual(self.values("read", "--all", "--prefix", NAME), list(range(2, 10_005)))
+        self.assertEqual(self.values("read", "--all", "--prefix", "nothing"), [])
+        *_, record, trim, deletion = json.loads(self.cairn("read", "--all", "--format", "json"))
+        self.assertEqual((record["offset"], trim["event"], deletion["event"]), (10_004, "trimmed", "deleted"))
+        reader = self.start("read", "--all", "-f", "-n", "2", "--from", str(deletion["position"]))
+        self.assertEqual(json.loads(reader.stdout.readline()), deletion)
+        self.append([8], stream="new")
+        self.assertEqual((json.loads(reader.stdout.readline())["stream"], reader.wait(30)), ("new", OK))
+
+    def test_cursors_are_listed(self):
+        self.cairn("streams", "cursors", NAME, code=FAILED)
+        for name in ("a", "b"):
+            self.append([1])
+            self.values("tail", "--cursor", name)
+        self.assertEqual(self.streams("cursors", NAME), {"a": 1, "b": 2})
+        self.assertEqual(self.cairn("streams", "cursors", NAME).split()[2:], ["a", "1", "b", "2"])
+
     def test_the_life_of_a_stream(self):
         for _ in range(2):
             self.cairn("streams", "create", NAME, "--retention-ms", "7d", "--max-record-bytes", "1KiB")
