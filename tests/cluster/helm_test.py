@@ -22,19 +22,28 @@ TLS = ("-f", "values-tls.yaml")
 
 class Chart(Case):
     def test_all_objects_are_valid(self):
-        everything = (*TLS, "--set", "tls.issuerRef.name=ca,dashboard.enabled=true,serviceMonitor.enabled=true",
+        (self.dir / "jwks").write_text('{"keys": []}')
+        everything = (*TLS, "--set-file", f"auth.jwks={self.dir}/jwks",
+                      "--set", "tls.issuerRef.name=ca,dashboard.enabled=true,serviceMonitor.enabled=true",
                       "--set", "serviceMonitor.tokenSecret=t,serviceMonitor.certSecret=c,storage.className=fast")
         linted = helm("lint", "--strict", ".", *everything)
         self.assertEqual(linted.returncode, 0, linted.stdout)
         self.assertEqual({one["kind"] for one in render(*everything).values()},
                          {"StatefulSet", "Service", "ConfigMap", "PodDisruptionBudget", "NetworkPolicy", "Certificate",
                           "ServiceMonitor"})
-        self.assertNotEqual(validate(helm("template", ".", "--set", "minReadySeconds=soon").stdout).returncode, 0)
+        self.assertNotEqual(validate(helm("template", ".", "--set", "tolerations={soon}").stdout).returncode, 0)
 
     def test_values_that_cannot_work_are_refused(self):
         for value, named in (("replicas=10", "replicas"), ("tls.secretName=s", "auth.policy"),
                              ("auth.policy=p", "tls.secretName"), ("serviceType=LoadBalancer", "serviceType")):
             self.assertIn(named, helm("template", ".", "--set", value).stderr)
+
+    def test_typos_and_useless_credentials_are_refused(self):
+        for value, named in (("tls.enabled=true", "enabled"), ("tls.secretname=s", "secretname"),
+                             ("replicaCount=5", "replicaCount"), ("auth.policy=certs/policy.csv", "--set-file"),
+                             ("tls.clientCerts=off", "auth.jwks"), ("serviceMonitor.tokenSecret=t", "auth.jwks")):
+            self.assertIn(named, helm("template", ".", *TLS, "--set", value).stderr)
+        self.assertIn("my.cairn", helm("template", "my.cairn", ".").stderr)
 
     def test_the_dashboard_shows_metrics_that_exist(self):
         documented = (REPOSITORY / "docs/metrics.md").read_text()

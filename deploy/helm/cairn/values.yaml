@@ -36,13 +36,13 @@ auth:
   policy: ""
   jwks: ""
 
-# false lets pods share a machine if they must; its failure may then take a majority.
+# Pod anti-affinity. false lets pods share a machine; if that machine fails, the cluster may lose its majority.
 separateMachines: true
 nodeSelector: {}
 tolerations: []
 podAnnotations: {}
 
-# How long a stopping pod still serves, while the Service stops sending it clients.
+# Delay before shutdown, so that the Service can remove the pod.
 drainSeconds: 5
 # How long an upgraded pod may catch up before the next one stops.
 minReadySeconds: 10

@@ -18,9 +18,9 @@ cluster_is_new() {
   while :; do
     unsure=
     for pod in $(others); do
+      ! cairn --server "$pod" --timeout 2 ready --joining 2>/dev/null || continue
       ! said=$(cairn --server "$pod" --timeout 2 ready 2>&1) || return 1
-      # Only a node that is joining continues after the colon.
-      case $said in *"is not a member of a cluster yet: "*) ;; *) unsure="$pod: $said" ;; esac
+      unsure="$pod: $said"
     done
     [ -n "$unsure" ] || return 0
     echo "waiting to learn whether the cluster exists: $unsure" | head -n 1 >&2
