@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Loads a cluster over gRPC for a few seconds, with h2load (Debian: nghttp2-client).
 
-usage: grpc_load.py [FLAG OF CAIRND...]
+usage: grpc_load.py [--smoke] [FLAG OF CAIRND...]
 
 Starts three nodes and calls the leader. Rates count the records that the stream has gained.
 """
@@ -28,6 +28,7 @@ def write(node, method, value_bytes, messages, calls):
                         f"http://{node.grpc}/log.v1.Log/{method}"], check=True, capture_output=True)
     seconds, stored = time.monotonic() - start, node.ask(STREAM)["next_offset"] - before
     print(f"{method}, {value_bytes} B, 64 connections: {stored / seconds:,.0f}/s, {stored} of {messages * calls}")
+    assert stored > 0, "all calls failed"
 
 
 def read(node, count):
@@ -41,9 +42,11 @@ def read(node, count):
     print(f"ConsumeStream, 100 B: {count / (time.monotonic() - start):,.0f}/s")
 
 
-with tempfile.TemporaryDirectory() as folder, Cluster(Path(folder), 3, sys.argv[1:]) as cluster:
+flags = [word for word in sys.argv[1:] if word != "--smoke"]
+scale = 2 if "--smoke" in sys.argv else 1000
+with tempfile.TemporaryDirectory() as folder, Cluster(Path(folder), 3, flags) as cluster:
     leader = cluster.start().wait_leader()
-    write(leader, "ProduceStream", 100, 16_000, 64)
-    read(leader, 1_000_000)
-    write(leader, "ProduceStream", 256, 16_000, 64)
-    write(leader, "Produce", 100, 1, 50_000)
+    write(leader, "ProduceStream", 100, 16 * scale, 64)
+    read(leader, 900 * scale)
+    write(leader, "ProduceStream", 256, 16 * scale, 64)
+    write(leader, "Produce", 100, 1, 50 * scale)
