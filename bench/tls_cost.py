@@ -69,7 +69,8 @@ def compare(nodes, protocol):
     for node, runs in zip(nodes, zip(*rounds)):
         rate, node_us, client_us = map(median, zip(*runs))
         print(f"{protocol}, {node.name:<13} {rate:7,.0f}/s ({min(runs)[0]:,.0f} to {max(runs)[0]:,.0f}), "
-              f"{rate / plain:4.0%} of plain; CPU per append: node {node_us:.1f} us, client {client_us:.1f} us", flush=True)
+              f"{rate / plain:4.0%} of plain; CPU per append: node {node_us:.1f} us, client {client_us:.1f} us",
+              flush=True)
 
 
 def idle(node, context):

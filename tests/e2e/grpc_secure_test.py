@@ -25,7 +25,8 @@ class Secure(SecureCase, RpcCase):
         allowed = {"nobody": set(), "writer": {"Produce", "ProduceStream", "Append", "AppendMany"},
                    "reader": {"Consume", "ConsumeStream", "Read", "Tail", "GetStream", "GetCursors", "SetCursor",
                               "DeleteCursor"}}
-        many = api.AppendManyRequest(appends=[{"stream": "default", "records": [{}]}]).SerializeToString()
+        many = api.AppendManyRequest(appends=[{"stream": "default", "records": [{"value": b"1"}]}])
+        many = many.SerializeToString()
         for service in (*log.DESCRIPTOR.services_by_name.values(), *api.DESCRIPTOR.services_by_name.values()):
             for method in service.methods:
                 call = client.channel.unary_unary(f"/{service.full_name}/{method.name}")
