@@ -15,7 +15,8 @@ constexpr unsigned k_may_create = 2;
 constexpr unsigned k_has_expected = 4;
 constexpr unsigned k_has_identity = 8;
 constexpr unsigned k_has_producer = 16;
-constexpr unsigned k_flags_end = 32;
+constexpr unsigned k_has_durable = 32;
+constexpr unsigned k_flags_end = 64;
 
 std::uint64_t body_hash_of(std::span<const command> parts) {
   if (std::ranges::any_of(parts, &command::stripped)) return parts.front().body_hash;
@@ -30,7 +31,7 @@ void put_command(std::string& to, const command& c, bool more, std::uint64_t bod
   put_numbers(to, c.kind,
               (more ? k_has_more : 0) | (c.may_create ? k_may_create : 0) |
                   (c.expected ? k_has_expected : 0) | (c.identity ? k_has_identity : 0) |
-                  (producer ? k_has_producer : 0));
+                  (producer ? k_has_producer : 0) | (c.durable ? k_has_durable : 0));
   put_text(to, c.stream);
   if (c.expected) put_numbers(to, c.expected->value());
   if (c.identity) {
@@ -38,6 +39,7 @@ void put_command(std::string& to, const command& c, bool more, std::uint64_t bod
     put_fixed(to, body_hash);
     if (producer) put_numbers(to, c.identity->epoch, c.identity->seq);
   }
+  if (c.durable) put_durable_write(to, *c.durable);
   if (c.kind == command_kind::append) return put_numbers(to, c.record_count, c.records.size());
   put_text(to, c.cursor);
   put_numbers(to, c.number);
@@ -50,8 +52,7 @@ bool take_command(varint_reader& from, command& c, bool& more) {
   varint_reader header(from.text());
   const std::uint64_t kind = header.number();
   const std::uint64_t flags = header.number();
-  if (kind > static_cast<unsigned>(command_kind::set_streams_max) || flags >= k_flags_end)
-    return false;
+  if (kind > static_cast<unsigned>(command_kind::renew) || flags >= k_flags_end) return false;
   c.kind = static_cast<command_kind>(kind);
   more = (flags & k_has_more) != 0;
   c.may_create = (flags & k_may_create) != 0;
@@ -63,6 +64,7 @@ bool take_command(varint_reader& from, command& c, bool& more) {
     if (c.identity->producer) header.numbers(c.identity->epoch, c.identity->seq);
     if (std::max(c.identity->epoch, c.identity->seq) >= k_sequence_limit) return false;
   }
+  if ((flags & k_has_durable) != 0) c.durable = take_durable_write(header);
   if (c.kind == command_kind::append) {
     header.numbers(c.record_count);
     c.records = as_byte_span(from.bytes(header.number()));
@@ -80,6 +82,32 @@ bool take_command(varint_reader& from, command& c, bool& more) {
 }
 
 }  // namespace
+
+void put_durable_write(std::string& to, const durable_write& write) {
+  put_numbers(to, write.creates, write.closes, write.forks_at_end);
+  put_text(to, write.content_type);
+  put_text(to, write.seq);
+  put_numbers(to, write.expiry.ttl_s ? *write.expiry.ttl_s + 1 : 0, write.expiry.at_ms,
+              write.first_offset, write.fork.source_id);
+  if (write.fork.source_id != 0)
+    put_numbers(to, write.fork.offset, write.fork.sub_offset, write.fork.generation);
+}
+
+durable_write take_durable_write(varint_reader& from) {
+  durable_write write;
+  from.numbers(write.creates, write.closes, write.forks_at_end);
+  write.content_type = from.text();
+  write.seq = from.text();
+  if (const std::uint64_t ttl = from.number(); ttl != 0) write.expiry.ttl_s = ttl - 1;
+  from.numbers(write.expiry.at_ms, write.first_offset, write.fork.source_id);
+  if (write.fork.source_id != 0)
+    from.numbers(write.fork.offset, write.fork.sub_offset, write.fork.generation);
+  if (write.expiry.ttl_s <= k_ttl_s_max && write.expiry.at_ms >= 0 &&
+      write.first_offset <= k_setting_max)
+    return write;
+  from.fail();
+  return {};
+}
 
 append_identity identity_of_key(std::string_view key) {
   return {checksum128(as_byte_span(key))};
@@ -116,7 +144,9 @@ bool next_write(byte_span& rest, std::vector<command>& parts) {
   for (bool more = true; more;) {
     if (parts.size() == k_parts_max || !take_command(from, parts.emplace_back(), more))
       return false;
-    if ((more || parts.size() > 1) && parts.back().kind != command_kind::append) return false;
+    if ((more || parts.size() > 1) &&
+        (parts.back().kind != command_kind::append || parts.back().durable))
+      return false;
   }
   rest = as_byte_span(from.rest());
   return true;

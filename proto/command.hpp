@@ -7,6 +7,7 @@
 
 #include "storage/base/checksum.hpp"
 #include "storage/base/stream.hpp"
+#include "storage/base/varint.hpp"
 
 #include <optional>
 #include <span>
@@ -46,7 +47,25 @@ enum class command_kind : std::uint8_t {
   remove_cursor = 7,
   set_defaults = 8,     ///< `settings` for new streams with the prefix `stream`
   set_streams_max = 9,  ///< to `number`
+  renew = 10,           ///< the stream was read: its TTL starts again
 };
+
+/// What a request of the Durable Streams protocol adds to its command.
+struct durable_write {
+  bool creates = false;  ///< false: the stream must exist
+  bool closes = false;
+  bool forks_at_end = false;  ///< the request named no offset, so any fork of the source matches
+  std::string_view content_type{};
+  std::string_view seq{};  ///< Stream-Seq; empty: none
+  // Only with `creates`.
+  stream_expiry expiry{};
+  fork_point fork{};               ///< the command's records start with the copy of the source
+  std::uint64_t first_offset = 0;  ///< above 0 if the source was trimmed
+};
+
+void put_durable_write(std::string& to, const durable_write& write);
+/// Fails the reader if the bytes are malformed. The result points into them.
+[[nodiscard]] durable_write take_durable_write(varint_reader& from);
 
 /// Points into memory of its creator.
 struct command {
@@ -61,6 +80,7 @@ struct command {
   std::string_view cursor{};
   std::uint64_t number = 0;
   settings_change settings{};
+  std::optional<durable_write> durable{};  ///< only in a write of one command
 
   /// The leader expected a refusal or a duplicate, and left the records out.
   [[nodiscard]] bool stripped() const { return record_count > 0 && records.empty(); }

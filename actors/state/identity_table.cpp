@@ -137,6 +137,20 @@ std::optional<append_outcome> identity_table::judge_producer(const proto::comman
                             producers_.size())};
 }
 
+std::optional<proto::append_identity> identity_table::last_of_producer(
+    const proto::command& first, std::uint64_t stream_id) const {
+  if (!first.identity || !first.identity->producer) return std::nullopt;
+  const auto found = producers_by_name_.find(name_in_stream(first, 0));
+  if (found == producers_by_name_.end() || found->second->last().stream_id < stream_id)
+    return std::nullopt;
+  return proto::append_identity{first.identity->hash, true, found->second->epoch,
+                                found->second->last_seq};
+}
+
+bool identity_table::knows_key(const proto::command& first) const {
+  return find_key(name_in_stream(first, 0)) != nullptr;
+}
+
 void identity_table::remember(const proto::command& first, std::uint64_t stream_id,
                               const append_outcome& outcome) {
   const proto::append_identity& who = *first.identity;

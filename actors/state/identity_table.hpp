@@ -38,6 +38,12 @@ public:
   /// Forgets a bounded number of identities that are old at this time of the log.
   void forget_old(unix_ms now_ms);
 
+  /// The last stored write of this command's producer; nothing if there is none.
+  [[nodiscard]] std::optional<proto::append_identity> last_of_producer(
+      const proto::command& first, std::uint64_t stream_id) const;
+  /// True if this command's key was used, even in a stream that has been deleted since.
+  [[nodiscard]] bool knows_key(const proto::command& first) const;
+
   [[nodiscard]] std::size_t key_count() const { return keys_.size(); }
   [[nodiscard]] std::size_t producer_count() const { return producers_.size(); }
 

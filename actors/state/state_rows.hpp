@@ -9,7 +9,7 @@
 
 namespace cairn::actors {
 
-enum class row_kind : std::uint8_t { log, identities, stream, cursor, keys, producer };
+enum class row_kind : std::uint8_t { log, identities, stream, cursor, keys, producer, held };
 inline constexpr unsigned k_row_kind_bits = 3;
 
 /// Rows in blocks of about 256 KiB. A row is a key (number and kind) and a value.

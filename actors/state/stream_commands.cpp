@@ -59,8 +59,10 @@ append_outcome stream_state::manage(const proto::command& c, const context& at) 
     defaults_.emplace(c.stream, changed_by(c, {}));
     return {};
   }
-  if (c.cursor.empty()) at.out.changed.push_back(std::hash<std::string_view>{}(c.stream));
+  if (c.cursor.empty() && c.kind != command_kind::renew)
+    at.out.changed.push_back(std::hash<std::string_view>{}(c.stream));
   if (stream* const s = lookup(c.stream)) return manage_stream(*s, c, at);
+  if (c.durable) return missing_durable(c.stream);
   if (c.kind != command_kind::create)
     return {.code = errc::not_found, .detail = fmt::format("stream '{}' does not exist", c.stream)};
   if (by_id_.size() >= streams_max_) return too_many_streams();
@@ -84,6 +86,10 @@ append_outcome stream_state::manage_stream(stream& s, const proto::command& c, c
       if (changed_by(c, s.settings()) == s.settings()) return {};
       configure(s, changed_by(c, s.settings()));
       break;
+    case command_kind::renew:
+      if (s.durable) s.durable->used_ms = at.entry.timestamp_ms;
+      touch(s);
+      return {};
     case command_kind::expire:
       if (expiry_of(s) == 0 || static_cast<std::uint64_t>(expiry_of(s)) > c.number)
         return {.replayed = true};
@@ -127,6 +133,7 @@ void stream_state::remove(stream& s) {
   for (auto it = cursors_.lower_bound({id, {}}); it != cursors_.end() && it->first.first == id;
        it = cursors_.erase(it))
     changed_cursors_[it->second.row] = nullptr;
+  if (s.durable) remove_durable(s);
   queue_expiry(s, 0);
   touch(s);
   if (planted(63)) std::erase(changed_streams_, id);

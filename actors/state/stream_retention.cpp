@@ -78,9 +78,12 @@ bool stream_state::wants_time(unix_ms log_ms) const {
   return false;
 }
 
-unix_ms stream_state::expiry_of(const stream& s) {
+unix_ms stream_state::expiry_of(const stream& s) const {
   const auto idle_ms = static_cast<unix_ms>(s.settings().expire_ms);
-  return idle_ms == 0 ? 0 : std::max(s.created_ms, s.last_append_ms) + idle_ms;
+  const unix_ms by_protocol = s.durable ? durable_expiry_of(s) : 0;
+  if (idle_ms == 0) return by_protocol;
+  const unix_ms by_setting = std::max(s.created_ms, s.last_append_ms) + idle_ms;
+  return by_protocol == 0 ? by_setting : std::min(by_protocol, by_setting);
 }
 
 void stream_state::queue_expiry(stream& s, unix_ms at_ms) {

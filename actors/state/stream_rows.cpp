@@ -19,9 +19,10 @@ stream_settings take_settings(varint_reader& from) {
 void put_stream(std::string& to, const stream_state::stream& s) {
   put_text(to, s.name);
   put_numbers(to, s.next_offset, s.total_bytes, s.last_position, s.created_ms, s.last_append_ms);
-  if (!s.limited) return;
-  put_settings(to, s.limited->settings);
-  put_numbers(to, s.limited->floor.offset, s.limited->floor.bytes, s.limited->floor.time_ms);
+  if (!s.limited && !s.durable) return;
+  put_settings(to, s.settings());
+  const storage::run_floor floor = s.limited ? s.limited->floor : storage::run_floor{};
+  put_numbers(to, floor.offset, floor.bytes, floor.time_ms);
 }
 
 }  // namespace
@@ -34,12 +35,14 @@ state_rows stream_state::take_changes(bool all) {
               applied_.first_position.value(), last_stream_id_, last_cursor_row_, streams_max_,
               settled_ms_, control_ms_, ahead_since_ms_, last_expiry_ms_[0], last_expiry_ms_[1],
               last_expiry_ms_[2], event_bytes_);
+  put_numbers(value, term_start_ms_);
   for (const auto& [prefix, settings] : defaults_) {
     put_text(value, prefix);
     put_settings(value, settings);
   }
   rows.add(row_kind::log, 0, value);
   identities_.take_changes(rows, all);
+  take_held(rows, all);
 
   if (all) {
     changed_streams_.clear();
@@ -53,6 +56,7 @@ state_rows stream_state::take_changes(bool all) {
     value.clear();
     if (const auto found = by_id_.find(id); found != by_id_.end()) {
       put_stream(value, *found->second);
+      if (found->second->durable) put_durable(value, *found->second->durable);
       found->second->changed = false;
     }
     rows.add(row_kind::stream, id, value);
@@ -85,6 +89,7 @@ void stream_state::restore_stream(std::uint64_t id, varint_reader& from) {
   s->limited = std::make_unique<stream::limits>();
   s->limited->settings = take_settings(from);
   from.numbers(s->limited->floor.offset, s->limited->floor.bytes, s->limited->floor.time_ms);
+  if (!from.empty()) restore_durable(*s, from);
   queue_expiry(*s, expiry_of(*s));
 }
 
@@ -92,18 +97,21 @@ bool stream_state::restore(std::uint64_t key, std::string_view value) {
   const auto kind = static_cast<row_kind>(key % (1U << k_row_kind_bits));
   const std::uint64_t number = key >> k_row_kind_bits;
   varint_reader from(value);
-  if (kind > row_kind::producer) return false;
+  if (kind > row_kind::held) return false;
   if (kind == row_kind::log) {
     from.numbers(applied_.entry.index, applied_.entry.term, applied_.next_position,
                  applied_.timestamp_ms, applied_.first_position, last_stream_id_, last_cursor_row_,
                  streams_max_, settled_ms_, control_ms_, ahead_since_ms_, last_expiry_ms_[0],
                  last_expiry_ms_[1], last_expiry_ms_[2], event_bytes_);
+    term_start_ms_ = static_cast<unix_ms>(std::min(from.number(), k_setting_max));
     while (!from.empty()) {
       const std::string_view prefix = from.text();
       defaults_.emplace(prefix, take_settings(from));
     }
   } else if (kind == row_kind::stream) {
     restore_stream(number, from);
+  } else if (kind == row_kind::held) {
+    restore_held(number, from);
   } else if (kind == row_kind::cursor) {
     const std::uint64_t id = from.number();
     const record_offset offset(from.number());

@@ -61,6 +61,7 @@ status stream_state::apply(const raft::entry& e, applied_entry& out) {
   out.changed.clear();
   out.void_bytes = 0;
   if (applied_.entry.index == log_index{}) lookup(k_default_stream)->created_ms = e.timestamp_ms;
+  if (e.term != applied_.entry.term) term_start_ms_ = e.timestamp_ms;
   applied_ = {e.position(), e.next_offset(), e.timestamp_ms, applied_.first_position};
   identities_.forget_old(e.timestamp_ms);
   if (e.kind == raft::entry_kind::control) {
@@ -106,6 +107,7 @@ append_outcome stream_state::append(const context& at) {
   targets_.clear();
   for (const proto::command& part : write_)
     targets_.push_back(lookup(part.stream));
+  if (write_[0].durable) return write_durable(at);
   if (auto known = judge_identity(write_)) return *std::move(known);
   append_outcome outcome = check_append();
   outcome.timestamp_ms = at.entry.timestamp_ms;
@@ -144,6 +146,10 @@ append_outcome stream_state::check_append() {
                 .detail = fmt::format("stream '{}' does not exist; create it first", part.stream),
                 .part = i};
       ++created;
+    }
+    if (auto refused = s != nullptr && s->durable ? check_native(*s, part) : std::nullopt) {
+      refused->part = i;
+      return *std::move(refused);
     }
     const record_offset next(s == nullptr ? 0 : s->next_offset);
     if (part.expected && *part.expected != next &&

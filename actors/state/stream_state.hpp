@@ -43,6 +43,14 @@ public:
       unix_ms queued_ms = 0;     ///< its place in expiring_
     };
 
+    /// Only of streams that the Durable Streams protocol has created.
+    struct protocol : durable_info {
+      explicit protocol(durable_info info) : durable_info(std::move(info)) {}
+      std::string last_seq;
+      std::optional<proto::append_identity> closed_by;  ///< if that was a producer
+      unix_ms used_ms = 0;
+    };
+
     std::string name;
     std::uint64_t id = 0;
     std::uint64_t next_offset = 0;
@@ -51,6 +59,7 @@ public:
     unix_ms created_ms = 0;
     unix_ms last_append_ms = 0;
     std::unique_ptr<limits> limited;
+    std::unique_ptr<protocol> durable;
     std::uint32_t cursor_count = 0;
     bool changed = false;
 
@@ -88,6 +97,8 @@ public:
   [[nodiscard]] const ordered_streams& streams() const { return ordered_; }
   [[nodiscard]] std::uint64_t streams_max() const { return streams_max_; }
   [[nodiscard]] std::uint64_t last_stream_id() const { return last_stream_id_; }
+  /// True if a stream of this name was deleted and still has forks.
+  [[nodiscard]] bool is_held(std::string_view name) const { return held_names_.contains(name); }
   /// What a new stream with this name would get.
   [[nodiscard]] stream_settings defaults_for(std::string_view name) const;
   [[nodiscard]] const auto& defaults() const { return defaults_; }
@@ -125,6 +136,10 @@ private:
     record_offset offset;
   };
   using cursor_map = std::map<std::pair<std::uint64_t, std::string>, cursor>;
+  struct held_name {
+    std::string name;
+    std::uint64_t source_id = 0;
+  };
   /// The write that is being applied.
   struct context {
     const raft::entry& entry;
@@ -153,11 +168,28 @@ private:
   void remove(stream& s);
   void add_event(const context& at);
 
+  // stream_durable.cpp. The judges return nothing if the write is to be stored.
+  [[nodiscard]] static std::optional<append_outcome> check_native(const stream& s,
+                                                                  const proto::command& c);
+  [[nodiscard]] append_outcome missing_durable(std::string_view name) const;
+  [[nodiscard]] append_outcome write_durable(const context& at);
+  [[nodiscard]] std::optional<append_outcome> judge_creation() const;
+  [[nodiscard]] std::optional<append_outcome> judge_durable_append() const;
+  [[nodiscard]] std::optional<append_outcome> judge_durable_producer(const stream& s) const;
+  [[nodiscard]] append_outcome store_durable(const context& at);
+  stream& create_durable(const proto::command& c);
+  [[nodiscard]] unix_ms durable_expiry_of(const stream& s) const;
+  void remove_durable(const stream& s);
+  static void put_durable(std::string& to, const stream::protocol& d);
+  void restore_durable(stream& s, varint_reader& from);
+  void take_held(state_rows& to, bool all);
+  void restore_held(std::uint64_t id, varint_reader& from);
+
   // stream_retention.cpp
   void follow(const log_control& control);
   [[nodiscard]] std::uint64_t oldest_kept_ms(std::uint64_t age_ms) const;
   void watch_age(const stream& s);
-  [[nodiscard]] static unix_ms expiry_of(const stream& s);
+  [[nodiscard]] unix_ms expiry_of(const stream& s) const;
   void queue_expiry(stream& s, unix_ms at_ms);
 
   // stream_rows.cpp
@@ -175,6 +207,11 @@ private:
   std::map<std::string, stream_settings, std::less<>> defaults_;
   identity_table identities_;
 
+  std::map<std::uint64_t, held_name> held_;  // deleted streams that still have forks, by id
+  std::set<std::string, std::less<>> held_names_;
+  std::map<std::uint64_t, std::uint64_t> fork_counts_;  // by the source's id; held forks count
+  unix_ms term_start_ms_ = 0;
+
   // Time for retention, as of the last control entry.
   unix_ms settled_ms_ = 0;
   unix_ms control_ms_ = 0;      // that entry's timestamp
@@ -186,6 +223,7 @@ private:
   std::set<std::pair<unix_ms, std::uint64_t>> expiring_;  // no later than their real time; ids
   std::uint64_t removals_ = 0;
   std::vector<std::uint64_t> changed_streams_;
+  std::set<std::uint64_t> changed_held_;
   std::map<std::uint64_t, const cursor_map::value_type*> changed_cursors_;  // null: removed
   std::vector<proto::command> write_;
   std::vector<stream*> targets_;  // of write_; null: missing

@@ -31,7 +31,8 @@ stream_view view_of(const stream_state& state, const stream_state::stream& s,
            s.total_bytes,
            s.created_ms,
            s.last_append_ms,
-           s.settings()},
+           s.settings(),
+           s.durable ? durable_info(*s.durable) : durable_info{}},
           s.id,
           s.total_bytes,
           s.last_position,
@@ -109,12 +110,14 @@ private:
   status open_stream(stream_view& s) {
     const bool wants_cursor =
         request_.subject == read_subject::cursors || request_.start == read_start::at_cursor;
+    bool held = false;
     const bool id_known = streams_.with_state([&](const stream_state& state, const auto& tables) {
       out_.applied_to = state.applied().next_position;
       if (const auto* const found = state.find(request_.stream)) {
         s = view_of(state, *found, tables);
         if (wants_cursor) reply_.cursors = state.cursors(*found, request_.name);
       }
+      held = request_.durable && s.id == 0 && state.is_held(request_.stream);
       return request_.stream_id <= state.last_stream_id();
     });
     // This node may be behind the one that the reader has used before.
@@ -123,7 +126,8 @@ private:
                                                 request_.stream, request_.stream_id)};
     reply_.stream_id = s.id;
     reply_.bounds = s.info.bounds;
-    if (request_.stream_id != 0 && request_.stream_id != s.id) {
+    reply_.closed = s.info.durable.closed;
+    if (held || (request_.stream_id != 0 && request_.stream_id != s.id)) {
       return error{errc::stream_deleted, fmt::format("stream '{}' was deleted{}", request_.stream,
                                                      s.id == 0 ? "" : " and created again")};
     }

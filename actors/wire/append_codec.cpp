@@ -41,6 +41,13 @@ void put(v1::ForwardedOutcome* to, const append_outcome& outcome) {
   to->set_part(outcome.part);
   for (const record_offset offset : outcome.other_offsets)
     to->add_other_offsets(offset.value());
+  if (outcome.durable.generation == 0) return;
+  v1::DurableOutcome& durable = *to->mutable_durable();
+  durable.set_generation(outcome.durable.generation);
+  durable.set_end(outcome.durable.end);
+  durable.set_epoch(outcome.durable.epoch);
+  durable.set_seq(outcome.durable.seq);
+  durable.set_closed(outcome.durable.closed);
 }
 
 // An unknown code must not be read as "nothing was stored".
@@ -80,6 +87,9 @@ result<append_outcome> decode_outcome(const v1::ForwardedOutcome& from) {
   outcome.part = from.part();
   for (const std::uint64_t offset : from.other_offsets())
     outcome.other_offsets.emplace_back(offset);
+  const v1::DurableOutcome& durable = from.durable();
+  outcome.durable = {durable.generation(), durable.end(), durable.epoch(), durable.seq(),
+                     durable.closed()};
   return outcome;
 }
 
@@ -123,7 +133,7 @@ result<forwarded_appends> decode_appends(const shared_bytes& head, const shared_
 }
 
 std::vector<envelope_parts> encode_outcomes(const forwarded_outcomes& outcomes) {
-  constexpr std::size_t k_outcome_head_bytes = 100;  // its numbers at their longest
+  constexpr std::size_t k_outcome_head_bytes = 150;  // its numbers at their longest
   v1::ForwardedOutcomes head;
   head.set_incarnation(outcomes.incarnation);
   head.set_batch(outcomes.batch);

@@ -77,6 +77,9 @@ int status_of(errc code) {
     case errc::already_exists:
     case errc::too_many_streams:
     case errc::limit_reached:
+    case errc::stream_closed:
+    case errc::content_type_mismatch:
+    case errc::stream_seq_conflict:
       return 409;
     case errc::offset_not_written:
       return 404;

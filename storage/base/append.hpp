@@ -2,6 +2,7 @@
 // An append in flight: from a gateway to the log, and between nodes.
 
 #include "storage/base/bytes.hpp"
+#include "storage/base/durable.hpp"
 #include "storage/base/errc.hpp"
 #include "storage/base/ids.hpp"
 
@@ -47,6 +48,7 @@ struct append_outcome {
   record_offset position{};        ///< of the first record
   std::uint32_t part = 0;          ///< which append of several has failed
   std::vector<record_offset> other_offsets{};  ///< of the appends after the first
+  durable_outcome durable{};
 };
 
 struct append_outcomes {

@@ -22,6 +22,12 @@ std::string_view to_string(errc code) {
       return "expected-offset-missed";
     case errc::unsupported:
       return "unsupported";
+    case errc::stream_closed:
+      return "stream-closed";
+    case errc::content_type_mismatch:
+      return "content-type-mismatch";
+    case errc::stream_seq_conflict:
+      return "stream-seq-conflict";
     case errc::stream_deleted:
       return "stream-deleted";
     case errc::too_many_streams:

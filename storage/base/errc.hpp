@@ -19,6 +19,9 @@ enum class errc : std::uint8_t {
   offset_trimmed = 6,          ///< below the lowest kept: start at `earliest`
   expected_offset_missed = 7,  ///< conditional append: somebody else was first; nothing was stored
   unsupported = 8,             ///< part of the contract that this node does not do yet
+  stream_closed = 50,          ///< the stream takes no more records
+  content_type_mismatch = 51,  ///< the stream takes another content type
+  stream_seq_conflict = 52,    ///< Stream-Seq does not sort after the last one
   stream_deleted = 40,         ///< the stream that a reader was reading is gone: do not resume
   too_many_streams = 41,       ///< delete some, or raise the cluster's limit
   limit_reached =

@@ -45,6 +45,9 @@ struct read_request {
   bool may_be_missing = false;            ///< a stream that does not exist counts as empty
   bool waits_for_stream = false;  ///< `wait` ends when the stream exists, even without a record
   bool needs_record = false;      ///< a start at the end fails with offset_not_written
+  /// By the rules of Durable Streams: `wait` ends when the stream is closed, and a deleted stream
+  /// that still has forks fails with stream_deleted.
+  bool durable = false;
 
   std::string name{};    ///< of a cursor (empty: all), or where a list of streams resumes
   bool grouped = false;  ///< a list groups names at the next slash
@@ -76,6 +79,7 @@ struct read_reply {
   std::vector<std::string> groups{};
   std::string resume_after{};  ///< empty: the list is complete
   std::vector<cursor_info> cursors{};
+  bool closed = false;  ///< `bounds.next` is final
 };
 
 struct segment_info {

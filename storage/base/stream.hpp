@@ -51,6 +51,7 @@ struct stream_info {
   unix_ms created_ms = 0;
   unix_ms last_append_ms = 0;  ///< 0: never
   stream_settings settings;
+  durable_info durable{};
 };
 
 struct cursor_info {
