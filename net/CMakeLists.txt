@@ -36,6 +36,7 @@ cairn_library(net
   SRCS server/gateway.cpp server/exchange.cpp server/http_metrics.cpp server/listener.cpp
     server/request_log.cpp server/session.cpp
     server/session_read.cpp server/session_tls.cpp server/session_write.cpp server/worker.cpp
+    handlers/durable_fields.cpp handlers/durable_fork.cpp handlers/durable_read.cpp handlers/durable_write.cpp
     handlers/append.cpp handlers/append_identity.cpp handlers/change.cpp handlers/describe.cpp
     handlers/describe_json.cpp handlers/dispatch.cpp
     handlers/events.cpp handlers/front_page.cpp handlers/health.cpp handlers/inspect.cpp

@@ -44,6 +44,7 @@ struct failure {
   std::optional<std::uint64_t> expected_seq{};  ///< the producer's expected sequence number
   std::optional<record_offset> next_offset{};   ///< with expected_offset_missed: the real one
   std::optional<std::size_t> part{};            ///< which append of several is the cause
+  durable_outcome durable{};
 };
 
 /// A value or why there is none.
@@ -70,6 +71,7 @@ struct append_receipt {
   bool replayed = false;                       ///< see append_outcome
   record_offset position{};                    ///< of the first record
   std::vector<record_offset> other_offsets{};  ///< of the appends after the first
+  durable_outcome durable{};
 };
 
 struct replica_info {

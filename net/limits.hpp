@@ -48,6 +48,13 @@ struct gateway_limits {
   std::size_t node_event_streams = 32;  ///< of /v1/events, per gateway thread; more get 429
   ms event_comment{15'000};             ///< interval of comments on an idle event stream
   std::uint64_t linger_bytes = 32 * k_mib_bytes;  ///< input discarded during `linger`
+
+  // Durable Streams.
+  ms long_poll{20'000};
+  ms event_stream_age{
+      60'000};  ///< then the reader connects again, so that proxies can merge readers
+  ms unknown_outcome{60'000};                   ///< to find out whether a write was stored
+  std::uint64_t fork_bytes = 64 * k_mib_bytes;  ///< copies in memory, per thread; more get 429
 };
 
 /// Limits of request parameters, with the defaults of the API.

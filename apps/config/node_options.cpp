@@ -98,6 +98,15 @@ status set_allowed_hosts(node_config& config, const std::string& text) {
   return {};
 }
 
+status set_long_poll(node_config& config, const std::string& text) {
+  const auto wait_ms = parse_milliseconds(text);
+  if (!wait_ms) return wait_ms.error();
+  if (*wait_ms == 0 || *wait_ms > net::k_read_wait_ms_max)
+    return error{errc::invalid_argument, "'" + text + "': expected 1ms to 60s"};
+  config.http_limits.long_poll = std::chrono::milliseconds(*wait_ms);
+  return {};
+}
+
 result<std::string> parse_host(const std::string& text) {
   // parse_address() wants a port, and brackets around IPv6.
   const bool v6 = text.find(':') != std::string::npos;
@@ -328,6 +337,8 @@ std::vector<node_option> limit_options() {
       {"http-threads", "N", "2", "threads for HTTP; gRPC gets as many",
        parsed(
            number(1, 64), [](node_config & c) -> auto& { return c.http_threads; })},
+      {"long-poll-ms", "TIME", "20s", "how long a long poll at /v1/stream/ waits, at most 60s",
+       set_long_poll},
       {"max-connections", "N", "10000", "HTTP and gRPC connections served at a time",
        parsed(
            number(1, 1'000'000),

@@ -152,7 +152,8 @@ void actor_port::receive_appends(append_outcomes& outcomes) {
                                .replicas = outcomes.replicas,
                                .replayed = outcome.replayed,
                                .position = outcome.position,
-                               .other_offsets = std::move(outcome.other_offsets)});
+                               .other_offsets = std::move(outcome.other_offsets),
+                               .durable = outcome.durable});
     } else {
       auto failure = make_failure(outcome.code, std::move(outcome.detail));
       if (outcome.index != log_index{} && outcome.code != errc::too_many_streams)
@@ -164,6 +165,7 @@ void actor_port::receive_appends(append_outcomes& outcomes) {
       const bool told = outcome.code == errc::sequence_gap ||
                         (outcome.code == errc::sequence_too_old && outcome.expected_seq > 0);
       if (told) failure.expected_seq = outcome.expected_seq;
+      failure.durable = outcome.durable;
       done(std::move(failure));
     }
   }

@@ -25,6 +25,7 @@ std::size_t awaited_by(const read_request& request) {
 }
 
 bool is_at_end(const read_request& request, const read_reply& reply) {
+  if (request.durable && reply.closed) return false;
   if (!reply.frames.empty() || (request.waits_for_stream && reply.stream_id != 0)) return false;
   return request.subject != read_subject::log || reply.searched_to >= reply.bounds.next;
 }

@@ -43,7 +43,9 @@ std::optional<problem> find_route(exchange& x, const request_head& head,
     const bool of_stream = head.target.starts_with("/v1/streams/");
     return make_problem(404, to_string(errc::not_found),
                         fmt::format("unknown path '{}'{}", path_of(head),
-                                    of_stream ? "; write a slash in a stream name as %2F" : ""));
+                                    of_stream ? "; write a slash in a stream name as %2F. "
+                                                "Durable Streams are at /v1/stream/"
+                                              : ""));
   }
   return make_problem(405, "method-not-allowed",
                       fmt::format("{} is not allowed on {}", head.method_text, x.route->pattern))
@@ -119,6 +121,9 @@ std::optional<problem> check_request(exchange& x, const request_head& head,
         fmt::format("this node is not a member of the cluster '{}'", *head.cluster_id));
   }
   if (auto wrong = authenticate(x, head, client)) return wrong;
+  std::string decoded;
+  if (!match.path.empty())
+    match.stream = percent_decode(match.path, decoded) ? std::string_view(decoded) : match.path;
   const std::string_view stream = match.stream.value_or(k_default_stream);
   if (auto wrong = check_stream_name(stream)) return wrong;
   // Before the stream is looked up: a refusal must not reveal whether it exists.
@@ -134,7 +139,7 @@ std::optional<problem> check_request(exchange& x, const request_head& head,
   if (auto wrong = query.parse(target.query)) return wrong;
   check_input in{head, query, match.item};
   if (auto wrong = row.check(x, in)) return wrong;
-  return query.refuse_unknown();
+  return has_trait(&row, k_durable) ? std::nullopt : query.refuse_unknown();
 }
 
 void run_request(exchange& x, const request_head& head, std::string_view body) {

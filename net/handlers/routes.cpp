@@ -19,6 +19,11 @@ std::span<const route> all_routes() {
       {post, "/v1/append", subject, check_append_many, run_append_many, k_pipelined},
       {get, "/v1/log/records", subject, check_read_log, run_read_range},
 
+      {get, "/v1/stream/{path}", read, check_durable_read, run_durable_read, k_durable},
+      {post, "/v1/stream/{path}", append, check_durable_write, run_durable_write, k_durable},
+      {put, "/v1/stream/{path}", manage, check_durable_write, run_durable_write, k_durable},
+      {del, "/v1/stream/{path}", manage, check_durable_write, run_durable_delete, k_durable},
+
       {get, "/v1/streams", subject, check_list_streams, run_describe_streams},
       {get, "/v1/streams/{stream}", read, check_stream, run_describe_streams},
       {put, "/v1/streams/{stream}", manage, check_change_stream, run_change<kind::create>},

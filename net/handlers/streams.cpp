@@ -25,6 +25,10 @@ void append_stream(std::string& out, const stream_info& stream, const backend& n
   member(out, "bytes", stream.bytes);
   time_member(out, "created", stream.created_ms);
   time_member(out, "last_append", stream.last_append_ms);
+  if (!stream.durable.content_type.empty()) {
+    member(out, "content_type", stream.durable.content_type);
+    member(out, "closed", stream.durable.closed);
+  }
   stream_settings settings = stream.settings;
   if (settings.max_record_bytes == 0)
     settings.max_record_bytes = node.max_record_bytes(stream.name);

@@ -12,9 +12,11 @@ namespace cairn::net {
 struct path_match {
   std::optional<std::string_view> stream;
   std::string_view item;
+  std::string_view path{};  ///< the value of {path}, not decoded
 };
 
 /// Compares with a pattern such as "/v1/streams/{stream}"; `{name}` matches any one segment.
+/// `{path}` at the end matches one or more.
 [[nodiscard]] std::optional<path_match> match_path(std::string_view pattern,
                                                    const request_target& target);
 

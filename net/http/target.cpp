@@ -82,7 +82,7 @@ bool is_utf8(std::string_view text) {
 std::optional<problem> parse_target(std::string_view target, request_target& out) {
   out.segment_count = 0;
   out.trailing_slash = out.too_deep = out.asterisk = false;
-  out.query = {};
+  out.path = out.query = {};
   out.decoded.clear();
   if (target == "*") {
     out.asterisk = true;
@@ -93,6 +93,7 @@ std::optional<problem> parse_target(std::string_view target, request_target& out
   const auto query_at = origin->find('?');
   std::string_view path =
       origin->substr(1, query_at == std::string_view::npos ? query_at : query_at - 1);
+  out.path = path;
   if (query_at != std::string_view::npos) out.query = origin->substr(query_at + 1);
   // Views point into `decoded`, so it must not reallocate. It never gets longer than the path.
   if (path.find('%') != std::string_view::npos) out.decoded.reserve(path.size());

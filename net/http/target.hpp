@@ -18,8 +18,9 @@ struct request_target {
   std::array<std::string_view, k_segments_max> segments;
   std::size_t segment_count = 0;  ///< 0 for "/"
   bool trailing_slash = false;
-  bool too_deep = false;  ///< more than k_segments_max: matches no route
+  bool too_deep = false;  ///< more than k_segments_max: matches only {path}
   bool asterisk = false;  ///< "*", as in OPTIONS *
+  std::string_view path;  ///< not decoded, without the first slash
   std::string_view query;
   std::string decoded;  ///< memory for segments that had percent-escapes
 

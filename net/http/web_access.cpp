@@ -159,6 +159,21 @@ void append_cors_lines(std::string& out, std::string_view origin) {
       "Cairn-Next-Offset, Cairn-Next-Position, Cairn-End-Position, Cairn-Replayed, traceparent\r\n";
 }
 
+void append_durable_lines(std::string& out, bool cross_origin) {
+  // A stream may have the type text/html, and must not run as a page of this node.
+  out +=
+      "X-Content-Type-Options: nosniff\r\nCross-Origin-Resource-Policy: same-origin\r\n"
+      "Content-Security-Policy: default-src 'none'; sandbox\r\n";
+  if (cross_origin) {
+    out +=
+        "Access-Control-Expose-Headers: ETag, Stream-Next-Offset, Stream-Up-To-Date, "
+        "Stream-Closed, Stream-Cursor, Stream-TTL, Stream-Expires-At, Stream-SSE-Data-Encoding, "
+        "Producer-Epoch, Producer-Seq, Producer-Expected-Seq, Producer-Received-Seq\r\n";
+  } else {
+    out += "Vary: Origin\r\n";  // a cache must not give this response to another origin
+  }
+}
+
 std::string preflight_lines(const request_head& head) {
   // Allow all methods here. A page can read a 405 response, but not why a preflight request failed.
   std::string lines =

@@ -53,6 +53,9 @@ private:
 /// CORS headers that allow a page of `origin` to read a response.
 void append_cors_lines(std::string& out, std::string_view origin);
 
+/// Appends the header lines of every response of the Durable Streams protocol.
+void append_durable_lines(std::string& out, bool cross_origin);
+
 /// Additional headers for the response to a preflight request.
 [[nodiscard]] std::string preflight_lines(const request_head& head);
 

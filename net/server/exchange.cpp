@@ -91,13 +91,14 @@ void exchange::write_head(int answer_status, std::string_view content_type,
     out += "\r\n";
   }
   if (!granted_origin.empty()) append_cors_lines(out, granted_origin);
+  if (has_trait(route, k_durable)) append_durable_lines(out, !granted_origin.empty());
   out += header_lines;
   if (!content_type.empty()) {
     out += "Content-Type: ";
     out += content_type;
     out += "\r\n";
   }
-  if (answer_status == 204) {
+  if (answer_status == 204 || answer_status == 304) {
     // RFC 9110, 8.6: it has neither a body nor a length.
   } else if (length) {
     out += "Content-Length: ";
@@ -189,6 +190,7 @@ void exchange::cancel_pending() {
 
 void exchange::expire() {
   cancel_pending();
+  if (stream && stream->handle_deadline(*this)) return;
   if (outcome != write_outcome::not_a_write) {
     return fail(failure{.code = errc::outcome_unknown,
                         .detail = "the request timed out; it may have succeeded"});

@@ -23,6 +23,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <unordered_map>
 
 namespace prometheus {
 class Registry;
@@ -54,6 +55,9 @@ struct worker_context {
   bool draining = false;
   std::size_t node_event_streams = 0;  ///< open ones
   std::function<void()> flush_metrics;
+  bool has_tls = false;
+  std::uint64_t fork_bytes = 0;  ///< copied for forks that are being created
+  std::unordered_map<std::uint64_t, steady_time> renewed;  ///< streams with a TTL, by id
 
   /// A number for a new span, not 0.
   [[nodiscard]] std::uint64_t next_span_id();
@@ -71,6 +75,8 @@ public:
   /// The client does not read and is about to be disconnected. If a few more bytes can end the
   /// response properly and say how to resume, put them out now.
   virtual void cut_short(exchange&) {}
+  /// `x.deadline` has passed, and what was pending is cancelled. False: the request fails.
+  virtual bool handle_deadline(exchange&) { return false; }
 };
 
 /// Who writes the output: the session.

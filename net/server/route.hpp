@@ -41,6 +41,7 @@ enum class permission : std::uint8_t {
 enum route_trait : std::uint8_t {
   k_pipelined = 1,  ///< cheap: the connection's next request may start meanwhile
   k_vital = 2,      ///< answered even beyond max_connections
+  k_durable = 16,  ///< of the Durable Streams protocol: has its headers, ignores unknown parameters
 };
 
 struct route {

@@ -65,6 +65,7 @@ worker::worker(gateway_shared& shared, std::uint64_t seed)
   context_.records = &records_;
   context_.unsent = &unsent_;
   context_.span_seed = seed;
+  context_.has_tls = shared_.config.tls != nullptr;
   context_.flush_metrics = [this] {
     metrics_.flush(sessions_.size(), exchanges_.size() - free_exchanges_.size());
   };

@@ -1,6 +1,7 @@
 // Bodies of appends, of every content type. The first byte chooses the type, the rest is the body.
 // Whatever parses must be a batch of good records that can be shown, and its JSON must be JSON.
 #include "net/records/append_body.hpp"
+#include "net/records/durable_body.hpp"
 #include "net/records/json_text.hpp"
 #include "net/records/proglog_json.hpp"
 #include "net/records/record_format.hpp"
@@ -48,6 +49,11 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   if (const auto several = parse_appends(body)) {
     for (const stream_append& one : *several)
       check_batch(one.batch);
+  }
+  if (proto::batch_encoder to;
+      encode_durable_body(body, k_types[data[0] % k_types.size()], 64, to)) {
+    const proto::encoded_records records = to.finish();
+    check_batch({records.payload, records.record_count});
   }
   proto::command c{.kind = static_cast<proto::command_kind>(data[0] % 10)};
   std::string prefix;

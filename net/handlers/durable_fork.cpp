@@ -1,0 +1,99 @@
+#include "net/handlers/durable_fork.hpp"
+
+#include "storage/base/text.hpp"
+
+#include <fmt/format.h>
+
+namespace cairn::net {
+
+fork_copy::fork_copy(exchange& x, durable_fields& fields, proto::batch_encoder& to,
+                     std::function<void()> done)
+    : x_(x),
+      context_(x.context()),
+      fields_(fields),
+      to_(to),
+      done_(std::move(done)),
+      sub_left_(fields.sub_offset) {
+  ask({.subject = read_subject::stream, .linearizable = true});
+}
+
+void fork_copy::ask(read_request request) {
+  request.stream = fields_.source;
+  read_durable(x_, std::move(request), [this](const outcome<read_reply>& got) {
+    x_.settled();
+    const auto* const reply = std::get_if<read_reply>(&got);
+    const std::optional<failure> failed = reply == nullptr        ? std::get<failure>(got)
+                                          : point_.source_id == 0 ? take_source(*reply)
+                                                                  : take_records(*reply);
+    if (failed) {
+      problem told = durable_problem(*failed, fields_.source);
+      if (failed->code == errc::stream_deleted) told.status = 409;
+      return x_.fail(told);
+    }
+    if (complete()) return done_();
+    ask({.stream_id = point_.source_id, .start = read_start::at_offset, .offset = next_});
+  });
+}
+
+std::optional<failure> fork_copy::take_source(const read_reply& reply) {
+  const stream_info& source = reply.streams.at(0);
+  const std::string& type = source.durable.content_type;
+  if (fields_.content_type.empty()) fields_.content_type = type;
+  if (fields_.expiry == stream_expiry{}) fields_.expiry = source.durable.expiry;
+  if (type.empty() || !iequals(media_type_of(type), media_type_of(fields_.content_type))) {
+    return failure{errc::content_type_mismatch,
+                   fmt::format("a fork needs the content type of its source, and '{}' has {}",
+                               source.name, type.empty() ? "none" : type)};
+  }
+  const auto found = fields_.fork_offset ? fields_.fork_offset->find_in(reply) : source.bounds.next;
+  if (const auto* failed = std::get_if<failure>(&found)) return *failed;
+  const std::uint64_t end = std::get<record_offset>(found).value();
+  point_ = {reply.stream_id, end, sub_left_,
+            source.durable.fork.generation_at(end, reply.stream_id)};
+  first_ = next_ = source.bounds.lowest;
+  return std::nullopt;
+}
+
+std::optional<failure> fork_copy::take_records(const read_reply& reply) {
+  for (const record_frame& frame : reply.frames) {
+    // An append is within one frame, and so is what a sub-offset takes.
+    if (complete() || next_.value() > point_.offset) break;
+    proto::batch_reader reader(frame.payload.span());
+    const record_offset before = next_;
+    if (reader.skip(next_.since(frame.base_offset))) {
+      for (proto::record_view record; !complete() && reader.next(record);)
+        copy(record);
+    }
+    if (next_ == before || !reader.ok())
+      return failure{errc::corruption, fmt::format("record {} is malformed", next_.value())};
+  }
+  context_.fork_bytes += to_.size_bytes() - std::exchange(counted_bytes_, to_.size_bytes());
+  if (!complete() && (reply.frames.empty() || next_.value() > point_.offset)) {
+    return failure{errc::invalid_argument,
+                   fmt::format("Stream-Fork-Sub-Offset {} is beyond the end of the append",
+                               point_.sub_offset)};
+  }
+  if (counted_bytes_ > context_.limits->body_bytes) {
+    return failure{errc::too_large,
+                   fmt::format("a fork copies at most {} bytes; fork at an earlier offset",
+                               context_.limits->body_bytes)};
+  }
+  if (context_.fork_bytes > context_.limits->fork_bytes)
+    return failure{errc::overloaded, "too many forks are being created"};
+  return std::nullopt;
+}
+
+void fork_copy::copy(proto::record_view record) {
+  if (next_.value() >= point_.offset) {
+    const bool json = record.kind == proto::value_kind::json;
+    if (!json && record.value.size() > sub_left_) record.value = record.value.first(sub_left_);
+    sub_left_ -= json ? 1 : record.value.size();
+  }
+  std::vector<proto::header_view> headers;
+  for (const proto::header_view& header : record.headers)
+    headers.push_back(header);
+  to_.append({record.value, record.key, headers, record.kind, record.content_type});
+  next_ = next_.next();
+}
+
+}  // namespace cairn::net

@@ -1,0 +1,328 @@
+// Durable Streams: GET and HEAD.
+//
+// Records are sent in batches: a response is one batch, an event stream has one in each data event.
+// The end of a batch is chosen first, because headers name it. As in record_response.hpp, the
+// records stay in the thread's cache, and a reader that stalls holds only one piece.
+#include "net/handlers/durable_fields.hpp"
+#include "net/handlers/handlers.hpp"
+#include "net/records/durable_body.hpp"
+#include "storage/base/text.hpp"
+
+#include <fmt/format.h>
+
+namespace cairn::net {
+namespace {
+
+/// The protocol counts intervals of 20 s since 2024-10-09.
+std::uint64_t current_cursor() {
+  using namespace std::chrono;
+  const auto intervals = (system_clock::now() - sys_days(2024y / October / 9)) / 20s;
+  return static_cast<std::uint64_t>(std::max<std::int64_t>(intervals, 0));
+}
+
+class durable_reader final : public body_stream {
+public:
+  explicit durable_reader(exchange& x) : x_(x) {}
+
+  [[nodiscard]] std::optional<problem> parse(check_input& in);
+  void start();
+  void resume(exchange&) override;
+  void drain(exchange&) override;
+
+private:
+  enum class mode : std::uint8_t { catch_up, long_poll, events };
+
+  void on_described(const read_reply& reply);
+  void renew();
+  void ask();
+  void on_records(const read_reply& reply);
+  void fail(failure what);
+  void begin_page(record_offset end);
+  void begin_batch(std::string& piece);
+  void fill(std::string& piece);
+  void end_batch(std::string& piece);
+  void add(std::string& piece, std::string_view data);
+  void add_control(std::string& piece) const;
+  [[nodiscard]] std::string page_lines() const;
+  [[nodiscard]] std::string etag() const;
+
+  [[nodiscard]] durable_offset offset_of(record_offset at) const {
+    return {info_.fork.generation_at(at.value(), stream_id_), at.value()};
+  }
+  [[nodiscard]] bool is_final() const { return info_.closed && batch_end_ == end_; }
+  [[nodiscard]] bool is_json() const { return kind_ == proto::value_kind::json; }
+  [[nodiscard]] std::uint64_t cursor() const { return std::max(cursor_min_, current_cursor()); }
+
+  exchange& x_;
+  mode mode_ = mode::catch_up;
+  std::optional<durable_offset> from_;  // nothing: "now"
+  std::uint64_t cursor_min_ = 0;
+  std::string known_etags_;
+
+  std::uint64_t stream_id_ = 0;
+  durable_info info_;
+  proto::value_kind kind_ = proto::value_kind::json;
+  read_format format_ = read_format::bytes;
+  record_offset end_;  // of the stream, as the node last reported it
+
+  record_offset batch_start_;
+  record_offset batch_end_;
+  record_offset next_;          // the record to send next; batch_end_ between batches
+  std::size_t sent_bytes_ = 0;  // of that record
+  bool in_batch_ = false;       // its first bytes are out
+  record_cache::text_ptr text_;
+  event_data_writer event_;
+};
+
+std::optional<problem> durable_reader::parse(check_input& in) {
+  if (x_.method == http_method::head) return std::nullopt;
+  const auto offset = in.query.take("offset");
+  from_ = durable_offset::parse(offset.value_or("-1"));
+  if (!from_ && offset != "now") {
+    return bad_argument(fmt::format(
+        "query parameter 'offset' is '{}'; expected -1, now or a Stream-Next-Offset", *offset));
+  }
+  known_etags_ = field_of(in.head, "If-None-Match").value_or("");
+  const auto live = in.query.take("live");
+  if (!live) return std::nullopt;
+  if (live != "sse" && live != "long-poll")
+    return bad_argument(
+        fmt::format("query parameter 'live' is '{}'; expected sse or long-poll", *live));
+  if (!offset) return bad_argument("query parameter 'live' needs 'offset'");
+  mode_ = live == "sse" ? mode::events : mode::long_poll;
+  // A new cursor makes a new URL, so that a cache cannot repeat an empty response for ever.
+  const auto given = parse_exact_u64(in.query.take("cursor").value_or(""));
+  if (given >= current_cursor() && given < k_setting_max)
+    cursor_min_ = *given + 1 + x_.context().next_span_id() % 180;
+  return std::nullopt;
+}
+
+// "Up to date" must include what other nodes have acknowledged, so this asks the leader.
+void durable_reader::start() {
+  read_durable(
+      x_, {.subject = read_subject::stream, .stream = x_.parameters.stream, .linearizable = true},
+      [this](const outcome<read_reply>& got) {
+        x_.settled();
+        if (const auto* failed = std::get_if<failure>(&got)) return fail(*failed);
+        on_described(std::get<read_reply>(got));
+      });
+}
+
+void durable_reader::on_described(const read_reply& reply) {
+  const stream_info& stream = reply.streams.at(0);
+  const auto found = from_ ? from_->find_in(reply) : stream.bounds.next;
+  if (const auto* failed = std::get_if<failure>(&found)) return fail(*failed);
+  batch_start_ = batch_end_ = next_ = std::get<record_offset>(found);
+  end_ = stream.bounds.next;
+  stream_id_ = reply.stream_id;
+  info_ = stream.durable;
+  if (info_.content_type.empty()) {  // its records may have any type, so each becomes an object
+    info_.content_type = k_json_type;
+    format_ = read_format::json;
+  }
+  kind_ = kind_of_stream(info_.content_type);
+  if (x_.method == http_method::head) {
+    std::string lines = end_lines(offset_of(end_), info_.closed) + "Cache-Control: no-store\r\n";
+    if (info_.expiry.ttl_s) lines += fmt::format("Stream-TTL: {}\r\n", *info_.expiry.ttl_s);
+    if (info_.expiry.at_ms != 0)
+      lines += fmt::format("Stream-Expires-At: {}\r\n", utc_text(info_.expiry.at_ms));
+    return x_.begin_stream(200, info_.content_type, lines);
+  }
+  renew();
+  if (mode_ == mode::events) {
+    std::string lines = "Cache-Control: no-cache\r\nX-Accel-Buffering: no\r\n";
+    if (kind_ == proto::value_kind::bytes) lines += "Stream-SSE-Data-Encoding: base64\r\n";
+    x_.waits = true;
+    x_.begin_stream(200, "text/event-stream", lines);
+    if (next_ == end_) on_records(reply);
+  } else if (mode_ == mode::long_poll && next_ == end_ && !x_.context().draining) {
+    x_.waits = true;
+    ask();
+  } else {
+    const std::uint64_t average_bytes =
+        stream.bytes / std::max<std::uint64_t>(end_.since(stream.bounds.lowest), 1);
+    begin_page(std::min(end_, next_.plus(k_read_bytes_max / (average_bytes + 1) + 1)));
+  }
+}
+
+void durable_reader::renew() {
+  constexpr std::size_t k_remembered_max = 65'536;
+  if (!info_.expiry.ttl_s) return;
+  worker_context& context = x_.context();
+  if (context.renewed.size() > k_remembered_max) context.renewed.clear();
+  const auto [last, added] = context.renewed.try_emplace(stream_id_);
+  if (!added && context.now - last->second < std::chrono::milliseconds(info_.expiry.grace_ms() / 2))
+    return;
+  last->second = context.now;
+  proto::command c{.kind = proto::command_kind::renew, .stream = x_.parameters.stream};
+  context.port->write({&c, 1}, context.now + context.limits->read_deadline,
+                      [&context, id = stream_id_](const outcome<append_receipt>& got) {
+                        if (std::holds_alternative<failure>(got)) context.renewed.erase(id);
+                      });
+}
+
+void durable_reader::ask() {
+  const gateway_limits& limits = *x_.context().limits;
+  auto wait = mode_ == mode::events ? limits.event_comment : limits.long_poll;
+  // A reader that waits keeps the stream alive.
+  if (const auto ttl_s = info_.expiry.ttl_s)
+    wait = std::min(wait, std::chrono::milliseconds(std::max<std::uint64_t>(*ttl_s, 1) * 500));
+  read_durable(x_,
+               {.stream = x_.parameters.stream,
+                .stream_id = stream_id_,
+                .start = read_start::at_offset,
+                .offset = next_,
+                .wait = wait},
+               [this](const outcome<read_reply>& got) {
+                 x_.settled();
+                 if (const auto* failed = std::get_if<failure>(&got)) return fail(*failed);
+                 on_records(std::get<read_reply>(got));
+               });
+}
+
+void durable_reader::on_records(const read_reply& reply) {
+  renew();
+  record_offset last = next_;
+  if (!reply.frames.empty()) {
+    auto text = x_.context().records->add(format_, reply, k_batch_records_max, x_.context().now);
+    if (!text) return fail({text.code(), text.error().detail});
+    text_ = *std::move(text);
+    last = reply.frames.back().base_offset.plus(reply.frames.back().record_count);
+  }
+  if (next_ < batch_end_) return resume(x_);
+  end_ = reply.bounds.next;
+  info_.closed = reply.closed;
+  if (mode_ != mode::events) return begin_page(last);
+  batch_start_ = std::exchange(batch_end_, last);
+  if (next_ < batch_end_) return resume(x_);
+  std::string control;
+  add_control(control);
+  x_.put(control);
+}
+
+void durable_reader::fail(failure what) {
+  // The reader connects again, and gets the error then.
+  if (mode_ == mode::events && x_.status != 0 && !in_batch_) return x_.finish_stream();
+  if (what.code == errc::stream_deleted && stream_id_ != 0) what.code = errc::not_found;
+  x_.fail(durable_problem(std::move(what), x_.parameters.stream));
+}
+
+void durable_reader::begin_page(record_offset end) {
+  batch_end_ = end;
+  x_.waits = false;
+  if (next_ == end && mode_ == mode::long_poll) return x_.answer(204, {}, {}, page_lines());
+  if (from_ && (known_etags_ == "*" || known_etags_.find(etag()) != std::string::npos))
+    return x_.answer(304, {}, {}, page_lines());
+  if (next_ == end) return x_.answer(200, info_.content_type, is_json() ? "[]" : "", page_lines());
+  resume(x_);
+}
+
+std::string durable_reader::etag() const {
+  // A 304 cannot take back Stream-Up-To-Date, so the tag depends on it.
+  return fmt::format(R"("{}:{}:{}{}")", stream_id_, batch_start_.value(), batch_end_.value(),
+                     is_final()          ? ":c"
+                     : batch_end_ < end_ ? ":m"
+                                         : "");
+}
+
+std::string durable_reader::page_lines() const {
+  std::string lines = end_lines(offset_of(batch_end_), is_final());
+  const bool polls = mode_ == mode::long_poll;
+  if (batch_end_ == end_) lines += "Stream-Up-To-Date: true\r\n";
+  if (polls && !is_final()) lines += fmt::format("Stream-Cursor: {}\r\n", cursor());
+  if (!from_ || (polls && batch_start_ == batch_end_)) return lines + "Cache-Control: no-store\r\n";
+  // "-1" may soon mean another stream, and a catch-up read must not get an old end.
+  const bool lasts = from_->generation == stream_id_ && (polls || batch_end_ < end_ || is_final());
+  return lines + fmt::format("ETag: {}\r\nCache-Control: {}, {}\r\n", etag(),
+                             x_.context().keeper != nullptr ? "private" : "public",
+                             lasts ? "max-age=60, stale-while-revalidate=300" : "no-cache");
+}
+
+// Sends one piece, or asks the node for the records that it needs.
+void durable_reader::resume(exchange&) {
+  worker_context& context = x_.context();
+  if (next_ == batch_end_) {
+    text_.reset();
+    const bool old = context.now - x_.started >= context.limits->event_stream_age;
+    return is_final() || old || context.draining ? x_.finish_stream() : ask();
+  }
+  if (!text_ || !text_->has(next_)) {
+    const bool evicted = text_ && text_->ends.empty();
+    text_ = context.records->find(stream_id_, format_, next_);
+    if (!text_) return evicted ? x_.wait_for_cache() : ask();
+  }
+  std::string& piece = context.scratch;
+  piece.clear();
+  if (!in_batch_) begin_batch(piece);
+  fill(piece);
+  if (next_ == batch_end_) end_batch(piece);
+  if (x_.status == 0) {
+    if (!in_batch_) return x_.answer(200, info_.content_type, piece, page_lines());
+    x_.begin_stream(200, info_.content_type, page_lines());
+  }
+  x_.put(piece);
+  if (!in_batch_ && mode_ != mode::events) return x_.finish_stream();
+  if (piece.empty()) ask();  // all records were empty, and only output brings another turn
+}
+
+void durable_reader::begin_batch(std::string& piece) {
+  in_batch_ = true;
+  if (mode_ == mode::events) event_.begin(piece, kind_ == proto::value_kind::bytes);
+  if (is_json()) add(piece, "[");
+}
+
+void durable_reader::fill(std::string& piece) {
+  // Small steps, because a line end grows to six bytes in an event.
+  constexpr std::size_t k_step_bytes = 1024;
+  const std::size_t bytes_max = x_.context().unsent->piece_bytes();
+  while (piece.size() < bytes_max && next_ < batch_end_ && text_->has(next_)) {
+    std::string_view record = text_->of(next_);
+    if (format_ == read_format::json) record.remove_prefix(1);  // the comma
+    if (is_json() && sent_bytes_ == 0 && next_ > batch_start_) add(piece, ",");
+    add(piece, record.substr(sent_bytes_, k_step_bytes));
+    sent_bytes_ += k_step_bytes;
+    if (sent_bytes_ < record.size()) continue;
+    sent_bytes_ = 0;
+    next_ = next_.next();
+  }
+}
+
+void durable_reader::end_batch(std::string& piece) {
+  in_batch_ = false;
+  if (is_json()) add(piece, "]");
+  if (mode_ != mode::events) return;
+  event_.end(piece);
+  add_control(piece);
+}
+
+void durable_reader::add(std::string& piece, std::string_view data) {
+  if (mode_ == mode::events) return event_.add(piece, data);
+  piece += data;
+}
+
+void durable_reader::add_control(std::string& piece) const {
+  piece.append("event: control\ndata:{\"streamNextOffset\":\"").append(offset_of(next_).text());
+  if (!is_final()) piece.append(R"(","streamCursor":")").append(std::to_string(cursor()));
+  piece += next_ == end_ ? R"(","upToDate":true)" : "\"";
+  piece += is_final() ? ",\"streamClosed\":true}\n\n" : "}\n\n";
+}
+
+void durable_reader::drain(exchange&) {
+  if (!x_.waits || next_ < batch_end_) return;
+  x_.cancel_pending();
+  if (mode_ == mode::events) return x_.finish_stream();
+  begin_page(next_);
+}
+
+}  // namespace
+
+std::optional<problem> check_durable_read(exchange& x, check_input& in) {
+  x.stream = std::make_unique<durable_reader>(x);
+  return static_cast<durable_reader&>(*x.stream).parse(in);
+}
+
+void run_durable_read(exchange& x, const request_head&, std::string_view) {
+  static_cast<durable_reader&>(*x.stream).start();
+}
+
+}  // namespace cairn::net

@@ -1,0 +1,134 @@
+#!/usr/bin/env python3
+"""Durable Streams on one node: what the public conformance suite does not ask."""
+
+import base64
+import json
+import random
+
+from harness.case import Case, main, wait_until
+from harness.node import Node
+from harness.secure import SecureCase, bearer
+from harness.streams import Streams, path
+
+JSON, TEXT, BYTES = "application/json", "text/plain", "application/octet-stream"
+
+
+def data_of(events):
+    """The data of each data event, as a browser would read it."""
+    blocks = [block.split(b"\n") for block in events.split(b"\n\n")]
+    return [b"\n".join(line[5:].removeprefix(b" ") for line in lines[1:])
+            for lines in blocks if lines[0] == b"event: data"]
+
+
+class Protocol(Case):
+    def setUp(self):
+        super().setUp()
+        self.node = self.enterContext(Node(self.dir / "n1"))
+        self.node.start()
+        self.api = Streams(self.node)
+
+    def call(self, method, name, status, body=None, kind=None, **fields):
+        headers = {"Stream-" + field.replace("_", "-"): value for field, value in fields.items()}
+        if kind:
+            headers["Content-Type"] = kind
+        response = self.api.http.request(method, "/v1/stream/" + name, headers, body)
+        self.assertEqual(response.status, status, response)
+        response.end = response.headers.get("stream-next-offset")
+        return response
+
+    def follow(self, name):
+        client = self.enterContext(self.node.client())
+        self.assertEqual(client.stream(f"/v1/stream/{name}?offset=now&live=sse")[0], 200)
+        return client.chunks()
+
+    def test_both_apis_show_the_same_stream_also_after_a_crash(self):
+        name, values = "a/b/c/d/e/f/g/h/i", ['a,"]\\', [1, {"b": "}"}], None]
+        self.call("PUT", name, 201, json.dumps(values, indent=1).encode(), JSON)
+        self.api.append(name, [4])
+        self.assertEqual(self.api.append(name, 5, 409, Content_Type=TEXT)["code"], "content-type-mismatch")
+        self.call("POST", name, 204, Closed="TRUE")
+        self.node.kill()
+        self.node.start()
+        self.api = Streams(self.node)
+        refused = self.api.append(name, 5, 409)
+        self.assertEqual((refused["code"], refused["outcome"]), ("stream-closed", "rejected"))
+        self.assertEqual(self.api.values(name), [*values, [4]])
+        self.assertEqual(self.call("GET", name.replace("/", "%2F"), 200).json(), [*values, [4]])
+        self.assertLessEqual({"content_type": JSON, "closed": True}.items(), self.api.get(path(name)).items())
+
+    def test_a_stream_without_a_type_is_read_as_record_objects(self):
+        self.api.append_many({"s": [7, 8]})
+        self.assertEqual(self.call("GET", "s", 200).json(), self.api.get(path("s", "/records"))["records"])
+        self.call("POST", "s", 409, b"1", JSON)
+        self.call("PUT", "fork", 409, Forked_From="/v1/stream/s")
+
+    def test_offsets_survive_forks_but_not_trims_or_deletion(self):
+        ends = [self.call("PUT", "s", 201, kind=TEXT).end]
+        ends += [self.call("POST", "s", 204, text, TEXT).end for text in (b"a", b"b", b"c")]
+        self.api.call("POST", path("s", "/trim"), {"before_offset": 1}, 200)
+        self.assertEqual(self.call("PUT", "f", 201, Forked_From="/v1/stream/s", Fork_Offset=ends[2]).end, ends[2])
+        self.call("POST", "f", 204, b"x", TEXT)
+        self.assertEqual([self.call("GET", f"f?offset={at}", 200).body for at in (-1, ends[2])], [b"bx", b"x"])
+        for target in (f"s?offset={ends[0]}", f"f?offset={ends[0]}", f"f?offset={ends[3]}"):
+            self.call("GET", target, 410)
+        for name in "fs":
+            self.call("DELETE", name, 204)
+        self.call("PUT", "s", 201, b"new", TEXT)
+        self.call("GET", f"s?offset={ends[1]}", 410)
+
+    def test_large_bodies_arrive_whole_in_pages_events_and_forks(self):
+        numbers = list(range(90_000))
+        for name, kind, body, decode in [("b", BYTES, random.randbytes(3_000_001), base64.b64decode),
+                                         ("t", TEXT, " €€\n\n  x".encode() * 200_000, bytes),
+                                         ("j", JSON, json.dumps(numbers, separators=",:").encode(), bytes)]:
+            self.call("PUT", name, 201, body, kind, Closed="true")
+            self.call("PUT", name + "2", 201, Forked_From="/v1/stream/" + name)
+            self.assertTrue(self.call("GET", name + "2", 200).body == body, name)
+            events = self.call("GET", name + "?offset=-1&live=sse", 200).body
+            self.assertTrue(b"".join(map(decode, data_of(events))) == body, name)
+        self.assertEqual("".join(self.api.values("t")).count("€"), 400_000)
+
+    def test_pages_forks_and_messages_have_limits(self):
+        self.call("PUT", "s", 201, bytes(10 << 20))
+        self.call("POST", "s", 204, bytes(10 << 20), BYTES, Closed="true")
+        first = self.call("GET", "s", 200)
+        self.assertFalse({"stream-up-to-date", "stream-closed"} & first.headers.keys())
+        rest = self.call("GET", f"s?offset={first.end}", 200)
+        self.assertEqual((len(first.body + rest.body), rest.headers["stream-closed"]), (20 << 20, "true"))
+        for _ in range(5):  # more than fit in memory together
+            self.call("PUT", "f", 413, Forked_From="/v1/stream/s")
+        self.call("PUT", "f", 413, json.dumps([1, "x" * (1 << 20)]).encode(), JSON)
+        self.call("HEAD", "f", 404)
+
+    def test_a_waiting_reader_keeps_a_stream_alive(self):
+        self.call("PUT", "read", 201, TTL=3)
+        self.follow("read")
+        self.call("PUT", "idle", 201, TTL=4)
+        wait_until(lambda: self.api.call("GET", path("idle")).status == 404, 30, "the idle stream expires")
+        self.call("HEAD", "read", 200)
+
+    def test_events_end_properly_when_the_stream_or_the_node_goes(self):
+        for end in (lambda: self.call("DELETE", "s", 204), lambda: self.assertEqual(self.node.stop(), 0)):
+            self.call("PUT", "s", 201)
+            chunks = self.follow("s")
+            end()
+            self.assertNotIn(b"streamClosed", b"".join(chunks))
+
+    def test_a_stream_cannot_run_as_a_page_of_the_node(self):
+        self.call("PUT", "s", 201, b"<script>alert(1)</script>", "text/html")
+        self.assertIn("sandbox", self.call("GET", "s", 200).headers["content-security-policy"])
+
+
+class Permissions(SecureCase):
+    def test_a_fork_needs_to_read_its_source_and_responses_are_private(self):
+        self.certs.add_to_policy("p, a, a/**, manage", "p, a, a/open, read")
+        client, token = self.enterContext(self.start().client(name=None)), bearer(self.certs.token("a"))
+        for source, status in {"/v1/stream/a/secret": 403, "/v1/stream/a/open": 201}.items():
+            self.assertRegex(client.request("PUT", source, token).headers["location"], "^https://")
+            fork = client.request("PUT", "/v1/stream/a/fork", {**token, "Stream-Forked-From": source})
+            self.assertEqual(fork.status, status)
+        self.assertIn("private", client.get("/v1/stream/a/open", token).headers["cache-control"])
+
+
+if __name__ == "__main__":
+    main()
