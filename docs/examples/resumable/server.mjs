@@ -1,0 +1,62 @@
+// Writes each answer into a stream of its own. See docs/resumable_answers.md.
+import { randomUUID } from "node:crypto";
+import { readFile } from "node:fs/promises";
+import { createServer } from "node:http";
+import { setTimeout } from "node:timers/promises";
+
+const nodes = (process.env.NODES ?? "http://localhost:8081,http://localhost:8082,http://localhost:8083").split(",");
+
+// Replace this with your model.
+async function* generate(question) {
+  yield `You asked: ${question}\nLet me count:`;
+  for (let n = 1; n <= 100; n++) yield await setTimeout(80, ` ${n}`);
+}
+
+// Tries the nodes in turn. Every request below is safe to repeat.
+async function send(method, path, headers, body) {
+  for (let attempt = 0; attempt < 100; attempt++) {
+    const response = await fetch(nodes[0] + path, {
+      method,
+      headers: { "Content-Type": "application/json", ...headers },
+      body,
+      signal: AbortSignal.timeout(15_000),
+    }).catch(() => null);
+    if (response?.ok) return;
+    if (response && response.status < 500 && response.status !== 429) throw new Error(await response.text());
+    nodes.push(nodes.shift());
+    await setTimeout(200);
+  }
+  throw new Error(`none of ${nodes} takes writes`);
+}
+
+async function writeAnswer(path, question) {
+  let seq = 0;
+  try {
+    for await (const token of generate(question)) {
+      const producer = { "Producer-Id": "model", "Producer-Epoch": 0, "Producer-Seq": seq++ };
+      await send("POST", path, producer, JSON.stringify(token));
+    }
+  } finally {
+    await send("POST", path, { "Stream-Closed": "true" });
+  }
+}
+
+async function respond(request, response) {
+  const url = new URL(request.url, "http://localhost");
+  if (url.pathname === "/nodes") return response.end(JSON.stringify(nodes));
+  if (request.method !== "POST") {
+    return response.setHeader("Content-Type", "text/html").end(await readFile(new URL("index.html", import.meta.url)));
+  }
+  const id = randomUUID();
+  const path = `/v1/stream/answers/${id}`;
+  await send("PUT", path, { "Stream-TTL": 86_400 });
+  response.end(id);
+  await writeAnswer(path, url.searchParams.get("question"));
+}
+
+export const server = createServer((request, response) =>
+  respond(request, response).catch((error) => {
+    console.error(error);
+    if (!response.headersSent) response.writeHead(502).end(error.message);
+  }),
+).listen(process.env.PORT ?? 3000, "127.0.0.1", () => console.log(`open http://localhost:${server.address().port}`));
