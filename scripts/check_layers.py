@@ -167,7 +167,7 @@ def check(root):
     problems = []
     for top in sorted({layer.split("/")[0] for layer in OURS}):
         for file in sorted((root / top).rglob("*")):
-            if file.suffix not in SUFFIXES or not file.is_file():
+            if file.suffix not in SUFFIXES or "node_modules" in file.parts or not file.is_file():
                 continue
             path = file.relative_to(root).as_posix()
             layer = layer_of(path)

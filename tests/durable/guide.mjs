@@ -1,0 +1,43 @@
+// docs/resumable_answers.md in chromium. Run by tests/cluster/durable_test.py.
+import assert from "node:assert/strict";
+import { chromium } from "playwright-core";
+import { server } from "../../docs/examples/resumable/server.mjs";
+
+// Holds the server's tokens back, so that reload and kill come in the middle on any machine.
+const gates = { 20: Promise.withResolvers(), 60: Promise.withResolvers() };
+const direct = fetch;
+globalThis.fetch = async (url, options) => {
+  await gates[options.headers["Producer-Seq"]]?.promise;
+  return direct(url, { ...options, signal: AbortSignal.timeout(15_000) });
+};
+
+const browser = await chromium.launch({
+  executablePath: "/usr/bin/chromium",
+  args: ["--disable-gpu", "--no-proxy-server"],
+});
+const page = await browser.newPage();
+page.setDefaultTimeout(90_000);
+page.on("pageerror", assert.ifError);
+const home = `http://127.0.0.1:${process.env.PORT}`;
+await page.goto(home);
+await page.getByLabel("Question").fill("<b>why?");
+await page.getByRole("button").click();
+await page.getByText("9 10").waitFor();
+await page.reload();
+gates[20].resolve();
+await page.getByText("29 30").waitFor();
+process.kill(process.env.LEADER_PID, "SIGKILL");
+console.log("killed");
+gates[60].resolve();
+await page.getByText("Done.").waitFor();
+const counted = Array.from({ length: 100 }, (_, n) => n + 1).join(" ");
+assert.equal(await page.textContent("#answer"), `You asked: <b>why?\nLet me count: ${counted}`);
+
+// The official client needs to see the protocol's headers from another origin.
+const url = `${process.env.NODES.split(",")[1]}/v1/stream/answers/${new URL(page.url()).searchParams.get("answer")}`;
+assert.equal(await page.evaluate(async (url) => (await fetch(url)).headers.get("Stream-Closed"), url), "true");
+
+await page.goto(`${home}/?answer=unknown`);
+await page.getByText("expired").waitFor();
+await browser.close();
+server.close();
