@@ -9,6 +9,7 @@ target_compile_definitions(cairn_asio PUBLIC BOOST_ASIO_DISABLE_FENCED_BLOCK
 
 add_subdirectory(auth)
 add_subdirectory(client)
+add_subdirectory(explain)
 add_subdirectory(grpc)
 add_subdirectory(peer)
 add_subdirectory(records)

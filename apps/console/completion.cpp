@@ -1,7 +1,7 @@
 #include "apps/console/completion.hpp"
 
 #include "apps/console/event_commands.hpp"
-#include "apps/console/explain.hpp"
+#include "net/explain/explain.hpp"
 
 #include <algorithm>
 #include <iterator>

@@ -2,8 +2,8 @@
 #include "apps/console/event_commands.hpp"
 
 #include "apps/console/commands.hpp"
-#include "apps/console/human.hpp"
 #include "apps/console/to_json.hpp"
+#include "net/explain/human.hpp"
 
 #include <algorithm>
 #include <cmath>

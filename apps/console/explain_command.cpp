@@ -1,7 +1,7 @@
 // explain: collects the input of explain() and prints the result.
 #include "apps/console/commands.hpp"
 #include "apps/console/event_commands.hpp"
-#include "apps/console/explain.hpp"
+#include "net/explain/explain.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>
@@ -10,9 +10,6 @@
 namespace cairn::console {
 
 namespace {
-
-/// Latest events per node.
-constexpr std::size_t k_events_kept = 200;
 
 /// Asks for facts, replica and log of a node, in the order that look_at() expects.
 std::vector<v1::InspectRequest> questions_about(const std::string& log) {
@@ -72,18 +69,6 @@ result<situation> look(asker& ask, const std::string& log) {
   return seen;
 }
 
-std::string_view weight_name(weight how) {
-  switch (how) {
-    case weight::good:
-      return "good";
-    case weight::note:
-      return "note";
-    case weight::bad:
-      return "bad";
-  }
-  return "note";
-}
-
 result<document> ask_explain(asker& ask, const arguments& given) {
   const auto topic = given.word(0);
   if (!topic.empty() &&
@@ -96,13 +81,16 @@ result<document> ask_explain(asker& ask, const arguments& given) {
   const auto seen = look(ask, given.value("--log"));
   if (!seen) return seen.error();
   auto learned = ask.new_document("explain");
+  const auto findings = explain(*seen);
+  learned.extra["headline"] = printable(headline(*seen, findings), true);
   auto& list = learned.extra["findings"].emplace_array();
-  for (const auto& one : explain(*seen)) {
+  for (const auto& one : findings) {
     if (!topic.empty() && one.topic != topic) continue;
     const auto how = weight_name(one.how);
     list.push_back({{"topic", boost::json::string_view(one.topic.data(), one.topic.size())},
                     {"weight", boost::json::string_view(how.data(), how.size())},
-                    {"text", printable(one.text, true)}});
+                    {"text", printable(one.text, true)},
+                    {"advice", printable(one.advice, true)}});
   }
   return learned;
 }
@@ -122,8 +110,11 @@ std::string print_explain(const document& learned, const arguments& given, const
   });
   std::string text;
   if (given.word(0).empty()) {
-    text = wrong == 0 ? on.paint(tint::green, "No problems found.") + "\n"
-                      : on.paint(tint::red, "Problems are marked with !") + "\n";
+    text = wrapped(printable(learned.extra.at("headline").as_string().c_str(), on.utf8), on.columns,
+                   2) +
+           "\n";
+    text += wrong == 0 ? on.paint(tint::green, "No problems found.") + "\n"
+                       : on.paint(tint::red, "Problems are marked with !") + "\n";
   }
   std::string topic;
   for (const auto& value : findings) {
@@ -138,7 +129,8 @@ std::string print_explain(const document& learned, const arguments& given, const
     }
     const auto how = member("weight");
     const auto colour = how == "bad" ? tint::red : how == "good" ? tint::green : tint::plain;
-    const auto said = printable(member("text"), on.utf8);
+    const auto advice = member("advice");
+    const auto said = printable(member("text") + (advice.empty() ? "" : " " + advice), on.utf8);
     text += (how == "bad" ? "! " : "  ") + on.paint(colour, wrapped(said, on.columns, 4, 2)) + "\n";
   }
   return text.empty() ? "no problems found\n" : text;

@@ -1,6 +1,6 @@
 // nodes, members.
 #include "apps/console/commands.hpp"
-#include "apps/console/human.hpp"
+#include "net/explain/human.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>

@@ -1,7 +1,7 @@
 // raft.
 #include "apps/console/commands.hpp"
-#include "apps/console/explain.hpp"
-#include "apps/console/human.hpp"
+#include "net/explain/explain.hpp"
+#include "net/explain/human.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>

@@ -2,8 +2,8 @@
 
 #include "apps/cairn/context.hpp"
 #include "apps/console/event_commands.hpp"
-#include "apps/console/human.hpp"
 #include "apps/console/top.hpp"
+#include "net/explain/human.hpp"
 
 #include <boost/json/serialize.hpp>
 #include <fmt/format.h>

@@ -1,6 +1,6 @@
 #include "apps/console/top.hpp"
 
-#include "apps/console/human.hpp"
+#include "net/explain/human.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>

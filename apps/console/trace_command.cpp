@@ -1,6 +1,7 @@
 // trace.
 #include "apps/console/commands.hpp"
-#include "apps/console/human.hpp"
+#include "net/explain/explain_trace.hpp"
+#include "net/explain/human.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>
@@ -75,12 +76,7 @@ std::string print_trace(const document& learned, const arguments& /*given*/, con
               {"ACTOR"},
               {"WHAT", align::left, true},
               {"", align::left}});
-  const v1::TraceStep* longest = nullptr;
-  for (const auto& step : trace.steps()) {
-    // The answer did not wait for later steps, such as the slower follower.
-    const bool waited = step.at_ns() + step.took_ns() <= trace.total_ns();
-    if (waited && (longest == nullptr || step.took_ns() > longest->took_ns())) longest = &step;
-  }
+  const v1::TraceStep* const longest = longest_wait(trace);
   for (const auto& step : trace.steps()) {
     const auto us = [](std::uint64_t ns) {
       return fmt::format("{:.1f}", static_cast<double>(ns) / 1000);
@@ -94,7 +90,7 @@ std::string print_trace(const document& learned, const arguments& /*given*/, con
                &step == longest ? tint::yellow : tint::blue}});
   }
   text += "\n" + list.text(on);
-  if (longest != nullptr && longest->took_ns() > 0) {
+  if (longest != nullptr) {
     text += wrapped(fmt::format("slowest step before the answer: {} on {}, {} ({} % of the total)",
                                 printable(longest->what(), on.utf8), longest->node(),
                                 short_time_text(longest->took_ns()),
@@ -111,7 +107,8 @@ void add_trace_command(std::vector<command>& to) {
   to.push_back(
       {"trace",
        "appends a record and shows the time of each step",
-       "The record stays in the log. An append goes from the receiving node to the leader's queue, "
+       "The record goes to the stream _trace. An append goes from the receiving node to the "
+       "leader's queue, "
        "then to the leader's disk and to the followers' disks in parallel, and is acknowledged "
        "once a majority has stored it. AT: microseconds after the first step. TOOK: duration of "
        "the step. See 'metrics append_stage' for the distribution over all appends.",

@@ -1,4 +1,5 @@
 // explain(): each situation that an operator may be in, and what is said about it.
+#include "net/explain/explain_trace.hpp"
 #include "tests/unit/console/situations.hpp"
 
 using namespace cairn;
@@ -348,4 +349,29 @@ TEST_CASE("explain: empty answers are tolerated") {
   situation empty_answers;
   empty_answers.nodes.resize(3);
   CHECK(!explain(empty_answers).empty());
+}
+
+TEST_CASE("explain: the headline follows a failover") {
+  auto seen = three_nodes();
+  const auto said = [&] { return headline(seen, explain(seen)); };
+  CHECK(said() == "n2 leads, n1 and n3 follow.");
+  take_away(seen, "n2");
+  CHECK(said() == "n2 does not answer.");
+  for (const auto* name : {"n1", "n3"})
+    node(seen, name).raft.clear_leader();
+  CHECK(said() == "n2 does not answer. n1 and n3 elect a new leader.");
+  take_away(seen, "n3");
+  CHECK(said() == "Appends wait: there is no leader.");
+}
+
+TEST_CASE("explain: an append waits for the disk that completes the majority") {
+  auto trace = from_text<v1::Trace>(R"(leader: "n1" total_ns: 1000
+    steps { node: "n1" actor: "log" what: "synced" took_ns: 400 }
+    steps { node: "n2" what: "written, synced and acknowledged" took_ns: 900 }
+    steps { node: "n3" what: "written, synced and acknowledged" took_ns: 600 }
+    steps { node: "n1" what: "committed" at_ns: 700 })");
+  CHECK(longest_wait(trace) == &trace.steps(2));
+  CHECK_FALSE(waited_for(trace, trace.steps(0)));
+  trace.mutable_steps(0)->set_took_ns(650);
+  CHECK(longest_wait(trace) == &trace.steps(0));
 }

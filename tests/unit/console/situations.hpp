@@ -2,7 +2,7 @@
 // What the nodes of a cluster may have answered, for explain(): all is well, and then something is
 // not.
 
-#include "apps/console/explain.hpp"
+#include "net/explain/explain.hpp"
 #include "tests/unit/console/fake_inspector.hpp"
 
 #include <doctest/doctest.h>
@@ -85,7 +85,7 @@ inline void add_election(situation& seen, std::string_view by, const std::string
 inline std::string told(const situation& seen, std::string_view topic) {
   std::string text;
   for (const auto& one : explain(seen)) {
-    if (one.topic == topic) text += one.text + "\n";
+    if (one.topic == topic) text += one.text + (one.advice.empty() ? "" : " " + one.advice) + "\n";
   }
   return text;
 }

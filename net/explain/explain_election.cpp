@@ -1,6 +1,6 @@
 // Explains the latest election.
-#include "apps/console/explain.hpp"
-#include "apps/console/human.hpp"
+#include "net/explain/explain.hpp"
+#include "net/explain/human.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>
@@ -170,8 +170,9 @@ void explain_election(const situation& seen, std::vector<finding>& into) {
     into.push_back(
         {k_topic_election, weight::bad,
          fmt::format("There were {} elections within ten minutes: nodes are too slow, or the "
-                     "network loses messages. See 'events --kind election'.",
-                     terms)});
+                     "network loses messages.",
+                     terms),
+         "See 'events --kind election'."});
   }
 }
 

@@ -33,6 +33,8 @@ struct situation {
   std::vector<node_view> nodes;  ///< all members, by name
 };
 
+/// How many of its latest events a node_view holds.
+inline constexpr std::size_t k_events_kept = 200;
 /// RaftPeer::last_contact_ms of a peer that has not answered this leader yet.
 inline constexpr auto k_no_contact_ms = std::numeric_limits<std::uint64_t>::max();
 /// Older events are not reported.
@@ -44,11 +46,13 @@ inline constexpr std::int64_t k_recent_ms = 600'000;
 }
 
 enum class weight : std::uint8_t { good, note, bad };
+[[nodiscard]] std::string_view weight_name(weight how);
 
 struct finding {
   std::string_view topic;  ///< one of k_topics
   weight how = weight::good;
-  std::string text;  ///< a sentence or two
+  std::string text;      ///< a sentence or two
+  std::string advice{};  ///< what to do; may be empty
 };
 
 inline constexpr std::string_view k_topic_leader = "leader";
@@ -62,6 +66,9 @@ inline constexpr std::string_view k_topics[] = {k_topic_leader, k_topic_election
 /// In the order of k_topics. Each topic has at least one sentence, except `nodes` if nothing is
 /// wrong.
 [[nodiscard]] std::vector<finding> explain(const situation& seen);
+
+/// Who leads and what is most wrong, in one line. `findings` are those of explain().
+[[nodiscard]] std::string headline(const situation& seen, const std::vector<finding>& findings);
 
 /// The leader of the highest term. Null: none answered.
 [[nodiscard]] const node_view* leader_in(const situation& seen);

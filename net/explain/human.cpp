@@ -1,4 +1,4 @@
-#include "apps/console/human.hpp"
+#include "net/explain/human.hpp"
 
 #include "storage/base/text.hpp"
 

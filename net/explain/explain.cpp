@@ -1,6 +1,6 @@
-#include "apps/console/explain.hpp"
+#include "net/explain/explain.hpp"
 
-#include "apps/console/human.hpp"
+#include "net/explain/human.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>
@@ -11,8 +11,8 @@ namespace cairn::console {
 
 namespace {
 
-void add(std::vector<finding>& into, weight how, std::string text) {
-  into.push_back({k_topic_leader, how, std::move(text)});
+void add(std::vector<finding>& into, weight how, std::string text, std::string advice = {}) {
+  into.push_back({k_topic_leader, how, std::move(text), std::move(advice)});
 }
 
 /// Node ids of the voters, according to the node with the highest term.
@@ -124,9 +124,9 @@ void explain_why_none_is_elected(const situation& seen, const std::set<std::stri
       const bool once = one.node < peer.node();
       if (!peer.linked() && once && other != nullptr && !other->silent) {
         add(into, weight::bad,
-            fmt::format("{} and {} are running but have no link to each other: check the network "
-                        "between them.",
-                        one.node, peer.node()));
+            fmt::format("{} and {} are running but have no link to each other.", one.node,
+                        peer.node()),
+            "Check the network between them.");
       }
     }
   }
@@ -167,13 +167,60 @@ void explain_that_nobody_leads(const situation& seen, std::vector<finding>& into
     add(into, weight::bad, fmt::format("{} is missing: {}.", one, absence_text(seen, one)));
   }
   const auto needed = majority - here.size();
-  add(into, weight::note,
-      fmt::format("Start {} of {}; they will then elect a leader. Until then committed records can "
-                  "be read, but appends are refused.",
+  add(into, weight::note, "Committed records can be read, but appends are refused.",
+      fmt::format("Start {} of {}; they will then elect a leader.",
                   needed == 1 ? "one" : std::to_string(needed), names_text(away)));
 }
 
+std::string names_and_verb(const std::vector<std::string>& names, const char* one,
+                           const char* many) {
+  return fmt::format("{} {}", names_text(names), names.size() == 1 ? one : many);
+}
+
 }  // namespace
+
+std::string_view weight_name(weight how) {
+  return how == weight::good ? "good" : how == weight::bad ? "bad" : "note";
+}
+
+std::string headline(const situation& seen, const std::vector<finding>& findings) {
+  const auto* leader = leader_in(seen);
+  const auto voters = voters_in(seen);
+  if (voters.empty()) return seen.via + " is not a member of a cluster yet.";
+  std::vector<std::string> away;
+  std::vector<std::string> others;
+  for (const auto& one : seen.nodes) {
+    if (&one != leader) (one.silent || one.no_raft ? away : others).push_back(one.node);
+  }
+  const auto absent = names_and_verb(away, "does not answer.", "do not answer.");
+  if (leader == nullptr) {
+    std::erase_if(others, [&](const auto& one) { return !voters.contains(one); });
+    if (others.size() <= voters.size() / 2) return "Appends wait: there is no leader.";
+    // Only this node may have lost the leader.
+    const bool led = std::ranges::any_of(others, [&](const auto& one) {
+      const auto& raft = node_in(seen, one)->raft;
+      return std::ranges::any_of(raft.peers(), [&](const auto& peer) {
+        return peer.node() == raft.leader() && peer.linked();
+      });
+    });
+    if (led && !away.empty()) return absent;
+    return (away.empty() ? "" : absent + " ") + names_and_verb(others, "elects", "elect") +
+           " a new leader.";
+  }
+  const auto leads = leader->node + " leads";
+  if (!away.empty()) return leads + ". " + absent;
+  const auto wrong = [&](std::string_view topic) {
+    return std::ranges::any_of(
+        findings, [&](const finding& one) { return one.how == weight::bad && one.topic == topic; });
+  };
+  if (wrong(k_topic_leader)) return leads + ". It has no contact with a majority.";
+  if (wrong(k_topic_writes)) return leads + ". Some appends are refused.";
+  if (wrong(k_topic_replicas)) return leads + ". Not every node keeps up.";
+  if (wrong(k_topic_election)) return leads + ". Check the latest elections.";
+  if (wrong(k_topic_nodes)) return leads + ". A node needs attention.";
+  if (others.empty()) return leads + ", as the only node.";
+  return leads + ", " + names_and_verb(others, "follows.", "follow.");
+}
 
 std::vector<finding> explain(const situation& seen) {
   std::vector<finding> into;

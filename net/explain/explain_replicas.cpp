@@ -1,6 +1,6 @@
 // Explains lagging replicas, refused appends and other problems.
-#include "apps/console/explain.hpp"
-#include "apps/console/human.hpp"
+#include "net/explain/explain.hpp"
+#include "net/explain/human.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>
@@ -18,6 +18,9 @@ constexpr std::size_t k_troubles_told = 6;
 constexpr std::uint64_t k_stuck_ms = 1'500;
 /// A node is reachable if it was heard from within this time.
 constexpr std::uint64_t k_heard_ms = 2'000;
+
+constexpr const char* k_advice_fenced = "Fix the cause, then restart it.";
+constexpr const char* k_advice_full = "Free some space; no restart is needed.";
 
 /// Bytes that the follower is missing; empty if the logs cannot be compared.
 std::string left_text(const node_view& leader, const node_view* follower) {
@@ -38,8 +41,9 @@ std::uint64_t behind_of(const node_view& leader, const v1::RaftPeer& peer) {
   return last > peer.match_index() ? last - peer.match_index() : 0;
 }
 
-/// Why the peer lags; empty: it does not.
-std::string why_behind(const situation& seen, const node_view& leader, const v1::RaftPeer& peer) {
+/// Why the peer lags; empty: it does not. Sets `advice` if there is any.
+std::string why_behind(const situation& seen, const node_view& leader, const v1::RaftPeer& peer,
+                       std::string& advice) {
   const auto* view = node_in(seen, peer.node());
   const auto behind = behind_of(leader, peer);
   const auto lag = !match_is_known(peer) ? std::string("has not reported its progress yet")
@@ -49,12 +53,12 @@ std::string why_behind(const situation& seen, const node_view& leader, const v1:
   const auto who = peer.node();
   const bool here = view != nullptr && !view->silent;
   if (here && !view->no_raft && view->raft.fenced()) {
-    return fmt::format("{} {}: its log is fenced ({}). Fix the cause, then restart it.", who, lag,
-                       view->raft.fence_reason());
+    advice = k_advice_fenced;
+    return fmt::format("{} {}: its log is fenced ({}).", who, lag, view->raft.fence_reason());
   }
   if (here && !view->no_raft && view->raft.disk_full()) {
-    return fmt::format("{} {}: its disk is full ({}). Free some space; no restart is needed.", who,
-                       lag, view->raft.disk_full_reason());
+    advice = k_advice_full;
+    return fmt::format("{} {}: its disk is full ({}).", who, lag, view->raft.disk_full_reason());
   }
   const bool late = peer.last_contact_ms() == k_no_contact_ms ||
                     peer.last_contact_ms() > leader.raft.election_timeout_ms();
@@ -67,10 +71,9 @@ std::string why_behind(const situation& seen, const node_view& leader, const v1:
         absence_text(seen, who), contact_text(peer), lag);
   }
   if (late) {
-    return fmt::format(
-        "{} is running, but {} has no contact with it (last contact {}{}). It {}. Check the "
-        "network between them.",
-        who, leader.node, contact_text(peer), peer.linked() ? "" : ", no link", lag);
+    advice = "Check the network between them.";
+    return fmt::format("{} is running, but {} has no contact with it (last contact {}{}). It {}.",
+                       who, leader.node, contact_text(peer), peer.linked() ? "" : ", no link", lag);
   }
   if (peer.state() == "snapshot") {
     return fmt::format(
@@ -97,10 +100,9 @@ void explain_lossy_links(const situation& seen, std::vector<finding>& into) {
       if (!peer.linked() || !heard || peer.stuck_ms() < k_stuck_ms) continue;
       into.push_back(
           {k_topic_replicas, weight::bad,
-           fmt::format(
-               "Large messages from {} to {} have not arrived for {}, but small ones do. Check for "
-               "a smaller MTU or a packet filter between them.",
-               one.node, peer.node(), duration_text(peer.stuck_ms()))});
+           fmt::format("Large messages from {} to {} have not arrived for {}, but small ones do.",
+                       one.node, peer.node(), duration_text(peer.stuck_ms())),
+           "Check for a smaller MTU or a packet filter between them."});
     }
   }
 }
@@ -113,8 +115,8 @@ bool queue_is_full(const v1::RaftState& raft) {
   return raft.queued_bytes_max() > 0 && raft.queued_bytes() >= raft.queued_bytes_max() / 10 * 9;
 }
 
-/// Why the node refuses appends; empty: it accepts them.
-std::string why_refused(const node_view& one) {
+/// Why the node refuses appends; empty: it accepts them. Sets `advice` if there is any.
+std::string why_refused(const node_view& one, std::string& advice) {
   const auto& raft = one.raft;
   const auto& facts = one.facts;
   if (facts.cluster_id().empty()) {
@@ -124,12 +126,12 @@ std::string why_refused(const node_view& one) {
   }
   if (one.no_raft) return "it has no replica of the log: " + one.no_raft->detail;
   if (raft.fenced()) {
-    return fmt::format("its log is fenced: {}. Fix the cause, then restart it",
-                       raft.fence_reason());
+    advice = k_advice_fenced;
+    return fmt::format("its log is fenced: {}", raft.fence_reason());
   }
   if (raft.disk_full()) {
-    return fmt::format("its disk is full: {}. Free some space; no restart is needed",
-                       raft.disk_full_reason());
+    advice = k_advice_full;
+    return fmt::format("its disk is full: {}", raft.disk_full_reason());
   }
   if (queue_is_full(raft)) {
     return fmt::format(
@@ -161,12 +163,13 @@ void explain_replicas(const situation& seen, std::vector<finding>& into) {
   std::vector<std::string> fine;
   std::uint64_t furthest = 0;
   for (const auto& peer : leader->raft.peers()) {
-    auto why = why_behind(seen, *leader, peer);
+    std::string advice;
+    auto why = why_behind(seen, *leader, peer, advice);
     if (why.empty()) {
       fine.push_back(peer.node());
       furthest = std::max(furthest, behind_of(*leader, peer));
     } else {
-      into.push_back({k_topic_replicas, weight::bad, std::move(why)});
+      into.push_back({k_topic_replicas, weight::bad, std::move(why), advice});
     }
     if (peer.role() == "learner") {
       into.push_back(
@@ -195,13 +198,15 @@ void explain_writes(const situation& seen, std::vector<finding>& into) {
   std::size_t refusing = 0;
   for (const auto& one : seen.nodes) {
     if (one.silent) continue;
-    const auto why = why_refused(one);
+    std::string advice;
+    const auto why = why_refused(one, advice);
     if (why.empty()) {
       taking.push_back(one.node);
       continue;
     }
     ++refusing;
-    add_writes(into, weight::bad, fmt::format("{} refuses appends: {}.", one.node, why));
+    into.push_back({k_topic_writes, weight::bad,
+                    fmt::format("{} refuses appends: {}.", one.node, why), advice});
   }
   if (leader == nullptr) {
     add_writes(into, weight::bad, "No leader answers: appends wait for one until they time out.");
@@ -245,7 +250,8 @@ void explain_nodes(const situation& seen, std::vector<finding>& into) {
     if (one.silent) {
       into.push_back(
           {k_topic_nodes, weight::bad,
-           fmt::format("{} does not answer: {}.", one.node, absence_text(seen, one.node))});
+           fmt::format("{} does not answer: {}.", one.node, absence_text(seen, one.node)),
+           "Start it again, or check the network."});
       continue;
     }
     for (const auto& why : one.facts.unready()) {
@@ -258,9 +264,10 @@ void explain_nodes(const situation& seen, std::vector<finding>& into) {
           {k_topic_nodes, weight::bad,
            fmt::format(
                "The clock of {} is {} {} those of most nodes. Timestamps and expiry are not "
-               "affected, but correct it, for example with NTP.",
+               "affected.",
                clock.node(), duration_text(static_cast<std::uint64_t>(std::abs(clock.ahead_ms()))),
-               clock.ahead_ms() > 0 ? "ahead of" : "behind")});
+               clock.ahead_ms() > 0 ? "ahead of" : "behind"),
+           "Correct it, for example with NTP."});
     }
     const auto free_bytes = one.facts.disk_free_bytes();
     if (one.facts.disk_bytes() > 0 && free_bytes < one.facts.disk_bytes() / 20) {
