@@ -27,6 +27,7 @@ cairn_library(node
     metrics/metric_families.cpp
     metrics/node_log_metrics.cpp
     metrics/node_metrics.cpp
+    metrics/node_sampler.cpp
     metrics/process_facts.cpp
     metrics/process_metrics.cpp
     node/data_directory.cpp

@@ -2,6 +2,13 @@
 // How TraceStep.what starts for the steps that programs look for. Nodes send these words to each
 // other, so do not reword them.
 
+namespace cairn::proto {
+
+/// The system stream that takes the records of traces.
+inline constexpr const char* k_trace_stream = "_trace";
+
+}  // namespace cairn::proto
+
 namespace cairn::proto::step {
 
 inline constexpr const char* k_queued = "queued";

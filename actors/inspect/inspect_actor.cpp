@@ -37,6 +37,7 @@ caf::behavior inspect_state::make_behavior() {
           }
         });
   }
+  if (config_.hooks.sample) take_sample();
   return {
       [this](const inspect_question& question) -> caf::result<inspect_reply> {
         const auto busy = stats_.enter();
@@ -262,8 +263,9 @@ void inspect_state::alarm(std::uint64_t generation) {
   if (generation != alarm_generation_) return;
   alarm_ns_ = 0;
   const auto now = now_ns();
+  if (sample_due_ns_ <= now) take_sample();
   std::vector<std::uint64_t> over;
-  std::uint64_t next_ns = UINT64_MAX;
+  std::uint64_t next_ns = sample_due_ns_;
   for (const auto& [ticket, question] : open_) {
     if (question.give_up_ns <= now) {
       over.push_back(ticket);

@@ -25,6 +25,7 @@
 #include <caf/event_based_actor.hpp>
 #include <caf/response_promise.hpp>
 #include <caf/stateful_actor.hpp>
+#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
@@ -44,6 +45,8 @@ using inspect_handler = std::function<void(const v1::InspectRequest&, inspect_do
 struct inspect_hooks {
   /// Adds facts about the process to those known here (node, cluster_id, now_ms, links).
   std::function<void(v1::NodeFacts&)> node_facts;
+  /// Called once a second; fills in all but `id` and `time_ms`. Empty: no samples are kept.
+  std::function<void(v1::Sample&)> sample;
   inspect_handler metrics;
   inspect_handler trace;
   inspect_handler log_level;
@@ -78,6 +81,7 @@ public:
   static constexpr std::size_t k_open_max = 256;
   static constexpr std::size_t k_waiting_max = 128;
   static constexpr std::size_t k_links_max = 256;
+  static constexpr std::size_t k_samples_max = 900;
 
   inspect_state(caf::event_based_actor* self, inspect_actor_config config);
   ~inspect_state();
@@ -133,6 +137,8 @@ private:
   void streams(std::uint64_t ticket);
   void events(std::uint64_t ticket, open_question& question);
   void wake_events();
+  void take_sample();
+  void add_samples(const v1::AskEvents& ask, v1::EventList& page) const;
   void hook(std::uint64_t ticket, const inspect_handler& handler, const char* what);
   /// Refuses the question and returns true if this node is not a member or the log is unknown.
   bool needs_log(std::uint64_t ticket);
@@ -156,7 +162,10 @@ private:
   std::uint64_t listener_ = 0;
   std::shared_ptr<std::atomic<bool>> wake_wanted_ = std::make_shared<std::atomic<bool>>(false);
   std::uint64_t alarm_generation_ = 0;
-  std::uint64_t alarm_ns_ = 0;  // time of the pending alarm; 0: none
+  std::uint64_t alarm_ns_ = 0;       // time of the pending alarm; 0: none
+  std::deque<std::string> samples_;  // serialized: a fifth of the memory
+  std::uint64_t last_sample_ = 0;
+  std::uint64_t sample_due_ns_ = UINT64_MAX;
   std::uint64_t answered_ = 0;
   std::uint64_t passed_on_ = 0;
   std::uint64_t refused_ = 0;     // invalid envelopes

@@ -108,9 +108,11 @@ void inspect_state::events(std::uint64_t ticket, open_question& question) {
   answer what;
   auto& page = *what.mutable_events();
   fill_events(*config_.events, ask.after(), ask.limit(), page);
+  add_samples(ask, page);
   // An id from the future belongs to an earlier run of this node: restart from the beginning.
   const bool other_run = ask.after() > config_.events->last_id();
-  if (!page.events().empty() || page.lost() > 0 || ask.wait_ms() == 0 || other_run) {
+  if (!page.events().empty() || !page.samples().empty() || page.lost() > 0 || ask.wait_ms() == 0 ||
+      other_run) {
     return finish(ticket, std::move(what));
   }
   if (question.waits_for_events) return;
@@ -126,6 +128,31 @@ void inspect_state::events(std::uint64_t ticket, open_question& question) {
   wake_wanted_->store(true);
   // An event may have arrived before the flag was set.
   if (config_.events->last_id() > ask.after()) self_->send(self_, inspect_wake{});
+}
+
+void inspect_state::take_sample() {
+  v1::Sample sample;
+  config_.hooks.sample(sample);
+  sample.set_id(++last_sample_);
+  sample.set_time_ms(config_.env->now_ms());
+  if (samples_.size() == k_samples_max) samples_.pop_front();
+  samples_.push_back(sample.SerializeAsString());
+  // At full seconds, so that the samples of all nodes cover the same time.
+  const auto wait_ms = 1'500 - static_cast<std::uint64_t>(sample.time_ms() + 500) % 1'000;
+  sample_due_ns_ = now_ns() + wait_ms * 1'000'000;
+  arm(sample_due_ns_);
+  wake_events();
+}
+
+void inspect_state::add_samples(const v1::AskEvents& ask, v1::EventList& page) const {
+  std::size_t count = std::min<std::size_t>(ask.samples(), samples_.size());
+  // An id from the future belongs to an earlier run.
+  if (ask.samples_after() <= last_sample_)
+    count = std::min(count, last_sample_ - ask.samples_after());
+  const std::size_t first = samples_.size() - count;
+  if (ask.limit() != 0) count = std::min<std::size_t>(count, ask.limit());
+  for (std::size_t i = first; i < first + count; ++i)
+    page.add_samples()->ParseFromString(samples_[i]);
 }
 
 void inspect_state::wake_events() {

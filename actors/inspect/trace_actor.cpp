@@ -2,6 +2,7 @@
 
 #include "actors/inspect/inspect_question.hpp"
 #include "proto/record_codec.hpp"
+#include "proto/trace_words.hpp"
 
 #include <algorithm>
 #include <caf/send.hpp>
@@ -23,7 +24,7 @@ shared_bytes record_of(std::uint64_t id) {
   encoder.append(as_byte_span(value), proto::value_kind::json);
   const shared_bytes records = encoder.finish().payload;
   const proto::command append{
-      .stream = k_default_stream, .records = records.span(), .record_count = 1};
+      .stream = proto::k_trace_stream, .records = records.span(), .record_count = 1};
   return proto::encode_write({&append, 1}).payload;
 }
 

@@ -12,6 +12,7 @@
 #include "apps/logging/node_log.hpp"
 #include "apps/metrics/node_log_metrics.hpp"
 #include "apps/metrics/node_metrics.hpp"
+#include "apps/metrics/node_sampler.hpp"
 #include "apps/metrics/process_facts.hpp"
 #include "apps/node/data_directory.hpp"
 #include "apps/node/inspect_hooks.hpp"
@@ -198,6 +199,7 @@ struct running_node {
   cairn::actors::node_events_ptr events =
       std::make_shared<cairn::actors::node_events>(*env, env->random_u64());
   std::shared_ptr<node_registry> registry = std::make_shared<node_registry>();
+  std::shared_ptr<node_sampler> sampler = std::make_shared<node_sampler>();
   node_lifecycle lifecycle{events, config.node_id, std::string(k_version)};
   node_security security;
   std::unique_ptr<node_peer_hub> hub;
@@ -219,6 +221,7 @@ actors::inspect_actor_config inspect_of(const running_node& node,
   out.self = member_state_of(self);
   out.log_limits = log_limits_of(node.config);
   out.hooks.metrics = metrics_hook(node.registry);
+  out.hooks.sample = [sampler = node.sampler](v1::Sample& sample) { sampler->take(sample); };
   out.hooks.log_level = log_level_hook();
   out.hooks.node_facts = process_facts_hook(
       {.data_dir = node.config.data_dir,
@@ -282,7 +285,7 @@ status start_gateway(running_node& node, const data_directory& data) {
 
 void start_actors(running_node& node, const data_directory& data) {
   auto parts = actors_config(node.config, data, *node.hub, node.end);
-  parts.observer = make_log_metrics(*node.registry, k_log_name);
+  parts.observer = make_log_metrics(*node.registry, k_log_name, node.sampler->syncs);
   parts.inspect = inspect_of(node, member_of(node.config, data, *node.hub, http_address(node)));
   parts.events = node.events;
   parts.on_member = [&node] {
@@ -383,19 +386,20 @@ int serve(running_node& node, data_directory& data) {
       return failed("cannot write to the data directory", begun.error());
     }
   }
-  add_node_metrics(*node.registry, {.env = node.env.get(),
-                                    .started_ms = node.started_ms,
-                                    .data_dir = config.data_dir,
-                                    .log = k_log_name,
-                                    .node_id = config.node_id,
-                                    .admission = actors.admission(),
-                                    .reader = actors.reader(),
-                                    .streams = actors.streams(),
-                                    .raft = actors.raft_view(),
-                                    .cluster = actors.cluster_view(),
-                                    .times = actors.observer().times(),
-                                    .events = node.events,
-                                    .system = &node.system});
+  node.sampler->sources.set({.env = node.env.get(),
+                             .started_ms = node.started_ms,
+                             .data_dir = config.data_dir,
+                             .log = k_log_name,
+                             .node_id = config.node_id,
+                             .admission = actors.admission(),
+                             .reader = actors.reader(),
+                             .streams = actors.streams(),
+                             .raft = actors.raft_view(),
+                             .cluster = actors.cluster_view(),
+                             .times = actors.observer().times(),
+                             .events = node.events,
+                             .system = &node.system});
+  add_node_metrics(*node.registry, *node.sampler->sources.get());
   add_node_log_metrics(*node.registry, node.log);
   if (auto up = start_gateway(node, data); !up) return failed("cannot serve HTTP", up.error());
   caf::anon_send(actors.cluster(), actors::serves_clients{advertised(config, http_address(node))});

@@ -43,7 +43,9 @@ constexpr std::array k_append_failures{errc::expected_offset_missed,
 
 class log_metrics : public actors::log_observer {
 public:
-  log_metrics(prometheus::Registry& registry, const std::string& log) : labels_{{"log", log}} {
+  log_metrics(prometheus::Registry& registry, const std::string& log,
+              std::shared_ptr<actors::time_counts> syncs)
+      : labels_{{"log", log}}, syncs_(std::move(syncs)) {
     sync_ = &histogram(registry, "cairn_log_sync_seconds", "Duration of an fdatasync of the log",
                        k_seconds);
     write_ = &histogram(registry, "cairn_log_write_seconds",
@@ -75,6 +77,7 @@ public:
   }
 
   void committed(const actors::commit_facts& facts) override {
+    syncs_->add(facts.sync_ns);
     sync_->Observe(static_cast<double>(facts.sync_ns) / k_ns_per_second);
     write_->Observe(static_cast<double>(facts.write_ns) / k_ns_per_second);
     if (facts.appends > 0) proposed(facts.appends);
@@ -114,6 +117,7 @@ private:
   }
 
   metric_labels labels_;
+  std::shared_ptr<actors::time_counts> syncs_;
   Histogram* sync_ = nullptr;
   Histogram* write_ = nullptr;
   Histogram* group_appends_ = nullptr;
@@ -131,8 +135,9 @@ private:
 }  // namespace
 
 std::shared_ptr<actors::log_observer> make_log_metrics(prometheus::Registry& registry,
-                                                       const std::string& log) {
-  return std::make_shared<log_metrics>(registry, log);
+                                                       const std::string& log,
+                                                       std::shared_ptr<actors::time_counts> syncs) {
+  return std::make_shared<log_metrics>(registry, log, std::move(syncs));
 }
 
 actors::inspect_handler metrics_hook(std::shared_ptr<const node_registry> registry) {

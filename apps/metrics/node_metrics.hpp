@@ -17,9 +17,10 @@
 
 namespace cairn::apps {
 
-/// Counts appends, syncs and reads of the log's actors.
-[[nodiscard]] std::shared_ptr<actors::log_observer> make_log_metrics(prometheus::Registry& registry,
-                                                                     const std::string& log);
+/// Counts appends, syncs and reads of the log's actors. Syncs also go to `syncs`.
+[[nodiscard]] std::shared_ptr<actors::log_observer> make_log_metrics(
+    prometheus::Registry& registry, const std::string& log,
+    std::shared_ptr<actors::time_counts> syncs);
 
 /// What a scrape reads.
 struct node_metric_sources {

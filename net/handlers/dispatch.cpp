@@ -4,6 +4,7 @@
 #include "net/handlers/stream_rules.hpp"
 #include "net/http/accept.hpp"
 #include "net/http/web_access.hpp"
+#include "proto/trace_words.hpp"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -125,7 +126,10 @@ std::optional<problem> check_request(exchange& x, const request_head& head,
   if (!match.path.empty())
     match.stream = percent_decode(match.path, decoded) ? std::string_view(decoded) : match.path;
   const std::string_view stream = match.stream.value_or(k_default_stream);
-  if (auto wrong = check_stream_name(stream)) return wrong;
+  // Only nodes write to a system stream, but clients may read and trim it.
+  const bool system = stream == proto::k_trace_stream &&
+                      (row.method == http_method::get || row.pattern.ends_with("/trim"));
+  if (auto wrong = system ? std::nullopt : check_stream_name(stream)) return wrong;
   // Before the stream is looked up: a refusal must not reveal whether it exists.
   const auto needed = action_of(row.needs);
   if (auto wrong = needed ? x.who.require(*needed, stream) : std::nullopt) return wrong;

@@ -1,4 +1,4 @@
-// GET /v1/events: node events, as a live stream or as one page.
+// GET /v1/events and /v1/samples: events and samples of nodes, as a live stream or as one page.
 #include "net/handlers/handlers.hpp"
 #include "net/handlers/inspect.hpp"
 #include "net/handlers/json_members.hpp"
@@ -120,6 +120,33 @@ void run_events(exchange& x, const request_head&, std::string_view) {
                     [filter](std::string& out, const v1::InspectAnswer& answer) {
                       append_events(out, answer, filter);
                     });
+}
+
+std::optional<problem> check_samples(exchange& x, check_input& in) {
+  constexpr std::array<std::string_view, 2> offers{k_json_type, "text/event-stream"};
+  constexpr std::uint64_t k_seconds_max = 900;
+  std::size_t chosen = 0;
+  if (auto wrong = negotiate_or_refuse(in.head, offers, chosen)) return wrong;
+  x.parameters.follows = chosen == 1;
+  x.parameters.whole_cluster = true;
+  std::uint64_t seconds = k_seconds_max;
+  if (auto wrong = in.query.take_number("seconds", 1, k_seconds_max, seconds)) return wrong;
+  auto filter = std::make_shared<event_filter>();
+  filter->samples = static_cast<std::uint32_t>(seconds);
+  x.parameters.events = filter;
+  return x.parameters.follows ? take_after(in.query, in.head, *filter) : std::nullopt;
+}
+
+void run_samples(exchange& x, const request_head& head, std::string_view body) {
+  if (x.parameters.follows) return run_events(x, head, body);
+  v1::InspectRequest question;
+  question.mutable_events()->set_after(INT64_MAX);  // no events
+  question.mutable_events()->set_samples(x.parameters.events->samples);
+  answer_inspection(x, std::move(question), [](std::string& out, const v1::InspectAnswer& answer) {
+    member(out, "node", answer.node());
+    list_member(out, "samples", answer.events().samples(),
+                [&](const v1::Sample& sample) { append_sample(out, answer.node(), sample); });
+  });
 }
 
 }  // namespace cairn::net

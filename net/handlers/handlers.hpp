@@ -80,6 +80,13 @@ void run_describe_actor(exchange& x, const request_head& head, std::string_view 
 // events.cpp
 std::optional<problem> check_events(exchange& x, check_input& in);
 void run_events(exchange& x, const request_head& head, std::string_view body);
+std::optional<problem> check_samples(exchange& x, check_input& in);
+void run_samples(exchange& x, const request_head& head, std::string_view body);
+
+// explain.cpp
+void run_explain(exchange& x, const request_head& head, std::string_view body);
+std::optional<problem> check_trace(exchange& x, check_input& in);
+void run_trace(exchange& x, const request_head& head, std::string_view body);
 
 // change.cpp
 std::optional<problem> check_add_member(exchange& x, check_input& in);

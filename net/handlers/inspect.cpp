@@ -1,7 +1,7 @@
 #include "net/handlers/inspect.hpp"
 
 #include "net/handlers/describe_json.hpp"
-#include "net/http/json_out.hpp"
+#include "net/handlers/json_members.hpp"
 
 #include <fmt/format.h>
 #include <map>
@@ -13,13 +13,18 @@ namespace cairn::net {
 namespace {
 
 constexpr std::size_t k_node_id_bytes_max = 128;
+/// For a member that is already marked as failed.
+constexpr std::chrono::milliseconds k_failed_deadline{500};
 
 /// Gets the members from this node, then queries them in parallel. Responds when all have answered
 /// or timed out. Owned by its exchange; destruction cancels pending queries.
 class gathering final : public body_stream {
 public:
-  gathering(exchange& x, v1::InspectRequest question, inspect_writer write)
-      : x_(x), port_(x.context().port), question_(std::move(question)), write_(std::move(write)) {}
+  gathering(exchange& x, std::vector<v1::InspectRequest> questions, cluster_writer write)
+      : x_(x),
+        port_(x.context().port),
+        questions_(std::move(questions)),
+        write_(std::move(write)) {}
   ~gathering() override {
     for (const auto id : open_)
       port_->cancel(id);
@@ -47,60 +52,64 @@ private:
   void on_members(const outcome<inspect_answer>& got) {
     if (x_.status != 0) return;  // it has been answered meanwhile: too late, or the gateway ends
     if (const auto* failed = std::get_if<failure>(&got)) return x_.fail(*failed);
-    for (const auto& member : std::get<inspect_answer>(got).what->members().members())
-      parts_[member.id()];
-    for (const auto& [node, part] : parts_)
-      ask(node);
+    all_.members = std::get<inspect_answer>(got).what->members();
+    for (const auto& one : all_.members.members()) {
+      all_.by_node[one.id()].resize(questions_.size());
+      for (std::size_t i = 0; i < questions_.size(); ++i)
+        ask(one, i);
+    }
     if (open_.empty()) finish();
   }
 
-  void ask(const std::string& node) {
-    auto question = question_;
-    question.set_node(node);
+  void ask(const v1::MemberState& whom, std::size_t i) {
+    auto question = questions_[i];
+    question.set_node(whom.id());
     const auto id = std::make_shared<request_id>(0);
-    *id = port_->inspect(std::move(question), k_inspect_deadline,
-                         [this, id, node](const outcome<inspect_answer>& got) {
+    *id = port_->inspect(std::move(question),
+                         whom.state() == "failed" ? k_failed_deadline : k_inspect_deadline,
+                         [this, id, node = whom.id(), i](outcome<inspect_answer> got) {
                            open_.erase(*id);
-                           on_answer(node, got);
+                           all_.by_node[node][i] = std::move(got);
+                           if (open_.empty() && x_.status == 0) finish();
                          });
     open_.insert(*id);
   }
 
-  void on_answer(const std::string& node, const outcome<inspect_answer>& got) {
-    if (x_.status != 0) return;
-    auto& text = parts_[node];
-    text = "{";
-    if (const auto* failed = std::get_if<failure>(&got)) {
-      append_json_key(text, "node");
-      append_json_lossy(text, node);
-      append_json_key(text, "error");
-      text += to_json(problem_of(*failed, x_.parameters.stream), write_outcome::not_a_write);
-      text.pop_back();  // its end of line
-    } else {
-      write_(text, *std::get<inspect_answer>(got).what);
-    }
-    text += '}';
-    if (open_.empty()) finish();
-  }
-
   void finish() {
-    std::string text = "{\"nodes\":[";
-    for (const auto& [node, part] : parts_) {
-      if (!text.ends_with('[')) text += ',';
-      text += part;
-    }
-    text += "]}\n";
+    std::string text = "{";
+    write_(text, all_);
     x_.settled();
-    x_.answer(200, k_json_type, text);
+    x_.answer(200, k_json_type, text += "}\n");
   }
 
   exchange& x_;
   backend_port* port_;
-  v1::InspectRequest question_;
-  inspect_writer write_;
+  std::vector<v1::InspectRequest> questions_;
+  cluster_writer write_;
   std::set<request_id> open_;
-  std::map<std::string, std::string> parts_;  // by node: its object
+  cluster_answers all_;
 };
+
+void append_nodes(std::string& out, const cluster_answers& all, const inspect_writer& write) {
+  list_member(out, "nodes", all.by_node, [&](const auto& one) {
+    const auto& [node, said] = one;
+    out += '{';
+    if (const auto* failed = std::get_if<failure>(&said[0])) {
+      member(out, "node", node);
+      append_json_key(out, "error");
+      out += to_json(problem_of(*failed, {}), write_outcome::not_a_write);
+      out.pop_back();  // its end of line
+    } else {
+      write(out, *std::get<inspect_answer>(said[0]).what);
+    }
+    out += '}';
+  });
+}
+
+// The node keeps to its own deadline; this one is for a node that does not.
+void set_inspect_deadline(exchange& x) {
+  x.deadline = x.context().now + 2 * k_inspect_deadline + x.context().limits->backend_grace;
+}
 
 }  // namespace
 
@@ -122,16 +131,22 @@ std::optional<problem> take_scope(exchange& x, query_reader& query) {
   return std::nullopt;
 }
 
+void answer_from_all(exchange& x, std::vector<v1::InspectRequest> questions, cluster_writer write) {
+  set_inspect_deadline(x);
+  auto all = std::make_unique<gathering>(x, std::move(questions), std::move(write));
+  auto* const begun = all.get();
+  x.stream = std::move(all);
+  begun->start();
+}
+
 void answer_inspection(exchange& x, v1::InspectRequest question, inspect_writer write) {
-  // The node keeps to its own deadline; this one is for a node that does not.
-  x.deadline = x.context().now + 2 * k_inspect_deadline + x.context().limits->backend_grace;
   question.set_log(x.parameters.stream);
   if (x.parameters.whole_cluster) {
-    auto all = std::make_unique<gathering>(x, std::move(question), write);
-    auto* const begun = all.get();
-    x.stream = std::move(all);
-    return begun->start();
+    return answer_from_all(
+        x, {std::move(question)},
+        [write](std::string& out, const cluster_answers& all) { append_nodes(out, all, write); });
   }
+  set_inspect_deadline(x);
   question.set_node(x.parameters.node);
   exchange* const waiting = &x;
   x.pending = x.context().port->inspect(std::move(question), k_inspect_deadline,

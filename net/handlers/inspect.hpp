@@ -6,7 +6,9 @@
 #include "proto/cairn/v1/inspect.pb.h"
 
 #include <functional>
+#include <map>
 #include <string>
+#include <vector>
 
 namespace cairn::net {
 
@@ -23,5 +25,15 @@ using inspect_writer = std::function<void(std::string& out, const v1::InspectAns
 /// Queries the nodes in x.parameters and answers the request: `{...}` of one node, or
 /// `{"nodes":[{"node":"n1",...},{"node":"n3","error":{problem}}]}` of all members.
 void answer_inspection(exchange& x, v1::InspectRequest question, inspect_writer write);
+
+struct cluster_answers {
+  v1::MemberList members;
+  /// For each member, in the order of the questions.
+  std::map<std::string, std::vector<outcome<inspect_answer>>> by_node;
+};
+using cluster_writer = std::function<void(std::string& out, const cluster_answers& all)>;
+
+/// Asks all members all questions in parallel, and answers with the object that `write` fills.
+void answer_from_all(exchange& x, std::vector<v1::InspectRequest> questions, cluster_writer write);
 
 }  // namespace cairn::net

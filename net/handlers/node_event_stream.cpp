@@ -76,6 +76,28 @@ void append_event(std::string& out, const std::string& node, std::uint64_t boot,
   out += "}}";
 }
 
+void append_sample(std::string& out, const std::string& node, const v1::Sample& sample) {
+  out += '{';
+  time_member(out, "time", sample.time_ms());
+  member(out, "node", node);
+  append_json_key(out, "leader");
+  append_or_null(out, sample.leader());
+  member(out, "term", sample.term());
+  member(out, "next_position", sample.next_position());
+  member(out, "records_per_second", sample.records_per_second());
+  member(out, "resident_bytes", sample.resident_bytes());
+  member(out, "disk_free_bytes", sample.disk_free_bytes());
+  out += R"(,"latencies":{)";
+  for (const auto& one : sample.latencies()) {
+    append_json_key(out, one.stage());
+    out += fmt::format(R"({{"p50_us":{},"p99_us":{}}})", one.p50_us(), one.p99_us());
+  }
+  out += R"(},"lag":{)";
+  for (const auto& one : sample.lags())
+    member(out, one.node(), one.records());
+  out += "}}";
+}
+
 node_event_stream::node_event_stream(exchange& x, event_filter filter)
     : x_(x),
       port_(x.context().port),
@@ -148,6 +170,8 @@ void node_event_stream::ask(const std::string& node) {
   auto& events = *question.mutable_events();
   events.set_after(place.id);
   events.set_limit(k_page_events);
+  events.set_samples(from.last_sample == 0 ? filter_.samples : UINT32_MAX);
+  events.set_samples_after(from.last_sample);
   const auto wait = x_.context().limits->event_comment;
   // The first answer says whether there is such a node: at once.
   events.set_wait_ms(from.met ? static_cast<std::uint32_t>(wait.count()) : 0);
@@ -232,6 +256,7 @@ void node_event_stream::take_page(const std::string& node, const v1::EventList& 
   if (known->second.boot != page.boot()) {
     // The node has restarted, so read its events from the start.
     known->second = {page.boot(), 0};
+    sources_[node].last_sample = 0;
     return gap(node, page, true);
   }
   if (page.lost() > 0 && known->second.id > 0) gap(node, page, false);
@@ -245,6 +270,12 @@ void node_event_stream::take_page(const std::string& node, const v1::EventList& 
     put_event(event.kind(), json);
   }
   known->second.id = std::max(known->second.id, page.next());
+  for (const auto& sample : page.samples()) {
+    sources_[node].last_sample = sample.id();
+    text_ += "event: sample\ndata: ";
+    append_sample(text_, node, sample);
+    text_ += "\n\n";
+  }
   if (members_change && x_.parameters.whole_cluster) ask_members();
 }
 

@@ -39,6 +39,7 @@ inline constexpr std::size_t k_positions_max = 128;
 struct event_filter {
   std::set<std::string, std::less<>> kinds;  ///< empty: all
   event_positions after;
+  std::uint32_t samples = 0;  ///< not 0: samples too, starting with this many of each node
 
   [[nodiscard]] bool takes(const v1::Event& event) const {
     return kinds.empty() || kinds.contains(event.kind());
@@ -48,6 +49,9 @@ struct event_filter {
 /// One event as a JSON object.
 void append_event(std::string& out, const std::string& node, std::uint64_t boot,
                   const v1::Event& event);
+
+/// One sample as a JSON object.
+void append_sample(std::string& out, const std::string& node, const v1::Sample& sample);
 
 class node_event_stream final : public body_stream {
 public:
@@ -67,8 +71,9 @@ public:
 private:
   struct source {
     request_id pending = 0;  // 0: to be asked
-    bool met = false;        // has answered once
-    bool away = false;       // did not answer the last time; is asked again with the next round
+    std::uint64_t last_sample = 0;
+    bool met = false;   // has answered once
+    bool away = false;  // did not answer the last time; is asked again with the next round
   };
 
   void ask_members();

@@ -55,9 +55,9 @@ std::span<const route> all_routes() {
       {put, "/v1/log-levels/{component}", admin, check_set_log_level, run_set_log_level},
       {get, "/v1/recorder", observe, check_recorder, run_recorder},
       {get, "/v1/events", observe, check_events, run_events},
-      {get, "/v1/explain", observe},
-      {get, "/v1/samples", observe},
-      {post, "/v1/trace", admin},
+      {get, "/v1/explain", observe, check_json_only, run_explain},
+      {get, "/v1/samples", observe, check_samples, run_samples},
+      {post, "/v1/trace", admin, check_trace, run_trace},
       {get, "/metrics", observe, check_metrics, run_metrics, k_vital},
 
       {get, "/livez", open, check_health, run_livez, k_vital},

@@ -2,6 +2,7 @@
 
 #include "net/http/router.hpp"
 #include "net/limits.hpp"
+#include "proto/trace_words.hpp"
 
 #include <cstring>
 #include <fmt/format.h>
@@ -70,6 +71,7 @@ std::optional<problem> check_command(const proto::command& c) {
     return bad_argument("streams_max: must be at least 1");
   if (c.kind == kind::set_cursor || c.kind == kind::remove_cursor)
     return check_stream_name(c.cursor, "cursor");
+  if (c.kind == kind::trim && c.stream == proto::k_trace_stream) return std::nullopt;
   return check_prefix(c.stream);
 }
 

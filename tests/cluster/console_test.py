@@ -140,10 +140,9 @@ class Scripts(ConsoleCase):
             self.assertIn(f"on {node}", said)
 
     def test_trace_shows_an_appends_way(self):
-        before = self.leader.ask(STREAM)["next_offset"]
         (document,) = self.documents("trace")
         trace = document["answers"][0]["trace"]
-        self.assertGreaterEqual(trace["offset"], before)
+        self.assertEqual(self.leader.ask("/v1/streams/_trace")["next_offset"], trace["offset"] + 1)
         self.assertGreaterEqual(trace["durable_on"], 2)
         self.assertGreater(len(trace["steps"]), 2)
         times = [step["at_ns"] for step in trace["steps"]]

@@ -1,0 +1,74 @@
+#include "apps/metrics/node_sampler.hpp"
+
+#include "apps/metrics/process_facts.hpp"
+
+#include <cmath>
+
+namespace cairn::apps {
+
+namespace {
+
+/// Interpolates within a bucket, as Prometheus does.
+std::uint64_t quantile_us(const actors::time_totals& times, double share) {
+  double rank = share * static_cast<double>(times.count());
+  double low_ns = 0;
+  for (std::size_t i = 0; i < actors::k_time_bounds_ns.size(); ++i) {
+    const auto count = static_cast<double>(times.counts[i]);
+    const auto high_ns = static_cast<double>(actors::k_time_bounds_ns[i]);
+    if (rank <= count)
+      return static_cast<std::uint64_t>(std::lerp(low_ns, high_ns, rank / count) / 1e3);
+    rank -= count;
+    low_ns = high_ns;
+  }
+  return actors::k_time_bounds_ns.back() / 1'000;
+}
+
+void sample_lags(const actors::raft_report& report, v1::Sample& out) {
+  for (const auto& peer : report.peers) {
+    const auto member =
+        std::ranges::find(report.others, peer.node, &actors::raft_member_report::node);
+    if (member == report.others.end() || peer.match.value() == 0) continue;
+    auto& lag = *out.add_lags();
+    lag.set_node(member->name);
+    lag.set_records(report.next_offset.since(std::min(peer.match_offset, report.next_offset)));
+  }
+}
+
+}  // namespace
+
+void node_sampler::take(v1::Sample& out) {
+  out.set_resident_bytes(process_resident_bytes());
+  const auto from = sources.get();
+  if (from->env == nullptr) return;
+  const auto facts = from->raft->get();
+  out.set_leader(facts->leader);
+  out.set_term(facts->lead.term.value());
+  sample_lags(*from->raft->report.get(), out);
+  if (const auto free = from->env->free_bytes(from->data_dir)) out.set_disk_free_bytes(*free);
+
+  const auto now_ns = from->env->monotonic_ns();
+  const auto position = from->reader->end_offset();
+  out.set_next_position(position.value());
+  if (taken_ns_ != 0 && now_ns > taken_ns_ && position > position_) {
+    out.set_records_per_second(
+        static_cast<std::uint64_t>(std::round(static_cast<double>(position.since(position_)) * 1e9 /
+                                              static_cast<double>(now_ns - taken_ns_))));
+  }
+  taken_ns_ = now_ns;
+  position_ = position;
+
+  auto stages = from->times->stages();
+  stages[static_cast<std::size_t>(actors::append_stage::sync)] = syncs->totals();
+  for (std::size_t i = 0; i < stages.size(); ++i) {
+    actors::time_totals added;
+    std::ranges::transform(stages[i].counts, stages_[i].counts, added.counts.begin(), std::minus{});
+    if (added.count() == 0) continue;
+    auto& latency = *out.add_latencies();
+    latency.set_stage(std::string(to_string(static_cast<actors::append_stage>(i))));
+    latency.set_p50_us(quantile_us(added, 0.5));
+    latency.set_p99_us(quantile_us(added, 0.99));
+  }
+  stages_ = stages;
+}
+
+}  // namespace cairn::apps
