@@ -15,6 +15,7 @@ add_subdirectory(peer)
 add_subdirectory(records)
 add_subdirectory(tls)
 add_subdirectory(trace)
+add_subdirectory(ui)
 
 # openapi.json is embedded, so a node needs no file to serve it.
 set(openapi_source ${CMAKE_CURRENT_BINARY_DIR}/openapi_text.cpp)
@@ -41,13 +42,13 @@ cairn_library(net
     handlers/append.cpp handlers/append_identity.cpp handlers/change.cpp handlers/describe.cpp
     handlers/describe_json.cpp handlers/dispatch.cpp
     handlers/events.cpp handlers/front_page.cpp handlers/health.cpp handlers/inspect.cpp
-    handlers/explain.cpp handlers/inspect_json.cpp handlers/log_levels.cpp
+    handlers/explain.cpp handlers/inspect_json.cpp handlers/log_levels.cpp handlers/ui.cpp
     handlers/node_event_stream.cpp handlers/read.cpp handlers/record_response.cpp handlers/recorder.cpp
     handlers/routes.cpp
     handlers/stream_rules.cpp
     handlers/streams.cpp ${openapi_source}
   DEPS cairn::base cairn::proto cairn::net_auth cairn::net_records cairn::net_http cairn::asio fmt::fmt
-    cairn::net_explain cairn::net_trace Boost::headers prometheus-cpp::core Threads::Threads
+    cairn::net_explain cairn::net_trace cairn::net_ui Boost::headers prometheus-cpp::core Threads::Threads
   PCH <boost/asio/io_context.hpp> <boost/asio/ip/tcp.hpp> <boost/asio/post.hpp>
     <boost/asio/steady_timer.hpp> <boost/beast/http/basic_parser.hpp>
     <boost/smart_ptr/intrusive_ptr.hpp> <fmt/format.h>)

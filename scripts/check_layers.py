@@ -40,7 +40,8 @@ ROOMS = [
     "actors/replica/",
     "actors/peer/", "actors/", "actors/events/", "actors/log/", "actors/cluster/", "actors/inspect/", "actors/node/",
     "net/", "net/http/", "net/records/", "net/tls/", "net/auth/",
-    "net/peer/", "net/client/", "net/trace/", "net/explain/", "net/server/", "net/handlers/", "net/grpc/",
+    "net/peer/", "net/client/", "net/trace/", "net/explain/", "net/ui/",
+    "net/server/", "net/handlers/", "net/grpc/",
     "apps/logging/", "apps/config/", "apps/metrics/", "apps/peer/", "apps/node/", "apps/gateway/", "apps/cairnd/",
     "apps/sim/", "apps/cairn/", "apps/console/",
 ]

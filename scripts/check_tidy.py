@@ -23,10 +23,10 @@ COLUMNS_MAX = {".hpp": 100, ".cpp": 100, ".cmake": 110, ".txt": 110, ".py": 120,
 
 TOPS = ["proto", "storage", "actors", "net", "apps", "tests", "bench", "deploy", "docs", "scripts", "cmake",
         ".ci", ".githooks"]
-SKIP = re.compile(r"(^|/)(__pycache__|node_modules|build)/|^tests/data/|^tests/fuzz/corpus/|^net/ui/vendor/")
+SKIP = re.compile(r"(^|/)(__pycache__|node_modules|build)/|^tests/data/|^tests/fuzz/corpus/|^net/ui/dist/")
 CODE = {".hpp", ".cpp"}
 TEXT = CODE | {".py", ".sh", ".cmake", ".txt", ".md", ".json", ".toml", ".yml", ".yaml", ".proto", ".js", ".html",
-               ".css", ""}
+               ".css", ".ts", ".tsx", ".mjs", ""}
 WAIVER = re.compile(r"tidy-ok: \S+")
 
 # Names that are put together here, so that this file passes its own check.
@@ -183,7 +183,7 @@ def check(root):
         found = list(check_text(path, file.suffix, text))
         if file.suffix in CODE:
             found += check_code(path, text)
-        if file.suffix in CODE | {".py", ".sh"}:
+        if file.suffix in CODE | {".py", ".sh", ".ts", ".tsx", ".mjs", ".css"}:
             count = text.count("\n")
             if count > FILE_LINES_MAX:
                 found.append((1, f"file of {count} lines, at most {FILE_LINES_MAX}: split it"))

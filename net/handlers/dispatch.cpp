@@ -133,11 +133,6 @@ std::optional<problem> check_request(exchange& x, const request_head& head,
   // Before the stream is looked up: a refusal must not reveal whether it exists.
   const auto needed = action_of(row.needs);
   if (auto wrong = needed ? x.who.require(*needed, stream) : std::nullopt) return wrong;
-  if (row.check == nullptr) {
-    return make_problem(
-        501, to_string(errc::unsupported),
-        fmt::format("{} {} is not supported by this version", head.method_text, row.pattern));
-  }
   if (match.stream || (needed && is_about_streams(*needed))) x.parameters.stream = stream;
   query_reader query;
   if (auto wrong = query.parse(target.query)) return wrong;

@@ -17,6 +17,7 @@ constexpr std::string_view k_page = R"(<!doctype html>
 <style>body { max-width: 50em; margin: 3em auto; padding: 0 1em; font: 16px/1.6 sans-serif }</style>
 <h1>Cairn</h1>
 <p>This is a node of a replicated, append-only log.</p>
+<p><a href="ui/"><b>Open the console</b></a> to see its nodes, streams and records.</p>
 <ul>
 <li><a href="/v1/streams/default/records">Records of the stream <code>default</code></a></li>
 <li><a href="/v1/cluster">Members of the cluster</a>, <a href="/v1/log">state of the log</a></li>

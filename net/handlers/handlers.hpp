@@ -61,6 +61,11 @@ void run_durable_delete(exchange& x, const request_head& head, std::string_view 
 [[nodiscard]] bool wants_front_page(check_input& in);
 void answer_front_page(exchange& x);
 
+// ui.cpp
+std::optional<problem> check_ui(exchange& x, check_input& in);
+void run_ui(exchange& x, const request_head& head, std::string_view body);
+void run_ui_without_slash(exchange& x, const request_head& head, std::string_view body);
+
 // describe.cpp
 std::optional<problem> check_json_only(exchange& x, check_input& in);
 void run_describe_log(exchange& x, const request_head& head, std::string_view body);

@@ -63,7 +63,9 @@ std::span<const route> all_routes() {
       {get, "/livez", open, check_health, run_livez, k_vital},
       {get, "/readyz", open, check_health, run_readyz, k_vital},
       {get, "/openapi.json", open, check_json_only, run_openapi},
-      {get, "/ui/", open},
+      {get, "/ui/", open, check_ui, run_ui},
+      {get, "/ui/{file}", open, check_ui, run_ui},
+      {get, "/ui", open, check_ui, run_ui_without_slash},
   });
   return k_routes;
 }

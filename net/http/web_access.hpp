@@ -39,6 +39,10 @@ public:
     std::string_view granted_origin;
   };
   [[nodiscard]] decision decide(const request_head& head) const;
+  /// The HTTP addresses of all members.
+  [[nodiscard]] std::vector<std::string> members() const {
+    return config_.members ? config_.members() : std::vector<std::string>();
+  }
 
 private:
   [[nodiscard]] bool is_own_name(std::string_view host) const;

@@ -48,8 +48,8 @@ struct route {
   http_method method;        ///< GET includes HEAD
   std::string_view pattern;  ///< as in openapi.json: "/v1/streams/{stream}"
   permission needs;
-  check_function check = nullptr;  ///< null: part of the API, but not implemented yet (501)
-  run_function run = nullptr;
+  check_function check;
+  run_function run;
   std::uint8_t traits = 0;
 };
 

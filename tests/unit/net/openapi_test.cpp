@@ -5,7 +5,6 @@
 
 #include <doctest/doctest.h>
 #include <fmt/format.h>
-#include <map>
 #include <set>
 #include <simdjson.h>
 
@@ -19,17 +18,16 @@ std::string lower(std::string_view text) {
   return out;
 }
 
-/// "get /v1/streams" of every operation, with true for those that come later.
-std::map<std::string, bool> operations_of(simdjson::dom::element document) {
-  std::map<std::string, bool> out;
+/// "get /v1/streams" of every operation.
+std::set<std::string> operations_of(simdjson::dom::element document) {
+  std::set<std::string> out;
   // Named: a range-for would not keep what value() gives out.
   const simdjson::dom::object paths = document["paths"].get_object().value();
   for (const auto path : paths) {
     const simdjson::dom::object operations = path.value.get_object().value();
     for (const auto operation : operations) {
       if (operation.key == "parameters") continue;
-      const bool later = operation.value["x-cairn-status"].error() == simdjson::SUCCESS;
-      out[fmt::format("{} {}", operation.key, path.key)] = later;
+      out.insert(fmt::format("{} {}", operation.key, path.key));
     }
   }
   return out;
@@ -48,10 +46,9 @@ TEST_CASE("openapi: every route of the router is described, and nothing else") {
     const auto found = described.find(key);
     CHECK_MESSAGE(found != described.end(), key);
     if (found == described.end()) continue;
-    CHECK_MESSAGE(found->second == (route.check == nullptr), key);
     described.erase(found);
   }
-  for (const auto& [key, later] : described)
+  for (const auto& key : described)
     FAIL_CHECK(key << " is described but not routed");
 }
 

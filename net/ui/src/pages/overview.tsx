@@ -1,0 +1,144 @@
+import { useRef } from "preact/hooks";
+import { counted, duration, size, told } from "../format";
+import { useLoad } from "../hooks";
+import { events, explanation, nodes, refusal } from "../live";
+import { Headline, Num, Pending, Stone, Table, Wrong } from "../parts";
+import { AppendForm } from "../stream/append";
+import type { Finding, Log } from "../types";
+import { EventList } from "./events";
+import { logSentence, Strata } from "./log";
+import { JoinCommand, whatItDoes } from "./nodes";
+import { Plots } from "./plots";
+
+const NUMBERS = ["No", "One", "Two", "Three", "Four", "Five", "Six", "Seven", "Eight", "Nine"];
+const sentences = (findings: Finding[]) => told(findings.map((one) => `${one.text} ${one.advice}`.trim()).join(" "));
+
+function Verdict({ empty }: { empty: boolean }) {
+  const { headline = "", leader, findings = [] } = explanation.value ?? {};
+  const bad = findings.filter((one) => one.severity === "bad");
+  const notes = findings.filter((one) => one.topic === "nodes");
+  const about = (topic: string) => findings.filter((one) => one.topic === topic);
+  // One cause shows under several topics. The first says enough.
+  const topic = (bad.find((one) => one.topic !== "election") ?? bad[0])?.topic;
+  const shown = !leader
+    ? about("leader")
+    : topic
+      ? bad.filter((one) => one.topic === topic).slice(0, 2)
+      : notes.length
+        ? notes.slice(-2)
+        : [];
+  const [first, ...rest] = headline.split(/(?<=\.) /);
+  const n = nodes.value.length;
+  return (
+    <>
+      <Headline>
+        {!headline ? (
+          <span class="unseen">Overview</span>
+        ) : !leader ? (
+          <span class="wrong">{headline}</span>
+        ) : empty && !topic ? (
+          `${NUMBERS[n] ?? n} ${n === 1 ? "node is" : "nodes are"} ready. Nothing has been stored yet.`
+        ) : (
+          <>
+            {first} <span class="warn">{rest.join(" ")}</span>
+          </>
+        )}
+      </Headline>
+      {headline ? (
+        <p class="lead">
+          {!topic && !notes.length && "Nothing is wrong. "}
+          {sentences(shown)} <a href="#/nodes">{leader ? `Why does ${leader} lead?` : "See the nodes"}</a>
+        </p>
+      ) : (
+        <Pending />
+      )}
+      <Wrong problem={refusal.value} />
+    </>
+  );
+}
+
+function NodeTable() {
+  const rows = nodes.value.map((node) => {
+    const fresh = node.stone === "away" ? undefined : node.sample;
+    const sync = fresh?.latencies.sync;
+    return [
+      <Stone id={node.id} />,
+      whatItDoes(node),
+      <Num n={node.sample?.next_position} />,
+      <span class={node.stone === "follows" || !node.lag ? "" : "warn"}>
+        <Num n={node.lag} />
+      </span>,
+      sync ? duration(sync.p99_us / 1000) : "–",
+      fresh ? size(fresh.resident_bytes) : "–",
+      fresh ? size(fresh.disk_free_bytes) : "–",
+    ];
+  });
+  return (
+    <div class="even">
+      <Table
+        heads={["Node", "Does", ">Position", ">Behind", ">Sync, p99", ">Memory", ">Disk free"]}
+        narrow={4}
+        rows={rows}
+      />
+    </div>
+  );
+}
+
+function News() {
+  // All nodes report the same election, and new links and segments are routine.
+  const news = events.value
+    .filter((one) => !["link", "segment"].includes(one.kind) || one.severity !== "info")
+    .slice(0, 60)
+    .filter((one, i, all) => all.findIndex((other) => other.text === one.text) === i);
+  return (
+    <section>
+      <div class="head">
+        <h2>What happened</h2>
+        <a href="#/nodes/events">All events</a>
+      </div>
+      <EventList events={news.slice(0, 7)} brief />
+    </section>
+  );
+}
+
+export function Overview() {
+  const log = useLoad<Log>("/v1/log", 5000);
+  const empty = log.data?.next_position === 0;
+  // The form stays after the first append, to show its receipt.
+  const firstVisit = useRef(false);
+  firstVisit.current ||= empty;
+  return (
+    <>
+      <Verdict empty={empty} />
+      {firstVisit.current && (
+        <section class="slim first">
+          <h2>Append a record to the stream default</h2>
+          <AppendForm name="default" initial='{"hello":"world"}' done={log.reload} />
+          {nodes.value.length === 1 && (
+            <>
+              <h2>Start a second node</h2>
+              <JoinCommand />
+            </>
+          )}
+        </section>
+      )}
+      <NodeTable />
+      <div class="columns">
+        <Plots />
+        <News />
+      </div>
+      {log.data && !empty && (
+        <section>
+          <p>
+            <a href="#/log">The log</a>{" "}
+            <span class="mute">
+              holds {counted(log.data.streams, "stream")} in {counted(log.data.segments.length, "segment")}.{" "}
+              {logSentence(log.data)}
+            </span>
+          </p>
+          <Strata log={log.data} />
+        </section>
+      )}
+    </>
+  );
+}

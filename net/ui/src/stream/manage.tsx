@@ -1,0 +1,182 @@
+// The forms that trim, change and delete a stream.
+import { useLayoutEffect, useState } from "preact/hooks";
+import { streamPath, withJson } from "../api";
+import { amount, counted, moment, parseAmount, size, SIZES, TIMES, type Units } from "../format";
+import { useAction, useField, useLoad } from "../hooks";
+import { Change, Num, Table, Wrong } from "../parts";
+import { change, go } from "../route";
+import type { Cursors, Stream } from "../types";
+import { fields } from "./json";
+import { locate, readRows, recordsPath } from "./records";
+
+type Props = { stream: Stream; done: () => void };
+
+const SETTINGS: [name: string, label: string, units: Units, example: string][] = [
+  ["retention_ms", "Keep records for", TIMES, "7 d"],
+  ["retention_bytes", "Keep at most this size", SIZES, "10 GiB"],
+  ["retention_records", "Keep at most this many records", { "": 1 }, "1000"],
+  ["expire_ms", "Delete the stream if it gets no record for", TIMES, "12 h"],
+  ["max_record_bytes", "Largest record", SIZES, "64 KiB"],
+];
+
+const useCursors = (name: string) => useLoad<Cursors>(`${streamPath(name)}/cursors`, 2000);
+const useRow = (name: string, from: number) =>
+  useLoad(recordsPath(name, { from, limit: 1 }), 0, readRows).data?.rows[0];
+
+function TrimEffects({ stream, keep }: { stream: Stream; keep: number }) {
+  const { stream: name, lowest_offset: lowest, next_offset: next } = stream;
+  const [oldest, first] = [useRow(name, lowest), useRow(name, keep)];
+  const cursors = useCursors(name);
+  const late = cursors.data?.cursors.filter((one) => one.offset < keep) ?? [];
+  const preview =
+    first &&
+    fields(first.text)
+      .slice(0, 3)
+      .map(([, text]) => text.slice(0, 40))
+      .join(", ");
+  return (
+    <>
+      <p>
+        <b>
+          {counted(keep - lowest, "record")} will go, about {size((stream.bytes * (keep - lowest)) / (next - lowest))}.
+        </b>{" "}
+        Offsets <Num n={lowest} /> to <Num n={keep - 1} />
+        {oldest && `, the oldest from ${moment(oldest.time)}`}.
+      </p>
+      <p>
+        <b>
+          <Num n={next - keep} /> will stay.
+        </b>{" "}
+        {first && `The first one is ${preview}, from ${moment(first.time, 12)}.`}
+      </p>
+      {late.slice(0, 5).map((one) => (
+        <p class="warn">
+          The cursor “{one.name}” is at <Num n={one.offset} />. It would miss{" "}
+          {counted(keep - Math.max(lowest, one.offset), "record")}.
+        </p>
+      ))}
+      {late.length > 5 && <p class="warn">{counted(late.length - 5, "more cursor")} would miss records.</p>}
+      <Wrong problem={cursors.problem} />
+      <p>Offsets do not change. This cannot be undone.</p>
+    </>
+  );
+}
+
+export function Trim({ stream, keep, done }: Props & { keep?: number }) {
+  const [text, bound, setText] = useField();
+  useLayoutEffect(() => setText(`${keep ?? ""}`), [keep]);
+  const preview = useAction(async () => {
+    const offset = await locate(stream, text);
+    setText(`${offset}`);
+    change({ offset });
+  });
+  const going = (keep ?? 0) - stream.lowest_offset;
+  // Two forms, so that Enter in the field shows the effects and never trims.
+  return (
+    <>
+      <form class="pair" onSubmit={preview.run}>
+        <label>
+          Keep records from
+          <input {...bound} />
+        </label>
+        <button>Show what goes</button>
+      </form>
+      <p class="mute">Click the first record to keep, or type an offset, a time or an age such as 7d.</p>
+      <Wrong problem={preview.problem} />
+      {keep === undefined ? null : keep > stream.next_offset ? (
+        <p>
+          The stream ends before <Num n={keep} />.
+        </p>
+      ) : going <= 0 ? (
+        <p>No record is older, so nothing would go.</p>
+      ) : (
+        <Change
+          call={withJson("POST", `${streamPath(stream.stream)}/trim`, { before_offset: keep })}
+          label={`Trim ${counted(going, "record")}`}
+          danger
+          disabled={text !== `${keep}`}
+          done={done}
+        >
+          <TrimEffects stream={stream} keep={keep} />
+        </Change>
+      )}
+    </>
+  );
+}
+
+export function Settings({ stream, done }: Props) {
+  const [typed, setTyped] = useState<Record<string, string>>({});
+  const cursors = useCursors(stream.stream).data?.cursors ?? [];
+  const changes = Object.fromEntries(
+    SETTINGS.filter(([name]) => name in typed).map(([name, , units]) => [
+      name,
+      typed[name].trim() ? parseAmount(typed[name], units) : 0,
+    ]),
+  );
+  const values = Object.values(changes);
+  const removes = Object.entries(changes).some(
+    ([name, n]) => name !== "max_record_bytes" && n > 0 && n < (stream.settings[name] || Infinity),
+  );
+  return (
+    <>
+      <Change
+        call={withJson("PATCH", streamPath(stream.stream), changes)}
+        label="Save"
+        danger={removes}
+        disabled={!values.length || values.some(isNaN)}
+        done={done}
+      >
+        {SETTINGS.map(([name, label, units, example]) => (
+          <label>
+            {label}
+            <input
+              placeholder={`No limit; for example ${example}`}
+              value={typed[name] ?? (stream.settings[name] ? amount(stream.settings[name], units) : "")}
+              onInput={(event) => setTyped({ ...typed, [name]: event.currentTarget.value })}
+            />
+            {Number.isNaN(changes[name]) && <span class="warn">Expected something like {example}.</span>}
+          </label>
+        ))}
+        {removes && <p class="warn">Records beyond the new limit will go for good.</p>}
+      </Change>
+      {cursors.length ? (
+        <Table
+          heads={["Cursor", ">Offset", ">Behind"]}
+          rows={cursors.map((one) => [
+            <a href={`#/streams/${stream.stream}?offset=${one.offset}`}>{one.name}</a>,
+            <Num n={one.offset} />,
+            <Num n={Math.max(0, stream.next_offset - one.offset)} />,
+          ])}
+        />
+      ) : (
+        <p class="mute">This stream has no cursors.</p>
+      )}
+    </>
+  );
+}
+
+export function Delete({ stream }: { stream: Stream }) {
+  const [typed, bound] = useField();
+  const records = counted(stream.next_offset - stream.lowest_offset, "record");
+  return (
+    <Change
+      call={{ method: "DELETE", path: streamPath(stream.stream) }}
+      label={`Delete the stream and ${records}`}
+      danger
+      disabled={typed !== stream.stream}
+      done={() => go("/streams")}
+    >
+      <p>
+        The stream will go, with its settings, its cursors and{" "}
+        <b>
+          {records}, {size(stream.bytes)}
+        </b>
+        . This cannot be undone.
+      </p>
+      <label>
+        Type {stream.stream} to confirm
+        <input autocapitalize="off" {...bound} />
+      </label>
+    </Change>
+  );
+}

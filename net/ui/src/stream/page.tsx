@@ -1,0 +1,250 @@
+// The page of one stream.
+import { useLayoutEffect, useMemo, useRef } from "preact/hooks";
+import { send, streamPath } from "../api";
+import { count, counted, duration, rate, size } from "../format";
+import { useAction, useField, useKeys, useLoad } from "../hooks";
+import { listPath } from "../pages/streams";
+import { Headline, Num, Panel, Pending, Wrong } from "../parts";
+import { change, route, withQuery } from "../route";
+import type { Stream, StreamList } from "../types";
+import { AppendForm } from "./append";
+import { RecordList } from "./list";
+import { Delete, Settings, Trim } from "./manage";
+import { RecordView } from "./record";
+import { locate, RATE_MAX, Records, ROWS_MAX } from "./records";
+
+type Props = { stream: Stream; records: Records };
+
+function Facts({ stream, growth }: { stream: Stream; growth: number }) {
+  const { lowest_offset: lowest, next_offset: next, settings } = stream;
+  return (
+    <p class="facts">
+      <b>{counted(next - lowest, "record")}</b>, <b>{size(stream.bytes)}</b>.
+      {next > lowest && (
+        <>
+          {" "}
+          Offsets{" "}
+          <b>
+            <Num n={lowest} />
+          </b>{" "}
+          to{" "}
+          <b>
+            <Num n={next - 1} />
+          </b>
+          {lowest > 0 && "; older ones were trimmed"}.
+        </>
+      )}
+      {settings.retention_ms > 0 && ` Records are kept for ${duration(settings.retention_ms)}.`}
+      {growth > 0 && (
+        <>
+          {" "}
+          Growing by <b>{rate(growth)}</b> a second.
+        </>
+      )}
+    </p>
+  );
+}
+
+function Tools({ stream, records }: Props) {
+  const [place, bound] = useField();
+  const field = useRef<HTMLInputElement>(null);
+  const jump = useAction(async () => {
+    const offset = await locate(stream, place);
+    change({ offset });
+    records.show(offset);
+    document.querySelector<HTMLElement>(".records")?.focus();
+  });
+  const following = records.following.value;
+  const fresh = stream.next_offset - records.pausedAt;
+  function follow() {
+    change({ offset: undefined });
+    records.follow();
+  }
+  useKeys({ t: () => field.current!.select(), f: follow });
+  return (
+    <>
+      <div class="tools">
+        <form onSubmit={jump.run}>
+          <input ref={field} aria-label="Go to" placeholder="Go to offset, time or −100" {...bound} />
+        </form>
+        <input
+          type="search"
+          aria-label="Show only records that contain"
+          placeholder="Show only records that contain"
+          value={route.value.query.filter ?? ""}
+          onInput={(event) => change({ filter: event.currentTarget.value })}
+        />
+        <button class="follow" aria-pressed={following} onClick={following ? () => records.unfollow() : follow}>
+          {following ? "Following the end" : fresh > 0 ? counted(fresh, "new record") : "Follow the end"}
+        </button>
+      </div>
+      <Wrong problem={jump.problem} />
+    </>
+  );
+}
+
+function Progress({ stream, records }: Props) {
+  const { rows, from, to } = records.view.value;
+  const { lowest_offset: lowest, next_offset: next } = stream;
+  const { stopped, following, problem } = records;
+  if (problem.value?.status) return <span class="wrong">{problem.value.detail}</span>;
+  if (next === lowest)
+    return (
+      <>
+        {next ? "All records were trimmed. New ones" : "No records yet. They"} will appear here.{" "}
+        <button class="link" onClick={() => change({ panel: "append" })}>
+          Append one
+        </button>
+      </>
+    );
+  if (route.value.query.filter)
+    return (
+      <>
+        Searched {count(to - from)} of {counted(next - lowest, "record")}, {count(rows.length)} found.{" "}
+        {(from > lowest || (!following.value && to < next)) &&
+          (rows.length >= ROWS_MAX / 2 && !stopped.value ? (
+            "Scroll for more."
+          ) : (
+            <button class="link" onClick={() => (stopped.value = !stopped.value)}>
+              {stopped.value ? "Search on" : "Stop"}
+            </button>
+          ))}
+      </>
+    );
+  if (!following.value) return <>The list stands still until you follow the end.</>;
+  return (
+    <>
+      {records.rate > RATE_MAX
+        ? `${count(records.rate)} records a second: only the newest are shown.`
+        : "End of the stream. New records appear here."}
+    </>
+  );
+}
+
+function Side({ stream, selected, reload }: { stream: Stream; selected?: number; reload: () => void }) {
+  const { panel } = route.value.query;
+  const name = stream.stream;
+  const close = () => change({ panel: undefined });
+  const done = () => {
+    close();
+    reload();
+  };
+  const forms = [
+    ["append", "Append to", <AppendForm name={name} done={reload} />],
+    ["trim", "Trim", <Trim stream={stream} keep={selected} done={done} />],
+    ["settings", "Settings of", <Settings stream={stream} done={done} />],
+    ["delete", "Delete", <Delete stream={stream} />],
+  ];
+  const [, title, form] = forms.find(([id]) => id === panel) ?? [];
+  if (form)
+    return (
+      <Panel key={panel} title={`${title} ${name}`} close={close}>
+        {form}
+      </Panel>
+    );
+  if (selected === undefined) return null;
+  return (
+    <Panel
+      quiet
+      title={
+        <>
+          Record <Num n={selected} />
+        </>
+      }
+      close={() => change({ offset: undefined })}
+    >
+      <RecordView stream={stream} offset={selected} />
+    </Panel>
+  );
+}
+
+function Contents({ described, growth, reload }: { described: Stream; growth: number; reload: () => void }) {
+  const { offset = "", filter = "", panel } = route.value.query;
+  const selected = /^\d+$/.test(offset) ? +offset : undefined;
+  const records = useMemo(() => new Records(described), []);
+  records.view.value; // `end` changes with it
+  const stream = { ...described, next_offset: Math.max(described.next_offset, records.end) };
+  const trimming = panel === "trim";
+  useLayoutEffect(() => records.update(described, growth), [described]);
+  useLayoutEffect(() => {
+    records.filter(filter);
+    if (selected !== undefined) records.show(selected);
+    if (trimming) records.unfollow();
+  }, [filter, selected, trimming, selected !== undefined && selected < stream.next_offset]);
+  useLayoutEffect(() => records.start(), []);
+  // A stray click must not throw away a half-written record.
+  const select = (offset: number) => change({ offset, panel: trimming || panel === "append" ? panel : undefined });
+  return (
+    <>
+      <Facts stream={described} growth={growth} />
+      <Tools stream={stream} records={records} />
+      <div class="split">
+        <div class={trimming ? "list trimming" : "list"}>
+          <RecordList name={stream.stream} records={records} selected={selected} trimming={trimming} select={select} />
+          <p class="progress">
+            <Progress stream={stream} records={records} />
+          </p>
+        </div>
+        <Side stream={stream} selected={selected} reload={reload} />
+      </div>
+    </>
+  );
+}
+
+function Missing({ name, reload }: { name: string; reload: () => void }) {
+  const similar = useLoad<StreamList>(listPath(name.slice(0, name.lastIndexOf("/") + 1 || 2), 5)).data?.streams ?? [];
+  const create = useAction(() => send({ method: "PUT", path: streamPath(name) }).then(reload));
+  return (
+    <>
+      <p class="lead">
+        There is no stream {name}.{" "}
+        <button class="link" onClick={create.run}>
+          Create it
+        </button>
+        {similar.map(({ stream }, i) => [i ? ", " : ", or: ", <a href={`#/streams/${stream}`}>{stream}</a>])}
+      </p>
+      <Wrong problem={create.problem} />
+    </>
+  );
+}
+
+export function StreamPage({ name }: { name: string }) {
+  const { data, before, seconds, problem, reload } = useLoad<Stream>(streamPath(name), 1000);
+  const missing = problem?.status === 404;
+  const growth = data && before ? (data.next_offset - before.next_offset) / Math.max(1, seconds) : 0;
+  const actions =
+    name[0] === "_" ? ["Trim"] : ["Append", "Trim", "Settings", ...(name === "default" ? [] : ["Delete"])];
+  const parts = name.split(/(?<=\/)/);
+  return (
+    <div class="stream">
+      <div class="head">
+        <Headline>
+          {parts.map((part, i) =>
+            i < parts.length - 1 ? (
+              <a href={withQuery("#/streams", { prefix: parts.slice(0, i + 1).join("") })}>{part}</a>
+            ) : (
+              part
+            ),
+          )}
+        </Headline>
+        {data &&
+          !missing &&
+          actions.map((one) => (
+            <button class={one === "Append" ? "main" : ""} onClick={() => change({ panel: one.toLowerCase() })}>
+              {one}
+            </button>
+          ))}
+      </div>
+      {missing ? (
+        <Missing name={name} reload={reload} />
+      ) : data ? (
+        <>
+          <Wrong problem={problem} />
+          <Contents key={data.created} described={data} growth={growth} reload={reload} />
+        </>
+      ) : (
+        <Pending problem={problem} />
+      )}
+    </div>
+  );
+}

@@ -1,0 +1,166 @@
+// One record, shown from its stored bytes.
+import { useMemo, useState } from "preact/hooks";
+import { curl, send, streamPath } from "../api";
+import { count, counted, size } from "../format";
+import { useLoad } from "../hooks";
+import { Copy, Num, Pending, When } from "../parts";
+import { change } from "../route";
+import type { Stream } from "../types";
+import { bare, isContainer, members } from "./json";
+import { partsOf } from "./records";
+
+const FIRST_LENGTH = 256 * 1024;
+const FIRST_MEMBERS = 100;
+const HEX_BYTES = 1024;
+const asBytes = (path: string) => ({ path, headers: { Accept: "application/octet-stream" } });
+
+function Json({ text, depth }: { text: string; depth: number }) {
+  const all = useMemo(() => (isContainer(text) ? members(text) : []), [text]);
+  const small = depth > 0 && text.length <= 40;
+  const [limit, setLimit] = useState(depth < 2 || small ? FIRST_MEMBERS : 0);
+  if (!all.length) return <>{text}</>;
+  const gap = (level: number) => (small || !limit ? " " : `\n${"  ".repeat(level)}`);
+  const rest = all.length - limit;
+  return (
+    <>
+      {text[0]}
+      {all
+        .slice(0, limit)
+        .map(([name, value], i) => [
+          gap(depth + 1),
+          name && <u>{name}: </u>,
+          <Json text={value} depth={depth + 1} />,
+          i < all.length - 1 && ",",
+        ])}
+      {rest > 0 && [
+        gap(depth + 1),
+        <button class="fold" onClick={() => setLimit(limit * 2 + FIRST_MEMBERS)}>
+          {limit ? `${count(rest)} more` : counted(rest, text[0] === "{" ? "field" : "item")}
+        </button>,
+      ]}
+      {gap(depth)}
+      {text.at(-1)}
+    </>
+  );
+}
+
+function hex(bytes: Uint8Array) {
+  const lines = [];
+  for (let at = 0; at < bytes.length; at += 8) {
+    const part = [...bytes.subarray(at, at + 8)];
+    const codes = part.map((byte) => byte.toString(16).padStart(2, "0")).join(" ");
+    lines.push(
+      `${at.toString(16).padStart(4, "0")}  ${codes.padEnd(23)}  ${String.fromCharCode(...part).replace(/[^ -~]/g, ".")}`,
+    );
+  }
+  return lines.join("\n");
+}
+
+function download(bytes: ArrayBuffer, name: string) {
+  // Never the record's own type: the browser must not run it.
+  const href = URL.createObjectURL(new Blob([bytes], { type: "application/octet-stream" }));
+  Object.assign(document.createElement("a"), { href, download: name }).click();
+  setTimeout(() => URL.revokeObjectURL(href), 10_000);
+}
+
+async function load(path: string, stop: AbortSignal) {
+  const [described, raw] = await Promise.all([send({ path }, stop), send(asBytes(path), stop)]);
+  const parts = partsOf(await described.text());
+  const bytes = await raw.arrayBuffer();
+  const text = parts.value && new TextDecoder("utf-8", { ignoreBOM: true }).decode(bytes);
+  return { parts, bytes, text, type: raw.headers.get("Content-Type") };
+}
+
+const headers = (json = "{}", note = "") =>
+  members(json).map(([name, value]) => (
+    <div>
+      <u>
+        {bare(name)}
+        {note}:
+      </u>{" "}
+      {bare(value)}
+    </div>
+  ));
+
+function Stored({ name, offset }: { name: string; offset: number }) {
+  const path = `${streamPath(name)}/records/${offset}`;
+  const { data, problem } = useLoad(path, 0, load);
+  const [whole, setWhole] = useState(false);
+  if (!data) return <Pending problem={problem} />;
+  const { parts, bytes, text, type } = data;
+  const key = parts.key ?? parts.key_base64;
+  const cut = !whole && !!text && text.length > FIRST_LENGTH;
+  return (
+    <>
+      <dl>
+        <dt>Time</dt>
+        <dd>
+          <When time={bare(parts.timestamp!)} length={12} />
+        </dd>
+        {key && (
+          <>
+            <dt>Key</dt>
+            <dd>
+              {bare(key)} {!parts.key && <u>(base64)</u>}
+            </dd>
+          </>
+        )}
+        {(parts.headers || parts.headers_base64) && (
+          <>
+            <dt>Headers</dt>
+            <dd>
+              {headers(parts.headers)}
+              {headers(parts.headers_base64, " (base64)")}
+            </dd>
+          </>
+        )}
+        <dt>Size</dt>
+        <dd>
+          {size(bytes.byteLength)}, {type}
+        </dd>
+      </dl>
+      <div class="head">
+        {text && <Copy text={text}>Copy value</Copy>}
+        <Copy text={curl(asBytes(path))} shortcut="c">
+          Copy curl
+        </Copy>
+        <Copy text={location.href}>Copy link</Copy>
+        <button onClick={() => download(bytes, `${name}-${offset}`)}>Download</button>
+        {cut && <button onClick={() => setWhole(true)}>Show all {size(bytes.byteLength)}</button>}
+      </div>
+      <pre class="stored">
+        {text === undefined ? (
+          hex(new Uint8Array(bytes.slice(0, HEX_BYTES)))
+        ) : cut ? (
+          `${text.slice(0, FIRST_LENGTH / 16)}…`
+        ) : isContainer(parts.value!) ? (
+          <Json text={text.trim()} depth={0} />
+        ) : (
+          text
+        )}
+      </pre>
+      {text === undefined && bytes.byteLength > HEX_BYTES && <p class="mute">Download it to see the rest.</p>}
+    </>
+  );
+}
+
+export function RecordView({ stream, offset }: { stream: Stream; offset: number }) {
+  const { lowest_offset: lowest, next_offset: next } = stream;
+  if (offset < lowest)
+    return (
+      <p>
+        Record <Num n={offset} /> was trimmed. The first one is now <Num n={lowest} />.{" "}
+        <button class="link" onClick={() => change({ offset: lowest })}>
+          Go there
+        </button>
+      </p>
+    );
+  if (offset >= next)
+    return (
+      <p>
+        Record <Num n={offset} /> does not exist yet. The next one will be <Num n={next} />. Wait for it: it will appear
+        here.
+      </p>
+    );
+  return <Stored key={offset} name={stream.stream} offset={offset} />;
+}

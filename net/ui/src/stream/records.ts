@@ -1,0 +1,212 @@
+// A bounded window on a stream that loads at both ends.
+import { signal } from "@preact/signals";
+import { pause, problemOf, send, streamPath, type Problem } from "../api";
+import { parseTime, size } from "../format";
+import { visible } from "../live";
+import { withQuery } from "../route";
+import type { Stream } from "../types";
+import { bare, members } from "./json";
+
+export const ROWS_MAX = 5000;
+export const RATE_MAX = 500;
+const PREVIEW_LENGTH = 2048;
+const PAGE_BYTES = 2 ** 21;
+
+/** `text` is the beginning of the value as JSON, or says that it is bytes. */
+export type Row = { offset: number; time: string; key: string; text: string; arrived?: number };
+
+export const partsOf = (line: string): Partial<Record<string, string>> =>
+  Object.fromEntries(members(line).map(([name, text]) => [bare(name), text]));
+
+function rowOf(line: string, needle: string): Row[] {
+  // Text values, keys and headers arrive with escapes.
+  const escaped = JSON.stringify(needle).slice(1, -1);
+  const has = (text = "") => [needle, escaped].some((one) => text.toLowerCase().includes(one));
+  if (needle && !has(line)) return [];
+  const { offset, timestamp, key, key_base64, headers, value, value_base64 = "" } = partsOf(line);
+  if (needle && ![key, headers, value].some((one) => has(one))) return [];
+  const text =
+    value?.slice(0, PREVIEW_LENGTH) ?? `${size(Math.floor(value_base64.replace(/["=]/g, "").length * 0.75))}, binary`;
+  // A slice would keep its whole page in memory.
+  return [
+    structuredClone({
+      offset: +offset!,
+      time: bare(timestamp!),
+      key: bare(key ?? key_base64 ?? "").slice(0, 200),
+      text,
+    }),
+  ];
+}
+
+export const recordsPath = (name: string, query: Record<string, number>) =>
+  withQuery(`${streamPath(name)}/records`, query);
+
+export async function readRows(path: string, stop?: AbortSignal, needle = "") {
+  const answer = await send({ path, headers: { Accept: "application/x-ndjson" } }, stop);
+  const lines = (await answer.text()).split("\n").slice(0, -1);
+  return {
+    rows: lines.flatMap((line) => rowOf(line, needle)),
+    read: lines.length,
+    end: +answer.headers.get("Cairn-Next-Offset")!,
+  };
+}
+
+/** The offset for "1203318", "-100" or a time. Throws a Problem. */
+export async function locate(stream: Stream, typed: string) {
+  const text = typed.trim().replace("−", "-");
+  if (/^-?\d[\d,]{0,18}$/.test(text)) {
+    const n = +text.replaceAll(",", "");
+    return n < 0 ? Math.max(stream.lowest_offset, stream.next_offset + n) : n;
+  }
+  const time = parseTime(text);
+  if (isNaN(time)) throw new Error(`Cannot read “${text}”. Try 1203318, -100, 14:32, yesterday 9:00 or 7d.`);
+  const { rows, end } = await readRows(recordsPath(stream.stream, { from_time: Math.max(0, time), limit: 1 }));
+  return rows[0]?.offset ?? end;
+}
+
+export class Records {
+  /** The records of [from, to) that pass the filter. */
+  readonly view = signal({ rows: [] as Row[], from: 0, to: 0 });
+  readonly following = signal(true);
+  /** A search goes on backwards by itself until it is stopped. */
+  readonly stopped = signal(false);
+  readonly problem = signal<Problem | undefined>(undefined);
+  /** Where the stream ended when the reader stopped following. */
+  pausedAt = 0;
+  /** Set by the list: the reader is close to this end of the rows. */
+  near = { top: true, bottom: true };
+  rate = 0;
+  /** The next offset of the stream. Reads learn it sooner than update(). */
+  end = 0;
+  private needle = "";
+  private reads = new AbortController();
+
+  constructor(private stream: Stream) {
+    this.jump(stream.next_offset);
+  }
+
+  /** Loads until the returned function is called. */
+  start() {
+    let running = true;
+    const repeat = async (step: () => Promise<number>) => {
+      while (running) {
+        const { signal } = this.reads;
+        await pause(
+          !visible.peek()
+            ? 500
+            : await step().catch((error) => {
+                // update() learns of a trim within a second.
+                if (!signal.aborted && error.status !== 410) this.problem.value = problemOf(error);
+                return signal.aborted ? 0 : 1000;
+              }),
+        );
+      }
+    };
+    repeat(() => this.loadEarlier());
+    repeat(() => this.loadLater());
+    return () => {
+      running = false;
+      this.reads.abort();
+    };
+  }
+
+  update(stream: Stream, rate: number) {
+    [this.stream, this.rate] = [stream, rate];
+    this.end = Math.max(this.end, stream.next_offset);
+    const { rows, from, to } = this.view.peek();
+    const lowest = stream.lowest_offset;
+    if (to < lowest) this.jump(lowest);
+    else if (from < lowest) this.view.value = { rows: rows.filter((one) => one.offset >= lowest), from: lowest, to };
+  }
+
+  /** Searches outwards from the end of what is loaded. */
+  filter(text: string) {
+    if (text.toLowerCase() === this.needle) return;
+    this.needle = text.toLowerCase();
+    this.jump(this.view.peek().to);
+  }
+
+  show(offset: number) {
+    const { from, to } = this.view.peek();
+    this.unfollow();
+    if (offset < from || offset > to) this.jump(Math.max(this.stream.lowest_offset, Math.min(offset, this.end)));
+  }
+
+  follow() {
+    if (this.end - this.view.peek().to > RATE_MAX) this.jump(this.end);
+    this.following.value = true;
+  }
+
+  unfollow() {
+    if (this.following.peek()) this.pausedAt = this.end;
+    this.following.value = false;
+  }
+
+  private jump(offset: number) {
+    this.reads.abort();
+    this.reads = new AbortController();
+    this.near = { top: true, bottom: true };
+    this.stopped.value = false;
+    this.view.value = { rows: [], from: offset, to: offset };
+  }
+
+  private get pageRecords() {
+    const { bytes, next_offset, lowest_offset } = this.stream;
+    const fit = Math.ceil((PAGE_BYTES * (next_offset - lowest_offset + 1)) / (bytes + 1));
+    return Math.min(fit, this.needle ? ROWS_MAX / 2 : 200);
+  }
+
+  private async read(from: number, limit: number, wait_ms = 0) {
+    const { signal } = this.reads;
+    const page = await readRows(
+      recordsPath(this.stream.stream, { from, limit, wait_ms, max_bytes: PAGE_BYTES }),
+      signal,
+      this.needle,
+    );
+    signal.throwIfAborted();
+    this.end = Math.max(this.end, page.end, from + page.read);
+    this.problem.value = undefined;
+    return page;
+  }
+
+  // Both return how many milliseconds to rest.
+
+  private async loadEarlier() {
+    const { from: end, rows: had } = this.view.peek();
+    const from = Math.max(this.stream.lowest_offset, end - this.pageRecords);
+    const searching = this.needle && had.length < ROWS_MAX / 2;
+    if (from >= end || this.stopped.peek() || !(searching || this.near.top)) return 50;
+    const found: Row[] = [];
+    for (let at = from; at < end;) {
+      const page = await this.read(at, end - at);
+      if (!page.read) return 500; // this node is behind
+      found.push(...page.rows);
+      at += page.read;
+    }
+    const now = this.view.peek();
+    const rows = [...found, ...now.rows];
+    if (now.from === end)
+      this.view.value = { rows: rows.slice(0, ROWS_MAX), from, to: rows[ROWS_MAX]?.offset ?? now.to };
+    return 0;
+  }
+
+  // Short long polls: a flood of records cannot swamp the tab, and no connection is held for long.
+  private async loadLater() {
+    const { to } = this.view.peek();
+    const following = this.following.peek();
+    if (!following && (!this.near.bottom || this.stopped.peek())) return 50;
+    if (following && !this.needle && (this.rate > RATE_MAX || this.end - to > ROWS_MAX)) {
+      const { rows } = await this.read(-this.pageRecords, this.pageRecords);
+      if (rows.length && this.following.peek())
+        this.view.value = { rows, from: rows[0].offset, to: rows.at(-1)!.offset + 1 };
+      return 1000;
+    }
+    const page = await this.read(to, this.pageRecords, 1000);
+    const now = this.view.peek();
+    if (now.to !== to || !page.read) return 100;
+    if (following) for (const row of page.rows) row.arrived = Date.now();
+    const rows = [...now.rows, ...page.rows].slice(-ROWS_MAX);
+    this.view.value = { rows, from: rows.length === ROWS_MAX ? rows[0].offset : now.from, to: to + page.read };
+    return to + page.read < page.end ? 0 : 100;
+  }
+}

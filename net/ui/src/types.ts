@@ -1,0 +1,51 @@
+// What the page uses of the answers in net/openapi.json.
+
+export type Member = Record<"id" | "state" | "role" | "http" | "peer" | "version" | "zone", string>;
+export type Cluster = { node: string; leader: string | null; members: Member[] };
+export type Finding = { topic: string; severity: "good" | "note" | "bad"; text: string; advice: string };
+export type Explanation = { headline: string; leader: string | null; findings: Finding[] };
+export type NodeEvent = Record<"id" | "time" | "node" | "kind" | "severity" | "text", string>;
+export type Latency = { p50_us: number; p99_us: number };
+export type Sample = {
+  time: string;
+  node: string;
+  leader: string | null;
+  term: number;
+  next_position: number;
+  records_per_second: number;
+  resident_bytes: number;
+  disk_free_bytes: number;
+  latencies: Partial<Record<string, Latency>>;
+  lag: Partial<Record<string, number>>;
+};
+export type Segment = Record<"base_position" | "next_position" | "bytes" | "live_bytes", number> & { sealed: boolean };
+export type Log = Record<"streams" | "next_position" | "bytes" | "live_bytes", number> & { segments: Segment[] };
+export type Stream = {
+  stream: string;
+  lowest_offset: number;
+  next_offset: number;
+  bytes: number;
+  created: string | null;
+  last_append: string | null;
+  settings: Record<string, number>;
+};
+export type StreamList = { groups?: string[]; streams: Stream[]; next?: string };
+export type Cursors = { cursors: { name: string; offset: number }[] };
+export type Receipt = { stream: string; offset: number; count: number; durable_on: number; replicas: number };
+export type Election = { term: number; time: string; leader: string | null; cause: string; detail: string };
+export type Actor = {
+  id: number;
+  kind: string;
+  name: string;
+  parent: number | null;
+  state: string;
+  mailbox: number;
+  processed: number;
+  restarts: number;
+  busy_us?: number;
+  events?: string[];
+};
+export type Step = { node: string; what: string; at_ns: number; took_ns: number; waited: boolean };
+export type Trace = { headline: string; total_ns: number; steps: Step[] };
+/** The answer to ?cluster=true. A node that did not answer has none of the fields. */
+export type OfAll<T> = { nodes: ({ node: string } & Partial<T>)[] };
