@@ -1,0 +1,159 @@
+// Real nodes and a real browser. All of them end with the process.
+import assert from "node:assert/strict";
+import { execFileSync, spawn } from "node:child_process";
+import fs from "node:fs";
+import { createRequire } from "node:module";
+import { tmpdir } from "node:os";
+import { setTimeout as pause } from "node:timers/promises";
+
+const require = createRequire(new URL("../../net/ui/", import.meta.url));
+const WAIT_MS = 40_000;
+const {
+  CAIRN_BIN_DIR: bin = `${process.cwd()}/build/release/bin`,
+  CAIRN_E2E_DIR: parent = tmpdir(),
+  CAIRN_UI_SHOTS: shots,
+} = process.env;
+
+fs.mkdirSync(parent, { recursive: true });
+export const dir = fs.mkdtempSync(`${parent}/ui-`);
+const children = [];
+process.on("SIGTERM", () => process.exit(1));
+process.on("exit", (code) => {
+  for (const child of children) child.kill("SIGKILL");
+  if (code) console.error(`data kept in ${dir}`);
+  else fs.rmSync(dir, { recursive: true, force: true, maxRetries: 5 });
+});
+
+/** The first true result of `condition`, which may throw meanwhile. */
+export async function until(condition) {
+  let cause;
+  for (const end = Date.now() + WAIT_MS; Date.now() < end; await pause(25)) {
+    const value = await Promise.resolve()
+      .then(condition)
+      .catch((error) => void (cause = error));
+    if (value) return value;
+  }
+  assert.fail(`not in time: ${condition} ${cause ?? ""}`);
+}
+
+export const cairn = (...words) =>
+  execFileSync(`${bin}/cairn`, words, { cwd: dir, env: {}, stdio: "pipe" }).toString().trim();
+
+export async function startNode(id, ...flags) {
+  const listeners = ["--http", "--grpc", "--peer"].flatMap((flag) => [flag, "127.0.0.1:0"]);
+  const log = fs.openSync(`${dir}/${id}.log`, "a");
+  fs.rmSync(`${dir}/${id}/ports.json`, { force: true });
+  const child = spawn(
+    `${bin}/cairnd`,
+    [
+      "--node-id",
+      id,
+      "--data-dir",
+      `${dir}/${id}`,
+      "--prefill-bytes",
+      "1MiB",
+      "--segment-bytes",
+      "1MiB",
+      ...listeners,
+      ...flags,
+    ],
+    { env: {}, stdio: ["ignore", log, log] },
+  );
+  children.push(child);
+  child.unref();
+  const ports = await until(() => JSON.parse(fs.readFileSync(`${dir}/${id}/ports.json`)));
+  const [http, peer] = [ports.http, ports.peer].map((one) => `127.0.0.1:${String(one).split(":").at(-1)}`);
+  const url = `${flags.includes("--certs-dir") ? "https" : "http"}://${http}`;
+  async function ask(path, method, body, headers) {
+    const answer = await fetch(url + path, {
+      method,
+      body,
+      headers: { "Content-Type": "application/json", ...headers },
+    });
+    return { status: answer.status, ...JSON.parse((await answer.text()) || "{}") };
+  }
+  const append = (name, body, headers) => ask(`/v1/streams/${encodeURIComponent(name)}/records`, "POST", body, headers);
+  const fill = (name, length, make = (n) => ({ n })) =>
+    append(name, Array.from({ length }, (_, n) => `${JSON.stringify(make(n))}\n`).join(""), {
+      "Content-Type": "application/x-ndjson",
+    });
+  return { id, url, peer, ask, append, fill, kill: (signal = "SIGKILL") => child.kill(signal) };
+}
+
+export async function startCluster() {
+  // A busy machine must not cause elections. A killed leader is noticed by its closed links.
+  const patient = ["--election-ms", "3000"];
+  const first = await startNode("n1", ...patient);
+  const nodes = [first];
+  for (const id of ["n2", "n3"]) nodes.push(await startNode(id, ...patient, "--join", first.peer));
+  for (const node of nodes)
+    await until(async () => (await node.ask("/v1/cluster")).members.filter((one) => one.role === "voter").length === 3);
+  return nodes;
+}
+
+/** Repeats `work` until the returned function is called. */
+export function load(work, everyMs = 100) {
+  let running = true;
+  const loop = (async () => {
+    while (running) await Promise.allSettled([work(), pause(everyMs)]);
+  })();
+  return () => ((running = false), loop);
+}
+
+/** Runs `use` with a page. Fails on any uncaught error, dialog or breach of the security policy. */
+export async function withPage(use) {
+  const browser = await require("playwright-core").chromium.launch({
+    executablePath: "/usr/bin/chromium",
+    args: ["--disable-gpu", "--no-proxy-server"],
+  });
+  try {
+    const context = await browser.newContext({
+      viewport: { width: 1400, height: 860 },
+      timezoneId: "Asia/Tokyo",
+      ignoreHTTPSErrors: true,
+    });
+    const errors = [];
+    context.setDefaultTimeout(WAIT_MS);
+    context.on("weberror", (event) => errors.push(event.error().stack));
+    context.on("dialog", (dialog) => errors.push(dialog.message()) && dialog.dismiss());
+    context.on("console", (line) => /Security Policy|Trusted/.test(line.text()) && errors.push(line.text()));
+    await use(await context.newPage());
+    assert.deepEqual(errors, []);
+  } finally {
+    await browser.close();
+  }
+}
+
+export const click = (page, name, within = "body") =>
+  page.locator(within).getByRole("button", { name }).first().click();
+
+export async function sees(page, selector, hasText) {
+  await page
+    .locator(selector, { hasText })
+    .first()
+    .waitFor()
+    .catch(async () => assert.fail(`no ${selector} with ${hasText} in:\n${await page.innerText("body")}`));
+}
+
+/** Checks a view with axe-core, dark on a phone and light on a desk. For screenshots, in all four ways. */
+export async function audit(page, name) {
+  if (!(await page.evaluate(() => "axe" in window))) await page.evaluate(require("axe-core").source);
+  for (const way of [...(shots ? ["dark-1400", "light-390"] : []), "dark-390", "light-1400"]) {
+    const [colorScheme, width] = way.split("-");
+    await page.emulateMedia({ colorScheme, reducedMotion: "reduce" });
+    await page.setViewportSize({ width: +width, height: 860 });
+    if (shots) await page.screenshot({ path: `${shots}/${name}-${way}.png`, caret: "initial" });
+    // A live page can change under axe's hands, but a real finding stays.
+    await until(async () => {
+      const found = await page.evaluate(async () => {
+        const { violations } = await axe.run({ resultTypes: ["violations"], preload: false });
+        const serious = violations.filter((one) => ["serious", "critical"].includes(one.impact));
+        return serious
+          .map((one) => `${one.id}: ${one.nodes[0].html}`)
+          .concat(document.body.scrollWidth > innerWidth ? "too wide" : []);
+      });
+      assert.equal(found.length, 0, `${name}-${way}: ${found}`);
+      return true;
+    });
+  }
+}

@@ -1,0 +1,176 @@
+// Finding, reading, appending to and managing streams in the browser.
+import assert from "node:assert/strict";
+import { execSync } from "node:child_process";
+import { test } from "node:test";
+import { audit, click, load, sees, startNode, until, withPage } from "./rig.mjs";
+
+const EU = "/v1/streams/payments%2Feu";
+const SELECTED = ".row[aria-selected=true]";
+const node = await startNode("n1");
+await until(async () => (await node.ask("/readyz")).status === "ready");
+for (const from of [0, 4000, 8000])
+  await node.fill("payments/eu", 4000, (n) => ({ n: from + n, type: n === 7 ? "Refund" : "sale" }));
+
+const open = (page, path) => page.goto(`${node.url}/ui/#/streams${path}`);
+async function enter(page, label, text) {
+  await page.getByLabel(label).fill(text);
+  await page.keyboard.press("Enter");
+}
+
+const steps = {
+  async "the keyboard finds a stream and opens it at its end"(page) {
+    await open(page, "");
+    await sees(page, "td", "payments/");
+    await page.keyboard.type("/pay");
+    await sees(page, "[role=option]", "payments/");
+    await page.keyboard.press("Enter");
+    await sees(page, "[role=option]", "payments/eu");
+    await audit(page, "streams");
+    await page.keyboard.press("Enter");
+    await sees(page, "#record-11999");
+    assert((await page.locator(".row").count()) < 60);
+  },
+
+  async "scrolling up stops following, and nothing moves"(page) {
+    await page.locator(".records").evaluate((list) => (list.scrollTop = 0));
+    await sees(page, "#record-11799");
+    const place = () => page.locator("#record-11805").boundingBox();
+    const before = await place();
+    await node.fill("payments/eu", 3);
+    await sees(page, ".follow", "3 new");
+    assert.deepEqual(await place(), before);
+    await page.keyboard.press("f");
+    await sees(page, "#record-12002");
+  },
+
+  async "one field takes offsets and times in the chosen zone"(page) {
+    const { timestamp } = await node.ask(`${EU}/records/12000`);
+    const tokyo = new Date(Date.parse(timestamp) + 9 * 36e5).toISOString().slice(0, -1).replace("T", " ");
+    for (const [text, offset] of [
+      ["5,000", 5000],
+      ["-100", 11903],
+      ["yesterday 9:00", 0],
+      [tokyo, 12000],
+    ]) {
+      await enter(page, "Go to", text);
+      await sees(page, `#record-${offset}${SELECTED}`);
+    }
+    await page.keyboard.type("ju");
+    await sees(page, `#record-12001${SELECTED}`, timestamp.slice(11, 23));
+    await enter(page, "Go to", "soon");
+    await sees(page, "[role=alert]", "soon");
+    await enter(page, "Go to", "12003");
+    await sees(page, ".panel", "not exist yet");
+    await node.append("payments/eu", '"awaited"');
+    await sees(page, ".stored", "awaited");
+  },
+
+  async "the filter searches the whole stream, and a field becomes a column"(page) {
+    await page.getByLabel("Show only").fill("refund");
+    await sees(page, ".progress", /12,004 of 12,004.* 3 /);
+    await page.locator("#record-7 u", { hasText: "type" }).click();
+    await page.reload();
+    await sees(page, "#record-7 .column", "Refund");
+    assert.deepEqual(await page.locator(".records .offset").allTextContents(), ["7", "4007", "8007"]);
+  },
+
+  async "values are shown as they were sent, never as markup"(page) {
+    const markup = "<img src=x onerror=alert(1)>";
+    await node.append("odd", `{"a":7214059183620948213,"a":"${markup}","\\\\\\",":1.0}`, {
+      "Cairn-Key": markup,
+      "Cairn-Header-Value": markup,
+    });
+    await node.append("odd", new Uint8Array([0, 255, 65]), { "Content-Type": "application/octet-stream" });
+    await node.append("odd", JSON.stringify(Array(150_000).fill(123)));
+    await node.append("odd", "[".repeat(999) + "]".repeat(999));
+    await open(page, "/odd?offset=0");
+    await sees(page, SELECTED, `a 7214059183620948213 a ${markup}`);
+    assert.equal(
+      await page.textContent(".stored"),
+      `{\n  "a": 7214059183620948213,\n  "a": "${markup}",\n  "\\\\\\",": 1.0\n}`,
+    );
+    assert.equal(await page.locator("img").count(), 0);
+    await audit(page, "record");
+    await page.keyboard.press("j");
+    await sees(page, ".stored", "00 ff 41");
+    await page.keyboard.press("j");
+    await click(page, "Show all");
+    await sees(page, ".fold", "149,900");
+    await page.keyboard.press("j");
+    await sees(page, ".fold", "1 item");
+  },
+
+  async "a trim shows what will go before it goes"(page) {
+    await node.ask(`${EU}/cursors/billing`, "PUT", '{"offset":8979}');
+    await open(page, "/payments/eu?panel=trim");
+    await enter(page, "Keep records from", "8998");
+    await page.click("#record-9000");
+    await sees(page, "#record-8999.goes");
+    await sees(page, ".panel .warn", /billing.* 21 /);
+    await audit(page, "trim");
+    assert.equal((await node.ask(EU)).lowest_offset, 0);
+    await click(page, "Trim 9,000 records");
+    await sees(page, ".facts", "3,004");
+    await enter(page, "Go to", "41");
+    await click(page, "Go there");
+    await sees(page, `#record-9000${SELECTED}`);
+  },
+
+  async "settings change only what was typed"(page) {
+    const { settings } = await node.ask(EU);
+    await click(page, "Settings");
+    await page.getByLabel("Keep records for").fill("7 days");
+    await audit(page, "settings");
+    await click(page, "Save");
+    await sees(page, ".facts", "7 days");
+    assert.deepEqual((await node.ask(EU)).settings, { ...settings, retention_ms: 7 * 864e5 });
+  },
+
+  async "a missing stream can be created"(page) {
+    await open(page, "/payments/eu2");
+    await sees(page, ".lead a", "payments/eu");
+    await click(page, "Create it");
+    await click(page, "Append one");
+  },
+
+  async "an append whose answer is lost is stored once"(page) {
+    await page.getByLabel("Value").fill(`"it's $HOME"`);
+    await page.route("**/records", (route) => route.fetch().then(() => route.abort()));
+    await click(page, "Append", ".panel");
+    await sees(page, ".panel .warn");
+    await audit(page, "unknown");
+    await page.unrouteAll();
+    await click(page, "Ask again");
+    await sees(page, ".panel [role=status]", "record 0 ");
+    execSync(await page.textContent(".command pre"), { stdio: "pipe" });
+    assert.deepEqual(
+      (await node.ask(`${EU}2/records`)).records.map((one) => one.value),
+      ["it's $HOME", "it's $HOME"],
+    );
+  },
+
+  async "a flood of records shows only the newest"(page) {
+    const stop = load(() => node.fill("payments/eu2", 1000));
+    await sees(page, ".progress", "only the newest").finally(stop);
+    await sees(page, `#record-${(await node.ask(`${EU}2`)).next_offset - 1}`);
+  },
+
+  async "deleting asks for the name"(page) {
+    await click(page, "Delete");
+    assert(await page.isDisabled(".danger"));
+    await enter(page, "to confirm", "payments/eu2");
+    await until(async () => (await node.ask(`${EU}2`)).status === 404);
+  },
+
+  async "another version offers a reload"(page) {
+    const json = await node.ask("/v1/cluster");
+    json.members[0].version = "99.0";
+    await page.route("**/v1/cluster", (route) => route.fulfill({ json, headers: { "Cairn-Node": "n1" } }));
+    await sees(page, ".notice", "99.0");
+  },
+};
+
+test("console of a stream", (t) =>
+  withPage(async (page) => {
+    for (const [name, step] of Object.entries(steps)) await t.test(name, () => step(page));
+  }));

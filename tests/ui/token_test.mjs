@@ -1,0 +1,41 @@
+// The console of a node with TLS and permissions.
+import assert from "node:assert/strict";
+import fs from "node:fs";
+import { test } from "node:test";
+import { audit, cairn, click, dir, sees, startNode, withPage } from "./rig.mjs";
+
+cairn("certs", "init");
+cairn("certs", "node", "n1", "127.0.0.1");
+fs.appendFileSync(`${dir}/certs/policy.csv`, "p, bob, default, read\n");
+const node = await startNode("n1", "--certs-dir", `${dir}/certs`);
+const [admin, bob] = ["admin", "bob"].map((subject) => cairn("tokens", "create", "--subject", subject));
+
+test("the console asks for a token and shows only what that may see", () =>
+  withPage(async (page) => {
+    async function signIn(token) {
+      await page.getByLabel("Token").fill(token);
+      await click(page, "Sign in");
+    }
+    await page.goto(`${node.url}/ui/#/streams`);
+    await signIn("wrong");
+    await sees(page, "form [role=alert]");
+    await audit(page, "token");
+
+    await signIn(admin);
+    await click(page, "Create stream");
+    await page.getByLabel("Name", { exact: true }).fill("secret");
+    await click(page, "Create", ".panel");
+    await click(page, "Append one");
+    await audit(page, "empty");
+    assert(!(await page.content()).includes(admin));
+    assert.equal(await page.evaluate(() => localStorage.length), 0);
+
+    await click(page, "Sign out");
+    await signIn(bob);
+    await sees(page, "[role=alert]", /bob.*secret/);
+    await page.goto(`${node.url}/ui/#/nodes`);
+    await sees(page, "[role=alert]", /bob.*observe/);
+    await page.goto(`${node.url}/ui/`);
+    await sees(page, "td a", "default");
+    assert.deepEqual(await page.locator("td a, nav a").allTextContents(), ["Streams", "default"]);
+  }));
