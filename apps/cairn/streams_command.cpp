@@ -1,5 +1,6 @@
 #include "apps/cairn/commands.hpp"
 #include "apps/cairn/numbers.hpp"
+#include "net/client/server_address.hpp"
 #include "net/records/record_format.hpp"
 
 #include <algorithm>
@@ -16,6 +17,8 @@ struct streams_options {
   std::string output = "table";
   net::list_call list;
   net::setting_values settings;
+  bool clear = false;
+  std::string deleted_cursor;
   std::uint64_t before_offset = 0;
 };
 
@@ -89,6 +92,10 @@ result<std::string> describe_stream(net::log_client& client, const streams_optio
 }
 
 result<std::string> list_cursors(net::log_client& client, const streams_options& options) {
+  if (const auto& name = options.deleted_cursor; !name.empty()) {
+    if (auto done = client.remove_cursor(options.stream, name); !done) return done.error();
+    return fmt::format("The cursor {} was deleted.", name);
+  }
   const auto cursors = client.cursors(options.stream);
   if (!cursors) return cursors.error();
   if (options.output == "json") {
@@ -118,6 +125,13 @@ result<std::string> set_stream(net::log_client& client, const streams_options& o
 }
 
 result<std::string> set_stream_defaults(net::log_client& client, const streams_options& options) {
+  if (options.settings.empty() && !options.clear) {
+    const auto all = client.get("/v1/defaults?consistency=linearizable&prefix=" +
+                                net::url_escaped(options.list.prefix));
+    if (!all) return all.error();
+    fmt::print("{}", *all);
+    return std::string();
+  }
   return told_after(client.set_defaults(options.list.prefix, options.settings),
                     fmt::format("Replaced the defaults for the prefix '{}'.", options.list.prefix));
 }
@@ -214,18 +228,23 @@ void add_streams_command(CLI::App& app, const global_options& global, int& code)
                    "-o json | jq -r '.streams[].stream'");
   auto& describe = add("describe", describe_stream, "Show offsets, size and settings of a stream",
                        "default -o json | jq .next_offset");
-  auto& cursors = add("cursors", list_cursors, "List the cursors of a stream", "orders");
+  auto& cursors =
+      add("cursors", list_cursors, "List the cursors of a stream, or delete one", "orders");
   auto& create = add("create", create_stream, "Create a stream with the given settings",
                      "orders --retention-ms 30d");
   auto& set = add("set", set_stream, "Change a stream's settings; 'none' clears a setting",
                   "orders --retention-bytes 1GiB --retention-ms none");
-  auto& defaults = add("defaults", set_stream_defaults,
-                       "Replace the default settings for new streams", "chat/ --expire-ms 7d");
+  auto& defaults =
+      add("defaults", set_stream_defaults, "Show or replace the default settings for new streams",
+          "chat/ --expire-ms 7d");
   auto& trim = add("trim", trim_stream, "Remove the records before an offset",
                    "orders --before-offset 1000");
   auto& remove =
       add("delete", delete_stream, "Delete a stream with its records and cursors", "orders");
   add_list_options(list, options->list);
+  cursors.add_option("--delete", options->deleted_cursor,
+                     "Delete this cursor, for example if its records have expired");
+  defaults.add_flag("--clear", options->clear, "Remove the defaults of this prefix");
   for (auto* command : {&describe, &cursors})
     command->add_option("STREAM", options->stream, "The stream")->capture_default_str();
   defaults.add_option("PREFIX", options->list.prefix, "Prefix of the stream names")->required();

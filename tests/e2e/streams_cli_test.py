@@ -77,6 +77,8 @@ class Streams(Case):
             self.values("tail", "--cursor", name)
         self.assertEqual(self.streams("cursors", NAME), {"a": 1, "b": 2})
         self.assertEqual(self.cairn("streams", "cursors", NAME).split()[2:], ["a", "1", "b", "2"])
+        self.cairn("streams", "cursors", NAME, "--delete", "a")
+        self.assertEqual(self.streams("cursors", NAME), {"b": 2})
 
     def test_the_life_of_a_stream(self):
         for _ in range(2):
@@ -93,6 +95,7 @@ class Streams(Case):
         self.cairn("streams", "delete", NAME)
         self.cairn("streams", "describe", NAME, code=FAILED)
         self.cairn("streams", "defaults", "users/", "--expire-ms", "1h")
+        self.assertIn("3600000", self.cairn("streams", "defaults", "users/"))
         self.append([1])
         again = self.streams("describe", NAME)
         self.assertEqual((again["next_offset"], again["settings"]["expire_ms"]), (1, 3_600_000))
