@@ -175,7 +175,9 @@ void actor_port::read_after_repair(request_id id, error cause) {
               const auto table = outcome_of<actors::repair_result>(response);
               if (frames.code != errc::none && (table.code != errc::none || wanted.again))
                 return fail_read(id, frames.code, frames.detail);
-              if (table.code != errc::none) return fail_read(id, table.code, table.detail);
+              // The frames may have been the cause, and the table damaged elsewhere.
+              if (table.code != errc::none && reads_.at(id).repairs > 2)
+                return fail_read(id, table.code, table.detail);
               queue_read(id);
             });
       });

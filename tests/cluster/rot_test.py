@@ -30,8 +30,8 @@ class Rot(Case):
         for node in self.cluster:
             wait_until(lambda: (node.ask(STREAM) or {}).get("next_offset") == len(VALUES), 60, self.cluster.said)
 
-    def damage_each_node(self):
-        for node, offset, byte in zip(self.cluster, (5, 25, 45), (IN_HEADER, IN_PAYLOAD, IN_PAYLOAD)):
+    def damage_each_node(self, first_byte=IN_PAYLOAD):
+        for node, offset, byte in zip(self.cluster, (5, 25, 45), (first_byte, IN_PAYLOAD, IN_PAYLOAD)):
             places_of(node)[offset].flip(byte)
 
     def start_again(self, nodes):
@@ -82,7 +82,7 @@ class Rot(Case):
 
     def test_scrubbing_finds_what_nobody_reads(self):
         nodes = self.begin("1s")
-        self.damage_each_node()
+        self.damage_each_node(IN_HEADER)  # reads of records do not need the header
         for node in nodes:
             wait_until(lambda: "repaired" in self.disk_events(node), 60, node.output)
         self.assert_intact()
