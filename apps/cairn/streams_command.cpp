@@ -87,7 +87,7 @@ result<std::string> describe_stream(net::log_client& client, const streams_optio
   if (!stream->last_append.empty()) fmt::print("last append     {}\n", stream->last_append);
   if (!stream->settings.empty()) fmt::print("settings\n");
   for (const auto& [name, value] : stream->settings)
-    fmt::print("  {:<20} {}\n", name, value ? std::to_string(*value) : "none");
+    fmt::print("  {:<20} {}\n", name, value > 0U ? std::to_string(*value) : "no limit");
   return std::string();
 }
 
