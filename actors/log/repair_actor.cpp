@@ -97,6 +97,8 @@ void repair_state::drive() {
        out = repair_.take()) {
     for (const repair_event& event : out.events)
       report(event);
+    for (const record_offset position : out.lost)
+      self_->send(config_.streams, caf::migrate_atom_v, position.value());
     for (const auto& [to, request] : out.requests) {
       if (!send(to, wire::encode_repair(request))) repair_.request_dropped(request.id);
     }

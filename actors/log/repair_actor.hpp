@@ -30,6 +30,7 @@ struct repair_actor_config {
   repair_config repair;
   std::shared_ptr<admission_control> admission;
   node_events_ptr events;  ///< may be null
+  caf::actor streams{};    ///< the StreamsActor; may be null
 };
 
 /// Starts to work when raft_changed has named the members.

@@ -26,6 +26,10 @@ caf::behavior streams_actor_state::make_behavior() {
         store_->set_peers(std::move(others));
         drive();
       },
+      [this](caf::migrate_atom, std::uint64_t position) {
+        store_->evacuate(record_offset(position));
+        drive();
+      },
       [this](run_chores) { drive(); },
       [this](caf::tick_atom, std::uint64_t alarm_ns) {
         if (alarm_ns != alarm_ns_) return;

@@ -259,6 +259,7 @@ void log_repair::put_aside(damage& of) {
   if (std::exchange(of.reported, of.why) == of.why) return;
   repair_event event = event_of(repair_event::kind::stuck, of.range);
   event.detail = of.why;
+  if (of.verdict == errc::corruption && !peers_.empty()) out_.lost.push_back(event.first_offset);
   out_.events.push_back(std::move(event));
 }
 

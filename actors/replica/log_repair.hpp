@@ -58,6 +58,8 @@ struct repair_effects {
   /// Tell request_dropped() about what cannot be sent.
   std::vector<std::pair<raft::node_id, wire::repair_request>> requests;
   std::vector<repair_event> events;
+  /// Positions of damaged entries that no member has. For stream_store::evacuate().
+  std::vector<record_offset> lost;
 };
 
 /// Totals since the start.

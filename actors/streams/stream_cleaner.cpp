@@ -112,6 +112,18 @@ std::size_t stream_store::fill_segment(std::size_t first, std::size_t end) const
   return end;
 }
 
+// Two segments further on, the damaged one has certainly ended.
+void stream_store::evacuate(record_offset position) {
+  static_cast<void>(repair(position));
+  std::uint64_t end = streams_->summary().applied.next_position.value();
+  std::uint64_t bytes = 0;
+  for (const auto& table : manifest_.tables) {
+    if (table->begin > position.value()) bytes += table->info.log_bytes;
+    if (bytes >= 2 * config_.segment_bytes) end = std::min(end, table->info.end);
+  }
+  evacuate_to_ = std::max(evacuate_to_, end);
+}
+
 // A log without dead records is never copied, and one that dies from its front hardly ever.
 std::pair<std::size_t, std::size_t> stream_store::choose_in_log() const {
   const std::size_t first = cleaned_count();
@@ -130,6 +142,9 @@ std::pair<std::size_t, std::size_t> stream_store::choose_in_log() const {
     if (gains && dead_bytes >= config_.segment_bytes / (dead_bytes == disk_bytes ? 2 : 1))
       end = i + 1;
   }
+  if (first < manifest_.tables.size() && cleaned_end() < evacuate_to_ &&
+      counts().damaged_files == 0)
+    end = std::max(end, first + 1);
   return {first, fill_segment(first, end)};
 }
 

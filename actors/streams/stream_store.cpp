@@ -78,7 +78,8 @@ stream_effects stream_store::work() {
 }
 
 status stream_store::step() {
-  const bool wanted = unwritten_ || state_damaged_ || streams_->checkpoint_due();
+  const bool wanted = unwritten_ || state_damaged_ || streams_->checkpoint_due() ||
+                      saved_.next_position.value() < evacuate_to_;
   const status saved = wanted ? save() : commit();
   if (saved.code() == errc::io_error) return saved;
   // Also if the disk was too full for the checkpoint: cleaning makes room.

@@ -99,6 +99,9 @@ public:
   /// from another member. Returns would_block while that is in progress (ask again after work()),
   /// ok if it may read again, else why not.
   [[nodiscard]] status repair(record_offset position);
+  /// The entry at this position is damaged, and no member's log has it. They may have cleaned it,
+  /// so this node gets the records from them and cleans that far too.
+  void evacuate(record_offset position);
 
   [[nodiscard]] stream_store_counts counts() const;
 
@@ -194,6 +197,7 @@ private:
   table_facts unsaved_facts_;
   std::size_t next_measured_ = 0;
   std::size_t next_scrubbed_ = 0;
+  std::uint64_t evacuate_to_ = 0;  // a position
 
   std::vector<raft::node_id> peers_;
   std::optional<copy_job> job_;

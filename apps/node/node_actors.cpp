@@ -185,8 +185,7 @@ void node_actors::spawn(std::unique_ptr<actors::log_store> store, raft::boot_sta
                                        .parent = node_.id(),
                                        .work = store->log().background(),
                                        .retention_interval = config_.retention_interval});
-  repair_ = spawn_blocking<actors::repair_actor>("repair", config_.log.name,
-                                                 repair_config(store->log().scrubber(), reader_));
+  auto repair = repair_config(store->log().scrubber(), reader_);
   const auto publisher = store->publisher();
   log_ = spawn_blocking<actors::log_actor>("log", config_.log.name, std::move(store),
                                            actors::log_actor_config{.parent = node_.id(),
@@ -206,6 +205,8 @@ void node_actors::spawn(std::unique_ptr<actors::log_store> store, raft::boot_sta
                                    .self = raft::node_id(member_.self.number),
                                    .admission = admission_,
                                    .events = config_.events});
+  repair.streams = streams_actor_;
+  repair_ = spawn_blocking<actors::repair_actor>("repair", config_.log.name, std::move(repair));
   spawn_raft(publisher, std::move(boot), std::move(streams.unapplied));
   caf::anon_send(raft_, actors::watch_raft{streams_actor_});
   caf::anon_send(raft_, actors::watch_raft{repair_});

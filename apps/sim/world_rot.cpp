@@ -70,6 +70,7 @@ void world::begin_repair(std::uint64_t index) {
   for (const auto& other : machines_) {
     if (other->node != m.node) others.push_back(other->node);
   }
+  m.streams->set_peers(others);
   m.repair->set_peers(std::move(others));
   repair_later(index);
 }
@@ -102,6 +103,8 @@ void world::drive_repair(std::uint64_t index) {
       return bit.entry >= event.first_index && bit.entry < event.first_index.plus(event.entries);
     });
   }
+  for (const record_offset position : out.lost)
+    m.streams->evacuate(position);
   for (const auto& [to, request] : out.requests) {
     wire::envelope_parts parts = wire::encode_repair(request);
     net_.send({index, to.value() - 1, parts.kind, std::move(parts.head), std::move(parts.body)});

@@ -231,6 +231,20 @@ TEST_CASE("store: a file is repaired from members that are damaged elsewhere") {
   CHECK(s.has(s.kept));
 }
 
+TEST_CASE("store: a damaged segment that the others have cleaned leaves the log") {
+  stored_streams s;
+  stored_streams peer;
+  for (stored_streams* each : {&s, &peer})
+    each->fill(200, 1);
+  const std::string damaged = "/log/00000000000000000001.store";
+  s.env.flip_bit(damaged, 300, 1);
+  s.store->set_peers({raft::node_id(2)});
+  s.store->evacuate({});
+  s.work(20, &peer);
+  CHECK(s.log->log().first_index() > log_index(1));
+  CHECK(s.has(s.kept));
+}
+
 TEST_CASE("store: a copy resumes after a restart, and shows nothing before it is complete") {
   stored_streams leader;
   leader.fill(6000, 1);
