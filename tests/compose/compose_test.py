@@ -188,7 +188,8 @@ def check_records(acknowledged):
 
 
 def same_end():
-    ends = {described(node)["next_offset"] for node in NODES}
+    ends = {json.loads(inside(node, "cairn", "streams", "describe", "-o", "json").stdout)["next_offset"]
+            for node in NODES}
     return ends.pop() if len(ends) == 1 else None
 
 
