@@ -1,12 +1,11 @@
 #!/usr/bin/env python3
 """What TLS costs: appends over HTTP and gRPC with and without it, and the memory of idle connections.
 
-usage: tls_cost.py [--smoke]
-
 Takes about 90 s. One node, h2load (Debian: nghttp2-client), 64 connections, records of 100 B. The variants take turns;
 rates are medians. The client shares the machine and pays for TLS too, so the CPU time of both is shown.
 """
 
+import argparse
 import os
 import re
 import resource
@@ -23,7 +22,9 @@ from harness.node import Node
 from harness.rpc import prefixed, produced
 from harness.secure import Certs, Https
 
-SMOKE = "--smoke" in sys.argv
+parser = argparse.ArgumentParser(description=__doc__)
+parser.add_argument("--smoke", action="store_true", help="only check that it runs")
+SMOKE = parser.parse_args().smoke
 ROUNDS, LENGTH, IDLE = (1, ["-n640"], 50) if SMOKE else (5, ["-D1500ms", "--warm-up-time=400ms"], 10_000)
 STREAM = "/v1/streams/default"
 LOADS = {"http": (STREAM + "/records", ["--h1", "-H", "content-type: application/octet-stream"], bytes(100)),
