@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures three nodes with a million streams, beside one stream and NATS JetStream in the same run.
 
-Takes about five minutes and 10 GB of disk. docs/performance.md has results.
+Takes about seven minutes and 10 GB of disk. docs/performance.md has results.
 """
 
 import argparse
