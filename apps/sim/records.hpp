@@ -23,7 +23,7 @@ inline constexpr std::size_t k_record_bytes_min = 16;
   return encoder.finish().payload;
 }
 
-/// The values in order, up to the first record that is not one of ours.
+/// The values in order, up to the first record that the simulator did not write.
 [[nodiscard]] inline std::vector<std::uint64_t> decode_records(byte_span bytes) {
   std::vector<std::uint64_t> values;
   proto::batch_reader reader(bytes);

@@ -52,7 +52,7 @@ void record_response::on_reply(outcome<read_reply> got) {
   const record_offset start = !of_log()              ? reply.start
                               : reply.frames.empty() ? reply.searched_to
                                                      : reply.frames[0].position;
-  if (sent_bytes_ > 0 && start != next_) return x_.break_off();  // the record has gone
+  if (sent_bytes_ > 0 && start != next_) return x_.break_off();  // the record was removed
   next_ = start;
   stream_id_ = reply.stream_id;
   end_ = reply.bounds.next;
