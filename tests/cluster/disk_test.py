@@ -163,7 +163,8 @@ class PowerCut(ClusterCase):
 
 
 class Rot(ClusterCase):
-    args = ("--segment-bytes", "65536")
+    # A read checks only the records that it returns. Damage in a header or a refused append is left to the scrubber.
+    args = ("--segment-bytes", "65536", "--scrub-interval", "2s")
 
     def test_a_flipped_bit_in_a_sealed_segment_of_a_follower(self):
         """It is never served and never spread, and the follower repairs it."""
@@ -172,9 +173,11 @@ class Rot(ClusterCase):
         follower = self.rng.choice(self.cluster.followers())
         self.kill(follower)
         place = self.rng.choice(places_in(self.rng.choice(stores_of(follower)[:-1])))
-        place.flip(self.rng.randrange(place.size))
+        intact = place.content()
+        place.flip(self.rng.randrange(self.rng.choice((64, place.size))))
         self.load.wait_progress(50, "appends without it")
         self.restart(follower)
+        wait_until(lambda: place.content() == intact, 60, f"the repair of {place}")
         self.conclude()
 
 
