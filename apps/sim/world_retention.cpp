@@ -115,6 +115,8 @@ void world::wait_for_expiry() {
   for (const raft::node_id node : first.replica->members().members()) {
     const machine& m = *machines_[node.value() - 1];
     if (m.ruined) continue;
+    trim_to(node.value() - 1, {});  // like the LogActor, if a late call has sealed a segment
+    if (!m.up()) return fail(node.value() - 1, "trimming failed on a healthy disk");
     const auto& log = m.store->log();
     if (m.store->range().lowest != lowest) {
       return fail(node.value() - 1, fmt::format("its log begins at offset {}, the leader's at {}",
