@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures three nodes with a million streams, beside one stream and NATS JetStream in the same run.
 
-Takes about seven minutes and 10 GB of disk. docs/performance.md has results.
+Takes about ten minutes and 10 GB of disk. docs/performance.md has results.
 """
 
 import argparse
@@ -26,6 +26,9 @@ sys.path.insert(0, str(Path(__file__).resolve().parent / "compare"))
 import failover
 from clusters import HOST, Cairn, Nats, Trouble, http_json, nats_request
 
+SEGMENT_BYTES = 16 << 20
+MIXED = ("--name", "mixed", "--streams", 1000, "--bytes", 1000)
+
 
 def show(what, value):
     print(f"{what:<58}{value}", flush=True)
@@ -42,10 +45,10 @@ def running(kind, program, *more):
             cluster.stop()
 
 
-def load(cluster, *arguments, connections=256):
+def load(cluster, *arguments, connections=256, seconds=None):
     command = [options.bin / "compare_load", "--peer", cluster.kind, "--connections", connections, "--warm-up", 0,
-               "--address", f"{HOST}:{cluster.client_port(cluster.leader())}", "--seconds", options.seconds, *arguments,
-               *[word for pid in cluster.pids() for word in ("--pid", pid)]]
+               "--address", f"{HOST}:{cluster.client_port(cluster.leader())}", *arguments,
+               "--seconds", seconds or options.seconds, *[word for pid in cluster.pids() for word in ("--pid", pid)]]
     found = json.loads(subprocess.run(list(map(str, command)), check=True, stdout=subprocess.PIPE).stdout)
     if found["refusals"]:
         raise Trouble(found["refusal"])
@@ -147,9 +150,47 @@ def beside_others():
             show("new NATS streams, one after the other", f"{100 / (time.monotonic() - begun):9,.0f}/s")
 
 
-def main():
-    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
-    beside_others()
+@contextlib.contextmanager
+def with_retention(records):
+    """Of the streams of MIXED, a third keep everything. The others keep this many records, unless that is 0."""
+    with running(Cairn, options.bin / "cairnd", ["--segment-bytes", str(SEGMENT_BYTES)]) as cluster:
+        for digit in "456789":
+            http_json(cluster.client_port(cluster.leader()), "PUT", "/v1/defaults",
+                      {"prefix": f"mixed{digit}", "settings": {"retention_records": records}})
+        yield cluster
+
+
+def disk_use(what, *arguments, connections):
+    """At half the highest rate: full load for half of the time."""
+    with with_retention(10) as cluster:
+        shares, records = [], 0
+        for _ in range(int(10 * options.seconds)):
+            records += load(cluster, *MIXED, *arguments, connections=connections, seconds=0.5)["records"]
+            streams = http_json(cluster.client_port(0), "GET", "/v1/streams?prefix=mixed&limit=1000", None, 30)
+            used = subprocess.run(["du", "-sB1", cluster.work / "n1"], capture_output=True, check=False).stdout
+            live = sum(stream["bytes"] for stream in streams["streams"])
+            shares.append(int(used.split()[0]) / (1.5 * live + 4 * SEGMENT_BYTES))
+            time.sleep(0.5)
+        show(f"disk / (1.5 x live + 4 segments), {what}",
+             f"at most {max(shares):.2f}, finally {shares[-1]:.2f}, at {records / len(shares) / 1000:.0f} MB/s")
+
+
+def cleaning():
+    def appends(records):  # on a new cluster, so that the cleaner cannot catch up between rounds
+        with with_retention(records) as cluster:
+            return load(cluster, *MIXED, seconds=3 * options.seconds)
+    compare({"1 kB appends, nothing to clean": lambda: appends(0), "two thirds expire": lambda: appends(10)})
+    disk_use("single appends", connections=256)
+    disk_use("batches", "--work", "batch", "--records-a-request", 100, connections=4)
+
+
+def keys():
+    with running(Cairn, options.bin / "cairnd") as cluster:
+        compare({"without keys": lambda: load(cluster),
+                 "with idempotency keys": lambda: load(cluster, "--keyed", "--first-key", time.time_ns())})
+
+
+def million():
     with running(Cairn, options.bin / "cairnd", [] if options.smoke else ["--max-connections", "11000"]) as cluster:
         fill(cluster)
         at_rest(cluster)
@@ -161,6 +202,7 @@ def main():
 
 
 if __name__ == "__main__":
+    parts = {"one": beside_others, "keys": keys, "cleaning": cleaning, "million": million}
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--bin", type=Path, default=Path("build/release/bin"), help="has cairnd and compare_load")
     parser.add_argument("--work", help="directory for the data, on a real disk")
@@ -169,8 +211,11 @@ if __name__ == "__main__":
     parser.add_argument("--streams", type=int, default=1_000_000, help="at least 10,000")
     parser.add_argument("--seconds", type=float, default=3, help="of each measurement")
     parser.add_argument("--rounds", type=int, default=5)
+    parser.add_argument("--only", nargs="+", choices=parts, default=parts, help="run only these parts")
     parser.add_argument("--smoke", action="store_true", help="only check that it runs")
     options = parser.parse_args()
     if options.smoke:
         options.streams, options.seconds, options.rounds, options.nats = 1000, 0.2, 1, None
-    main()
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    for part in options.only:
+        parts[part]()

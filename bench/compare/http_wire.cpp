@@ -74,7 +74,10 @@ private:
 class cairn_append : public http_wire {
 public:
   cairn_append(const work_plan& plan, shared_state& shared)
-      : records_(plan.records_a_request), streams_(plan.streams), shared_(shared) {
+      : records_(plan.records_a_request),
+        streams_(plan.streams),
+        keyed_(plan.keyed),
+        shared_(shared) {
     const auto path = fmt::format("/v1/streams/{}/records", plan.name);
     const auto record = record_of(plan.record_bytes);
     if (plan.work == work_kind::append) {
@@ -89,8 +92,11 @@ public:
   void ask(std::string& out) override {
     const std::size_t name_end = out.size() + request_.find("/records");
     out += request_;
+    const std::uint64_t number = shared_.next_key++;
+    if (keyed_)
+      out.insert(out.find("Host", name_end), fmt::format("Idempotency-Key: {}\r\n", number));
     constexpr std::uint64_t k_prime = 2'654'435'761;  // visits each stream once per round
-    if (streams_ > 0) out.insert(name_end, std::to_string(shared_.next_key++ * k_prime % streams_));
+    if (streams_ > 0) out.insert(name_end, std::to_string(number * k_prime % streams_));
   }
 
 protected:
@@ -100,6 +106,7 @@ private:
   std::string request_;
   std::uint32_t records_;
   std::uint64_t streams_;
+  bool keyed_;
   shared_state& shared_;
 };
 

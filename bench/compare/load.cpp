@@ -79,6 +79,8 @@ int main(int argc, char** argv) {
   app.add_option("--address", addresses, "IPv4 address and port; connections are dealt in turn")
       ->required();
   app.add_option("--name", plan.work.name, "of the stream");
+  app.add_flag("--keyed", plan.work.keyed,
+               "Cairn: send idempotency keys, numbered from --first-key");
   app.add_option("--streams", plan.work.streams,
                  "Cairn: append to NAME0, NAME1 and so on, in a scattered order");
   app.add_option("--connections", plan.connections, "")->check(CLI::Range(1, 10000));
@@ -90,7 +92,7 @@ int main(int argc, char** argv) {
   app.add_option("--warm-up", plan.warm_up_s, "seconds before anything is counted");
   app.add_option("--seconds", plan.seconds, "at most");
   app.add_option("--limit", plan.limit, "requests; 0: by time alone");
-  app.add_option("--first-key", shared.next_key, "etcd: number of the first key to put");
+  app.add_option("--first-key", shared.next_key, "number of the first key");
   app.add_option("--end", plan.work.end, "read the records [0, end)");
   app.add_option("--pid", plan.server_pids, "a server whose processor time is to be counted");
   CLI11_PARSE(app, argc, argv);

@@ -23,6 +23,7 @@ struct work_plan {
   peer_kind peer = peer_kind::cairn;
   work_kind work = work_kind::append;
   std::string name = "default";  ///< of the stream
+  bool keyed = false;            ///< Cairn: each append has a new idempotency key
   std::uint64_t streams = 0;     ///< Cairn: single appends go to this many, NAME0, NAME1 and so on
   std::uint32_t record_bytes = 100;
   std::uint32_t records_a_request = 1;
