@@ -5,6 +5,8 @@ target_compile_options(sync_shim PRIVATE -Wall -Wextra -Werror)
 target_link_libraries(sync_shim PRIVATE ${CMAKE_DL_LIBS})
 set_target_properties(sync_shim PROPERTIES PREFIX "" LIBRARY_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests)
 
+cairn_executable(check_history SRCS check_history.cpp DEPS cairn::history_checker)
+
 find_package(Python3 3.11 REQUIRED COMPONENTS Interpreter)
 
 # cairn_e2e_test(SCRIPT TIMEOUT s): one ctest entry. A test that cannot run here (no root, no loop devices)

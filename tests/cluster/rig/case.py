@@ -7,7 +7,6 @@ import sys
 from harness.case import Case, main, wait_until  # noqa: F401 (for the tests, too)
 from harness.history import OK, UNKNOWN, History, check
 from harness.node import cairn
-from harness.online import OnlineChecker
 from harness.workload import read_all
 
 from .cluster import HEAL_TIMEOUT_S, LOG, STREAM, Cluster, end_of
@@ -41,7 +40,7 @@ class ClusterCase(Case):
         self.seed = int(os.environ.get("CAIRN_CLUSTER_SEED") or random.SystemRandom().randrange(1 << 32))
         self.rng = random.Random(self.seed)
         self.note(f"CAIRN_CLUSTER_SEED={self.seed}")
-        self.history = History(online=OnlineChecker())
+        self.history = History()
         self.cluster = None
         self.load = None
 

@@ -86,7 +86,6 @@ def append(http, history, values, expected=None, content_type="text/plain", time
         entry.base = receipt["offset"]
         if receipt["count"] != len(values):
             raise AssertionError(f"{len(values)} records were sent, the receipt is {receipt}")
-        history.acknowledged(entry)
     elif response.status == 412:
         entry.next_offset = response.json()["next_offset"]
     return entry, response
@@ -208,7 +207,7 @@ class Workload:
 
     def range_read(self, http, session, target, start):
         """A read, noted as such: start is what the target says, None for `earliest`."""
-        inv, floor = now(), self.history.floor()
+        inv = now()
         response = http.get(target, {"Accept": "application/json"})
         resp = now()
         self.note("GET", response)
@@ -216,7 +215,7 @@ class Workload:
         session = (session, http.connection)
 
         def noted(first, values, end):
-            self.history.add_read(Read(inv, resp, first, values, end if exact else None, session, end, floor))
+            self.history.add_read(Read(inv, resp, first, values, end, exact, session))
         if response.status == 404:  # behind the end, and it says which
             noted(0, [], response.json()["next_offset"])
         if response.status != 200:
@@ -288,7 +287,7 @@ class Workload:
                     raise AssertionError(f"stream went from {last} to {record['offset']}")
                 last = record["offset"]
                 self.seen["stream"] += 1
-                self.history.add_read(Read(begun, now(), last, [record["value"]], None, session))
+                self.history.add_read(Read(begun, now(), last, [record["value"]], session=session))
                 if door.stopping or door.address != address:
                     break
         except (Unknown, OSError):
