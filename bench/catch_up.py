@@ -135,7 +135,7 @@ def main():
     parser.add_argument("--work", default="append", choices=("append", "batch"))
     parser.add_argument("--bytes", type=int, default=1024, help="of a record")
     parser.add_argument("--connections", type=int, default=64)
-    parser.add_argument("--keep-loading", action="store_true", help="go on with the load while it catches up")
+    parser.add_argument("--keep-loading", action="store_true", help="continue with the load while it catches up")
     options = parser.parse_args()
     parent = options.dir or options.bin.parent / "bench-data"
     parent.mkdir(parents=True, exist_ok=True)

@@ -18,8 +18,8 @@ entry_times::entry_times(std::shared_ptr<append_times> times)
 void entry_times::lead(term_id term, raft::node_id self, const raft::configuration& members,
                        const std::function<std::string(raft::node_id)>& name_of) {
   if (ring_.empty()) ring_.resize(k_entries_max);
-  const bool anew = !leads_ || term != term_;
-  if (anew) {
+  const bool new_term = !leads_ || term != term_;
+  if (new_term) {
     peers_.clear();
     newest_ = committed_ = published_ = answered_ = log_index{};
     for (element& e : ring_)

@@ -147,7 +147,7 @@ public:
   void await(client_token client, record_offset beyond);
   /// Asks for one barrier_answer, at the latest at `deadline_ns` (monotonic).
   void barrier(client_token client, std::uint64_t id, std::uint64_t deadline_ns);
-  /// Drops all answers for a client that has gone. Its appends still run.
+  /// Drops all answers for a disconnected client. Its appends still run.
   void forget(client_token client);
 
   // --- other nodes ------------------------------------------------------------------------------

@@ -172,7 +172,7 @@ void world::was_elected(std::uint64_t index) {
   });
 }
 
-// Leaders take turns: each is cut off with what it has, and the last one may go on with its own.
+// Leaders take turns: each is cut off with what it has, and the last one may keep its own.
 void world::relay(std::uint64_t index) {
   note(index, "is cut off, others are back");
   machines_[index]->relay_term = {};

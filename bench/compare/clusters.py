@@ -177,7 +177,7 @@ class Cluster:
         return used, max(0, allocated - used)
 
     def memory_mb(self, index):
-        """Of one node, without pages of files. 0 when it has gone."""
+        """Of one node, without pages of files. 0 after it has exited."""
         try:
             lines = Path(f"/proc/{self.pids()[index]}/status").read_text().splitlines()
         except FileNotFoundError:

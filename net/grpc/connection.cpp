@@ -292,7 +292,7 @@ void connection::receive() {
 void connection::respond(std::int32_t id, open_call& open) {
   call& it = open.it;
   if (const auto credit = it.take_credit()) nghttp2_session_consume_stream(session_, id, credit);
-  // Some clients wait for the headers of a stream before they go on.
+  // Some clients wait for the headers of a stream before they continue.
   if (!it.has_output() && !it.ended() && (open.responding || !it.waits)) return;
   if (std::exchange(open.responding, true)) {
     nghttp2_session_resume_data(session_, id);

@@ -297,7 +297,7 @@ void node_event_stream::on_failure(const std::string& node, const failure& why) 
   const auto what = to_json(problem_of(why, {}), write_outcome::not_a_write);
   if (!x_.parameters.whole_cluster || node == x_.context().node->node_id()) {
     if (x_.status == 0) return x_.fail(why);
-    // The status has gone out: the problem comes as an event, and the client asks again.
+    // The status is already sent: the problem comes as an event, and the client asks again.
     x_.put("event: error\ndata: " + what + "\n");  // the text ends its own line
     return x_.finish_stream();
   }

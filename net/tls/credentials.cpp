@@ -39,7 +39,7 @@ std::shared_ptr<SSL_CTX> new_context() {
   SSL_CTX_set_num_tickets(c, 0);
   SSL_CTX_set_mode(c, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER |
                           SSL_MODE_RELEASE_BUFFERS | SSL_MODE_NO_AUTO_CHAIN);
-  // Otherwise one read would go on for as long as a peer sends key updates.
+  // Otherwise one read would continue for as long as a peer sends key updates.
   SSL_CTX_clear_mode(c, SSL_MODE_AUTO_RETRY);
   SSL_CTX_set_alpn_select_cb(c, select_protocol, nullptr);
   SSL_CTX_set_read_ahead(c, 1);

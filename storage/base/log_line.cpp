@@ -78,7 +78,7 @@ std::string with_count(std::string text, std::uint64_t held) {
                      repeat_limiter<log_record>::k_interval_ms / 1'000);
 }
 
-/// Whoever may change log levels must not be able to switch the audit log off.
+/// A user who may change log levels must not be able to switch the audit log off.
 bool is_wanted(const log_record& line) {
   return log_enabled(line.component, line.level) ||
          (!line.fields.empty() && line.fields.front().key == "audit");

@@ -86,7 +86,7 @@ struct stored_term_run {
 
 /// Where a log begins, for install() and start().
 struct log_origin {
-  log_index index;                ///< of the last entry that has gone; 0: none has
+  log_index index;                ///< of the last trimmed entry; 0: none
   term_id term;                   ///< of that entry
   record_offset next_offset;      ///< of the first record after it
   shared_bytes configuration;     ///< in force there; empty: none is known

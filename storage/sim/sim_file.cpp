@@ -18,7 +18,7 @@ public:
 
   ~sim_mapping() override {
     const std::lock_guard guard(state_->mutex);
-    inode_->fold_mapping();  // nothing after a crash: the memory is not the file's any more
+    inode_->fold_mapping();  // nothing after a crash: the memory is no longer the file's
     memory_.reset();
   }
   sim_mapping(const sim_mapping&) = delete;

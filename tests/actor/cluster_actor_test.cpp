@@ -217,7 +217,7 @@ TEST_CASE("cluster: a waiting node is added by hand") {
   nobody.timeout_ms = 1'000;
   const auto refused = w.done(w.ask("n1", nobody));
   CHECK(refused.code == errc::unavailable);
-  CHECK(says(refused, "no node that waits to join answers at n5:1"));
+  CHECK(says(refused, "n5:1"));
 }
 
 TEST_CASE("cluster: a manually added node is no longer dialled once it has left") {

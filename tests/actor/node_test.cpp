@@ -179,7 +179,7 @@ TEST_CASE("describe: an actor that does not exist is not found, and a node's eve
   CHECK(node[0].events.size() == 1);
 }
 
-TEST_CASE("describe: a port that has gone is not listed") {
+TEST_CASE("describe: a closed port is not listed") {
   backend_world world;
   world.backend->open_port([] {}).reset();
   std::size_t ports = 0;

@@ -1,10 +1,10 @@
 // Preloaded into cairnd by the cluster tests: its wall clock is what the file named by CAIRN_CLOCK_FILE says.
 //
-// Wall clock alone, as when an administrator or NTP sets it: CLOCK_MONOTONIC and all that waits by it go on as they
+// Wall clock alone, as when an administrator or NTP sets it: CLOCK_MONOTONIC and all that waits by it run as they
 // are, whatever the wall clock does. (libfaketime 0.9.10 will not do: with a jumped clock it also moves absolute
 // timers on the monotonic clock, so that one which is due at once never fires, and divides timeouts by the speed.)
 //
-// Whoever waits until a time of the wall clock would be early or late by the jump: nothing of a node may do so, and
+// Code that waits until a time of the wall clock would be early or late by the jump: nothing of a node may do so, and
 // a process that does is ended here, saying so. Not seen: futexes that are asked for by syscall().
 //
 // The file: four signed 64-bit numbers in the machine's order: offset_ns, speed_ppm, since_ns and the exclusive or of

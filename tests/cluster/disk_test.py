@@ -45,7 +45,7 @@ class Syncs(ClusterCase):
             self.kill(node)  # what hangs stays hanging
             self.restart(node)
             self.load.wait_progress(5, "appends through it after a restart", via=node)
-        self.assertGreaterEqual(len(self.load.terms), 2, "a leader with a hung disk kept the lead")
+        self.assertGreaterEqual(len(self.load.terms), 2, "a leader with a hung disk did not step down")
         self.conclude()
 
     def test_a_failed_sync_ends_the_node_and_nothing_else(self):
@@ -86,7 +86,7 @@ class FullDisk(ClusterCase):
                 self.load.wait_progress(60, "appends while the first leader's disk is full", timeout_s=90)
                 with node.client() as client:
                     self.assertEqual(client.get("/livez").status, 200)
-                    self.assertEqual(client.get(f"{RECORDS}/0").status, 200, "reads go on")
+                    self.assertEqual(client.get(f"{RECORDS}/0").status, 200, "reads continue")
                 ballast.unlink()
                 self.load.wait_progress(20, "appends through it when there is room", via=node)
                 self.conclude()

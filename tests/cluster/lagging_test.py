@@ -64,7 +64,7 @@ class Snapshots(Lagging):
                 follower.kill()
                 self.append(cluster)
                 wait_until(lambda: fact(cluster.wait_leader(), "lowest_offset") > known, 60,
-                           "what the follower lacks has gone")
+                           "what the follower lacks is trimmed")
                 follower.spawn()
                 threading.Event().wait(rng.uniform(0, 0.5))  # until about when it has all; no verdict depends on it
                 follower.kill()

@@ -1,7 +1,7 @@
 // nfqdelay QUEUE DELAY_MS JITTER_MS LOSS_PCT DUPLICATES_PCT SEED
 //
 // Holds every packet of one netfilter queue of this network namespace for DELAY_MS to DELAY_MS + JITTER_MS, then
-// lets it go; packets overtake each other. So many per cent are lost, so many arrive twice. It stands in for the
+// lets it go; packets overtake each other. A given share is lost, or arrives twice. It stands in for the
 // kernel's netem, which many kernels do not have.
 //
 // Use it where packets come in: one that is held on its way out still counts against the sender's socket.

@@ -151,7 +151,7 @@ def kill_leader(load):
     leader = wait_until(lambda: leader_among(NODES), 30, "there is a leader")
     run("docker", "kill", "-s", "KILL", container(leader))
     load.goes_on("writes after the kill")
-    say(f"killed {leader}, the leader: writes go on")
+    say(f"killed {leader}, the leader: writes continue")
     run("docker", "start", container(leader))
     wait_until(all_are_voters, READY_S, lambda: f"{leader} is back: {[state(n).get('Health') for n in NODES]}")
     say(f"{leader} is back")
@@ -164,7 +164,7 @@ def cut_leader_off(load):
     others = [node for node in NODES if node != leader]
     wait_until(lambda: leader_among(others), 30, "the other two have a leader of their own")
     load.goes_on("writes at the other two")
-    say(f"{leader}, the leader, is cut off: writes go on")
+    say(f"{leader}, the leader, is cut off: writes continue")
     run("docker", "network", "connect", "--ip", f"{SUBNET}.{10 + int(leader[1:])}", network, container(leader))
     wait_until(all_are_voters, READY_S, f"{leader} is part of the cluster again")
     say(f"{leader} is part of the cluster again")

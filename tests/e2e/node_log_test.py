@@ -156,7 +156,7 @@ class JsonLog(Case):
         for node in nodes:
             wait_until(lambda n=node: self.append(n) == 201, 30, f"appends through {node.node_id}")
             self.pester(node)
-        # Before that, whoever is left is no quorum: of the two voters that there were, too.
+        # Before that, the remaining node would not be a majority of the two old voters.
         wait_until(lambda: self.settled(first), 30, "three voters, and no change under way")
         nodes[0].kill()
         for node in nodes[1:]:

@@ -176,7 +176,7 @@ class Refusals(Case):
                         client.get("/livez")
                 except (NotSent, Unknown):
                     return True
-            wait_until(refused, 5, "nobody listens any more")
+            wait_until(refused, 5, "the port is closed")
 
 
 if __name__ == "__main__":

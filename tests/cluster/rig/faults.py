@@ -1,6 +1,6 @@
 """Everything that can happen to a cluster, as one list: the soak draws from it.
 
-A fault is a method of Faults. It does harm, lets the load go on, and mends what it broke; what it needs and this
+A fault is a method of Faults. It does harm, lets the load run, and mends what it broke; what it needs and this
 machine lacks is left out, and said. How long each lasts is drawn; no verdict depends on it.
 """
 

@@ -110,7 +110,7 @@ def places_of(node):
 def differences(replicas, end):
     """Sentences on what is not the same in the committed prefix, which ends at offset `end`, of {name: frames}.
 
-    Frames behind the last record below `end` may differ: each node that ends hands the lead over, and the next one
+    Frames behind the last record below `end` may differ: each node that stops transfers leadership, and the next one
     begins its term with an entry that nobody has to have.
     """
     found = []

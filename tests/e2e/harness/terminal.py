@@ -65,7 +65,7 @@ class Terminal:
             return False
         try:
             piece = os.read(self.master, 65536)
-        except OSError:  # the other end has gone
+        except OSError:  # the other end has closed
             return False
         self.raw += piece
         return bool(piece)
@@ -98,7 +98,7 @@ class Terminal:
         deadline = time.monotonic() + timeout_s
         while self.process.poll() is None:
             if time.monotonic() > deadline:
-                raise AssertionError(f"it goes on; shown was:\n{self.text()[-2000:]}")
+                raise AssertionError(f"still running; it showed:\n{self.text()[-2000:]}")
             self._read(0.05)
         while self._read(0):
             pass

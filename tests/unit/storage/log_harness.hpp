@@ -119,7 +119,7 @@ private:
   void take_trim();
   [[nodiscard]] bool front_is_visible() const;
   void compare_entry(const storage::stored_frame& got, const model_entry& want) const;
-  /// `read` if it is ok; else ends the comparison when the power has gone, or the test.
+  /// `read` if it is ok; else ends the comparison when the power has failed, or the test.
   template <class T>
   const T& must(const T& read) const;
   void compare_everything();

@@ -15,7 +15,7 @@ using storage::stored_frame;
 
 namespace {
 
-/// Ends a comparison: the power has gone while the log was being read.
+/// Ends a comparison: the power failed while the log was being read.
 struct power_is_gone {};
 
 }  // namespace

@@ -177,7 +177,7 @@ TEST_CASE("log start: a log without the file is refused, and the file is not mad
   CHECK(checked->damaged());
 }
 
-TEST_CASE("log start: what has gone leaves its time, so that nothing older follows") {
+TEST_CASE("log start: trimming keeps the last time, so that nothing older follows") {
   sim_env env(1);
   auto log = open_log(env);
   auto frame = next_frame(*log, 1, "the last one");
