@@ -275,8 +275,9 @@ struct cluster_member_report {
   std::string http;
   std::string grpc;
   std::string zone;
-  std::string role;    ///< voter, learner
-  bool linked = true;  ///< there is a link to it, or it is this node
+  std::string role;               ///< voter, learner
+  bool linked = true;             ///< there is a link to it, or it is this node
+  std::uint32_t version_max = 0;  ///< highest cluster version that it allows; 0: not linked
 };
 
 /// To the ClusterActor: clients reach this node here. It announces itself once it knows that.
@@ -294,6 +295,7 @@ struct cluster_report {
   std::string leader;  ///< node id; empty: unknown
   term_id term;
   std::vector<cluster_member_report> members;
+  std::uint32_t version = 0;  ///< the committed cluster version; 0: unknown
 };
 
 // --- what people see -----------------------------------------------------------------------------

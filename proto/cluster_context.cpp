@@ -23,6 +23,7 @@ void to_wire(const cluster_member& from, cairn::v1::ClusterMember& to) {
 void to_wire(const cluster_context& from, cairn::v1::ClusterContext& to) {
   to.set_cluster_id(from.cluster_id);
   to.set_next_number(from.next_number);
+  if (from.version > k_cluster_version_first) to.set_version(from.version);
   for (const auto& member : from.members)
     to_wire(member, *to.add_members());
 }
@@ -44,6 +45,7 @@ result<cluster_context> from_wire(const cairn::v1::ClusterContext& from) {
   }
   cluster_context context{
       .cluster_id = from.cluster_id(), .next_number = from.next_number(), .members = {}};
+  context.version = std::max(from.version(), k_cluster_version_first);
   for (const auto& member : from.members())
     context.members.push_back(from_wire(member));
   if (auto valid = validate(context); !valid) return valid.error();

@@ -2,6 +2,7 @@
 // Names, numbers and addresses of a cluster's members: cairn.v1.ClusterContext. Every Raft
 // configuration carries it, so a node that has the configuration can reach the members.
 
+#include "proto/cluster_version.hpp"
 #include "storage/base/bytes.hpp"
 #include "storage/base/result.hpp"
 
@@ -29,6 +30,7 @@ struct cluster_context {
   std::uint64_t next_number = 1;  ///< the first one that was never given out
   /// Ascending in number. Those of the configuration, and those that the last change has removed.
   std::vector<cluster_member> members;
+  std::uint32_t version = k_cluster_version_first;  ///< in effect once committed
 
   /// Null when there is none.
   [[nodiscard]] const cluster_member* by_number(std::uint64_t number) const;

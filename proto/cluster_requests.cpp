@@ -2,6 +2,7 @@
 
 #include "proto/cluster_wire.hpp"
 
+#include <algorithm>
 #include <fmt/format.h>
 
 namespace cairn::proto {
@@ -21,6 +22,7 @@ error bad(std::string detail) {
 void write(const announce_request& from, cairn::v1::ClusterRequest& to) {
   wire::to_wire(from.node, *to.mutable_announce()->mutable_node());
   to.mutable_announce()->set_cluster_id(from.cluster_id);
+  to.mutable_announce()->set_version_max(from.version_max);
 }
 void write(const remove_request& from, cairn::v1::ClusterRequest& to) {
   to.mutable_remove()->set_node_id(from.node_id);
@@ -39,6 +41,7 @@ void write(const invite_request& from, cairn::v1::ClusterRequest& to) {
 
 result<announce_request> read(const cairn::v1::AnnounceRequest& from) {
   announce_request out{.node = wire::from_wire(from.node()), .cluster_id = from.cluster_id()};
+  out.version_max = std::max(from.version_max(), k_cluster_version_first);
   if (auto valid = validate(out.node); !valid) return valid.error();
   auto id = check_text("cluster_id", out.cluster_id, k_id_bytes_max, out.node.number != 0);
   if (!id) return id.error();
@@ -137,6 +140,7 @@ shared_bytes encode(const cluster_answer& answer) {
   message.set_number(answer.number);
   if (!answer.context.members.empty()) wire::to_wire(answer.context, *message.mutable_context());
   message.set_leader(answer.leader);
+  message.set_version(answer.version);
   return wire::serialized(message);
 }
 
@@ -151,7 +155,8 @@ result<cluster_answer> decode_cluster_answer(byte_span bytes) {
                      .cluster_id = message.cluster_id(),
                      .number = message.number(),
                      .context = {},
-                     .leader = message.leader()};
+                     .leader = message.leader(),
+                     .version = std::max(message.version(), k_cluster_version_first)};
   for (const auto& checked : {check_text("detail", out.detail, k_detail_bytes_max, false),
                               check_text("cluster_id", out.cluster_id, k_id_bytes_max, false),
                               check_text("leader", out.leader, k_node_id_bytes_max, false)}) {

@@ -14,8 +14,9 @@ namespace cairn::proto {
 
 /// Sent by a node that wants to become a member, or a member that has started.
 struct announce_request {
-  cluster_member node;     ///< number 0: not a member of anything yet
-  std::string cluster_id;  ///< empty: likewise
+  cluster_member node;                                  ///< number 0: not a member of anything yet
+  std::string cluster_id;                               ///< empty: likewise
+  std::uint32_t version_max = k_cluster_version_first;  ///< highest cluster version it allows
 };
 
 struct remove_request {
@@ -50,6 +51,7 @@ struct cluster_answer {
   std::uint64_t number = 0;  ///< announce: the asker's
   cluster_context context;   ///< as the leader knows it; without members: unknown
   std::string leader;        ///< node id, empty: unknown
+  std::uint32_t version = k_cluster_version_first;  ///< announce: the committed cluster version
 };
 
 inline constexpr std::size_t k_invite_peers_max = 16;

@@ -9,6 +9,7 @@ cairn_library(cluster_actors
   SRCS
     cluster_actor.cpp
     cluster_changes.cpp
+    cluster_upgrade.cpp
     join_actor.cpp
     membership_actor.cpp
     peer_requests.cpp

@@ -96,6 +96,7 @@ void cluster_state::tick() {
   tell_member();
   if ((!announced_ || lonely) && !announcing_ && now_ns() >= next_announce_ns_) announce();
   promote_learners();
+  tick_version();
 }
 
 void cluster_state::raft_told(const raft_changed& told) {
@@ -173,7 +174,7 @@ void cluster_state::stop_dialling(const std::string& address) {
 
 void cluster_state::link(const link_changed& change) {
   if (change.up) {
-    linked_[change.node] = change.address;
+    linked_[change.node] = change.cluster_version_max;
     if (!announced_) next_announce_ns_ = now_ns();
   } else {
     // A leader closes the link to a removed node, so ask whether this node was removed.
@@ -193,7 +194,8 @@ void cluster_state::link(const link_changed& change) {
 void cluster_state::announce() {
   if (config_.self.http.empty()) return;  // wait for serves_clients
   next_announce_ns_ = now_ns() + to_ns(k_announce_pause);
-  const proto::announce_request ask{.node = config_.self, .cluster_id = config_.cluster_id};
+  const proto::announce_request ask{
+      .node = config_.self, .cluster_id = config_.cluster_id, .version_max = config_.versions.max};
   if (leads()) {
     announcing_ = true;
     operation op{.what = ask};
@@ -418,6 +420,7 @@ cluster_report cluster_state::report() const {
   out.number = config_.self.number;
   out.leader = leader_name();
   out.term = leadership_.term;
+  out.version = version_;
   auto members = current_members(*members_, context_);
   if (members.empty()) members.push_back(config_.self);
   std::sort(members.begin(), members.end(),
@@ -432,7 +435,8 @@ cluster_report cluster_state::report() const {
          .grpc = member.grpc,
          .zone = member.zone,
          .role = members_->is_voter(number) ? "voter" : "learner",
-         .linked = member.number == config_.self.number || linked_.contains(member.node_id)});
+         .linked = member.number == config_.self.number || linked_.contains(member.node_id),
+         .version_max = version_max_of(member)});
   }
   return out;
 }

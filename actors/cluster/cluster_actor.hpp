@@ -6,6 +6,7 @@
 //   for long, to find out whether the node was removed.
 // - On the leader, carries out requested changes one at a time, and promotes learners that have
 //   caught up. Other nodes forward requests to the leader.
+// - On the leader, raises the cluster version once all members are linked and allow it.
 //
 // It never removes a member by itself, however long the member is silent.
 
@@ -46,6 +47,7 @@ struct cluster_actor_config {
   /// empty.
   std::function<void()> on_member;
   node_events_ptr events{};  ///< may be null
+  version_settings versions{};
   std::chrono::milliseconds tick{200};
   std::chrono::milliseconds answer_timeout{2'000};
   /// After this long without a leader, ask the other members.
@@ -63,10 +65,15 @@ private:
   struct promotion_request {
     raft::node_id number;
   };
+  struct upgrade_request {};
+  /// The leader starts these operations itself, so they are never forwarded.
+  template <class Request>
+  static constexpr bool k_leaders_own =
+      std::is_same_v<Request, promotion_request> || std::is_same_v<Request, upgrade_request>;
   /// An operation that only the leader can carry out.
   struct operation {
     std::variant<proto::announce_request, proto::remove_request, proto::transfer_request,
-                 promotion_request>
+                 promotion_request, upgrade_request>
         what;
     bool forwarded = false;  // by another member: refused immediately if we are not the leader
     std::uint64_t deadline_ns = 0;
@@ -130,6 +137,15 @@ private:
   [[nodiscard]] static proto::cluster_answer refusal(errc code, std::string detail, bool final);
   [[nodiscard]] static raft::node_id best_successor(const raft_report& group);
 
+  // cluster_upgrade.cpp: the cluster version
+  void tick_version();
+  void raise_version(const raft_report& group);
+  void follow_version(const raft_report& group);
+  /// 0: not linked.
+  [[nodiscard]] std::uint32_t version_max_of(const proto::cluster_member& member) const;
+  [[nodiscard]] std::uint32_t common_version(
+      const std::vector<proto::cluster_member>& members) const;
+
   caf::event_based_actor* self_;
   cluster_actor_config config_;
   actor_stats stats_;
@@ -139,11 +155,12 @@ private:
   // Latest state from the RaftActor.
   raft::leadership leadership_;
   std::shared_ptr<const raft::configuration> members_;
-  proto::cluster_context context_;         // of members_; empty before the first entry
-  std::uint64_t leaderless_since_ns_ = 0;  // 0: there is a leader
+  proto::cluster_context context_;                  // of members_; empty before the first entry
+  std::uint64_t leaderless_since_ns_ = 0;           // 0: there is a leader
+  std::uint32_t version_ = config_.versions.known;  // committed; never falls
 
   std::map<std::string, std::string> connected_;  // node -> address that the hub was given
-  std::map<std::string, std::string> linked_;     // node -> address of the other end
+  std::map<std::string, std::uint32_t> linked_;   // node -> highest cluster version that it allows
   bool hints_used_ = false;
 
   bool announced_ = false;

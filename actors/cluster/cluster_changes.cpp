@@ -71,7 +71,8 @@ void cluster_state::run_waiting() {
   const auto leader = leader_name();
   if (leader.empty() || !linked_.contains(leader)) return;
   for (auto& op : std::exchange(waiting_, {})) {
-    if (std::holds_alternative<promotion_request>(op.what)) continue;  // the next leader will do it
+    const auto is_own = []<class Request>(const Request&) { return k_leaders_own<Request>; };
+    if (std::visit(is_own, op.what)) continue;  // the next leader will do it
     forward(std::move(op));
   }
 }
@@ -82,7 +83,7 @@ void cluster_state::forward(operation op) {
   peer_requests::question what;
   std::visit(
       [&](const auto& ask) {
-        if constexpr (!std::is_same_v<std::decay_t<decltype(ask)>, promotion_request>) what = ask;
+        if constexpr (!k_leaders_own<std::decay_t<decltype(ask)>>) what = ask;
       },
       pending->what);
   requests_.ask(leader_name(), std::move(what), true, now_ns(),
@@ -137,12 +138,15 @@ void cluster_state::execute_on(const raft_report& group) {
   if (group.members->joint() || group.members_index > group.commit) {
     return retry_later("another change is in progress, or there is no quorum");
   }
+  follow_version(group);
   if (const auto* ask = std::get_if<proto::announce_request>(&running_->what)) {
     admit_node(group, *ask);
   } else if (const auto* gone = std::get_if<proto::remove_request>(&running_->what)) {
     remove_node(group, *gone);
   } else if (const auto* lead = std::get_if<proto::transfer_request>(&running_->what)) {
     move_leadership(group, *lead);
+  } else if (std::holds_alternative<upgrade_request>(running_->what)) {
+    raise_version(group);
   } else {
     promote(group, std::get<promotion_request>(running_->what));
   }
@@ -150,6 +154,9 @@ void cluster_state::execute_on(const raft_report& group) {
 
 void cluster_state::admit_node(const raft_report& group, const proto::announce_request& ask) {
   auto admitted = admit(*group.members, ask.node, ask.cluster_id);
+  if (auto fits = check_version(ask.node.node_id, ask.version_max, version_); admitted && !fits) {
+    admitted = fits.error();
+  }
   if (!admitted) {
     if (admitted.code() == errc::unavailable) return retry_later(admitted.error().detail);
     events_.warning(event_kind::fault)
@@ -348,6 +355,7 @@ void cluster_state::complete_ok(std::uint64_t number) {
   // Only a node that announced itself gets a number.
   if (std::holds_alternative<proto::announce_request>(running_->what)) answer.number = number;
   answer.leader = leader_name();
+  answer.version = version_;
   complete(std::move(answer));
 }
 

@@ -2,16 +2,39 @@
 // State that the ClusterActor shares without messages: the members, and why this node is not ready.
 
 #include "actors/messages.hpp"
+#include "proto/cluster_version.hpp"
 #include "storage/base/latest.hpp"
+#include "storage/base/result.hpp"
 
+#include <fmt/format.h>
+#include <functional>
 #include <memory>
 #include <string>
 
 namespace cairn::actors {
 
+/// Cluster versions of a node (docs/upgrades.md).
+struct version_settings {
+  std::uint32_t known = proto::k_cluster_version_first;  ///< from the data directory
+  std::uint32_t max = proto::k_cluster_version_first;    ///< the highest that this node allows
+  /// Called from any thread when a higher version is committed; must not block. May be empty.
+  std::function<void(std::uint32_t)> on_raised{};
+};
+
 /// Thread-safe.
 struct cluster_view : latest<cluster_report> {
   latest<std::string> unready;  ///< empty: ready
+
+  /// Call this before writing anything that came with cluster version `needed`. Success is
+  /// permanent, because the version never falls. unsupported: the cluster has not reached it.
+  [[nodiscard]] status require_version(std::uint32_t needed, std::string_view feature) const {
+    const std::uint32_t version = get()->version;
+    if (version >= needed) return {};
+    return error{errc::unsupported,
+                 fmt::format("{} needs cluster version {}, but the cluster has version {}; 'cairn "
+                             "cluster version' shows which nodes hold it back",
+                             feature, needed, version)};
+  }
 };
 
 }  // namespace cairn::actors

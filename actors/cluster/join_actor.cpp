@@ -77,8 +77,10 @@ void join_state::tick() {
 void join_state::announce(const std::string& node) {
   asking_ = true;
   progress(fmt::format("asking node {} to let this node join", node));
-  requests_.ask(node, proto::announce_request{.node = config_.self, .cluster_id = {}}, false,
-                now_ns(), config_.answer_timeout,
+  requests_.ask(node,
+                proto::announce_request{
+                    .node = config_.self, .cluster_id = {}, .version_max = config_.version_max},
+                false, now_ns(), config_.answer_timeout,
                 [this, node](const proto::cluster_answer& answer) { answered(node, answer); });
 }
 
@@ -89,7 +91,8 @@ void join_state::answered(const std::string& node, const proto::cluster_answer& 
     return finish({.code = errc::none,
                    .detail = {},
                    .cluster_id = answer.cluster_id,
-                   .number = answer.number});
+                   .number = answer.number,
+                   .version = answer.version});
   }
   const auto why = answer.code == errc::none ? "invalid answer" : answer.detail;
   if (answer.final) {

@@ -23,14 +23,16 @@ struct joined {
   std::string detail;      ///< the reason, and what the operator can do
   std::string cluster_id;
   std::uint64_t number = 0;
+  std::uint32_t version = proto::k_cluster_version_first;  ///< of the cluster
 };
 
 struct join_actor_config {
   storage::env* env = nullptr;  ///< outlives the actor
   peer_hub* hub = nullptr;      ///< outlives the actor
   std::uint64_t parent = 0;
-  proto::cluster_member self;          ///< number 0
-  std::vector<std::string> addresses;  ///< of members; may be empty
+  proto::cluster_member self;                                  ///< number 0
+  std::vector<std::string> addresses;                          ///< of members; may be empty
+  std::uint32_t version_max = proto::k_cluster_version_first;  ///< highest allowed cluster version
   /// Called once, on a scheduler thread; must not block.
   std::function<void(const joined&)> on_done;
   /// Called with a sentence about the current step whenever it changes.

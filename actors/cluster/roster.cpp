@@ -94,12 +94,35 @@ bool same_place(const cluster_member& a, const cluster_member& b) {
 
 }  // namespace
 
-raft::configuration bootstrap_configuration(std::string_view cluster_id, cluster_member first) {
+raft::configuration bootstrap_configuration(std::string_view cluster_id, cluster_member first,
+                                            std::uint32_t version) {
   first.number = 1;
   raft::configuration config;
   config.voters = {raft::node_id(1)};
-  config.context = proto::encode(cluster_context{
-      .cluster_id = std::string(cluster_id), .next_number = 2, .members = {std::move(first)}});
+  config.context = proto::encode(cluster_context{.cluster_id = std::string(cluster_id),
+                                                 .next_number = 2,
+                                                 .members = {std::move(first)},
+                                                 .version = version});
+  return config;
+}
+
+status check_version(std::string_view node_id, std::uint32_t version_max, std::uint32_t version) {
+  if (version_max >= version) return {};
+  return refused(errc::unsupported,
+                 fmt::format("the cluster has version {}, but node {} allows at most version {}; "
+                             "run a newer cairnd there, without a lower --max-cluster-version",
+                             version, node_id, version_max));
+}
+
+raft::configuration recovery_configuration(cluster_context old, std::string_view cluster_id,
+                                           cluster_member survivor) {
+  raft::configuration config;
+  config.voters = {raft::node_id(survivor.number)};
+  old.cluster_id = cluster_id;
+  // A learner may not have received the entry that added it.
+  old.next_number = std::max(old.next_number, survivor.number + 1);
+  old.members = {std::move(survivor)};
+  config.context = proto::encode(old);
   return config;
 }
 

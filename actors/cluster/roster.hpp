@@ -27,8 +27,20 @@ struct admission {
 };
 
 /// The configuration of a new cluster with `first` as its only voter, number 1.
-[[nodiscard]] raft::configuration bootstrap_configuration(std::string_view cluster_id,
-                                                          proto::cluster_member first);
+[[nodiscard]] raft::configuration bootstrap_configuration(
+    std::string_view cluster_id, proto::cluster_member first,
+    std::uint32_t version = proto::k_cluster_version_first);
+
+/// unsupported: a node that allows versions up to `version_max` cannot be in a cluster of
+/// `version`.
+[[nodiscard]] status check_version(std::string_view node_id, std::uint32_t version_max,
+                                   std::uint32_t version);
+
+/// The configuration with which `survivor` continues the log of `old` alone, as cluster
+/// `cluster_id`. The numbers of the old members stay used, because the log still names them.
+[[nodiscard]] raft::configuration recovery_configuration(proto::cluster_context old,
+                                                         std::string_view cluster_id,
+                                                         proto::cluster_member survivor);
 
 /// The context of a configuration. corruption: missing or invalid, or it lacks a member.
 [[nodiscard]] result<proto::cluster_context> context_of(const raft::configuration& config);

@@ -35,6 +35,7 @@ void fill_members(const cluster_report& cluster, const membership_report& gossip
                   const v1::MemberState& self, v1::MemberList& out) {
   out.set_cluster_id(clean_text(cluster.cluster_id));
   out.set_leader(clean_text(cluster.leader));
+  out.set_cluster_version(cluster.version);
   for (const auto& member : cluster.members) {
     auto& one = *out.add_members();
     if (member.node == self.id()) one = self;
@@ -42,6 +43,7 @@ void fill_members(const cluster_report& cluster, const membership_report& gossip
     one.set_number(member.number);
     one.set_role(clean_text(member.role));
     one.set_linked(member.linked);
+    one.set_max_cluster_version(member.version_max);
     one.set_state(member.linked ? "alive" : "failed");
     if (const auto* heard = gossip.find(member.node); heard != nullptr) {
       one.set_state(swim::to_string(heard->state));

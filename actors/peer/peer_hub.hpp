@@ -17,12 +17,14 @@ struct link_changed {
   bool up = false;
   std::string address;   ///< of the peer, "host:port"; its listening address if known
   std::string reason{};  ///< why it was lost; empty if up
+  std::uint32_t cluster_version_max = 1;  ///< from the peer's hello
 };
 
 template <class Inspector>
 bool inspect(Inspector& f, link_changed& x) {
   return f.object(x).fields(f.field("node", x.node), f.field("up", x.up),
-                            f.field("address", x.address), f.field("reason", x.reason));
+                            f.field("address", x.address), f.field("reason", x.reason),
+                            f.field("cluster_version_max", x.cluster_version_max));
 }
 
 /// TCP statistics of a connection.

@@ -139,17 +139,35 @@ status log_store::bootstrap(const raft::configuration& config) {
   if (hard_state_.current().term < term) {
     if (auto s = save_state({term, raft::k_nobody}); !s) return s;
   }
-  raft::entry first;
-  first.index = log_->next_index();
-  first.term = term;
-  first.kind = raft::entry_kind::config;
-  first.base_offset = log_->next_offset();
-  first.timestamp_ms = std::max(env_.now_ms(), log_->last_timestamp_ms());
-  first.payload = raft::encode(config);
-  commit_facts facts;
-  if (auto s = append({first}, facts); !s) return s;
-  if (auto s = log_->sync(); !s) return fence("sync", s.error());
+  if (auto s = append_configuration(config, std::max(env_.now_ms(), log_->last_timestamp_ms())); !s)
+    return s;
   if (!parse_vote(hard_state_.current().voted_for)) return save_state({term, config.voters[0]});
+  return {};
+}
+
+status log_store::force_configuration(const raft::configuration& config) {
+  if (auto s = save_state({term_id(term().value() + 1), raft::k_nobody}); !s) return s;
+  return append_configuration(config, log_->last_timestamp_ms());
+}
+
+result<raft::configuration> log_store::last_configuration() const {
+  const auto& configs = log_->configs();
+  if (configs.empty())
+    return decode(log_->start().configuration, log_->start().index, config_.directory);
+  return decode(configs.back().payload, configs.back().index, config_.directory);
+}
+
+status log_store::append_configuration(const raft::configuration& config, unix_ms time_ms) {
+  raft::entry e;
+  e.index = log_->next_index();
+  e.term = term();
+  e.kind = raft::entry_kind::config;
+  e.base_offset = log_->next_offset();
+  e.timestamp_ms = time_ms;
+  e.payload = raft::encode(config);
+  commit_facts facts;
+  if (auto s = append({e}, facts); !s) return s;
+  if (auto s = log_->sync(); !s) return fence("sync", s.error());
   return {};
 }
 

@@ -78,6 +78,12 @@ public:
   /// invalid_argument (`config` must be valid and have exactly one voter), disk_full (not done),
   /// io_error (fenced).
   [[nodiscard]] status bootstrap(const raft::configuration& config);
+  /// Durably appends `config` in a new term, without the consent of the group. The caller must
+  /// make sure that the other members never reach this replica again. Only before load_streams().
+  /// Errors: disk_full (not done), io_error (fenced).
+  [[nodiscard]] status force_configuration(const raft::configuration& config);
+  /// The latest configuration, committed or not. corruption. @pre not blank().
+  [[nodiscard]] result<raft::configuration> last_configuration() const;
 
   /// Writes one batch durably, in the order defined by raft::persist_batch. After disk_full, retry
   /// the same batch; finished steps are skipped. Any other error fences the store.
@@ -149,6 +155,7 @@ private:
   [[nodiscard]] status carry_out(const raft::persist_batch& batch, commit_facts& facts);
   [[nodiscard]] status save_state(const raft::hard_state& state);
   [[nodiscard]] status append(const std::vector<raft::entry>& entries, commit_facts& facts);
+  [[nodiscard]] status append_configuration(const raft::configuration& config, unix_ms time_ms);
   void report_trim(const char* attempted, const status& outcome);
 
   [[nodiscard]] status load_checkpoint(stream_store& store) const;

@@ -131,6 +131,29 @@ int run_members(const cluster_options& options, const global_options& global) {
   return exit_ok;
 }
 
+int run_version(const global_options& global) {
+  auto client = open_client(global);
+  if (!client) return exit_usage;
+  int code = exit_ok;
+  const auto answer =
+      ask_patiently(*client, global, code, [&] { return client->get("/v1/cluster"); });
+  if (!answer) return code;
+  const auto cluster = parse(*answer);
+  if (!cluster) return exit_failed;
+  // Programs of version 1 do not report it.
+  fmt::print("cluster version {}\n",
+             cluster->contains("cluster_version") ? number(*cluster, "cluster_version") : "1");
+  constexpr const char* k_row = "{:<12}  {:<7}  {:<8}  {}\n";
+  fmt::print(k_row, "NODE", "STATE", "PROGRAM", "ALLOWS");
+  for (const auto& member : array_in(*cluster, "members")) {
+    if (!member.is_object()) continue;
+    const auto& one = member.as_object();
+    fmt::print(k_row, text_in(one, "id"), text_in(one, "state"), text_in(one, "version"),
+               number(one, "max_cluster_version"));
+  }
+  return exit_ok;
+}
+
 void print_log(const json::object& log) {
   fmt::print("leader, term    {}, {}\n", text_in(log, "leader"), number(log, "term"));
   fmt::print("streams         {}\n", number(log, "streams"));
@@ -292,6 +315,13 @@ void add_cluster_command(CLI::App& app, const global_options& global, int& code)
   add_output(*log, *options);
   log->footer("Example:\n  cairn cluster log -o json | jq .leader\n");
   log->callback([options, &global, &code] { code = run_log(*options, global); });
+
+  auto* version = cluster->add_subcommand(
+      "version", "Show the cluster version, and the highest that each member allows");
+  version->footer(
+      "The version rises by itself once all members are running and allow it.\n\nExample:\n  cairn "
+      "cluster version\n");
+  version->callback([&global, &code] { code = run_version(global); });
 
   auto* add = cluster->add_subcommand("add", "Add a node that was started with --join none");
   add_node(*add, *options, "Its --node-id");

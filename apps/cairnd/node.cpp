@@ -1,5 +1,6 @@
 #include "apps/cairnd/node.hpp"
 
+#include "actors/cluster/roster.hpp"
 #include "actors/type_ids.hpp"
 #include "apps/cairnd/end_signal.hpp"
 #include "apps/cairnd/file_shares.hpp"
@@ -63,11 +64,19 @@ int failed(const char* what, const error& why) {
 result<std::unique_ptr<node_peer_hub>> start_hub(
     const node_config& config, const data_directory& data,
     std::shared_ptr<const latest<std::string>> cluster_id, std::shared_ptr<node_registry> registry,
-    const node_security& security) {
+    const node_security& security, const std::atomic<std::uint32_t>& cluster_version) {
   peer_hub_config hub;
   hub.node_id = config.node_id;
   hub.data_id = data.identity().data_id;
   hub.cluster_id = [cluster_id] { return *cluster_id->get(); };
+  hub.cluster_version_max = config.max_cluster_version;
+  hub.refuse = [&cluster_version](const peer_identity& peer) {
+    // The leader refuses a node that wants to join, which then exits with the reason.
+    if (peer.cluster_id.empty()) return std::string();
+    const auto fits =
+        actors::check_version(peer.node_id, peer.cluster_version_max, cluster_version);
+    return fits ? std::string() : fits.error().detail;
+  };
   hub.listen_host = config.peer.host;
   hub.listen_port = config.peer.port;
   if (!config.advertise_host.empty()) hub.advertise = advertised(config, config.peer);
@@ -191,6 +200,7 @@ struct running_node {
   clock::time_point begun = clock::now();
   end_signal end;
   std::atomic<bool> has_entries = false;  ///< from now on, an empty log means lost data
+  std::atomic<std::uint32_t> cluster_version = proto::k_cluster_version_first;
   std::unique_ptr<storage::env> env = storage::make_posix_env();
   unix_ms started_ms = env->now_ms();
   std::shared_ptr<latest<std::string>> cluster_id = std::make_shared<latest<std::string>>();
@@ -247,6 +257,32 @@ void remember_log_begun(data_directory& data) {
           "cannot write to the data directory: {}. The node retries; until it succeeds, losing "
           "this node's data would go unnoticed. Check the directory's permissions and free space.",
           begun.error().detail);
+}
+
+void remember_version(running_node& node, data_directory& data) {
+  const std::uint32_t version = node.cluster_version;
+  if (const auto saved = data.raise_version(version); !saved) {
+    log_warning(log_component::node)
+        .sparsely()
+        .field("code", to_string(saved.code()))
+        .say(
+            "cannot record cluster version {}: {}. The node retries. Check the data directory's "
+            "permissions and free space.",
+            version, saved.error().detail);
+  }
+  // The node may have been downgraded just before the version rose.
+  const auto fits =
+      actors::check_version(node.config.node_id, node.config.max_cluster_version, version);
+  if (!fits) node.end.fail(fits.error().detail);
+}
+
+actors::version_settings versions_of(running_node& node) {
+  return {.known = node.cluster_version,
+          .max = node.config.max_cluster_version,
+          .on_raised = [&node](std::uint32_t version) {
+            node.cluster_version = version;
+            node.end.wake();
+          }};
 }
 
 /// Has port 0 if the system is to choose one and has not done so yet.
@@ -310,6 +346,7 @@ std::optional<int> become_member(running_node& node, data_directory& data) {
            node.config.node_id, node.hub->address(), node.config.scheme(), *node.http->get());
   const auto answer = std::make_shared<latest<actors::joined>>();
   node.actors->join(member_of(node.config, data, *node.hub, http_address(node)),
+                    node.config.max_cluster_version,
                     [answer, &end = node.end](const actors::joined& outcome) {
                       answer->set(outcome);
                       end.wake();
@@ -328,6 +365,8 @@ std::optional<int> become_member(running_node& node, data_directory& data) {
   if (auto bound = data.bind(outcome->cluster_id, outcome->number); !bound) {
     return failed("cannot write to the data directory", bound.error());
   }
+  node.cluster_version = outcome->version;
+  remember_version(node, data);
   node.lifecycle.joined(outcome->cluster_id, outcome->number);
   node.cluster_id->set(outcome->cluster_id);
   return std::nullopt;
@@ -374,14 +413,14 @@ int serve(running_node& node, data_directory& data) {
   }
   node_actors& actors = *node.actors;
   storage::recovery_report recovery;
-  const node_membership member{data.identity().cluster_id,
-                               member_of(config, data, *node.hub, http_address(node)),
-                               data.identity().fresh};
+  const node_membership member{
+      data.identity().cluster_id, member_of(config, data, *node.hub, http_address(node)),
+      data.identity().fresh, versions_of(node), data.identity().recovering};
   if (auto opened = actors.open_log(member, recovery); !opened)
     return failed("cannot open the log", opened.error());
   node.lifecycle.started(recovery, actors.reader()->end_offset().value());
-  if (data.identity().number == 1) {
-    // The first node starts the log, so it is no longer empty.
+  if (data.identity().number == 1 || member.recovering) {
+    // This node has written the first configuration of its cluster.
     if (auto begun = data.log_begun(); !begun) {
       return failed("cannot write to the data directory", begun.error());
     }
@@ -414,6 +453,7 @@ int serve(running_node& node, data_directory& data) {
       node.ports_written = write_ports(data, config, node.gateway->port(), *node.hub).ok();
     }
     if (node.has_entries) remember_log_begun(data);
+    remember_version(node, data);
   }
   return end_node(node, data);
 }
@@ -451,7 +491,8 @@ int run_node(const node_config& wanted, decltype(net::rpc::listen)& listen_grpc)
   const auto how = config.bootstrap ? first_start::bootstrap
                    : joins          ? first_start::join
                                     : first_start::alone;
-  auto data = data_directory::open(*node.env, config.data_dir, config.node_id, how);
+  auto data = data_directory::open(*node.env, config.data_dir, config.node_id, how,
+                                   config.max_cluster_version);
   if (!data) return failed("cannot use the data directory", data.error());
   data->remove_ports();  // may be left over from a killed process
   const auto identity = data->identity();
@@ -463,7 +504,9 @@ int run_node(const node_config& wanted, decltype(net::rpc::listen)& listen_grpc)
              identity.cluster_id);
   }
   node.cluster_id->set(identity.cluster_id);
-  auto hub = start_hub(config, *data, node.cluster_id, node.registry, node.security);
+  node.cluster_version = identity.cluster_version;
+  auto hub =
+      start_hub(config, *data, node.cluster_id, node.registry, node.security, node.cluster_version);
   if (!hub) return failed("cannot listen for other nodes (--peer)", hub.error());
   node.hub = *std::move(hub);
   auto grpc = listen_grpc(config.grpc.host, config.grpc.port);
@@ -472,6 +515,7 @@ int run_node(const node_config& wanted, decltype(net::rpc::listen)& listen_grpc)
   config.grpc.port = node.grpc->port();
   const int code = serve(node, *data);
   node.stop();  // while the data directory is still locked
+  remember_version(node, *data);
   data->remove_ports();
   return code;
 }

@@ -23,9 +23,10 @@ constexpr const char* k_about =
     "variables, and variables override the file.";
 
 constexpr const char* k_footer =
+    "If a majority of the nodes is lost permanently, see 'cairnd recover --help'.\n\n"
     "Exit codes:\n"
     "  0  stopped by SIGTERM or SIGINT\n"
-    "  1  failed: data directory in use or damaged, port in use, disk write failed\n"
+    "  1  failed: data directory in use, damaged or too new, port in use, disk write failed\n"
     "  2  invalid configuration, a --node-id that does not match the data directory, or the\n"
     "     cluster refused to let this node join\n"
     "A second SIGTERM or SIGINT ends the process immediately. Acknowledged records are safe.";

@@ -9,6 +9,7 @@
 #include "net/limits.hpp"
 #include "net/tls/credentials.hpp"
 #include "net/trace/tracer.hpp"
+#include "proto/cluster_version.hpp"
 #include "storage/base/result.hpp"
 #include "storage/log/segmented_log.hpp"
 
@@ -45,6 +46,7 @@ struct node_config {
   bool leave = false;                ///< leave the cluster on SIGTERM or SIGINT
   std::uint64_t heartbeat_ms = 100;
   std::uint64_t election_ms = 500;
+  std::uint32_t max_cluster_version = proto::k_cluster_version_max;
 
   std::string certs_dir;  ///< has supplied the files of `tls` and `auth` that were not named
   net::tls_config tls;

@@ -147,6 +147,11 @@ std::vector<node_option> cluster_options() {
       {"zone", "NAME", "", "availability zone or rack, shown by 'cairn cluster members'",
        parsed(
            parse_node_id, [](node_config & c) -> auto& { return c.zone; })},
+      {"max-cluster-version", "N", std::to_string(proto::k_cluster_version_max),
+       "keep the cluster version from rising above N, so that you can return to an older cairnd",
+       parsed(
+           number(proto::k_cluster_version_first, proto::k_cluster_version_max),
+           [](node_config & c) -> auto& { return c.max_cluster_version; })},
       {"heartbeat-ms", "TIME", "100", "heartbeat interval of an idle leader",
        parsed(
            time_between(10, 60'000), [](node_config & c) -> auto& { return c.heartbeat_ms; })},

@@ -200,6 +200,7 @@ void collect_group(const node_metric_sources& from, metric_families& to) {
   const auto cluster = from.cluster->get();
   std::map<raft::node_id, std::string> names;
   std::uint64_t linked = 0;
+  std::uint32_t version_max = 0;
   auto& links = add_family(to, "cairn_peer_link_up",
                            "1 while this node has a link to the other member", MetricType::Gauge);
   for (const auto& member : cluster->members) {
@@ -207,6 +208,8 @@ void collect_group(const node_metric_sources& from, metric_families& to) {
     if (member.linked) ++linked;
     if (member.node != from.node_id) {
       add_sample(links, {{"peer", member.node}}, member.linked ? 1 : 0);
+    } else {
+      version_max = member.version_max;
     }
   }
   singles whole(to, {});
@@ -214,6 +217,9 @@ void collect_group(const node_metric_sources& from, metric_families& to) {
               as_double(cluster->members.size()));
   whole.gauge("cairn_cluster_members_linked", "Members with a link to this node, including itself",
               as_double(linked));
+  whole.gauge("cairn_cluster_version", "Cluster version in effect", cluster->version);
+  whole.gauge("cairn_cluster_version_max", "Highest cluster version that this node allows",
+              version_max);
   const auto report = from.raft->report.get();
   if (!report->members) return;
   group.gauge("cairn_raft_last_index", "Index of the last entry in this node's log",

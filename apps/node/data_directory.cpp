@@ -3,6 +3,7 @@
 #include "storage/base/units.hpp"
 #include "storage/files/whole_file.hpp"
 
+#include <algorithm>
 #include <fmt/format.h>
 #include <toml++/toml.h>
 
@@ -15,7 +16,10 @@ constexpr const char* k_ports_name = "/ports.json";
 constexpr const char* k_ports_room_name = "/ports.json.next";
 constexpr std::uint64_t k_ports_bytes_max = 1024;
 constexpr std::uint64_t k_meta_bytes_max = 64 * k_kib_bytes;
-constexpr std::int64_t k_meta_format = 2;
+constexpr std::int64_t k_meta_format = 3;
+/// Without cluster_version and recovering. Programs of version 1 refuse later formats, so this one
+/// is written as long as they may use the directory.
+constexpr std::int64_t k_meta_format_version_1 = 2;
 /// The format before clusters: no data id, no number.
 constexpr std::int64_t k_meta_format_single = 1;
 
@@ -45,7 +49,7 @@ result<node_identity> parse_meta(const std::string& path, std::string_view text)
     return damaged(e.description());
   }
   const auto format = table["format"].value<std::int64_t>();
-  if (format != k_meta_format && format != k_meta_format_single) {
+  if (!format || *format < k_meta_format_single || *format > k_meta_format) {
     return damaged(fmt::format("expected format {}; written by a newer version?", k_meta_format));
   }
   const auto text_at = [&](std::string_view key) {
@@ -69,6 +73,10 @@ result<node_identity> parse_meta(const std::string& path, std::string_view text)
   }
   identity.number = static_cast<std::uint64_t>(number);
   identity.fresh = table["fresh"].value<bool>().value_or(false);
+  if (format == k_meta_format_version_1) return identity;
+  identity.cluster_version = table["cluster_version"].value<std::uint32_t>().value_or(0);
+  if (identity.cluster_version == 0) return damaged("cluster_version is missing or invalid");
+  identity.recovering = table["recovering"].value<bool>().value_or(false);
   return identity;
 }
 
@@ -87,14 +95,18 @@ std::string random_id(storage::env& env) {
 }
 
 status write_meta(storage::env& env, const std::string& path, const node_identity& identity) {
+  const bool version_1 =
+      identity.cluster_version == proto::k_cluster_version_first && !identity.recovering;
   auto text = fmt::format(
       "# The node and cluster that this directory belongs to. Written by cairnd; do not edit.\n"
       "format = {}\nnode_id = \"{}\"\ndata_id = \"{}\"\n",
-      k_meta_format, identity.node_id, identity.data_id);
+      version_1 ? k_meta_format_version_1 : k_meta_format, identity.node_id, identity.data_id);
   if (identity.fresh) text += "fresh = true\n";
   if (identity.is_member()) {
     text += fmt::format("cluster_id = \"{}\"\nnumber = {}\n", identity.cluster_id, identity.number);
   }
+  if (!version_1) text += fmt::format("cluster_version = {}\n", identity.cluster_version);
+  if (identity.recovering) text += "recovering = true\n";
   return storage::replace_whole_file(env, path + k_meta_name, as_byte_span(text));
 }
 
@@ -135,7 +147,8 @@ result<found_identity> find_identity(storage::env& env, const std::string& path,
 }  // namespace
 
 result<data_directory> data_directory::open(storage::env& env, const std::string& path,
-                                            const std::string& node_id, first_start how) {
+                                            const std::string& node_id, first_start how,
+                                            std::uint32_t version_max) {
   if (auto made = env.make_directories(path); !made) return made.error();
   auto lock = env.lock_directory(path);
   if (!lock) return lock.error();
@@ -147,10 +160,19 @@ result<data_directory> data_directory::open(storage::env& env, const std::string
                  fmt::format("--node-id {}: the data directory {} belongs to node {}", node_id,
                              path, identity.node_id)};
   }
+  if (identity.cluster_version > version_max) {
+    const bool held = identity.cluster_version <= proto::k_cluster_version_max;
+    return error{errc::unsupported,
+                 fmt::format("{} has cluster version {}, but this node allows at most version {}. "
+                             "A cluster version never falls: {}",
+                             path, identity.cluster_version, version_max,
+                             held ? "remove --max-cluster-version" : "run a newer cairnd")};
+  }
   const bool alone = how == first_start::alone && !found->on_disk;
   if (!identity.is_member() && (how == first_start::bootstrap || alone)) {
     identity.cluster_id = random_id(env);
     identity.number = 1;
+    identity.cluster_version = version_max;
     found->on_disk = false;
   }
   if (!found->on_disk) {
@@ -160,6 +182,14 @@ result<data_directory> data_directory::open(storage::env& env, const std::string
   return data_directory(env, path, std::move(*lock), std::move(identity));
 }
 
+result<data_directory> data_directory::open_existing(storage::env& env, const std::string& path) {
+  const auto text = storage::read_whole_file(env, path + k_meta_name, k_meta_bytes_max);
+  if (!text) return text.error();
+  const auto identity = parse_meta(path + k_meta_name, text->text());
+  if (!identity) return identity.error();
+  return open(env, path, identity->node_id, first_start::join);
+}
+
 status data_directory::bind(const std::string& cluster_id, std::uint64_t number) {
   CAIRN_CHECK(!identity_.is_member(), "the directory already belongs to cluster {}",
               identity_.cluster_id);
@@ -167,8 +197,27 @@ status data_directory::bind(const std::string& cluster_id, std::uint64_t number)
   auto bound = identity_;
   bound.cluster_id = cluster_id;
   bound.number = number;
-  if (auto written = write_meta(*env_, path_, bound); !written) return written;
-  identity_ = std::move(bound);
+  return update(std::move(bound));
+}
+
+status data_directory::raise_version(std::uint32_t version) {
+  auto raised = identity_;
+  raised.cluster_version = std::max(raised.cluster_version, version);
+  return update(std::move(raised));
+}
+
+status data_directory::begin_recovery() {
+  auto alone = identity_;
+  alone.cluster_id = random_id(*env_);
+  alone.fresh = false;
+  alone.recovering = true;
+  return update(std::move(alone));
+}
+
+status data_directory::update(node_identity next) {
+  if (next == identity_) return {};
+  if (auto written = write_meta(*env_, path_, next); !written) return written;
+  identity_ = std::move(next);
   return {};
 }
 
@@ -178,12 +227,10 @@ data_directory::data_directory(storage::env& env, std::string path,
     : env_(&env), path_(std::move(path)), lock_(std::move(lock)), identity_(std::move(identity)) {}
 
 status data_directory::log_begun() {
-  if (!identity_.fresh) return {};
   auto begun = identity_;
   begun.fresh = false;
-  if (auto written = write_meta(*env_, path_, begun); !written) return written;
-  identity_ = std::move(begun);
-  return {};
+  begun.recovering = false;
+  return update(std::move(begun));
 }
 
 status data_directory::write_ports(const listening_ports& ports) const {

@@ -2,10 +2,11 @@
 // A node's data directory: its lock, and the node and cluster that it belongs to.
 //
 //   DIR/lock             held while a node runs
-//   DIR/meta.toml        node id and data id; for members also cluster id and number
+//   DIR/meta.toml        node id and data id; for members also cluster id, number and version
 //   DIR/ports.json       where the running node listens; ports.json.next reserves space for it
 //   DIR/logs/default/    the log (storage)
 
+#include "proto/cluster_version.hpp"
 #include "storage/base/result.hpp"
 #include "storage/files/env.hpp"
 
@@ -24,6 +25,10 @@ struct node_identity {
   /// The log may still be empty. Once false, an empty log means data loss, and the node must not
   /// continue under its number, because it has forgotten entries that it acknowledged.
   bool fresh = true;
+  /// The highest cluster version that this node has seen committed.
+  std::uint32_t cluster_version = proto::k_cluster_version_first;
+  /// `cluster_id` comes from begin_recovery(), and the log may still name the old members.
+  bool recovering = false;
 
   [[nodiscard]] bool is_member() const { return number != 0; }
   bool operator==(const node_identity&) const = default;
@@ -49,15 +54,27 @@ public:
   /// Creates the directory if missing, locks it, and reads its identity or durably writes a new
   /// one; an existing identity overrides `how`. locked: in use by another process;
   /// invalid_argument: it belongs to another node; corruption: meta.toml is damaged; io_error,
-  /// disk_full.
-  [[nodiscard]] static result<data_directory> open(storage::env& env, const std::string& path,
-                                                   const std::string& node_id, first_start how);
+  /// disk_full; unsupported: its cluster version is above `version_max`, which new clusters get.
+  [[nodiscard]] static result<data_directory> open(
+      storage::env& env, const std::string& path, const std::string& node_id, first_start how,
+      std::uint32_t version_max = proto::k_cluster_version_max);
+  /// The same for the existing directory of any node. not_found: there is none.
+  [[nodiscard]] static result<data_directory> open_existing(storage::env& env,
+                                                            const std::string& path);
 
   /// Records that the node is now member `number` of a cluster. Durable on return.
   /// @pre not a member yet. io_error, disk_full.
   [[nodiscard]] status bind(const std::string& cluster_id, std::uint64_t number);
 
-  /// Records that the log is no longer empty. Durable on return; idempotent. io_error, disk_full.
+  /// Records the cluster version if it is higher, so that older programs refuse the directory.
+  /// Durable on return. io_error, disk_full.
+  [[nodiscard]] status raise_version(std::uint32_t version);
+
+  /// Moves the node to a new cluster id, in one atomic and durable step. io_error, disk_full.
+  [[nodiscard]] status begin_recovery();
+
+  /// Records that the log is no longer empty and belongs to this cluster. Durable on return;
+  /// idempotent. io_error, disk_full.
   [[nodiscard]] status log_begun();
 
   [[nodiscard]] const node_identity& identity() const { return identity_; }
@@ -75,6 +92,8 @@ public:
 private:
   data_directory(storage::env& env, std::string path, std::unique_ptr<storage::directory_lock> lock,
                  node_identity identity);
+
+  [[nodiscard]] status update(node_identity next);
 
   storage::env* env_;
   std::string path_;

@@ -16,6 +16,7 @@
 #include "net/limits.hpp"
 #include "net/records/append_body.hpp"
 #include "proto/record_codec.hpp"
+#include "storage/base/log_line.hpp"
 
 #include <caf/scoped_actor.hpp>
 #include <caf/send.hpp>
@@ -76,7 +77,7 @@ node_actors::~node_actors() {
   (void)stop(std::chrono::seconds(5));
 }
 
-void node_actors::join(proto::cluster_member self,
+void node_actors::join(proto::cluster_member self, std::uint32_t version_max,
                        std::function<void(const actors::joined&)> done) {
   join_ = system_.spawn<actors::join_actor>(actors::join_actor_config{
       .env = &env_,
@@ -84,6 +85,7 @@ void node_actors::join(proto::cluster_member self,
       .parent = node_.id(),
       .self = std::move(self),
       .addresses = config_.hints,
+      .version_max = version_max,
       .on_done = std::move(done),
       .on_progress = [why = why_no_log_, start = why_no_log()](const std::string& step) {
         why->set(start + ": " + step);
@@ -135,7 +137,7 @@ status node_actors::open_and_spawn(storage::recovery_report& report,
 
 // Number 1 created the cluster. Nodes that join get their log from the others.
 status node_actors::begin_group(actors::log_store& store) const {
-  if (!store.blank()) return {};
+  if (!store.blank()) return member_.recovering ? continue_alone(store) : status();
   if (!member_.fresh) {
     return error{
         errc::corruption,
@@ -145,7 +147,25 @@ status node_actors::begin_group(actors::log_store& store) const {
                     config_.log.directory, config_.node_id, member_.cluster_id, config_.node_id)};
   }
   if (member_.self.number != 1) return {};
-  return store.bootstrap(actors::bootstrap_configuration(member_.cluster_id, member_.self));
+  return store.bootstrap(
+      actors::bootstrap_configuration(member_.cluster_id, member_.self, member_.versions.known));
+}
+
+// Completes `cairnd recover`, which has given the data directory a new cluster id.
+status node_actors::continue_alone(actors::log_store& store) const {
+  const auto last = store.last_configuration();
+  if (!last) return last.error();
+  const auto old = actors::context_of(*last);
+  if (!old) return old.error();
+  if (old->cluster_id == member_.cluster_id) return {};  // done before a crash
+  log_warning(log_component::cluster)
+      .field("cluster_id", member_.cluster_id)
+      .say(
+          "continuing the log of cluster {} as the only member of a new cluster. Add nodes now: "
+          "this is the only copy.",
+          old->cluster_id);
+  return store.force_configuration(
+      actors::recovery_configuration(*old, member_.cluster_id, member_.self));
 }
 
 template <class Actor, class... Args>
@@ -286,7 +306,8 @@ void node_actors::spawn_cluster() {
                                    .hints = config_.hints,
                                    .view = cluster_view_,
                                    .on_member = config_.on_member,
-                                   .events = config_.events});
+                                   .events = config_.events,
+                                   .versions = member_.versions});
   introduce(cluster_, "cluster", "cluster");
 }
 

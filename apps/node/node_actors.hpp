@@ -49,6 +49,8 @@ struct node_membership {
   std::string cluster_id = "c1";
   proto::cluster_member self;  ///< with its number, from 1
   bool fresh = true;           ///< see node_identity::fresh. An empty log is refused otherwise
+  actors::version_settings versions{};
+  bool recovering = false;  ///< see node_identity::recovering
 };
 
 struct node_actors_config {
@@ -90,7 +92,8 @@ public:
   node_actors& operator=(const node_actors&) = delete;
 
   /// Starts to join a cluster. `done` is called once, from any thread, and must not block.
-  void join(proto::cluster_member self, std::function<void(const actors::joined&)> done);
+  void join(proto::cluster_member self, std::uint32_t version_max,
+            std::function<void(const actors::joined&)> done);
 
   /// Opens the log, after repairing it if needed, creates the Raft group if this is its first node,
   /// and spawns the other actors. Errors as log_store::open; corruption also if the log is empty
@@ -151,6 +154,7 @@ private:
       storage::log_scrubber scrubber, std::shared_ptr<const storage::log_reader> reader) const;
 
   [[nodiscard]] status begin_group(actors::log_store& store) const;
+  [[nodiscard]] status continue_alone(actors::log_store& store) const;
   void spawn(std::unique_ptr<actors::log_store> store, raft::boot_state boot,
              actors::stream_boot streams);
   template <class Actor, class... Args>

@@ -113,6 +113,7 @@ private:
     std::string address;
     net::peer_origin origin;
     std::uint64_t session = 0;
+    std::uint32_t cluster_version_max = 1;
     bool dialled = false;
     peer_role role = peer_role::member;
     std::chrono::system_clock::time_point since = std::chrono::system_clock::now();
@@ -201,6 +202,7 @@ status hub::begin() {
   endpoint.limits.silence = 2 * limits.silence;
   endpoint.self.node_id = config_.node_id;
   endpoint.self.data_id = config_.data_id;
+  endpoint.self.cluster_version_max = config_.cluster_version_max;
   for (std::size_t i = 0; i < k_peer_lanes; ++i)
     endpoint.transports.at(i) = planes_.at(i)->transport();
   endpoint.cluster_id = config_.cluster_id;
@@ -215,7 +217,8 @@ status hub::begin() {
       return config_.refuse({.node_id = hello.node_id,
                              .data_id = hello.data_id,
                              .cluster_id = hello.cluster_id,
-                             .address = hello.address});
+                             .address = hello.address,
+                             .cluster_version_max = hello.cluster_version_max});
     };
   }
   endpoint.on_link = [this](net::peer_link made) { on_link(std::move(made)); };
@@ -261,6 +264,7 @@ void hub::on_link(net::peer_link made) {
   fresh->address = made.hello.address;
   fresh->origin = std::move(made.origin);
   fresh->session = made.hello.session;
+  fresh->cluster_version_max = made.hello.cluster_version_max;
   fresh->dialled = made.dialled;
   if (config_.observes) fresh->role = peer_role::observed;
   if (net::is_observer(made.hello)) fresh->role = peer_role::observer;
@@ -354,7 +358,8 @@ void hub::tell(const link& about, bool up, const std::string& reason) {
   if (about.role == peer_role::observer) return metrics_.count_observers(up ? 1 : -1);
   metrics_.count_links(up ? 1 : -1);
   for (const auto& watcher : watchers_)
-    caf::anon_send(watcher, link_changed{about.node, up, about.address, reason});
+    caf::anon_send(watcher,
+                   link_changed{about.node, up, about.address, reason, about.cluster_version_max});
 }
 
 // --- envelopes -----------------------------------------------------------------------------------
@@ -469,7 +474,8 @@ void hub::watch(caf::actor who) {
   const std::lock_guard lock(mutex_);
   if (stopped_) return;
   for (const auto& [node, l] : links_)
-    if (l->up) caf::anon_send(who, link_changed{node, true, l->address});
+    if (l->up)
+      caf::anon_send(who, link_changed{node, true, l->address, {}, l->cluster_version_max});
   watchers_.push_back(std::move(who));
 }
 

@@ -51,6 +51,7 @@ struct peer_identity {
   std::string data_id;     ///< of its data directory
   std::string cluster_id;  ///< empty: it wants to join
   std::string address;     ///< where it listens
+  std::uint32_t cluster_version_max = 1;
 };
 
 struct peer_hub_config {
@@ -62,6 +63,7 @@ struct peer_hub_config {
   std::string data_id;
   /// The cluster that this node belongs to; empty until it has joined. Called on any thread.
   std::function<std::string()> cluster_id;
+  std::uint32_t cluster_version_max = 1;  ///< announced in the hello
   std::string listen_host = "127.0.0.1";
   std::uint16_t listen_port = 0;  ///< 0: any
   std::string advertise;          ///< "host:port" announced to others; empty: the listening address

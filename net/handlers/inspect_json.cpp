@@ -30,6 +30,12 @@ void ago_member(std::string& out, std::string_view name, std::uint64_t ago_ms) {
   append_or_null(out, ago_ms == UINT64_MAX ? std::nullopt : std::optional(ago_ms));
 }
 
+/// 0 is null: unknown.
+void version_member(std::string& out, std::string_view name, std::uint64_t version) {
+  append_json_key(out, name);
+  append_or_null(out, version == 0 ? std::nullopt : std::optional(version));
+}
+
 void append_peer(std::string& out, const v1::RaftPeer& peer) {
   out += '{';
   member(out, "node", peer.node());
@@ -67,6 +73,7 @@ void append_members(std::string& out, const v1::InspectAnswer& answer) {
   member(out, "cluster_id", cluster.cluster_id());
   member(out, "node", answer.node());
   text_or_null(out, "leader", cluster.leader());
+  version_member(out, "cluster_version", cluster.cluster_version());
   list_member(out, "members", cluster.members(), [&](const v1::MemberState& one) {
     out += '{';
     member(out, "id", one.id());
@@ -75,6 +82,7 @@ void append_members(std::string& out, const v1::InspectAnswer& answer) {
     member(out, "grpc", one.grpc());
     member(out, "peer", one.peer());
     member(out, "version", one.version());
+    version_member(out, "max_cluster_version", one.max_cluster_version());
     member(out, "incarnation", one.incarnation());
     member(out, "zone", one.zone());
     member(out, "role", one.role());

@@ -71,6 +71,7 @@ public:
     return out;
   }
 
+  [[nodiscard]] bool at_end() const { return rest_.empty(); }
   [[nodiscard]] bool failed() const { return failed_; }
 
 private:
@@ -138,6 +139,7 @@ std::string encode_hello(peer_frame_type type, const peer_hello& hello) {
        {&hello.node_id, &hello.data_id, &hello.cluster_id, &hello.address, &hello.transport}) {
     put_text(body, *text);
   }
+  put(body, hello.cluster_version_max);
   return frame(type, body);
 }
 
@@ -177,6 +179,7 @@ result<peer_hello> decode_hello(std::string_view body) {
   out.cluster_id = in.text(k_id_bytes_max);
   out.address = in.text(k_address_bytes_max);
   out.transport = in.text(k_transport_bytes_max);
+  if (!in.at_end()) out.cluster_version_max = in.number<std::uint32_t>();
   if (in.failed()) return bad("the hello is truncated or has a field that is too long");
   if (out.lane >= k_peer_lane_count) return bad(fmt::format("unknown lane {}", out.lane));
   if (out.node_id.empty() || !visible(out.node_id)) return bad("missing or invalid node id");

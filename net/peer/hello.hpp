@@ -67,6 +67,8 @@ struct peer_hello {
   std::string cluster_id;  ///< empty: not a member yet, or an observer
   std::string address;     ///< "host:port" where it listens, or empty
   std::string transport;   ///< opaque data for the layer above
+  /// The highest cluster version that the sender allows. Programs of version 1 do not send it.
+  std::uint32_t cluster_version_max = 1;
 };
 
 [[nodiscard]] inline bool is_observer(const peer_hello& hello) {

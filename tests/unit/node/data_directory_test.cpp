@@ -1,5 +1,6 @@
 #include "apps/node/data_directory.hpp"
 
+#include "storage/files/whole_file.hpp"
 #include "storage/sim/sim_env.hpp"
 
 #include <doctest/doctest.h>
@@ -98,6 +99,47 @@ TEST_CASE("data directory: one of a single node is that of member 1 from now on"
   CHECK(data_directory::open(env, "/data", "n1", first_start::alone)->identity() == first);
 }
 
+TEST_CASE("data directory: the cluster version never falls, and keeps older programs out") {
+  sim_env env;
+  const auto open = [&](std::uint32_t version_max) {
+    return data_directory::open(env, "/data", "n1", first_start::alone, version_max);
+  };
+  CHECK(open(1)->identity().cluster_version == 1);
+  CHECK(open(3)->identity().cluster_version == 1);
+  // Programs of version 1 look only at the format.
+  const auto has_format_2 = [&] {
+    const auto meta = storage::read_whole_file(env, "/data/meta.toml", 4096);
+    return meta->text().find("format = 2") != std::string_view::npos;
+  };
+  CHECK(has_format_2());
+  REQUIRE(open(3)->raise_version(3).ok());
+  REQUIRE(open(3)->raise_version(2).ok());
+  env.crash(testing::crash_keep::none);
+  CHECK_FALSE(has_format_2());
+  CHECK(open(2).code() == errc::unsupported);
+  CHECK(open(3)->identity().cluster_version == 3);
+}
+
+TEST_CASE("data directory: a recovery that is cut off at any write happens wholly or not at all") {
+  bool done = false;
+  for (std::uint64_t operation = 1; !done; ++operation) {
+    REQUIRE(operation < 100);
+    sim_env env(operation);
+    env.stop_at(operation);
+    std::string old_id;
+    if (auto data = data_directory::open(env, "/data", "n1", first_start::alone, 1)) {
+      old_id = data->identity().cluster_id;
+      done = data->begin_recovery().ok();
+    }
+    env.crash();
+    if (old_id.empty()) continue;
+    const auto after = data_directory::open_existing(env, "/data");
+    REQUIRE(after.ok());
+    CHECK(after->identity().recovering == (after->identity().cluster_id != old_id));
+    if (done) CHECK(after->identity().recovering);
+  }
+}
+
 TEST_CASE("data directory: another node id is refused with both names") {
   sim_env env;
   REQUIRE(data_directory::open(env, "/data", "n1", first_start::alone).ok());
@@ -131,7 +173,7 @@ TEST_CASE("data directory: an identity that was lost or damaged is not made up")
   REQUIRE(data_directory::open(env, "/data", "n1", first_start::alone).ok());
   env.put_file("/data/meta.toml", as_byte_span("format = 1\nnode_id = \"n1\"\n"));
   CHECK(data_directory::open(env, "/data", "n1", first_start::alone).code() == errc::corruption);
-  env.put_file("/data/meta.toml", as_byte_span("format = 3\n"));
+  env.put_file("/data/meta.toml", as_byte_span("format = 4\n"));
   CHECK(data_directory::open(env, "/data", "n1", first_start::alone).code() == errc::corruption);
   env.put_file("/data/meta.toml", as_byte_span(std::string(100, '\0')));
   CHECK(data_directory::open(env, "/data", "n1", first_start::alone).code() == errc::corruption);

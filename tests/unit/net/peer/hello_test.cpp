@@ -20,6 +20,7 @@ peer_hello some_hello() {
   x.cluster_id = "c1";
   x.address = "10.0.0.1:7000";
   x.transport = std::string("\0binary\xff", 8);
+  x.cluster_version_max = 7;
   return x;
 }
 
@@ -42,13 +43,16 @@ TEST_CASE("hello: comes back as it went") {
   CHECK(y->cluster_id == x.cluster_id);
   CHECK(y->address == x.address);
   CHECK(y->transport == x.transport);
+  CHECK(y->cluster_version_max == x.cluster_version_max);
 }
 
-TEST_CASE("hello: every cut is refused, what a later version appends is not") {
+TEST_CASE("hello: cuts are refused, hellos of earlier and later versions are not") {
   const auto bytes = encode_hello(peer_frame_type::hello, some_hello());
   const auto body = bytes.substr(k_peer_header_bytes);
+  const auto version_1_bytes = body.size() - sizeof(std::uint32_t);
   for (std::size_t size = 0; size < body.size(); ++size)
-    CHECK(decode_hello(body.substr(0, size)).code() == errc::invalid_argument);
+    REQUIRE(decode_hello(body.substr(0, size)).ok() == (size == version_1_bytes));
+  CHECK(decode_hello(body.substr(0, version_1_bytes))->cluster_version_max == 1);
   CHECK(decode_hello(body + "more").ok());
   for (std::size_t size = 0; size < k_peer_header_bytes; ++size)
     CHECK_FALSE(decode_header(bytes.substr(0, size)).ok());

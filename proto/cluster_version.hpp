@@ -1,0 +1,16 @@
+#pragma once
+// Cluster versions say what nodes may write and send; docs/upgrades.md lists them. A cluster's
+// version is part of its configuration, so it rises by a log entry.
+
+#include <cstdint>
+
+namespace cairn::proto {
+
+/// Also assumed where a hello, a configuration or a data directory names none.
+inline constexpr std::uint32_t k_cluster_version_first = 1;
+/// Allows the log commands that restore a backup.
+inline constexpr std::uint32_t k_cluster_version_restore = 2;
+/// This program supports all versions up to this one.
+inline constexpr std::uint32_t k_cluster_version_max = 2;
+
+}  // namespace cairn::proto
