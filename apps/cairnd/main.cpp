@@ -1,6 +1,7 @@
 // cairnd: runs a node.
 
 #include "apps/cairnd/node.hpp"
+#include "apps/cairnd/recover_command.hpp"
 #include "apps/config/node_config.hpp"
 
 #include <cstdio>
@@ -27,6 +28,8 @@ void bound_retained_memory() {
 int main(int argc, char** argv) {
   using namespace cairn;
   bound_retained_memory();
+  if (argc > 1 && std::string_view(argv[1]) == "recover")
+    return apps::run_recover(argc - 1, argv + 1);
   const auto line =
       apps::read_command_line({argv + 1, argv + argc}, apps::config_sources::of_process());
   if (!line) {

@@ -41,6 +41,7 @@ cairn_cluster_test(older_copy_test.py TIMEOUT 300)
 cairn_cluster_test(clock_test.py TIMEOUT 300)
 cairn_cluster_test(membership_test.py TIMEOUT 600)
 cairn_cluster_test(upgrade_test.py TIMEOUT 400)
+cairn_cluster_test(lost_majority_test.py TIMEOUT 400)
 cairn_cluster_test(metrics_test.py TIMEOUT 240)
 cairn_cluster_test(failover_cli_test.py TIMEOUT 400)
 if(NOT CAIRN_SANITIZE)  # the example and the pods run without one

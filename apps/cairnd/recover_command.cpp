@@ -1,0 +1,184 @@
+// The only decision on disk is one rename of meta.toml, which gives the node a new cluster id. From
+// then on no old member can link to it. Its next start appends the new configuration to the log.
+#include "apps/cairnd/recover_command.hpp"
+
+#include "actors/cluster/roster.hpp"
+#include "actors/replica/log_store.hpp"
+#include "apps/cairnd/node.hpp"
+#include "apps/node/data_directory.hpp"
+#include "storage/base/checksum.hpp"
+#include "storage/base/text.hpp"
+#include "storage/files/posix_env.hpp"
+
+#include <CLI/CLI.hpp>
+#include <fmt/format.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+namespace cairn::apps {
+
+namespace {
+
+/// What a stopped node has.
+struct remains {
+  raft::configuration members;
+  proto::cluster_context context;
+  raft::log_position last;
+  record_offset next_position;
+  unix_ms last_ms = 0;
+  std::size_t unconfirmed_count = 0;  // entries that are not known to be committed
+};
+
+// The node could not use files that another user has created.
+status check_owner(const std::string& path) {
+  struct stat facts {};
+  if (::stat((path + "/meta.toml").c_str(), &facts) != 0 || facts.st_uid == geteuid()) return {};
+  return error{errc::invalid_argument,
+               fmt::format("{0} belongs to user {1}: run this command with \"sudo -u '#{1}'\"",
+                           path, facts.st_uid)};
+}
+
+// Loads all that a start needs, because no other node can repair this one afterwards.
+result<remains> read_remains(actors::log_store& store) {
+  const error incomplete{
+      errc::unavailable,
+      fmt::format("{} has not finished copying the log: use another node, or a backup",
+                  store.config().directory)};
+  if (store.blank()) return incomplete;
+  const auto streams = store.load_streams();
+  if (!streams) return streams.error();
+  const auto boot = store.boot_state();
+  if (!boot) return boot.error();
+  // A copied state is ahead of the log until that has been reset.
+  if (store.streams()->summary().applied.entry.index > store.publisher().published())
+    return incomplete;
+  const auto members = store.last_configuration();
+  if (!members) return members.error();
+  const auto context = actors::context_of(*members);
+  if (!context) return context.error();
+  return remains{.members = *members,
+                 .context = *context,
+                 .last = {boot->last, store.log().last_term()},
+                 .next_position = boot->next_offset,
+                 .last_ms = boot->last_timestamp_ms,
+                 .unconfirmed_count = streams->unapplied.size()};
+}
+
+result<remains> find_remains(storage::env& env, const data_directory& data) {
+  actors::log_store_config config;
+  config.directory = data.log_path(config.name);
+  storage::recovery_report report;
+  auto store = actors::log_store::open(
+      env, config, std::make_shared<actors::admission_control>(actors::log_limits{}),
+      std::make_shared<actors::log_observer>(), report);
+  if (!store) return store.error();
+  auto found = read_remains(**store);
+  if (auto closed = (*store)->close(); found && !closed) return closed.error();
+  return found;
+}
+
+/// Valid only for this directory with this log, so a script cannot repeat it later or elsewhere.
+std::string confirmation_code(const node_identity& node, const remains& found) {
+  const auto facts = fmt::format("{} {} {} {}", node.data_id, node.cluster_id,
+                                 found.last.term.value(), found.last.index.value());
+  return fmt::format("{:08x}", checksum32(as_byte_span(facts)));
+}
+
+void print_remains(const node_identity& node, const remains& found) {
+  std::string time;
+  append_utc(time, found.last_ms);
+  fmt::print("node           {}\ncluster        {}\n", node.node_id, node.cluster_id);
+  for (const auto& member : actors::current_members(found.members, found.context)) {
+    const bool votes = found.members.is_voter(raft::node_id(member.number));
+    fmt::print("member         {}, {} at {}\n", member.node_id, votes ? "voter" : "learner",
+               member.peer);
+  }
+  fmt::print(
+      "last entry     term {0}, index {1}, written {2}\n"
+      "next position  {3}\n\n"
+      "If you continue with this node:\n"
+      "- All that the cluster acknowledged from position {3} on is LOST: records, cursors,\n"
+      "  deletions and settings after {2}. This node cannot know how much\n"
+      "  that is. New records will reuse the offsets of the lost ones.\n"
+      "- Entries that may never have been acknowledged are kept: {4} at the end of the log.\n"
+      "- The cluster gets a new id. The other members can never return with their data.\n",
+      found.last.term.value(), found.last.index.value(), time, found.next_position.value(),
+      found.unconfirmed_count);
+  if (!found.members.is_voter(raft::node_id(node.number))) {
+    fmt::print("- This node is not a voter, so it may be far behind.\n");
+  }
+}
+
+void print_next_steps(const node_identity& node) {
+  fmt::print(
+      "Node {} is now the only member of cluster {}.\n"
+      "Start it as usual. Then add nodes with empty data directories and --join.\n",
+      node.node_id, node.cluster_id);
+}
+
+status recover_directory(const std::string& path, const std::string& confirmation) {
+  if (auto owned = check_owner(path); !owned) return owned;
+  const auto env = storage::make_posix_env();
+  auto data = data_directory::open_existing(*env, path);
+  if (!data) return data.error();
+  const node_identity& node = data->identity();
+  if (node.recovering) {
+    print_next_steps(node);
+    return {};
+  }
+  if (!node.is_member())
+    return error{errc::invalid_argument, path + " does not belong to a cluster"};
+  const auto found = find_remains(*env, *data);
+  if (!found) return found.error();
+  if (!found->members.joint() &&
+      found->members.voters == raft::node_set{raft::node_id(node.number)}) {
+    return error{
+        errc::invalid_argument,
+        fmt::format("node {} is the only voter and needs no recovery: start it", node.node_id)};
+  }
+  const auto code = confirmation_code(node, *found);
+  if (confirmation.empty()) {
+    print_remains(node, *found);
+    fmt::print(
+        "\nRun this on all remaining nodes. Choose the highest term, then the highest index.\n"
+        "Make sure that the other members stay stopped. Then, on the chosen node only:\n"
+        "  cairnd recover --data-dir {} --confirm {}\n",
+        path, code);
+    return {};
+  }
+  if (confirmation != code) {
+    return error{errc::invalid_argument,
+                 fmt::format("--confirm {}: wrong code for the current log in {}; run the command "
+                             "without --confirm first",
+                             confirmation, path)};
+  }
+  if (auto begun = data->begin_recovery(); !begun) return begun;
+  print_next_steps(data->identity());
+  return {};
+}
+
+}  // namespace
+
+int run_recover(int argc, char** argv) {
+  CLI::App app{
+      "Makes a stopped node the only member of a new cluster, with the records that it has.\n"
+      "Use it only if a majority is lost permanently: acknowledged records may be lost.\n"
+      "Without --confirm, it only shows what would happen.",
+      "cairnd recover"};
+  std::string path;
+  std::string confirmation;
+  app.add_option("--data-dir", path, "the node's data directory")->type_name("DIR")->required();
+  app.add_option("--confirm", confirmation, "the code that a run without this flag has shown")
+      ->type_name("CODE");
+  try {
+    app.parse(argc, argv);
+  } catch (const CLI::ParseError& e) {
+    return app.exit(e) == 0 ? k_exit_ok : k_exit_bad_configuration;
+  }
+  const auto done = recover_directory(path, confirmation);
+  if (done) return k_exit_ok;
+  fmt::print(stderr, "cairnd recover: {}\n", done.error().detail);
+  return done.code() == errc::invalid_argument ? k_exit_bad_configuration : k_exit_failed;
+}
+
+}  // namespace cairn::apps

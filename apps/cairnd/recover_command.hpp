@@ -1,0 +1,9 @@
+#pragma once
+// `cairnd recover`: continues with one node after a majority is lost (docs/cluster.md).
+
+namespace cairn::apps {
+
+/// `argv[0]` is the word "recover". Prints its report and errors, and returns the exit code.
+[[nodiscard]] int run_recover(int argc, char** argv);
+
+}  // namespace cairn::apps
