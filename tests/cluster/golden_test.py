@@ -1,0 +1,133 @@
+#!/usr/bin/env python3
+"""Data directories of all released versions still open and give the same answers.
+
+`golden_test.py --write` adds the archive for the cluster version of the programs in CAIRN_BIN_DIR.
+"""
+
+import json
+import sys
+import tarfile
+import tempfile
+import time
+from pathlib import Path
+
+from rig.case import Case, main, wait_until
+from rig.clocks import Clocks
+
+from harness.case import REPOSITORY
+from harness.node import Node, cairn
+from harness.streams import Streams, path
+
+GOLDEN = REPOSITORY / "tests/data/golden"
+ARGS = ("--segment-bytes", "16KiB")
+KINDS = ("meta.toml", "hard_state", "durable.mark", "log.start", "log.configs", "*.store", "*.index", "manifest",
+         "*.state", "*.runs", "*.cleaned")
+PRODUCER = {"Cairn-Producer-Id": "p", "Cairn-Producer-Epoch": "1", "Cairn-Producer-Seq": "0"}
+
+
+def write_all_commands(api, prefix):
+    """Returns requests that show their effects without changing them: (method, target, body, headers)."""
+    plain, durable = f"{prefix}/plain", f"/v1/stream/{prefix}/durable"
+    record = {"key": "k", "value": {"é": [1.5, None]}, "headers": {"h": "v"}}
+    repeatable = [("POST", path(plain, "/records"), "keyed", {"Idempotency-Key": "k"}),
+                  ("POST", path(plain, "/records"), "produced", PRODUCER)]
+    for method, target, body, headers in [
+            ("PUT", "/v1/limits", {"streams_max": 1000 + len(prefix)}, {}),
+            ("PUT", "/v1/defaults", {"prefix": prefix, "settings": {"retention_records": 50}}, {}),
+            ("PUT", path(plain), {"retention_ms": 86_400_000}, {}),
+            ("PATCH", path(plain), {"max_record_bytes": 5000}, {}),
+            ("POST", "/v1/append", {"appends": [{"stream": plain, "expected_offset": 0, "records": [record] * 3},
+                                                {"stream": f"{prefix}/gone", "records": [record]}]}, {}),
+            ("POST", path(plain, "/records"), "bytes", {"Content-Type": "application/octet-stream"}),
+            *repeatable,
+            ("POST", path(plain, "/trim"), {"before_offset": 1}, {}),
+            ("PUT", path(plain, "/cursors/kept"), {"offset": 2}, {}),
+            ("PUT", path(plain, "/cursors/gone"), {"offset": 3}, {}),
+            ("DELETE", path(plain, "/cursors/gone"), None, {}),
+            ("DELETE", path(f"{prefix}/gone"), None, {}),
+            ("PUT", durable, ["a", "b"], {"Stream-TTL": "86400"}),
+            ("PUT", f"{durable}-fork", None, {"Stream-Forked-From": durable}),
+            ("POST", f"{durable}-fork", ["c"], {"Stream-Closed": "true"}),
+            ("DELETE", durable, None, {})]:
+        response = api.call(method, target, body, **headers)
+        assert response.status < 300, (method, target, response)
+    reads = (path(plain), path(plain, "/records?from=earliest"), path(plain, "/cursors"), path(f"{prefix}/gone"),
+             durable, f"{durable}-fork?offset=-1")
+    return [*(("GET", target, None, {}) for target in reads), *repeatable, ("POST", f"{durable}-fork", ["d"], {})]
+
+
+def answer_to(api, method, target, body, headers):
+    response = api.call(method, target, body, **headers)
+    return {"status": response.status, "body": response.json() if response.status < 300 else None}
+
+
+def write_archive():
+    """Each command is there three times: cleaned, in a checkpoint, and only in the log of the killed node."""
+    with tempfile.TemporaryDirectory() as name, Node(Path(name) / "data", args=ARGS).start() as node:
+        folder, api = Path(name), Streams(node)
+        requests = write_all_commands(api, "cleaned")
+        for _ in range(40):
+            api.append("junk", "x" * 4000)
+        api.call("DELETE", path("junk"), status=204)
+        wait_until(lambda: not list(folder.rglob(f"{1:020}.store")), 60, "the cleaner")
+        requests += write_all_commands(api, "checkpoint")
+        for _ in range(40):
+            api.append("filler", "y" * 4000)
+        node.stop()
+        api = Streams(node.start())
+        requests += write_all_commands(api, "log")
+        reads = ("/v1/log/records?from=0", "/v1/streams", "/v1/defaults")
+        requests += [("GET", target, None, {}) for target in reads]
+        answers = [(request, answer_to(api, *request)) for request in requests]
+        for _, answer in answers:  # the log grows with the repeated appends
+            if isinstance(answer["body"], dict):
+                answer["body"].pop("next_position", None)
+                answer["body"].pop("end_position", None)
+        (folder / "answers.json").write_text(json.dumps({"time": int(time.time()), "answers": answers}, indent=1))
+        version = api.get("/v1/cluster").get("cluster_version", 1)
+        node.kill()
+        assert not (missing := [kind for kind in KINDS if not list(folder.rglob(kind))]), missing
+        with tarfile.open(GOLDEN / f"cluster_v{version}.tar.xz", "x:xz") as archive:
+            for part in ("data", "answers.json"):
+                archive.add(folder / part, part)
+
+
+def known_part(now, then):
+    """`now` without the fields that later versions have added."""
+    if isinstance(now, dict) and isinstance(then, dict):
+        return {key: known_part(value, then[key]) for key, value in now.items() if key in then}
+    if isinstance(now, list) and isinstance(then, list) and len(now) == len(then):
+        return [known_part(*pair) for pair in zip(now, then)]
+    return now
+
+
+class Golden(Case):
+    def check(self, folder):
+        recorded = json.loads((folder / "answers.json").read_text())
+        clocks = Clocks(folder)  # or keys, events and records would have expired
+        clocks.write("n1", f"{recorded['time'] + 2 - int(time.time()):+}s")
+        with Node(folder / "data", args=ARGS, env=clocks.environment("n1")) as node:
+            for life in range(2):  # the second reads what this build has written on top
+                verified = cairn("verify", node.directory)
+                self.assertEqual(verified.returncode, 0, verified.stdout + verified.stderr)
+                api = Streams(node.start())
+                api.get("/v1/streams?consistency=linearizable")
+                for request, then in recorded["answers"]:
+                    self.assertEqual(known_part(answer_to(api, *request), then), then, request)
+                wait_until(lambda: (now := api.get("/v1/cluster"))["cluster_version"] ==
+                           now["members"][0]["max_cluster_version"], 60, "the cluster version rises")
+                if life == 1:
+                    self.assertEqual(api.append("cleaned/plain", "more")["offset"], 6)
+                self.assertEqual(node.stop(), 0)
+
+    def test_every_released_directory_gives_its_answers(self):
+        archives = sorted(GOLDEN.glob("cluster_v*.tar.xz"))
+        self.assertTrue(archives)
+        for name in archives:
+            with self.subTest(name.name), tarfile.open(name) as archive:
+                archive.extractall(self.dir / name.name)
+                self.check(self.dir / name.name)
+
+
+if __name__ == "__main__":
+    write_archive() if sys.argv[1:] == ["--write"] else main()
