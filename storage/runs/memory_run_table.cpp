@@ -18,7 +18,10 @@ memory_run_table::~memory_run_table() = default;
 
 void memory_run_table::add(std::span<const run> runs) {
   const std::lock_guard lock(mutex_);
-  runs_.insert(runs_.end(), runs.begin(), runs.end());
+  for (const run& r : runs) {
+    by_time_ = by_time_ && (runs_.empty() || runs_.back().time_ms <= r.time_ms);
+    runs_.push_back(r);
+  }
 }
 
 status memory_run_table::find(std::uint64_t stream, const run_floor& from, std::size_t count_max,
@@ -39,10 +42,14 @@ status memory_run_table::find(std::uint64_t stream, const run_floor& from, std::
 status memory_run_table::scan(std::uint64_t position, std::uint64_t time_ms, std::size_t count_max,
                               bool, std::vector<run>& to) const {
   const std::lock_guard lock(mutex_);
-  auto row = std::ranges::partition_point(
-      runs_, [&](const run& r) { return r.position + r.count <= position || r.time_ms < time_ms; });
-  for (; row != runs_.end() && count_max > 0; ++row, --count_max)
+  auto row = std::ranges::partition_point(runs_, [&](const run& r) {
+    return r.position + r.count <= position || (by_time_ && r.time_ms < time_ms);
+  });
+  for (; row != runs_.end() && count_max > 0; ++row) {
+    if (row->time_ms < time_ms) continue;
     to.push_back(*row);
+    --count_max;
+  }
   return {};
 }
 

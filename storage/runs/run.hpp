@@ -14,11 +14,11 @@ inline constexpr std::uint64_t k_event_stream = 0;
 
 /// The same on every replica, except for `at` and for what the cleaner has cut.
 struct run {
-  std::uint64_t stream = 0;        ///< its id
-  std::uint64_t offset = 0;        ///< of the first record
-  std::uint64_t count = 0;         ///< of records; 1 for an event
-  std::uint64_t position = 0;      ///< of the first record
-  std::uint64_t previous = 0;      ///< position of the stream's run before this one
+  std::uint64_t stream = 0;    ///< its id
+  std::uint64_t offset = 0;    ///< of the first record
+  std::uint64_t count = 0;     ///< of records; 1 for an event
+  std::uint64_t position = 0;  ///< of the first record
+  std::uint64_t previous = 0;  ///< position of the stream's previous run; of an event: its stream
   std::uint64_t bytes_before = 0;  ///< sum of the sizes of all earlier runs of the stream
   std::uint64_t time_ms = 0;
   std::uint64_t term = 0;

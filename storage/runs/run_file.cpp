@@ -45,8 +45,8 @@ status write_run_file(block_writer& to, std::span<const run> runs, run_file_info
   encode_runs(bytes, firsts);
   to.add_block(bytes);
   info.file_bytes = to.size_bytes();
-  info.first_ms = runs.front().time_ms;
-  info.last_ms = runs.back().time_ms;
+  info.first_ms = std::ranges::is_sorted(runs, {}, &run::time_ms) ? runs.front().time_ms : 0;
+  info.last_ms = std::ranges::max(runs, {}, &run::time_ms).time_ms;
   return to.finish();
 }
 
@@ -120,6 +120,19 @@ status run_file::find(std::uint64_t stream, const run_floor& from, std::size_t c
 status run_file::scan(std::uint64_t position, std::uint64_t time_ms, std::size_t count_max,
                       bool cached_only, std::vector<run>& to) const {
   if (info.last_ms < time_ms) return {};
+  // Restored runs keep their time, so a binary search could miss newer runs before them.
+  while (info.first_ms == 0 && time_ms != 0) {
+    if (cached_only) return error{errc::would_block, "the search takes long"};
+    std::vector<run> some;
+    if (auto found = scan(position, 0, 16 * k_block_runs, false, some); !found || some.empty())
+      return found;
+    for (const run& r : some) {
+      position = r.position + r.count;
+      if (r.time_ms < time_ms) continue;
+      to.push_back(r);
+      if (--count_max == 0) return {};
+    }
+  }
   const auto before = [&](const run& r) {
     return r.position + r.count <= position || r.time_ms < time_ms;
   };

@@ -51,6 +51,7 @@ private:
 
   mutable std::mutex mutex_;
   std::vector<run> runs_;
+  bool by_time_ = true;  // false: restored runs are older than those before them
   const std::unique_ptr<by_stream> by_stream_;
 };
 
@@ -66,8 +67,8 @@ struct run_file_info {
   std::uint64_t log_bytes = 0;   ///< of its entries; 0 if cleaned
   std::uint64_t run_bytes = 0;   ///< sum of the runs' sizes
   std::uint64_t void_bytes = 0;  ///< part of log_bytes that has only changed the state, or nothing
-  std::uint64_t first_ms = 0;    ///< of the first and the last run
-  std::uint64_t last_ms = 0;
+  std::uint64_t first_ms = 0;    ///< of the first run; 0 if the runs are not in the order of time
+  std::uint64_t last_ms = 0;     ///< of the newest run
 
   [[nodiscard]] std::string name() const;
   [[nodiscard]] std::uint64_t disk_bytes() const { return file_bytes + log_bytes; }
