@@ -4,6 +4,7 @@ cairn_library(streams
     state/identity_table.cpp
     state/stream_commands.cpp
     state/stream_durable.cpp
+    state/stream_import.cpp
     state/stream_retention.cpp
     state/stream_rows.cpp
     state/stream_state.cpp

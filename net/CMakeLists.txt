@@ -44,7 +44,7 @@ cairn_library(net
     handlers/events.cpp handlers/front_page.cpp handlers/health.cpp handlers/inspect.cpp
     handlers/explain.cpp handlers/inspect_json.cpp handlers/log_levels.cpp handlers/ui.cpp
     handlers/node_event_stream.cpp handlers/read.cpp handlers/record_response.cpp handlers/recorder.cpp
-    handlers/routes.cpp
+    handlers/routes.cpp handlers/backup.cpp
     handlers/stream_rules.cpp
     handlers/streams.cpp ${openapi_source}
   DEPS cairn::base cairn::proto cairn::net_auth cairn::net_records cairn::net_http cairn::asio fmt::fmt

@@ -37,5 +37,5 @@ cairn_protos(api_generated proto/cairn/v1/api
 target_link_libraries(cairn_api_generated PUBLIC cairn::proto_generated)
 
 cairn_library(proto
-  SRCS cluster_context.cpp cluster_requests.cpp command.cpp record_codec.cpp
+  SRCS backup_page.cpp cluster_context.cpp cluster_requests.cpp command.cpp record_codec.cpp
   DEPS cairn::base cairn::proto_generated)

@@ -18,6 +18,10 @@ constexpr unsigned k_has_producer = 16;
 constexpr unsigned k_has_durable = 32;
 constexpr unsigned k_flags_end = 64;
 
+bool has_body(const command& c) {
+  return c.kind == command_kind::append || c.kind == command_kind::restore;
+}
+
 std::uint64_t body_hash_of(std::span<const command> parts) {
   if (std::ranges::any_of(parts, &command::stripped)) return parts.front().body_hash;
   std::uint64_t hash = 0;
@@ -40,7 +44,7 @@ void put_command(std::string& to, const command& c, bool more, std::uint64_t bod
     if (producer) put_numbers(to, c.identity->epoch, c.identity->seq);
   }
   if (c.durable) put_durable_write(to, *c.durable);
-  if (c.kind == command_kind::append) return put_numbers(to, c.record_count, c.records.size());
+  if (has_body(c)) return put_numbers(to, c.record_count, c.records.size());
   put_text(to, c.cursor);
   put_numbers(to, c.number);
   for (const auto& value : c.settings)
@@ -52,7 +56,7 @@ bool take_command(varint_reader& from, command& c, bool& more) {
   varint_reader header(from.text());
   const std::uint64_t kind = header.number();
   const std::uint64_t flags = header.number();
-  if (kind > static_cast<unsigned>(command_kind::renew) || flags >= k_flags_end) return false;
+  if (kind > static_cast<unsigned>(command_kind::restore) || flags >= k_flags_end) return false;
   c.kind = static_cast<command_kind>(kind);
   more = (flags & k_has_more) != 0;
   c.may_create = (flags & k_may_create) != 0;
@@ -65,7 +69,7 @@ bool take_command(varint_reader& from, command& c, bool& more) {
     if (std::max(c.identity->epoch, c.identity->seq) >= k_sequence_limit) return false;
   }
   if ((flags & k_has_durable) != 0) c.durable = take_durable_write(header);
-  if (c.kind == command_kind::append) {
+  if (has_body(c)) {
     header.numbers(c.record_count);
     c.records = as_byte_span(from.bytes(header.number()));
     if (!c.records.empty() && (c.record_count == 0 || c.record_count > c.records.size()))

@@ -48,6 +48,7 @@ enum class command_kind : std::uint8_t {
   set_defaults = 8,     ///< `settings` for new streams with the prefix `stream`
   set_streams_max = 9,  ///< to `number`
   renew = 10,           ///< the stream was read: its TTL starts again
+  restore = 11,         ///< `records` is a page of a backup, and `record_count` its positions
 };
 
 /// What a request of the Durable Streams protocol adds to its command.

@@ -45,6 +45,7 @@ stream_settings stream_state::defaults_for(std::string_view name) const {
 }
 
 append_outcome stream_state::manage(const proto::command& c, const context& at) {
+  if (c.kind == command_kind::restore) return import_page(at);
   if (c.kind == command_kind::set_streams_max) {
     streams_max_ = c.number;
     return {};
@@ -95,16 +96,18 @@ append_outcome stream_state::manage_stream(stream& s, const proto::command& c, c
         return {.replayed = true};
       [[fallthrough]];
     case command_kind::remove:
+      add_event(s, at);
       remove(s);
-      add_event(at);
       break;
     case command_kind::trim:
       if (c.number > s.next_offset) return beyond_end(s, c.number);
+      // This abandons its restore, as deleting does for other streams.
+      if (s.importing && s.name == k_default_stream) remove_import_mark(s);
       if (c.number <= floor_of(s).offset) return {.replayed = true};
       if (!s.limited) s.limited = std::make_unique<stream::limits>();
       s.limited->floor.offset = c.number;
       touch(s);
-      add_event(at);
+      add_event(s, at);
       break;
     default:
       return change_cursor(s, c);
@@ -113,8 +116,10 @@ append_outcome stream_state::manage_stream(stream& s, const proto::command& c, c
   return {};
 }
 
-void stream_state::add_event(const context& at) {
-  add_run(at.bytes, at.position, at).bytes_before = event_bytes_;
+void stream_state::add_event(const stream& s, const context& at) {
+  storage::run& event = add_run(at.bytes, at.position, at);
+  event.previous = s.id;  // a backup finds the name of a deleted stream by it
+  event.bytes_before = event_bytes_;
   event_bytes_ += at.bytes.size();
 }
 
@@ -165,18 +170,23 @@ append_outcome stream_state::change_cursor(stream& s, const proto::command& c) {
             .offset = now};
   }
   if (c.number > s.next_offset) return beyond_end(s, c.number);
-  if (!exists) {
-    if (s.cursor_count >= k_stream_cursors_max || cursors_.size() >= k_cursors_max) {
-      return {.code = errc::limit_reached,
-              .detail = fmt::format("too many cursors: the limit is {} per stream and {} in total",
-                                    k_stream_cursors_max, k_cursors_max)};
-    }
-    found = cursors_.emplace(std::move(key), cursor{++last_cursor_row_, {}}).first;
+  if (!exists && (s.cursor_count >= k_stream_cursors_max || cursors_.size() >= k_cursors_max)) {
+    return {.code = errc::limit_reached,
+            .detail = fmt::format("too many cursors: the limit is {} per stream and {} in total",
+                                  k_stream_cursors_max, k_cursors_max)};
+  }
+  put_cursor(s, c.cursor, record_offset(c.number));
+  return {.offset = record_offset(c.number)};
+}
+
+void stream_state::put_cursor(stream& s, std::string_view name, record_offset offset) {
+  const auto [found, added] = cursors_.try_emplace({s.id, std::string(name)});
+  if (added) {
+    found->second.row = ++last_cursor_row_;
     ++s.cursor_count;
   }
-  found->second.offset = record_offset(c.number);
+  found->second.offset = offset;
   changed_cursors_[found->second.row] = &*found;
-  return {.offset = found->second.offset};
 }
 
 std::vector<cursor_info> stream_state::cursors(const stream& of, const std::string& name) const {

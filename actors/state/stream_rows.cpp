@@ -133,8 +133,10 @@ void stream_state::finish_restore() {
   for (const auto& [name, s] : sorted)
     ordered_.insert(ordered_.end(), s);
   for (const auto& [key, known] : cursors_) {
-    if (const auto found = by_id_.find(key.first); found != by_id_.end())
-      ++found->second->cursor_count;
+    const auto found = by_id_.find(key.first);
+    if (found == by_id_.end()) continue;
+    ++found->second->cursor_count;
+    found->second->importing |= key.second.starts_with(proto::k_restore_mark);
   }
   identities_.finish_restore();
 }

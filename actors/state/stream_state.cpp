@@ -76,10 +76,13 @@ status stream_state::apply(const raft::entry& e, applied_entry& out) {
     if (!proto::next_write(rest, write_)) return unreadable();
     at.bytes = at.bytes.first(at.bytes.size() - rest.size());
     const bool appends = write_[0].kind == proto::command_kind::append;
+    const std::size_t runs_before = out.runs.size();
     append_outcome& outcome =
         out.outcomes.emplace_back(appends ? append(at) : manage(write_[0], at));
     if (outcome.index == log_index{}) outcome.index = e.index;
-    if (!appends || outcome.code != errc::none || outcome.replayed)
+    const bool imported =
+        write_[0].kind == proto::command_kind::restore && out.runs.size() > runs_before;
+    if (!imported && (!appends || outcome.code != errc::none || outcome.replayed))
       out.void_bytes += at.bytes.size();
     for (const proto::command& part : write_)
       at.position += part.positions();
@@ -147,6 +150,10 @@ append_outcome stream_state::check_append() {
                 .part = i};
       ++created;
     }
+    if (s != nullptr && s->importing)
+      return {.code = errc::unavailable,
+              .detail = fmt::format("stream '{}' is being restored", s->name),
+              .part = i};
     if (auto refused = s != nullptr && s->durable ? check_native(*s, part) : std::nullopt) {
       refused->part = i;
       return *std::move(refused);

@@ -7,6 +7,7 @@
 
 #include "actors/state/identity_table.hpp"
 #include "actors/state/log_control.hpp"
+#include "proto/backup_page.hpp"
 #include "storage/base/result.hpp"
 #include "storage/runs/run.hpp"
 
@@ -62,6 +63,7 @@ public:
     std::unique_ptr<protocol> durable;
     std::uint32_t cursor_count = 0;
     bool changed = false;
+    bool importing = false;  ///< it has a proto::k_restore_mark, and refuses appends
 
     [[nodiscard]] stream_settings settings() const {
       return limited ? limited->settings : stream_settings{};
@@ -166,7 +168,15 @@ private:
   [[nodiscard]] append_outcome change_cursor(stream& s, const proto::command& c);
   void configure(stream& s, const stream_settings& settings);
   void remove(stream& s);
-  void add_event(const context& at);
+  void put_cursor(stream& s, std::string_view name, record_offset offset);
+  void add_event(const stream& s, const context& at);
+
+  // stream_import.cpp
+  [[nodiscard]] append_outcome import_page(const context& at);
+  [[nodiscard]] append_outcome open_import(const proto::saved_stream& saved);
+  [[nodiscard]] append_outcome import_runs(const proto::backup_page& page, const context& at);
+  [[nodiscard]] append_outcome finish_import(const proto::saved_stream& saved);
+  void remove_import_mark(stream& s);
 
   // stream_durable.cpp. The judges return nothing if the write is to be stored.
   [[nodiscard]] static std::optional<append_outcome> check_native(const stream& s,

@@ -3,6 +3,7 @@
 #include "actors/events/actor_stats.hpp"
 #include "actors/type_ids.hpp"
 #include "apps/gateway/port_failure.hpp"
+#include "proto/cluster_version.hpp"
 #include "storage/segment/frame.hpp"
 
 #include <algorithm>
@@ -107,7 +108,12 @@ request_id actor_port::write(std::span<proto::command> parts, net::steady_time d
   if (parts[0].kind == proto::command_kind::create)
     parts[0].number = backend_.settings().max_record_bytes;
   append_item item = proto::encode_write(parts);
-  if (auto refused = refusal(item.payload.size())) {
+  const status allowed = parts[0].kind != proto::command_kind::restore
+                             ? status()
+                             : backend_.actors().cluster_view()->require_version(
+                                   proto::k_cluster_version_restore, "restoring a backup");
+  if (auto refused = allowed ? refusal(item.payload.size())
+                             : make_failure(allowed.code(), allowed.error().detail)) {
     answer_later<net::append_receipt>(id, std::move(done), std::move(*refused));
     return id;
   }

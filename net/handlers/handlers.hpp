@@ -57,6 +57,12 @@ std::optional<problem> check_durable_write(exchange& x, check_input& in);
 void run_durable_write(exchange& x, const request_head& head, std::string_view body);
 void run_durable_delete(exchange& x, const request_head& head, std::string_view body);
 
+// backup.cpp
+std::optional<problem> check_backup(exchange& x, check_input& in);
+void run_backup(exchange& x, const request_head& head, std::string_view body);
+std::optional<problem> check_restore(exchange& x, check_input& in);
+void run_restore(exchange& x, const request_head& head, std::string_view body);
+
 // front_page.cpp: what a browser gets at /
 [[nodiscard]] bool wants_front_page(check_input& in);
 void answer_front_page(exchange& x);

@@ -39,6 +39,9 @@ std::span<const route> all_routes() {
       {get, "/v1/defaults", subject, check_list_defaults, run_describe_streams},
       {put, "/v1/defaults", subject, check_change_stream, run_change<kind::set_defaults>},
       {put, "/v1/limits", admin, check_change_stream, run_change<kind::set_streams_max>},
+      {get, "/v1/backup/streams", admin, check_backup, run_backup},
+      {get, "/v1/backup/records", admin, check_backup, run_backup},
+      {post, "/v1/restore", admin, check_restore, run_restore},
 
       // Every client needs the members to find the cluster.
       {get, "/v1/cluster", subject, check_inspection, run_describe_cluster},

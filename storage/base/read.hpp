@@ -17,6 +17,9 @@ enum class read_subject : std::uint8_t {
   streams,   ///< the descriptions of all streams with a prefix, by name
   cursors,   ///< of one stream
   defaults,  ///< for new streams with a prefix; listed as streams whose name is their prefix
+  // For backups. The reply has one frame, whose payload is a page (proto/backup_page.hpp).
+  saved_streams,  ///< with a prefix, from the id `offset` on
+  saved_runs,     ///< of those and of deleted streams, in the positions [offset, end)
 };
 
 enum class read_start : std::uint8_t {
@@ -52,6 +55,7 @@ struct read_request {
   std::string name{};    ///< of a cursor (empty: all), or where a list of streams resumes
   bool grouped = false;  ///< a list groups names at the next slash
   std::shared_ptr<const name_filter> shown{};  ///< streams in a list; any thread; null: all
+  record_offset end{};                         ///< with read_subject::saved_runs
 
   bool operator==(const read_request&) const = default;
 };

@@ -1,0 +1,146 @@
+// Applies restore commands. docs/adr/0060-backups.md.
+#include "actors/state/stream_state.hpp"
+#include "proto/backup_page.hpp"
+
+#include <fmt/format.h>
+
+namespace cairn::actors {
+namespace {
+
+append_outcome cannot_restore(std::string_view name, std::string_view why,
+                              errc code = errc::invalid_argument) {
+  return {.code = code, .detail = fmt::format("cannot restore stream '{}': {}", name, why)};
+}
+
+}  // namespace
+
+// A refusal keeps what the command has done so far: every step can be repeated.
+append_outcome stream_state::import_page(const context& at) {
+  using step = proto::restore_step;
+  const auto page = proto::decode_page({nullptr, write_[0].records});
+  if (!page || page->positions() != write_[0].record_count)
+    return {.code = errc::invalid_argument, .detail = "malformed restore command"};
+  if (page->step == step::fill) return import_runs(*page, at);
+  if (page->step == step::cluster) {
+    streams_max_ = std::max(streams_max_, page->streams_max);
+    last_stream_id_ = std::max(last_stream_id_, page->last_stream_id);
+    for (const auto& [prefix, settings] : page->defaults) {
+      if (defaults_.size() >= k_defaults_max && !defaults_.contains(prefix))
+        return {.code = errc::limit_reached,
+                .detail = fmt::format("no room for the defaults of '{}'; remove some", prefix)};
+      defaults_.emplace(prefix, settings);
+    }
+    return {};
+  }
+  for (const proto::saved_stream& saved : page->streams) {
+    append_outcome outcome = page->step == step::open ? open_import(saved) : finish_import(saved);
+    if (outcome.code != errc::none) return outcome;
+    at.out.changed.push_back(std::hash<std::string_view>{}(saved.name));
+  }
+  return {};
+}
+
+append_outcome stream_state::open_import(const proto::saved_stream& saved) {
+  if (saved.cursors.size() != 1 || !saved.cursors[0].name.starts_with(proto::k_restore_mark))
+    return cannot_restore(saved.name, "the command has no mark");
+  const std::string& mark = saved.cursors[0].name;
+  stream* s = lookup(saved.name);
+  if (s != nullptr && cursors_.contains({s->id, mark})) return {};
+  const bool is_free = s == nullptr
+                           ? !is_held(saved.name)
+                           : s->name == k_default_stream && s->next_offset == 0 && !s->importing;
+  if (!is_free) return cannot_restore(saved.name, "it already exists", errc::already_exists);
+  if (s == nullptr) {
+    if (by_id_.size() + held_.size() >= streams_max_) return too_many_streams();
+    // Readers resume with the id, so keep it if this log has not used it.
+    if (saved.id > last_stream_id_) last_stream_id_ = saved.id - 1;
+    s = &create(saved.name, {});
+  }
+  if (!saved.durable.content_type.empty() && s->name != k_default_stream) {
+    s->durable = std::make_unique<stream::protocol>(durable_info{saved.durable.content_type});
+    const std::uint64_t source = saved.durable.fork.source_id;
+    if (source != 0 && source < s->id && s->id == saved.id &&
+        (find(source) == nullptr || find(source)->importing)) {
+      s->durable->fork = saved.durable.fork;
+      ++fork_counts_[source];
+    }
+  }
+  s->created_ms = saved.created_ms;
+  s->next_offset = saved.bounds.lowest.value();
+  s->limited = s->next_offset == 0 ? nullptr : std::make_unique<stream::limits>();
+  if (s->limited) s->limited->floor.offset = s->next_offset;
+  s->importing = true;
+  put_cursor(*s, mark, {});
+  touch(*s);
+  return {};
+}
+
+append_outcome stream_state::import_runs(const proto::backup_page& page, const context& at) {
+  std::uint64_t position = at.position;
+  for (const proto::saved_run& saved : page.runs) {
+    const auto found = by_id_.find(saved.stream);
+    if (found == by_id_.end() || !found->second->importing)
+      return {.code = errc::not_found,
+              .detail = fmt::format("stream {} is not being restored", saved.stream)};
+    stream& s = *found->second;
+    position += saved.count;
+    if (saved.offset + saved.count <= s.next_offset) continue;
+    if (saved.offset != s.next_offset || saved.time_ms < s.last_append_ms)
+      return cannot_restore(s.name, fmt::format("offset {} is out of order", saved.offset));
+    // Later appends must not be older.
+    if (saved.time_ms > at.entry.timestamp_ms)
+      return cannot_restore(s.name, "its timestamps are in the future; check the nodes' clocks");
+    storage::run& r = add_run(saved.bytes.span(), position - saved.count, at);
+    r.stream = s.id;
+    r.count = saved.count;
+    r.offset = std::exchange(s.next_offset, s.next_offset + r.count);
+    r.previous = std::exchange(s.last_position, r.position);
+    r.bytes_before = std::exchange(s.total_bytes, s.total_bytes + r.size);
+    r.time_ms = static_cast<std::uint64_t>(s.last_append_ms = saved.time_ms);
+    at.out.changed.push_back(std::hash<std::string_view>{}(s.name));
+    touch(s);
+  }
+  return {};
+}
+
+append_outcome stream_state::finish_import(const proto::saved_stream& saved) {
+  stream* const s = lookup(saved.name);
+  if (s == nullptr || s->id != saved.id)
+    return cannot_restore(saved.name, "it was deleted meanwhile", errc::not_found);
+  if (!s->importing) return {};
+  if (s->next_offset != saved.bounds.next.value())
+    return cannot_restore(saved.name, "records are missing");
+  if (saved.cursors.size() > k_stream_cursors_max)
+    return cannot_restore(saved.name, "it has too many cursors", errc::limit_reached);
+  remove_import_mark(*s);
+  for (const cursor_info& one : saved.cursors)
+    put_cursor(*s, one.name, one.offset);
+  // Nobody could use the stream since the backup, so its idle time starts again.
+  stream_settings settings = saved.settings;
+  if (s->name == k_default_stream) settings.expire_ms = 0;
+  s->last_append_ms = settings.expire_ms != 0 ? applied_.timestamp_ms
+                                              : std::max(s->last_append_ms, saved.last_append_ms);
+  if (s->durable) {
+    s->durable->expiry = saved.durable.expiry;
+    s->durable->closed = saved.durable.closed;
+    s->durable->last_seq = saved.last_seq;
+    s->durable->used_ms = applied_.timestamp_ms;
+    if (!s->limited) s->limited = std::make_unique<stream::limits>();
+  }
+  configure(*s, settings);
+  queue_expiry(*s, expiry_of(*s));
+  touch(*s);
+  ++removals_;
+  return {};
+}
+
+void stream_state::remove_import_mark(stream& s) {
+  const auto mark = cursors_.lower_bound({s.id, std::string(proto::k_restore_mark)});
+  s.importing = false;
+  if (mark == cursors_.end() || mark->first.first != s.id) return;
+  changed_cursors_[mark->second.row] = nullptr;
+  cursors_.erase(mark);
+  --s.cursor_count;
+}
+
+}  // namespace cairn::actors

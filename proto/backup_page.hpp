@@ -1,0 +1,70 @@
+// A page of streams and records. Nodes export pages, backups store them, and restore commands carry
+// them into the log. docs/formats/backup.md.
+#pragma once
+
+#include "storage/base/result.hpp"
+#include "storage/base/stream.hpp"
+
+#include <vector>
+
+namespace cairn::proto {
+
+/// A stream that is being restored has a cursor with this prefix. Clients cannot use such a name.
+inline constexpr std::string_view k_restore_mark = "_restore/";
+/// Pages end at about this size, or after this many runs or streams.
+inline constexpr std::size_t k_page_bytes = 4 * 1024 * 1024;
+inline constexpr std::size_t k_page_rows = 16 * 1024;
+/// Room for the largest record, and less than the largest entry.
+inline constexpr std::size_t k_restore_bytes_max = 18 * 1024 * 1024;
+
+struct saved_stream : stream_info {
+  std::uint64_t id = 0;
+  std::string last_seq;  ///< Stream-Seq
+  std::vector<cursor_info> cursors;
+};
+
+struct saved_run {
+  std::uint64_t stream = 0;  ///< its id
+  std::uint64_t offset = 0;
+  std::uint64_t count = 0;  ///< 0: `bytes` are the command that deleted or trimmed the stream
+  std::uint64_t position = 0;
+  unix_ms time_ms = 0;
+  shared_bytes bytes;
+};
+
+/// What a restore command does with its page. Each step can be repeated. The numbers are on disk.
+enum class restore_step : std::uint8_t {
+  none = 0,
+  cluster = 1,  ///< raises `streams_max` and `last_stream_id`, and adds missing defaults
+  open = 2,     ///< creates the streams, empty and closed to appends; their one cursor is the mark
+  fill = 3,     ///< adds the runs
+  finish = 4,   ///< gives the streams their settings and cursors, and removes the mark
+};
+
+struct backup_page {
+  restore_step step = restore_step::none;
+  /// The positions that the runs cover, or during which the streams were read.
+  std::uint64_t begin = 0;
+  std::uint64_t end = 0;
+  std::uint64_t cleaned_to = 0;  ///< dead records below this position may be missing
+  unix_ms time_ms = 0;           ///< of the log at `end`; only with streams
+  std::uint64_t next_id = 0;     ///< where the list of streams continues; 0: it is complete
+  std::uint64_t last_stream_id = 0;
+  std::uint64_t streams_max = 0;
+  std::vector<std::pair<std::string, stream_settings>> defaults{};
+  std::vector<saved_stream> streams{};
+  std::vector<saved_run> runs{};
+
+  /// How many positions it takes in the log as a restore command.
+  [[nodiscard]] std::uint64_t positions() const;
+};
+
+[[nodiscard]] std::string encode_page(const backup_page& page);
+/// The runs share `bytes`. Does not check names or records. corruption; unsupported: a newer
+/// format.
+[[nodiscard]] result<backup_page> decode_page(const shared_bytes& bytes);
+
+/// At least the encoded size.
+[[nodiscard]] std::size_t saved_bytes(const saved_stream& s);
+
+}  // namespace cairn::proto

@@ -1,0 +1,72 @@
+// Restore commands in the applied state. Each step also goes through a checkpoint.
+#include "tests/unit/streams/checked_state.hpp"
+
+namespace cairn::testing {
+namespace {
+
+using proto::restore_step;
+
+/// For the stream "s" with the id 7, whose one record has the offset 5.
+proto::backup_page page_for(restore_step step) {
+  proto::backup_page page{step};
+  if (step == restore_step::fill) {
+    page.runs.push_back({7, 5, 1, 0, 1000, shared_bytes::from("\x0a\x03\x0a\x01x")});
+    return page;
+  }
+  proto::saved_stream& s = page.streams.emplace_back();
+  s.name = "s";
+  s.id = 7;
+  s.bounds = {record_offset(5), record_offset(6)};
+  s.settings.expire_ms = 100;
+  s.cursors = {{step == restore_step::open ? "_restore/1" : "reader", {}}};
+  return page;
+}
+
+errc import_bytes(checked_state& s, std::string_view bytes) {
+  return s({.kind = proto::command_kind::restore,
+            .records = as_byte_span(bytes),
+            .record_count = 1})
+      .code;
+}
+
+TEST_CASE("import: each step can be repeated, and the idle time starts again") {
+  checked_state s;
+  for (const auto step : {restore_step::open, restore_step::fill, restore_step::finish}) {
+    for (int i = 0; i < 2; ++i)
+      CHECK(import_bytes(s, encode_page(page_for(step))) == errc::none);
+    if (step != restore_step::finish) CHECK(s(append_of("x", "s")).code == errc::unavailable);
+  }
+  REQUIRE(s.runs.size() == 1);
+  CHECK(s.runs[0].time_ms == 1000);
+  CHECK(s.loaded->take_expired(s.now_ms + 99).empty());
+  CHECK(s.loaded->take_expired(s.now_ms + 100).size() == 1);
+  CHECK(import_bytes(s, encode_page(page_for(restore_step::open))) == errc::already_exists);
+  CHECK(s(append_of("x", "s")).offset == record_offset(6));
+}
+
+TEST_CASE("import: gaps, future timestamps, an early finish and cut pages are refused") {
+  checked_state s;
+  import_bytes(s, encode_page(page_for(restore_step::open)));
+  auto gap = page_for(restore_step::fill);
+  auto future = gap;
+  ++gap.runs[0].offset;
+  future.runs[0].time_ms = s.now_ms + 1;
+  for (const auto& page : {gap, future, page_for(restore_step::finish)}) {
+    for (std::string bytes = encode_page(page); !bytes.empty(); bytes.pop_back())
+      CHECK(import_bytes(s, bytes) == errc::invalid_argument);
+  }
+  CHECK(s.runs.empty());
+}
+
+TEST_CASE("import: a trim abandons the restore of the default stream") {
+  checked_state s;
+  auto page = page_for(restore_step::open);
+  page.streams[0].name = k_default_stream;
+  import_bytes(s, encode_page(page));
+  CHECK(s(append_of("x", k_default_stream)).code == errc::unavailable);
+  s({.kind = proto::command_kind::trim, .stream = k_default_stream});
+  CHECK(s(append_of("x", k_default_stream)).code == errc::none);
+}
+
+}  // namespace
+}  // namespace cairn::testing
