@@ -36,8 +36,9 @@ cairn_library(node
     node/node_actors.cpp
     node/node_repair.cpp
     node/recorder_dumps.cpp
+    cairnd/backup_schedule.cpp
   DEPS cairn::actors cairn::cluster_actors cairn::inspect_actor cairn::net
-    cairn::peer_hub CLI11::CLI11
+    cairn::backup cairn::peer_hub CLI11::CLI11
     tomlplusplus::tomlplusplus spdlog::spdlog
     prometheus-cpp::core
   PCH <caf/actor_companion.hpp> <caf/event_based_actor.hpp> <caf/response_promise.hpp>
@@ -57,6 +58,7 @@ if(NOT CAIRN_SANITIZE)  # a sanitizer has to see every block that is freed
   target_sources(cairnd PRIVATE cairnd/operator_new.cpp)
 endif()
 
+add_subdirectory(backup)
 add_subdirectory(sim)
 add_subdirectory(console)
 add_subdirectory(cairn)

@@ -78,6 +78,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} repaired {{ $value }} damaged entries in a day"
           what_to_do: "Nothing is lost. Check the disk (dmesg, smartctl) and replace it if this happens again."
+      - alert: CairnBackupTooOld
+        expr: cairn_backup_age_seconds > 1.5 * cairn_backup_interval_seconds
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} finds no recent backup in its target"
+          what_to_do: "Look for 'backup to' in the node's log, or run 'cairn backup TARGET' to see the error (docs/backup.md)."
       - alert: CairnDescriptorsRunOut
         expr: process_open_fds{job="cairn"} / process_max_fds{job="cairn"} > 0.8
         labels: {severity: warning}

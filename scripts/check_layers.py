@@ -42,6 +42,7 @@ ROOMS = [
     "net/", "net/http/", "net/records/", "net/tls/", "net/auth/",
     "net/peer/", "net/client/", "net/trace/", "net/explain/", "net/ui/",
     "net/server/", "net/handlers/", "net/grpc/",
+    "apps/backup/",
     "apps/logging/", "apps/config/", "apps/metrics/", "apps/peer/", "apps/node/", "apps/gateway/", "apps/cairnd/",
     "apps/sim/", "apps/cairn/", "apps/console/",
 ]

@@ -83,4 +83,15 @@ std::optional<std::uint64_t> parse_amount(std::string_view word, const unit_tabl
   return std::nullopt;
 }
 
+const unit_table& size_units() {
+  static const unit_table k_sizes{{"", 1},
+                                  {"kB", 1000},
+                                  {"MB", 1'000'000},
+                                  {"GB", 1'000'000'000},
+                                  {"KiB", 1U << 10U},
+                                  {"MiB", 1U << 20U},
+                                  {"GiB", 1U << 30U}};
+  return k_sizes;
+}
+
 }  // namespace cairn::cli

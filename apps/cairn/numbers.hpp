@@ -22,6 +22,8 @@ namespace cairn::cli {
 /// Names of units with their factors.
 using unit_table = std::vector<std::pair<std::string_view, std::uint64_t>>;
 
+[[nodiscard]] const unit_table& size_units();
+
 /// Reads an integer with one of the units, such as "7d". nullopt: malformed or too large.
 [[nodiscard]] std::optional<std::uint64_t> parse_amount(std::string_view word,
                                                         const unit_table& units);

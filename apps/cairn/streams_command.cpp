@@ -180,20 +180,13 @@ void add_settings(CLI::App& command, streams_options& options) {
   static const unit_table k_counts{{"", 1}};
   static const unit_table k_times{{"", 1},       {"ms", 1},        {"s", 1000},
                                   {"m", 60'000}, {"h", 3'600'000}, {"d", 86'400'000}};
-  static const unit_table k_sizes{{"", 1},
-                                  {"kB", 1000},
-                                  {"MB", 1'000'000},
-                                  {"GB", 1'000'000'000},
-                                  {"KiB", 1U << 10U},
-                                  {"MiB", 1U << 20U},
-                                  {"GiB", 1U << 30U}};
   add("retention_ms", "TIME", k_times,
       "Remove records older than this: milliseconds, or 30s, 5m, 12h, 7d");
-  add("retention_bytes", "SIZE", k_sizes,
+  add("retention_bytes", "SIZE", size_units(),
       "Remove old records when the stream exceeds this size: bytes, or 64KiB, 5MB, 1GiB");
   add("retention_records", "COUNT", k_counts, "Keep only the newest COUNT records");
   add("expire_ms", "TIME", k_times, "Delete the stream after this long without an append");
-  add("max_record_bytes", "SIZE", k_sizes, "Refuse records larger than this");
+  add("max_record_bytes", "SIZE", size_units(), "Refuse records larger than this");
 }
 
 void add_list_options(CLI::App& command, net::list_call& list) {

@@ -2,6 +2,7 @@
 
 #include "actors/cluster/roster.hpp"
 #include "actors/type_ids.hpp"
+#include "apps/cairnd/backup_schedule.hpp"
 #include "apps/cairnd/end_signal.hpp"
 #include "apps/cairnd/file_shares.hpp"
 #include "apps/cairnd/node_lifecycle.hpp"
@@ -186,6 +187,7 @@ struct running_node {
   ~running_node() { stop(); }
   /// Idempotent.
   void stop() {
+    backups = {};
     grpc.reset();
     gateway.reset();
     tracer.reset();
@@ -220,6 +222,7 @@ struct running_node {
   std::optional<net::append_tracer> tracer;
   std::unique_ptr<net::gateway> gateway;
   std::unique_ptr<net::rpc::server> grpc;
+  std::jthread backups;
   bool ports_written = false;
 };
 
@@ -376,6 +379,7 @@ int end_node(running_node& node, const data_directory& data) {
   const auto failure = node.end.wait();
   const auto begun = clock::now();
   node.lifecycle.stopping(failure);
+  node.backups.request_stop();
   if (!failure) depart_from_cluster(node.config, *node.actors);
   const auto drain = failure ? k_fenced_drain_ms : k_drain_ms;
   const auto drained = clock::now() + drain;
@@ -440,6 +444,9 @@ int serve(running_node& node, data_directory& data) {
                              .system = &node.system});
   add_node_metrics(*node.registry, *node.sampler->sources.get());
   add_node_log_metrics(*node.registry, node.log);
+  if (!config.backup.target.empty())
+    node.backups =
+        start_backup_schedule(config.backup, member.cluster_id, *node.backend, *node.registry);
   if (auto up = start_gateway(node, data); !up) return failed("cannot serve HTTP", up.error());
   caf::anon_send(actors.cluster(), actors::serves_clients{advertised(config, http_address(node))});
   const auto took = std::chrono::duration_cast<milliseconds>(clock::now() - node.begun);

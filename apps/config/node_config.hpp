@@ -32,6 +32,14 @@ struct listen_address {
 /// `127.0.0.1:8080` or `[::1]:8080`.
 [[nodiscard]] std::string to_text(const listen_address& address);
 
+struct backup_config {
+  std::string target;  ///< empty: no scheduled backups
+  std::uint64_t interval_ms = 86'400'000;
+  std::uint64_t offset_ms = 0;
+  std::uint64_t keep = 14;  ///< 0: all
+  std::uint64_t rate_bytes = 100 * k_mib_bytes;
+};
+
 struct node_config {
   std::string node_id = "n1";
   std::string data_dir = "./data";
@@ -69,6 +77,8 @@ struct node_config {
 
   std::optional<net::trace_endpoint> trace_endpoint;  ///< none: no traces
   double trace_sample = 0.01;
+
+  backup_config backup;
 
   std::string log_level = "info";   ///< see parse_log_levels()
   std::string log_format = "text";  ///< text or json

@@ -1,5 +1,6 @@
 #include "apps/config/node_options.hpp"
 
+#include "apps/backup/target.hpp"
 #include "apps/config/config_values.hpp"
 #include "apps/logging/log_format.hpp"
 
@@ -332,6 +333,37 @@ std::vector<node_option> trace_options() {
   };
 }
 
+result<std::string> checked_target(const std::string& text) {
+  if (text == "-") return error{errc::invalid_argument, "expected a directory or s3://BUCKET/PATH"};
+  const std::atomic<bool> never = false;
+  if (auto opened = backup::open_target(text, never); !opened) return opened.error();
+  return text;
+}
+
+std::vector<node_option> backup_options() {
+  constexpr std::uint64_t k_month_ms = std::uint64_t{31} * 86'400'000;
+  return {
+      {"backup-target", "TARGET", "",
+       "take backups to this directory, or to s3://BUCKET/PATH (see 'cairn help backup')",
+       parsed(
+           checked_target, [](node_config & c) -> auto& { return c.backup.target; })},
+      {"backup-interval-ms", "TIME", "1d", "time between backups",
+       parsed(
+           time_between(1000, k_month_ms),
+           [](node_config & c) -> auto& { return c.backup.interval_ms; })},
+      {"backup-offset-ms", "TIME", "0", "daily backups start this long after midnight UTC",
+       parsed(
+           time_between(0, k_month_ms),
+           [](node_config & c) -> auto& { return c.backup.offset_ms; })},
+      {"backup-keep", "N", "14", "remove all but the newest N backups; 0: keep all",
+       parsed(
+           number(0, k_most_32), [](node_config & c) -> auto& { return c.backup.keep; })},
+      {"backup-rate-bytes", "SIZE", "100MiB", "bytes per second that a backup copies; 0: no limit",
+       parsed(
+           bytes(0), [](node_config & c) -> auto& { return c.backup.rate_bytes; })},
+  };
+}
+
 result<std::string> checked_log_levels(const std::string& text) {
   if (auto levels = parse_log_levels(text); !levels) return levels.error();
   return text;
@@ -402,7 +434,7 @@ const std::vector<node_option>& node_options() {
   static const std::vector<node_option> options = [] {
     std::vector<node_option> all;
     for (auto group : {identity_options(), security_options(), web_options(), cluster_options(),
-                       log_options(), limit_options(), trace_options()}) {
+                       log_options(), limit_options(), trace_options(), backup_options()}) {
       all.insert(all.end(), group.begin(), group.end());
     }
     return all;

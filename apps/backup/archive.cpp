@@ -1,0 +1,196 @@
+#include "apps/backup/archive.hpp"
+
+#include "storage/base/checksum.hpp"
+#include "storage/base/varint.hpp"
+#include "storage/files/paths.hpp"
+
+#include <charconv>
+#include <fmt/format.h>
+#include <future>
+
+namespace cairn::backup {
+namespace {
+
+constexpr std::uint64_t k_manifest_version = 1;
+constexpr const char* k_manifest_prefix = "backup-";
+
+std::string manifest_name(std::uint64_t number) {
+  return fmt::format("{}{:010}", k_manifest_prefix, number);
+}
+
+/// Takes the digits after the next dash; 0 if there are none.
+std::uint64_t next_number(std::string_view& name, int base = 10) {
+  name.remove_prefix(name.find('-') + 1);
+  std::uint64_t number = 0;
+  std::from_chars(name.data(), name.data() + name.size(), number, base);
+  return number;
+}
+
+// With this seed, a piece of another cluster or prefix never passes as ours.
+std::uint64_t piece_checksum(const manifest& of, std::string_view bytes) {
+  return checksum64(as_byte_span(bytes),
+                    checksum64(as_byte_span(of.cluster_id + '\n' + of.prefix)));
+}
+
+error damaged_object(const std::string& name) {
+  return {errc::corruption, fmt::format("{} in the target is damaged", name)};
+}
+
+}  // namespace
+
+std::string piece::name() const {
+  return fmt::format("{}-{:016}-{:016}-{:016x}", has_streams ? "streams" : "records", begin, end,
+                     checksum);
+}
+
+std::optional<piece> piece::named(std::string_view name, std::uint64_t size_bytes) {
+  std::string_view rest = name;
+  const piece found{name.starts_with("streams"), next_number(rest), next_number(rest),
+                    next_number(rest, 16), size_bytes};
+  return found.name() == name ? std::optional(found) : std::nullopt;
+}
+
+std::vector<piece> manifest::pieces() const {
+  std::vector<piece> all = streams;
+  all.insert(all.end(), records.begin(), records.end());
+  return all;
+}
+
+std::uint64_t total_bytes(std::span<const piece> pieces) {
+  std::uint64_t bytes = 0;
+  for (const piece& one : pieces)
+    bytes += one.size_bytes;
+  return bytes;
+}
+
+result<std::vector<std::uint64_t>> backup_numbers(target& from) {
+  const auto objects = from.list(k_manifest_prefix);
+  if (!objects) return objects.error();
+  std::vector<std::uint64_t> numbers;
+  for (const auto& [name, size] : *objects) {
+    std::string_view rest = name;
+    if (const auto number = next_number(rest); manifest_name(number) == name)
+      numbers.push_back(number);
+  }
+  return numbers;
+}
+
+result<manifest> read_manifest(target& from, std::uint64_t number) {
+  const auto bytes = from.get(manifest_name(number));
+  if (!bytes) return bytes.error();
+  varint_reader in(bytes->text());
+  const auto checksum = in.fixed<std::uint64_t>();
+  if (checksum != checksum64(as_byte_span(in.rest()))) return damaged_object(manifest_name(number));
+  if (in.number() != k_manifest_version)
+    return error{errc::unsupported,
+                 fmt::format("backup {} needs a newer version of Cairn", number)};
+  manifest m;
+  m.cluster_id = in.text();
+  m.prefix = in.text();
+  in.numbers(m.number, m.position, m.log_ms, m.taken_ms, m.cleaned_to, m.stream_count,
+             m.record_count, m.live_bytes);
+  while (!in.empty()) {
+    piece p;
+    in.numbers(p.has_streams, p.begin, p.end, p.checksum, p.size_bytes);
+    (p.has_streams ? m.streams : m.records).push_back(p);
+  }
+  if (!in.ok() || m.number != number) return damaged_object(manifest_name(number));
+  return m;
+}
+
+result<manifest> newest_manifest(target& from) {
+  auto numbers = backup_numbers(from);
+  if (!numbers) return numbers.error();
+  for (; !numbers->empty(); numbers->pop_back()) {
+    if (auto found = read_manifest(from, numbers->back()); found.code() != errc::corruption)
+      return found;
+  }
+  return manifest{};
+}
+
+status check_present(const manifest& backup, const object_sizes& objects) {
+  for (const piece& one : backup.pieces()) {
+    const auto found = objects.find(one.name());
+    if (found == objects.end() || found->second != one.size_bytes)
+      return error{errc::corruption,
+                   fmt::format("backup {} is incomplete: {} is missing or has the wrong size",
+                               backup.number, one.name())};
+  }
+  return {};
+}
+
+status write_manifest(target& to, const manifest& m) {
+  const auto objects = to.list("");
+  if (!objects) return objects.error();
+  if (auto whole = check_present(m, *objects); !whole) return whole;
+  std::string body;
+  put_numbers(body, k_manifest_version);
+  put_text(body, m.cluster_id);
+  put_text(body, m.prefix);
+  put_numbers(body, m.number, m.position, m.log_ms, m.taken_ms, m.cleaned_to, m.stream_count,
+              m.record_count, m.live_bytes);
+  for (const piece& p : m.pieces())
+    put_numbers(body, p.has_streams, p.begin, p.end, p.checksum, p.size_bytes);
+  std::string bytes;
+  put_fixed(bytes, checksum64(as_byte_span(body)));
+  return to.put(manifest_name(m.number), bytes + body);
+}
+
+result<piece> write_piece(target& to, const manifest& of, const proto::backup_page& page,
+                          bool has_streams) {
+  const std::string bytes = proto::encode_page(page);
+  const piece made{has_streams, page.begin, page.end, piece_checksum(of, bytes), bytes.size()};
+  if (auto stored = to.put(made.name(), bytes); !stored) return stored.error();
+  return made;
+}
+
+status read_pieces(target& from, const manifest& of, std::span<const piece> pieces,
+                   const page_handler& take) {
+  const auto read = [&](std::size_t i) -> result<proto::backup_page> {
+    const auto bytes = from.get(pieces[i].name());
+    if (!bytes) return bytes.error();
+    if (piece_checksum(of, bytes->text()) != pieces[i].checksum)
+      return damaged_object(pieces[i].name());
+    return proto::decode_page(*bytes);
+  };
+  std::future<result<proto::backup_page>> ahead;
+  for (std::size_t i = 0; i < pieces.size(); ++i) {
+    auto page = i == 0 ? read(0) : ahead.get();
+    if (!page) return page.error();
+    if (i + 1 < pieces.size()) ahead = std::async(std::launch::async, read, i + 1);
+    if (auto taken = take(*page); !taken) return taken;
+  }
+  return {};
+}
+
+result<std::uint64_t> prune(target& in, std::size_t keep) {
+  auto numbers = backup_numbers(in);
+  if (!numbers) return numbers.error();
+  const auto objects = in.list("");
+  if (!objects) return objects.error();
+  object_sizes unused = *objects;
+  std::uint64_t position = 0;
+  for (; keep > 0 && !numbers->empty(); --keep, numbers->pop_back()) {
+    const auto kept = read_manifest(in, numbers->back());
+    if (!kept) return kept.error();
+    if (auto whole = check_present(*kept, *objects); !whole) return whole.error();
+    position = std::max(position, kept->position);
+    for (const piece& one : kept->pieces())
+      unused.erase(one.name());
+  }
+  // Manifests first: an interruption must not leave a backup without its pieces.
+  for (const std::uint64_t number : *numbers) {
+    if (auto removed = in.remove(manifest_name(number)); !removed) return removed.error();
+  }
+  std::uint64_t freed_bytes = 0;
+  for (const auto& [name, size] : unused) {
+    // Later pieces belong to a backup that can be resumed.
+    const auto found = piece::named(name.substr(0, name.rfind(storage::k_temporary_suffix)), size);
+    if (!found || found->end > position) continue;
+    if (auto removed = in.remove(name); !removed) return removed.error();
+    freed_bytes += size;
+  }
+  return freed_bytes;
+}
+
+}  // namespace cairn::backup

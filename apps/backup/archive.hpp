@@ -1,0 +1,69 @@
+// The backups in a target: manifests, and the pieces that they share. docs/formats/backup.md.
+// All functions block, and may fail with the errors of the target.
+#pragma once
+
+#include "apps/backup/target.hpp"
+#include "proto/backup_page.hpp"
+
+#include <functional>
+#include <span>
+
+namespace cairn::backup {
+
+/// An object with one page.
+struct piece {
+  bool has_streams = false;  ///< false: it has runs
+  std::uint64_t begin = 0;
+  std::uint64_t end = 0;
+  std::uint64_t checksum = 0;
+  std::uint64_t size_bytes = 0;
+
+  [[nodiscard]] std::string name() const;
+  /// Nothing: the name is not that of a piece.
+  [[nodiscard]] static std::optional<piece> named(std::string_view name, std::uint64_t size_bytes);
+};
+
+/// One backup. It exists once this is stored.
+struct manifest {
+  std::uint64_t number = 0;  ///< from 1
+  std::string cluster_id;
+  std::string prefix;
+  std::uint64_t position = 0;    ///< it has everything below
+  unix_ms log_ms = 0;            ///< the log's time there
+  unix_ms taken_ms = 0;          ///< by the clock of the machine that took it
+  std::uint64_t cleaned_to = 0;  ///< the highest of its pages
+  std::uint64_t stream_count = 0;
+  std::uint64_t record_count = 0;  ///< live ones
+  std::uint64_t live_bytes = 0;
+  std::vector<piece> streams;
+  std::vector<piece> records;  ///< by position, from 0 and without gaps
+
+  [[nodiscard]] std::vector<piece> pieces() const;
+};
+
+[[nodiscard]] std::uint64_t total_bytes(std::span<const piece> pieces);
+
+/// Oldest first.
+result<std::vector<std::uint64_t>> backup_numbers(target& from);
+/// not_found, corruption, unsupported.
+result<manifest> read_manifest(target& from, std::uint64_t number);
+/// The newest one that is not damaged. Its number is 0 if there is none.
+result<manifest> newest_manifest(target& from);
+/// corruption: one of its pieces is missing.
+status write_manifest(target& to, const manifest& backup);
+/// corruption: a piece is not among `objects`, or has another size.
+status check_present(const manifest& backup, const object_sizes& objects);
+
+result<piece> write_piece(target& to, const manifest& of, const proto::backup_page& page,
+                          bool has_streams);
+using page_handler = std::function<status(proto::backup_page&)>;
+/// Stops at the first error. Reads ahead on another thread, so `take` must not use the target.
+/// not_found, corruption, unsupported.
+status read_pieces(target& from, const manifest& of, std::span<const piece> pieces,
+                   const page_handler& take);
+
+/// Removes all but the newest `keep` backups, and returns the freed bytes. corruption: one of those
+/// is incomplete, and nothing was removed. @pre the target is locked; keep > 0.
+result<std::uint64_t> prune(target& in, std::size_t keep);
+
+}  // namespace cairn::backup

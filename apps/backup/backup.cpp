@@ -1,0 +1,289 @@
+// A round lists the streams, copies the log up to the end of that list, and checks that no live
+// record is missing. If the cleaner was faster, the next round ends at a later position, where
+// those records are dead.
+#include "apps/backup/backup.hpp"
+
+#include "proto/command.hpp"
+
+#include <fmt/format.h>
+#include <future>
+#include <thread>
+
+namespace cairn::backup {
+namespace {
+
+constexpr int k_rounds_max = 10;
+constexpr std::uint64_t k_piece_bytes = 2 * proto::k_page_bytes;
+/// Fewer dead bytes never cause a full backup.
+constexpr std::uint64_t k_waste_bytes = 256 * 1024 * 1024;
+
+class backing_up {
+public:
+  backing_up(const cluster_access& cluster, target& to, const std::string& prefix, pacer& pace)
+      : cluster_(cluster), to_(to), pace_(pace) {
+    made_.cluster_id = cluster.id;
+    made_.prefix = prefix;
+  }
+
+  result<manifest> run(bool full) {
+    status done = start(full);
+    for (int round = 0; done && (round == 0 || !is_complete()); ++round) {
+      if (round == k_rounds_max)
+        return error{errc::unavailable,
+                     "records were removed faster than the backup could copy them; raise its rate"};
+      done = list();
+      if (done) done = copy();
+    }
+    if (done) done = write_streams();
+    if (done) done = write_manifest(to_, made_);
+    if (!done) return done.error();
+    return made_;
+  }
+
+private:
+  [[nodiscard]] std::uint64_t copied_to() const {
+    return made_.records.empty() ? 0 : made_.records.back().end;
+  }
+
+  status start(bool full) {
+    const auto last = newest_manifest(to_);
+    if (!last) return last.error();
+    if (auto ours = check_owner(*last, made_.cluster_id, made_.prefix); !ours) return ours;
+    const auto numbers = backup_numbers(to_);
+    if (!numbers) return numbers.error();
+    made_.number = numbers->empty() ? 1 : numbers->back() + 1;
+    last_position_ = last->position;
+    auto objects = to_.list("");
+    if (!objects) return objects.error();
+    const status known = read_pieces(to_, *last, last->streams, [this](proto::backup_page& page) {
+      for (const proto::saved_stream& s : page.streams)
+        trails_[s.id] = {s.bounds.lowest.value(), s.bounds.next.value()};
+      return status();
+    });
+    // 32 bytes are for the header of a run, which may have only one record.
+    const bool wasteful =
+        total_bytes(last->records) > 2 * last->live_bytes + 32 * last->record_count + k_waste_bytes;
+    if (full || wasteful || !known || !check_present(*last, *objects)) {
+      for (auto& [id, trail] : trails_)
+        trail = {};
+    } else {
+      made_.records = last->records;
+      made_.cleaned_to = last->cleaned_to;
+    }
+    for (const std::uint64_t number : *numbers) {
+      const auto other = read_manifest(to_, number);
+      for (const piece& used : other ? other->records : std::vector<piece>())
+        objects->erase(used.name());
+    }
+    resume(*objects);
+    return {};
+  }
+
+  // The names sort by position. A piece that cannot be read is copied again.
+  void resume(const object_sizes& unused) {
+    for (const auto& [name, size] : unused) {
+      const auto found = piece::named(name, size);
+      if (!found || found->has_streams || found->begin != copied_to() || pace_.stop) continue;
+      const auto take = [this](proto::backup_page& page) {
+        follow(page);
+        return status();
+      };
+      if (read_pieces(to_, made_, {&*found, 1}, take)) made_.records.push_back(*found);
+    }
+  }
+
+  void follow(const proto::backup_page& page) {
+    made_.cleaned_to = std::max(made_.cleaned_to, page.cleaned_to);
+    for (const proto::saved_run& r : page.runs)
+      trails_[r.stream].follow(r);
+  }
+
+  status list() {
+    lists_.clear();
+    listed_.clear();
+    made_.taken_ms = wall_clock_ms();
+    return cluster_.list_streams(made_.prefix, [this](proto::backup_page& page) {
+      if (lists_.empty()) listed_from_ = page.begin;
+      made_.position = page.end;
+      made_.log_ms = page.time_ms;
+      for (const proto::saved_stream& s : page.streams) {
+        listed_[s.id] = s.bounds;
+        trails_.try_emplace(s.id);
+      }
+      lists_.push_back(shared_bytes::from(proto::encode_page(page)));
+      return pace_.pass(page);
+    });
+  }
+
+  [[nodiscard]] bool is_needed(const proto::saved_run& r) const {
+    if (r.position >= last_position_) return made_.prefix.empty() || trails_.contains(r.stream);
+    // Earlier points in time are in earlier backups.
+    const auto found = listed_.find(r.stream);
+    return found != listed_.end() && r.offset + r.count > found->second.lowest.value();
+  }
+
+  status copy() {
+    if (made_.position < std::max(copied_to(), last_position_))
+      return error{
+          errc::invalid_argument,
+          fmt::format(
+              "the target has records beyond position {}, where the log ends; use a new target",
+              made_.position)};
+    std::future<result<piece>> writing;
+    const auto await = [&]() -> status {
+      if (!writing.valid()) return {};
+      const auto written = writing.get();
+      if (!written) return written.error();
+      made_.records.push_back(*written);
+      return {};
+    };
+    proto::backup_page next{.begin = copied_to()};
+    std::uint64_t begun_bytes = pace_.bytes;
+    const auto take = [&](proto::backup_page& page) -> status {
+      if (auto passed = pace_.pass(page); !passed) return passed;
+      if (std::erase_if(page.runs, [this](const auto& r) { return !is_needed(r); }) > 0 &&
+          page.begin < last_position_)
+        page.cleaned_to = std::max(page.cleaned_to, std::min(page.end, last_position_));
+      follow(page);
+      std::ranges::move(page.runs, std::back_inserter(next.runs));
+      next.end = page.end;
+      next.cleaned_to = made_.cleaned_to;
+      if (next.end < made_.position && pace_.bytes - begun_bytes < k_piece_bytes &&
+          next.runs.size() < 8 * proto::k_page_rows)
+        return {};
+      if (auto written = await(); !written) return written;
+      begun_bytes = pace_.bytes;
+      writing =
+          std::async(std::launch::async, [this, whole = std::exchange(next, {.begin = page.end})] {
+            return write_piece(to_, made_, whole, false);
+          });
+      return {};
+    };
+    const status read = cluster_.read_runs(made_.prefix, copied_to(), made_.position, take);
+    return read ? await() : read;
+  }
+
+  [[nodiscard]] bool is_complete() const {
+    // Only the runs show what happened to a stream after its row was read.
+    if (made_.cleaned_to > listed_from_) return false;
+    return std::ranges::all_of(listed_, [this](const auto& row) {
+      const stream_trail& has = trails_.at(row.first);
+      const std::uint64_t lowest = std::max(row.second.lowest.value(), has.trimmed_to);
+      const std::uint64_t next = std::max(row.second.next.value(), has.to);
+      return has.deleted || lowest == next || (has.from <= lowest && has.to == next);
+    });
+  }
+
+  status write_streams() {
+    for (const shared_bytes& list : lists_) {
+      proto::backup_page page = *proto::decode_page(list);
+      std::erase_if(page.streams, [this](const auto& s) { return trails_[s.id].deleted; });
+      for (proto::saved_stream& s : page.streams) {
+        const stream_trail& has = trails_[s.id];
+        s.bounds = {std::max(s.bounds.lowest, record_offset(has.trimmed_to)),
+                    std::max(s.bounds.next, record_offset(has.to))};
+        ++made_.stream_count;
+        made_.record_count += s.bounds.next.since(s.bounds.lowest);
+        made_.live_bytes += s.bytes;
+      }
+      const auto written = write_piece(to_, made_, page, true);
+      if (!written) return written.error();
+      made_.streams.push_back(*written);
+    }
+    return {};
+  }
+
+  const cluster_access& cluster_;
+  target& to_;
+  pacer& pace_;
+  manifest made_;
+  std::uint64_t last_position_ = 0;  // of the backup before
+  stream_trails trails_;
+  std::vector<shared_bytes> lists_;  // encoded, which takes a fifth of the memory
+  std::unordered_map<std::uint64_t, log_range> listed_;
+  std::uint64_t listed_from_ = 0;  // the position when the list began
+};
+
+/// Reads pages until `take` fails, or `next` of a page is `request.end`.
+status read_pages(const cluster_access& cluster, read_request request,
+                  std::uint64_t proto::backup_page::*next, const page_handler& take) {
+  request.linearizable = true;
+  do {
+    const auto bytes = cluster.read(request);
+    if (!bytes) return bytes.error();
+    auto page = proto::decode_page(*bytes);
+    if (!page) return page.error();
+    const record_offset from = std::exchange(request.offset, record_offset((*page).*next));
+    if (request.offset <= from && request.offset != request.end)
+      return error{errc::corruption, fmt::format("the node has nothing after {}", from.value())};
+    if (auto taken = take(*page); !taken) return taken;
+  } while (request.offset != request.end);
+  return {};
+}
+
+}  // namespace
+
+status cluster_access::list_streams(const std::string& prefix, const page_handler& take) const {
+  return read_pages(*this, {.subject = read_subject::saved_streams, .stream = prefix},
+                    &proto::backup_page::next_id, take);
+}
+
+status cluster_access::read_runs(const std::string& prefix, std::uint64_t from, std::uint64_t to,
+                                 const page_handler& take) const {
+  if (from >= to) return {};
+  return read_pages(*this,
+                    {.subject = read_subject::saved_runs,
+                     .stream = prefix,
+                     .offset = record_offset(from),
+                     .end = record_offset(to)},
+                    &proto::backup_page::end, take);
+}
+
+status pacer::pass(const proto::backup_page& page) {
+  using namespace std::chrono;
+  const std::uint64_t before = bytes;
+  for (const proto::saved_run& r : page.runs) {
+    records += r.count;
+    bytes += r.bytes.size();
+  }
+  if (on_progress) on_progress(*this);
+  if (bytes_per_s != 0)
+    due = std::max(due + microseconds((bytes - before) * 1'000'000 / bytes_per_s),
+                   steady_clock::now() - 100ms);
+  while (!stop && steady_clock::now() < due)
+    std::this_thread::sleep_until(std::min(due, steady_clock::now() + 50ms));
+  return stop ? error{errc::unavailable, "interrupted"} : status();
+}
+
+void stream_trail::follow(const proto::saved_run& r) {
+  if (r.count > 0) {
+    if (r.offset != to) from = r.offset;
+    to = r.offset + r.count;
+    last_ms = r.time_ms;
+    return;
+  }
+  std::vector<proto::command> event;
+  if (byte_span bytes = r.bytes.span(); !proto::next_write(bytes, event)) return;
+  deleted = event[0].kind != proto::command_kind::trim;
+  if (!deleted) trimmed_to = event[0].number;
+}
+
+status check_owner(const manifest& newest, const std::string& cluster_id,
+                   const std::string& prefix) {
+  if (newest.number == 0 || (newest.cluster_id == cluster_id && newest.prefix == prefix)) return {};
+  return error{errc::invalid_argument,
+               fmt::format("the target has backups of cluster {} and prefix '{}', not of cluster "
+                           "{} and prefix '{}'; use a new target",
+                           newest.cluster_id, newest.prefix, cluster_id, prefix)};
+}
+
+result<manifest> take_backup(const cluster_access& cluster, target& to, const std::string& prefix,
+                             bool full, pacer& pace) {
+  return backing_up(cluster, to, prefix, pace).run(full);
+}
+
+unix_ms wall_clock_ms() {
+  return std::chrono::system_clock::now().time_since_epoch() / std::chrono::milliseconds(1);
+}
+
+}  // namespace cairn::backup

@@ -1,0 +1,65 @@
+// Takes a backup of a running cluster. docs/adr/0060-backups.md.
+#pragma once
+
+#include "apps/backup/archive.hpp"
+#include "storage/base/read.hpp"
+
+#include <unordered_map>
+
+namespace cairn::backup {
+
+/// The cluster. Both functions block, and are called by one thread at a time.
+struct cluster_access {
+  std::string id;
+  /// Returns the page for read_subject::saved_streams or saved_runs.
+  std::function<result<shared_bytes>(const read_request&)> read;
+  /// Commits a page as a restore command.
+  std::function<status(std::string_view)> write{};
+
+  /// Passes on the pages of all streams with the prefix.
+  status list_streams(const std::string& prefix, const page_handler& take) const;
+  /// Passes on the pages of runs in the positions [from, to).
+  status read_runs(const std::string& prefix, std::uint64_t from, std::uint64_t to,
+                   const page_handler& take) const;
+};
+
+/// Counts the work, and limits its rate. One thread.
+struct pacer {
+  const std::atomic<bool>& stop;
+  std::uint64_t bytes_per_s = 0;  ///< 0: no limit
+  std::function<void(const pacer&)> on_progress{};
+  std::uint64_t records = 0;
+  std::uint64_t bytes = 0;
+  std::chrono::steady_clock::time_point due = std::chrono::steady_clock::now();
+
+  /// Waits until the page's runs fit the rate. unavailable: `stop` is set.
+  status pass(const proto::backup_page& page);
+};
+
+/// What the runs so far say about a stream.
+struct stream_trail {
+  /// The newest offsets without a gap.
+  std::uint64_t from = 0;
+  std::uint64_t to = 0;
+  std::uint64_t trimmed_to = 0;
+  unix_ms last_ms = 0;  ///< 0: no records were seen
+  bool deleted = false;
+
+  void follow(const proto::saved_run& r);
+};
+using stream_trails = std::unordered_map<std::uint64_t, stream_trail>;
+
+/// invalid_argument unless `newest` is empty, or of this cluster and prefix.
+status check_owner(const manifest& newest, const std::string& cluster_id,
+                   const std::string& prefix);
+
+/// Adds a backup of the streams with the prefix. Uses the pieces of an interrupted backup, and
+/// unless `full`, those of the newest one. Blocks. invalid_argument: see check_owner();
+/// unavailable: records were removed faster than they were copied; errors of cluster and target.
+/// @pre the target is locked.
+result<manifest> take_backup(const cluster_access& cluster, target& to, const std::string& prefix,
+                             bool full, pacer& pace);
+
+[[nodiscard]] unix_ms wall_clock_ms();
+
+}  // namespace cairn::backup

@@ -1,0 +1,248 @@
+// The cluster itself remembers how far a restore has come: unfinished streams have its mark.
+#include "apps/backup/restore.hpp"
+
+#include "storage/base/checksum.hpp"
+
+#include <fmt/format.h>
+#include <future>
+
+namespace cairn::backup {
+namespace {
+
+using proto::restore_step;
+
+/// Gathers rows into commands, and sends one while the next is made.
+class page_sender {
+public:
+  page_sender(const cluster_access& cluster, restore_step step) : cluster_(cluster), page_{step} {}
+
+  status add(proto::saved_stream s) {
+    const status sent = make_room(proto::saved_bytes(s));
+    page_.streams.push_back(std::move(s));
+    return sent;
+  }
+  status add(proto::saved_run r) {
+    const status sent = make_room(r.bytes.size() + 48);
+    page_.runs.push_back(std::move(r));
+    return sent;
+  }
+  status send() {
+    if (bytes_ == 0) return {};
+    bytes_ = 0;
+    std::string body = proto::encode_page(std::exchange(page_, {page_.step}));
+    if (auto sent = await(); !sent) return sent;
+    sending_ = std::async(std::launch::async, std::cref(cluster_.write), std::move(body));
+    return {};
+  }
+  status finish() {
+    const status sent = send();
+    return sent ? await() : sent;
+  }
+
+private:
+  status await() { return sending_.valid() ? sending_.get() : status(); }
+  status make_room(std::size_t bytes) {
+    const status sent = bytes_ + bytes > k_command_bytes ? send() : status();
+    bytes_ += bytes;
+    return sent;
+  }
+
+  // Appends wait while a command is written and applied.
+  static constexpr std::size_t k_command_bytes = proto::k_page_bytes / 2;
+
+  const cluster_access& cluster_;
+  proto::backup_page page_;
+  std::size_t bytes_ = 0;
+  std::future<status> sending_;
+};
+
+/// A run of the backup becomes exactly one run of the cluster.
+void add_to_digest(std::uint64_t& digest, const proto::saved_run& r) {
+  const std::array facts{digest, r.offset, r.count, static_cast<std::uint64_t>(r.time_ms)};
+  digest = checksum64(r.bytes.span(), checksum64(byte_span(std::as_bytes(std::span(facts)))));
+}
+
+class restoring {
+public:
+  restoring(const cluster_access& cluster, restore_plan plan, const restore_options& options,
+            pacer& pace)
+      : cluster_(cluster),
+        plan_(std::move(plan)),
+        options_(options),
+        pace_(pace),
+        prefix_(options.as.value_or(options.prefix)) {
+    const std::string what =
+        fmt::format("{} {} {} {} {}", plan_.source.cluster_id, plan_.source.prefix,
+                    plan_.source.position, options.prefix, prefix_);
+    mark_ = fmt::format("{}{:016x}", proto::k_restore_mark, checksum64(as_byte_span(what)));
+    for (auto& [id, s] : plan_.streams)
+      ids_[s.name.replace(0, options.prefix.size(), prefix_)] = id;
+    for (auto& [name, settings] : plan_.cluster.defaults)
+      name.replace(0, options.prefix.size(), prefix_);
+  }
+
+  result<restore_summary> run(target& from) {
+    status done = look();
+    const std::uint64_t first_position = resumes_ ? 0 : end_position_;
+    if (done) done = leave_out_existing();
+    if (done) done = open();
+    if (done) done = look();
+    if (done) done = fill(from);
+    if (done) done = look();
+    if (done) done = compare(first_position);
+    if (done) done = finish();
+    if (!done) return done.error();
+    return summary_;
+  }
+
+private:
+  /// A stream of the cluster with a name of the plan.
+  struct existing {
+    std::uint64_t id = 0;
+    log_range bounds;
+    unix_ms created_ms = 0;
+    bool ours = false;
+  };
+
+  status look() {
+    present_.clear();
+    return cluster_.list_streams(prefix_, [this](proto::backup_page& page) {
+      end_position_ = page.end;
+      last_id_ = page.last_stream_id;
+      for (const proto::saved_stream& s : page.streams) {
+        const auto found = ids_.find(s.name);
+        if (found == ids_.end()) continue;
+        const std::string_view mark = mark_of(s);
+        present_[found->second] = {s.id, s.bounds, s.created_ms, mark == mark_};
+        resumes_ |= mark == mark_;
+        if (!mark.empty() && mark != mark_)
+          return status(error{errc::already_exists,
+                              fmt::format("stream '{}' belongs to an unfinished restore of another "
+                                          "point or prefix; finish that, or delete the stream",
+                                          s.name)});
+      }
+      return status();
+    });
+  }
+
+  status leave_out_existing() {
+    for (const auto& [id, there] : present_) {
+      const proto::saved_stream& s = plan_.streams.at(id);
+      const bool is_default = s.name == k_default_stream;
+      // Every cluster has this stream, so it counts only if it has records.
+      const bool is_free = is_default && there.bounds.next.value() == 0 &&
+                           (s.bounds.next.value() > 0 || !options_.skip_existing);
+      if (there.ours || is_free) continue;
+      const bool finished = resumes_ && there.created_ms == s.created_ms;
+      if (!finished && !options_.skip_existing && !(is_default && s.bounds.next.value() == 0))
+        return error{errc::already_exists,
+                     fmt::format("stream '{}' already exists; nothing was restored. Use "
+                                 "--skip-existing, or --as for other names",
+                                 s.name)};
+      ++summary_.skipped_streams;
+      plan_.streams.erase(id);
+    }
+    return {};
+  }
+
+  // Streams that can keep their ids come first, so that the others do not take those.
+  status open() {
+    proto::backup_page settings = plan_.cluster;
+    settings.step = restore_step::cluster;
+    if (!options_.prefix.empty() || !plan_.source.prefix.empty()) settings.streams_max = 0;
+    for (const bool keeps_id : {true, false}) {
+      settings.last_stream_id = keeps_id ? 0 : plan_.cluster.last_stream_id;
+      if (auto sent = cluster_.write(proto::encode_page(settings)); !sent) return sent;
+      page_sender to(cluster_, restore_step::open);
+      for (const auto& [id, s] : plan_.streams) {
+        if (keeps_id != (id > last_id_)) continue;
+        if (auto sent = to.add({s, id, {}, {{mark_, {}}}}); !sent) return sent;
+      }
+      if (auto sent = to.finish(); !sent) return sent;
+    }
+    return {};
+  }
+
+  status fill(target& from) {
+    page_sender to(cluster_, restore_step::fill);
+    std::uint64_t sent_at_bytes = pace_.bytes;
+    const status read = read_planned(from, plan_, pace_, [&](proto::saved_run& r) -> status {
+      add_to_digest(digests_[r.stream], r);
+      summary_.records += r.count;
+      const existing& there = present_[r.stream];
+      if (r.offset + r.count <= there.bounds.next.value()) return {};
+      // A small run keeps its whole piece in memory.
+      if (pace_.bytes - sent_at_bytes > 16 * proto::k_page_bytes) {
+        sent_at_bytes = pace_.bytes;
+        if (auto sent = to.send(); !sent) return sent;
+      }
+      r.stream = there.id;
+      return to.add(std::move(r));
+    });
+    return read ? to.finish() : read;
+  }
+
+  status compare(std::uint64_t first_position) {
+    std::unordered_map<std::uint64_t, std::uint64_t> stored;
+    const status read =
+        cluster_.read_runs(prefix_, first_position, end_position_, [&](proto::backup_page& page) {
+          for (const proto::saved_run& r : page.runs) {
+            if (r.count > 0) add_to_digest(stored[r.stream], r);
+          }
+          return pace_.pass(page);
+        });
+    if (!read) return read;
+    for (const auto& [id, s] : plan_.streams) {
+      const existing& there = present_[id];
+      if (there.id == 0 || there.bounds.lowest != s.bounds.lowest ||
+          there.bounds.next != s.bounds.next || stored[there.id] != digests_[id])
+        return error{errc::corruption,
+                     fmt::format("stream '{}' differs from the backup. Check the nodes' retention "
+                                 "flags, delete the stream, and restore again",
+                                 s.name)};
+    }
+    return {};
+  }
+
+  status finish() {
+    page_sender to(cluster_, restore_step::finish);
+    for (auto& [id, s] : plan_.streams) {
+      s.id = present_[id].id;
+      if (options_.no_retention) {
+        s.settings = {.max_record_bytes = s.settings.max_record_bytes};
+        s.durable.expiry = {};
+      }
+      ++summary_.streams;
+      if (auto sent = to.add(s); !sent) return sent;
+    }
+    return to.finish();
+  }
+
+  const cluster_access& cluster_;
+  restore_plan plan_;
+  const restore_options& options_;
+  pacer& pace_;
+  const std::string prefix_;  // in the cluster
+  std::string mark_;
+  // These have the ids of the backup.
+  std::unordered_map<std::string, std::uint64_t> ids_;
+  std::unordered_map<std::uint64_t, existing> present_;
+  std::unordered_map<std::uint64_t, std::uint64_t> digests_;
+  // Of the cluster, at the latest look.
+  std::uint64_t end_position_ = 0;
+  std::uint64_t last_id_ = 0;
+  bool resumes_ = false;
+  restore_summary summary_;
+};
+
+}  // namespace
+
+result<restore_summary> restore(const cluster_access& cluster, target& from, restore_plan plan,
+                                const restore_options& options, pacer& pace) {
+  const auto objects = from.list("");
+  if (!objects) return objects.error();
+  if (auto whole = check_present(plan.source, *objects); !whole) return whole.error();
+  return restoring(cluster, std::move(plan), options, pace).run(from);
+}
+
+}  // namespace cairn::backup

@@ -1,0 +1,216 @@
+// Finds the streams and records of a point in time: the backup before it, then the runs of the
+// backup after it.
+#include "apps/backup/restore.hpp"
+#include "proto/command.hpp"
+#include "proto/record_codec.hpp"
+
+#include <fmt/format.h>
+
+namespace cairn::backup {
+namespace {
+
+/// Larger runs are split, so that each fits a restore command.
+constexpr std::size_t k_run_bytes_max = proto::k_restore_bytes_max - 1024;
+
+status load_streams(target& from, const manifest& backup, restore_plan& to) {
+  to.source = backup;
+  return read_pieces(from, backup, backup.streams, [&to](proto::backup_page& page) {
+    for (proto::saved_stream& s : page.streams)
+      to.streams.emplace(s.id, std::move(s));
+    std::ranges::move(page.defaults, std::back_inserter(to.cluster.defaults));
+    to.cluster.streams_max = page.streams_max;
+    to.cluster.last_stream_id = page.last_stream_id;
+    return status();
+  });
+}
+
+/// Turns the plan of a backup into that of an earlier point.
+class rewinding {
+public:
+  rewinding(restore_plan& plan, const restore_point& point)
+      : plan_(plan),
+        point_(point),
+        end_(point.before_position.value_or(plan.source.position)),
+        end_ms_(point.time_ms) {}
+
+  status run(target& from, const manifest& earlier, pacer& pace) {
+    if (auto loaded = load_streams(from, earlier, base_); !loaded) return loaded;
+    for (const auto& [id, s] : base_.streams)
+      trails_[id] = {s.bounds.lowest.value(), s.bounds.next.value(), s.bounds.lowest.value()};
+    std::vector<piece>& pieces = plan_.source.records;
+    std::erase_if(pieces, [&](const piece& p) { return p.end <= earlier.position; });
+    const status read = read_pieces(from, plan_.source, pieces, [&](proto::backup_page& page) {
+      for (const proto::saved_run& r : page.runs) {
+        if (r.position >= earlier.position) follow(r);
+      }
+      return pace.pass(page);
+    });
+    if (!read) return read;
+    std::erase_if(pieces, [&](const piece& p) { return p.begin >= end_; });
+    pieces.insert(pieces.begin(), earlier.records.begin(), earlier.records.end());
+    plan_.source.position = end_;
+    if (earlier.number != 0) plan_.cluster.defaults = base_.cluster.defaults;
+    choose_streams(plan_.source.cleaned_to > earlier.position);
+    return {};
+  }
+
+private:
+  void follow(proto::saved_run r) {
+    if (point_.time_ms && r.time_ms > *point_.time_ms) end_ = std::min(end_, r.position);
+    if (r.position < end_) {
+      r.count = std::min(r.count, end_ - r.position);
+      first_ms_.try_emplace(r.stream, r.time_ms);
+      return trails_[r.stream].follow(r);
+    }
+    if (!end_ms_) end_ms_ = r.time_ms - 1;
+    // No list has a stream that was created and deleted between two backups.
+    std::vector<proto::command> event;
+    if (byte_span bytes = r.bytes.span(); r.count > 0 || r.stream == 0 ||
+                                          plan_.streams.contains(r.stream) ||
+                                          !proto::next_write(bytes, event))
+      return;
+    if (const auto [row, added] = base_.streams.try_emplace(r.stream); added) {
+      row->second.id = r.stream;
+      row->second.name = event[0].stream;
+      row->second.created_ms = first_ms_.try_emplace(r.stream, INT64_MAX).first->second;
+    }
+  }
+
+  void choose_streams(bool cleaned) {
+    const auto later = std::exchange(plan_.streams, {});
+    base_.streams.insert(later.begin(), later.end());
+    std::map<std::string, std::uint64_t> ids;
+    for (auto& [id, s] : base_.streams) {
+      const bool seen = trails_.contains(id);
+      const stream_trail has = trails_[id];
+      const auto survivor = later.find(id);
+      const bool existed =
+          seen || (s.created_ms <= end_ms_.value_or(plan_.source.log_ms) && !ids.contains(s.name));
+      if (has.deleted || (!existed && survivor != later.end())) continue;
+      const std::uint64_t next = std::max(has.to, has.trimmed_to);
+      if (cleaned && (survivor == later.end() || survivor->second.bounds.lowest.value() > next ||
+                      has.from > has.trimmed_to))
+        plan_.doubtful.push_back(s.name);
+      if (!existed) continue;
+      if (next < s.bounds.next.value()) {
+        s.durable.closed = false;
+        s.last_seq.clear();
+        s.last_append_ms = 0;
+      }
+      s.bounds = {record_offset(std::max(has.from, has.trimmed_to)), record_offset(next)};
+      for (cursor_info& cursor : s.cursors)
+        cursor.offset = std::min(cursor.offset, s.bounds.next);
+      plan_.streams.erase(std::exchange(ids[s.name], id));  // the event of its deletion is gone
+      plan_.streams.emplace(id, std::move(s));
+    }
+  }
+
+  restore_plan& plan_;
+  const restore_point& point_;
+  std::uint64_t end_;
+  std::optional<unix_ms> end_ms_;  // empty streams that were created later are left out
+  restore_plan base_;
+  stream_trails trails_;
+  std::unordered_map<std::uint64_t, unix_ms> first_ms_;
+};
+
+bool ends_after(const manifest& backup, const restore_point& point) {
+  return backup.position > point.before_position.value_or(UINT64_MAX) ||
+         backup.log_ms > point.time_ms.value_or(INT64_MAX);
+}
+
+/// Removes the first `count` records from the run, and returns them.
+proto::saved_run split_off(proto::saved_run& r, std::uint64_t count) {
+  proto::batch_reader rest(r.bytes.span());
+  const std::size_t left = count < r.count && rest.skip(count) ? rest.rest().size() : 0;
+  proto::saved_run front = r;
+  front.count = count;
+  front.bytes = r.bytes.slice(0, r.bytes.size() - left);
+  r.bytes = r.bytes.slice(front.bytes.size(), left);
+  r.offset += count;
+  r.count -= count;
+  return front;
+}
+
+}  // namespace
+
+std::string_view mark_of(const proto::saved_stream& s) {
+  for (const cursor_info& cursor : s.cursors) {
+    if (cursor.name.starts_with(proto::k_restore_mark)) return cursor.name;
+  }
+  return {};
+}
+
+result<restore_plan> plan_restore(target& from, const restore_point& point,
+                                  const std::string& prefix, pacer& pace) {
+  auto numbers = point.backup ? std::vector{*point.backup} : backup_numbers(from);
+  if (!numbers) return numbers.error();
+  if (numbers->empty()) return error{errc::not_found, "the target has no complete backup"};
+  manifest earlier;
+  manifest later;
+  for (; !numbers->empty() && earlier.number == 0; numbers->pop_back()) {
+    const auto found = read_manifest(from, numbers->back());
+    if (!found) return found.error();
+    (ends_after(*found, point) ? later : earlier) = *found;
+  }
+  if (later.number == 0 && (point.before_position > earlier.position ||
+                            point.time_ms > std::max(earlier.log_ms, earlier.taken_ms)))
+    return error{errc::not_found,
+                 fmt::format("the newest backup ends before that point, at position {}; take "
+                             "another backup, or restore without a point",
+                             earlier.position)};
+  const bool exact =
+      later.number == 0 || (earlier.number != 0 && point.before_position == earlier.position);
+  restore_plan plan;
+  status made = load_streams(from, exact ? earlier : later, plan);
+  if (made && !exact) made = rewinding(plan, point).run(from, earlier, pace);
+  if (!made) return made.error();
+  const auto is_other = [&](const std::string& name) {
+    return !name.starts_with(prefix) || !name.starts_with(plan.source.prefix) ||
+           name.starts_with('_');
+  };
+  std::erase_if(plan.doubtful, is_other);
+  std::erase_if(plan.cluster.defaults, [&](const auto& row) { return is_other(row.first); });
+  std::erase_if(plan.streams, [&](const auto& row) {
+    if (is_other(row.second.name)) return true;
+    if (mark_of(row.second).empty()) return false;
+    plan.unfinished.push_back(row.second.name);
+    return true;
+  });
+  return plan;
+}
+
+status read_planned(target& from, const restore_plan& plan, pacer& pace,
+                    const std::function<status(proto::saved_run&)>& take) {
+  std::unordered_map<std::uint64_t, std::pair<std::uint64_t, std::uint64_t>> missing;
+  for (const auto& [id, s] : plan.streams)
+    missing[id] = {s.bounds.lowest.value(), s.bounds.next.value()};
+  const auto take_page = [&](proto::backup_page& page) -> status {
+    if (auto passed = pace.pass(page); !passed) return passed;
+    for (proto::saved_run& r : page.runs) {
+      const auto found = missing.find(r.stream);
+      if (found == missing.end()) continue;
+      auto& [next, end] = found->second;
+      if (r.offset > next || r.offset + r.count <= next) continue;
+      if (r.offset < next) split_off(r, next - r.offset);
+      while (r.count > 0 && next < end) {
+        auto part =
+            split_off(r, r.bytes.size() > k_run_bytes_max ? 1 : std::min(r.count, end - next));
+        next += part.count;
+        if (auto taken = take(part); !taken) return taken;
+      }
+    }
+    return {};
+  };
+  if (auto read = read_pieces(from, plan.source, plan.source.records, take_page); !read)
+    return read;
+  for (const auto& [id, range] : missing) {
+    if (range.first != range.second)
+      return error{errc::corruption,
+                   fmt::format("backup {} lacks offset {} of stream '{}'", plan.source.number,
+                               range.first, plan.streams.at(id).name)};
+  }
+  return {};
+}
+
+}  // namespace cairn::backup

@@ -1,0 +1,309 @@
+// cairn backup and cairn restore. docs/backup.md.
+#include "apps/backup/restore.hpp"
+#include "apps/cairn/commands.hpp"
+#include "apps/cairn/numbers.hpp"
+#include "apps/cairn/progress_bar.hpp"
+#include "net/client/cluster_link.hpp"
+#include "net/http/rfc3339.hpp"
+
+#include <fmt/chrono.h>
+#include <fmt/format.h>
+#include <unistd.h>
+
+namespace cairn::cli {
+namespace {
+
+struct backup_flags : backup::restore_options {
+  std::string target;
+  std::uint64_t rate_bytes = 0;
+  bool full = false;
+  bool all = false;
+  bool accept_gaps = false;
+  std::size_t keep = 0;
+  backup::restore_point point;
+};
+
+std::string size_text(std::uint64_t bytes) {
+  return human_bytes(static_cast<double>(bytes));
+}
+
+std::string some_names(std::span<const std::string> names) {
+  const auto shown = names.first(std::min<std::size_t>(names.size(), 20));
+  return fmt::format(
+      "{}{}", fmt::join(shown, ", "),
+      shown.size() < names.size() ? fmt::format(" and {} more", names.size() - shown.size()) : "");
+}
+
+/// One run of a command.
+class backup_job {
+public:
+  using action = status (backup_job::*)();
+
+  backup_job(const backup_flags& flags, const global_options& global)
+      : flags_(flags), global_(global), bar_(!global.quiet) {}
+
+  int run(action what) {
+    auto opened = backup::open_target(flags_.target, interrupted());
+    if (flags_.target == "-" && (what != &backup_job::take || ::isatty(STDOUT_FILENO) == 1))
+      opened = error{errc::invalid_argument,
+                     "'cairn backup -' writes a tar file to a pipe or file; to read it, unpack it "
+                     "with 'tar -x -C DIRECTORY'"};
+    if (!opened) {
+      print_error(opened.error().detail);
+      return exit_usage;
+    }
+    target_ = *std::move(opened);
+    const status done = (this->*what)();
+    bar_.clear();
+    if (done) return exit_ok;
+    print_error(done.error().detail);
+    if (has_written_)
+      fmt::print(stderr, "  The restore is not finished. The same command resumes it.\n");
+    if (interrupted()) return exit_interrupted;
+    return unreachable_ ? exit_unreachable : exit_failed;
+  }
+
+  status take() {
+    if (auto connected = connect(); !connected) return connected;
+    if (auto locked = target_->lock(); !locked) return locked;
+    const auto made = backup::take_backup(cluster_, *target_, flags_.prefix, flags_.full, pace_);
+    if (!made) return made.error();
+    say(fmt::format(
+        "backup {} has {} records in {} streams, up to position {}; copied {} in {:.1f} s",
+        made->number, with_commas(made->record_count), with_commas(made->stream_count),
+        made->position, size_text(pace_.bytes), bar_.elapsed_s()));
+    return {};
+  }
+
+  status list() {
+    static constexpr std::string_view k_row = "{:>6}  {:24}  {:>12}  {:>9}  {:>12}  {:>9}  {}\n";
+    fmt::print(k_row, "BACKUP", "TIME", "POSITION", "STREAMS", "RECORDS", "SIZE", "PREFIX");
+    return for_backups(true, [&](std::uint64_t number) -> status {
+      const auto m = backup::read_manifest(*target_, number);
+      if (!m) return m.error();
+      fmt::print(
+          k_row, number,
+          fmt::format("{:%FT%T}.{:03}Z", fmt::gmtime(m->taken_ms / 1000), m->taken_ms % 1000),
+          m->position, m->stream_count, m->record_count, size_text(total_bytes(m->pieces())),
+          m->prefix);
+      return {};
+    });
+  }
+
+  status verify() {
+    return for_backups(flags_.all, [this](std::uint64_t number) -> status {
+      const auto plan = backup::plan_restore(*target_, {number}, "", pace_);
+      if (!plan) return plan.error();
+      expected_bytes_ = pace_.bytes + total_bytes(plan->source.records);
+      const status read = read_planned(*target_, *plan, pace_, [](auto&) { return status(); });
+      if (read) say(fmt::format("backup {} is complete and undamaged", number));
+      return read;
+    });
+  }
+
+  status prune() {
+    if (auto any = for_backups(false, [](auto) { return status(); }); !any) return any;
+    if (auto locked = target_->lock(); !locked) return locked;
+    const auto freed = backup::prune(*target_, flags_.keep);
+    if (!freed) return freed.error();
+    say(fmt::format("freed {}", size_text(*freed)));
+    return {};
+  }
+
+  status restore() {
+    if (auto connected = connect(); !connected) return connected;
+    auto plan = backup::plan_restore(*target_, flags_.point, flags_.prefix, pace_);
+    if (!plan) return plan.error();
+    if (!plan->doubtful.empty()) {
+      const auto doubt =
+          "these streams may lack records that were removed before a backup could copy them: " +
+          some_names(plan->doubtful);
+      if (!flags_.accept_gaps)
+        return error{errc::not_found, doubt + ". Add --accept-gaps, or use --backup"};
+      say(doubt);
+    }
+    if (!plan->unfinished.empty())
+      say("left out, because they were only partly restored at that point: " +
+          some_names(plan->unfinished));
+    if (plan->streams.empty())
+      return error{errc::not_found,
+                   fmt::format("the backup has no stream with the prefix '{}' at that point",
+                               flags_.prefix)};
+    const std::uint64_t position = plan->source.position;
+    say(fmt::format("restoring from backup {}, before position {}", plan->source.number, position));
+    expected_bytes_ = pace_.bytes + 2 * total_bytes(plan->source.records);  // write, then compare
+    const auto done = backup::restore(cluster_, *target_, *std::move(plan), flags_, pace_);
+    if (!done) return done.error();
+    say(fmt::format(
+        "restored and compared {} records in {} streams in {:.1f} s; skipped {} existing streams",
+        with_commas(done->records), with_commas(done->streams), bar_.elapsed_s(),
+        with_commas(done->skipped_streams)));
+    return {};
+  }
+
+private:
+  void say(const std::string& line) {
+    bar_.clear();
+    if (!global_.quiet) fmt::print(stderr, "{}\n", line);
+  }
+
+  /// For the newest backup, or for all. A damaged one does not hide the others.
+  status for_backups(bool all, const std::function<status(std::uint64_t)>& look) {
+    const auto numbers = backup::backup_numbers(*target_);
+    if (!numbers) return numbers.error();
+    if (numbers->empty())
+      return error{errc::not_found, fmt::format("{} has no complete backup", flags_.target)};
+    status last;
+    for (const std::uint64_t number : std::span(*numbers).last(all ? numbers->size() : 1)) {
+      const status good = look(number);
+      if (interrupted()) return error{errc::unavailable, "interrupted"};
+      if (good) continue;
+      bar_.clear();
+      if (!last) print_error(last.error().detail);
+      last = error{good.code(), fmt::format("backup {}: {}", number, good.error().detail)};
+    }
+    return last;
+  }
+
+  status connect() {
+    const auto servers = net::parse_servers(global_.servers, global_.credentials.imply_tls());
+    if (!servers) return servers.error();
+    auto access = net::client_access::load(global_.credentials, *servers);
+    if (!access) return access.error();
+    link_.emplace(client_options_of(global_), *servers, *std::move(access));
+    const auto found = link_->learn();
+    unreachable_ = !found;
+    if (!found) return found.error();
+    cluster_.id = link_->cluster_id();
+    if (cluster_.id.empty())
+      return error{errc::unavailable, link_->latest_server() + " is not a member of a cluster"};
+    cluster_.read = [this](const read_request& request) -> result<shared_bytes> {
+      const std::string what = request.subject == read_subject::saved_streams
+                                   ? "streams?"
+                                   : fmt::format("records?to={}&", request.end.value());
+      net::cluster_call call{
+          {.target = fmt::format("/v1/backup/{}from={}&prefix={}", what, request.offset.value(),
+                                 net::url_escaped(request.stream))},
+          net::node_choice::follower};
+      auto answer = link_->run(call);
+      if (!answer) return answer.error();
+      return shared_bytes::from(std::move(answer->body));
+    };
+    cluster_.write = [this](std::string_view page) {
+      net::cluster_call call{{"POST", "/v1/restore", {}, "application/octet-stream", page},
+                             net::node_choice::leader};
+      const auto answer = link_->run(call);
+      has_written_ |= answer.ok();
+      return answer ? status() : answer.error();
+    };
+    return {};
+  }
+
+  const backup_flags& flags_;
+  const global_options& global_;
+  progress_bar bar_;
+  std::optional<std::uint64_t> expected_bytes_;
+  backup::pacer pace_{interrupted(), flags_.rate_bytes, [this](const backup::pacer& now) {
+                        bar_.update({now.records, now.bytes, expected_bytes_});
+                      }};
+  std::unique_ptr<backup::target> target_;
+  std::optional<net::cluster_link> link_;
+  backup::cluster_access cluster_;
+  bool unreachable_ = false;
+  bool has_written_ = false;
+};
+
+void add_rate_flag(CLI::App& command, backup_flags& flags) {
+  const auto take = [&flags](const std::string& word) {
+    const auto bytes = parse_amount(word, size_units());
+    if (!bytes)
+      throw CLI::ValidationError("--rate", fmt::format("'{}': expected a size such as 50MB", word));
+    flags.rate_bytes = *bytes;
+  };
+  command
+      .add_option_function<std::string>(
+          "--rate", take,
+          fmt::format("Bytes per second, such as 50MB; 0: no limit (default: {})",
+                      flags.rate_bytes == 0 ? "0" : size_text(flags.rate_bytes)))
+      ->type_name("SIZE");
+}
+
+void add_restore_flags(CLI::App& command, backup_flags& flags) {
+  const auto take_time = [&flags](const std::string& word) {
+    flags.point.time_ms = net::parse_time(word);
+    if (!flags.point.time_ms)
+      throw CLI::ValidationError(
+          "--time", fmt::format("'{}': expected a time such as 2026-12-24T18:00:00Z", word));
+  };
+  auto* number =
+      command.add_option("--backup", flags.point.backup, "This backup instead of the newest")
+          ->transform(whole_number(1));
+  auto* time =
+      command
+          .add_option_function<std::string>(
+              "--time", take_time, "The streams as of this time: RFC 3339, or epoch milliseconds")
+          ->excludes(number);
+  command
+      .add_option("--before-position", flags.point.before_position,
+                  "The streams just before this position of the log")
+      ->transform(whole_number(0))
+      ->excludes(number, time);
+  command.add_option("--prefix", flags.prefix, "Only streams whose names start with this");
+  command.add_option_function<std::string>(
+      "--as", [&flags](const std::string& word) { flags.as = word; },
+      "Replace the prefix with this in the restored names");
+  command.add_flag("--skip-existing", flags.skip_existing,
+                   "Leave streams that exist as they are, and restore the others");
+  command.add_flag("--no-retention", flags.no_retention,
+                   "Drop the streams' retention and expiry, so that old records stay");
+  command.add_flag("--accept-gaps", flags.accept_gaps,
+                   "Restore a point between backups even if records may be missing");
+  add_rate_flag(command, flags);
+}
+
+}  // namespace
+
+void add_backup_commands(CLI::App& app, const global_options& global, int& code) {
+  const auto add = [&](CLI::App& parent, const char* name, const char* help,
+                       backup_job::action what) {
+    const auto flags = std::make_shared<backup_flags>();
+    CLI::App* const command = parent.add_subcommand(name, help);
+    command->add_option("TARGET", flags->target, "A directory, or s3://BUCKET/PATH");
+    command->callback([flags, command, what, &global, &code] {
+      if (!command->get_subcommands().empty()) return;
+      if (flags->target.empty()) throw CLI::RequiredError("TARGET");
+      code = backup_job(*flags, global).run(what);
+    });
+    return std::pair(command, flags);
+  };
+  const auto [take, taking] =
+      add(app, "backup", "Copy the streams to a directory or to S3", &backup_job::take);
+  take->require_subcommand(0, 1);
+  take->add_option("--prefix", taking->prefix, "Only streams whose names start with this");
+  take->add_flag("--full", taking->full, "Copy everything again, not only what is new");
+  taking->rate_bytes = 300'000'000;
+  add_rate_flag(*take, *taking);
+  take->footer(
+      "'cairn backup -' writes a tar file to standard output. S3 uses AWS_ACCESS_KEY_ID,\n"
+      "AWS_SECRET_ACCESS_KEY, AWS_REGION and AWS_ENDPOINT_URL.\n\nExamples:\n"
+      "  cairn backup /var/backups/cairn\n  cairn backup verify s3://backups/cairn\n");
+  add(*take, "list", "List the backups in a target", &backup_job::list);
+  const auto [verify, verifying] = add(
+      *take, "verify", "Read the newest backup and check that it is whole", &backup_job::verify);
+  verify->add_flag("--all", verifying->all, "Check all backups");
+  const auto [prune, pruning] = add(*take, "prune", "Remove old backups", &backup_job::prune);
+  prune->add_option("--keep", pruning->keep, "How many of the newest backups stay")
+      ->transform(whole_number(1))
+      ->required();
+  const auto [restore, restoring] =
+      add(app, "restore", "Add the streams of a backup to a new or running cluster",
+          &backup_job::restore);
+  add_restore_flags(*restore, *restoring);
+  restore->footer(
+      "The same command resumes an interrupted restore.\n\nExamples:\n"
+      "  cairn restore /var/backups/cairn\n"
+      "  cairn restore /var/backups/cairn --prefix orders/ --as old/ --time "
+      "2026-12-24T18:00:00Z\n");
+}
+
+}  // namespace cairn::cli

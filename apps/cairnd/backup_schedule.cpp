@@ -1,0 +1,147 @@
+#include "apps/cairnd/backup_schedule.hpp"
+
+#include "apps/backup/backup.hpp"
+#include "storage/base/log_line.hpp"
+
+#include <cmath>
+#include <condition_variable>
+#include <random>
+
+namespace cairn::apps {
+namespace {
+
+class backup_schedule : public std::enable_shared_from_this<backup_schedule> {
+public:
+  backup_schedule(backup_config config, std::string cluster_id)
+      : config_(std::move(config)), cluster_id_(std::move(cluster_id)) {}
+
+  void run(net::backend& node, const std::stop_token& token) {
+    const std::stop_callback on_stop(token, [this] {
+      stop_ = true;
+      wake();
+    });
+    const auto port = node.open_port([self = shared_from_this()] { self->wake(); });
+    const backup::cluster_access cluster{
+        cluster_id_, [&](const read_request& request) { return read(*port, request); }};
+    std::minstd_rand random(std::random_device{}());
+    while (!stop_) {
+      const bool ready = node.unready_reasons().empty();
+      const status done = ready ? back_up_if_due(cluster) : status();
+      if (!done && done.code() != errc::locked && !stop_) {
+        ++failures_;
+        log_warning(log_component::node)
+            .field("code", to_string(done.code()))
+            .say("backup to {} failed: {}. The node will try again.", config_.target,
+                 done.error().detail);
+      }
+      // Random, because nodes that lock a bucket at the same time may all give way.
+      const auto pause_ms = ready ? std::min<std::uint64_t>(config_.interval_ms / 8, 30'000) : 200;
+      wait(*port, pause_ms + random() % pause_ms, [] { return false; });
+    }
+  }
+
+  /// Any thread.
+  void report(metric_families& to) const {
+    using enum prometheus::MetricType;
+    const unix_ms newest_ms = newest_ms_;
+    add_sample(add_family(to, "cairn_backup_age_seconds",
+                          "Age of the newest backup in the target; +Inf if none is known", Gauge),
+               {},
+               newest_ms == 0 ? HUGE_VAL
+                              : static_cast<double>(backup::wall_clock_ms() - newest_ms) / 1000);
+    add_sample(
+        add_family(to, "cairn_backup_interval_seconds", "Time between scheduled backups", Gauge),
+        {}, static_cast<double>(config_.interval_ms) / 1000);
+    add_sample(add_family(to, "cairn_backup_failures_total",
+                          "Failed attempts to take or prune backups", Counter),
+               {}, static_cast<double>(failures_));
+  }
+
+private:
+  result<bool> is_due(backup::target& target) {
+    const auto newest = backup::newest_manifest(target);
+    if (!newest) return newest.error();
+    if (auto ours = backup::check_owner(*newest, cluster_id_, ""); !ours) return ours.error();
+    newest_ms_ = newest->taken_ms;
+    const auto period = [this](unix_ms time_ms) {
+      return (time_ms - static_cast<unix_ms>(config_.offset_ms)) /
+             static_cast<unix_ms>(config_.interval_ms);
+    };
+    // A backup from the far future must not stop the schedule.
+    const unix_ms periods = period(backup::wall_clock_ms()) - period(newest->taken_ms);
+    return periods > 0 || periods < -1;
+  }
+
+  status back_up_if_due(const backup::cluster_access& cluster) {
+    const auto target = backup::open_target(config_.target, stop_);
+    if (!target) return target.error();
+    auto due = is_due(**target);
+    if (due && *due) {
+      if (auto locked = (*target)->lock(); !locked) return locked;
+      due = is_due(**target);  // another node may just have finished
+    }
+    if (!due) return due.error();
+    if (!*due) return {};
+    backup::pacer pace{stop_, config_.rate_bytes};
+    const auto made = backup::take_backup(cluster, **target, "", false, pace);
+    if (!made) return made.error();
+    newest_ms_ = made->taken_ms;
+    log_info(log_component::node)
+        .field("position", made->position)
+        .field("bytes", pace.bytes)
+        .say("wrote backup {} to {}", made->number, config_.target);
+    if (config_.keep == 0) return {};
+    const auto pruned = backup::prune(**target, config_.keep);
+    return pruned ? status() : error{pruned.code(), "cannot prune: " + pruned.error().detail};
+  }
+
+  result<shared_bytes> read(net::backend_port& port, const read_request& request) {
+    std::optional<net::outcome<read_reply>> got;
+    const request_id id =
+        port.read(request, [&got](net::outcome<read_reply> answer) { got = std::move(answer); });
+    wait(port, 60'000, [&got] { return got.has_value(); });
+    if (!got) {
+      port.cancel(id);
+      return error{errc::unavailable, "a read of the log timed out"};
+    }
+    if (const auto* failed = std::get_if<net::failure>(&*got))
+      return error{failed->code, failed->detail};
+    return std::get<read_reply>(*got).frames.at(0).payload;
+  }
+
+  // The port is an actor, and must answer operators also between backups.
+  void wait(net::backend_port& port, std::uint64_t time_ms, const std::function<bool()>& done) {
+    const auto until = std::chrono::steady_clock::now() + std::chrono::milliseconds(time_ms);
+    for (port.poll(); !stop_ && !done(); port.poll()) {
+      std::unique_lock lock(mutex_);
+      if (!wakes_.wait_until(lock, until, [this] { return std::exchange(woken_, false); })) return;
+    }
+  }
+
+  void wake() {
+    const std::lock_guard lock(mutex_);
+    woken_ = true;
+    wakes_.notify_one();
+  }
+
+  const backup_config config_;
+  const std::string cluster_id_;
+  std::atomic<bool> stop_ = false;
+  std::atomic<unix_ms> newest_ms_ = 0;
+  std::atomic<std::uint64_t> failures_ = 0;
+  std::mutex mutex_;
+  std::condition_variable wakes_;
+  bool woken_ = false;
+};
+
+}  // namespace
+
+std::jthread start_backup_schedule(const backup_config& config, const std::string& cluster_id,
+                                   net::backend& node, node_registry& registry) {
+  const auto schedule = std::make_shared<backup_schedule>(config, cluster_id);
+  registry.add_source([schedule](metric_families& to) { schedule->report(to); });
+  return std::jthread(
+      [schedule, &node](const std::stop_token& token) { schedule->run(node, token); });
+}
+
+}  // namespace cairn::apps
