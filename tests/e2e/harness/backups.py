@@ -1,0 +1,67 @@
+"""What the tests of backup and restore share."""
+
+import subprocess
+
+from .case import Case, bin_dir
+from .node import Node, cairn, clean_environment
+from .streams import Streams, path
+
+
+def contents(api, prefix=""):
+    """All that a restore must keep, by stream."""
+    found, after = {}, ""
+    while after is not None:
+        page = api.get(f"/v1/streams?limit=10000&consistency=linearizable&prefix={prefix}&after={after}")
+        found |= {one["stream"]: {**one, "bytes": None, "records": []} for one in page["streams"]}
+        after = page.get("next")
+    for record in api.log(prefix):
+        if "event" not in record:
+            found[record["stream"]]["records"].append({**record, "position": None, "term": None, "index": None})
+    return found
+
+
+def fill(api, stream, megabytes):
+    for i in range(megabytes * 2):
+        api.append(stream, f"{i:05}" * 100_000)
+
+
+def cursors(api, stream):
+    return {one["name"]: one["offset"] for one in api.get(path(stream, "/cursors"))["cursors"]}
+
+
+class BackupCase(Case):
+    def setUp(self):
+        super().setUp()
+        self.target, self.env, self.count = self.dir / "target", {}, 0
+
+    def cluster(self, *args):
+        """A new cluster of one node. Commands go to it from now on."""
+        self.count += 1
+        self.node = self.enterContext(Node(self.dir / f"c{self.count}", args=["--segment-bytes", "1MiB", *args],
+                                           env=dict(self.env)))
+        return self.start()
+
+    def start(self):
+        self.env["CAIRN_SERVER"] = "%s:%d" % self.node.start().http_address
+        return Streams(self.node)
+
+    def cairn(self, *words, code=0):
+        done = cairn(*words, env=self.env)
+        self.assertEqual(done.returncode, code, done.stderr)
+        return done
+
+    def spawn(self, *words):
+        process = self.enterContext(subprocess.Popen([bin_dir() / "cairn", "-q", *words],
+                                                     env={**clean_environment(), **self.env}))
+        self.addCleanup(process.kill)
+        return process
+
+    def backups(self):
+        """Their positions, by number."""
+        lines = cairn("backup", "list", self.target, env=self.env).stdout.splitlines()[1:]
+        return {int(line.split()[0]): int(line.split()[2]) for line in lines}
+
+    def restored(self, *flags):
+        api = self.cluster()
+        self.cairn("restore", self.target, *flags)
+        return api
