@@ -68,6 +68,7 @@ void replica::tick(bool behind) {
 }
 
 replica_effects replica::take() {
+  if (last_tick_ns_ == 0) last_tick_ns_ = now_.monotonic_ns;  // the first tick can be late too
   retry_persist();
   // A new leader or an available snapshot can create more work.
   for (bool more = true; more;) {

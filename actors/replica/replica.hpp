@@ -358,6 +358,8 @@ private:
   // Time.
   log_clock clock_;
   std::uint64_t clock_ticks_ = 0;
+  std::uint64_t last_tick_ns_ = 0;
+  std::uint64_t no_expiry_until_ns_ = 0;
   std::uint32_t clock_looks_ = 0;           // consecutive checks with the same suspects
   std::vector<clock_difference> suspects_;  // at the last check
   std::vector<clock_difference> wrong_clocks_;

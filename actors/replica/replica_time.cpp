@@ -11,6 +11,10 @@ namespace {
 constexpr std::uint64_t k_ticks_per_look = 20;
 /// Consecutive checks needed to report a wrong clock, because one message may be delayed.
 constexpr std::uint32_t k_looks_to_be_sure = 3;
+/// A tick that is this late means that the process was paused.
+constexpr std::uint64_t k_paused_ns = 1'000'000'000;
+/// A waiting reader renews its stream at least this often.
+constexpr std::uint64_t k_renewal_ns_max = 60'000'000'000;
 
 bool same_nodes(const std::vector<clock_difference>& a, const std::vector<clock_difference>& b) {
   return std::equal(a.begin(), a.end(), b.begin(), b.end(),
@@ -61,10 +65,18 @@ void replica::propose_control() {
 }
 
 void replica::watch_expiry() {
+  // Nobody could use a stream while the leader was paused, so give that time back.
+  const std::uint64_t now_ns = now_.monotonic_ns;
+  const std::uint64_t before_ns = std::exchange(last_tick_ns_, now_ns);
+  if (before_ns != 0 && now_ns > before_ns + config_.tick_ns + k_paused_ns) {
+    no_expiry_until_ns_ =
+        std::max(no_expiry_until_ns_, now_ns + std::min(now_ns - before_ns, k_renewal_ns_max));
+  }
   if (!leads() || !why_not().empty()) return;
   control_may_reserve_ = true;
   if (control_proposed_ <= visible_ && streams_->wants_time(log_time())) control_wanted_ = true;
   if (waiting_.size() + open_items_ >= config_.forwarded_items_max / 8) return;
+  if (now_ns < no_expiry_until_ns_) return;
   const unix_ms settled_ms = settled_time();
   for (const std::string& stream : streams_->take_expired(settled_ms)) {
     const proto::command expire{.kind = proto::command_kind::expire,

@@ -4,6 +4,7 @@
 import base64
 import json
 import random
+import time
 
 from harness.case import Case, main, wait_until
 from harness.node import Node
@@ -106,6 +107,17 @@ class Protocol(Case):
         self.call("PUT", "idle", 201, TTL=4)
         wait_until(lambda: self.api.call("GET", path("idle")).status == 404, 30, "the idle stream expires")
         self.call("HEAD", "read", 200)
+
+    def test_a_pause_of_the_leader_does_not_use_up_a_ttl(self):
+        self.call("PUT", "s", 201, TTL=2)
+        self.node.pause()
+        end = time.monotonic() + 4
+        wait_until(lambda: time.monotonic() > end, 30, "the TTL and its grace period pass")
+        self.node.resume()
+        for n in range(3):  # an expiry would be committed before these
+            self.api.append("other", n)
+        self.call("GET", "s", 200)
+        wait_until(lambda: self.api.call("GET", path("s")).status == 404, 30, "the stream expires")
 
     def test_events_end_properly_when_the_stream_or_the_node_goes(self):
         for end in (lambda: self.call("DELETE", "s", 204), lambda: self.assertEqual(self.node.stop(), 0)):
