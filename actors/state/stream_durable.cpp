@@ -52,6 +52,18 @@ append_outcome stream_state::missing_durable(std::string_view name) const {
           .detail = fmt::format("stream '{}' was deleted, and still has forks", name)};
 }
 
+bool stream_state::descends_from(const stream& s, std::uint64_t id) const {
+  const auto source_of = [](const stream* one) {
+    return one != nullptr && one->durable ? one->durable->fork.source_id : 0;
+  };
+  std::uint64_t source = source_of(&s);
+  while (source > id) {  // a source is older than its forks
+    const auto held = held_.find(source);
+    source = held == held_.end() ? source_of(find(source)) : held->second.source_id;
+  }
+  return source == id;
+}
+
 append_outcome stream_state::write_durable(const context& at) {
   const proto::command& c = write_[0];
   auto known = c.durable->creates ? judge_creation() : judge_durable_append();

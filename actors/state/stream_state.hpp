@@ -101,6 +101,8 @@ public:
   [[nodiscard]] std::uint64_t last_stream_id() const { return last_stream_id_; }
   /// True if a stream of this name was deleted and still has forks.
   [[nodiscard]] bool is_held(std::string_view name) const { return held_names_.contains(name); }
+  /// True if `s` is a fork of the stream with this id, directly or through other forks.
+  [[nodiscard]] bool descends_from(const stream& s, std::uint64_t id) const;
   /// What a new stream with this name would get.
   [[nodiscard]] stream_settings defaults_for(std::string_view name) const;
   [[nodiscard]] const auto& defaults() const { return defaults_; }

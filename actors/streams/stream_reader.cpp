@@ -114,14 +114,21 @@ private:
     const bool wants_cursor =
         request_.subject == read_subject::cursors || request_.start == read_start::at_cursor;
     bool held = false;
+    // Durable Streams asks for a description with the id from a client's offset. That may be the id
+    // of a fork's source, or made up; only an earlier, unrelated stream is an error here.
+    const bool of_offset = request_.durable && request_.subject == read_subject::stream;
+    std::uint64_t wanted_id = of_offset ? 0 : request_.stream_id;
     const bool id_known = streams_.with_state([&](const stream_state& state, const auto& tables) {
       out_.applied_to = state.applied().next_position;
       if (const auto* const found = state.find(request_.stream)) {
         s = view_of(state, *found, tables);
         if (wants_cursor) reply_.cursors = state.cursors(*found, request_.name);
+        if (const auto id = request_.stream_id;
+            of_offset && id != 0 && id < s.id && !state.descends_from(*found, id))
+          wanted_id = id;
       }
       held = request_.durable && s.id == 0 && state.is_held(request_.stream);
-      return request_.stream_id <= state.last_stream_id();
+      return wanted_id <= state.last_stream_id();
     });
     // This node may be behind the one that the reader has used before.
     if (!id_known)
@@ -130,7 +137,7 @@ private:
     reply_.stream_id = s.id;
     reply_.bounds = s.info.bounds;
     reply_.closed = s.info.durable.closed;
-    if (held || (request_.stream_id != 0 && request_.stream_id != s.id)) {
+    if (held || (wanted_id != 0 && wanted_id != s.id)) {
       return error{errc::stream_deleted, fmt::format("stream '{}' was deleted{}", request_.stream,
                                                      s.id == 0 ? "" : " and created again")};
     }

@@ -14,7 +14,9 @@ fork_copy::fork_copy(exchange& x, durable_fields& fields, proto::batch_encoder& 
       to_(to),
       done_(std::move(done)),
       sub_left_(fields.sub_offset) {
-  ask({.subject = read_subject::stream, .linearizable = true});
+  ask({.subject = read_subject::stream,
+       .stream_id = fields.fork_offset ? fields.fork_offset->generation : 0,
+       .linearizable = true});
 }
 
 void fork_copy::ask(read_request request) {

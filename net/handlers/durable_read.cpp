@@ -99,13 +99,16 @@ std::optional<problem> durable_reader::parse(check_input& in) {
 
 // "Up to date" must include what other nodes have acknowledged, so this asks the leader.
 void durable_reader::start() {
-  read_durable(
-      x_, {.subject = read_subject::stream, .stream = x_.parameters.stream, .linearizable = true},
-      [this](const outcome<read_reply>& got) {
-        x_.settled();
-        if (const auto* failed = std::get_if<failure>(&got)) return fail(*failed);
-        on_described(std::get<read_reply>(got));
-      });
+  read_durable(x_,
+               {.subject = read_subject::stream,
+                .stream = x_.parameters.stream,
+                .stream_id = from_ ? from_->generation : 0,
+                .linearizable = true},
+               [this](const outcome<read_reply>& got) {
+                 x_.settled();
+                 if (const auto* failed = std::get_if<failure>(&got)) return fail(*failed);
+                 on_described(std::get<read_reply>(got));
+               });
 }
 
 void durable_reader::on_described(const read_reply& reply) {

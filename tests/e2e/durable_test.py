@@ -119,6 +119,19 @@ class Protocol(Case):
         self.call("GET", "s", 200)
         wait_until(lambda: self.api.call("GET", path("s")).status == 404, 30, "the stream expires")
 
+    def test_a_fork_takes_the_offsets_of_its_ancestors_and_of_no_other_stream(self):
+        stale = self.call("PUT", "c", 201, b"[0]", JSON).end
+        self.call("DELETE", "c", 204)
+        self.call("GET", f"c?offset={stale}", 404)
+        inherited = self.call("PUT", "a", 201, b"[1]", JSON).end
+        self.call("PUT", "b", 201, b"[2]", JSON, Forked_From="/v1/stream/a")
+        self.call("PUT", "c", 201, b"[3]", JSON, Forked_From="/v1/stream/b")
+        for source in "ba":
+            self.assertEqual(self.call("GET", f"c?offset={inherited}", 200).json(), [2, 3])
+            self.call("GET", f"c?offset={stale}", 410)
+            self.call("DELETE", source, 204)
+        self.call("PUT", "d", 409, Forked_From="/v1/stream/c", Fork_Offset=stale)
+
     def test_events_end_properly_when_the_stream_or_the_node_goes(self):
         for end in (lambda: self.call("DELETE", "s", 204), lambda: self.assertEqual(self.node.stop(), 0)):
             self.call("PUT", "s", 201)
