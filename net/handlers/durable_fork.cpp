@@ -53,6 +53,12 @@ std::optional<failure> fork_copy::take_source(const read_reply& reply) {
   point_ = {reply.stream_id, end, sub_left_,
             source.durable.fork.generation_at(end, reply.stream_id)};
   first_ = next_ = source.bounds.lowest;
+  // The copy is one batch, and each read of it skips the records before its offset.
+  if (end - first_.value() > k_batch_records_max) {
+    return failure{errc::too_large,
+                   fmt::format("a fork copies at most {} records; fork at an earlier offset",
+                               k_batch_records_max)};
+  }
   return std::nullopt;
 }
 

@@ -141,10 +141,10 @@ void durable_reader::on_described(const read_reply& reply) {
   } else if (mode_ == mode::long_poll && next_ == end_ && !x_.context().draining) {
     x_.waits = true;
     ask();
+  } else if (next_ == end_ || stream.bytes <= k_read_bytes_max) {
+    begin_page(end_);
   } else {
-    const std::uint64_t average_bytes =
-        stream.bytes / std::max<std::uint64_t>(end_.since(stream.bounds.lowest), 1);
-    begin_page(std::min(end_, next_.plus(k_read_bytes_max / (average_bytes + 1) + 1)));
+    ask();  // the size of the rest is unknown, so the page is what one read brings
   }
 }
 

@@ -132,6 +132,14 @@ class Protocol(Case):
             self.call("DELETE", source, 204)
         self.call("PUT", "d", 409, Forked_From="/v1/stream/c", Fork_Offset=stale)
 
+    def test_many_small_records_enlarge_neither_a_page_nor_a_fork(self):
+        self.call("PUT", "s", 201, kind=JSON)
+        for messages in [["x" * 1_000_000] * 10] * 2 + [[1] * 100_000]:
+            self.call("POST", "s", 204, json.dumps(messages).encode(), JSON)
+        self.assertLess(len(self.call("GET", "s", 200).body), 16 << 20)
+        self.api.call("POST", path("s", "/trim"), {"before_offset": 19}, 200)
+        self.call("PUT", "f", 413, Forked_From="/v1/stream/s")
+
     def test_events_end_properly_when_the_stream_or_the_node_goes(self):
         for end in (lambda: self.call("DELETE", "s", 204), lambda: self.assertEqual(self.node.stop(), 0)):
             self.call("PUT", "s", 201)
