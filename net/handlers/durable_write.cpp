@@ -32,6 +32,9 @@ public:
       x_.parameters.identity = fields_.producer ? *fields_.producer : unique_key();
       return take_body(body);
     }
+    if (auto wrong =
+            body.empty() ? std::nullopt : x_.who.require(action::append, x_.parameters.stream))
+      return x_.fail(*wrong);
     if (const auto host = field_of(head, "Host")) {
       const bool secure = x_.context().has_tls || field_of(head, "X-Forwarded-Proto") == "https";
       origin_ = fmt::format("{}://{}", secure ? "https" : "http", *host);
@@ -40,7 +43,10 @@ public:
       if (fields_.content_type.empty()) fields_.content_type = k_bytes_type;
       return take_body(body);
     }
-    if (auto wrong = x_.who.require(action::read, fields_.source)) return x_.fail(*wrong);
+    // A fork keeps the name of its source in use, which a mere reader must not be able to do.
+    for (const action needed : {action::read, action::manage}) {
+      if (auto wrong = x_.who.require(needed, fields_.source)) return x_.fail(*wrong);
+    }
     fork_.emplace(x_, fields_, encoder_, [this, kept = std::string(body)] { take_body(kept); });
   }
 
@@ -155,7 +161,8 @@ void run_durable_write(exchange& x, const request_head& head, std::string_view b
   static_cast<durable_writer&>(*x.stream).start(head, body);
 }
 
-void run_durable_delete(exchange& x, const request_head&, std::string_view) {
+void run_durable_delete(exchange& x, const request_head& head, std::string_view) {
+  if (auto wrong = durable_fields().parse(head)) return x.fail(*wrong);
   proto::command c{.kind = proto::command_kind::remove,
                    .stream = x.parameters.stream,
                    .durable = proto::durable_write{}};

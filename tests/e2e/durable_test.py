@@ -140,6 +140,11 @@ class Protocol(Case):
         self.api.call("POST", path("s", "/trim"), {"before_offset": 19}, 200)
         self.call("PUT", "f", 413, Forked_From="/v1/stream/s")
 
+    def test_a_delete_with_a_condition_is_refused(self):
+        self.call("PUT", "s", 201)
+        self.assertEqual(self.api.http.request("DELETE", "/v1/stream/s", {"Cairn-Expected-Offset": 7}).status, 400)
+        self.call("HEAD", "s", 200)
+
     def test_events_end_properly_when_the_stream_or_the_node_goes(self):
         for end in (lambda: self.call("DELETE", "s", 204), lambda: self.assertEqual(self.node.stop(), 0)):
             self.call("PUT", "s", 201)
@@ -161,6 +166,15 @@ class Permissions(SecureCase):
             fork = client.request("PUT", "/v1/stream/a/fork", {**token, "Stream-Forked-From": source})
             self.assertEqual(fork.status, status)
         self.assertIn("private", client.get("/v1/stream/a/open", token).headers["cache-control"])
+
+    def test_a_reader_cannot_hold_a_name_and_a_manager_cannot_append(self):
+        self.certs.add_to_policy("p, a, a/**, manage", "p, a, news, read", "p, b, news, manage")
+        client = self.enterContext(self.start().client(name=None))
+        a, b = (bearer(self.certs.token(subject)) for subject in "ab")
+        self.assertEqual(client.request("PUT", "/v1/stream/news", b, b"data").status, 403)
+        self.assertEqual(client.request("PUT", "/v1/stream/news", b).status, 201)
+        fork = client.request("PUT", "/v1/stream/a/fork", {**a, "Stream-Forked-From": "/v1/stream/news"})
+        self.assertEqual(fork.status, 403)
 
 
 if __name__ == "__main__":
