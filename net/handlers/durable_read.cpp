@@ -126,7 +126,11 @@ void durable_reader::on_described(const read_reply& reply) {
   kind_ = kind_of_stream(info_.content_type);
   if (x_.method == http_method::head) {
     std::string lines = end_lines(offset_of(end_), info_.closed) + "Cache-Control: no-store\r\n";
-    if (info_.expiry.ttl_s) lines += fmt::format("Stream-TTL: {}\r\n", *info_.expiry.ttl_s);
+    if (auto ttl_s = info_.expiry.ttl_s) {
+      if (const auto limit_ms = stream.settings.expire_ms)
+        ttl_s = std::min(*ttl_s, limit_ms / 1000);
+      lines += fmt::format("Stream-TTL: {}\r\n", *ttl_s);
+    }
     if (info_.expiry.at_ms != 0)
       lines += fmt::format("Stream-Expires-At: {}\r\n", utc_text(info_.expiry.at_ms));
     return x_.begin_stream(200, info_.content_type, lines);

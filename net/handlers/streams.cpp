@@ -28,6 +28,9 @@ void append_stream(std::string& out, const stream_info& stream, const backend& n
   if (!stream.durable.content_type.empty()) {
     member(out, "content_type", stream.durable.content_type);
     member(out, "closed", stream.durable.closed);
+    const stream_expiry& expiry = stream.durable.expiry;
+    if (expiry.ttl_s) member(out, "ttl_ms", *expiry.ttl_s * 1000);
+    if (expiry.at_ms != 0) time_member(out, "expires", expiry.at_ms);
   }
   stream_settings settings = stream.settings;
   if (settings.max_record_bytes == 0)

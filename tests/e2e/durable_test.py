@@ -145,6 +145,15 @@ class Protocol(Case):
         self.assertEqual(self.api.http.request("DELETE", "/v1/stream/s", {"Cairn-Expected-Offset": 7}).status, 400)
         self.call("HEAD", "s", 200)
 
+    def test_both_apis_show_when_a_stream_will_be_deleted(self):
+        self.call("PUT", "s", 201, TTL=3600)
+        for expire_ms, shown in {0: "3600", 600_000: "600", 86_400_000: "3600"}.items():
+            self.api.call("PATCH", path("s"), {"expire_ms": expire_ms}, 200)
+            self.assertEqual(self.call("HEAD", "s", 200).headers["stream-ttl"], shown)
+            self.assertEqual(self.api.get(path("s"))["ttl_ms"], 3_600_000)
+        self.call("PUT", "t", 201, Expires_At="2200-01-01T01:00:00+01:00")
+        self.assertEqual(self.api.get(path("t"))["expires"], "2200-01-01T00:00:00.000Z")
+
     def test_events_end_properly_when_the_stream_or_the_node_goes(self):
         for end in (lambda: self.call("DELETE", "s", 204), lambda: self.assertEqual(self.node.stop(), 0)):
             self.call("PUT", "s", 201)
