@@ -65,7 +65,8 @@ void replica::settle_reads() {
 void replica::sweep_barriers() {
   const auto late = [this](const pending_barrier& barrier) {
     if (barrier.give_up_ns >= now_.monotonic_ns) return false;
-    end_barrier(barrier, errc::unavailable, "no leader has confirmed the end of the log in time");
+    end_barrier(barrier, errc::unavailable,
+                "cannot read: no leader responded in time; retry, or see /v1/explain");
     return true;
   };
   std::erase_if(waiting_barriers_, late);

@@ -25,12 +25,16 @@ append_outcome already_closed(const stream_state::stream& s) {
   return {.code = errc::stream_closed, .detail = fmt::format("stream '{}' is closed", s.name)};
 }
 
-bool was_created_as(const stream_state::stream& s, const proto::durable_write& wanted) {
-  if (!has_type(s, wanted.content_type)) return false;
+/// How the stream differs from what a PUT asks for; empty: it does not.
+std::string difference_from(const stream_state::stream& s, const proto::durable_write& wanted) {
+  if (!s.durable) return "without a content type; delete it, then create it at /v1/stream/";
   const durable_info& is = *s.durable;
-  return is.expiry == wanted.expiry && is.closed == wanted.closes &&
-         (wanted.forks_at_end ? is.fork.source_id == wanted.fork.source_id
-                              : is.fork == wanted.fork);
+  if (!has_type(s, wanted.content_type)) return "with Content-Type " + is.content_type;
+  if (is.expiry != wanted.expiry) return "with another Stream-TTL or Stream-Expires-At";
+  if (is.closed != wanted.closes) return is.closed ? "and is closed" : "and is open";
+  const bool same_fork =
+      wanted.forks_at_end ? is.fork.source_id == wanted.fork.source_id : is.fork == wanted.fork;
+  return same_fork ? "" : "with another Stream-Forked-From or fork offset";
 }
 
 }  // namespace
@@ -88,8 +92,9 @@ std::optional<append_outcome> stream_state::judge_creation() const {
                           .detail = fmt::format("stream '{}' {}", c.stream, why)};
   };
   if (const stream* const s = targets_[0]) {
-    return was_created_as(*s, *c.durable) ? append_outcome{.replayed = true}
-                                          : taken("already exists with other settings");
+    const std::string difference = difference_from(*s, *c.durable);
+    return difference.empty() ? append_outcome{.replayed = true}
+                              : taken("already exists " + difference);
   }
   if (is_held(c.stream)) return taken("was deleted; delete its forks to use the name again");
   if (by_id_.size() + held_.size() >= streams_max_) return too_many_streams();
@@ -121,9 +126,10 @@ std::optional<append_outcome> stream_state::judge_durable_append() const {
     return wrong_type(*s, c.durable->content_type);
   if (auto known = producer ? judge_durable_producer(*s) : std::nullopt) return known;
   if (c.durable->seq.empty() || c.durable->seq > s->durable->last_seq) return std::nullopt;
-  return append_outcome{.code = errc::stream_seq_conflict,
-                        .detail = fmt::format("Stream-Seq '{}' must sort after '{}'",
-                                              c.durable->seq, s->durable->last_seq)};
+  return append_outcome{
+      .code = errc::stream_seq_conflict,
+      .detail = fmt::format("Stream-Seq '{}' must sort after '{}' as text; pad numbers with zeros",
+                            c.durable->seq, s->durable->last_seq)};
 }
 
 // Unlike Cairn's own producers, these start at 0, and the number alone makes a duplicate.

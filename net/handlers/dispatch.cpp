@@ -49,7 +49,8 @@ std::optional<problem> find_route(exchange& x, const request_head& head,
                                               : ""));
   }
   return make_problem(405, "method-not-allowed",
-                      fmt::format("{} is not allowed on {}", head.method_text, x.route->pattern))
+                      fmt::format("{} is not allowed on {}: use {}", head.method_text,
+                                  x.route->pattern, fmt::join(allowed, ", ")))
       .with_header("Allow", fmt::format("{}", fmt::join(allowed, ", ")));
 }
 

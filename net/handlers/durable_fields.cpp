@@ -14,6 +14,10 @@ struct durable_field_reader {
   const request_head& head;
   std::optional<problem> wrong{};
 
+  void refuse(std::string why) {
+    if (!wrong) wrong = bad_argument(std::move(why));
+  }
+
   void expect(bool good, std::string_view name, std::string_view what) {
     if (good || wrong) return;
     wrong = bad_argument(fmt::format("invalid {} '{}': expected {}", name,
@@ -26,12 +30,13 @@ struct durable_field_reader {
     return field_of(head, name);
   }
 
-  std::optional<std::uint64_t> number(std::string_view name, std::uint64_t limit) {
+  std::optional<std::uint64_t> number(std::string_view name, std::uint64_t limit,
+                                      std::string_view unit = "") {
     const auto given = text(name);
     if (!given) return std::nullopt;
     const auto value = parse_exact_u64(*given);
     if (value && *value <= limit && (given->size() == 1 || given->front() != '0')) return value;
-    expect(false, name, fmt::format("0 to {}, without leading zeros", limit));
+    expect(false, name, fmt::format("0 to {}{}, without leading zeros", limit, unit));
     return std::nullopt;
   }
 };
@@ -51,16 +56,16 @@ void take_append_fields(durable_field_reader& from, durable_fields& to) {
   const auto seq = from.number("Producer-Seq", k_setting_max);
   if (id && !id->empty() && epoch && seq)
     to.producer = proto::identity_of_producer(*id, *epoch, *seq);
-  from.expect(to.producer || !(id || epoch || seq), "Producer-Id",
-              "a name, together with Producer-Epoch and Producer-Seq");
+  if (!to.producer && (id || epoch || seq))
+    from.refuse("send all of Producer-Id, Producer-Epoch and Producer-Seq, or none");
 }
 
 void take_creation_fields(durable_field_reader& from, durable_fields& to) {
-  to.expiry.ttl_s = from.number("Stream-TTL", k_ttl_s_max);
+  to.expiry.ttl_s = from.number("Stream-TTL", k_ttl_s_max, " seconds");
   if (const auto text = from.text("Stream-Expires-At")) {
     const auto time = parse_time(*text);
     from.expect(time && !parse_exact_u64(*text), "Stream-Expires-At", "an RFC 3339 time");
-    from.expect(!to.expiry.ttl_s, "Stream-Expires-At", "either it or Stream-TTL");
+    if (to.expiry.ttl_s) from.refuse("send Stream-TTL or Stream-Expires-At, not both");
     to.expiry.at_ms = std::max<unix_ms>(time.value_or(0), 1);
   }
   const auto source = from.text("Stream-Forked-From");
@@ -119,8 +124,12 @@ std::optional<problem> durable_fields::parse(const request_head& head) {
   from.expect(iequals(head.content_encoding.value_or("identity"), "identity"), "Content-Encoding",
               "identity");
   // Ignoring a key or a condition would break what it promises.
-  for (const header_field& field : head.cairn_fields)
-    from.expect(false, field.name, "this header only at /v1/streams/");
+  for (const header_field& field : head.cairn_fields) {
+    from.refuse(fmt::format("Durable Streams does not support {}: use {}", field.name,
+                            iequals(field.name, "Idempotency-Key")
+                                ? "Producer-Id, Producer-Epoch and Producer-Seq"
+                                : "/v1/streams/"));
+  }
   (head.method == http_method::put ? take_creation_fields : take_append_fields)(from, *this);
   return std::move(from.wrong);
 }

@@ -15,6 +15,11 @@ bool is_trouble(const exchange& x) {
   return refused && !has_trait(x.route, k_vital);  // 503 is a regular answer of a probe
 }
 
+/// A browser hides this answer from the page, so only the log can tell its developer.
+bool is_refused_page(const exchange& x) {
+  return x.problem_code == "origin-not-allowed";
+}
+
 std::string_view consequence(const exchange& x) {
   switch (x.answered_outcome) {
     case write_outcome::rejected:
@@ -45,7 +50,7 @@ void add_facts(log_line&& line, exchange& x, const std::string& client,
 }  // namespace
 
 bool wants_line(const exchange& x) {
-  return log_enabled(k_gateway, log_level::debug) ||
+  return log_enabled(k_gateway, log_level::debug) || is_refused_page(x) ||
          (is_trouble(x) && log_enabled(k_gateway, log_level::warning));
 }
 
@@ -57,6 +62,10 @@ void log_answer(exchange& x, const std::string& client, std::chrono::nanoseconds
         fmt::format("{} {} was answered with {} {}: {}. {}", to_string(x.method), label_of(x.route),
                     x.status, reason_of(x.status), x.problem_detail, consequence(x)));
     return;
+  }
+  if (is_refused_page(x)) {
+    return add_facts(log_info(k_gateway).sparsely(), x, client, took,
+                     "refused a web page of another origin; to allow it, use --cors-origin");
   }
   add_facts(
       log_debug(k_gateway), x, client, took,

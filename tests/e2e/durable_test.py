@@ -154,6 +154,10 @@ class Protocol(Case):
         self.call("PUT", "t", 201, Expires_At="2200-01-01T01:00:00+01:00")
         self.assertEqual(self.api.get(path("t"))["expires"], "2200-01-01T00:00:00.000Z")
 
+    def test_a_refused_origin_is_logged(self):
+        self.assertEqual(self.api.http.request("GET", "/v1/stream/s", {"Origin": "http://a.test"}).status, 403)
+        wait_until(lambda: "origin-not-allowed" in self.node.output(), 30, "the line")
+
     def test_events_end_properly_when_the_stream_or_the_node_goes(self):
         for end in (lambda: self.call("DELETE", "s", 204), lambda: self.assertEqual(self.node.stop(), 0)):
             self.call("PUT", "s", 201)
