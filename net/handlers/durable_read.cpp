@@ -90,6 +90,7 @@ std::optional<problem> durable_reader::parse(check_input& in) {
         fmt::format("query parameter 'live' is '{}'; expected sse or long-poll", *live));
   if (!offset) return bad_argument("query parameter 'live' needs 'offset'");
   mode_ = live == "sse" ? mode::events : mode::long_poll;
+  x_.waits = mode_ == mode::events;
   // A new cursor makes a new URL, so that a cache cannot repeat an empty response for ever.
   const auto given = parse_exact_u64(in.query.take("cursor").value_or(""));
   if (given >= current_cursor() && given < k_setting_max)
@@ -139,7 +140,6 @@ void durable_reader::on_described(const read_reply& reply) {
   if (mode_ == mode::events) {
     std::string lines = "Cache-Control: no-cache\r\nX-Accel-Buffering: no\r\n";
     if (kind_ == proto::value_kind::bytes) lines += "Stream-SSE-Data-Encoding: base64\r\n";
-    x_.waits = true;
     x_.begin_stream(200, "text/event-stream", lines);
     if (next_ == end_) on_records(reply);
   } else if (mode_ == mode::long_poll && next_ == end_ && !x_.context().draining) {
@@ -315,7 +315,7 @@ void durable_reader::add_control(std::string& piece) const {
 }
 
 void durable_reader::drain(exchange&) {
-  if (!x_.waits || next_ < batch_end_) return;
+  if (!x_.waits || stream_id_ == 0 || next_ < batch_end_) return;
   x_.cancel_pending();
   if (mode_ == mode::events) return x_.finish_stream();
   begin_page(next_);

@@ -23,14 +23,14 @@ public:
   [[nodiscard]] char* free_space() { return block_.get() + end_; }
   [[nodiscard]] std::size_t free_bytes() const { return capacity_ - end_; }
 
-  /// Makes room for some more bytes, at least `least`.
-  void make_room(std::size_t least) {
+  /// Makes room for some more bytes, at least `least`. A new block has `block_bytes` or more.
+  void make_room(std::size_t least, std::size_t block_bytes = k_first_bytes) {
     if (free_bytes() >= least) return;
     const std::size_t held = size();
     if (capacity_ - held >= least && begin_ >= capacity_ / 2) {
       std::memmove(block_.get(), block_.get() + begin_, held);
     } else {
-      const std::size_t grown = std::max({k_first_bytes, capacity_ * 2, held + least});
+      const std::size_t grown = std::max({block_bytes, capacity_ * 2, held + least});
       auto block = std::make_unique_for_overwrite<char[]>(grown);
       if (held > 0) std::memcpy(block.get(), block_.get() + begin_, held);
       block_ = std::move(block);

@@ -13,6 +13,7 @@ namespace cairn::net {
 namespace {
 
 constexpr std::size_t k_received_bytes_max = 64 * 1024;  // at a time, but for bodies
+constexpr std::size_t k_waiting_bytes = 512;
 constexpr std::size_t k_discard_bytes = 16 * 1024;
 constexpr std::size_t k_body_reserved_bytes = 1024 * 1024;
 
@@ -36,6 +37,11 @@ void session::read_more() {
     into.make_room(std::min(most, std::max<std::size_t>(body_.size(), k_accounted_bytes)));
   } else if (reading_ == reading::nothing) {
     into.make_room(k_discard_bytes);
+  } else if (reading_ == reading::head && into.empty() && !exchanges_.empty() &&
+             exchanges_.back()->waits) {
+    // There may be thousands of waiting readers, and they send nothing.
+    into.release();
+    into.make_room(1, k_waiting_bytes);
   } else {
     into.make_room(1);
   }
