@@ -16,7 +16,7 @@ const steps = {
   },
 
   async "a first visit stores a first record"(page) {
-    await page.goto(`${n1.url}/ui`);
+    await page.goto(n1.url);
     await click(page, "Append", ".first");
     await sees(page, ".first [role=status]", /record 0 .* of 3 nodes/);
     assert.deepEqual((await n2.ask("/v1/streams/default/records/0")).value, { hello: "world" });

@@ -165,7 +165,7 @@ TEST_CASE("gateway: a browser gets a page at /, and proglog's clients never do")
   const auto page = f.get("/", browser);
   CHECK(page.status == 200);
   CHECK(page.header("content-type") == "text/html; charset=utf-8");
-  CHECK(page.body.find("href=\"/v1/streams/default/records\"") != std::string::npos);
+  CHECK(page.header("refresh") == "0; url=ui/");
   CHECK(f.get("/?offset=0", browser).header("content-type") == "application/json");
   CHECK(f.get("/", "Accept: */*\r\n").status == 400);
   CHECK(f.get("/").status == 400);
