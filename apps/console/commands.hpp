@@ -20,7 +20,6 @@ enum class word_kind : std::uint8_t {
   number,
   node,
   actor,
-  log,
   metric,
   event_kind,
   topic,
@@ -70,7 +69,7 @@ struct command {
 [[nodiscard]] const std::vector<command>& commands();
 /// Null: unknown command.
 [[nodiscard]] const command* find_command(std::string_view name);
-/// "raft [LOG] [--node NODE]".
+/// "streams [PREFIX] [--node NODE]".
 [[nodiscard]] std::string usage_of(const command& of);
 
 /// Splits a line at blanks. Supports '...', "..." and \ as a shell does. invalid_argument:

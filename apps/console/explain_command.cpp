@@ -12,10 +12,8 @@ namespace cairn::console {
 namespace {
 
 /// Asks for facts, replica and log of a node, in the order that look_at() expects.
-std::vector<v1::InspectRequest> questions_about(const std::string& log) {
-  v1::InspectRequest question;
-  question.set_log(log);
-  std::vector<v1::InspectRequest> all(3, question);
+std::vector<v1::InspectRequest> node_questions() {
+  std::vector<v1::InspectRequest> all(3);
   all[0].mutable_node_facts();
   all[1].mutable_raft();
   all[2].mutable_log_state();
@@ -49,9 +47,8 @@ node_view look_at(asker& ask, const std::string& node, std::vector<reply> said) 
   return view;
 }
 
-result<situation> look(asker& ask, const std::string& log) {
+result<situation> look(asker& ask) {
   situation seen;
-  if (!log.empty()) seen.log = log;
   v1::InspectRequest question;
   question.mutable_members();
   auto members = ask.ask_one({}, question);
@@ -59,7 +56,7 @@ result<situation> look(asker& ask, const std::string& log) {
   seen.members = std::move(*members.answer.mutable_members());
   const auto whom = ask.members();
   if (!whom) return whom.error();
-  auto said = ask.ask_together(*whom, questions_about(log));
+  auto said = ask.ask_together(*whom, node_questions());
   for (std::size_t i = 0; i < whom->size(); ++i) {
     if (ask.interrupted()) return error{errc::unavailable, "interrupted"};
     seen.nodes.push_back(look_at(ask, (*whom)[i].id, std::move(said[i])));
@@ -78,7 +75,7 @@ result<document> ask_explain(asker& ask, const arguments& given) {
         fmt::format("unknown topic \"{}\": expected leader, election, replicas, writes or nodes",
                     topic)};
   }
-  const auto seen = look(ask, given.value("--log"));
+  const auto seen = look(ask);
   if (!seen) return seen.error();
   auto learned = ask.new_document("explain");
   const auto findings = explain(*seen);
@@ -146,7 +143,7 @@ void add_explain_command(std::vector<command>& to) {
        "election (the cause of the latest one), replicas (which ones are behind, and why), writes "
        "(which nodes refuse appends, and why), nodes (other problems).",
        {{"TOPIC", word_kind::topic}},
-       {{"--log", "LOG", word_kind::log, "a log other than default"}},
+       {},
        ask_explain,
        print_explain});
 }

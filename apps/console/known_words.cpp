@@ -36,10 +36,6 @@ std::vector<std::string> known_words::fetch(word_kind kind) {
           words.push_back(one.name());
       }
       break;
-    case word_kind::log:
-      question.mutable_raft();
-      if (const auto answer = ask_.ask({}, question)) words.push_back(answer->raft().log());
-      break;
     default:
       break;
   }

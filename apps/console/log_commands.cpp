@@ -13,16 +13,15 @@ using align = table::align;
 /// With more segments only the first and last ones are shown.
 constexpr std::size_t k_segments_shown_max = 40;
 
-v1::InspectRequest log_question(const std::string& log) {
+v1::InspectRequest log_question() {
   v1::InspectRequest question;
-  question.set_log(log);
   question.mutable_log_state();
   return question;
 }
 
 result<document> ask_log(asker& ask, const arguments& given) {
   auto learned = ask.new_document("log");
-  auto replies = ask.ask_these(given.value("--node"), log_question(given.word(0)));
+  auto replies = ask.ask_these(given.value("--node"), log_question());
   if (!replies) return replies.error();
   learned.replies = *std::move(replies);
   return learned;
@@ -113,10 +112,10 @@ boost::json::value holds_json(const reply& from, std::uint64_t offset) {
   return found;
 }
 
-result<document> holds(asker& ask, const std::string& log, const std::string& node,
-                       const std::string& offset, std::string_view command) {
+result<document> holds(asker& ask, const std::string& node, const std::string& offset,
+                       std::string_view command) {
   auto learned = ask.new_document(command);
-  auto replies = ask.ask_these(node, log_question(log));
+  auto replies = ask.ask_these(node, log_question());
   if (!replies) return replies.error();
   learned.replies = *std::move(replies);
   auto& found = learned.extra["holds"].emplace_array();
@@ -157,10 +156,10 @@ std::string print_holds(const document& learned, const std::string& word, const 
 
 result<document> ask_segments(asker& ask, const arguments& given) {
   if (given.has("--holds")) {
-    return holds(ask, given.word(0), given.value("--node"), given.value("--holds"), "segments");
+    return holds(ask, given.value("--node"), given.value("--holds"), "segments");
   }
   auto learned = ask.new_document("segments");
-  auto one = ask.ask_one(given.value("--node"), log_question(given.word(0)));
+  auto one = ask.ask_one(given.value("--node"), log_question());
   if (one.failure) return *one.failure;
   learned.replies.push_back(std::move(one));
   return learned;
@@ -210,7 +209,7 @@ std::string print_segments(const document& learned, const arguments& given, cons
 }
 
 result<document> ask_where(asker& ask, const arguments& given) {
-  return holds(ask, given.word(1), given.value("--node"), given.word(0), "where");
+  return holds(ask, given.value("--node"), given.word(0), "where");
 }
 
 std::string print_where(const document& learned, const arguments& given, const screen& on) {
@@ -226,7 +225,7 @@ void add_log_commands(std::vector<command>& to) {
        "the log on each node: streams, size, cleaning and settings",
        "FIRST and NEXT are positions in the log; NEXT is lower on a node that lags. DEAD: deleted, "
        "trimmed or expired, but still on the disk. FREED: cleaned since the node started.",
-       {{"LOG", word_kind::log}},
+       {},
        {node},
        ask_log,
        print_log});
@@ -243,7 +242,7 @@ void add_log_commands(std::vector<command>& to) {
        "the segments of the log with their sizes",
        "The log is stored in segment files, listed by their first position. Only the active "
        "one is written. Segments can differ between nodes.",
-       {{"LOG", word_kind::log}},
+       {},
        {{"--holds", "N", word_kind::number, "find the segment of position N on every node"},
         {"--node", "NODE", word_kind::node, "this node (default: the linked one)"},
         {"--all", "", word_kind::text, "show more than 40 segments"}},
@@ -252,7 +251,7 @@ void add_log_commands(std::vector<command>& to) {
   to.push_back({"where",
                 "the segment of position N on each node",
                 "Same as 'segments --holds N'.",
-                {{"N", word_kind::number, true}, {"LOG", word_kind::log}},
+                {{"N", word_kind::number, true}},
                 {node},
                 ask_where,
                 print_where});

@@ -14,7 +14,6 @@ using align = table::align;
 result<document> ask_raft(asker& ask, const arguments& given) {
   auto learned = ask.new_document("raft");
   v1::InspectRequest question;
-  question.set_log(given.word(0));
   question.mutable_raft();
   auto replies = ask.ask_these(given.value("--node"), question);
   if (!replies) return replies.error();
@@ -170,7 +169,7 @@ void add_raft_commands(std::vector<command>& to) {
        "MATCH, the last entry that the peer has; BEHIND, the number of entries it is missing (?: "
        "unknown); IN FLIGHT, bytes and messages sent but not acknowledged; STATE, probe (searching "
        "for the last common entry), replicate or snapshot.",
-       {{"LOG", word_kind::log}},
+       {},
        {{"--node", "NODE", word_kind::node, "only this node"}},
        ask_raft,
        print_raft});

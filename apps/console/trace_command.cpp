@@ -16,7 +16,6 @@ result<document> ask_trace(asker& ask, const arguments& given) {
   auto learned = ask.new_document("trace");
   v1::InspectRequest question;
   question.mutable_trace();
-  question.set_log(given.value("--log"));
   auto one = ask.ask_one(given.word(0), question);
   if (one.failure) return *one.failure;
   learned.replies.push_back(std::move(one));
@@ -113,7 +112,7 @@ void add_trace_command(std::vector<command>& to) {
        "once a majority has stored it. AT: microseconds after the first step. TOOK: duration of "
        "the step. See 'metrics append_stage' for the distribution over all appends.",
        {{"NODE", word_kind::node}},
-       {{"--log", "LOG", word_kind::log, "a log other than default"}},
+       {},
        ask_trace,
        print_trace});
 }

@@ -26,7 +26,6 @@ struct node_view {
 };
 
 struct situation {
-  std::string log = "default";
   std::string via;
   std::int64_t now_ms = 0;
   v1::MemberList members;        ///< as seen by `via`

@@ -36,8 +36,6 @@ std::vector<std::string> words_known(word_kind kind) {
       return {"n1", "n2", "n3"};
     case word_kind::actor:
       return {"1", "2", "20", "21"};
-    case word_kind::log:
-      return {"default"};
     case word_kind::metric:
       return {"cairn_append_total", "cairn_append_seconds"};
     default:
@@ -98,7 +96,7 @@ TEST_CASE("console: words that make no sense are wrong usage and are named") {
   const std::vector<std::pair<std::string, std::string>> lines = {
       {"actor", "missing ID"},
       {"actor soon", "ID: expected a number"},
-      {"where 1 default more", "unexpected argument \"more\""},
+      {"where 1 more", "unexpected argument \"more\""},
       {"raft --noode n1", "unknown option --noode"},
       {"mailbox --limit", "--limit requires a value"},
       {"mailbox --limit few", "--limit: expected a number"},
@@ -163,12 +161,11 @@ TEST_CASE("console: an append whose outcome is unknown exits with 4") {
   CHECK(world.complained("n1 went away"));
 }
 
-TEST_CASE("console: the questions name the log and the node that were given") {
+TEST_CASE("console: the questions go to the node that was given") {
   console_world world;
-  CHECK(world.run("raft orders --node n3") == 0);
+  CHECK(world.run("raft --node n3") == 0);
   REQUIRE(world.fake.heard.size() == 1);
   CHECK(world.fake.heard[0].first == "n3");
-  CHECK(world.fake.heard[0].second.log() == "orders");
 }
 
 TEST_CASE("console: all nodes are asked at once") {
@@ -331,7 +328,6 @@ TEST_CASE("console: TAB completes nodes, actors, logs, metrics, topics, options 
   CHECK(offered("tree ") == std::vector<std::string>{"n1", "n2", "n3"});
   CHECK(offered("actor 2") == std::vector<std::string>{"2", "20", "21"});
   CHECK(offered("actor 2 ") == std::vector<std::string>{"n1", "n2", "n3"});
-  CHECK(complete("raft de", words_known).insert == "fault ");
   CHECK(complete("metrics cairn_a", words_known).insert == "ppend_");
   CHECK(complete("explain el", words_known).insert == "ection ");
   CHECK(offered("raft --") == std::vector<std::string>{"--node"});
