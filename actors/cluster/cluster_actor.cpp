@@ -1,6 +1,7 @@
 #include "actors/cluster/cluster_actor.hpp"
 
 #include "actors/wire/envelope_parts.hpp"
+#include "proto/unready_words.hpp"
 #include "storage/base/log_line.hpp"
 
 #include <algorithm>
@@ -257,7 +258,7 @@ void cluster_state::set_removed(const std::string& why) {
           "this node was removed from its cluster. It still serves reads of its existing records; "
           "stop it when you no longer need them. {}",
           why);
-  config_.view->unready.set("this node was removed from its cluster");
+  config_.view->unready.set(proto::k_unready_removed);
   for (const auto& [node, address] : connected_)
     config_.hub->forget(node);
   connected_.clear();

@@ -39,10 +39,8 @@ node_view look_at(asker& ask, const std::string& node, std::vector<reply> said) 
   if (!state.failure) view.log = std::move(*state.answer.mutable_log_state());
   event_reader reader(node, "");
   if (auto events = reader.read(ask)) {
-    const auto skipped = events->size() > k_events_kept ? events->size() - k_events_kept : 0;
-    for (std::size_t i = skipped; i < events->size(); ++i) {
-      view.events.push_back(std::move((*events)[i].event));
-    }
+    for (auto& one : *events)
+      view.events.push_back(std::move(one.event));
   }
   return view;
 }
@@ -85,7 +83,7 @@ result<document> ask_explain(asker& ask, const arguments& given) {
     if (!topic.empty() && one.topic != topic) continue;
     const auto how = weight_name(one.how);
     list.push_back({{"topic", boost::json::string_view(one.topic.data(), one.topic.size())},
-                    {"weight", boost::json::string_view(how.data(), how.size())},
+                    {"severity", boost::json::string_view(how.data(), how.size())},
                     {"text", printable(one.text, true)},
                     {"advice", printable(one.advice, true)}});
   }
@@ -103,7 +101,7 @@ std::string title_of(std::string_view topic) {
 std::string print_explain(const document& learned, const arguments& given, const screen& on) {
   const auto& findings = learned.extra.at("findings").as_array();
   const auto wrong = std::count_if(findings.begin(), findings.end(), [](const auto& one) {
-    return one.as_object().at("weight").as_string() == "bad";
+    return one.as_object().at("severity").as_string() == "bad";
   });
   std::string text;
   if (given.word(0).empty()) {
@@ -124,7 +122,7 @@ std::string print_explain(const document& learned, const arguments& given, const
       topic = member("topic");
       text += on.paint(tint::bold, title_of(topic)) + "\n";
     }
-    const auto how = member("weight");
+    const auto how = member("severity");
     const auto colour = how == "bad" ? tint::red : how == "good" ? tint::green : tint::plain;
     const auto advice = member("advice");
     const auto said = printable(member("text") + (advice.empty() ? "" : " " + advice), on.utf8);

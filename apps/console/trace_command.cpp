@@ -89,15 +89,7 @@ std::string print_trace(const document& learned, const arguments& /*given*/, con
                &step == longest ? tint::yellow : tint::blue}});
   }
   text += "\n" + list.text(on);
-  if (longest != nullptr) {
-    text += wrapped(fmt::format("slowest step before the answer: {} on {}, {} ({} % of the total)",
-                                printable(longest->what(), on.utf8), longest->node(),
-                                short_time_text(longest->took_ns()),
-                                longest->took_ns() * 100 / trace.total_ns()),
-                    on.columns, 2) +
-            "\n";
-  }
-  return text;
+  return text + wrapped(printable(headline(trace), on.utf8), on.columns, 2) + "\n";
 }
 
 }  // namespace

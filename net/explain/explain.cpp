@@ -1,6 +1,7 @@
 #include "net/explain/explain.hpp"
 
 #include "net/explain/human.hpp"
+#include "proto/unready_words.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>
@@ -63,8 +64,8 @@ void explain_that_one_leads(const situation& seen, const node_view& leader,
                       other.node, other.raft.term(), raft.term()));
     } else if (other.raft.leader() != leader.node) {
       add(into, weight::note,
-          fmt::format("{} does not know this yet: it is a {} in term {} and {}.", other.node,
-                      other.raft.role(), other.raft.term(),
+          fmt::format("{} does not know the new leader yet: it is a {} in term {} and {}.",
+                      other.node, other.raft.role(), other.raft.term(),
                       other.raft.leader().empty()
                           ? "knows no leader"
                           : "considers " + other.raft.leader() + " the leader"));
@@ -91,7 +92,7 @@ bool explain_a_silent_leader(const situation& seen, std::vector<finding>& into) 
                     names_text(who), who.size() == 1 ? "follows" : "follow", leader, raft.term(),
                     leader, absence_text(seen, leader), who.front(),
                     duration_text(raft.last_contact_ms()),
-                    fresh ? "" : " An election is imminent."));
+                    fresh ? "" : " An election will start soon."));
     return true;
   }
   return false;
@@ -164,12 +165,14 @@ void explain_that_nobody_leads(const situation& seen, std::vector<finding>& into
                                : fmt::format("only {} {}", names_text(here),
                                              here.size() == 1 ? "answers" : "answer")));
   for (const auto& one : away) {
-    add(into, weight::bad, fmt::format("{} is missing: {}.", one, absence_text(seen, one)));
+    add(into, weight::bad, fmt::format("{} is unreachable: {}.", one, absence_text(seen, one)));
   }
   const auto needed = majority - here.size();
-  add(into, weight::note, "Committed records can be read, but appends are refused.",
-      fmt::format("Start {} of {}; they will then elect a leader.",
-                  needed == 1 ? "one" : std::to_string(needed), names_text(away)));
+  add(into, weight::note,
+      "Appends and new Durable Streams reads fail. Reads at /v1/streams/ still work.",
+      fmt::format("Start {}. The cluster can then elect a leader.",
+                  needed == 1 ? fmt::format("{}", fmt::join(away, " or "))
+                              : fmt::format("{} of {}", needed, names_text(away))));
 }
 
 std::string names_and_verb(const std::vector<std::string>& names, const char* one,
@@ -184,6 +187,7 @@ std::string_view weight_name(weight how) {
 }
 
 std::string headline(const situation& seen, const std::vector<finding>& findings) {
+  if (via_was_removed(seen)) return seen.via + " was removed from its cluster.";
   const auto* leader = leader_in(seen);
   const auto voters = voters_in(seen);
   if (voters.empty()) return seen.via + " is not a member of a cluster yet.";
@@ -192,10 +196,10 @@ std::string headline(const situation& seen, const std::vector<finding>& findings
   for (const auto& one : seen.nodes) {
     if (&one != leader) (one.silent || one.no_raft ? away : others).push_back(one.node);
   }
-  const auto absent = names_and_verb(away, "does not answer.", "do not answer.");
+  const auto absent = names_and_verb(away, "is unreachable.", "are unreachable.");
   if (leader == nullptr) {
     std::erase_if(others, [&](const auto& one) { return !voters.contains(one); });
-    if (others.size() <= voters.size() / 2) return "Appends wait: there is no leader.";
+    if (others.size() <= voters.size() / 2) return "Appends fail: there is no leader.";
     // Only this node may have lost the leader.
     const bool led = std::ranges::any_of(others, [&](const auto& one) {
       const auto& raft = node_in(seen, one)->raft;
@@ -204,8 +208,8 @@ std::string headline(const situation& seen, const std::vector<finding>& findings
       });
     });
     if (led && !away.empty()) return absent;
-    return (away.empty() ? "" : absent + " ") + names_and_verb(others, "elects", "elect") +
-           " a new leader.";
+    return (away.empty() ? "" : absent + " ") +
+           names_and_verb(others, "is electing", "are electing") + " a leader.";
   }
   const auto leads = leader->node + " leads";
   if (!away.empty()) return leads + ". " + absent;
@@ -215,14 +219,26 @@ std::string headline(const situation& seen, const std::vector<finding>& findings
   };
   if (wrong(k_topic_leader)) return leads + ". It has no contact with a majority.";
   if (wrong(k_topic_writes)) return leads + ". Some appends are refused.";
-  if (wrong(k_topic_replicas)) return leads + ". Not every node keeps up.";
+  if (const auto lagging = lagging_in(seen); !lagging.empty())
+    return leads + ". " + names_and_verb(lagging, "is lagging.", "are lagging.");
+  if (wrong(k_topic_replicas)) return leads + ". A connection loses messages.";
   if (wrong(k_topic_election)) return leads + ". Check the latest elections.";
   if (wrong(k_topic_nodes)) return leads + ". A node needs attention.";
   if (others.empty()) return leads + ", as the only node.";
   return leads + ", " + names_and_verb(others, "follows.", "follow.");
 }
 
+bool via_was_removed(const situation& seen) {
+  const auto* own = node_in(seen, seen.via);
+  return own != nullptr && std::ranges::count(own->facts.unready(), proto::k_unready_removed) > 0;
+}
+
 std::vector<finding> explain(const situation& seen) {
+  if (via_was_removed(seen)) {
+    return {{k_topic_leader, weight::bad,
+             seen.via + " is no longer a member. It gets no new records and refuses appends.",
+             "Use another node."}};
+  }
   std::vector<finding> into;
   explain_leader(seen, into);
   explain_election(seen, into);

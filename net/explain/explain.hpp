@@ -22,7 +22,7 @@ struct node_view {
   v1::RaftState raft;
   std::optional<error> no_raft;  ///< it answers, but has no replica of the log
   std::optional<v1::LogState> log;
-  std::vector<v1::Event> events;  ///< the latest ones, in ascending order
+  std::vector<v1::Event> events;  ///< in ascending order
 };
 
 struct situation {
@@ -32,8 +32,6 @@ struct situation {
   std::vector<node_view> nodes;  ///< all members, by name
 };
 
-/// How many of its latest events a node_view holds.
-inline constexpr std::size_t k_events_kept = 200;
 /// RaftPeer::last_contact_ms of a peer that has not answered this leader yet.
 inline constexpr auto k_no_contact_ms = std::numeric_limits<std::uint64_t>::max();
 /// Older events are not reported.
@@ -63,11 +61,16 @@ inline constexpr std::string_view k_topics[] = {k_topic_leader, k_topic_election
                                                 k_topic_writes, k_topic_nodes};
 
 /// In the order of k_topics. Each topic has at least one sentence, except `nodes` if nothing is
-/// wrong.
+/// wrong. A removed node has only one finding.
 [[nodiscard]] std::vector<finding> explain(const situation& seen);
 
 /// Who leads and what is most wrong, in one line. `findings` are those of explain().
 [[nodiscard]] std::string headline(const situation& seen, const std::vector<finding>& findings);
+
+/// The replicas that do not keep up with the leader, for any reason. Empty without a leader.
+[[nodiscard]] std::vector<std::string> lagging_in(const situation& seen);
+/// True if `seen.via` was removed from its cluster, and so cannot know how the cluster is.
+[[nodiscard]] bool via_was_removed(const situation& seen);
 
 /// The leader of the highest term. Null: none answered.
 [[nodiscard]] const node_view* leader_in(const situation& seen);

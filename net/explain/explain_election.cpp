@@ -92,7 +92,7 @@ void explain_previous(const situation& seen, const v1::Election& what, std::vect
   const auto* view = node_in(seen, name);
   if (view == nullptr || view->silent) {
     into.push_back({k_topic_election, weight::bad,
-                    fmt::format("{} is still unavailable: {}.", name, absence_text(seen, name))});
+                    fmt::format("{} is still unreachable: {}.", name, absence_text(seen, name))});
   } else if (view->facts.started_ms() > what.time_ms() - k_near_ms) {
     into.push_back({k_topic_election, weight::note,
                     fmt::format("{} had stopped; it was started again at {}.", name,
@@ -100,9 +100,8 @@ void explain_previous(const situation& seen, const v1::Election& what, std::vect
   } else {
     into.push_back(
         {k_topic_election, weight::note,
-         fmt::format("{} had not stopped (it has been running since {}): it was isolated, paused "
-                     "or too slow.",
-                     name, time_and_age(view->facts.started_ms(), seen.now_ms))});
+         fmt::format("{} has been running since {}, so it was isolated, paused or too slow.", name,
+                     time_and_age(view->facts.started_ms(), seen.now_ms))});
   }
 }
 
@@ -152,7 +151,7 @@ void explain_election(const situation& seen, std::vector<finding>& into) {
     const bool stood = rank_of(one) >= k_rank_stood && one.by != last.by;
     if (one.what->term() != last.what->term() || !stood) continue;
     into.push_back({k_topic_election, weight::note,
-                    one.by->node + " also stood for election in that term, but was not elected."});
+                    one.by->node + " was also a candidate in that term, but was not elected."});
   }
   explain_previous(seen, *last.what, into);
   add_evidence(seen, *last.what, into);
@@ -172,7 +171,7 @@ void explain_election(const situation& seen, std::vector<finding>& into) {
          fmt::format("There were {} elections within ten minutes: nodes are too slow, or the "
                      "network loses messages.",
                      terms),
-         "See 'events --kind election'."});
+         "Run: cairn console -c 'events --kind election'"});
   }
 }
 

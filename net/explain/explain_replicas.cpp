@@ -47,7 +47,7 @@ std::string why_behind(const situation& seen, const node_view& leader, const v1:
   const auto* view = node_in(seen, peer.node());
   const auto behind = behind_of(leader, peer);
   const auto lag = !match_is_known(peer) ? std::string("has not reported its progress yet")
-                   : behind == 0         ? std::string("is not missing any entries yet")
+                   : behind == 0         ? std::string("has all entries so far")
                                          : fmt::format("is {} {} behind", count_text(behind),
                                                behind == 1 ? "entry" : "entries");
   const auto who = peer.node();
@@ -66,6 +66,7 @@ std::string why_behind(const situation& seen, const node_view& leader, const v1:
   const auto* member = member_in(seen, who);
   const bool given_up = member != nullptr && member->state() == "failed";
   if (!here && (late || given_up || !peer.linked())) {
+    advice = fmt::format("Restart {} or check the network.", who);
     return fmt::format(
         "{} is unreachable: {}; last contact {}. It {} and will catch up when it returns.", who,
         absence_text(seen, who), contact_text(peer), lag);
@@ -145,6 +146,17 @@ std::string why_refused(const node_view& one, std::string& advice) {
 
 }  // namespace
 
+std::vector<std::string> lagging_in(const situation& seen) {
+  std::vector<std::string> names;
+  const auto* leader = leader_in(seen);
+  if (leader == nullptr) return names;
+  for (const auto& peer : leader->raft.peers()) {
+    if (std::string advice; !why_behind(seen, *leader, peer, advice).empty())
+      names.push_back(peer.node());
+  }
+  return names;
+}
+
 void explain_replicas(const situation& seen, std::vector<finding>& into) {
   explain_lossy_links(seen, into);
   const auto* leader = leader_in(seen);
@@ -176,6 +188,16 @@ void explain_replicas(const situation& seen, std::vector<finding>& into) {
           {k_topic_replicas, weight::note,
            fmt::format("{} is a learner: it becomes a voter once it has caught up.", peer.node())});
     }
+  }
+  const auto voters = 1 + std::ranges::count(leader->raft.peers(), "voter", &v1::RaftPeer::role);
+  const auto answering =
+      1 + std::ranges::count_if(leader->raft.peers(), [&](const auto& peer) {
+        const auto* view = node_in(seen, peer.node());
+        return peer.role() == "voter" &&
+               ((view != nullptr && !view->silent) || std::ranges::count(fine, peer.node()) > 0);
+      });
+  if (answering < voters && answering == voters / 2 + 1) {
+    into.push_back({k_topic_replicas, weight::bad, "Appends stop if another node fails."});
   }
   if (leader->raft.peers().empty()) {
     into.push_back({k_topic_replicas, weight::note,
@@ -209,7 +231,8 @@ void explain_writes(const situation& seen, std::vector<finding>& into) {
                     fmt::format("{} refuses appends: {}.", one.node, why), advice});
   }
   if (leader == nullptr) {
-    add_writes(into, weight::bad, "No leader answers: appends wait for one until they time out.");
+    add_writes(into, weight::bad,
+               "No leader answers: an append waits briefly for one, then fails.");
     return;
   }
   if (!taking.empty()) {
@@ -248,10 +271,9 @@ static void explain_reloads(const node_view& one, std::vector<finding>& into) {
 void explain_nodes(const situation& seen, std::vector<finding>& into) {
   for (const auto& one : seen.nodes) {
     if (one.silent) {
-      into.push_back(
-          {k_topic_nodes, weight::bad,
-           fmt::format("{} does not answer: {}.", one.node, absence_text(seen, one.node)),
-           "Start it again, or check the network."});
+      into.push_back({k_topic_nodes, weight::bad,
+                      fmt::format("{} is unreachable: {}.", one.node, absence_text(seen, one.node)),
+                      "Start it again, or check the network."});
       continue;
     }
     for (const auto& why : one.facts.unready()) {
@@ -262,11 +284,11 @@ void explain_nodes(const situation& seen, std::vector<finding>& into) {
     for (const auto& clock : one.raft.wrong_clocks()) {
       into.push_back(
           {k_topic_nodes, weight::bad,
-           fmt::format(
-               "The clock of {} is {} {} those of most nodes. Timestamps and expiry are not "
-               "affected.",
-               clock.node(), duration_text(static_cast<std::uint64_t>(std::abs(clock.ahead_ms()))),
-               clock.ahead_ms() > 0 ? "ahead of" : "behind"),
+           fmt::format("The clock of {} is {} {} the majority. Timestamps and expiry are not "
+                       "affected.",
+                       clock.node(),
+                       duration_text(static_cast<std::uint64_t>(std::abs(clock.ahead_ms()))),
+                       clock.ahead_ms() > 0 ? "ahead of" : "behind"),
            "Correct it, for example with NTP."});
     }
     const auto free_bytes = one.facts.disk_free_bytes();

@@ -20,9 +20,9 @@ bool is_on_a_disk(const v1::TraceStep& step) {
 
 std::string wait_text(const v1::Trace& trace, const v1::TraceStep& step) {
   if (step.actor() == "log") return "waiting for the disk of " + step.node();
-  if (is_on_a_disk(step)) return "waiting for " + step.node();
+  if (is_on_a_disk(step)) return "waiting for " + step.node() + ", which completed the majority";
   if (step.node() == trace.leader()) return "waiting in the queue of " + step.node();
-  return fmt::format("the way to {} and back", trace.leader());
+  return fmt::format("the round trip to {}", trace.leader());
 }
 
 }  // namespace

@@ -30,8 +30,7 @@ console::node_view view_of(const std::string& node,
   if (!error_at(2)) view.log = answer_at(2)->log_state();
   if (!error_at(3)) {
     const auto& events = answer_at(3)->events().events();
-    view.events.assign(events.end() - std::min(events.size(), int{console::k_events_kept}),
-                       events.end());
+    view.events.assign(events.begin(), events.end());
   }
   return view;
 }
@@ -51,6 +50,11 @@ void append_explanation(std::string& out, const std::string& via, const cluster_
   const auto* leader = console::leader_in(seen);
   append_json_key(out, "leader");
   append_or_null(out, leader == nullptr ? std::string() : leader->node);
+  const bool bad = std::ranges::count(findings, console::weight::bad, &console::finding::how) > 0;
+  member(out, "severity", console::weight_name(bad ? console::weight::bad : console::weight::good));
+  member(out, "removed", console::via_was_removed(seen));
+  list_member(out, "lagging", console::lagging_in(seen),
+              [&](const std::string& node) { append_json_lossy(out, node); });
   list_member(out, "findings", findings, [&](const console::finding& one) {
     out += '{';
     member(out, "topic", one.topic);

@@ -147,12 +147,12 @@ class Scripts(ConsoleCase):
         self.assertGreater(len(trace["steps"]), 2)
         times = [step["at_ns"] for step in trace["steps"]]
         self.assertEqual(times, sorted(times))
-        self.assertIn("slowest step before the answer: ", self.say("trace"))
+        self.assertIn("% of it was", self.say("trace"))
 
     def test_explain_finds_nothing_wrong(self):
         self.assertIn(f"{self.leader.node_id} has been the leader since", self.say("explain"))
         (document,) = self.documents("explain")
-        self.assertEqual([one for one in document["findings"] if one["weight"] == "bad"], [])
+        self.assertEqual([one for one in document["findings"] if one["severity"] == "bad"], [])
         self.assertLessEqual({"leader", "election", "writes"}, {one["topic"] for one in document["findings"]})
 
     def test_commands_from_a_pipe(self):
@@ -362,7 +362,7 @@ class Kills(ConsoleCase):
 
             def explained():
                 said = self.say("explain", first=new)
-                return said if f"{old.node_id} is still unavailable" in said else None
+                return said if f"{old.node_id} is still unreachable" in said else None
             said = wait_until(explained, 30, lambda: self.say("explain", first=new))
             flat = " ".join(said.split())
             self.assertIn(f"{new.node_id} has been the leader since", flat)
@@ -405,7 +405,7 @@ class Kills(ConsoleCase):
         self.assertIn(f"only {last.node_id} answers", flat)
         for node in self.cluster:
             if node is not last:
-                self.assertIn(f"{node.node_id} is missing", flat)
+                self.assertIn(f"{node.node_id} is unreachable", flat)
 
 
 if __name__ == "__main__":

@@ -22,7 +22,7 @@ TEST_CASE("explain: the election after the leader was killed: who stood, why, wh
                k_elected_ms - 1'200)));
   check_told(seen, "election", "n2: no-heartbeat");
   check_told(seen, "election", "n2 won.");
-  check_told(seen, "election", "n1 is still unavailable: it was marked as failed by n3");
+  check_told(seen, "election", "n1 is still unreachable: it was marked as failed by n3");
   check_told(seen, "election", "n3 reported at 06:56:58.800: the link to n1 is down: end of file");
 }
 
@@ -75,7 +75,7 @@ TEST_CASE("explain: the link to a leader that was killed had closed") {
                               silence_ms: 40 candidate: "n2")",
                            k_elected_ms));
   check_told(seen, "election", "n2: link-closed");
-  check_told(seen, "election", "n1 is still unavailable");
+  check_told(seen, "election", "n1 is still unreachable");
 }
 
 TEST_CASE("explain: of two that stood, the one that knows who led before says why") {
@@ -96,7 +96,7 @@ TEST_CASE("explain: of two that stood, the one that knows who led before says wh
                              k_elected_ms - (node_id[1] == '3' ? 9 : 0), node_id));
   }
   check_told(both, "election", "n2: no-heartbeat");
-  check_told(both, "election", "n3 also stood for election in that term, but was not elected.");
+  check_told(both, "election", "n3 was also a candidate in that term, but was not elected.");
 }
 
 TEST_CASE("explain: a node that only received a vote request is not a candidate") {
@@ -110,7 +110,7 @@ TEST_CASE("explain: a node that only received a vote request is not a candidate"
   add_election(seen, "n2", election("n2", 600));
   add_election(seen, "n3", election("n2", 610));
   check_told(seen, "election", "n2: no-heartbeat");
-  check_not_told(seen, "election", "n3 also stood");
+  check_not_told(seen, "election", "n3 was also");
   // The one that stood is away by now: the other tells of it, not of itself.
   take_away(seen, "n2");
   check_told(seen, "election", "n3: no-heartbeat");
@@ -142,7 +142,7 @@ TEST_CASE("explain: leadership was transferred") {
                               detail: "n1 asked n2 to take over.")",
                            k_elected_ms));
   check_told(seen, "election", "n2: n1 asked n2 to take over.");
-  check_not_told(seen, "election", "still unavailable");
+  check_not_told(seen, "election", "still unreachable");
 }
 
 TEST_CASE(

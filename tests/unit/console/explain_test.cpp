@@ -46,11 +46,11 @@ TEST_CASE("explain: no leader, because two of three are down: which, since when,
   alone.set_role("pre-candidate");
   check_told(seen, "leader",
              "There is no leader: an election needs 2 of 3 voters, but only n1 answers.");
-  check_told(
-      seen, "leader",
-      "n2 is missing: it was marked as failed by n3 at 2026-11-23 06:57:10 UTC (2 min 50 s ago).");
-  check_told(seen, "leader", "n3 is missing: n3 is not linked to n1.");
-  check_told(seen, "leader", "Start one of n2 and n3; they will then elect a leader.");
+  check_told(seen, "leader",
+             "n2 is unreachable: it was marked as failed by n3 at 2026-11-23 06:57:10 UTC (2 min "
+             "50 s ago).");
+  check_told(seen, "leader", "n3 is unreachable: n3 is not linked to n1.");
+  check_told(seen, "leader", "Start n2 or n3.");
   check_told(seen, "writes", "No leader answers");
   CHECK(anything_bad(seen));
 }
@@ -128,14 +128,14 @@ TEST_CASE("explain: the others follow a leader that the console does not reach")
       seen, "leader",
       "n1 and n3 follow n2 in term 3, but n2 does not answer the console (n2 is not linked to n1). "
       "n1 last heard from it 40 ms ago.");
-  check_not_told(seen, "leader", "imminent");
+  check_not_told(seen, "leader", "soon");
 }
 
 TEST_CASE("explain: followers of a leader that has gone silent will elect") {
   auto seen = three_nodes();
   take_away(seen, "n2", false);
   node(seen, "n1").raft.set_last_contact_ms(1'400);
-  check_told(seen, "leader", "An election is imminent.");
+  check_told(seen, "leader", "An election will start soon.");
 }
 
 TEST_CASE("explain: of two nodes that consider themselves leaders the higher term wins") {
@@ -161,8 +161,9 @@ TEST_CASE("explain: a follower that has not heard of the leader yet is named") {
   auto seen = three_nodes();
   node(seen, "n3").raft.clear_leader();
   node(seen, "n3").raft.set_term(2);
-  check_told(seen, "leader",
-             "n3 does not know this yet: it is a follower in term 2 and knows no leader.");
+  check_told(
+      seen, "leader",
+      "n3 does not know the new leader yet: it is a follower in term 2 and knows no leader.");
 }
 
 TEST_CASE("explain: a leader without a majority commits nothing") {
@@ -187,6 +188,7 @@ TEST_CASE("explain: a replica is behind because it is unreachable") {
   check_told(seen, "replicas",
              "last contact 3 min ago. It is 60 entries behind and will catch up when it returns.");
   check_told(seen, "replicas", "n3 keeps up with n2");
+  check_told(seen, "replicas", "if another node fails");
 }
 
 TEST_CASE("explain: an unreachable replica that misses one entry, and one that misses none") {
@@ -196,7 +198,7 @@ TEST_CASE("explain: an unreachable replica that misses one entry, and one that m
   peer_of_leader(seen, "n1").set_match_index(99);
   check_told(seen, "replicas", "It is 1 entry behind");
   peer_of_leader(seen, "n1").set_match_index(100);
-  check_told(seen, "replicas", "It is not missing any entries yet");
+  check_told(seen, "replicas", "It has all entries so far");
 }
 
 TEST_CASE("explain: a replica marked as failed is unreachable even after a recent contact") {
@@ -217,8 +219,8 @@ TEST_CASE("explain: a replica runs, and the leader hears nothing from it") {
   peer.set_linked(false);
   check_told(
       seen, "replicas",
-      "n1 is running, but n2 has no contact with it (last contact 5.0 s ago, no link). It is not "
-      "missing any entries yet. Check the network between them.");
+      "n1 is running, but n2 has no contact with it (last contact 5.0 s ago, no link). It has all "
+      "entries so far. Check the network between them.");
 }
 
 TEST_CASE("explain: a replica catches up: how much is left") {
@@ -230,6 +232,8 @@ TEST_CASE("explain: a replica catches up: how much is left") {
   node(seen, "n1").log = from_text<v1::LogState>("size_bytes: 41943040");
   check_told(seen, "replicas",
              "n1 is 49,900 entries behind and catching up: 1.0 MiB in flight, 60.0 MiB left.");
+  CHECK(lagging_in(seen) == std::vector<std::string>{"n1"});
+  check_not_told(seen, "replicas", "if another node fails");
 }
 
 TEST_CASE("explain: what is left is not guessed where the logs begin at different places") {
@@ -337,7 +341,7 @@ TEST_CASE("explain: silent nodes, full disks and recent faults are reported") {
                   k_now_ms - 60'000)));
   first.events.push_back(from_text<v1::Event>(fmt::format(
       R"(time_ms: {} kind: "fault" severity: "error" text: "old fault")", k_now_ms - 6'000'000)));
-  check_told(seen, "nodes", "n3 does not answer: it was marked as failed by n3");
+  check_told(seen, "nodes", "n3 is unreachable: it was marked as failed by n3");
   check_told(seen, "nodes", "n1 has only 1.0 GiB of free disk space.");
   check_told(seen, "nodes", "n1, 1 min ago: queue full");
   check_not_told(seen, "nodes", "old fault");
@@ -356,12 +360,12 @@ TEST_CASE("explain: the headline follows a failover") {
   const auto said = [&] { return headline(seen, explain(seen)); };
   CHECK(said() == "n2 leads, n1 and n3 follow.");
   take_away(seen, "n2");
-  CHECK(said() == "n2 does not answer.");
+  CHECK(said() == "n2 is unreachable.");
   for (const auto* name : {"n1", "n3"})
     node(seen, name).raft.clear_leader();
-  CHECK(said() == "n2 does not answer. n1 and n3 elect a new leader.");
+  CHECK(said() == "n2 is unreachable. n1 and n3 are electing a leader.");
   take_away(seen, "n3");
-  CHECK(said() == "Appends wait: there is no leader.");
+  CHECK(said() == "Appends fail: there is no leader.");
 }
 
 TEST_CASE("explain: an append waits for the disk that completes the majority") {
