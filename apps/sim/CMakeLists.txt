@@ -6,6 +6,7 @@ cairn_library(sim
   SRCS
     durable_log.cpp
     model.cpp
+    model_durable.cpp
     network.cpp
     run.cpp
     swarm.cpp
@@ -14,6 +15,7 @@ cairn_library(sim
     world.cpp
     world_checks.cpp
     world_clients.cpp
+    world_durable.cpp
     world_faults.cpp
     world_machines.cpp
     world_rot.cpp

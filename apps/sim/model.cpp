@@ -19,6 +19,7 @@ model::stream& model::open(std::string_view name, unix_ms time_ms) {
 
 void model::apply(const raft::entry& e) {
   applied_ = e.index;
+  if (std::exchange(term_, e.term) != e.term) term_start_ms_ = e.timestamp_ms;
   if (e.kind == raft::entry_kind::control) {
     const actors::log_control control = actors::decode_control(e).value();
     first_position_ = std::max(first_position_, control.begin.value());
@@ -29,7 +30,9 @@ void model::apply(const raft::entry& e) {
   std::uint64_t position = e.base_offset.value();
   std::vector<proto::command> write;
   for (byte_span rest = e.payload.span(); e.record_count > 0 && proto::next_write(rest, write);) {
-    if (write[0].kind == proto::command_kind::append) {
+    if (std::ranges::count(k_durable_names, write[0].stream) > 0) {
+      apply_durable(write[0], position, e.timestamp_ms);
+    } else if (write[0].kind == proto::command_kind::append) {
       append(write, position, e.timestamp_ms);
     } else {
       manage(write[0], e.timestamp_ms);

@@ -5,10 +5,14 @@
 #include "actors/raft/types.hpp"
 #include "proto/command.hpp"
 
+#include <array>
 #include <map>
 #include <set>
 
 namespace cairn::sim {
+
+/// The streams of the Durable Streams protocol. Other clients do not use them.
+inline constexpr std::array<std::string_view, 4> k_durable_names{"d/0", "d/1", "d/2", "d/3"};
 
 struct model_record {
   std::string stream;
@@ -27,6 +31,12 @@ public:
     std::uint64_t lowest = 0;
     stream_settings settings;
     unix_ms active_ms = 0;
+
+    // Only for k_durable_names.
+    std::string name;
+    durable_info durable;
+    std::string last_seq;
+    std::optional<proto::append_identity> producer;  ///< the last append of its only producer
   };
 
   model();
@@ -42,14 +52,22 @@ public:
   [[nodiscard]] const model_record* find_value(std::uint64_t value) const;
   /// In the order of the log.
   [[nodiscard]] std::vector<model_record> live_records() const;
+  /// True if a stream of this name was deleted, and a fork still descends from it.
+  [[nodiscard]] bool is_held(std::string_view name) const;
 
 private:
+  void apply_durable(const proto::command& c, std::uint64_t position, unix_ms time_ms);
+  [[nodiscard]] bool may_create(const proto::command& c) const;
+  [[nodiscard]] bool may_append(const stream& s, const proto::command& c) const;
+  [[nodiscard]] bool has_expired(const stream& s, unix_ms at_ms) const;
   void append(const std::vector<proto::command>& write, std::uint64_t position, unix_ms time_ms);
   void manage(const proto::command& c, unix_ms time_ms);
   stream& open(std::string_view name, unix_ms time_ms);
   void expire(stream& s) const;
 
   log_index applied_;
+  term_id term_;
+  unix_ms term_start_ms_ = 0;
   std::map<std::uint64_t, stream> streams_;
   std::map<std::string, std::uint64_t> ids_;
   std::map<std::uint64_t, model_record> by_value_;

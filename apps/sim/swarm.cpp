@@ -129,6 +129,7 @@ void draw_streams(swarm& s, testing::sim_random& random) {
   s.streams = 1 + d.sometimes(2, 1, 3) + d.sometimes(3, 1, 40);
   s.lasting_streams = d.between(1, s.streams);
   if (s.rot_ms == 0 && !random.one_in(4)) s.manage_ms = 1 + d.between(200, 3000) / s.streams;
+  if (s.manage_ms != 0) s.durable_ms = d.sometimes(3, 20, 200);
 }
 
 }  // namespace
@@ -176,6 +177,7 @@ std::string swarm::text() const {
   interval("transfer", transfer_ms);
   interval("trim", trim_ms);
   interval("manage", manage_ms);
+  interval("durable-streams", durable_ms);
   if (retention_ms != 0) text += fmt::format(" (older than {} ms)", retention_ms);
   if (wrong_clocks != 0) text += fmt::format("; {} wrong clocks", wrong_clocks);
   text += fmt::format("\nall at once {} % down {} ms coups {} % relays {} % clock skew {} %",

@@ -55,6 +55,7 @@ struct swarm {
   std::uint64_t streams = 1;
   std::uint64_t lasting_streams = 1;  ///< the first of them are never deleted
   std::uint64_t manage_ms = 0;        ///< a stream is created, configured, trimmed or deleted
+  std::uint64_t durable_ms = 0;       ///< a command of the Durable Streams protocol
 
   std::uint64_t clients = 4;
   std::uint64_t think_ms = 100;  ///< between two calls of a client, at most

@@ -134,6 +134,7 @@ run_report world::run() {
   plan(fault_kind::manage, swarm_.manage_ms);
   plan(fault_kind::trim, swarm_.trim_ms);
   plan(fault_kind::large_loss, swarm_.large_loss_ms);
+  plan(fault_kind::durable, swarm_.durable_ms);
   const std::uint64_t fault_end_ns = swarm_.fault_ms * k_ns_per_ms;
   while (failure_.empty() && time_.run_one(fault_end_ns)) {
   }

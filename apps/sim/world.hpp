@@ -73,7 +73,8 @@ private:
     members,
     transfer,
     trim,
-    manage
+    manage,
+    durable
   };
   /// A call that a client waits for.
   struct open_call {
@@ -156,11 +157,16 @@ private:
   void drive_streams(std::uint64_t index);
   void streams_later(std::uint64_t index, std::uint64_t delay_ns);
   void manage_stream();
+  void send_as_operator(const proto::command& c);
   void follow_commits(std::uint64_t index);
   [[nodiscard]] std::optional<read_call> read_stream(machine& m, std::uint64_t stream,
                                                      std::uint64_t from, std::uint32_t count_max);
   void read_everything(machine& m);
   void check_streams();
+
+  // world_durable.cpp
+  void use_durable_stream();
+  void check_durable_streams(std::uint64_t index);
 
   // world_faults.cpp
   void plan(fault_kind kind, std::uint64_t interval_ms);

@@ -53,6 +53,8 @@ void world::happen(fault_kind kind) {
       return transfer();
     case fault_kind::manage:
       return manage_stream();
+    case fault_kind::durable:
+      return use_durable_stream();
     case fault_kind::trim:
       return trim();
   }

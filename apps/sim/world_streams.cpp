@@ -74,6 +74,10 @@ void world::manage_stream() {
     if (random_.coin()) c.settings[2] = 5 * random_.below(5);
     if (!lasts && random_.one_in(3)) c.settings[3] = 500 * random_.below(5);
   }
+  send_as_operator(c);
+}
+
+void world::send_as_operator(const proto::command& c) {
   const std::uint64_t index = any_machine();
   on_machine(index, 0, [this, index, item = proto::encode_write({&c, 1})](machine& m) mutable {
     item.deadline_ns = time_.now_ns() + k_ns_per_s;
@@ -92,6 +96,7 @@ void world::follow_commits(std::uint64_t index) {
   }
   if (machines_[index]->store->streams()->summary().applied.entry.index > truth_.committed())
     fail(index, "has applied what is not committed");
+  if (swarm_.durable_ms != 0) check_durable_streams(index);
 }
 
 // Nothing if the records have gone, or the disk has failed.

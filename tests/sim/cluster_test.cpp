@@ -73,6 +73,10 @@ TEST_CASE("cluster: a seed that failed once does not fail again") {
   for (const std::uint64_t seed : seeds_that_failed()) {
     const sim::seed_result result = sim::run_seed(seed);
     CHECK_MESSAGE(result.ok(), sim::failure_text(seed, 0, result));
+    if (result.config.durable_ms == 0) continue;
+    // Older seeds failed without these clients.
+    const auto plain = sim::run_seed(seed, 0, [](sim::swarm& s) { s.durable_ms = 0; });
+    CHECK_MESSAGE(plain.ok(), sim::failure_text(seed, 0, plain));
   }
 }
 

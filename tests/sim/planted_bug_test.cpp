@@ -36,7 +36,7 @@ void calm(sim::swarm& s) {
   s.power_cut_ms = s.kill_ms = s.pause_ms = s.partition_ms = s.isolate_ms = s.clog_ms = 0;
   s.sync_error_ms = s.disk_full_ms = s.disk_hang_ms = s.bit_flip_ms = s.clock_jump_ms = 0;
   s.member_ms = s.transfer_ms = s.trim_ms = s.coup_percent = s.identity_percent = 0;
-  s.rot_ms = s.manage_ms = 0;
+  s.rot_ms = s.manage_ms = s.durable_ms = 0;
   s.net = calm_swarm.net;
   s.disk_delay_us = calm_swarm.disk_delay_us;
   s.fault_ms = 10'000;
@@ -171,6 +171,11 @@ TEST_CASE("planted bug 62: a condition is judged against old state") {
 
 TEST_CASE("planted bug 63: a deleted stream comes back after kill -9") {
   must_be_found(63, 20, changing_streams);
+  must_be_found(63, 20, [](sim::swarm& s) {  // only Durable Streams clients delete
+    changing_streams(s);
+    s.manage_ms = 0;
+    s.durable_ms = 30;
+  });
 }
 
 TEST_CASE("planted bug 64: the run table is off by one") {
