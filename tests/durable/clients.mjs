@@ -59,7 +59,7 @@ async function chat() {
       ? Response.json({ streamUrl: `${other}chat` })
       : toDurableStreamResponse({
           source: streamText({ model, prompt: "count" }).toUIMessageStream(),
-          stream: { writeUrl: `${follower}chat` },
+          stream: { writeUrl: `${follower}chat`, readUrl: `${other}chat`, headers: { "Stream-TTL": "86400" } },
         });
   const transport = createDurableChatTransport({ api: "/api/chat", fetchClient: route });
   async function check(answer) {
@@ -70,6 +70,7 @@ async function chat() {
     check(transport.sendMessages({ chatId: "c", messages: [], trigger: "submit-message" })),
     killed.promise.then(() => check(transport.reconnectToStream({ chatId: "c" }))),
   ]);
+  assert.equal((await fetch(`${other}chat`, { method: "HEAD" })).headers.get("Stream-TTL"), "86400");
 }
 
 const producer = (options) => (handle) => new IdempotentProducer(handle, "p", { onError: assert.ifError, ...options });

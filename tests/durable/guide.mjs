@@ -39,5 +39,30 @@ assert.equal(await page.evaluate(async (url) => (await fetch(url)).headers.get("
 
 await page.goto(`${home}/?answer=unknown`);
 await page.getByText("expired").waitFor();
+
+// Three answers fail on one node together, and all move on. Then their writers fail.
+const tried = [];
+const together = Promise.withResolvers();
+globalThis.fetch = async (url, options) => {
+  if (options.method === "PUT" && tried.push(new URL(url).origin) <= 3) {
+    if (tried.length === 3) together.reject(new Error("silent"));
+    await together.promise;
+  }
+  return options.headers["Producer-Seq"] === 2 ? new Response("a planned failure", { status: 400 }) : direct(url, options);
+};
+const [failed] = await Promise.all([1, 2, 3].map(async () => (await direct(`${home}/ask`, { method: "POST" })).text()));
+assert.notEqual(tried[3], tried[0]);
+await page.goto(`${home}/?answer=${failed}`);
+await page.getByText("failed").waitFor();
+
+// The first node stays silent, and nobody will ever close this stream.
+assert((await direct(new URL("orphan", url), { method: "PUT" })).ok);
+let reads = 0;
+await page.route(/live=sse/, (route) => reads++ && route.continue());
+await page.clock.install();
+await page.goto(`${home}/?answer=orphan`);
+await page.getByText("Writing").waitFor();
+await page.clock.fastForward(61_000);
+await page.getByText("stopped").waitFor();
 await browser.close();
 server.close();

@@ -15,15 +15,16 @@ async function* generate(question) {
 // Tries the nodes in turn. Every request below is safe to repeat.
 async function send(method, path, headers, body) {
   for (let attempt = 0; attempt < 100; attempt++) {
-    const response = await fetch(nodes[0] + path, {
+    const [node] = nodes;
+    const response = await fetch(node + path, {
       method,
       headers: { "Content-Type": "application/json", ...headers },
       body,
-      signal: AbortSignal.timeout(15_000),
+      signal: AbortSignal.timeout(5000),
     }).catch(() => null);
     if (response?.ok) return;
     if (response && response.status < 500 && response.status !== 429) throw new Error(await response.text());
-    nodes.push(nodes.shift());
+    if (nodes[0] === node) nodes.push(nodes.shift()); // unless another answer has done so
     await setTimeout(200);
   }
   throw new Error(`none of ${nodes} takes writes`);
@@ -32,10 +33,14 @@ async function send(method, path, headers, body) {
 async function writeAnswer(path, question) {
   let seq = 0;
   try {
-    for await (const token of generate(question)) {
+    for await (const chunk of generate(question)) {
       const producer = { "Producer-Id": "model", "Producer-Epoch": 0, "Producer-Seq": seq++ };
-      await send("POST", path, producer, JSON.stringify(token));
+      await send("POST", path, producer, JSON.stringify(chunk));
     }
+  } catch (error) {
+    // Otherwise readers would take half an answer for a whole one.
+    await send("POST", path, {}, JSON.stringify({ error: "The answer failed. Ask again." }));
+    throw error;
   } finally {
     await send("POST", path, { "Stream-Closed": "true" });
   }
