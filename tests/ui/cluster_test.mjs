@@ -70,7 +70,7 @@ const steps = {
     await sees(page, ".news li");
     await audit(page, "actor");
     await page.keyboard.type("go");
-    await sees(page, ".plot .end", "half in");
+    await sees(page, ".plot .end", "p50");
     await page.locator(".plot").last().click();
     await sees(page, ".bar.waited");
     await audit(page, "trace");
@@ -121,6 +121,7 @@ const steps = {
     await page.getByRole("link", { name: "Overview" }).click();
     await sees(page, ".stone.away", "n2");
     await sees(page, "h1 .warn", "n2");
+    await sees(page, ".lead", /Restart n2.*another node/);
     await audit(page, "failover");
     const { findings } = await n1.ask("/v1/explain");
     assert(findings.some((one) => one.severity === "bad" && one.text.includes("n2") && one.advice));

@@ -74,6 +74,51 @@ const steps = {
     assert.deepEqual(await page.locator(".records .offset").allTextContents(), ["7", "4007", "8007"]);
   },
 
+  async "the filter finds what the list shows, however the JSON is spelled"(page) {
+    await node.append("orders", '{"customer": {"name": "Zo\\u00eb"}, "status": "paid"}');
+    await node.append("orders", '{"status": "failed", "path": "C:\\\\new"}');
+    await node.append("orders", '{"status": "paid", "failed": 0}');
+    await open(page, "/orders");
+    for (const [text, offset] of [
+      ["ZOË", 0],
+      ["status failed", 1],
+      ["customer.name Zoë", 0],
+      ['"status":"failed"', 1],
+      ["paid failed", 2],
+      ["C:\\new", 1],
+    ]) {
+      await page.getByLabel("Show only").fill(text);
+      await until(async () => `${await page.locator(".records .offset").allTextContents()}` === `${offset}`);
+    }
+  },
+
+  async "a Durable Stream is created, written in its type and closed"(page) {
+    await open(page, "?panel=create&prefix=chat/1");
+    await page.getByLabel("Content type").selectOption("text/plain");
+    await click(page, "Create", ".panel");
+    await click(page, "Append one");
+    await page.getByLabel("Value").fill("not JSON");
+    await click(page, "Append", ".panel");
+    await sees(page, ".records", "not JSON");
+    await click(page, "Close");
+    await click(page, "permanently");
+    await sees(page, ".progress", "closed");
+    assert.equal(await page.getByRole("button", { name: "Append" }).count(), 0);
+    const read = await fetch(`${node.url}/v1/stream/chat/1`);
+    assert.deepEqual([await read.text(), read.headers.get("Stream-Closed")], ["not JSON", "true"]);
+  },
+
+  async "a Durable Stream shows its TTL, and takes its own offsets"(page) {
+    await node.ask("/v1/stream/chat/2", "PUT", "[1,2]", { "Stream-TTL": "600" });
+    const { headers } = await fetch(`${node.url}/v1/stream/chat/2`);
+    await node.append("chat/2", "3");
+    await open(page, "/chat/2?panel=settings");
+    await sees(page, ".panel", "10 min");
+    await enter(page, "Go to", headers.get("Stream-Next-Offset"));
+    await sees(page, `#record-2${SELECTED}`);
+    await audit(page, "durable");
+  },
+
   async "values are shown as they were sent, never as markup"(page) {
     const markup = "<img src=x onerror=alert(1)>";
     await node.append("odd", `{"a":7214059183620948213,"a":"${markup}","\\\\\\",":1.0}`, {
@@ -140,7 +185,7 @@ const steps = {
     await sees(page, ".panel .warn");
     await audit(page, "unknown");
     await page.unrouteAll();
-    await click(page, "Ask again");
+    await click(page, "Retry");
     await sees(page, ".panel [role=status]", "record 0 ");
     execSync(await page.textContent(".command pre"), { stdio: "pipe" });
     assert.deepEqual(

@@ -22,6 +22,7 @@ export const unauthenticated = signal<Problem | undefined>(undefined);
 
 export const pause = (ms: number) => new Promise((done) => setTimeout(done, ms));
 export const streamPath = (name: string) => `/v1/streams/${encodeURIComponent(name)}`;
+export const durablePath = (name: string) => `/v1/stream/${encodeURIComponent(name)}`;
 export const withJson = (method: string, path: string, body: object): Call => ({
   method,
   path,
@@ -35,9 +36,20 @@ let answeredAt = Date.now();
 let leaving = new AbortController();
 let search: Promise<boolean> | undefined;
 
+/** A member's address may later belong to a node of another cluster, which then answers 421. */
+function ownCluster(): Record<string, string> {
+  const id = cluster.peek()?.cluster_id;
+  return id ? { "Cairn-Cluster": id } : {};
+}
+const isOfMember = (answer: Response) => answer.headers.has("Cairn-Node") && answer.status !== 421;
+
 async function probe(address: string, mustBeReady: boolean) {
-  const answer = await fetch(`${address}/readyz`, { cache: "no-store", signal: AbortSignal.timeout(PROBE_MS) });
-  if (!answer.headers.has("Cairn-Node") || (mustBeReady && !answer.ok)) throw new Error("not ready");
+  const answer = await fetch(`${address}/readyz`, {
+    headers: ownCluster(),
+    cache: "no-store",
+    signal: AbortSignal.timeout(PROBE_MS),
+  });
+  if (!isOfMember(answer) || (mustBeReady && !answer.ok)) throw new Error("not ready");
   return address;
 }
 
@@ -68,12 +80,16 @@ async function attempt({ path, method, headers, body }: Call, stop: AbortSignal)
     method,
     body,
     cache: "no-store",
-    headers: { Accept: "application/json", ...headers, ...(sent && { Authorization: `Bearer ${sent}` }) },
+    headers: {
+      Accept: "application/json",
+      ...ownCluster(),
+      ...headers,
+      ...(sent && { Authorization: `Bearer ${sent}` }),
+    },
     signal: AbortSignal.any([stop, leaving.signal]),
   });
-  const node = answer.headers.get("Cairn-Node");
-  if (!node) throw new Error("only a proxy answered");
-  through.value = node;
+  if (!isOfMember(answer)) throw new Error("a proxy or another cluster answered");
+  through.value = answer.headers.get("Cairn-Node")!;
   lost.value = undefined;
   answeredAt = Date.now();
   if (answer.ok) return answer;

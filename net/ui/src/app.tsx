@@ -58,7 +58,7 @@ function Page({ path }: { path: string }) {
   if (!mayObserve.value)
     return (
       <>
-        <Headline>You may not see this page.</Headline>
+        <Headline>This page needs the permission “observe”.</Headline>
         <Wrong problem={refusal.value} />
       </>
     );

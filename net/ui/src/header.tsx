@@ -68,7 +68,7 @@ const KeyList = () => (
     </form>
     <dl>{Object.entries(KEYS).map(([keys, what]) => [<dt class="mono">{keys}</dt>, <dd>{what}</dd>])}</dl>
     <button onClick={() => (letterKeys.value = !letterKeys.value)}>
-      Turn single keys {letterKeys.value ? "off" : "on"}
+      {letterKeys.value ? "Disable" : "Enable"} single-key shortcuts
     </button>
   </dialog>
 );
@@ -93,7 +93,7 @@ export function Header() {
       </nav>
       <Find />
       <span class="mute">
-        <span class="wide-only">{through.value && `through ${through.value} · `}</span>
+        <span class="wide-only">{through.value && `connected to ${through.value} · `}</span>
         <button class="plain" title="Switch between UTC and local time" onClick={switchZone}>
           {zone()}
         </button>
@@ -113,7 +113,8 @@ export function Header() {
 export function Notice() {
   const node = through.value;
   const version = nodes.value.find((one) => one.id === node)?.version;
-  const there = withQuery(`${base.value}/ui/#${route.value.path}`, route.value.query);
+  const pageAt = (address: string) => withQuery(`${address}/ui/#${route.value.path}`, route.value.query);
+  const there = pageAt(base.value);
   if (lost.value)
     return (
       <p class="notice wrong">
@@ -121,10 +122,21 @@ export function Notice() {
         <button onClick={reconnect}>Try again</button>
       </p>
     );
+  // The members no longer accept requests from a page of this node, so it cannot move by itself.
+  if (explanation.value?.removed)
+    return (
+      <p class="notice wrong">
+        {node} was removed from its cluster, and shows old data. Open this page on{" "}
+        {nodes.value
+          .filter((one) => one.id !== node)
+          .map((one, i) => [i > 0 && " or ", <a href={pageAt(`${location.protocol}//${one.http}`)}>{one.id}</a>])}
+        .
+      </p>
+    );
   if (version && pageVersion.value && version !== pageVersion.value)
     return (
       <p class="notice">
-        This page belongs to Cairn {pageVersion.value}, {node} runs {version}.{" "}
+        This page is version {pageVersion.value}, but {node} runs version {version}.{" "}
         <button onClick={() => (base.value.startsWith(location.origin) ? location.reload() : location.assign(there))}>
           Reload
         </button>
@@ -134,7 +146,7 @@ export function Notice() {
   const isBack = nodes.value.some((one) => one.id === abandoned.value && one.stone !== "away");
   return (
     <p class="notice">
-      {abandoned.value} {isBack ? "did" : "does"} not answer. You now see the cluster through {node}.{" "}
+      {abandoned.value} {isBack ? "was" : "is"} unreachable. Connected to {node}.{" "}
       <a href={there}>Open this page on {node}</a> <button onClick={() => (abandoned.value = "")}>Hide</button>
     </p>
   );

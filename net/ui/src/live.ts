@@ -40,8 +40,7 @@ export const nodes = computed(() => {
       const last = latest.get(member.id);
       const lag = led?.lag[member.id];
       const away = !!lost.value || (last ? heard - last.heard > AWAY_MS : member.state !== "alive");
-      // What one second brings may be under way.
-      const behind = !!led && !!lag && lag > Math.max(1000, led.records_per_second);
+      const behind = explanation.value?.lagging?.includes(member.id);
       const stone = away ? "away" : member.id === leader ? "leads" : behind ? "behind" : "follows";
       return { ...member, sample: last?.sample, lag, stone };
     })

@@ -37,7 +37,7 @@ export function Wrong({ problem }: { problem?: Problem }) {
   if (!problem || (problem.code === "no-answer" && !problem.outcome)) return null;
   return (
     <p class="wrong" role="alert">
-      {problem.outcome === "unknown" && "This may or may not have happened: "}
+      {problem.outcome === "unknown" && "The request may have succeeded. Check before you retry: "}
       {problem.detail}
     </p>
   );

@@ -1,9 +1,15 @@
 // What the page uses of the answers in net/openapi.json.
 
 export type Member = Record<"id" | "state" | "role" | "http" | "peer" | "version" | "zone", string>;
-export type Cluster = { node: string; leader: string | null; members: Member[] };
+export type Cluster = { cluster_id: string | null; node: string; leader: string | null; members: Member[] };
 export type Finding = { topic: string; severity: "good" | "note" | "bad"; text: string; advice: string };
-export type Explanation = { headline: string; leader: string | null; findings: Finding[] };
+export type Explanation = {
+  headline: string;
+  leader: string | null;
+  removed?: boolean;
+  lagging?: string[];
+  findings: Finding[];
+};
 export type NodeEvent = Record<"id" | "time" | "node" | "kind" | "severity" | "text", string>;
 export type Latency = { p50_us: number; p99_us: number };
 export type Sample = {
@@ -28,6 +34,11 @@ export type Stream = {
   created: string | null;
   last_append: string | null;
   settings: Record<string, number>;
+  // Only for Durable Streams.
+  content_type?: string;
+  closed?: boolean;
+  ttl_ms?: number;
+  expires?: string;
 };
 export type StreamList = { groups?: string[]; streams: Stream[]; next?: string };
 export type Cursors = { cursors: { name: string; offset: number }[] };

@@ -14,7 +14,7 @@ const nameOf = ({ kind, name }: Actor) => (name.startsWith(kind) ? name : `${kin
 const ORDERS = new Map<string, (a: Row, b: Row) => number>([
   ["Actor", (a, b) => nameOf(a).localeCompare(nameOf(b))],
   ["Mailbox", (a, b) => b.mailbox - a.mailbox],
-  ["Messages a second", (a, b) => (b.rate ?? 0) - (a.rate ?? 0)],
+  ["Messages/s", (a, b) => (b.rate ?? 0) - (a.rate ?? 0)],
   ["Busy", (a, b) => (b.busy ?? 0) - (a.busy ?? 0)],
   ["State", (a, b) => a.state.localeCompare(b.state)],
 ]);
@@ -66,7 +66,7 @@ export function Actors() {
             <>
               {node} runs {counted(all.length, "actor")}.{" "}
               {fullest.mailbox < 100 ? (
-                "All keep up."
+                "No backlog."
               ) : (
                 <span class="warn">
                   {count(fullest.mailbox)} messages wait for {nameOf(fullest)}.
@@ -78,7 +78,8 @@ export function Actors() {
         <button onClick={startTrace}>Trace an append</button>
       </div>
       <p class="lead">
-        An actor is a part of a node that handles one message at a time. A full mailbox shows where work waits.
+        An actor is a part of a node that handles one message at a time. The mailbox is its queue; a long queue shows a
+        bottleneck.
       </p>
       <nav class="tabs" aria-label="Nodes">
         {nodes.value.map(({ id }) => (
@@ -91,7 +92,7 @@ export function Actors() {
         <div class="even actors">
           <Wrong problem={problem} />
           <Table
-            heads={["Actor", ">Mailbox", ">Messages a second", ">Busy", "State"]}
+            heads={["Actor", ">Mailbox", ">Messages/s", ">Busy", "State"]}
             narrow={4}
             rows={rows}
             sort={{ by: sort, set: (sort) => change({ sort }) }}

@@ -29,8 +29,8 @@ export function Events() {
   const kinds = [undefined, ...new Set([...events.value.map((one) => one.kind), ...(kind ? [kind] : [])].sort())];
   return (
     <>
-      <Headline>The nodes remember {counted(of(kind).length, kind ? `${kind} event` : "event")}.</Headline>
-      <p class="lead">Newest first. A node forgets its events when it stops; its log file keeps them.</p>
+      <Headline>{counted(of(kind).length, kind ? `${kind} event` : "event")}</Headline>
+      <p class="lead">Newest first. Events are lost when a node stops. It also writes them to standard error.</p>
       <Wrong problem={refusal.value} />
       <nav class="tabs" aria-label="Kinds">
         {kinds.map((one) => (

@@ -10,8 +10,8 @@ const ROWS = 30;
 
 export const logSentence = (log: Log) =>
   size(log.live_bytes) === size(log.bytes)
-    ? `All of its ${size(log.bytes)} are live.`
-    : `${size(log.live_bytes)} of its ${size(log.bytes)} are live; the pale part comes back when segments are cleaned.`;
+    ? `All of its ${size(log.bytes)} are in use.`
+    : `${size(log.live_bytes)} of its ${size(log.bytes)} are in use. Cairn frees the rest when it cleans segments.`;
 
 /** Where each segment stands, in percent of all bytes. */
 function placed({ segments }: Log) {
@@ -72,12 +72,13 @@ function Segments({ log }: { log: Log }) {
     </a>,
     size(one.bytes),
     size(one.live_bytes),
-    one.sealed ? "sealed" : "being written",
+    one.sealed ? "sealed" : "active",
   ]);
   return (
     <>
       <p class="lead">
-        {logSentence(log)} These are the files of {through.value}, to scale, the oldest on the left.
+        {logSentence(log)} Each bar is a segment file on {through.value}, oldest first. Its width shows its size.{" "}
+        <a href="#/streams">Streams</a> shows the size of each stream.
       </p>
       <Strata log={log} marked={log.segments[at]} />
       {nodes.value.map(({ id, sample, stone, lag }) => (

@@ -15,12 +15,12 @@ const done = () => {
   refresh();
 };
 
-export function whatItDoes({ stone, role, sample }: Node) {
+export function statusOf({ stone, role, sample }: Node) {
   if (stone === "away" || stone === "behind")
-    return <span class="warn">{stone === "away" ? "does not answer" : "catches up"}</span>;
-  if (stone === "leads") return sample && sample.leader === sample.node ? `leads, term ${sample.term}` : "leads";
-  if (sample && !sample.leader) return "waits for a leader";
-  return role === "learner" ? "follows, no vote yet" : "follows";
+    return <span class="warn">{stone === "away" ? "unreachable" : "lagging"}</span>;
+  if (stone === "leads") return sample && sample.leader === sample.node ? `leader, term ${sample.term}` : "leader";
+  if (sample && !sample.leader) return "no leader";
+  return role === "learner" ? "learner" : "follower";
 }
 
 export function JoinCommand() {
@@ -39,6 +39,9 @@ export function JoinCommand() {
         and then gets a vote.
       </p>
       <Command text={`cairnd --node-id n${n} --data-dir data/n${n} ${ports.join(" ")} --join ${peers}${security}`} />
+      {security === " --insecure" && (
+        <p class="warn">With --insecure, anyone who can reach this node can read, write and change the cluster.</p>
+      )}
     </>
   );
 }
@@ -49,7 +52,7 @@ function Remove({ id }: { id: string }) {
   return (
     <Change
       call={{ method: "DELETE", path: `/v1/cluster/members/${encodeURIComponent(id)}` }}
-      label={`Remove ${id} for good`}
+      label={`Remove ${id} permanently`}
       danger
       disabled={typed !== id}
       done={done}
@@ -83,7 +86,7 @@ function NodePanel() {
   return (
     <Panel key={node} title="Move leadership" close={close}>
       <Change call={withJson("POST", "/v1/log/leader", { node })} label={`Move leadership to ${node}`} done={done}>
-        <p>Appends wait for a moment. None is lost.</p>
+        <p>Appends pause briefly. No data is lost.</p>
       </Change>
     </Panel>
   );
@@ -99,7 +102,7 @@ function Members() {
       .filter((other) => other !== id && !facts?.links?.some((link) => link.up && link.node === other));
     return [
       <Stone id={id} />,
-      whatItDoes(node),
+      statusOf(node),
       <span class="actions">
         {nodes.value.length > 1 && (
           <a href={`#/nodes?panel=remove&node=${id}`} aria-label={`Remove ${id}`}>
@@ -115,13 +118,13 @@ function Members() {
       node.http,
       node.version || "–",
       node.zone || "–",
-      !facts?.links ? "–" : missing.length ? <span class="warn">none to {listed(missing)}</span> : "to all",
+      !facts?.links ? "–" : missing.length ? <span class="warn">{listed(missing)} disconnected</span> : "all",
       facts?.started ? age(Date.parse(facts.now!) - Date.parse(facts.started)) : "–",
     ];
   });
   return (
     <Table
-      heads={["Node", "Does", "Change", "Address", "Version", "Zone", "Links", ">Up for"]}
+      heads={["Node", "Status", "Actions", "Address", "Version", "Zone", "Connections", ">Uptime"]}
       narrow={3}
       rows={rows}
     />
@@ -177,7 +180,7 @@ export function Nodes() {
           <Elections />
         </section>
         <section>
-          <h2>What the nodes say</h2>
+          <h2>Diagnostics</h2>
           <ul class="news">
             {findings
               .filter((one) => !election.includes(one))

@@ -7,7 +7,7 @@ import { AppendForm } from "../stream/append";
 import type { Finding, Log } from "../types";
 import { EventList } from "./events";
 import { logSentence, Strata } from "./log";
-import { JoinCommand, whatItDoes } from "./nodes";
+import { JoinCommand, statusOf } from "./nodes";
 import { Plots } from "./plots";
 
 const NUMBERS = ["No", "One", "Two", "Three", "Four", "Five", "Six", "Seven", "Eight", "Nine"];
@@ -23,7 +23,7 @@ function Verdict({ empty }: { empty: boolean }) {
   const shown = !leader
     ? about("leader")
     : topic
-      ? bad.filter((one) => one.topic === topic).slice(0, 2)
+      ? bad.filter((one) => one.topic === topic).slice(0, 3)
       : notes.length
         ? notes.slice(-2)
         : [];
@@ -63,7 +63,7 @@ function NodeTable() {
     const sync = fresh?.latencies.sync;
     return [
       <Stone id={node.id} />,
-      whatItDoes(node),
+      statusOf(node),
       <Num n={node.sample?.next_position} />,
       <span class={node.stone === "follows" || !node.lag ? "" : "warn"}>
         <Num n={node.lag} />
@@ -76,7 +76,7 @@ function NodeTable() {
   return (
     <div class="even">
       <Table
-        heads={["Node", "Does", ">Position", ">Behind", ">Sync, p99", ">Memory", ">Disk free"]}
+        heads={["Node", "Status", ">Position", ">Lag", ">Sync, p99", ">Memory", ">Disk free"]}
         narrow={4}
         rows={rows}
       />
@@ -93,7 +93,7 @@ function News() {
   return (
     <section>
       <div class="head">
-        <h2>What happened</h2>
+        <h2>Recent events</h2>
         <a href="#/nodes/events">All events</a>
       </div>
       <EventList events={news.slice(0, 7)} brief />
@@ -112,7 +112,7 @@ export function Overview() {
       <Verdict empty={empty} />
       {firstVisit.current && (
         <section class="slim first">
-          <h2>Append a record to the stream default</h2>
+          <h2>Append a record to the stream “default”</h2>
           <AppendForm name="default" initial='{"hello":"world"}' done={log.reload} />
           {nodes.value.length === 1 && (
             <>

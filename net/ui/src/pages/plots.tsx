@@ -92,7 +92,7 @@ const Reigns = () => (
   <div class="reigns">
     {reigns.value.map(({ name, from, to }) => (
       <b class={name ? "" : "nobody"} title={name} style={{ left: across(from), width: across(to - from) }}>
-        {name || "nobody"}
+        {name || "no leader"}
       </b>
     ))}
   </div>
@@ -117,7 +117,7 @@ export function Plots() {
       onPointerMove={onPointerMove}
       onPointerLeave={() => point(undefined)}
     >
-      <h2>Appended records a second</h2>
+      <h2>Records per second, including commands and rejected appends</h2>
       <Plot
         at={at}
         lines={[{ values: rates, say: count }]}
@@ -125,7 +125,7 @@ export function Plots() {
         scale={(n) => n / top}
       />
       <h2>
-        Time until durable on a majority{" "}
+        Commit latency (without queue time){" "}
         <button class="link" onClick={startTrace}>
           Trace an append
         </button>
@@ -136,12 +136,12 @@ export function Plots() {
           ticks={["1 s", "100 ms", "10 ms", "1 ms", "0.1 ms"]}
           scale={(us) => Math.log10(us / 100) / 4}
           lines={[
-            { values: slowest, say: (us) => `99 % in ${duration(us / 1000)}` },
-            { values: medians, say: (us) => `half in ${duration(us / 1000)}` },
+            { values: slowest, say: (us) => `p99 ${duration(us / 1000)}` },
+            { values: medians, say: (us) => `p50 ${duration(us / 1000)}` },
           ]}
         />
       </div>
-      <h2>Who led</h2>
+      <h2>Leader</h2>
       <Reigns />
       <div class="axis">
         {end > 0 &&

@@ -1,4 +1,4 @@
-import { streamPath } from "../api";
+import { durablePath, streamPath } from "../api";
 import { counted, rate, size } from "../format";
 import { useField, useLoad } from "../hooks";
 import { explanation } from "../live";
@@ -20,10 +20,15 @@ export const entriesOf = (list?: StreamList): { name: string; stream?: Stream }[
 
 function Create({ initial }: { initial: string }) {
   const [name, bound] = useField(initial);
+  const [type, typeField] = useField();
   return (
     <Panel title="Create a stream" close={() => change({ panel: undefined })}>
       <Change
-        call={{ method: "PUT", path: streamPath(name) }}
+        call={
+          type
+            ? { method: "PUT", path: durablePath(name), headers: { "Content-Type": type } }
+            : { method: "PUT", path: streamPath(name) }
+        }
         label="Create"
         disabled={!name}
         done={() => go(`/streams/${name}`)}
@@ -33,6 +38,16 @@ function Create({ initial }: { initial: string }) {
           <input {...bound} autocapitalize="off" />
         </label>
         <p class="mute">Letters, digits and . _ - : @ + =. Slashes make groups, as in payments/eu.</p>
+        <label>
+          Content type
+          <select {...typeField}>
+            <option value="">Any</option>
+            {["application/json", "text/plain", "application/octet-stream"].map((one) => (
+              <option>{one}</option>
+            ))}
+          </select>
+        </label>
+        <p class="mute">Durable Streams clients can write only to a stream with one content type.</p>
       </Change>
     </Panel>
   );
@@ -97,7 +112,7 @@ export function Streams() {
       {last ? (
         <div class="even names">
           <Wrong problem={problem} />
-          <Table heads={["Name", ">Records", ">Size", ">Records a second", ">Last append"]} narrow={3} rows={rows} />
+          <Table heads={["Name", ">Records", ">Size", ">Records/s", ">Last append"]} narrow={3} rows={rows} />
         </div>
       ) : (
         <Pending problem={problem} />

@@ -13,9 +13,9 @@ const STAGES = {
   queue: "Waiting in the leader's queue",
   write: "Writing to the log",
   sync: "Syncing to disk",
-  replicate: "Reaching enough other disks",
-  commit: "Until durable on a majority, without the queue",
-  answer: "Answering",
+  replicate: "Replication",
+  commit: "Commit (without queue time)",
+  answer: "Response",
 };
 const took = (ns: number) => duration(ns / 1e6);
 
@@ -29,21 +29,19 @@ export function startTrace() {
 function Lanes({ trace }: { trace: Trace }) {
   const end = 1.2 * Math.max(trace.total_ns, ...trace.steps.map((one) => one.at_ns + one.took_ns));
   const percent = (ns: number) => `${(100 * ns) / end}%`;
-  const rows = trace.steps
-    .filter((one) => one.took_ns || /^(committed|answered|receives the answer|no)/.test(one.what))
-    .map((step) => [
-      <Stone id={step.node} />,
-      step.what,
-      <div
-        class={step.waited ? "bar waited" : "bar"}
-        style={{ marginLeft: percent(step.at_ns), width: percent(step.took_ns) }}
-      >
-        <span>
-          {step.took_ns ? took(step.took_ns) : `at ${took(step.at_ns)}`}
-          {step.waited && <span class="wide-only">, waited</span>}
-        </span>
-      </div>,
-    ]);
+  const rows = trace.steps.map((step) => [
+    <Stone id={step.node} />,
+    step.what,
+    <div
+      class={step.waited ? "bar waited" : "bar"}
+      style={{ marginLeft: percent(step.at_ns), width: percent(step.took_ns) }}
+    >
+      <span>
+        {step.took_ns ? took(step.took_ns) : `at ${took(step.at_ns)}`}
+        {step.waited && <span class="wide-only">, waited</span>}
+      </span>
+    </div>,
+  ]);
   return (
     <div class="lanes">
       <Table heads={["Node", "Step", `0 to ${took(end)}`]} rows={rows} />
@@ -62,13 +60,9 @@ function Stages() {
   });
   return (
     <section>
-      <h2>All appends of the last 15 minutes</h2>
+      <h2>All appends of the last 15 minutes, measured once per second</h2>
       {rows.length ? (
-        <Table
-          heads={["Stage", ">Usual second, p50", ">Usual second, p99", ">Worst second, p99"]}
-          narrow={3}
-          rows={rows}
-        />
+        <Table heads={["Stage", ">Typical p50", ">Typical p99", ">Highest p99"]} narrow={3} rows={rows} />
       ) : (
         <p class="mute">There were none.</p>
       )}
@@ -88,7 +82,7 @@ export function TracePage() {
       <Headline>{trace ? told(trace.headline) : "Where does an append's time go?"}</Headline>
       <p class="lead">
         One small record is appended to the stream _trace and followed through the cluster.{" "}
-        {trace && "Blue is what it waited for; grey ran beside it."}
+        {trace && "The append waited for the blue steps. Grey steps ran in parallel."}
       </p>
       {trace && <Lanes trace={trace} />}
       <div class="head">

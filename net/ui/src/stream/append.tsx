@@ -5,7 +5,18 @@ import { useAction, useField } from "../hooks";
 import { Command, Num, Wrong } from "../parts";
 import type { Receipt } from "../types";
 
-const TYPES = { "application/json": "JSON", "text/plain": "Text", "application/x-ndjson": "JSON, a record per line" };
+const TYPES = {
+  "application/json": "JSON",
+  "text/plain": "Text",
+  "application/x-ndjson": "JSON, a record per line",
+  "application/octet-stream": "Bytes",
+};
+
+/** The formats that a stream of this content type accepts from the form; perhaps none. */
+export const formatsFor = (contentType?: string) =>
+  Object.entries(TYPES).filter(
+    ([type]) => !contentType || type.replace("x-nd", "") === contentType.toLowerCase().split(/[;\s]/)[0],
+  );
 
 // crypto.randomUUID() exists only with TLS or on localhost.
 const randomKey = () => [...crypto.getRandomValues(new Uint32Array(3))].map((n) => n.toString(36)).join("");
@@ -31,9 +42,12 @@ const Stored = ({ stream, offset, count, durable_on, replicas, ms }: Receipt & {
   </p>
 );
 
-export function AppendForm({ name, initial, done }: { name: string; initial?: string; done: () => void }) {
+type Props = { name: string; contentType?: string; initial?: string; done: () => void };
+
+export function AppendForm({ name, contentType, initial, done }: Props) {
+  const formats = formatsFor(contentType);
   const [body, bodyField] = useField(initial);
-  const [type, typeField] = useField("application/json");
+  const [type, typeField] = useField(formats[0]?.[0]);
   const [key, keyField] = useField();
   const [stored, setStored] = useState(0);
   // The same record keeps its identity until it is known to be stored.
@@ -68,7 +82,7 @@ export function AppendForm({ name, initial, done }: { name: string; initial?: st
         <label>
           Format
           <select {...typeField}>
-            {Object.entries(TYPES).map(([value, label]) => (
+            {formats.map(([value, label]) => (
               <option value={value}>{label}</option>
             ))}
           </select>
@@ -79,7 +93,7 @@ export function AppendForm({ name, initial, done }: { name: string; initial?: st
         </label>
       </div>
       <button class="main" aria-disabled={busy}>
-        {unknown ? "Ask again" : "Append"}
+        {unknown ? "Retry" : "Append"}
       </button>
       {busy ? (
         <p class="mute">Waiting for the cluster…</p>
@@ -87,7 +101,7 @@ export function AppendForm({ name, initial, done }: { name: string; initial?: st
         <Stored {...result} />
       ) : unknown ? (
         <p class="warn" role="alert">
-          The record may or may not be stored: {problem.detail}. Asking again never stores it twice.
+          The record may be stored: {problem.detail}. A retry within 10 minutes does not create a duplicate.
         </p>
       ) : (
         <Wrong problem={problem} />

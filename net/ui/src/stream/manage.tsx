@@ -1,7 +1,7 @@
 // The forms that trim, change and delete a stream.
 import { useLayoutEffect, useState } from "preact/hooks";
-import { streamPath, withJson } from "../api";
-import { amount, counted, moment, parseAmount, size, SIZES, TIMES, type Units } from "../format";
+import { durablePath, streamPath, withJson } from "../api";
+import { amount, counted, duration, moment, parseAmount, size, SIZES, TIMES, type Units } from "../format";
 import { useAction, useField, useLoad } from "../hooks";
 import { Change, Num, Table, Wrong } from "../parts";
 import { change, go } from "../route";
@@ -16,8 +16,14 @@ const SETTINGS: [name: string, label: string, units: Units, example: string][] =
   ["retention_bytes", "Keep at most this size", SIZES, "10 GiB"],
   ["retention_records", "Keep at most this many records", { "": 1 }, "1000"],
   ["expire_ms", "Delete the stream if it gets no record for", TIMES, "12 h"],
-  ["max_record_bytes", "Largest record", SIZES, "64 KiB"],
+  ["max_record_bytes", "Maximum record size", SIZES, "64 KiB"],
 ];
+
+/** When the Durable Streams protocol deletes the stream; empty: never. */
+export function expiryOf({ ttl_ms, expires }: Stream) {
+  if (ttl_ms !== undefined) return `It is deleted ${duration(ttl_ms)} after its last use (Stream-TTL).`;
+  return expires ? `It is deleted at ${moment(expires)} (Stream-Expires-At).` : "";
+}
 
 const useCursors = (name: string) => useLoad<Cursors>(`${streamPath(name)}/cursors`, 2000);
 const useRow = (name: string, from: number) =>
@@ -38,7 +44,8 @@ function TrimEffects({ stream, keep }: { stream: Stream; keep: number }) {
     <>
       <p>
         <b>
-          {counted(keep - lowest, "record")} will go, about {size((stream.bytes * (keep - lowest)) / (next - lowest))}.
+          {counted(keep - lowest, "record")} will be deleted, about{" "}
+          {size((stream.bytes * (keep - lowest)) / (next - lowest))}.
         </b>{" "}
         Offsets <Num n={lowest} /> to <Num n={keep - 1} />
         {oldest && `, the oldest from ${moment(oldest.time)}`}.
@@ -79,7 +86,7 @@ export function Trim({ stream, keep, done }: Props & { keep?: number }) {
           Keep records from
           <input {...bound} />
         </label>
-        <button>Show what goes</button>
+        <button>Preview</button>
       </form>
       <p class="mute">Click the first record to keep, or type an offset, a time or an age such as 7d.</p>
       <Wrong problem={preview.problem} />
@@ -88,7 +95,7 @@ export function Trim({ stream, keep, done }: Props & { keep?: number }) {
           The stream ends before <Num n={keep} />.
         </p>
       ) : going <= 0 ? (
-        <p>No record is older, so nothing would go.</p>
+        <p>There are no older records to delete.</p>
       ) : (
         <Change
           call={withJson("POST", `${streamPath(stream.stream)}/trim`, { before_offset: keep })}
@@ -119,6 +126,16 @@ export function Settings({ stream, done }: Props) {
   );
   return (
     <>
+      {cursors.length > 0 && (
+        <Table
+          heads={["Cursor", ">Offset", ">Lag"]}
+          rows={cursors.map((one) => [
+            <a href={`#/streams/${stream.stream}?offset=${one.offset}`}>{one.name}</a>,
+            <Num n={one.offset} />,
+            <Num n={Math.max(0, stream.next_offset - one.offset)} />,
+          ])}
+        />
+      )}
       <Change
         call={withJson("PATCH", streamPath(stream.stream), changes)}
         label="Save"
@@ -130,30 +147,30 @@ export function Settings({ stream, done }: Props) {
           <label>
             {label}
             <input
-              placeholder={`No limit; for example ${example}`}
+              placeholder={`${name === "max_record_bytes" ? "Node default" : "Not set"}; for example ${example}`}
               value={typed[name] ?? (stream.settings[name] ? amount(stream.settings[name], units) : "")}
               onInput={(event) => setTyped({ ...typed, [name]: event.currentTarget.value })}
             />
             {Number.isNaN(changes[name]) && <span class="warn">Expected something like {example}.</span>}
           </label>
         ))}
-        {removes && <p class="warn">Records beyond the new limit will go for good.</p>}
+        {expiryOf(stream) && <p>{expiryOf(stream)} These settings cannot extend that.</p>}
+        {removes && <p class="warn">Records over the new limit will be deleted permanently.</p>}
       </Change>
-      {cursors.length ? (
-        <Table
-          heads={["Cursor", ">Offset", ">Behind"]}
-          rows={cursors.map((one) => [
-            <a href={`#/streams/${stream.stream}?offset=${one.offset}`}>{one.name}</a>,
-            <Num n={one.offset} />,
-            <Num n={Math.max(0, stream.next_offset - one.offset)} />,
-          ])}
-        />
-      ) : (
-        <p class="mute">This stream has no cursors.</p>
-      )}
     </>
   );
 }
+
+export const Close = ({ stream, done }: Props) => (
+  <Change
+    call={{ method: "POST", path: durablePath(stream.stream), headers: { "Stream-Closed": "true" } }}
+    label="Close the stream permanently"
+    danger
+    done={done}
+  >
+    <p>The stream keeps its records, but accepts no more. Durable Streams readers are told that it has ended.</p>
+  </Change>
+);
 
 export function Delete({ stream }: { stream: Stream }) {
   const [typed, bound] = useField();
@@ -167,7 +184,7 @@ export function Delete({ stream }: { stream: Stream }) {
       done={() => go("/streams")}
     >
       <p>
-        The stream will go, with its settings, its cursors and{" "}
+        This deletes the stream, its settings, its cursors and{" "}
         <b>
           {records}, {size(stream.bytes)}
         </b>

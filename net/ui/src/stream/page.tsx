@@ -7,13 +7,25 @@ import { listPath } from "../pages/streams";
 import { Headline, Num, Panel, Pending, Wrong } from "../parts";
 import { change, route, withQuery } from "../route";
 import type { Stream, StreamList } from "../types";
-import { AppendForm } from "./append";
+import { AppendForm, formatsFor } from "./append";
 import { RecordList } from "./list";
-import { Delete, Settings, Trim } from "./manage";
+import { Close, Delete, expiryOf, Settings, Trim } from "./manage";
 import { RecordView } from "./record";
 import { locate, RATE_MAX, Records, ROWS_MAX } from "./records";
 
 type Props = { stream: Stream; records: Records };
+
+function actionsOf({ stream: name, closed, content_type }: Stream) {
+  if (name[0] === "_") return ["Trim"];
+  const offered = {
+    Append: !closed && formatsFor(content_type).length > 0,
+    Trim: true,
+    Settings: true,
+    Close: closed === false,
+    Delete: name !== "default",
+  };
+  return Object.entries(offered).flatMap(([action, on]) => (on ? [action] : []));
+}
 
 function Facts({ stream, growth }: { stream: Stream; growth: number }) {
   const { lowest_offset: lowest, next_offset: next, settings } = stream;
@@ -35,10 +47,14 @@ function Facts({ stream, growth }: { stream: Stream; growth: number }) {
         </>
       )}
       {settings.retention_ms > 0 && ` Records are kept for ${duration(settings.retention_ms)}.`}
+      {stream.content_type &&
+        ` ${stream.closed ? "A closed" : "An open"} stream of ${stream.content_type}. ${expiryOf(stream)}`}
+      {settings.expire_ms > 0 &&
+        ` It is deleted ${duration(settings.expire_ms)} after its last append${expiryOf(stream) && ", if that is earlier"}.`}
       {growth > 0 && (
         <>
           {" "}
-          Growing by <b>{rate(growth)}</b> a second.
+          <b>{rate(growth)}</b> new records per second.
         </>
       )}
     </p>
@@ -75,7 +91,7 @@ function Tools({ stream, records }: Props) {
           onInput={(event) => change({ filter: event.currentTarget.value })}
         />
         <button class="follow" aria-pressed={following} onClick={following ? () => records.unfollow() : follow}>
-          {following ? "Following the end" : fresh > 0 ? counted(fresh, "new record") : "Follow the end"}
+          {following ? "Following the end" : fresh > 0 ? `Resume (${count(fresh)} new)` : "Follow the end"}
         </button>
       </div>
       <Wrong problem={jump.problem} />
@@ -88,13 +104,17 @@ function Progress({ stream, records }: Props) {
   const { lowest_offset: lowest, next_offset: next } = stream;
   const { stopped, following, problem } = records;
   if (problem.value?.status) return <span class="wrong">{problem.value.detail}</span>;
+  if (stream.closed && (next === lowest || !route.value.query.filter))
+    return <>This stream is closed. It accepts no more records.</>;
   if (next === lowest)
     return (
       <>
         {next ? "All records were trimmed. New ones" : "No records yet. They"} will appear here.{" "}
-        <button class="link" onClick={() => change({ panel: "append" })}>
-          Append one
-        </button>
+        {actionsOf(stream).includes("Append") && (
+          <button class="link" onClick={() => change({ panel: "append" })}>
+            Append one
+          </button>
+        )}
       </>
     );
   if (route.value.query.filter)
@@ -106,16 +126,16 @@ function Progress({ stream, records }: Props) {
             "Scroll for more."
           ) : (
             <button class="link" onClick={() => (stopped.value = !stopped.value)}>
-              {stopped.value ? "Search on" : "Stop"}
+              {stopped.value ? "Continue search" : "Stop"}
             </button>
           ))}
       </>
     );
-  if (!following.value) return <>The list stands still until you follow the end.</>;
+  if (!following.value) return <>Paused.</>;
   return (
     <>
       {records.rate > RATE_MAX
-        ? `${count(records.rate)} records a second: only the newest are shown.`
+        ? `${count(records.rate)} records per second: only the newest are shown.`
         : "End of the stream. New records appear here."}
     </>
   );
@@ -130,9 +150,10 @@ function Side({ stream, selected, reload }: { stream: Stream; selected?: number;
     reload();
   };
   const forms = [
-    ["append", "Append to", <AppendForm name={name} done={reload} />],
+    ["append", "Append to", <AppendForm name={name} contentType={stream.content_type} done={reload} />],
     ["trim", "Trim", <Trim stream={stream} keep={selected} done={done} />],
     ["settings", "Settings of", <Settings stream={stream} done={done} />],
+    ["close", "Close", <Close stream={stream} done={done} />],
     ["delete", "Delete", <Delete stream={stream} />],
   ];
   const [, title, form] = forms.find(([id]) => id === panel) ?? [];
@@ -201,7 +222,7 @@ function Missing({ name, reload }: { name: string; reload: () => void }) {
         <button class="link" onClick={create.run}>
           Create it
         </button>
-        {similar.map(({ stream }, i) => [i ? ", " : ", or: ", <a href={`#/streams/${stream}`}>{stream}</a>])}
+        {similar.map(({ stream }, i) => [i ? ", " : ". Similar names: ", <a href={`#/streams/${stream}`}>{stream}</a>])}
       </p>
       <Wrong problem={create.problem} />
     </>
@@ -212,8 +233,6 @@ export function StreamPage({ name }: { name: string }) {
   const { data, before, seconds, problem, reload } = useLoad<Stream>(streamPath(name), 1000);
   const missing = problem?.status === 404;
   const growth = data && before ? (data.next_offset - before.next_offset) / Math.max(1, seconds) : 0;
-  const actions =
-    name[0] === "_" ? ["Trim"] : ["Append", "Trim", "Settings", ...(name === "default" ? [] : ["Delete"])];
   const parts = name.split(/(?<=\/)/);
   return (
     <div class="stream">
@@ -229,7 +248,7 @@ export function StreamPage({ name }: { name: string }) {
         </Headline>
         {data &&
           !missing &&
-          actions.map((one) => (
+          actionsOf(data).map((one) => (
             <button class={one === "Append" ? "main" : ""} onClick={() => change({ panel: one.toLowerCase() })}>
               {one}
             </button>

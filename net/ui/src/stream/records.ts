@@ -5,7 +5,7 @@ import { parseTime, size } from "../format";
 import { visible } from "../live";
 import { withQuery } from "../route";
 import type { Stream } from "../types";
-import { bare, members } from "./json";
+import { bare, fields, members } from "./json";
 
 export const ROWS_MAX = 5000;
 export const RATE_MAX = 500;
@@ -18,24 +18,38 @@ export type Row = { offset: number; time: string; key: string; text: string; arr
 export const partsOf = (line: string): Partial<Record<string, string>> =>
   Object.fromEntries(members(line).map(([name, text]) => [bare(name), text]));
 
-function rowOf(line: string, needle: string): Row[] {
-  // Text values, keys and headers arrive with escapes.
-  const escaped = JSON.stringify(needle).slice(1, -1);
-  const has = (text = "") => [needle, escaped].some((one) => text.toLowerCase().includes(one));
-  if (needle && !has(line)) return [];
-  const { offset, timestamp, key, key_base64, headers, value, value_base64 = "" } = partsOf(line);
-  if (needle && ![key, headers, value].some((one) => has(one))) return [];
+/** Hides how a writer has spelled its JSON: escaped letters, and spaces after colons and commas. */
+const folded = (text: string) =>
+  text
+    .replace(/\\(u[\da-fA-F]{4}|.)/g, (escape) => bare(`"${escape}"`))
+    .replace(/(":|,)\s+/g, "$1")
+    .toLowerCase();
+
+/** Finds `needle`, which is in lower case, in a record as it is stored or as the list shows it. */
+function filterFor(needle: string) {
+  const wanted = folded(needle);
+  const has = (text = "") => text.toLowerCase().includes(needle) || folded(text).includes(wanted);
+  const words = needle.match(/[\p{L}\p{N}]+/gu) ?? [];
+  return (line: string) => {
+    // Most records lack a word, and need not be taken apart.
+    const all = line.toLowerCase() + (line.includes("\\") ? folded(line) : "");
+    if (!words.every((word) => all.includes(word))) return false;
+    const { key = "", headers, value = "" } = partsOf(line);
+    return has(bare(key)) || has(headers) || has(value) || has(fields(value).flat().join(" "));
+  };
+}
+
+function rowOf(line: string): Row {
+  const { offset, timestamp, key, key_base64, value, value_base64 = "" } = partsOf(line);
   const text =
     value?.slice(0, PREVIEW_LENGTH) ?? `${size(Math.floor(value_base64.replace(/["=]/g, "").length * 0.75))}, binary`;
   // A slice would keep its whole page in memory.
-  return [
-    structuredClone({
-      offset: +offset!,
-      time: bare(timestamp!),
-      key: bare(key ?? key_base64 ?? "").slice(0, 200),
-      text,
-    }),
-  ];
+  return structuredClone({
+    offset: +offset!,
+    time: bare(timestamp!),
+    key: bare(key ?? key_base64 ?? "").slice(0, 200),
+    text,
+  });
 }
 
 export const recordsPath = (name: string, query: Record<string, number>) =>
@@ -45,21 +59,24 @@ export async function readRows(path: string, stop?: AbortSignal, needle = "") {
   const answer = await send({ path, headers: { Accept: "application/x-ndjson" } }, stop);
   const lines = (await answer.text()).split("\n").slice(0, -1);
   return {
-    rows: lines.flatMap((line) => rowOf(line, needle)),
+    rows: (needle ? lines.filter(filterFor(needle)) : lines).map(rowOf),
     read: lines.length,
     end: +answer.headers.get("Cairn-Next-Offset")!,
   };
 }
 
-/** The offset for "1203318", "-100" or a time. Throws a Problem. */
+/** The offset for "1203318", "-100", a Durable Streams offset or a time. Throws a Problem. */
 export async function locate(stream: Stream, typed: string) {
-  const text = typed.trim().replace("−", "-");
+  const text = typed
+    .trim()
+    .replace("−", "-")
+    .replace(/^\d{16}_/, "");
   if (/^-?\d[\d,]{0,18}$/.test(text)) {
     const n = +text.replaceAll(",", "");
     return n < 0 ? Math.max(stream.lowest_offset, stream.next_offset + n) : n;
   }
   const time = parseTime(text);
-  if (isNaN(time)) throw new Error(`Cannot read “${text}”. Try 1203318, -100, 14:32, yesterday 9:00 or 7d.`);
+  if (isNaN(time)) throw new Error(`Invalid offset or time “${text}”. Try 1203318, -100, 14:32, yesterday 9:00 or 7d.`);
   const { rows, end } = await readRows(recordsPath(stream.stream, { from_time: Math.max(0, time), limit: 1 }));
   return rows[0]?.offset ?? end;
 }
@@ -68,7 +85,7 @@ export class Records {
   /** The records of [from, to) that pass the filter. */
   readonly view = signal({ rows: [] as Row[], from: 0, to: 0 });
   readonly following = signal(true);
-  /** A search goes on backwards by itself until it is stopped. */
+  /** The user has stopped the search, which otherwise keeps loading older records. */
   readonly stopped = signal(false);
   readonly problem = signal<Problem | undefined>(undefined);
   /** Where the stream ended when the reader stopped following. */
