@@ -52,9 +52,9 @@ if(TARGET cairnd)
   add_test(NAME streams_bench_smoke
     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/streams.py --bin ${PROJECT_BINARY_DIR}/bin --smoke)
   set_tests_properties(compare_smoke streams_bench_smoke PROPERTIES LABELS bench TIMEOUT 300)
-  foreach(name backup grpc_load tls_cost)
+  foreach(name backup browsers grpc_load tls_cost)
     add_test(NAME ${name}_smoke COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/${name}.py --smoke)
-    set_tests_properties(${name}_smoke PROPERTIES LABELS bench TIMEOUT 300
+    set_tests_properties(${name}_smoke PROPERTIES LABELS bench TIMEOUT 300 SKIP_RETURN_CODE 77
       ENVIRONMENT "CAIRN_BIN_DIR=${PROJECT_BINARY_DIR}/bin;PYTHONDONTWRITEBYTECODE=1")
   endforeach()
 endif()
