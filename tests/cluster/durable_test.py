@@ -25,14 +25,14 @@ def environment(nodes, **more):
 @unittest.skipUnless(NODE.exists(), "run scripts/setup --test")
 class Conformance(Case):
     def run_suite(self, nodes, pattern="."):
-        """How many tests have passed, and the others with their messages."""
+        """How many tests have passed, and the others with their milliseconds and messages."""
         report = self.dir / "report.json"
         report.unlink(missing_ok=True)
         subprocess.run([NODE, "node_modules/vitest/vitest.mjs", "run", "--no-cache", "--testTimeout=60000",
                         "--maxConcurrency=20", "--reporter=json", f"--outputFile={report}", "-t", pattern],
                        cwd=SCRIPTS, env=environment(nodes), stdout=subprocess.DEVNULL, timeout=400)
         result = json.loads(report.read_text())
-        return result["numPassedTests"], {test["fullName"]: test["failureMessages"][0][:400]
+        return result["numPassedTests"], {test["fullName"]: (test["duration"], test["failureMessages"][0][:400])
                                           for test in result["testResults"][0]["assertionResults"]
                                           if test["status"] == "failed"}
 
@@ -42,9 +42,9 @@ class Conformance(Case):
         ways = {"leader": [cluster.wait_leader()], "follower": cluster.followers()[:1], "spread": list(cluster)}
         for way, nodes in ways.items():
             passed, failed = self.run_suite(nodes)
-            self.note(f"{way}: {passed} passed, failed: {list(failed)}")
-            # These allow only a second or two, which a busy machine can miss.
-            if failed and all(map(TIMED.search, failed)):
+            self.note(f"{way}: {passed} passed, failed: {failed}")
+            # A busy machine can miss their timers. The shortest is 500 ms: a faster failure is a wrong answer.
+            if failed and all(TIMED.search(name) and ms > 450 for name, (ms, _) in failed.items()):
                 more, failed = self.run_suite(nodes, "|".join(re.escape(name) + "$" for name in failed))
                 passed += more
             self.assertFalse(failed, way)
