@@ -100,7 +100,7 @@ const steps = {
     await page.getByLabel("Value").fill("not JSON");
     await click(page, "Append", ".panel");
     await sees(page, ".records", "not JSON");
-    await click(page, "Close");
+    await click(page, "Close stream");
     await click(page, "permanently");
     await sees(page, ".progress", "closed");
     assert.equal(await page.getByRole("button", { name: "Append" }).count(), 0);

@@ -21,8 +21,8 @@ const SETTINGS: [name: string, label: string, units: Units, example: string][] =
 
 /** When the Durable Streams protocol deletes the stream; empty: never. */
 export function expiryOf({ ttl_ms, expires }: Stream) {
-  if (ttl_ms !== undefined) return `It is deleted ${duration(ttl_ms)} after its last use (Stream-TTL).`;
-  return expires ? `It is deleted at ${moment(expires)} (Stream-Expires-At).` : "";
+  if (ttl_ms !== undefined) return `The stream is deleted ${duration(ttl_ms)} after its last use (Stream-TTL).`;
+  return expires ? `The stream is deleted at ${moment(expires)} (Stream-Expires-At).` : "";
 }
 
 const useCursors = (name: string) => useLoad<Cursors>(`${streamPath(name)}/cursors`, 2000);

@@ -250,7 +250,7 @@ export function StreamPage({ name }: { name: string }) {
           !missing &&
           actionsOf(data).map((one) => (
             <button class={one === "Append" ? "main" : ""} onClick={() => change({ panel: one.toLowerCase() })}>
-              {one}
+              {one === "Close" ? "Close stream" : one}
             </button>
           ))}
       </div>
