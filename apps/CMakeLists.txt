@@ -13,6 +13,7 @@ cairn_library(node
     cairnd/node_lifecycle.cpp
     cairnd/node_security.cpp
     cairnd/recover_command.cpp
+    cairnd/service_manager.cpp
     config/config_values.cpp
     config/node_config.cpp
     config/node_options.cpp

@@ -8,6 +8,7 @@
 #include "apps/cairnd/node_lifecycle.hpp"
 #include "apps/cairnd/node_parts.hpp"
 #include "apps/cairnd/node_security.hpp"
+#include "apps/cairnd/service_manager.hpp"
 #include "apps/config/version.hpp"
 #include "apps/gateway/actor_backend.hpp"
 #include "apps/logging/log_level_hook.hpp"
@@ -319,6 +320,7 @@ status start_gateway(running_node& node, const data_directory& data) {
   log_info(log_component::node).say("gRPC at {}", to_text(node.config.grpc));
   node.http->set(to_text(http_address(node)));
   node.ports_written = write_ports(data, node.config, node.gateway->port(), *node.hub).ok();
+  notify_service_manager();
   return {};
 }
 
