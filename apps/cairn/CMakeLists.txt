@@ -13,5 +13,5 @@ cairn_library(cli
 
 # The console stands on this library: its command is the program's.
 cairn_executable(cairn
-  SRCS main.cpp security_commands.cpp ../console/console_command.cpp
-  DEPS cairn::cli cairn::console cairn::console_link cairn::net_auth)
+  SRCS main.cpp security_commands.cpp ../console/console_command.cpp ../console/doctor_command.cpp
+  DEPS cairn::cli cairn::console cairn::console_link cairn::doctor cairn::net_auth)

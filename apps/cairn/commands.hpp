@@ -15,6 +15,7 @@ void add_tail_command(CLI::App& app, const global_options& global, int& code);
 void add_streams_command(CLI::App& app, const global_options& global, int& code);
 void add_backup_commands(CLI::App& app, const global_options& global, int& code);
 void add_log_level_command(CLI::App& app, const global_options& global, int& code);
+void add_doctor_command(CLI::App& app, const global_options& global, int& code);
 void add_ready_command(CLI::App& app, const global_options& global, int& code);
 void add_cluster_command(CLI::App& app, const global_options& global, int& code);
 void add_console_command(CLI::App& app, const global_options& global, int& code);

@@ -154,6 +154,7 @@ int main(int argc, char** argv) {
   add_streams_command(app, global, code);
   add_backup_commands(app, global, code);
   add_log_level_command(app, global, code);
+  add_doctor_command(app, global, code);
   add_ready_command(app, global, code);
   add_cluster_command(app, global, code);
   add_console_command(app, global, code);

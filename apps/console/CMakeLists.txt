@@ -13,3 +13,8 @@ cairn_library(console_link
   SRCS observer.cpp observer_addresses.cpp observer_state.cpp
   DEPS cairn::peer_hub cairn::proto
   PCH <caf/event_based_actor.hpp> <fmt/format.h> <functional> <map> <string> <vector>)
+
+# The checks of `cairn doctor`.
+cairn_library(doctor
+  SRCS doctor_cluster.cpp doctor_directory.cpp
+  DEPS cairn::cli cairn::net_explain Boost::json fmt::fmt)

@@ -428,7 +428,7 @@ result<std::string> log_client::change(std::string_view method, std::string targ
                                        std::string_view body) {
   cluster_call call{.request = {method,
                                 std::move(target),
-                                {{"Accept", "application/json"}},
+                                {{"Accept", "application/json, text/plain;q=0.5"}},  // /metrics
                                 body.empty() ? "" : "application/json",
                                 body},
                     .repeatable = method == "GET"};

@@ -50,6 +50,7 @@ if(NOT CAIRN_SANITIZE)  # the example and the pods run without one
   cairn_cluster_test(client_package_test.py TIMEOUT 400)
 endif()
 cairn_cluster_test(console_test.py TIMEOUT 400)
+cairn_cluster_test(doctor_test.py TIMEOUT 400)
 cairn_cluster_test(durable_test.py TIMEOUT 900)
 cairn_cluster_test(events_test.py TIMEOUT 300)
 cairn_cluster_test(grpc_test.py TIMEOUT 180)

@@ -1,0 +1,25 @@
+#pragma once
+// The checks of `cairn doctor`. They block, and add findings to `into`. What a check cannot find
+// out is a note, never a good finding.
+
+#include "net/client/log_client.hpp"
+#include "net/explain/explain.hpp"
+
+namespace cairn::console {
+
+/// As in the alert CairnDiskSlow.
+inline constexpr std::uint64_t k_slow_sync_ms = 100;
+/// As in the alert CairnDiskFull.
+inline constexpr std::uint64_t k_free_bytes_min = 1'000'000'000;
+
+/// Asks `client`, which was opened with `options`, and then each member. With `only_node`, the
+/// other members' own checks are left out. Changes nothing.
+/// invalid_argument: `only_node` is not a member. Otherwise the errors of `client`.
+[[nodiscard]] status check_cluster(net::log_client& client, const net::client_options& options,
+                                   const std::string& only_node, std::vector<finding>& into);
+
+/// Checks a data directory, or a directory that will become one, and its disk. Writes to a
+/// temporary file there; a node may be running. invalid_argument: not a directory.
+[[nodiscard]] status check_directory(const std::string& path, std::vector<finding>& into);
+
+}  // namespace cairn::console

@@ -1,0 +1,327 @@
+#include "apps/cairn/json_fields.hpp"
+#include "apps/console/doctor.hpp"
+#include "net/explain/human.hpp"
+#include "net/http/rfc3339.hpp"
+
+#include <algorithm>
+#include <boost/json/parse.hpp>
+#include <charconv>
+#include <cmath>
+#include <fmt/format.h>
+#include <set>
+
+namespace cairn::console {
+
+namespace {
+
+namespace json = boost::json;
+using cli::number_in;
+using cli::text_in;
+
+constexpr std::chrono::milliseconds k_member_timeout{5'000};
+/// Harmless for the log, but NTP does much better, and tokens expire by each node's own clock.
+constexpr std::int64_t k_clock_spread_ms_max = 1'000;
+/// Enough for the default of --max-connections.
+constexpr double k_open_files_wanted = 11'000;
+/// Fewer say too little about a disk.
+constexpr double k_syncs_min = 100;
+// As in docs/alerts.yml.
+constexpr double k_expiry_warning_s = 14 * 86'400;
+constexpr double k_open_files_share_max = 0.8;
+constexpr double k_backup_intervals_max = 1.5;
+
+result<json::object> get_object(net::log_client& client, const std::string& target) {
+  const auto body = client.get(target);
+  if (!body) return body.error();
+  json::error_code failed;
+  auto value = json::parse(*body, failed);
+  if (value.is_object()) return std::move(value.as_object());
+  return error{errc::corruption,
+               fmt::format("{}{}: expected a JSON object", client.latest_server(), target)};
+}
+
+std::vector<json::object> objects_in(const json::object& parent, json::string_view name) {
+  std::vector<json::object> found;
+  for (const auto& one : cli::array_in(parent, name)) {
+    if (one.is_object()) found.push_back(one.as_object());
+  }
+  return found;
+}
+
+std::int64_t wall_ms() {
+  return std::chrono::system_clock::now().time_since_epoch() / std::chrono::milliseconds(1);
+}
+
+std::string seconds_text(double seconds) {
+  return duration_text(static_cast<std::uint64_t>(std::fmin(std::abs(seconds), 1e12) * 1000));
+}
+
+/// The /metrics of a node.
+struct scrape {
+  std::string node;
+  std::string text;
+
+  /// The first sample of this name whose labels contain `label`.
+  [[nodiscard]] std::optional<double> find(std::string_view name,
+                                           std::string_view label = {}) const {
+    const auto start = fmt::format("\n{}", name);
+    for (auto at = text.find(start); at != std::string::npos; at = text.find(start, at + 1)) {
+      auto rest = std::string_view(text).substr(at + start.size());
+      rest = rest.substr(0, rest.find('\n'));
+      if (rest.find_first_of(" {") != 0 || rest.find(label) == std::string_view::npos) continue;
+      rest.remove_prefix(rest.rfind(' ') + 1);
+      if (rest.starts_with('+')) rest.remove_prefix(1);  // +Inf
+      double value = 0;
+      if (std::from_chars(rest.begin(), rest.end(), value).ec == std::errc()) return value;
+    }
+    return std::nullopt;
+  }
+};
+
+/// Keeps the advice only if something is wrong.
+finding verdict(std::string_view topic, bool wrong, std::string text, std::string advice) {
+  return {topic, wrong ? weight::bad : weight::good, std::move(text),
+          wrong ? std::move(advice) : ""};
+}
+
+/// Leader, lag, refusals and faults, without the history of elections.
+void add_explanation(const json::object& explained, std::vector<finding>& into) {
+  for (const auto& one : objects_in(explained, "findings")) {
+    const auto* known = std::ranges::find(k_topics, text_in(one, "topic"));
+    const auto topic = known == std::end(k_topics) ? k_topic_nodes : *known;
+    const auto severity = text_in(one, "severity");
+    const auto how = severity == "good"  ? weight::good
+                     : severity == "bad" ? weight::bad
+                                         : weight::note;
+    if (topic == k_topic_election && how != weight::bad) continue;
+    const auto advice = text_in(one, "advice");
+    into.push_back({topic, how, text_in(one, "text"), advice == "-" ? "" : advice});
+  }
+}
+
+/// Only notes: all of this is normal during an upgrade or a move.
+void check_members(const json::object& cluster, const std::vector<json::object>& members,
+                   std::vector<finding>& into) {
+  std::map<std::string, std::vector<std::string>> by_version;
+  std::size_t voters = 0;
+  bool held = false;
+  const auto active = number_in(cluster, "cluster_version");
+  for (const auto& one : members) {
+    const auto version = text_in(one, "version");
+    by_version[version == "-" ? "unknown" : version].push_back(text_in(one, "id"));
+    if (text_in(one, "role") == "voter") ++voters;
+    held = held || number_in(one, "max_cluster_version") > active;
+  }
+  std::vector<std::string> groups;
+  for (const auto& [version, nodes] : by_version)
+    groups.push_back(fmt::format("{} on {}", version, names_text(nodes)));
+  const bool mixed = held || groups.size() > 1;
+  into.push_back({"versions", mixed ? weight::note : weight::good,
+                  fmt::format("The version is {}.", fmt::join(groups, "; ")),
+                  mixed ? "An upgrade may be unfinished: see 'cairn cluster version'." : ""});
+  if (voters > 0 && voters % 2 == 0) {
+    into.push_back({"voters", weight::note,
+                    fmt::format("{} voters survive no more failures than {}.", voters, voters - 1),
+                    "Use an odd number."});
+  }
+}
+
+/// How far a node's clock is ahead of this machine's. The round trip leaves a range.
+struct clock_offset {
+  std::string node;
+  std::int64_t least_ms = 0;
+  std::int64_t most_ms = 0;
+};
+
+void check_clocks(const std::vector<clock_offset>& clocks, std::vector<finding>& into) {
+  if (clocks.empty()) return;
+  const auto ahead = std::ranges::max(clocks, {}, &clock_offset::least_ms);
+  const auto behind = std::ranges::min(clocks, {}, &clock_offset::most_ms);
+  const auto text = [](std::int64_t ms) { return seconds_text(static_cast<double>(ms) / 1000); };
+  const char* const advice = "Turn on NTP on all machines: see 'timedatectl'.";
+  if (const auto apart = ahead.least_ms - behind.most_ms; apart > k_clock_spread_ms_max) {
+    into.push_back({"clocks", weight::bad,
+                    fmt::format("The clock of {} is at least {} ahead of that of {}.", ahead.node,
+                                text(apart), behind.node),
+                    advice});
+    return;
+  }
+  std::int64_t bound_ms = 1;
+  for (const auto& one : clocks)
+    bound_ms = std::max({bound_ms, -one.least_ms, one.most_ms});
+  const bool close = bound_ms <= k_clock_spread_ms_max;
+  into.push_back(
+      {"clocks", close ? weight::good : weight::note,
+       fmt::format("The nodes' clocks differ from this machine's by up to {}.", text(bound_ms)),
+       close ? "" : advice});
+}
+
+void check_disk(const scrape& of, std::vector<finding>& into) {
+  const auto count = of.find("cairn_log_sync_seconds_count").value_or(0);
+  const auto total_s = of.find("cairn_log_sync_seconds_sum").value_or(0);
+  if (count < k_syncs_min) {
+    into.push_back({"disk", weight::note,
+                    fmt::format("{} has synced too little to show its disk's speed.", of.node)});
+  } else {
+    const auto mean_ms = total_s * 1000 / count;
+    into.push_back(verdict(
+        "disk", mean_ms > k_slow_sync_ms,
+        fmt::format("A sync on {} took {:.2f} ms on average since its start.", of.node, mean_ms),
+        "Every append waits for a sync: use a faster disk, or one of its own."));
+  }
+  if (const auto free = of.find("cairn_disk_free_bytes")) {
+    into.push_back(
+        verdict("space", *free < k_free_bytes_min,
+                fmt::format("{} has {:.1f} GiB of free disk space.", of.node, *free / (1U << 30U)),
+                "Add space, or delete streams."));
+  }
+  if (of.find("cairn_log_damaged_entries") > 0 || of.find("cairn_streams_damaged_files") > 0) {
+    into.push_back({"damage", weight::bad, of.node + " has damaged data that is not repaired yet.",
+                    "Start all members, and do not restart this one: see docs/cluster.md."});
+  }
+}
+
+void check_open_files(const scrape& of, std::vector<finding>& into) {
+  const auto used = of.find("process_open_fds");
+  const auto limit = of.find("process_max_fds");
+  if (!used || !limit) return;
+  const auto how = *used > *limit * k_open_files_share_max ? weight::bad
+                   : *limit < k_open_files_wanted          ? weight::note
+                                                           : weight::good;
+  into.push_back(
+      {"files", how,
+       fmt::format("{} has {:.0f} of at most {:.0f} files open.", of.node, *used, *limit),
+       how == weight::good
+           ? ""
+           : "Each client needs one: raise the limit with LimitNOFILE= or 'ulimit -n'."});
+}
+
+void check_certificates(const scrape& of, std::vector<finding>& into) {
+  const auto own = of.find("cairn_tls_expiry_timestamp_seconds", "certificate=\"node\"");
+  const auto ca = of.find("cairn_tls_expiry_timestamp_seconds", "certificate=\"ca\"");
+  if (!own || !of.find("cairn_auth_refusals_total")) {
+    into.push_back({"security", weight::note,
+                    fmt::format("{} runs without {}.", of.node, own ? "a policy" : "TLS"),
+                    "If others can reach it, see docs/security.md."});
+  }
+  if (!own || !ca) return;
+  const auto left_s = std::min(*own, *ca) - static_cast<double>(wall_ms()) / 1000;
+  into.push_back(verdict(
+      "certificates", left_s < k_expiry_warning_s,
+      fmt::format("The {} of {} {} {}.", *ca <= *own ? "CA" : "certificate", of.node,
+                  left_s < 0 ? "has been expired for" : "expires in", seconds_text(left_s)),
+      *ca <= *own ? "Rotate the CA: see docs/security.md."
+                  : fmt::format("Run 'cairn certs node {} --renew' and copy the files.", of.node)));
+}
+
+void check_backup(const scrape& of, std::vector<finding>& into) {
+  const auto age_s = of.find("cairn_backup_age_seconds");
+  const auto interval_s = of.find("cairn_backup_interval_seconds");
+  const char* const advice = "Look for the cause in its log: 'journalctl -u cairn'.";
+  if (!age_s || !interval_s) {
+    into.push_back({"backup", weight::note, of.node + " has no backup schedule.",
+                    "Set --backup-target, unless you run 'cairn backup' yourself."});
+  } else if (std::isinf(*age_s)) {
+    const bool failed = of.find("cairn_backup_failures_total") > 0;
+    into.push_back({"backup", failed ? weight::bad : weight::note,
+                    of.node + " knows of no finished backup yet.", failed ? advice : ""});
+  } else {
+    into.push_back(verdict(
+        "backup", *age_s > *interval_s * k_backup_intervals_max,
+        fmt::format("The latest backup that {} knows is {} old.", of.node, seconds_text(*age_s)),
+        advice));
+  }
+}
+
+/// `explain` reports links between followers only once they are needed for an election.
+void check_links(const std::map<std::string, json::object>& facts, std::vector<finding>& into) {
+  for (const auto& [node, told] : facts) {
+    std::set<std::string> linked;
+    for (auto& link : objects_in(told, "links")) {
+      if (link["up"] == true) linked.insert(text_in(link, "node"));
+    }
+    for (const auto& [other, ignored] : facts) {
+      if (node >= other || linked.contains(other)) continue;
+      into.push_back({"ports", weight::bad, fmt::format("{} has no link to {}.", node, other),
+                      "Open the peer port between them, in both directions."});
+    }
+  }
+}
+
+/// Also tests the member's advertised address, and the names in its certificate.
+result<std::string> metrics_of(const json::object& member, net::client_options options) {
+  const auto scheme_end = options.servers.find("://");
+  const bool has_scheme = scheme_end < options.servers.find(',');
+  options.servers.erase(has_scheme ? scheme_end + 3 : 0).append(text_in(member, "http"));
+  options.retry_for = {};
+  options.request_timeout = std::min(options.request_timeout, k_member_timeout);
+  const auto client = net::log_client::open(std::move(options));
+  return client ? (*client)->get("/metrics") : client.error();
+}
+
+void check_member(const json::object& member, net::log_client& client, net::client_options options,
+                  std::vector<finding>& into) {
+  const auto node = text_in(member, "id");
+  options.cluster_id = client.cluster_id();
+  auto text = metrics_of(member, std::move(options));
+  const bool reached = text.ok();
+  if (!reached) {
+    into.push_back({"ports", weight::note,
+                    fmt::format("{} does not answer here at its advertised address: {}.", node,
+                                text.error().detail),
+                    "Check the firewall, --advertise-host and the names in its certificate."});
+    text = client.get("/metrics");  // --server may be this node, behind a forwarded port
+  }
+  const scrape of{node, text ? *std::move(text) : ""};
+  if (!of.find("cairn_build_info", fmt::format("node=\"{}\"", node))) {
+    into.push_back({"unchecked", weight::note,
+                    "Disk, files, certificates and backups of " + node + " were not checked.",
+                    reached ? "Try again when it is ready." : "Name it with --server."});
+    return;
+  }
+  for (const auto check : {check_disk, check_open_files, check_certificates, check_backup})
+    check(of, into);
+}
+
+}  // namespace
+
+status check_cluster(net::log_client& client, const net::client_options& options,
+                     const std::string& only_node, std::vector<finding>& into) {
+  const auto explained = get_object(client, "/v1/explain");
+  if (!explained) return explained.error();
+  const auto cluster = get_object(client, "/v1/cluster");
+  if (!cluster) return cluster.error();
+  add_explanation(*explained, into);
+  auto members = objects_in(*cluster, "members");
+  std::erase_if(members, [](const auto& one) { return text_in(one, "state") == "left"; });
+  if (!members.empty()) check_members(*cluster, members, into);
+  if (!only_node.empty()) {
+    std::erase_if(members, [&](const auto& one) { return text_in(one, "id") != only_node; });
+    if (members.empty())
+      return error{errc::invalid_argument, "--node " + only_node + ": not a member"};
+  }
+  std::vector<clock_offset> clocks;
+  std::map<std::string, json::object> facts;
+  for (const auto& member : members) {
+    const auto node = text_in(member, "id");
+    const auto before_ms = wall_ms();
+    const auto told = get_object(client, "/v1/node?node=" + node);
+    if (!told) {
+      into.push_back({"unchecked", weight::bad,
+                      fmt::format("Cannot check {}: {}.", node, told.error().detail)});
+      continue;
+    }
+    if (const auto now = net::parse_time(text_in(*told, "now")))
+      clocks.push_back({node, *now - wall_ms(), *now - before_ms});
+    facts[node] = *told;
+    check_member(member, client, options, into);
+  }
+  check_links(facts, into);
+  check_clocks(clocks, into);
+  into.push_back({"fdatasync", weight::note,
+                  "Whether the disks obey fdatasync cannot be seen from here.",
+                  "Run 'cairn doctor DATA_DIR' on each machine."});
+  return {};
+}
+
+}  // namespace cairn::console

@@ -1,0 +1,103 @@
+#include "apps/cairn/commands.hpp"
+#include "apps/console/doctor.hpp"
+#include "apps/console/screen.hpp"
+
+#include <boost/json/serialize.hpp>
+#include <fmt/format.h>
+#include <unistd.h>
+
+namespace cairn::cli {
+
+namespace {
+
+struct doctor_options {
+  std::optional<std::string> directory;
+  std::string node;
+  std::string output = "text";
+};
+
+void print_findings(const std::vector<console::finding>& findings, std::ptrdiff_t problems) {
+  using console::tint;
+  constexpr std::size_t k_indent = 9;
+  const auto on = console::screen_of(STDOUT_FILENO);
+  for (const auto& one : findings) {
+    const auto said = one.advice.empty() ? one.text : one.text + " " + one.advice;
+    fmt::print("{}{}\n",
+               one.how == console::weight::bad    ? on.paint(tint::red, "PROBLEM  ")
+               : one.how == console::weight::good ? on.paint(tint::green, "ok       ")
+                                                  : "note     ",
+               console::wrapped(console::printable(said, on.utf8), on.columns, k_indent, k_indent));
+  }
+  fmt::print("{} problem{} found.\n", problems == 0 ? "No" : std::to_string(problems),
+             problems == 1 ? "" : "s");
+}
+
+void print_findings_json(const std::vector<console::finding>& findings) {
+  boost::json::array all;
+  for (const auto& one : findings) {
+    all.push_back(boost::json::object{{"topic", one.topic},
+                                      {"severity", console::weight_name(one.how)},
+                                      {"text", console::printable(one.text, true)},
+                                      {"advice", console::printable(one.advice, true)}});
+  }
+  fmt::print("{{\"findings\":{}}}\n", boost::json::serialize(all));
+}
+
+int run_doctor(const doctor_options& options, const global_options& global) {
+  std::vector<console::finding> findings;
+  status done;
+  if (options.directory) {
+    done = console::check_directory(*options.directory, findings);
+  } else {
+    auto client = open_client(global);
+    if (!client) return exit_usage;
+    done = console::check_cluster(*client, client_options_of(global), options.node, findings);
+    if (!done && done.code() != errc::invalid_argument)
+      return report_failure(*client, done.error(), global);
+  }
+  if (interrupted()) return exit_interrupted;
+  if (!done) {
+    print_error(done.error().detail);
+    return exit_usage;
+  }
+  // Problems come last, next to the prompt.
+  std::ranges::stable_sort(findings, {}, &console::finding::how);
+  const auto problems = std::ranges::count(findings, console::weight::bad, &console::finding::how);
+  if (global.quiet)
+    std::erase_if(findings, [](const auto& one) { return one.how != console::weight::bad; });
+  if (options.output == "json") {
+    print_findings_json(findings);
+  } else if (!findings.empty()) {
+    print_findings(findings, problems);
+  }
+  return problems == 0 ? exit_ok : exit_failed;
+}
+
+}  // namespace
+
+void add_doctor_command(CLI::App& app, const global_options& global, int& code) {
+  auto options = std::make_shared<doctor_options>();
+  auto* command =
+      app.add_subcommand("doctor", "Check a cluster or a data directory, and say what to change");
+  auto* directory = command->add_option_function<std::string>(
+      "DIR", [options](const std::string& path) { options->directory = path; },
+      "Check this directory and its disk instead of the cluster");
+  command->add_option("--node", options->node, "Check the cluster's state and only this node")
+      ->excludes(directory);
+  command->add_option("--output,-o", options->output, "text or json")
+      ->check(CLI::IsMember({"text", "json"}))
+      ->capture_default_str();
+  command->footer(
+      "A cluster: leader, lag, versions, clocks, ports, disks, file limits, certificates and the\n"
+      "age of the last backup. Needs the permission 'observe'. --quiet shows only problems.\n\n"
+      "A directory: owners, free space, mount options and speed. Writes a temporary file of\n"
+      "32 MiB. It finds some disks that ignore fdatasync, but cannot prove that a disk obeys it.\n"
+      "To check the stored records, use 'cairn verify'.\n\n"
+      "Exit codes: 0 no problems; 1 problems, or refused; 2 wrong usage; 3 no node reachable.\n\n"
+      "Examples:\n"
+      "  cairn doctor\n"
+      "  cairn doctor /var/lib/cairn\n");
+  command->callback([options, &global, &code] { code = run_doctor(*options, global); });
+}
+
+}  // namespace cairn::cli

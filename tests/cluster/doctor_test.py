@@ -1,0 +1,122 @@
+#!/usr/bin/env python3
+"""cairn doctor finds planted faults. The machine may have real ones too, so each test looks only at its own topics."""
+
+import json
+import os
+import resource
+
+import rig  # noqa: F401 (where the package harness is)
+from harness import mounts
+from harness.node import Node, cairn
+from harness.secure import SecureCase
+from harness.shim import Shim
+from rig.case import Case, main, wait_until
+from rig.clocks import Clocks
+from rig.cluster import Cluster
+from rig.network import Network
+
+SMALL = ("--prefill-bytes", "1MiB")
+
+
+def worst(*words, **more):
+    """The worst severity of each topic."""
+    done = cairn("doctor", "-o", "json", *words, **more)
+    assert done.stdout, done
+    found = {one["topic"]: one["severity"] for one in json.loads(done.stdout)["findings"]}
+    assert done.returncode == ("bad" in found.values()), done
+    return found
+
+
+def expect(*words, env=None, **wanted):
+    """None: no finding of that topic."""
+    def matches():
+        found = worst(*words, env=env)
+        return all(found.get(topic) == severity for topic, severity in wanted.items())
+    wait_until(matches, 60, lambda: f"{wanted} in {cairn('doctor', *words, env=env).stdout.decode()}")
+
+
+class Nodes(Case):
+    def test_a_wrong_clock_a_low_limit_and_a_dead_node(self):
+        clocks = Clocks(self.dir)
+        cluster = self.enterContext(Cluster(self.dir, 3, SMALL, environment=clocks.environment)).start()
+        at = ("-s", cluster["n1"].url)
+        expect(*at, leader="good", replicas="good", clocks="good", versions="good", security="note", backup="note",
+               fdatasync="note", ports=None, unchecked=None)
+        clocks.set(cluster["n2"], "+5s")
+        expect(*at, clocks="bad")
+        resource.prlimit(cluster["n2"].process.pid, resource.RLIMIT_NOFILE, (500, 500))
+        expect(*at, "--node", "n2", files="note", clocks="note")
+        self.assertEqual(cairn("doctor", *at, "--node", "n9").returncode, 2)
+        cluster["n3"].kill()
+        expect(*at, nodes="bad", unchecked="bad")
+        cluster["n2"].kill()
+        expect(*at, leader="bad")
+        cluster["n1"].kill()
+        self.assertEqual(cairn("doctor", *at).returncode, 3)
+
+    def test_a_backup_target_that_fails_and_then_works(self):
+        blocker = self.dir / "backups"
+        blocker.touch()
+        with Node(self.dir / "n1", args=(*SMALL, "--backup-target", f"{blocker}/n1")).start() as node:
+            expect("-s", node.url, backup="bad")
+            node.kill()
+            blocker.unlink()
+            expect("-s", node.start().url, backup="good")
+
+    def test_a_closed_port_between_followers(self):
+        with Network(3) as network, Cluster(self.dir, 3, (*SMALL, "--election-ms", "3000"), network) as cluster:
+            network.cut(2, 3)
+            expect("-s", cluster.start()["n1"].url, ports="bad")
+
+
+class Secured(SecureCase):
+    def test_a_certificate_that_expires_soon(self):
+        node, files = self.start(), self.certs.dir
+        anonymous = ("-s", "https://" + node.ports["http"], "--ca", files / "ca.crt")
+        at = (*anonymous, "--cert", files / "admin.crt", "--key", files / "admin.key")
+        expect(*at, certificates="good", security=None, ports=None)
+        self.certs.run("certs", "node", "n1", "--renew", "--expires", "3d")
+        expect(*at, certificates="bad")
+        refused = cairn("doctor", *anonymous)
+        self.assertEqual((refused.returncode, refused.stdout), (1, b""))
+
+
+class Directories(Case):
+    def test_it_leaves_nothing_behind_and_never_vouches_for_syncs(self):
+        found = worst(self.dir)
+        self.assertEqual(found["owners"], "good")
+        self.assertNotEqual(found["fdatasync"], "good")
+        self.assertEqual(os.listdir(self.dir), [])
+
+    def test_what_is_not_a_directory(self):
+        for path in (self.dir / "missing", __file__, ""):
+            self.assertEqual(cairn("doctor", path).returncode, 2, path)
+
+    def test_syncs_that_are_slow_or_fail(self):
+        shim = Shim(self.dir)
+        if worst(self.dir)["space"] == "bad":
+            self.skipTest("too little free space for a measurement")
+        for words in ("slow (deleted) 150", "eio (deleted) 1"):
+            shim.say(words)
+            self.assertEqual(worst(self.dir, env=shim.env)["disk"], "bad", words)
+
+    def test_a_file_of_another_user_beside_a_running_node(self):
+        if os.geteuid() != 0:
+            self.skipTest("chown needs root")
+        with Node(self.dir / "n1", args=SMALL).start() as node:
+            os.chown(node.directory / "logs/default/hard_state", 1, 1)
+            expect(node.directory, owners="bad")
+
+    def test_memory_is_not_a_disk(self):
+        with mounts.tmpfs(self.dir / "in memory", 8) as path:
+            expect(path, fdatasync="bad", space="bad", disk=None)
+
+    def test_a_mount_without_barriers(self):
+        mounts.make_ext4(self.dir / "image", 16)
+        for options, severity in (("", "note"), ("nobarrier", "bad")):
+            with mounts.loop(self.dir / "image", self.dir / "disk", options) as path:
+                expect(path, fdatasync=severity)
+
+
+if __name__ == "__main__":
+    main()
