@@ -1,7 +1,7 @@
-# One image with cairnd and cairn. docker-compose.yml makes a cluster of three of it.
+# One image with the Debian package of Cairn. docker-compose.yml makes a cluster of three of it.
 #
 #   docker build -t cairn:local .                                 everything from source (2 cores: about 20 minutes)
-#   docker build -t cairn:local --build-arg BINARIES=prebuilt .   build/release/bin of this tree, built on Debian 12
+#   docker build -t cairn:local --build-arg BINARIES=prebuilt .   the package that scripts/package has made
 #
 # The base is Debian 12; its apt sources are used as they are. `BASE` names another image, in another registry perhaps.
 # Both builds fetch packages: with --network host where containers have no way out.
@@ -15,25 +15,21 @@ COPY scripts/setup scripts/
 COPY scripts/lib scripts/lib
 RUN scripts/setup
 COPY . .
-RUN scripts/build release cairnd cairn \
-  && install -D -s -t /out build/release/bin/cairnd build/release/bin/cairn
+RUN scripts/package
 
 FROM ${BASE} AS prebuilt
-COPY build/release/bin/cairnd build/release/bin/cairn /out/
+COPY build/package/*.deb /src/build/package/
 
-FROM ${BINARIES} AS binaries
+FROM ${BINARIES} AS package
 
 FROM ${BASE}
-RUN apt-get update \
-  && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \
-    libboost-json1.81.0 libedit2 libfmt9 libprometheus-cpp-core1.0 libprotobuf32 libsimdjson14 libspdlog1.10 libssl3 \
-    libnghttp2-14 libtomlplusplus3 libxxhash0 \
-  && rm -rf /var/lib/apt/lists/* \
-  && useradd --system --uid 10001 --no-create-home --home-dir /var/lib/cairn --shell /usr/sbin/nologin cairn \
-  && install -d -o cairn -g cairn -m 750 /var/lib/cairn
-COPY --from=binaries /out/ /usr/local/bin/
-# Fails here, not at the first start, when a library is missing.
-RUN cairnd --version && cairn --help >/dev/null
+COPY --from=package /src/build/package/*.deb /tmp/
+# The user comes first, because volumes and the Helm chart need a fixed id.
+RUN useradd --system --uid 10001 --home-dir /var/lib/cairn --shell /usr/sbin/nologin cairn \
+  && apt-get update \
+  && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends /tmp/*.deb ca-certificates \
+  && apt-get clean \
+  && rm -rf /var/lib/apt/lists/* /tmp/*.deb
 USER cairn
 # A read-only root needs nothing but this.
 VOLUME /var/lib/cairn

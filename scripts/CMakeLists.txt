@@ -28,4 +28,5 @@ cairn_house_test(format "${CAIRN_CLANG_FORMAT}" clang-format-14 scripts/format.s
 find_program(CAIRN_SHELLCHECK shellcheck)
 cairn_house_test(shellcheck "${CAIRN_SHELLCHECK}" shellcheck
   ${CAIRN_SHELLCHECK} -x scripts/setup scripts/build scripts/up scripts/test scripts/format.sh
-    .ci/run .githooks/pre-commit deploy/helm/cairn/files/start.sh)
+    .ci/run .githooks/pre-commit deploy/helm/cairn/files/start.sh
+    scripts/package deploy/debian/postinst deploy/debian/postrm deploy/debian/prerm)

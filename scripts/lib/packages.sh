@@ -1,9 +1,9 @@
 # shellcheck shell=bash
 # Debian packages. Asked of dpkg, so that a machine that has them all needs neither apt, network nor root.
 
-# To compile and run the node.
+# To compile, package and run the node.
 readonly packages_build=(
-  g++ cmake ninja-build ccache mold pkg-config python3
+  g++ cmake ninja-build ccache mold pkg-config python3 dpkg-dev file
   libboost1.81-dev libboost-json1.81-dev libssl-dev
   libprotobuf-dev protobuf-compiler libnghttp2-dev grpc-proto
   libfmt-dev libspdlog-dev libcli11-dev libtomlplusplus-dev libsimdjson-dev
@@ -29,6 +29,10 @@ readonly packages_compose=(
   # tidy-ok: the name of a package of Debian
   docker.io iptables iproute2 mmdebstrap debian-archive-keyring
 )
+# For scripts/test --package.
+readonly packages_machines=(
+  systemd-container mmdebstrap debian-archive-keyring
+)
 
 packages_of() { # GROUP...: one package a line
   local group
@@ -39,6 +43,7 @@ packages_of() { # GROUP...: one package a line
       clang) printf '%s\n' "${packages_clang[@]}" ;;
       bench) printf '%s\n' "${packages_bench[@]}" ;;
       compose) printf '%s\n' "${packages_compose[@]}" ;;
+      machines) printf '%s\n' "${packages_machines[@]}" ;;
       npm) echo npm ;;
       *) die "no such group of packages: $group" ;;
     esac
