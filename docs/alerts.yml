@@ -1,4 +1,5 @@
 # Alert rules to start with. The thresholds suit disks that sync within milliseconds.
+# operations.md says what to do about each.
 groups:
   - name: cairn
     rules:

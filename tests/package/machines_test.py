@@ -1,0 +1,136 @@
+#!/usr/bin/env python3
+"""The package in build/package on bare machines, and the commands of the README and docs/operations.md as printed.
+
+Needs root, the Debian archive and minutes: scripts/test --package runs it, ctest does not.
+"""
+
+import re
+import shutil
+import sys
+import time
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "e2e"))
+
+from harness import mounts  # noqa: E402
+from harness.case import REPOSITORY, Case, main  # noqa: E402
+from harness.operations import blocks, commands_in_tables, ten_commands  # noqa: E402
+from machines import Machine, bare_root, switch  # noqa: E402
+
+[PACKAGE] = (REPOSITORY / "build/package").glob("*.deb")
+INSTALL = "apt-get -qy install ./cairn_*.deb"
+UPGRADE = "dpkg -i cairn_*.deb"  # the same version takes the same steps as a newer one
+PID = "systemctl show --value -p MainPID cairn"
+HAS_RECORD = "cairn --retry 90 read | grep ada"
+
+
+class Machines(Case):
+    @classmethod
+    def setUpClass(cls):
+        cls.bare = bare_root(PACKAGE)
+
+    def setUp(self):
+        super().setUp()
+        self.enterContext(switch())
+
+    def boot(self, number, *flags):
+        machine = self.enterContext(Machine(self.dir, number)).boot(self.bare, *flags)
+        shutil.copy(PACKAGE, machine.home)
+        return machine
+
+    def timed(self, what, machine, script):
+        begun = time.monotonic()
+        said = machine.run(script)
+        self.note(f"{what}: {time.monotonic() - begun:.1f} s")
+        return said
+
+    def test_install_upgrade_remove_purge(self):
+        machine = self.boot(1)
+        readme = re.search(r"```sh\n(.*?)```", (REPOSITORY / "README.md").read_text(), re.S)[1]
+        self.assertIn('"offset":0', self.timed("from the package to the first record", machine, readme))
+        self.assertEqual(machine.run(f"stat -c %U /proc/$({PID}) /var/lib/cairn").split(), ["cairn"] * 2)
+        machine.run(f"! nsenter --mount --target $({PID}) touch /etc/cairn/x")
+        self.note(machine.run("systemd-analyze security --threshold 20 cairn").splitlines()[-1])
+        self.assertEqual(machine.run("man --warnings cairnd cairn cairn-doctor > /dev/null"), "")
+
+        before = machine.run(f"echo 'zone = \"mine\"' >> /etc/cairn/cairn.toml; {PID}")
+        self.timed("upgrade", machine, f"{UPGRADE}; {HAS_RECORD}")
+        self.assertNotEqual(machine.run(PID), before)
+        self.timed("restart", machine, f"systemctl restart cairn; {HAS_RECORD}")
+        machine.run(f"kill -9 $({PID}); {HAS_RECORD}")
+        machine.run("apt-get -qy remove cairn; ! curl -s localhost:8080/livez")
+        machine.run(f"{INSTALL}; ! systemctl is-active cairn")
+        machine.run(f"systemctl start cairn; {HAS_RECORD}; grep mine /etc/cairn/cairn.toml")
+        machine.run("echo 'nonsense = 1' >> /etc/cairn/cairn.toml; ! systemctl restart cairn")
+        machine.run("systemctl is-failed cairn; touch /var/backups/cairn/kept")
+
+        machine.run("! flock /var/lib/cairn/lock dpkg --purge cairn")
+        self.assertIn("/var/lib/cairn", machine.run("test -e /var/lib/cairn/meta.toml; dpkg --purge cairn"))
+        machine.run("test ! -e /var/lib/cairn; test ! -e /etc/cairn; test -e /var/backups/cairn/kept")
+
+    def test_an_upgrade_while_the_node_cannot_stop(self):
+        mounts.make_ext4(self.dir / "image", 1024)
+        disk = self.enterContext(mounts.loop(self.dir / "image", self.dir / "disk"))
+        machine = self.boot(1, f"--bind={disk}:/var/lib/cairn")
+        machine.run(f"{INSTALL}; systemctl start cairn; echo '\"ada\"' | cairn append")
+        is_new = f"test /proc/$({PID})/exe -ef /usr/bin/cairnd"
+
+        # With a signal that it ignores, the node looks as if it hangs.
+        extra = "/etc/systemd/system/cairn.service.d"
+        machine.run(rf"mkdir {extra}; printf '[Service]\nKillSignal=SIGWINCH\n' > {extra}/deaf.conf")
+        self.assertNotIn("WARNING", self.timed("a node that hangs", machine, UPGRADE))
+        machine.run(f"{HAS_RECORD}; {is_new}; rm -r {extra}")
+
+        # Not even SIGKILL ends a process that writes to a frozen file system.
+        mounts.run("fsfreeze", "--freeze", disk)
+        try:
+            self.assertIn("WARNING", self.timed("a disk that hangs", machine, UPGRADE))
+            self.assertEqual(machine.run("dpkg --audit"), "")
+        finally:
+            mounts.run("fsfreeze", "--unfreeze", disk)
+        machine.run(f"{HAS_RECORD}; {is_new}")
+
+    def test_the_operations_page(self):
+        n1, n2, n3, n4, admin = map(self.boot, (1, 2, 3, 4, 9))
+        ten = ten_commands()
+        self.timed("ten commands", admin, "\n".join(ten))
+
+        def run(script):
+            return admin.run(f"{ten[9]}\n{script}")
+
+        def wait_healthy():
+            admin.wait(f"{ten[9]}; cairn cluster members | grep -cE 'alive +(voter|leader)' | grep 3 && cairn doctor")
+        wait_healthy()
+        self.assertIn('"status":401', run("curl -s --cacert certs/ca.crt https://10.0.0.2:8080/v1/streams"))
+        n1.wait("cairn backup verify /var/backups/cairn")
+        run("seq 1000 | cairn append --stream orders")
+        self.note(run(blocks("Doctor")[0]))
+        for command in commands_in_tables():
+            run(command)
+        for title in ("A node is down", "A disk is full", "Replace a disk", "Renew a certificate", "Upgrade"):
+            before = n3.run(PID)
+            run(*blocks(title))
+            self.assertEqual(n3.run(PID) != before, title == "Upgrade")
+            wait_healthy()
+        run("\n".join([*ten[3:7], ten[8]]).replace("in 1 2 3", "in 4"))
+        run(*blocks("Move to a new machine"))
+        wait_healthy()
+        run("cairn -s 10.0.0.4 read --stream orders --format raw | cmp - <(seq 1000)")
+
+        n2.power_off()
+        n4.power_off()
+        look, confirm = blocks("A majority is lost")
+        run(confirm.replace("CODE", re.search(r"--confirm (\S+)", run(look))[1]))
+        run("echo 1001 | cairn append --stream orders; cairn read --stream orders --format raw | cmp - <(seq 1001)")
+
+        n1.run("rm -r /var/backups/cairn/*; systemctl restart cairn")
+        n1.wait("cairn backup verify /var/backups/cairn")
+        run("scp -r 10.0.0.1:/var/backups/cairn old-backups")
+        n1.run("apt-get -qy purge cairn; rm -r /var/backups/cairn")
+        run("\n".join(ten[4:9]).replace("in 1 2 3", "in 1"))
+        run(*blocks("Everything is lost"))
+        run("cairn read --stream orders --format raw | cmp - <(seq 1001)")
+
+
+if __name__ == "__main__":
+    main()
