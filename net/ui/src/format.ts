@@ -42,10 +42,8 @@ export const day = (time: string | number) => zoned(time).toUTCString().slice(5,
 /** With the date, unless it is today. */
 export const moment = (time: string | number, length = 8) =>
   (day(time) === day(Date.now()) ? "" : `${day(time)}, `) + clock(time, length);
-const { Temporal } = globalThis as { Temporal?: { Now: { timeZoneId(): string } } };
-// The first Intl.DateTimeFormat is slow, and would delay the start of the page.
-const localZone = Temporal?.Now.timeZoneId() ?? Intl.DateTimeFormat().resolvedOptions().timeZone;
-export const zone = () => (utc.value ? "UTC" : localZone);
+let localZone: string;
+export const zone = () => (utc.value ? "UTC" : (localZone ??= Intl.DateTimeFormat().resolvedOptions().timeZone));
 
 /** Adapts a sentence of a node, which writes for terminals: in UTC and ASCII. */
 export const told = (text: string) =>
