@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """The speed of backup and restore, and what they cost appends. Takes about a minute and 6 GB of disk.
 
-Nodes, load and target share one machine and disk, so this is the worst case. Records have 1 kB, in 1,000 streams.
+By default the node, its load and the target share one machine and disk. Records have 1 kB, in 1,000 streams.
 """
 
 import argparse
@@ -23,6 +23,7 @@ from harness.streams import Streams, path
 parser = argparse.ArgumentParser(description=__doc__)
 parser.add_argument("--megabytes", type=int, default=500)
 parser.add_argument("--rounds", type=int, default=3)
+parser.add_argument("--target", help="directory for the backups; /dev/shm stands in for another disk")
 parser.add_argument("--smoke", action="store_true", help="only check that it runs")
 OPTIONS = parser.parse_args()
 MEGABYTES, ROUNDS, IDLE_S = (2, 1, 0.1) if OPTIONS.smoke else (OPTIONS.megabytes, OPTIONS.rounds, 1)
@@ -30,8 +31,9 @@ MEGABYTES, ROUNDS, IDLE_S = (2, 1, 0.1) if OPTIONS.smoke else (OPTIONS.megabytes
 
 def main(stack):
     folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
+    targets = Path(stack.enter_context(tempfile.TemporaryDirectory(dir=OPTIONS.target)))
     node = stack.enter_context(Node(folder / "node")).start()
-    api, server, target = Streams(node), ["-s", node.ports["http"]], folder / "target"
+    api, server, target = Streams(node), ["-s", node.ports["http"]], targets / "target"
     body = (b'"' + b"x" * 998 + b'"\n') * 100
     for i in range(MEGABYTES * 10):
         assert api.http.request("POST", path(f"data/{i % 1000}", "/records"),
