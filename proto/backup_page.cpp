@@ -6,6 +6,7 @@ namespace cairn::proto {
 namespace {
 
 constexpr std::uint64_t k_page_version = 1;
+static_assert(k_stream_settings.size() == 5, "another setting needs a new version of the page");
 
 /// Reads numbers that are safe to add to each other.
 template <class... Numbers>

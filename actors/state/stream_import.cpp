@@ -46,9 +46,10 @@ append_outcome stream_state::open_import(const proto::saved_stream& saved) {
   const std::string& mark = saved.cursors[0].name;
   stream* s = lookup(saved.name);
   if (s != nullptr && cursors_.contains({s->id, mark})) return {};
-  const bool is_free = s == nullptr
-                           ? !is_held(saved.name)
-                           : s->name == k_default_stream && s->next_offset == 0 && !s->importing;
+  // The client cannot know this beforehand. It finds the stream missing, and restores the others.
+  if (s == nullptr && is_held(saved.name)) return {};
+  const bool is_free =
+      s == nullptr || (s->name == k_default_stream && s->next_offset == 0 && !s->importing);
   if (!is_free) return cannot_restore(saved.name, "it already exists", errc::already_exists);
   if (s == nullptr) {
     if (by_id_.size() + held_.size() >= streams_max_) return too_many_streams();
@@ -65,7 +66,7 @@ append_outcome stream_state::open_import(const proto::saved_stream& saved) {
       ++fork_counts_[source];
     }
   }
-  s->created_ms = saved.created_ms;
+  s->created_ms = std::min(saved.created_ms, applied_.timestamp_ms);
   s->next_offset = saved.bounds.lowest.value();
   s->limited = s->next_offset == 0 ? nullptr : std::make_unique<stream::limits>();
   if (s->limited) s->limited->floor.offset = s->next_offset;
@@ -88,15 +89,14 @@ append_outcome stream_state::import_runs(const proto::backup_page& page, const c
     if (saved.offset != s.next_offset || saved.time_ms < s.last_append_ms)
       return cannot_restore(s.name, fmt::format("offset {} is out of order", saved.offset));
     // Later appends must not be older.
-    if (saved.time_ms > at.entry.timestamp_ms)
-      return cannot_restore(s.name, "its timestamps are in the future; check the nodes' clocks");
+    s.last_append_ms = std::min(saved.time_ms, at.entry.timestamp_ms);
     storage::run& r = add_run(saved.bytes.span(), position - saved.count, at);
     r.stream = s.id;
     r.count = saved.count;
     r.offset = std::exchange(s.next_offset, s.next_offset + r.count);
     r.previous = std::exchange(s.last_position, r.position);
     r.bytes_before = std::exchange(s.total_bytes, s.total_bytes + r.size);
-    r.time_ms = static_cast<std::uint64_t>(s.last_append_ms = saved.time_ms);
+    r.time_ms = static_cast<std::uint64_t>(s.last_append_ms);
     at.out.changed.push_back(std::hash<std::string_view>{}(s.name));
     touch(s);
   }
@@ -119,7 +119,8 @@ append_outcome stream_state::finish_import(const proto::saved_stream& saved) {
   stream_settings settings = saved.settings;
   if (s->name == k_default_stream) settings.expire_ms = 0;
   s->last_append_ms = settings.expire_ms != 0 ? applied_.timestamp_ms
-                                              : std::max(s->last_append_ms, saved.last_append_ms);
+                                              : std::clamp(saved.last_append_ms, s->last_append_ms,
+                                                           applied_.timestamp_ms);
   if (s->durable) {
     s->durable->expiry = saved.durable.expiry;
     s->durable->closed = saved.durable.closed;

@@ -77,6 +77,9 @@ result<std::vector<std::uint64_t>> backup_numbers(target& from) {
 
 result<manifest> read_manifest(target& from, std::uint64_t number) {
   const auto bytes = from.get(manifest_name(number));
+  if (bytes.code() == errc::not_found)
+    return error{errc::not_found,
+                 fmt::format("there is no backup {}; see 'cairn backup list'", number)};
   if (!bytes) return bytes.error();
   varint_reader in(bytes->text());
   const auto checksum = in.fixed<std::uint64_t>();
@@ -163,34 +166,44 @@ status read_pieces(target& from, const manifest& of, std::span<const piece> piec
   return {};
 }
 
-result<std::uint64_t> prune(target& in, std::size_t keep) {
+result<prune_summary> prune(target& in, std::size_t keep, const page_handler& on_read) {
   auto numbers = backup_numbers(in);
   if (!numbers) return numbers.error();
-  const auto objects = in.list("");
-  if (!objects) return objects.error();
-  object_sizes unused = *objects;
-  std::uint64_t position = 0;
+  if (numbers->empty()) return prune_summary{};
+  const auto newest = read_manifest(in, numbers->back());
+  if (!newest) return newest.error();
+  auto unused = in.list("");
+  if (!unused) return unused.error();
+  if (auto whole = check_present(*newest, *unused); !whole) return whole.error();
   for (; keep > 0 && !numbers->empty(); --keep, numbers->pop_back()) {
     const auto kept = read_manifest(in, numbers->back());
+    if (kept.code() == errc::corruption) continue;
     if (!kept) return kept.error();
-    if (auto whole = check_present(*kept, *objects); !whole) return whole.error();
-    position = std::max(position, kept->position);
     for (const piece& one : kept->pieces())
-      unused.erase(one.name());
+      unused->erase(one.name());
+  }
+  bool removes_records = false;
+  std::erase_if(*unused, [&](const auto& object) {
+    const std::string& name = object.first;
+    const auto found = piece::named(name.substr(0, name.rfind(storage::k_temporary_suffix)), 0);
+    // Later pieces belong to a backup that can be resumed.
+    if (!found || found->end > newest->position) return true;
+    removes_records |= !found->has_streams;
+    return false;
+  });
+  if (removes_records) {  // they may be the only good copy
+    if (auto read = read_pieces(in, *newest, newest->pieces(), on_read); !read) return read.error();
   }
   // Manifests first: an interruption must not leave a backup without its pieces.
   for (const std::uint64_t number : *numbers) {
     if (auto removed = in.remove(manifest_name(number)); !removed) return removed.error();
   }
-  std::uint64_t freed_bytes = 0;
-  for (const auto& [name, size] : unused) {
-    // Later pieces belong to a backup that can be resumed.
-    const auto found = piece::named(name.substr(0, name.rfind(storage::k_temporary_suffix)), size);
-    if (!found || found->end > position) continue;
+  prune_summary freed{numbers->size()};
+  for (const auto& [name, size] : *unused) {
     if (auto removed = in.remove(name); !removed) return removed.error();
-    freed_bytes += size;
+    freed.bytes += size;
   }
-  return freed_bytes;
+  return freed;
 }
 
 }  // namespace cairn::backup

@@ -39,6 +39,8 @@ struct manifest {
   std::vector<piece> records;  ///< by position, from 0 and without gaps
 
   [[nodiscard]] std::vector<piece> pieces() const;
+  /// True if a wrong clock has moved the log's time into the future.
+  [[nodiscard]] bool is_ahead() const { return log_ms > taken_ms + 60'000; }
 };
 
 [[nodiscard]] std::uint64_t total_bytes(std::span<const piece> pieces);
@@ -62,8 +64,14 @@ using page_handler = std::function<status(proto::backup_page&)>;
 status read_pieces(target& from, const manifest& of, std::span<const piece> pieces,
                    const page_handler& take);
 
-/// Removes all but the newest `keep` backups, and returns the freed bytes. corruption: one of those
-/// is incomplete, and nothing was removed. @pre the target is locked; keep > 0.
-result<std::uint64_t> prune(target& in, std::size_t keep);
+struct prune_summary {
+  std::size_t backups = 0;
+  std::uint64_t bytes = 0;
+};
+
+/// Removes all but the newest `keep` backups. Before it removes records, it reads the newest backup
+/// and passes the pages to `on_read`. corruption: that backup is damaged, and nothing was removed.
+/// @pre the target is locked; keep > 0.
+result<prune_summary> prune(target& in, std::size_t keep, const page_handler& on_read);
 
 }  // namespace cairn::backup

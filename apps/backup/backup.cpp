@@ -3,8 +3,6 @@
 // those records are dead.
 #include "apps/backup/backup.hpp"
 
-#include "proto/command.hpp"
-
 #include <fmt/format.h>
 #include <future>
 #include <thread>
@@ -15,7 +13,20 @@ namespace {
 constexpr int k_rounds_max = 10;
 constexpr std::uint64_t k_piece_bytes = 2 * proto::k_page_bytes;
 /// Fewer dead bytes never cause a full backup.
-constexpr std::uint64_t k_waste_bytes = 256 * 1024 * 1024;
+constexpr std::uint64_t k_waste_bytes = 16 * 1024 * 1024;
+
+error other_history() {
+  return {errc::invalid_argument,
+          "the target has records that the cluster has lost or replaced; was a data directory "
+          "reset to an older copy? Keep this target, and use a new one"};
+}
+
+/// The cleaner may have cut the front of either.
+bool is_same_run(const proto::saved_run& a, const proto::saved_run& b) {
+  return a.stream == b.stream && a.time_ms == b.time_ms &&
+         a.offset + a.count == b.offset + b.count && a.position + a.count == b.position + b.count &&
+         (a.bytes.text().ends_with(b.bytes.text()) || b.bytes.text().ends_with(a.bytes.text()));
+}
 
 class backing_up {
 public:
@@ -26,11 +37,14 @@ public:
   }
 
   result<manifest> run(bool full) {
-    status done = start(full);
-    for (int round = 0; done && (round == 0 || !is_complete()); ++round) {
+    status done = list();
+    if (done) done = start(full);
+    if (done) done = copy();
+    for (int round = 1; done && !is_complete(); ++round) {
       if (round == k_rounds_max)
         return error{errc::unavailable,
-                     "records were removed faster than the backup could copy them; raise its rate"};
+                     "records were removed faster than the backup could copy them; increase "
+                     "--rate, or --backup-rate-bytes for a schedule"};
       done = list();
       if (done) done = copy();
     }
@@ -60,10 +74,12 @@ private:
         trails_[s.id] = {s.bounds.lowest.value(), s.bounds.next.value()};
       return status();
     });
+    const status same = check_history(last->records, last->log_ms);
+    if (!same && same.code() != errc::corruption && same.code() != errc::not_found) return same;
     // 32 bytes are for the header of a run, which may have only one record.
     const bool wasteful =
         total_bytes(last->records) > 2 * last->live_bytes + 32 * last->record_count + k_waste_bytes;
-    if (full || wasteful || !known || !check_present(*last, *objects)) {
+    if (full || wasteful || !known || !same || !check_present(*last, *objects)) {
       for (auto& [id, trail] : trails_)
         trail = {};
     } else {
@@ -75,7 +91,35 @@ private:
       for (const piece& used : other ? other->records : std::vector<piece>())
         objects->erase(used.name());
     }
+    const std::size_t checked = made_.records.size();
     resume(*objects);
+    return check_history(std::span(made_.records).subspan(checked), made_.log_ms);
+  }
+
+  // A node that starts from an old copy of its disk uses positions, terms and offsets again. If the
+  // newest live run in the pieces' range is the same, so is all before it.
+  status check_history(std::span<const piece> pieces, unix_ms end_ms) {
+    if (!pieces.empty() && pieces.back().end > made_.position) return other_history();
+    for (const auto& [id, bounds] : listed_) {
+      if (bounds.next.value() < trails_[id].to) return other_history();
+    }
+    pacer pace{pace_.stop, pace_.bytes_per_s};
+    std::optional<proto::saved_run> newest;
+    const auto find = [&](proto::backup_page& page) -> status {
+      for (const proto::saved_run& r : page.runs) {
+        if (r.time_ms > end_ms) return other_history();
+        if (is_live(r)) newest = r;
+      }
+      return pace.pass(page);
+    };
+    const auto compare = [&](proto::backup_page& page) {
+      const auto is_newest = [&](const auto& r) { return is_same_run(r, *newest); };
+      return std::ranges::any_of(page.runs, is_newest) ? status() : other_history();
+    };
+    for (auto p = pieces.rbegin(); p != pieces.rend(); ++p) {
+      if (auto read = cluster_.read_runs(made_.prefix, p->begin, p->end, find); !read) return read;
+      if (newest) return read_pieces(to_, made_, {&*p, 1}, compare);
+    }
     return {};
   }
 
@@ -115,20 +159,20 @@ private:
     });
   }
 
-  [[nodiscard]] bool is_needed(const proto::saved_run& r) const {
-    if (r.position >= last_position_) return made_.prefix.empty() || trails_.contains(r.stream);
-    // Earlier points in time are in earlier backups.
+  [[nodiscard]] bool is_live(const proto::saved_run& r) const {
     const auto found = listed_.find(r.stream);
     return found != listed_.end() && r.offset + r.count > found->second.lowest.value();
   }
 
+  [[nodiscard]] bool is_needed(const proto::saved_run& r) const {
+    // Earlier points in time are in earlier backups.
+    if (r.position < last_position_) return is_live(r);
+    if (const auto event = event_of(r); event && r.stream == 0)
+      return event->stream.starts_with(made_.prefix);
+    return made_.prefix.empty() || trails_.contains(r.stream);
+  }
+
   status copy() {
-    if (made_.position < std::max(copied_to(), last_position_))
-      return error{
-          errc::invalid_argument,
-          fmt::format(
-              "the target has records beyond position {}, where the log ends; use a new target",
-              made_.position)};
     std::future<result<piece>> writing;
     const auto await = [&]() -> status {
       if (!writing.valid()) return {};
@@ -144,6 +188,9 @@ private:
       if (std::erase_if(page.runs, [this](const auto& r) { return !is_needed(r); }) > 0 &&
           page.begin < last_position_)
         page.cleaned_to = std::max(page.cleaned_to, std::min(page.end, last_position_));
+      for (const proto::saved_run& r : page.runs) {
+        if (r.count > 0 && r.offset < trails_[r.stream].to) return other_history();
+      }
       follow(page);
       std::ranges::move(page.runs, std::back_inserter(next.runs));
       next.end = page.end;
@@ -182,6 +229,7 @@ private:
         const stream_trail& has = trails_[s.id];
         s.bounds = {std::max(s.bounds.lowest, record_offset(has.trimmed_to)),
                     std::max(s.bounds.next, record_offset(has.to))};
+        s.last_append_ms = std::max(s.last_append_ms, has.last_ms);
         ++made_.stream_count;
         made_.record_count += s.bounds.next.since(s.bounds.lowest);
         made_.live_bytes += s.bytes;
@@ -215,7 +263,8 @@ status read_pages(const cluster_access& cluster, read_request request,
     if (!page) return page.error();
     const record_offset from = std::exchange(request.offset, record_offset((*page).*next));
     if (request.offset <= from && request.offset != request.end)
-      return error{errc::corruption, fmt::format("the node has nothing after {}", from.value())};
+      return error{errc::corruption,
+                   fmt::format("unexpected empty response at {}; try another node", from.value())};
     if (auto taken = take(*page); !taken) return taken;
   } while (request.offset != request.end);
   return {};
@@ -255,26 +304,35 @@ status pacer::pass(const proto::backup_page& page) {
   return stop ? error{errc::unavailable, "interrupted"} : status();
 }
 
+std::optional<proto::command> event_of(const proto::saved_run& r) {
+  std::vector<proto::command> write;
+  byte_span bytes = r.bytes.span();
+  if (r.count > 0 || !proto::next_write(bytes, write)) return std::nullopt;
+  return write[0];
+}
+
 void stream_trail::follow(const proto::saved_run& r) {
   if (r.count > 0) {
     if (r.offset != to) from = r.offset;
     to = r.offset + r.count;
     last_ms = r.time_ms;
-    return;
+  } else if (const auto event = event_of(r)) {
+    deleted = event->kind != proto::command_kind::trim;
+    if (!deleted) trimmed_to = event->number;
   }
-  std::vector<proto::command> event;
-  if (byte_span bytes = r.bytes.span(); !proto::next_write(bytes, event)) return;
-  deleted = event[0].kind != proto::command_kind::trim;
-  if (!deleted) trimmed_to = event[0].number;
 }
 
 status check_owner(const manifest& newest, const std::string& cluster_id,
                    const std::string& prefix) {
   if (newest.number == 0 || (newest.cluster_id == cluster_id && newest.prefix == prefix)) return {};
+  const auto streams = [](const std::string& of) {
+    return of.empty() ? "all streams" : fmt::format("the prefix '{}'", of);
+  };
+  const bool ours = newest.cluster_id == cluster_id;
   return error{errc::invalid_argument,
-               fmt::format("the target has backups of cluster {} and prefix '{}', not of cluster "
-                           "{} and prefix '{}'; use a new target",
-                           newest.cluster_id, newest.prefix, cluster_id, prefix)};
+               fmt::format("the target has backups of {}; use another target for {}",
+                           ours ? streams(newest.prefix) : "cluster " + newest.cluster_id,
+                           ours ? streams(prefix) : "cluster " + cluster_id)};
 }
 
 result<manifest> take_backup(const cluster_access& cluster, target& to, const std::string& prefix,

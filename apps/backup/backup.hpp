@@ -2,6 +2,7 @@
 #pragma once
 
 #include "apps/backup/archive.hpp"
+#include "proto/command.hpp"
 #include "storage/base/read.hpp"
 
 #include <unordered_map>
@@ -36,6 +37,9 @@ struct pacer {
   status pass(const proto::backup_page& page);
 };
 
+/// The deletion or trim that the run stands for, if any. It points into the run.
+[[nodiscard]] std::optional<proto::command> event_of(const proto::saved_run& r);
+
 /// What the runs so far say about a stream.
 struct stream_trail {
   /// The newest offsets without a gap.
@@ -54,7 +58,8 @@ status check_owner(const manifest& newest, const std::string& cluster_id,
                    const std::string& prefix);
 
 /// Adds a backup of the streams with the prefix. Uses the pieces of an interrupted backup, and
-/// unless `full`, those of the newest one. Blocks. invalid_argument: see check_owner();
+/// unless `full`, those of the newest one. Blocks. invalid_argument: see check_owner(), or
+/// the log no longer has the history that the target has;
 /// unavailable: records were removed faster than they were copied; errors of cluster and target.
 /// @pre the target is locked.
 result<manifest> take_backup(const cluster_access& cluster, target& to, const std::string& prefix,

@@ -2,6 +2,7 @@
 #include "apps/backup/restore.hpp"
 
 #include "storage/base/checksum.hpp"
+#include "storage/base/text.hpp"
 
 #include <fmt/format.h>
 #include <future>
@@ -56,12 +57,6 @@ private:
   std::future<status> sending_;
 };
 
-/// A run of the backup becomes exactly one run of the cluster.
-void add_to_digest(std::uint64_t& digest, const proto::saved_run& r) {
-  const std::array facts{digest, r.offset, r.count, static_cast<std::uint64_t>(r.time_ms)};
-  digest = checksum64(r.bytes.span(), checksum64(byte_span(std::as_bytes(std::span(facts)))));
-}
-
 class restoring {
 public:
   restoring(const cluster_access& cluster, restore_plan plan, const restore_options& options,
@@ -75,24 +70,35 @@ public:
         fmt::format("{} {} {} {} {}", plan_.source.cluster_id, plan_.source.prefix,
                     plan_.source.position, options.prefix, prefix_);
     mark_ = fmt::format("{}{:016x}", proto::k_restore_mark, checksum64(as_byte_span(what)));
-    for (auto& [id, s] : plan_.streams)
-      ids_[s.name.replace(0, options.prefix.size(), prefix_)] = id;
-    for (auto& [name, settings] : plan_.cluster.defaults)
-      name.replace(0, options.prefix.size(), prefix_);
+    const auto adapt = [this](std::string& name, stream_settings& settings) {
+      name.replace(0, options_.prefix.size(), prefix_);
+      if (options_.no_retention) settings = {.max_record_bytes = settings.max_record_bytes};
+    };
+    for (auto& [id, s] : plan_.streams) {
+      adapt(s.name, s.settings);
+      if (options.no_retention) s.durable.expiry = {};
+      ids_[s.name] = id;
+    }
+    for (auto& [name, settings] : plan_.cluster.defaults) {
+      adapt(name, settings);
+      if (settings != stream_settings{}) summary_.defaults.insert(name);
+    }
   }
 
   result<restore_summary> run(target& from) {
-    status done = look();
-    const std::uint64_t first_position = resumes_ ? 0 : end_position_;
+    // An empty command brings the log's time up to date.
+    status done =
+        options_.dry_run ? status() : cluster_.write(proto::encode_page({restore_step::cluster}));
+    if (done) done = look();
     if (done) done = leave_out_existing();
-    if (done) done = open();
-    if (done) done = look();
-    if (done) done = fill(from);
-    if (done) done = look();
-    if (done) done = compare(first_position);
-    if (done) done = finish();
+    if (done && !options_.dry_run) done = check_times();
+    if (done && !options_.dry_run) done = write(from);
     if (!done) return done.error();
-    return summary_;
+    for (const auto& [id, s] : plan_.streams) {
+      summary_.streams.insert(s.name);
+      summary_.records += s.bounds.next.since(s.bounds.lowest);
+    }
+    return std::move(summary_);
   }
 
 private:
@@ -104,11 +110,43 @@ private:
     bool ours = false;
   };
 
+  status write(target& from) {
+    const std::uint64_t first_position = resumes_ ? 0 : end_position_;
+    status done = open();
+    if (done) done = look();
+    if (done) leave_out_reserved();
+    if (done) done = fill(from);
+    if (done) done = look();
+    if (done) done = compare(first_position);
+    if (done) done = finish();
+    if (!done)
+      return error{
+          done.code(),
+          fmt::format("{}\n  The restore is not finished, and its streams refuse appends. {}",
+                      done.error().detail,
+                      done.code() == errc::corruption
+                          ? "If the backup is damaged, delete them, find a good one with 'cairn "
+                            "backup verify --all', and use --backup."
+                          : "The same command resumes it.")};
+    if (look()) note_expiring();
+    return {};
+  }
+
+  /// A run of the backup becomes exactly one run of the cluster.
+  void add_to_digest(std::uint64_t& digest, const proto::saved_run& r) const {
+    const auto time_ms = static_cast<std::uint64_t>(options_.clamp_times ? 0 : r.time_ms);
+    const std::array facts{digest, r.offset, r.count, time_ms};
+    digest = checksum64(r.bytes.span(), checksum64(byte_span(std::as_bytes(std::span(facts)))));
+  }
+
   status look() {
     present_.clear();
     return cluster_.list_streams(prefix_, [this](proto::backup_page& page) {
       end_position_ = page.end;
       last_id_ = page.last_stream_id;
+      log_ms_ = page.time_ms;
+      for (const auto& [name, settings] : page.defaults)
+        has_defaults_.insert(name);
       for (const proto::saved_stream& s : page.streams) {
         const auto found = ids_.find(s.name);
         if (found == ids_.end()) continue;
@@ -126,6 +164,11 @@ private:
   }
 
   status leave_out_existing() {
+    std::erase_if(summary_.defaults,
+                  [this](const auto& name) { return has_defaults_.contains(name); });
+    std::erase_if(plan_.cluster.defaults, [this](const auto& row) {
+      return options_.skip_existing || !summary_.defaults.contains(row.first);
+    });
     for (const auto& [id, there] : present_) {
       const proto::saved_stream& s = plan_.streams.at(id);
       const bool is_default = s.name == k_default_stream;
@@ -133,16 +176,53 @@ private:
       const bool is_free = is_default && there.bounds.next.value() == 0 &&
                            (s.bounds.next.value() > 0 || !options_.skip_existing);
       if (there.ours || is_free) continue;
-      const bool finished = resumes_ && there.created_ms == s.created_ms;
-      if (!finished && !options_.skip_existing && !(is_default && s.bounds.next.value() == 0))
-        return error{errc::already_exists,
-                     fmt::format("stream '{}' already exists; nothing was restored. Use "
-                                 "--skip-existing, or --as for other names",
-                                 s.name)};
-      ++summary_.skipped_streams;
+      const bool same = there.created_ms == s.created_ms;
+      const bool finished =
+          resumes_ && (same || (s.created_ms > log_ms_ && there.bounds.next >= s.bounds.next));
+      const bool unused = is_default && s.bounds.next.value() == 0;
+      if (!finished && !options_.skip_existing && !unused)
+        return error{
+            errc::already_exists,
+            fmt::format("stream '{}' already exists; nothing was restored. Use --as for "
+                        "other names, or --skip-existing to restore only the other streams",
+                        s.name)};
+      if (!unused) summary_.skipped.insert(s.name);
+      if (s.bounds.lowest != s.bounds.next &&
+          (!same || there.bounds.lowest > s.bounds.lowest || there.bounds.next < s.bounds.next))
+        summary_.lacking.insert(s.name);
       plan_.streams.erase(id);
     }
     return {};
+  }
+
+  // The list of streams does not show reserved names, but open() has passed over them.
+  void leave_out_reserved() {
+    std::erase_if(plan_.streams, [this](const auto& row) {
+      return !present_.contains(row.first) && summary_.reserved.insert(row.second.name).second;
+    });
+  }
+
+  [[nodiscard]] status check_times() const {
+    for (const auto& [id, s] : plan_.streams) {
+      const unix_ms newest_ms = std::max(s.created_ms, s.last_append_ms);
+      if (newest_ms > log_ms_ && !options_.clamp_times)
+        return error{
+            errc::invalid_argument,
+            fmt::format(
+                "stream '{}' has timestamps up to {}, but the cluster's time is {}; nothing was "
+                "restored. If that time is right, add --clamp-times",
+                s.name, utc_text(newest_ms), utc_text(log_ms_))};
+    }
+    return {};
+  }
+
+  // Retention by age shows only later, so fill() looks for that.
+  void note_expiring() {
+    for (const auto& [id, s] : plan_.streams) {
+      const unix_ms end_ms = s.durable.expiry.at_ms;
+      if (present_[id].bounds.lowest > s.bounds.lowest || (end_ms != 0 && end_ms <= log_ms_))
+        summary_.expiring.insert(s.name);
+    }
   }
 
   // Streams that can keep their ids come first, so that the others do not take those.
@@ -168,7 +248,9 @@ private:
     std::uint64_t sent_at_bytes = pace_.bytes;
     const status read = read_planned(from, plan_, pace_, [&](proto::saved_run& r) -> status {
       add_to_digest(digests_[r.stream], r);
-      summary_.records += r.count;
+      const proto::saved_stream& s = plan_.streams.at(r.stream);
+      const auto age_ms = static_cast<unix_ms>(s.settings.retention_ms);
+      if (age_ms != 0 && r.time_ms + age_ms < log_ms_) summary_.expiring.insert(s.name);
       const existing& there = present_[r.stream];
       if (r.offset + r.count <= there.bounds.next.value()) return {};
       // A small run keeps its whole piece in memory.
@@ -208,11 +290,6 @@ private:
     page_sender to(cluster_, restore_step::finish);
     for (auto& [id, s] : plan_.streams) {
       s.id = present_[id].id;
-      if (options_.no_retention) {
-        s.settings = {.max_record_bytes = s.settings.max_record_bytes};
-        s.durable.expiry = {};
-      }
-      ++summary_.streams;
       if (auto sent = to.add(s); !sent) return sent;
     }
     return to.finish();
@@ -231,6 +308,8 @@ private:
   // Of the cluster, at the latest look.
   std::uint64_t end_position_ = 0;
   std::uint64_t last_id_ = 0;
+  unix_ms log_ms_ = 0;
+  name_set has_defaults_;
   bool resumes_ = false;
   restore_summary summary_;
 };

@@ -4,7 +4,11 @@
 
 #include "apps/backup/backup.hpp"
 
+#include <set>
+
 namespace cairn::backup {
+
+using name_set = std::set<std::string>;
 
 /// At most one is set. None: the newest backup.
 struct restore_point {
@@ -18,12 +22,13 @@ struct restore_plan {
   manifest source;             ///< with the point's position, and the pieces up to it
   proto::backup_page cluster;  ///< defaults and limits
   std::map<std::uint64_t, proto::saved_stream> streams;  ///< by id
-  /// Streams that may lack records, because those were cleaned before a backup could copy them.
-  std::vector<std::string> doubtful;
-  std::vector<std::string> unfinished;  ///< left out: they were being restored themselves
+  /// Names of streams that may have been different at the point, by the reason.
+  std::map<std::string_view, name_set> doubtful;
+  name_set unfinished;  ///< left out: they were being restored themselves
 };
 
-/// Only streams with the prefix. not_found: no backup covers the point.
+/// Only streams with the prefix. not_found: no backup covers the point; invalid_argument: a wrong
+/// clock makes the time useless.
 result<restore_plan> plan_restore(target& from, const restore_point& point,
                                   const std::string& prefix, pacer& pace);
 
@@ -36,17 +41,24 @@ struct restore_options {
   std::optional<std::string> as;  ///< replaces it in the names
   bool skip_existing = false;
   bool no_retention = false;  ///< drops the settings that remove records or streams
+  bool clamp_times = false;   ///< times in the future become the time of the restore
+  bool dry_run = false;       ///< changes nothing, and only fills the summary
 };
 
 struct restore_summary {
-  std::uint64_t streams = 0;
+  name_set streams;
   std::uint64_t records = 0;
-  std::uint64_t skipped_streams = 0;
+  name_set skipped;   ///< they exist
+  name_set lacking;   ///< those of `skipped` that lack records of the backup
+  name_set reserved;  ///< not restored: a fork holds the name
+  name_set expiring;  ///< retention removes restored records from them
+  name_set defaults;  ///< prefixes that had no defaults; added unless `skip_existing`
 };
 
 /// Creates the streams, fills them, compares them with the backup, and then opens them for appends.
-/// The same call resumes after any failure. already_exists: nothing was changed; corruption: the
-/// comparison failed; errors of the cluster.
+/// The same call resumes after an interruption. already_exists, invalid_argument (times in the
+/// future): nothing was changed; corruption: damage, or the comparison failed; errors of the
+/// cluster.
 result<restore_summary> restore(const cluster_access& cluster, target& from, restore_plan plan,
                                 const restore_options& options, pacer& pace);
 

@@ -1,8 +1,8 @@
 // Finds the streams and records of a point in time: the backup before it, then the runs of the
 // backup after it.
 #include "apps/backup/restore.hpp"
-#include "proto/command.hpp"
 #include "proto/record_codec.hpp"
+#include "storage/base/text.hpp"
 
 #include <fmt/format.h>
 
@@ -11,6 +11,13 @@ namespace {
 
 /// Larger runs are split, so that each fits a restore command.
 constexpr std::size_t k_run_bytes_max = proto::k_restore_bytes_max - 1024;
+
+constexpr std::string_view k_cleaned =
+    "records may have been removed before a backup could copy them";
+constexpr std::string_view k_no_id =
+    "a deletion or trim by the previous release cannot be replayed";
+constexpr std::string_view k_undated =
+    "an earlier restore may have run before or after that time (--before-position is exact)";
 
 status load_streams(target& from, const manifest& backup, restore_plan& to) {
   to.source = backup;
@@ -37,6 +44,7 @@ public:
     if (auto loaded = load_streams(from, earlier, base_); !loaded) return loaded;
     for (const auto& [id, s] : base_.streams)
       trails_[id] = {s.bounds.lowest.value(), s.bounds.next.value(), s.bounds.lowest.value()};
+    log_ms_ = earlier.log_ms;
     std::vector<piece>& pieces = plan_.source.records;
     std::erase_if(pieces, [&](const piece& p) { return p.end <= earlier.position; });
     const status read = read_pieces(from, plan_.source, pieces, [&](proto::backup_page& page) {
@@ -57,21 +65,29 @@ public:
 private:
   void follow(proto::saved_run r) {
     if (point_.time_ms && r.time_ms > *point_.time_ms) end_ = std::min(end_, r.position);
+    // Only a restore adds runs with old times. When it ran shows only in the runs around it.
+    const bool restored = r.time_ms < log_ms_;
+    log_ms_ = std::max(log_ms_, r.time_ms);
+    const auto event = event_of(r);
+    if (event && r.stream == 0) {  // cluster version 1 stored no id
+      if (r.position < end_ || event->kind != proto::command_kind::trim)
+        plan_.doubtful[k_no_id].emplace(event->stream);
+      return;
+    }
     if (r.position < end_) {
+      if (!restored) undated_.clear();
+      if (restored && point_.time_ms) undated_.insert(r.stream);
       r.count = std::min(r.count, end_ - r.position);
       first_ms_.try_emplace(r.stream, r.time_ms);
       return trails_[r.stream].follow(r);
     }
-    if (!end_ms_) end_ms_ = r.time_ms - 1;
+    if (restored) restored_later_.insert(r.stream);
+    if (!end_ms_) end_ms_ = log_ms_ - 1;
     // No list has a stream that was created and deleted between two backups.
-    std::vector<proto::command> event;
-    if (byte_span bytes = r.bytes.span(); r.count > 0 || r.stream == 0 ||
-                                          plan_.streams.contains(r.stream) ||
-                                          !proto::next_write(bytes, event))
-      return;
+    if (!event || plan_.streams.contains(r.stream)) return;
     if (const auto [row, added] = base_.streams.try_emplace(r.stream); added) {
       row->second.id = r.stream;
-      row->second.name = event[0].stream;
+      row->second.name = event->stream;
       row->second.created_ms = first_ms_.try_emplace(r.stream, INT64_MAX).first->second;
     }
   }
@@ -82,6 +98,8 @@ private:
     std::map<std::string, std::uint64_t> ids;
     for (auto& [id, s] : base_.streams) {
       const bool seen = trails_.contains(id);
+      if (!seen && restored_later_.contains(id)) continue;
+      if (undated_.contains(id)) plan_.doubtful[k_undated].insert(s.name);
       const stream_trail has = trails_[id];
       const auto survivor = later.find(id);
       const bool existed =
@@ -90,13 +108,14 @@ private:
       const std::uint64_t next = std::max(has.to, has.trimmed_to);
       if (cleaned && (survivor == later.end() || survivor->second.bounds.lowest.value() > next ||
                       has.from > has.trimmed_to))
-        plan_.doubtful.push_back(s.name);
+        plan_.doubtful[k_cleaned].insert(s.name);
       if (!existed) continue;
       if (next < s.bounds.next.value()) {
         s.durable.closed = false;
         s.last_seq.clear();
         s.last_append_ms = 0;
       }
+      s.last_append_ms = std::max(s.last_append_ms, has.last_ms);
       s.bounds = {record_offset(std::max(has.from, has.trimmed_to)), record_offset(next)};
       for (cursor_info& cursor : s.cursors)
         cursor.offset = std::min(cursor.offset, s.bounds.next);
@@ -112,6 +131,9 @@ private:
   restore_plan base_;
   stream_trails trails_;
   std::unordered_map<std::uint64_t, unix_ms> first_ms_;
+  unix_ms log_ms_ = 0;               // the highest so far
+  std::set<std::uint64_t> undated_;  // restored after the last ordinary run before the point
+  std::set<std::uint64_t> restored_later_;
 };
 
 bool ends_after(const manifest& backup, const restore_point& point) {
@@ -156,9 +178,15 @@ result<restore_plan> plan_restore(target& from, const restore_point& point,
   if (later.number == 0 && (point.before_position > earlier.position ||
                             point.time_ms > std::max(earlier.log_ms, earlier.taken_ms)))
     return error{errc::not_found,
-                 fmt::format("the newest backup ends before that point, at position {}; take "
-                             "another backup, or restore without a point",
-                             earlier.position)};
+                 fmt::format("that point is after the newest backup ({}, position {}); take a "
+                             "new backup, or omit --time and --before-position",
+                             utc_text(earlier.taken_ms), earlier.position)};
+  if (point.time_ms && later.is_ahead() && *point.time_ms <= wall_clock_ms())
+    return error{
+        errc::invalid_argument,
+        fmt::format("--time cannot find that point: a clock was wrong, and the log's time was {} "
+                    "at {}. Use --before-position or --backup",
+                    utc_text(later.log_ms), utc_text(later.taken_ms))};
   const bool exact =
       later.number == 0 || (earlier.number != 0 && point.before_position == earlier.position);
   restore_plan plan;
@@ -169,12 +197,14 @@ result<restore_plan> plan_restore(target& from, const restore_point& point,
     return !name.starts_with(prefix) || !name.starts_with(plan.source.prefix) ||
            name.starts_with('_');
   };
-  std::erase_if(plan.doubtful, is_other);
+  for (auto& [reason, names] : plan.doubtful)
+    std::erase_if(names, is_other);
+  std::erase_if(plan.doubtful, [](const auto& row) { return row.second.empty(); });
   std::erase_if(plan.cluster.defaults, [&](const auto& row) { return is_other(row.first); });
   std::erase_if(plan.streams, [&](const auto& row) {
     if (is_other(row.second.name)) return true;
     if (mark_of(row.second).empty()) return false;
-    plan.unfinished.push_back(row.second.name);
+    plan.unfinished.insert(row.second.name);
     return true;
   });
   return plan;

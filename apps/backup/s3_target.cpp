@@ -100,7 +100,7 @@ public:
     const auto again = call("GET", name);
     if (!again && again.code() != errc::not_found) return again.error();
     if (again && *again == bytes) return {};
-    return failure(errc::corruption, name, "the bucket does not return what it has accepted");
+    return failure(errc::corruption, name, "verification after the upload failed");
   }
 
   result<shared_bytes> get(const std::string& name) override {

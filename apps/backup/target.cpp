@@ -8,6 +8,8 @@
 #include <ctime>
 #include <fmt/format.h>
 #include <numeric>
+#include <sys/stat.h>
+#include <unistd.h>
 
 namespace cairn::backup {
 namespace {
@@ -18,7 +20,17 @@ public:
 
   status lock() override {
     if (auto made = env_->make_directories(path_); !made) return made;
+    // The owner could not read root's files, and could redirect root's writes with links.
+    struct stat facts {};
+    if (::geteuid() == 0 && ::stat(path_.c_str(), &facts) == 0 && facts.st_uid != 0)
+      return error{
+          errc::invalid_argument,
+          fmt::format("{0} belongs to user {1}, so root must not write there. Start the command "
+                      "with 'runuser -u $(id -nu {1}) --', or use another directory",
+                      path_, facts.st_uid)};
     auto taken = env_->lock_directory(path_);
+    if (taken.code() == errc::locked)
+      return error{errc::locked, taken.error().detail + "; wait for that backup to finish"};
     if (!taken) return taken.error();
     lock_ = *std::move(taken);
     return {};
@@ -103,10 +115,12 @@ result<std::unique_ptr<target>> open_target(const std::string& where,
                                             const std::atomic<bool>& stop) {
   if (where == "-") return {std::make_unique<tar_target>()};
   if (where.starts_with("s3://")) return open_bucket(where.substr(5), stop);
-  if (where.empty() || where.find("://") != std::string::npos)
-    return error{
-        errc::invalid_argument,
-        fmt::format("invalid target '{}': expected a directory or s3://BUCKET/PATH", where)};
+  // A URL, or HOST:PATH as for scp.
+  if (where.empty() || where.find(':') < where.find('/'))
+    return error{errc::invalid_argument,
+                 fmt::format("invalid target '{}': expected a local directory or s3://BUCKET/PATH. "
+                             "Put ./ before a name with a colon",
+                             where)};
   return {std::make_unique<directory_target>(where)};
 }
 

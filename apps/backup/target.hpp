@@ -18,7 +18,8 @@ class target {
 public:
   virtual ~target() = default;
 
-  /// Keeps other writers out until this is destroyed. Call it before put() and remove(). locked.
+  /// Keeps other writers out until this is destroyed. Call it before put() and remove(). locked;
+  /// invalid_argument: this process is root, and the directory is not.
   virtual status lock() = 0;
   /// The object is whole and durable on return. disk_full, corruption, locked.
   virtual status put(const std::string& name, std::string_view bytes) = 0;

@@ -5,8 +5,9 @@
 #include "apps/cairn/progress_bar.hpp"
 #include "net/client/cluster_link.hpp"
 #include "net/http/rfc3339.hpp"
+#include "storage/base/text.hpp"
 
-#include <fmt/chrono.h>
+#include <filesystem>
 #include <fmt/format.h>
 #include <unistd.h>
 
@@ -27,11 +28,40 @@ std::string size_text(std::uint64_t bytes) {
   return human_bytes(static_cast<double>(bytes));
 }
 
-std::string some_names(std::span<const std::string> names) {
-  const auto shown = names.first(std::min<std::size_t>(names.size(), 20));
+std::string count_of(std::uint64_t count, std::string_view noun) {
+  return fmt::format("{} {}{}", with_commas(count), noun, count == 1 ? "" : "s");
+}
+
+std::string some_names(const backup::name_set& names) {
+  const auto shown = std::min<std::ptrdiff_t>(std::ssize(names), 10);
   return fmt::format(
-      "{}{}", fmt::join(shown, ", "),
-      shown.size() < names.size() ? fmt::format(" and {} more", names.size() - shown.size()) : "");
+      "'{}'{}", fmt::join(names.begin(), std::next(names.begin(), shown), "', '"),
+      shown < std::ssize(names) ? fmt::format(" and {} more", std::ssize(names) - shown) : "");
+}
+
+/// The target with its absolute path. Refuses what is probably a slip.
+result<std::string> full_target_name(const std::string& target, bool creates) {
+  if (target == "-") return std::string("standard output");
+  if (target.starts_with("s3://")) return target;
+  std::error_code ignored;
+  const auto type = std::filesystem::status(target, ignored).type();
+  const std::string path = std::filesystem::absolute(target, ignored).lexically_normal();
+  if (type == std::filesystem::file_type::regular)
+    return error{
+        errc::invalid_argument,
+        path + " is a file, not a directory; unpack a tar file into an empty directory first"};
+  if (type != std::filesystem::file_type::not_found) return path;
+  if (!creates) return error{errc::not_found, fmt::format("directory {} does not exist", path)};
+  for (const char* word : {"ls", "status", "show", "info", "check", "help", "create", "start",
+                           "run", "now", "restore", "delete", "rm"}) {
+    if (target == word)
+      return error{
+          errc::invalid_argument,
+          fmt::format(
+              "unknown command '{0}': use list, verify or prune. For a new directory, write ./{0}",
+              word)};
+  }
+  return path;
 }
 
 /// One run of a command.
@@ -53,12 +83,18 @@ public:
       return exit_usage;
     }
     target_ = *std::move(opened);
-    const status done = (this->*what)();
+    const auto name = full_target_name(flags_.target, what == &backup_job::take);
+    if (name) target_name_ = *name;
+    const status done = name ? (this->*what)() : name.error();
     bar_.clear();
     if (done) return exit_ok;
     print_error(done.error().detail);
-    if (has_written_)
-      fmt::print(stderr, "  The restore is not finished. The same command resumes it.\n");
+    if (done.code() == errc::corruption &&
+        (what == &backup_job::verify || what == &backup_job::prune))
+      fmt::print(stderr,
+                 "  Later backups may share the damage. If the cluster still runs: cairn backup {} "
+                 "--full\n",
+                 flags_.target);
     if (interrupted()) return exit_interrupted;
     return unreachable_ ? exit_unreachable : exit_failed;
   }
@@ -68,24 +104,24 @@ public:
     if (auto locked = target_->lock(); !locked) return locked;
     const auto made = backup::take_backup(cluster_, *target_, flags_.prefix, flags_.full, pace_);
     if (!made) return made.error();
-    say(fmt::format(
-        "backup {} has {} records in {} streams, up to position {}; copied {} in {:.1f} s",
-        made->number, with_commas(made->record_count), with_commas(made->stream_count),
-        made->position, size_text(pace_.bytes), bar_.elapsed_s()));
+    say(fmt::format("wrote backup {} to {}: {} in {}, before position {}; copied {} in {:.1f} s",
+                    made->number, target_name_, count_of(made->record_count, "record"),
+                    count_of(made->stream_count, "stream"), made->position, size_text(pace_.bytes),
+                    bar_.elapsed_s()));
+    if (made->stream_count == 0)
+      warn(fmt::format("no stream name starts with '{}'", flags_.prefix));
+    warn_if_ahead(*made);
     return {};
   }
 
   status list() {
-    static constexpr std::string_view k_row = "{:>6}  {:24}  {:>12}  {:>9}  {:>12}  {:>9}  {}\n";
-    fmt::print(k_row, "BACKUP", "TIME", "POSITION", "STREAMS", "RECORDS", "SIZE", "PREFIX");
+    static constexpr std::string_view k_row = "{:>6}  {:24}  {:>12}  {:>9}  {:>12}  {:>12}  {}\n";
+    fmt::print(k_row, "BACKUP", "TIME", "POSITION", "STREAMS", "RECORDS", "RESTORE SIZE", "PREFIX");
     return for_backups(true, [&](std::uint64_t number) -> status {
       const auto m = backup::read_manifest(*target_, number);
       if (!m) return m.error();
-      fmt::print(
-          k_row, number,
-          fmt::format("{:%FT%T}.{:03}Z", fmt::gmtime(m->taken_ms / 1000), m->taken_ms % 1000),
-          m->position, m->stream_count, m->record_count, size_text(total_bytes(m->pieces())),
-          m->prefix);
+      fmt::print(k_row, number, utc_text(m->taken_ms), m->position, m->stream_count,
+                 m->record_count, size_text(total_bytes(m->pieces())), m->prefix);
       return {};
     });
   }
@@ -97,6 +133,7 @@ public:
       expected_bytes_ = pace_.bytes + total_bytes(plan->source.records);
       const status read = read_planned(*target_, *plan, pace_, [](auto&) { return status(); });
       if (read) say(fmt::format("backup {} is complete and undamaged", number));
+      warn_if_ahead(plan->source);
       return read;
     });
   }
@@ -104,9 +141,11 @@ public:
   status prune() {
     if (auto any = for_backups(false, [](auto) { return status(); }); !any) return any;
     if (auto locked = target_->lock(); !locked) return locked;
-    const auto freed = backup::prune(*target_, flags_.keep);
+    const auto freed =
+        backup::prune(*target_, flags_.keep, [this](auto& page) { return pace_.pass(page); });
     if (!freed) return freed.error();
-    say(fmt::format("freed {}", size_text(*freed)));
+    say(fmt::format("removed {} and freed {}", count_of(freed->backups, "old backup"),
+                    size_text(freed->bytes)));
     return {};
   }
 
@@ -114,34 +153,77 @@ public:
     if (auto connected = connect(); !connected) return connected;
     auto plan = backup::plan_restore(*target_, flags_.point, flags_.prefix, pace_);
     if (!plan) return plan.error();
-    if (!plan->doubtful.empty()) {
-      const auto doubt =
-          "these streams may lack records that were removed before a backup could copy them: " +
-          some_names(plan->doubtful);
-      if (!flags_.accept_gaps)
-        return error{errc::not_found, doubt + ". Add --accept-gaps, or use --backup"};
-      say(doubt);
-    }
-    if (!plan->unfinished.empty())
-      say("left out, because they were only partly restored at that point: " +
-          some_names(plan->unfinished));
-    if (plan->streams.empty())
+    for (const auto& [reason, names] : plan->doubtful)
+      warn(std::string(reason), names);
+    if (!plan->doubtful.empty() && !flags_.accept_gaps)
       return error{errc::not_found,
-                   fmt::format("the backup has no stream with the prefix '{}' at that point",
-                               flags_.prefix)};
+                   "nothing was restored, because these streams may have been different at that "
+                   "point. Add --accept-gaps, or use --backup"};
+    warn("skipped streams whose restore was still running at that point", plan->unfinished);
+    if (plan->streams.empty())
+      return error{
+          errc::not_found,
+          fmt::format("the backup has no streams{}{}; see 'cairn backup list {}'",
+                      flags_.prefix.empty() ? "" : " that start with '" + flags_.prefix + "'",
+                      flags_.point.time_ms ? " at " + utc_text(*flags_.point.time_ms) : "",
+                      flags_.target)};
     const std::uint64_t position = plan->source.position;
-    say(fmt::format("restoring from backup {}, before position {}", plan->source.number, position));
+    say(fmt::format("using backup {}, before position {}", plan->source.number, position));
     expected_bytes_ = pace_.bytes + 2 * total_bytes(plan->source.records);  // write, then compare
     const auto done = backup::restore(cluster_, *target_, *std::move(plan), flags_, pace_);
-    if (!done) return done.error();
-    say(fmt::format(
-        "restored and compared {} records in {} streams in {:.1f} s; skipped {} existing streams",
-        with_commas(done->records), with_commas(done->streams), bar_.elapsed_s(),
-        with_commas(done->skipped_streams)));
-    return {};
+    return done ? report(*done) : done.error();
   }
 
 private:
+  status report(const backup::restore_summary& done) {
+    const std::string amount =
+        count_of(done.records, "record") + " in " + count_of(done.streams.size(), "stream");
+    if (flags_.dry_run) {
+      say("would restore " + amount);
+      for (const std::string& name : done.streams)
+        fmt::print("{}\n", name);
+    } else if (!done.streams.empty()) {
+      say(fmt::format("restored and compared {} in {:.1f} s: {}", amount, bar_.elapsed_s(),
+                      some_names(done.streams)));
+    }
+    if (!done.skipped.empty())
+      say(fmt::format("skipped {}: {}", count_of(done.skipped.size(), "existing stream"),
+                      some_names(done.skipped)));
+    if (!done.defaults.empty())
+      say(fmt::format("the restore {} the defaults for {}",
+                      flags_.skip_existing ? "leaves out" : "includes", some_names(done.defaults)));
+    warn("skipped streams lack records that the backup has (restore them with --as)", done.lacking);
+    warn(
+        "restored records are past their retention and expire now (to keep them, restore with --as "
+        "and --no-retention)",
+        done.expiring);
+    if (!done.reserved.empty())
+      return error{errc::already_exists,
+                   fmt::format("did not restore {}: the name of a deleted stream is reserved while "
+                               "it has forks. Use --as",
+                               some_names(done.reserved))};
+    if (done.streams.empty() && !done.lacking.empty())
+      return error{errc::already_exists, "nothing was restored: all streams already exist"};
+    return {};
+  }
+
+  /// Also with --quiet.
+  void warn(const std::string& line) {
+    bar_.clear();
+    fmt::print(stderr, "warning: {}\n", line);
+  }
+
+  void warn(const std::string& line, const backup::name_set& names) {
+    if (!names.empty()) warn(line + ": " + some_names(names));
+  }
+
+  void warn_if_ahead(const backup::manifest& m) {
+    if (m.is_ahead())
+      warn(fmt::format(
+          "a clock was wrong: the log's time was {} at {}. A restore may need --clamp-times",
+          utc_text(m.log_ms), utc_text(m.taken_ms)));
+  }
+
   void say(const std::string& line) {
     bar_.clear();
     if (!global_.quiet) fmt::print(stderr, "{}\n", line);
@@ -165,6 +247,18 @@ private:
     return last;
   }
 
+  result<net::http_answer> ask(net::cluster_call& call) {
+    auto answer = link_->run(call);
+    if (answer) return answer;
+    // Both an unknown path and a deleted stream have this status.
+    const auto& refused = link_->failure().refused;
+    if (refused && refused->status == 404 && refused->detail.starts_with("unknown path"))
+      return error{
+          errc::unsupported,
+          link_->latest_server() + " runs a release without backups; upgrade all nodes first"};
+    return answer;
+  }
+
   status connect() {
     const auto servers = net::parse_servers(global_.servers, global_.credentials.imply_tls());
     if (!servers) return servers.error();
@@ -185,15 +279,14 @@ private:
           {.target = fmt::format("/v1/backup/{}from={}&prefix={}", what, request.offset.value(),
                                  net::url_escaped(request.stream))},
           net::node_choice::follower};
-      auto answer = link_->run(call);
+      auto answer = ask(call);
       if (!answer) return answer.error();
       return shared_bytes::from(std::move(answer->body));
     };
     cluster_.write = [this](std::string_view page) {
       net::cluster_call call{{"POST", "/v1/restore", {}, "application/octet-stream", page},
                              net::node_choice::leader};
-      const auto answer = link_->run(call);
-      has_written_ |= answer.ok();
+      const auto answer = ask(call);
       return answer ? status() : answer.error();
     };
     return {};
@@ -207,10 +300,10 @@ private:
                         bar_.update({now.records, now.bytes, expected_bytes_});
                       }};
   std::unique_ptr<backup::target> target_;
+  std::string target_name_;
   std::optional<net::cluster_link> link_;
   backup::cluster_access cluster_;
   bool unreachable_ = false;
-  bool has_written_ = false;
 };
 
 void add_rate_flag(CLI::App& command, backup_flags& flags) {
@@ -224,7 +317,7 @@ void add_rate_flag(CLI::App& command, backup_flags& flags) {
       .add_option_function<std::string>(
           "--rate", take,
           fmt::format("Bytes per second, such as 50MB; 0: no limit (default: {})",
-                      flags.rate_bytes == 0 ? "0" : size_text(flags.rate_bytes)))
+                      flags.rate_bytes == 0 ? "0" : fmt::format("{}MiB", flags.rate_bytes >> 20U)))
       ->type_name("SIZE");
 }
 
@@ -257,7 +350,10 @@ void add_restore_flags(CLI::App& command, backup_flags& flags) {
   command.add_flag("--no-retention", flags.no_retention,
                    "Drop the streams' retention and expiry, so that old records stay");
   command.add_flag("--accept-gaps", flags.accept_gaps,
-                   "Restore a point between backups even if records may be missing");
+                   "Restore a point between backups even if it may be inexact");
+  command.add_flag("--clamp-times", flags.clamp_times,
+                   "Replace timestamps in the future with the time of the restore");
+  command.add_flag("--dry-run", flags.dry_run, "Only list the streams that would be restored");
   add_rate_flag(command, flags);
 }
 
@@ -268,7 +364,8 @@ void add_backup_commands(CLI::App& app, const global_options& global, int& code)
                        backup_job::action what) {
     const auto flags = std::make_shared<backup_flags>();
     CLI::App* const command = parent.add_subcommand(name, help);
-    command->add_option("TARGET", flags->target, "A directory, or s3://BUCKET/PATH");
+    command->add_option("TARGET", flags->target,
+                        "Where the backups are: a directory, or s3://BUCKET/PATH (required)");
     command->callback([flags, command, what, &global, &code] {
       if (!command->get_subcommands().empty()) return;
       if (flags->target.empty()) throw CLI::RequiredError("TARGET");
@@ -277,19 +374,19 @@ void add_backup_commands(CLI::App& app, const global_options& global, int& code)
     return std::pair(command, flags);
   };
   const auto [take, taking] =
-      add(app, "backup", "Copy the streams to a directory or to S3", &backup_job::take);
+      add(app, "backup", "Take an incremental backup to a directory or to S3", &backup_job::take);
   take->require_subcommand(0, 1);
   take->add_option("--prefix", taking->prefix, "Only streams whose names start with this");
   take->add_flag("--full", taking->full, "Copy everything again, not only what is new");
-  taking->rate_bytes = 300'000'000;
+  taking->rate_bytes = 100 * 1024 * 1024;
   add_rate_flag(*take, *taking);
   take->footer(
       "'cairn backup -' writes a tar file to standard output. S3 uses AWS_ACCESS_KEY_ID,\n"
       "AWS_SECRET_ACCESS_KEY, AWS_REGION and AWS_ENDPOINT_URL.\n\nExamples:\n"
-      "  cairn backup /var/backups/cairn\n  cairn backup verify s3://backups/cairn\n");
+      "  cairn backup ./backups\n  cairn backup verify s3://backups/cairn\n");
   add(*take, "list", "List the backups in a target", &backup_job::list);
-  const auto [verify, verifying] = add(
-      *take, "verify", "Read the newest backup and check that it is whole", &backup_job::verify);
+  const auto [verify, verifying] =
+      add(*take, "verify", "Read the newest backup and verify its checksums", &backup_job::verify);
   verify->add_flag("--all", verifying->all, "Check all backups");
   const auto [prune, pruning] = add(*take, "prune", "Remove old backups", &backup_job::prune);
   prune->add_option("--keep", pruning->keep, "How many of the newest backups stay")
@@ -300,7 +397,8 @@ void add_backup_commands(CLI::App& app, const global_options& global, int& code)
           &backup_job::restore);
   add_restore_flags(*restore, *restoring);
   restore->footer(
-      "The same command resumes an interrupted restore.\n\nExamples:\n"
+      "The same command resumes an interrupted restore. Set --rate if the cluster is in "
+      "use.\n\nExamples:\n"
       "  cairn restore /var/backups/cairn\n"
       "  cairn restore /var/backups/cairn --prefix orders/ --as old/ --time "
       "2026-12-24T18:00:00Z\n");

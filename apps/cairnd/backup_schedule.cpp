@@ -82,16 +82,33 @@ private:
     }
     if (!due) return due.error();
     if (!*due) return {};
+    if (auto taken = take(cluster, **target, false); !taken) return taken;
+    const status pruned = prune(**target);
+    if (pruned.code() != errc::corruption) return pruned;
+    ++failures_;
+    log_warning(log_component::node)
+        .say("{}. Taking a full backup to {}.", pruned.error().detail, config_.target);
+    const status taken = take(cluster, **target, true);
+    return taken ? prune(**target) : taken;
+  }
+
+  status take(const backup::cluster_access& cluster, backup::target& target, bool full) {
     backup::pacer pace{stop_, config_.rate_bytes};
-    const auto made = backup::take_backup(cluster, **target, "", false, pace);
+    const auto made = backup::take_backup(cluster, target, "", full, pace);
     if (!made) return made.error();
     newest_ms_ = made->taken_ms;
     log_info(log_component::node)
         .field("position", made->position)
         .field("bytes", pace.bytes)
         .say("wrote backup {} to {}", made->number, config_.target);
+    return {};
+  }
+
+  status prune(backup::target& target) {
     if (config_.keep == 0) return {};
-    const auto pruned = backup::prune(**target, config_.keep);
+    backup::pacer pace{stop_, config_.rate_bytes};
+    const auto pruned =
+        backup::prune(target, config_.keep, [&pace](auto& page) { return pace.pass(page); });
     return pruned ? status() : error{pruned.code(), "cannot prune: " + pruned.error().detail};
   }
 

@@ -7,7 +7,7 @@ import subprocess
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
-from harness.backups import BackupCase, contents, cursors, fill
+from harness.backups import BackupCase, contents, cursors, fill, wait_cleaned
 from harness.case import REPOSITORY, main, wait_until
 from harness.mounts import tmpfs
 from harness.secure import Certs, SecureNode
@@ -34,10 +34,6 @@ def populate(api):
 def durable_facts(api):
     return [{name: value for name, value in api.call("HEAD", f"/v1/stream/{stream}").headers.items()
              if name.startswith("stream-")} for stream in ("chat", "fork")]
-
-
-def wait_cleaned(api):
-    wait_until(lambda: api.get("/v1/log")["bytes"] < 4e6, 60, "the cleaner frees the space")
 
 
 class Restores(BackupCase):
@@ -165,6 +161,7 @@ class Restores(BackupCase):
         api.append("a", 1)
         self.cairn("backup", self.target)
         held = self.cluster("--max-cluster-version", "1")
+        self.assertEqual(held.http.request("POST", "/v1/restore", {}, head + b"\x0a\x00").status, 501)
         self.cairn("restore", self.target, code=1)
         held.get(path("a"), 404)
 
@@ -198,6 +195,7 @@ class Backups(BackupCase):
         min(before)[0].unlink()
         self.cairn("backup", "prune", self.target, "--keep", 1, code=1)
         self.cairn("backup", self.target)
+        self.cairn("backup", "prune", self.target, "--keep", 2)
         self.cairn("backup", "verify", self.target)
 
     def test_cleaning_during_a_backup_moves_it_to_a_later_position(self):

@@ -2,7 +2,7 @@
 
 import subprocess
 
-from .case import Case, bin_dir
+from .case import Case, bin_dir, wait_until
 from .node import Node, cairn, clean_environment
 from .streams import Streams, path
 
@@ -25,6 +25,10 @@ def fill(api, stream, megabytes):
         api.append(stream, f"{i:05}" * 100_000)
 
 
+def wait_cleaned(api):
+    wait_until(lambda: api.get("/v1/log")["bytes"] < 4e6, 60, "the cleaner frees the space")
+
+
 def cursors(api, stream):
     return {one["name"]: one["offset"] for one in api.get(path(stream, "/cursors"))["cursors"]}
 
@@ -34,11 +38,11 @@ class BackupCase(Case):
         super().setUp()
         self.target, self.env, self.count = self.dir / "target", {}, 0
 
-    def cluster(self, *args):
+    def cluster(self, *args, **env):
         """A new cluster of one node. Commands go to it from now on."""
         self.count += 1
         self.node = self.enterContext(Node(self.dir / f"c{self.count}", args=["--segment-bytes", "1MiB", *args],
-                                           env=dict(self.env)))
+                                           env=self.env | env))
         return self.start()
 
     def start(self):
