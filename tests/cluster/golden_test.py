@@ -56,6 +56,16 @@ def write_all_commands(api, prefix):
     return [*(("GET", target, None, {}) for target in reads), *repeatable, ("POST", f"{durable}-fork", ["d"], {})]
 
 
+def write_and_restore(node, prefix):
+    """As write_all_commands(), and restores a copy of its streams."""
+    requests = write_all_commands(Streams(node), prefix)
+    with tempfile.TemporaryDirectory() as target:
+        for words in (["backup", target], ["restore", target, "--as", f"copy/{prefix}"]):
+            cairn("-s", "%s:%d" % node.http_address, *words, "--prefix", prefix, check=True)
+    reads = [path(f"copy/{prefix}/plain", part) for part in ("/records?from=earliest", "/cursors")]
+    return requests + [("GET", one, None, {}) for one in (*reads, f"/v1/stream/copy/{prefix}/durable-fork?offset=-1")]
+
+
 def answer_to(api, method, target, body, headers):
     response = api.call(method, target, body, **headers)
     return {"status": response.status, "body": response.json() if response.status < 300 else None}
@@ -65,17 +75,17 @@ def write_archive():
     """Each command is there three times: cleaned, in a checkpoint, and only in the log of the killed node."""
     with tempfile.TemporaryDirectory() as name, Node(Path(name) / "data", args=ARGS).start() as node:
         folder, api = Path(name), Streams(node)
-        requests = write_all_commands(api, "cleaned")
+        requests = write_and_restore(node, "cleaned")
         for _ in range(40):
             api.append("junk", "x" * 4000)
         api.call("DELETE", path("junk"), status=204)
         wait_until(lambda: not list(folder.rglob(f"{1:020}.store")), 60, "the cleaner")
-        requests += write_all_commands(api, "checkpoint")
+        requests += write_and_restore(node, "checkpoint")
         for _ in range(40):
             api.append("filler", "y" * 4000)
         node.stop()
         api = Streams(node.start())
-        requests += write_all_commands(api, "log")
+        requests += write_and_restore(node, "log")
         reads = ("/v1/log/records?from=0", "/v1/streams", "/v1/defaults")
         requests += [("GET", target, None, {}) for target in reads]
         answers = [(request, answer_to(api, *request)) for request in requests]
