@@ -1,17 +1,21 @@
 // The only decision on disk is one rename of meta.toml, which gives the node a new cluster id. From
-// then on no old member can link to it. Its next start appends the new configuration to the log.
+// then on no old member can link to it. Its next start appends the new configuration to the log:
+// see node_actors::continue_alone.
 #include "apps/cairnd/recover_command.hpp"
 
 #include "actors/cluster/roster.hpp"
 #include "actors/replica/log_store.hpp"
+#include "actors/streams/stream_files.hpp"
 #include "apps/cairnd/node.hpp"
 #include "apps/node/data_directory.hpp"
 #include "storage/base/checksum.hpp"
 #include "storage/base/text.hpp"
 #include "storage/files/posix_env.hpp"
+#include "storage/log/verify.hpp"
 
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>
+#include <pwd.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -33,9 +37,10 @@ struct remains {
 status check_owner(const std::string& path) {
   struct stat facts {};
   if (::stat((path + "/meta.toml").c_str(), &facts) != 0 || facts.st_uid == geteuid()) return {};
+  const passwd* const owner = ::getpwuid(facts.st_uid);
   return error{errc::invalid_argument,
-               fmt::format("{0} belongs to user {1}: run this command with \"sudo -u '#{1}'\"",
-                           path, facts.st_uid)};
+               fmt::format("{0} belongs to user {1}: put 'runuser -u {1} --' before this command",
+                           path, owner != nullptr ? owner->pw_name : std::to_string(facts.st_uid))};
 }
 
 // Loads all that a start needs, because no other node can repair this one afterwards.
@@ -77,6 +82,25 @@ result<remains> find_remains(storage::env& env, const data_directory& data) {
   return found;
 }
 
+// Opening a log reads only a part of it. Returns the number of damaged places.
+result<std::size_t> print_damage(storage::env& env, const data_directory& data) {
+  const auto directory = data.log_path(actors::log_store_config().name);
+  fmt::print(stderr, "Verifying all data in {}...\n", directory);
+  const auto report = storage::verify_log(env, directory, [](std::uint64_t, std::uint64_t) {});
+  if (!report) return report.error();
+  std::size_t count = 0;
+  for (const auto& one : report->findings) {
+    if (one.level != storage::verify_finding::severity::damage) continue;
+    fmt::print("DAMAGE         {}: at byte {}: {}\n", one.file, one.position_bytes, one.what);
+    ++count;
+  }
+  for (const error& one : actors::stream_files(env, directory).verify()) {
+    fmt::print("DAMAGE         {}\n", one.detail);
+    ++count;
+  }
+  return count;
+}
+
 /// Valid only for this directory with this log, so a script cannot repeat it later or elsewhere.
 std::string confirmation_code(const node_identity& node, const remains& found) {
   const auto facts = fmt::format("{} {} {} {}", node.data_id, node.cluster_id,
@@ -97,29 +121,62 @@ void print_remains(const node_identity& node, const remains& found) {
       "last entry     term {0}, index {1}, written {2}\n"
       "next position  {3}\n\n"
       "If you continue with this node:\n"
-      "- All that the cluster acknowledged from position {3} on is LOST: records, cursors,\n"
-      "  deletions and settings after {2}. This node cannot know how much\n"
-      "  that is. New records will reuse the offsets of the lost ones.\n"
-      "- Entries that may never have been acknowledged are kept: {4} at the end of the log.\n"
-      "- The cluster gets a new id. The other members can never return with their data.\n",
-      found.last.term.value(), found.last.index.value(), time, found.next_position.value(),
-      found.unconfirmed_count);
+      "- Any writes after {2} (position {3} and later) will be LOST:\n"
+      "  records, cursors, deletions and settings. This node cannot know how many there\n"
+      "  were. New records will reuse the offsets of the lost ones.\n"
+      "- Old members cannot join the new cluster. If a majority of them starts, the old\n"
+      "  cluster accepts writes again: keep them stopped.\n",
+      found.last.term.value(), found.last.index.value(), time, found.next_position.value());
+  if (found.unconfirmed_count > 0) {
+    fmt::print("- Entries that may be uncommitted are kept: the last {}.\n",
+               found.unconfirmed_count);
+  }
   if (!found.members.is_voter(raft::node_id(node.number))) {
     fmt::print("- This node is not a voter, so it may be far behind.\n");
   }
 }
 
+status preview_recovery(storage::env& env, const data_directory& data, const remains& found,
+                        bool accept_damage) {
+  const auto damaged = print_damage(env, data);
+  if (!damaged) return damaged.error();
+  print_remains(data.identity(), found);
+  if (*damaged > 0) {
+    fmt::print(
+        "- The damaged records will be LOST. While they are in the log, backups fail and\n"
+        "  new nodes cannot catch up.\n");
+    if (!accept_damage) {
+      return error{errc::corruption, data.path() +
+                                         " is damaged: use another node, or a backup. If you have "
+                                         "neither, add --accept-damage"};
+    }
+  }
+  fmt::print(
+      "\nRecovery has not started.\n"
+      "1. On each remaining node, run 'cairnd recover' WITHOUT --confirm.\n"
+      "2. Choose the node with the highest term; if equal, the highest index.\n"
+      "3. Keep all other nodes stopped. On the chosen node only, run:\n"
+      "  cairnd recover --data-dir {} --confirm {}\n",
+      data.path(), confirmation_code(data.identity(), found));
+  return {};
+}
+
 void print_next_steps(const node_identity& node) {
   fmt::print(
       "Node {} is now the only member of cluster {}.\n"
-      "Start it as usual. Then add nodes with empty data directories and --join.\n",
+      "1. If it has a backup target, set a new one. Keep the old one: it may have lost records.\n"
+      "2. Start the node as usual.\n"
+      "3. Add nodes with empty data directories and --join.\n",
       node.node_id, node.cluster_id);
 }
 
-status recover_directory(const std::string& path, const std::string& confirmation) {
+status recover_directory(const std::string& path, const std::string& confirmation,
+                         bool accept_damage) {
   if (auto owned = check_owner(path); !owned) return owned;
   const auto env = storage::make_posix_env();
   auto data = data_directory::open_existing(*env, path);
+  if (data.code() == errc::locked)
+    return error{errc::locked, data.error().detail + ": stop the node first"};
   if (!data) return data.error();
   const node_identity& node = data->identity();
   if (node.recovering) {
@@ -136,17 +193,8 @@ status recover_directory(const std::string& path, const std::string& confirmatio
         errc::invalid_argument,
         fmt::format("node {} is the only voter and needs no recovery: start it", node.node_id)};
   }
-  const auto code = confirmation_code(node, *found);
-  if (confirmation.empty()) {
-    print_remains(node, *found);
-    fmt::print(
-        "\nRun this on all remaining nodes. Choose the highest term, then the highest index.\n"
-        "Make sure that the other members stay stopped. Then, on the chosen node only:\n"
-        "  cairnd recover --data-dir {} --confirm {}\n",
-        path, code);
-    return {};
-  }
-  if (confirmation != code) {
+  if (confirmation.empty()) return preview_recovery(*env, *data, *found, accept_damage);
+  if (confirmation != confirmation_code(node, *found)) {
     return error{errc::invalid_argument,
                  fmt::format("--confirm {}: wrong code for the current log in {}; run the command "
                              "without --confirm first",
@@ -167,16 +215,19 @@ int run_recover(int argc, char** argv) {
       "cairnd recover"};
   std::string path;
   std::string confirmation;
+  bool accept_damage = false;
   app.add_option("--data-dir", path, "the node's data directory")->type_name("DIR")->required();
-  app.add_option("--confirm", confirmation, "the code that a run without this flag has shown")
+  app.add_option("--confirm", confirmation, "confirmation code; run without --confirm to get it")
       ->type_name("CODE");
+  app.add_flag("--accept-damage", accept_damage, "print the code even if stored data is damaged");
   try {
     app.parse(argc, argv);
   } catch (const CLI::ParseError& e) {
     return app.exit(e) == 0 ? k_exit_ok : k_exit_bad_configuration;
   }
-  const auto done = recover_directory(path, confirmation);
+  const auto done = recover_directory(path, confirmation, accept_damage);
   if (done) return k_exit_ok;
+  std::fflush(stdout);  // the error comes last, also in a pipe
   fmt::print(stderr, "cairnd recover: {}\n", done.error().detail);
   return done.code() == errc::invalid_argument ? k_exit_bad_configuration : k_exit_failed;
 }

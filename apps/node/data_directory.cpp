@@ -164,7 +164,7 @@ result<data_directory> data_directory::open(storage::env& env, const std::string
     const bool held = identity.cluster_version <= proto::k_cluster_version_max;
     return error{errc::unsupported,
                  fmt::format("{} has cluster version {}, but this node allows at most version {}. "
-                             "A cluster version never falls: {}",
+                             "A cluster version cannot be lowered: {}",
                              path, identity.cluster_version, version_max,
                              held ? "remove --max-cluster-version" : "run a newer cairnd")};
   }

@@ -143,7 +143,7 @@ status node_actors::begin_group(actors::log_store& store) const {
         errc::corruption,
         fmt::format("{}: the log is empty, but node {} is a member of cluster {}, so its data has "
                     "been lost. Run 'cairn cluster remove {}', empty the data directory and let "
-                    "the node join again",
+                    "the node join again. If it was the only member, restore a backup",
                     config_.log.directory, config_.node_id, member_.cluster_id, config_.node_id)};
   }
   if (member_.self.number != 1) return {};

@@ -3,6 +3,7 @@
 
 import re
 import subprocess
+import time
 
 from rig.case import Case, main, wait_until
 from rig.cluster import LOG, Cluster
@@ -22,6 +23,34 @@ def append(node, value):
     wait_until(lambda: api.append("s", value, None, Idempotency_Key=value).status < 300, 60, node.output)
 
 
+def stop_and_damage(node, segment_bytes):
+    """One bit in the middle of an old segment, which a start does not read."""
+    api = Streams(node)
+    for number in range(40):
+        value = f"<{number}>".ljust(segment_bytes // 13)
+        wait_until(lambda: api.append("s", value, None, Idempotency_Key=str(number)).status < 300, 60, node.output)
+    assert len(api.values("s")) == 40
+    assert node.stop() == 0
+    [file] = (file for file in node.directory.rglob("*.store") if b"<18>" in file.read_bytes())
+    file.write_bytes(file.read_bytes().replace(b"<18>", b"<19>"))
+
+
+class DamagedLeader(Case):
+    def test_a_learner_that_cannot_get_the_log_does_not_vote(self):
+        cluster = self.enterContext(Cluster(self.dir, 1, ("--segment-bytes", "2MiB"))).start()
+        [leader] = cluster
+        stop_and_damage(leader, 2 << 20)  # the first message to the learner ends before the damage
+        leader.start()
+        cluster.make().spawn()
+        api = Streams(leader)
+        wait_until(lambda: re.search(rb"\ncairn_log_damaged_entries\S* [1-9]", api.http.get("/metrics").body), 60, cluster.said)
+        wait_until(lambda: "n2" in cluster.members(), 60, cluster.said)
+        end = time.monotonic() + 3
+        while time.monotonic() < end:  # many chances for a promotion
+            self.assertEqual(cluster.voters(), {"n1"})
+        api.append("s", "still works")
+
+
 class LostMajority(Case):
     def setUp(self):
         super().setUp()
@@ -29,13 +58,13 @@ class LostMajority(Case):
         self.addCleanup(self.cluster.__exit__)
         self.cluster.start()
 
-    def code_of(self, node):
-        shown = recover(node.directory)
+    def code_of(self, node, *flags):
+        shown = recover(node.directory, *flags)
         self.assertEqual(shown.returncode, 0, shown.stderr)
         return re.search(r"--confirm (\w+)", shown.stdout)[1]
 
-    def confirm(self, node):
-        done = recover(node.directory, "--confirm", self.code_of(node))
+    def confirm(self, node, *flags):
+        done = recover(node.directory, "--confirm", self.code_of(node, *flags))
         self.assertEqual(done.returncode, 0, done.stderr)
 
     def assert_has(self, node, values):
@@ -108,6 +137,18 @@ class LostMajority(Case):
             node.join = [survivor.peer]
             node.start()
         self.assert_outlives(survivor, ["kept"])
+
+    def test_a_damaged_log_gets_a_code_only_on_request(self):
+        survivor = self.cluster.wait_leader()
+        stop_and_damage(survivor, 64 << 10)
+        for node in self.cluster:
+            node.kill()
+        refused = recover(survivor.directory)
+        self.assertEqual(refused.returncode, 1)
+        self.assertIn(".store", refused.stdout)
+        self.assertNotIn("--confirm", refused.stdout)
+        self.confirm(survivor, "--accept-damage")
+        append(survivor.start(), "new")
 
     def test_only_the_right_code_changes_anything_and_a_crash_does_no_harm(self):
         n1, n2, _ = self.cluster
