@@ -34,6 +34,7 @@ public:
             .say("backup to {} failed: {}. The node will try again.", config_.target,
                  done.error().detail);
       }
+      if (ready && done.code() != errc::locked) failing_ = !done;
       // Random, because nodes that lock a bucket at the same time may all give way.
       const auto pause_ms = ready ? std::min<std::uint64_t>(config_.interval_ms / 8, 30'000) : 200;
       wait(*port, pause_ms + random() % pause_ms, [] { return false; });
@@ -55,6 +56,8 @@ public:
     add_sample(add_family(to, "cairn_backup_failures_total",
                           "Failed attempts to take or prune backups", Counter),
                {}, static_cast<double>(failures_));
+    add_sample(add_family(to, "cairn_backup_failing", "1 if the latest attempt failed", Gauge), {},
+               failing_ ? 1 : 0);
   }
 
 private:
@@ -146,6 +149,7 @@ private:
   std::atomic<bool> stop_ = false;
   std::atomic<unix_ms> newest_ms_ = 0;
   std::atomic<std::uint64_t> failures_ = 0;
+  std::atomic<bool> failing_ = false;
   std::mutex mutex_;
   std::condition_variable wakes_;
   bool woken_ = false;

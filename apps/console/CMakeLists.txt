@@ -17,4 +17,4 @@ cairn_library(console_link
 # The checks of `cairn doctor`.
 cairn_library(doctor
   SRCS doctor_cluster.cpp doctor_directory.cpp
-  DEPS cairn::cli cairn::net_explain Boost::json fmt::fmt)
+  DEPS cairn::backup cairn::cli cairn::net_explain Boost::json fmt::fmt)

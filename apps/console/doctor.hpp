@@ -1,13 +1,13 @@
 #pragma once
-// The checks of `cairn doctor`. They block, and add findings to `into`. What a check cannot find
-// out is a note, never a good finding.
+// The checks of `cairn doctor`. They block, and add findings to `into`. A node that cannot be
+// checked is a problem, because scripts restart nodes when there is none.
 
 #include "net/client/log_client.hpp"
 #include "net/explain/explain.hpp"
 
 namespace cairn::console {
 
-/// As in the alert CairnDiskSlow.
+/// The limit of the alert CairnDiskSlow. That uses recent syncs; a single look has only the mean.
 inline constexpr std::uint64_t k_slow_sync_ms = 100;
 /// As in the alert CairnDiskFull.
 inline constexpr std::uint64_t k_free_bytes_min = 1'000'000'000;

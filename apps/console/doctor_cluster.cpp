@@ -1,7 +1,9 @@
+#include "apps/backup/restore.hpp"
 #include "apps/cairn/json_fields.hpp"
 #include "apps/console/doctor.hpp"
 #include "net/explain/human.hpp"
 #include "net/http/rfc3339.hpp"
+#include "proto/cluster_version.hpp"
 
 #include <algorithm>
 #include <boost/json/parse.hpp>
@@ -15,6 +17,7 @@ namespace cairn::console {
 namespace {
 
 namespace json = boost::json;
+using backup::wall_clock_ms;
 using cli::number_in;
 using cli::text_in;
 
@@ -25,6 +28,7 @@ constexpr std::int64_t k_clock_spread_ms_max = 1'000;
 constexpr double k_open_files_wanted = 11'000;
 /// Fewer say too little about a disk.
 constexpr double k_syncs_min = 100;
+constexpr std::size_t k_stream_names_max = 5;
 // As in docs/alerts.yml.
 constexpr double k_expiry_warning_s = 14 * 86'400;
 constexpr double k_open_files_share_max = 0.8;
@@ -46,10 +50,6 @@ std::vector<json::object> objects_in(const json::object& parent, json::string_vi
     if (one.is_object()) found.push_back(one.as_object());
   }
   return found;
-}
-
-std::int64_t wall_ms() {
-  return std::chrono::system_clock::now().time_since_epoch() / std::chrono::milliseconds(1);
 }
 
 std::string seconds_text(double seconds) {
@@ -104,8 +104,10 @@ void check_members(const json::object& cluster, const std::vector<json::object>&
                    std::vector<finding>& into) {
   std::map<std::string, std::vector<std::string>> by_version;
   std::size_t voters = 0;
-  bool held = false;
-  const auto active = number_in(cluster, "cluster_version");
+  // Release 0.1 does not report it.
+  const auto active =
+      number_in(cluster, "cluster_version").value_or(proto::k_cluster_version_first);
+  bool held = active < proto::k_cluster_version_max;
   for (const auto& one : members) {
     const auto version = text_in(one, "version");
     by_version[version == "-" ? "unknown" : version].push_back(text_in(one, "id"));
@@ -117,12 +119,14 @@ void check_members(const json::object& cluster, const std::vector<json::object>&
     groups.push_back(fmt::format("{} on {}", version, names_text(nodes)));
   const bool mixed = held || groups.size() > 1;
   into.push_back({"versions", mixed ? weight::note : weight::good,
-                  fmt::format("The version is {}.", fmt::join(groups, "; ")),
+                  fmt::format("The release is {}. The cluster version is {}.",
+                              fmt::join(groups, "; "), active),
                   mixed ? "An upgrade may be unfinished: see 'cairn cluster version'." : ""});
   if (voters > 0 && voters % 2 == 0) {
-    into.push_back({"voters", weight::note,
-                    fmt::format("{} voters survive no more failures than {}.", voters, voters - 1),
-                    "Use an odd number."});
+    into.push_back(
+        {"voters", weight::note,
+         fmt::format("{} voters tolerate no more failures than {} voters.", voters, voters - 1),
+         "Use an odd number."});
   }
 }
 
@@ -160,14 +164,15 @@ void check_disk(const scrape& of, std::vector<finding>& into) {
   const auto count = of.find("cairn_log_sync_seconds_count").value_or(0);
   const auto total_s = of.find("cairn_log_sync_seconds_sum").value_or(0);
   if (count < k_syncs_min) {
-    into.push_back({"disk", weight::note,
-                    fmt::format("{} has synced too little to show its disk's speed.", of.node)});
+    into.push_back(
+        {"disk", weight::note,
+         fmt::format("The disk speed of {} is unknown: too few writes so far.", of.node)});
   } else {
     const auto mean_ms = total_s * 1000 / count;
     into.push_back(verdict(
         "disk", mean_ms > k_slow_sync_ms,
         fmt::format("A sync on {} took {:.2f} ms on average since its start.", of.node, mean_ms),
-        "Every append waits for a sync: use a faster disk, or one of its own."));
+        "Every append waits for a sync: use a faster or dedicated disk."));
   }
   if (const auto free = of.find("cairn_disk_free_bytes")) {
     into.push_back(
@@ -177,7 +182,7 @@ void check_disk(const scrape& of, std::vector<finding>& into) {
   }
   if (of.find("cairn_log_damaged_entries") > 0 || of.find("cairn_streams_damaged_files") > 0) {
     into.push_back({"damage", weight::bad, of.node + " has damaged data that is not repaired yet.",
-                    "Start all members, and do not restart this one: see docs/cluster.md."});
+                    "Start any stopped nodes. Do not restart " + of.node + "."});
   }
 }
 
@@ -193,7 +198,7 @@ void check_open_files(const scrape& of, std::vector<finding>& into) {
        fmt::format("{} has {:.0f} of at most {:.0f} files open.", of.node, *used, *limit),
        how == weight::good
            ? ""
-           : "Each client needs one: raise the limit with LimitNOFILE= or 'ulimit -n'."});
+           : "Each connection needs a file descriptor: raise LimitNOFILE= or 'ulimit -n'."});
 }
 
 void check_certificates(const scrape& of, std::vector<finding>& into) {
@@ -202,35 +207,67 @@ void check_certificates(const scrape& of, std::vector<finding>& into) {
   if (!own || !of.find("cairn_auth_refusals_total")) {
     into.push_back({"security", weight::note,
                     fmt::format("{} runs without {}.", of.node, own ? "a policy" : "TLS"),
-                    "If others can reach it, see docs/security.md."});
+                    "If others can reach it, see /usr/share/doc/cairn/security.md."});
   }
   if (!own || !ca) return;
-  const auto left_s = std::min(*own, *ca) - static_cast<double>(wall_ms()) / 1000;
+  const auto left_s = std::min(*own, *ca) - static_cast<double>(wall_clock_ms()) / 1000;
   into.push_back(verdict(
       "certificates", left_s < k_expiry_warning_s,
       fmt::format("The {} of {} {} {}.", *ca <= *own ? "CA" : "certificate", of.node,
                   left_s < 0 ? "has been expired for" : "expires in", seconds_text(left_s)),
-      *ca <= *own ? "Rotate the CA: see docs/security.md."
+      *ca <= *own ? "Rotate the CA: see /usr/share/doc/cairn/security.md."
                   : fmt::format("Run 'cairn certs node {} --renew' and copy the files.", of.node)));
 }
 
 void check_backup(const scrape& of, std::vector<finding>& into) {
   const auto age_s = of.find("cairn_backup_age_seconds");
   const auto interval_s = of.find("cairn_backup_interval_seconds");
-  const char* const advice = "Look for the cause in its log: 'journalctl -u cairn'.";
+  const char* const advice = "Look for the cause in its journal: 'journalctl -u cairn'.";
   if (!age_s || !interval_s) {
-    into.push_back({"backup", weight::note, of.node + " has no backup schedule.",
-                    "Set --backup-target, unless you run 'cairn backup' yourself."});
+    into.push_back(
+        {"backup", weight::note, of.node + " has no backup schedule.",
+         "Set backup_target in its configuration, unless you run 'cairn backup' yourself."});
+  } else if (of.find("cairn_backup_failing") > 0) {
+    into.push_back(
+        {"backup", weight::bad, "Scheduled backups are failing on " + of.node + ".", advice});
   } else if (std::isinf(*age_s)) {
-    const bool failed = of.find("cairn_backup_failures_total") > 0;
-    into.push_back({"backup", failed ? weight::bad : weight::note,
-                    of.node + " knows of no finished backup yet.", failed ? advice : ""});
+    into.push_back({"backup", weight::note, of.node + " has not finished a backup yet."});
   } else {
     into.push_back(verdict(
         "backup", *age_s > *interval_s * k_backup_intervals_max,
-        fmt::format("The latest backup that {} knows is {} old.", of.node, seconds_text(*age_s)),
-        advice));
+        fmt::format("The latest backup of {} is {} old.", of.node, seconds_text(*age_s)), advice));
   }
+}
+
+void check_restores(net::log_client& client, std::vector<finding>& into) {
+  const auto read = [&](const read_request& request) -> result<shared_bytes> {
+    auto page = client.get(fmt::format("/v1/backup/streams?from={}", request.offset.value()));
+    if (!page) return page.error();
+    return shared_bytes::from(*std::move(page));
+  };
+  std::vector<std::string> names;
+  std::size_t count = 0;
+  const auto listed =
+      backup::cluster_access{{}, read}.list_streams("", [&](proto::backup_page& page) {
+        for (const auto& stream : page.streams) {
+          if (!backup::mark_of(stream).empty() && ++count <= k_stream_names_max)
+            names.push_back("'" + stream.name + "'");
+        }
+        return status();
+      });
+  if (!listed) {
+    // All other checks need only the permission 'observe'.
+    const bool denied = listed.error().detail.find("(HTTP 403") != std::string::npos;
+    into.push_back(
+        {"restore", denied ? weight::note : weight::bad,
+         fmt::format("Cannot check for unfinished restores: {}.", listed.error().detail)});
+  }
+  if (count == 0) return;
+  if (count > names.size()) names.push_back(fmt::format("{} more", count - names.size()));
+  into.push_back(
+      {"restore", weight::bad,
+       fmt::format("An unfinished restore blocks appends to {}.", fmt::join(names, ", ")),
+       "If 'cairn restore' is not running, run the same command again."});
 }
 
 /// `explain` reports links between followers only once they are needed for an election.
@@ -267,16 +304,17 @@ void check_member(const json::object& member, net::log_client& client, net::clie
   const bool reached = text.ok();
   if (!reached) {
     into.push_back({"ports", weight::note,
-                    fmt::format("{} does not answer here at its advertised address: {}.", node,
-                                text.error().detail),
+                    fmt::format("Cannot reach {} at {} from this machine: {}.", node,
+                                text_in(member, "http"), text.error().detail),
                     "Check the firewall, --advertise-host and the names in its certificate."});
     text = client.get("/metrics");  // --server may be this node, behind a forwarded port
   }
   const scrape of{node, text ? *std::move(text) : ""};
   if (!of.find("cairn_build_info", fmt::format("node=\"{}\"", node))) {
-    into.push_back({"unchecked", weight::note,
-                    "Disk, files, certificates and backups of " + node + " were not checked.",
-                    reached ? "Try again when it is ready." : "Name it with --server."});
+    into.push_back({"unchecked", weight::bad,
+                    "Cannot check the disk, files, certificates and backups of " + node + ".",
+                    reached ? "Try again when it is ready."
+                            : "Run 'cairn --server ADDRESS doctor --node " + node + "'."});
     return;
   }
   for (const auto check : {check_disk, check_open_files, check_certificates, check_backup})
@@ -304,7 +342,7 @@ status check_cluster(net::log_client& client, const net::client_options& options
   std::map<std::string, json::object> facts;
   for (const auto& member : members) {
     const auto node = text_in(member, "id");
-    const auto before_ms = wall_ms();
+    const auto before_ms = wall_clock_ms();
     const auto told = get_object(client, "/v1/node?node=" + node);
     if (!told) {
       into.push_back({"unchecked", weight::bad,
@@ -312,14 +350,22 @@ status check_cluster(net::log_client& client, const net::client_options& options
       continue;
     }
     if (const auto now = net::parse_time(text_in(*told, "now")))
-      clocks.push_back({node, *now - wall_ms(), *now - before_ms});
+      clocks.push_back({node, *now - wall_clock_ms(), *now - before_ms});
     facts[node] = *told;
     check_member(member, client, options, into);
   }
+  const auto no_leader = std::ranges::find_if(into, [](const finding& one) {
+    return one.topic == k_topic_leader && one.how == weight::bad;
+  });
+  if (no_leader != into.end()) {
+    if (!no_leader->advice.empty()) no_leader->advice += ' ';
+    no_leader->advice += "If a majority is lost permanently, see 'cairnd recover --help'.";
+  } else if (number_in(*cluster, "cluster_version") > proto::k_cluster_version_first) {
+    check_restores(client, into);
+  }
   check_links(facts, into);
   check_clocks(clocks, into);
-  into.push_back({"fdatasync", weight::note,
-                  "Whether the disks obey fdatasync cannot be seen from here.",
+  into.push_back({"fdatasync", weight::note, "Mount options were not checked.",
                   "Run 'cairn doctor DATA_DIR' on each machine."});
   return {};
 }

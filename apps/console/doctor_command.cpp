@@ -82,18 +82,20 @@ void add_doctor_command(CLI::App& app, const global_options& global, int& code) 
   auto* directory = command->add_option_function<std::string>(
       "DIR", [options](const std::string& path) { options->directory = path; },
       "Check this directory and its disk instead of the cluster");
-  command->add_option("--node", options->node, "Check the cluster's state and only this node")
+  command->add_option("--node", options->node, "Run the node checks on this node only")
       ->excludes(directory);
   command->add_option("--output,-o", options->output, "text or json")
       ->check(CLI::IsMember({"text", "json"}))
       ->capture_default_str();
   command->footer(
-      "A cluster: leader, lag, versions, clocks, ports, disks, file limits, certificates and the\n"
-      "age of the last backup. Needs the permission 'observe'. --quiet shows only problems.\n\n"
-      "A directory: owners, free space, mount options and speed. Writes a temporary file of\n"
+      "A cluster: leader, lag, versions, clocks, ports, disks, file limits, certificates and\n"
+      "backups. Needs the permission 'observe'. With 'admin' and 'read' on all streams, it also\n"
+      "finds unfinished restores. --quiet shows only problems.\n\n"
+      "A directory: missing log, owners, space, mount options, speed. Writes a temporary file of\n"
       "32 MiB. It finds some disks that ignore fdatasync, but cannot prove that a disk obeys it.\n"
       "To check the stored records, use 'cairn verify'.\n\n"
-      "Exit codes: 0 no problems; 1 problems, or refused; 2 wrong usage; 3 no node reachable.\n\n"
+      "Exit codes: 0 no problems; 1 a problem was found, or the request was refused;\n"
+      "2 wrong usage; 3 no node reachable.\n\n"
       "Examples:\n"
       "  cairn doctor\n"
       "  cairn doctor /var/lib/cairn\n");

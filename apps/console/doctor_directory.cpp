@@ -1,5 +1,6 @@
 #include "apps/console/doctor.hpp"
 #include "net/explain/human.hpp"
+#include "storage/files/paths.hpp"
 #include "storage/files/posix_env.hpp"
 
 #include <algorithm>
@@ -49,6 +50,34 @@ void check_owners(const std::string& path, const struct stat& top, std::vector<f
   into.push_back(failed ? finding{"owners", weight::note,
                                   fmt::format("Cannot list {}: {}.", path, failed.message())}
                         : finding{"owners", weight::good, "All files have the same owner."});
+}
+
+/// Looks at names only, so it is quick and works beside a running node.
+finding judge_contents(storage::env& env, const std::string& path) {
+  const auto has = [&](const std::string& directory, auto matches) {
+    const auto entries = env.list(directory);
+    return entries && std::ranges::any_of(*entries, matches, &storage::directory_entry::name);
+  };
+  std::ifstream meta(path + "/meta.toml");
+  if (!meta) {
+    const int cause = errno;
+    if (cause == ENOENT &&
+        !has(path, [](const auto& name) { return name != "lost+found" && name != "lock"; }))
+      return {"data", weight::note, "The directory is empty."};
+    return {"data", weight::bad,
+            fmt::format("Cannot read {}/meta.toml: {}.", path, std::strerror(cause)),
+            "Check that this is the node's data directory, and that you may read it."};
+  }
+  bool fresh = false;
+  for (std::string line; std::getline(meta, line);)
+    fresh = fresh || line == "fresh = true";
+  const auto log = path + "/logs/default";
+  if (!fresh &&
+      !has(log, [](const auto& name) { return name.ends_with(storage::k_store_suffix); })) {
+    return {"data", weight::bad, fmt::format("The log is missing from {}.", log),
+            "If the node does not start, replace it. If it was the only member, restore a backup."};
+  }
+  return {"data", weight::note, "The records were not checked.", "Use 'cairn verify'."};
 }
 
 struct mount_facts {
@@ -137,7 +166,7 @@ finding judge_speed(const result<disk_speed>& speed) {
   return {"disk", slow ? weight::bad : weight::good,
           fmt::format("In a short test, the disk wrote {}/s, and a small sync took {} (median).",
                       bytes_text(speed->bytes_per_s), short_time_text(speed->sync_ns)),
-          slow ? "Every append waits for a sync: use a faster disk, or one of its own." : ""};
+          slow ? "Every append waits for a sync: use a faster or dedicated disk." : ""};
 }
 
 /// Never good: only a power cut shows what a disk keeps.
@@ -177,6 +206,7 @@ status check_directory(const std::string& path, std::vector<finding>& into) {
   }
   check_owners(path, top, into);
   const auto env = storage::make_posix_env();
+  into.push_back(judge_contents(*env, path));
   const auto free = env->free_bytes(path);
   if (!free) return free.error();
   const bool tight = *free < k_free_bytes_min;

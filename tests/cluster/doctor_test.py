@@ -4,12 +4,15 @@
 import json
 import os
 import resource
+import subprocess
 
 import rig  # noqa: F401 (where the package harness is)
 from harness import mounts
+from harness.case import bin_dir
 from harness.node import Node, cairn
 from harness.secure import SecureCase
 from harness.shim import Shim
+from harness.streams import Streams
 from rig.case import Case, main, wait_until
 from rig.clocks import Clocks
 from rig.cluster import Cluster
@@ -41,7 +44,7 @@ class Nodes(Case):
         cluster = self.enterContext(Cluster(self.dir, 3, SMALL, environment=clocks.environment)).start()
         at = ("-s", cluster["n1"].url)
         expect(*at, leader="good", replicas="good", clocks="good", versions="good", security="note", backup="note",
-               fdatasync="note", ports=None, unchecked=None)
+               fdatasync="note", ports=None, unchecked=None, restore=None)
         clocks.set(cluster["n2"], "+5s")
         expect(*at, clocks="bad")
         resource.prlimit(cluster["n2"].process.pid, resource.RLIMIT_NOFILE, (500, 500))
@@ -63,6 +66,41 @@ class Nodes(Case):
             blocker.unlink()
             expect("-s", node.start().url, backup="good")
 
+    def test_backups_that_fail_before_they_are_late(self):
+        link = self.dir / "link"
+        link.symlink_to(self.dir)
+
+        def point_to(place):
+            (self.dir / "next").symlink_to(place)
+            (self.dir / "next").replace(link)
+        with Node(self.dir / "n1", args=(*SMALL, "--backup-target", f"{link}/b", "--backup-interval-ms", "10s")) as node:
+            expect("-s", node.start().url, backup="good")
+            point_to(os.devnull)
+            wait_until(lambda: b"\ncairn_backup_failing 1" in Streams(node).call("GET", "/metrics").body, 60, node.output)
+            self.assertEqual(worst("-s", node.url)["backup"], "bad")
+            point_to(self.dir)
+            expect("-s", node.url, backup="good")
+
+    def test_a_forgotten_limit_of_the_cluster_version(self):
+        with Node(self.dir / "n1", args=(*SMALL, "--max-cluster-version", "1")).start() as node:
+            expect("-s", node.url, leader="good", versions="note", restore=None)
+
+    def test_an_unfinished_restore(self):
+        with Node(self.dir / "n1", args=SMALL).start() as node:
+            at, target = ("-s", node.url), self.dir / "backups"
+            for _ in range(12):
+                Streams(node).append("orders", "x" * 500_000)
+            self.assertEqual(cairn(*at, "backup", target).returncode, 0)
+            restore = (*at, "-q", "restore", target, "--as", "old/")
+            with subprocess.Popen([bin_dir() / "cairn", *restore, "--rate", "1KiB"]) as slow:
+                try:
+                    expect(*at, restore="bad")
+                finally:
+                    slow.kill()
+            self.assertIn(b"old/orders", cairn(*at, "-q", "doctor").stdout)
+            self.assertEqual(cairn(*restore).returncode, 0)
+            expect(*at, restore=None)
+
     def test_a_closed_port_between_followers(self):
         with Network(3) as network, Cluster(self.dir, 3, (*SMALL, "--election-ms", "3000"), network) as cluster:
             network.cut(2, 3)
@@ -80,13 +118,30 @@ class Secured(SecureCase):
         refused = cairn("doctor", *anonymous)
         self.assertEqual((refused.returncode, refused.stdout), (1, b""))
 
+    def test_an_observer_and_a_live_node_that_it_cannot_check(self):
+        self.certs.add_to_policy("p, watcher, **, observe")
+        n1 = self.start()
+        at = ("-s", "https://" + n1.ports["http"], "--ca", self.certs.dir / "ca.crt")
+        env = {"CAIRN_TOKEN": self.certs.token("watcher")}
+        expect(*at, env=env, leader="good", restore="note", unchecked=None)
+        self.start("--join", n1.ports["peer"], "--auth-audience", "others", node_id="n2")
+        expect(*at, env=env, leader="good", ports="note", unchecked="bad")
+
 
 class Directories(Case):
     def test_it_leaves_nothing_behind_and_never_vouches_for_syncs(self):
         found = worst(self.dir)
-        self.assertEqual(found["owners"], "good")
+        self.assertEqual((found["owners"], found["data"]), ("good", "note"))
         self.assertNotEqual(found["fdatasync"], "good")
         self.assertEqual(os.listdir(self.dir), [])
+
+    def test_a_log_that_is_gone(self):
+        with Node(self.dir / "n1", args=SMALL).start() as node:
+            self.assertEqual(worst(node.directory)["data"], "note")
+            self.assertEqual(node.stop(), 0)
+        (node.directory / "logs").rename(self.dir / "lost")
+        for path in (node.directory, self.dir / "lost"):
+            self.assertEqual(worst(path)["data"], "bad", path)
 
     def test_what_is_not_a_directory(self):
         for path in (self.dir / "missing", __file__, ""):
