@@ -144,7 +144,7 @@ int run_version(const global_options& global) {
   fmt::print("cluster version {}\n",
              cluster->contains("cluster_version") ? number(*cluster, "cluster_version") : "1");
   constexpr const char* k_row = "{:<12}  {:<7}  {:<8}  {}\n";
-  fmt::print(k_row, "NODE", "STATE", "PROGRAM", "ALLOWS");
+  fmt::print(k_row, "NODE", "STATE", "RELEASE", "MAX VERSION");
   for (const auto& member : array_in(*cluster, "members")) {
     if (!member.is_object()) continue;
     const auto& one = member.as_object();
