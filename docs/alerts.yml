@@ -65,7 +65,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "A write or sync failed on {{ $labels.instance }}; the node is stopping"
-          what_to_do: "Check the disk (dmesg, smartctl) before you restart the node."
+          what_to_do: "Check the disk (dmesg, smartctl), even if the node has restarted."
       - alert: CairnDamagedOnDisk
         expr: cairn_log_damaged_entries + cairn_streams_damaged_files > 0
         for: 2m

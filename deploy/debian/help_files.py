@@ -75,8 +75,8 @@ def write_pages(words, version):
 def main():
     if len(sys.argv) != 3:
         sys.exit(__doc__)
-    for program in ("cairn", "cairnd"):
-        write_pages([program], output("cairnd", "--version").split()[1])
+    for words in (["cairn"], ["cairnd"], ["cairnd", "recover"]):
+        write_pages(words, output("cairnd", "--version").split()[1])
     for shell, name in COMPLETION.items():
         write(name, output("cairn", "completion", shell).encode())
 

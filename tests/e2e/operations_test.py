@@ -12,7 +12,7 @@ from harness.secure import SecureCase
 
 LITERAL = r'"(?:[^"\\\n]|\\.)*"'
 EXPLAIN = sorted((REPOSITORY / "net/explain").glob("explain*.cpp"))
-PHRASES = re.findall(r'"([^"]+)"', SECTIONS["What explain says"])
+PHRASES = re.findall(r'"([^"]+)"', SECTIONS["Messages from doctor and explain"])
 
 
 def source(path):
@@ -43,7 +43,8 @@ class Page(unittest.TestCase):
         self.assertEqual([text for text in states if not any(phrase in text for phrase in PHRASES)], [])
 
     def test_the_quoted_words_are_those_of_the_program(self):
-        code = "".join(map(source, [*EXPLAIN, REPOSITORY / "apps/cairnd/node_security.cpp"]))
+        doctor = (REPOSITORY / "apps/console").glob("doctor_*.cpp")
+        code = "".join(map(source, [*EXPLAIN, *doctor, REPOSITORY / "apps/cairnd/node_security.cpp"]))
         self.assertEqual([phrase for phrase in PHRASES if phrase not in code], [])
 
     def test_links_lead_somewhere(self):

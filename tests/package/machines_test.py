@@ -51,7 +51,7 @@ class Machines(Case):
         self.assertEqual(machine.run(f"stat -c %U /proc/$({PID}) /var/lib/cairn").split(), ["cairn"] * 2)
         machine.run(f"! nsenter --mount --target $({PID}) touch /etc/cairn/x")
         self.note(machine.run("systemd-analyze security --threshold 20 cairn").splitlines()[-1])
-        self.assertEqual(machine.run("man --warnings cairnd cairn cairn-doctor > /dev/null"), "")
+        self.assertEqual(machine.run("man --warnings cairnd cairnd-recover cairn cairn-doctor > /dev/null"), "")
 
         before = machine.run(f"echo 'zone = \"mine\"' >> /etc/cairn/cairn.toml; {PID}")
         self.timed("upgrade", machine, f"{UPGRADE}; {HAS_RECORD}")
@@ -107,11 +107,17 @@ class Machines(Case):
         self.note(run(blocks("Doctor")[0]))
         for command in commands_in_tables():
             run(command)
-        for title in ("A node is down", "A disk is full", "Replace a disk", "Renew a certificate", "Upgrade"):
-            before = n3.run(PID)
-            run(*blocks(title))
-            self.assertEqual(n3.run(PID) != before, title == "Upgrade")
+        before = n3.run(PID)
+        for title in ("A node is down", "A disk is full", "Replace a disk", "Renew a certificate"):
+            run("".join(blocks(title)))
             wait_healthy()
+        self.assertEqual(n3.run(PID), before)
+        # The old package is still there, and the old command line has no doctor.
+        run("touch cairn_0.1.0_old.deb; cp /bin/false /usr/bin/cairn")
+        run(*blocks("Rolling upgrade"))
+        self.assertNotEqual(n3.run(PID), before)
+        run("rm cairn_0.1.0_old.deb")
+        wait_healthy()
         run("\n".join([*ten[3:7], ten[8]]).replace("in 1 2 3", "in 4"))
         run(*blocks("Move to a new machine"))
         wait_healthy()
@@ -123,9 +129,10 @@ class Machines(Case):
         run(confirm.replace("CODE", re.search(r"--confirm (\S+)", run(look))[1]))
         run("echo 1001 | cairn append --stream orders; cairn read --stream orders --format raw | cmp - <(seq 1001)")
 
-        n1.run("rm -r /var/backups/cairn/*; systemctl restart cairn")
-        n1.wait("cairn backup verify /var/backups/cairn")
-        run("scp -r 10.0.0.1:/var/backups/cairn old-backups")
+        n1.wait("cairn backup verify /var/backups/cairn/2 && cairn backup verify /var/backups/cairn")
+        n1.run("systemctl stop cairn; rm -r /var/backups/cairn/2; systemctl start cairn")  # a backup with 1001
+        n1.wait("cairn backup verify /var/backups/cairn/2")
+        run("scp -r 10.0.0.1:/var/backups/cairn/2 old-backups")
         n1.run("apt-get -qy purge cairn; rm -r /var/backups/cairn")
         run("\n".join(ten[4:9]).replace("in 1 2 3", "in 1"))
         run(*blocks("Everything is lost"))

@@ -17,5 +17,5 @@ def ten_commands():
 
 
 def commands_in_tables():
-    tables = SECTIONS["Alerts"] + SECTIONS["What explain says"]
+    tables = SECTIONS["Alerts"] + SECTIONS["Messages from doctor and explain"]
     return list(dict.fromkeys(re.findall(r"`((?:cairn|ssh) [^`]+)`", tables)))
