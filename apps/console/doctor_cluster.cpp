@@ -28,6 +28,7 @@ constexpr std::int64_t k_clock_spread_ms_max = 1'000;
 constexpr double k_open_files_wanted = 11'000;
 /// Fewer say too little about a disk.
 constexpr double k_syncs_min = 100;
+constexpr double k_log_ahead_s_max = 60;
 constexpr std::size_t k_stream_names_max = 5;
 // As in docs/alerts.yml.
 constexpr double k_expiry_warning_s = 14 * 86'400;
@@ -247,8 +248,10 @@ void check_restores(net::log_client& client, std::vector<finding>& into) {
   };
   std::vector<std::string> names;
   std::size_t count = 0;
+  double ahead_s = 0;
   const auto listed =
       backup::cluster_access{{}, read}.list_streams("", [&](proto::backup_page& page) {
+        ahead_s = static_cast<double>(page.time_ms - wall_clock_ms()) / 1000;
         for (const auto& stream : page.streams) {
           if (!backup::mark_of(stream).empty() && ++count <= k_stream_names_max)
             names.push_back("'" + stream.name + "'");
@@ -261,6 +264,13 @@ void check_restores(net::log_client& client, std::vector<finding>& into) {
     into.push_back(
         {"restore", denied ? weight::note : weight::bad,
          fmt::format("Cannot check for unfinished restores: {}.", listed.error().detail)});
+  }
+  // Only a note: the log's time cannot be set back.
+  if (ahead_s > k_log_ahead_s_max) {
+    into.push_back({"timestamps", weight::note,
+                    fmt::format("The log's timestamps are {} ahead of this machine's clock.",
+                                seconds_text(ahead_s)),
+                    "This affects restores: see /usr/share/doc/cairn/backup.md."});
   }
   if (count == 0) return;
   if (count > names.size()) names.push_back(fmt::format("{} more", count - names.size()));

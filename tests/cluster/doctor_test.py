@@ -44,7 +44,7 @@ class Nodes(Case):
         cluster = self.enterContext(Cluster(self.dir, 3, SMALL, environment=clocks.environment)).start()
         at = ("-s", cluster["n1"].url)
         expect(*at, leader="good", replicas="good", clocks="good", versions="good", security="note", backup="note",
-               fdatasync="note", ports=None, unchecked=None, restore=None)
+               fdatasync="note", ports=None, unchecked=None, restore=None, timestamps=None)
         clocks.set(cluster["n2"], "+5s")
         expect(*at, clocks="bad")
         resource.prlimit(cluster["n2"].process.pid, resource.RLIMIT_NOFILE, (500, 500))
@@ -80,6 +80,14 @@ class Nodes(Case):
             self.assertEqual(worst("-s", node.url)["backup"], "bad")
             point_to(self.dir)
             expect("-s", node.url, backup="good")
+
+    def test_timestamps_that_stay_in_the_future(self):
+        clocks = Clocks(self.dir)
+        [node] = self.enterContext(Cluster(self.dir, 1, SMALL, environment=clocks.environment))
+        clocks.set(node, "+86400s")
+        Streams(node.start()).append("s", 1)
+        clocks.set(node, "+0s")
+        expect("-s", node.url, clocks="good", timestamps="note")
 
     def test_a_forgotten_limit_of_the_cluster_version(self):
         with Node(self.dir / "n1", args=(*SMALL, "--max-cluster-version", "1")).start() as node:
