@@ -73,10 +73,12 @@ class Nodes(Case):
         def point_to(place):
             (self.dir / "next").symlink_to(place)
             (self.dir / "next").replace(link)
-        with Node(self.dir / "n1", args=(*SMALL, "--backup-target", f"{link}/b", "--backup-interval-ms", "10s")) as node:
+        flags = (*SMALL, "--backup-target", f"{link}/b", "--backup-interval-ms", "10s")
+        with Node(self.dir / "n1", args=flags) as node:
             expect("-s", node.start().url, backup="good")
             point_to(os.devnull)
-            wait_until(lambda: b"\ncairn_backup_failing 1" in Streams(node).call("GET", "/metrics").body, 60, node.output)
+            wait_until(lambda: b"\ncairn_backup_failing 1" in Streams(node).call("GET", "/metrics").body, 60,
+                       node.output)
             self.assertEqual(worst("-s", node.url)["backup"], "bad")
             point_to(self.dir)
             expect("-s", node.url, backup="good")
