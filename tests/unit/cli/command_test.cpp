@@ -97,7 +97,7 @@ TEST_CASE("cairn: bash completes commands, options and values, and leaves files 
   };
   CHECK(complete("cairn he") == "help\n");
   CHECK(complete("cairn help rea") == "read ready\n");
-  CHECK(complete("cairn re") == "read ready recorder replay\n");
+  CHECK(complete("cairn re") == "read ready recorder replay restore\n");
   CHECK(complete("cairn cluster tr") == "transfer-leader\n");
   CHECK(complete("cairn -s http://a recorder ''") == "save\n");
   CHECK(complete("cairn replay --show ''") == "all changes elections\n");

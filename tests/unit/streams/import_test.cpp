@@ -44,18 +44,25 @@ TEST_CASE("import: each step can be repeated, and the idle time starts again") {
   CHECK(s(append_of("x", "s")).offset == record_offset(6));
 }
 
-TEST_CASE("import: gaps, future timestamps, an early finish and cut pages are refused") {
+TEST_CASE("import: gaps, an early finish and cut pages are refused") {
   checked_state s;
   import_bytes(s, encode_page(page_for(restore_step::open)));
   auto gap = page_for(restore_step::fill);
-  auto future = gap;
   ++gap.runs[0].offset;
-  future.runs[0].time_ms = s.now_ms + 1;
-  for (const auto& page : {gap, future, page_for(restore_step::finish)}) {
+  for (const auto& page : {gap, page_for(restore_step::finish)}) {
     for (std::string bytes = encode_page(page); !bytes.empty(); bytes.pop_back())
       CHECK(import_bytes(s, bytes) == errc::invalid_argument);
   }
   CHECK(s.runs.empty());
+}
+
+TEST_CASE("import: a timestamp in the future becomes the time of the log") {
+  checked_state s;
+  import_bytes(s, encode_page(page_for(restore_step::open)));
+  auto future = page_for(restore_step::fill);
+  future.runs[0].time_ms = s.now_ms + 1;
+  REQUIRE(import_bytes(s, encode_page(future)) == errc::none);
+  CHECK(s.runs.at(0).time_ms == s.now_ms);
 }
 
 TEST_CASE("import: a trim abandons the restore of the default stream") {
