@@ -195,8 +195,8 @@ status stream_store::take_runs(const wire::copy_answer& answer) {
   varint_reader unchecked = piece;
   for (const storage::run& r : runs) {
     const bool fits = r.position >= position && r.position < answer.next &&
-                      r.previous <= r.position && r.count > r.cut &&
-                      r.count <= answer.next - r.position;
+                      (r.previous <= r.position || r.stream == storage::k_event_stream) &&
+                      r.count > r.cut && r.count <= answer.next - r.position;
     if (!fits || checksum32(as_byte_span(unchecked.bytes(r.size))) != r.checksum || !unchecked.ok())
       return k_bad_piece;
     position = r.position + r.count;
