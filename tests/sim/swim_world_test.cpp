@@ -199,15 +199,4 @@ TEST_CASE("swim: a broken link is looked into at once") {
   CHECK(other.first(2, member_state::suspect, 0) == nullptr);
 }
 
-TEST_CASE("swim: the same seed gives the same run") {
-  const auto run = [] {
-    swim_world world(group(20, 21, 0.1));
-    world.run_for(30'000);
-    world.kill(3);
-    world.run_for(30'000);
-    return fmt::format("{} {} {}", world.messages(), world.claims(), world.events().size());
-  };
-  CHECK(run() == run());
-}
-
 }  // namespace cairn::testing

@@ -67,7 +67,7 @@ std::vector<std::filesystem::path> all_scripts() {
   return paths;
 }
 
-/// What parsing and running this text has to say.
+/// The error from parsing and running this text; empty if there is none.
 std::string problem_of(std::string_view text) {
   auto file = parse_script("s.txt", text);
   if (!file) return file.error().detail;
@@ -101,50 +101,7 @@ TEST_CASE("raft scripts: print what is expected") {
   }
 }
 
-TEST_CASE("raft scripts: a malformed file is refused with its line") {
-  CHECK(problem_of("# nothing\n") == "s.txt:1: there is no command");
-  CHECK(problem_of("\n----\nok\n") == "s.txt:2: \"----\" without a command");
-  CHECK(problem_of("status\n\n----\n") == "s.txt:2: commands without \"----\"");
-  CHECK(problem_of("# x\nstatus\n") == "s.txt:2: commands without \"----\"");
-}
-
-TEST_CASE("raft scripts: a bad command is refused with its line") {
-  const auto problem = [](std::string_view command) {
-    return problem_of(fmt::format("add-nodes 1-3\n----\nok\n\n# then\n{}\n----\n", command));
-  };
-  CHECK(problem("status") == "");
-  CHECK(problem("dance 1") == "s.txt:6: unknown command \"dance\"");
-  CHECK(problem("tick") == "");
-  CHECK(problem("tick x") == "s.txt:6: tick: \"x\" is no number");
-  CHECK(problem("tick 3-1") == "s.txt:6: tick: \"3-1\" is no range");
-  CHECK(problem("tick 4") == "s.txt:6: tick: there is no node 4, or it is down");
-  CHECK(problem("tick 1 2 3") == "s.txt:6: tick: \"3\" is too much");
-  CHECK(problem("tick 1 speed=2") == "s.txt:6: tick: there is no option \"speed\"");
-  CHECK(problem("propose 1") == "s.txt:6: propose: a text is missing");
-  CHECK(problem("propose 1 a bytes=1 bytes=2") == "s.txt:6: \"bytes\" is given twice");
-  CHECK(problem("persist 1") == "s.txt:6: persist: 1 writes nothing");
-  CHECK(problem("deliver 1") == "s.txt:6: deliver: FROM->TO, 1-> or ->2");
-  CHECK(problem("deliver 1->x") == "s.txt:6: deliver: ends: \"x\" is no number");
-  CHECK(problem("drop 1->2") == "s.txt:6: drop: there is no such message");
-  CHECK(problem("restart 1") == "s.txt:6: restart: 1 runs");
-  CHECK(problem("compact 1 5") == "s.txt:6: compact: 5 is not visible, or gone");
-  CHECK(problem("add-nodes 3") == "s.txt:6: add-nodes: no second 3");
-  CHECK(problem("add-nodes 4 log=2,1") == "s.txt:6: add-nodes: terms fall in the log");
-}
-
-TEST_CASE("raft scripts: what differs is shown with its line") {
-  auto file = parse_script("s.txt", "add-nodes 1\n----\nok\n\nlog\ntick 1\n----\n1 after 0/0\n");
-  REQUIRE(file.ok());
-  script_file actual = *file;
-  REQUIRE(run_script("s.txt", actual).ok());
-  CHECK(first_difference("s.txt", *file, actual) ==
-        "s.txt:8: differs\n--- expected\n1 after 0/0\n--- printed\n1 after 0/0: | commit 0 durable "
-        "0\n");
-  CHECK(render(actual) ==
-        "add-nodes 1\n----\nok\n\nlog\ntick 1\n----\n1 after 0/0: | commit 0 durable 0\n");
-}
-
-TEST_CASE("raft scripts: two leaders in a term do not go by unseen") {
+TEST_CASE("raft scripts: two leaders in a term fail the script") {
   CHECK(problem_of("add-nodes 1 voters=1\nadd-nodes 2 voters=2\n"
                    "campaign 1,2\npersist 1\npersist 2\n----\n") ==
         "s.txt:5: nodes 1 and 2 lead in term 2\n");

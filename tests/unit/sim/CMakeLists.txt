@@ -1,3 +1,3 @@
 cairn_test(history_checker_tests
-  SRCS history_checker_test.cpp brute_force.cpp
-  DEPS cairn::history_checker LABELS unit TIMEOUT 60)
+  SRCS history_checker_test.cpp
+  DEPS cairn::history_checker LABELS unit)

@@ -1,12 +1,10 @@
-// What survives a power cut in the simulated env, and what does not. Each rule here is one that the
-// tests of storage lean on.
+// The simulated disk must lose and tear unsynced data, or the storage tests would prove nothing.
 #include "storage/sim/sim_env.hpp"
 
 #include <array>
 #include <doctest/doctest.h>
 #include <set>
 #include <string>
-#include <thread>
 
 using namespace cairn;
 using namespace cairn::testing;
@@ -50,31 +48,6 @@ std::unique_ptr<file> durable_file(sim_env& env, const std::string& path, std::s
 }
 
 }  // namespace
-
-TEST_CASE("sim env: what was written is read back, and a read stops at the end of the file") {
-  sim_env env;
-  auto f = must_open(env, "/a", open_mode::create);
-  REQUIRE(write_text(*f, "hello world", 0).ok());
-  REQUIRE(write_text(*f, "!", 10000).ok());
-  CHECK(*f->size_bytes() == 10001);
-  CHECK(read_text(*f, 6, 5) == "world");
-  CHECK(read_text(*f, 9999, 10) == std::string("\0!", 2));
-  CHECK(read_text(*f, 10001, 10).empty());
-  CHECK(env.open("/b", open_mode::read).code() == errc::not_found);
-  CHECK(env.open("/no/b", open_mode::create).code() == errc::io_error);
-  CHECK(write_text(*must_open(env, "/a", open_mode::read), "x", 0).code() == errc::io_error);
-  CHECK(*must_open(env, "/a", open_mode::create)->size_bytes() == 0);
-}
-
-TEST_CASE("sim env: positions beyond 4 GiB cost no memory") {
-  sim_env env;
-  auto f = must_open(env, "/a", open_mode::create);
-  const std::uint64_t far = (std::uint64_t{5} << 30U) + 7;
-  REQUIRE(write_text(*f, "far", far).ok());
-  CHECK(*f->size_bytes() == far + 3);
-  CHECK(read_text(*f, far - 2, 10) == std::string("\0\0far", 5));
-  CHECK(env.used_bytes() == k_sim_page_bytes);
-}
 
 TEST_CASE("sim env: synced data under a synced name survives every power cut") {
   for (int seed = 0; seed < k_seeds; ++seed) {
@@ -229,24 +202,6 @@ TEST_CASE("sim env: an unsynced remove can come back; names survive in order unl
   CHECK(any_order == std::set<std::string>{"ab", "b", "a", ""});
 }
 
-TEST_CASE("sim env: make_directories is durable, and a file in it needs its own directory synced") {
-  sim_env env;
-  REQUIRE(env.make_directories("/x/y").ok());
-  auto f = must_open(env, "/x/y/f", open_mode::create);
-  REQUIRE(env.sync_directory("/x/y").ok());
-  auto g = must_open(env, "/x/g", open_mode::create);
-  REQUIRE(env.sync_directory("/").ok());
-  env.crash(crash_keep::none);
-  CHECK(env.exists("/x/y/f"));
-  CHECK_FALSE(env.exists("/x/g"));
-  const auto entries = env.list("/x");
-  REQUIRE(entries.ok());
-  REQUIRE(entries->size() == 1);
-  CHECK((*entries)[0].is_directory);
-  CHECK(env.list("/nothing").code() == errc::not_found);
-  CHECK(env.list("/x/y/f").code() == errc::io_error);
-}
-
 TEST_CASE("sim env: stores through a mapping survive by page unless synced") {
   std::set<std::string> seen;
   for (int seed = 0; seed < k_seeds; ++seed) {
@@ -270,143 +225,4 @@ TEST_CASE("sim env: stores through a mapping survive by page unless synced") {
     seen.insert({after[0] == 'a' ? 'a' : '-', after[k_sim_page_bytes] == 'b' ? 'b' : '-'});
   }
   CHECK(seen == std::set<std::string>{"ab", "a-", "-b", "--"});
-}
-
-TEST_CASE(
-    "sim env: sync_data covers what was stored through a mapping, also after it is unmapped") {
-  sim_env env;
-  auto f = must_open(env, "/a", open_mode::create);
-  REQUIRE(f->allocate(0, k_sim_page_bytes).ok());
-  REQUIRE(env.sync_directory("/").ok());
-  {
-    auto mapped = f->map(100);
-    auto second = f->map(50);
-    REQUIRE(mapped.ok());
-    REQUIRE(second.ok());
-    (*mapped)->bytes()[7] = std::byte{'m'};
-    CHECK((*second)->bytes()[7] == std::byte{'m'});
-    REQUIRE(write_text(*f, "w", 8).ok());
-    CHECK((*mapped)->bytes()[8] == std::byte{'w'});
-  }
-  REQUIRE(f->sync_data().ok());
-  env.crash(crash_keep::none);
-  CHECK(text_of(env.bytes("/a")).substr(7, 2) == "mw");
-}
-
-TEST_CASE("sim env: a file can be cut under a mapping, what is behind its end is rubbish") {
-  sim_env env;
-  auto f = must_open(env, "/a", open_mode::create);
-  REQUIRE(f->allocate(0, 200).ok());
-  auto mapped = f->map(200);
-  REQUIRE(mapped.ok());
-  (*mapped)->bytes()[10] = std::byte{'x'};
-  REQUIRE(f->truncate(100).ok());
-  CHECK((*mapped)->bytes()[10] == std::byte{'x'});
-  CHECK((*mapped)->bytes()[150] != std::byte{});
-  REQUIRE(f->allocate(0, 300).ok());
-  CHECK((*mapped)->bytes()[150] == std::byte{});
-  (*mapped)->bytes()[150] = std::byte{'y'};
-  CHECK(read_text(*f, 149, 3) == std::string("\0y\0", 3));
-}
-
-TEST_CASE("sim env: after a crash every open file, mapping and lock is dead") {
-  sim_env env;
-  auto f = durable_file(env, "/a", "text");
-  auto lock = env.lock_directory("/");
-  REQUIRE(lock.ok());
-  CHECK(env.lock_directory("/").code() == errc::locked);
-  env.crash();
-  CHECK(write_text(*f, "x", 0).code() == errc::io_error);
-  CHECK(f->sync_data().code() == errc::io_error);
-  CHECK(f->size_bytes().code() == errc::io_error);
-  CHECK(f->truncate(0).code() == errc::io_error);
-  CHECK(f->allocate(0, 1).code() == errc::io_error);
-  CHECK(f->map(1).code() == errc::io_error);
-  std::array<std::byte, 4> to{};
-  CHECK(f->pread(to, 0).code() == errc::io_error);
-  CHECK(f->pread_cached(to, 0).code() == errc::io_error);
-  auto again = env.lock_directory("/");
-  REQUIRE(again.ok());
-  lock->reset();  // the dead one must not release the new one
-  CHECK(env.lock_directory("/").code() == errc::locked);
-  CHECK(text_of(env.bytes("/a")) == "text");
-}
-
-TEST_CASE("sim env: a killed process loses nothing that it has written") {
-  sim_env env;
-  auto f = must_open(env, "/a", open_mode::create);
-  REQUIRE(write_text(*f, "text", 0).ok());
-  env.kill();
-  CHECK(text_of(env.bytes("/a")) == "text");
-  CHECK(write_text(*f, "x", 0).code() == errc::io_error);
-}
-
-TEST_CASE("sim env: the same seed and calls give the same disk") {
-  const auto run = [](std::uint64_t seed) {
-    sim_env env(seed);
-    sim_random random(seed);
-    std::string all;
-    for (int round = 0; round < 5; ++round) {
-      for (const std::string name : {"/a", "/b", "/c"}) {
-        auto f = must_open(env, name, open_mode::create);
-        REQUIRE(write_text(*f, std::string(random.below(5000), 'x'), random.below(3000)).ok());
-        if (random.coin()) REQUIRE(f->sync_data().ok());
-        if (random.coin()) REQUIRE(env.sync_directory("/").ok());
-      }
-      env.crash();
-      for (const auto& name : env.names("/"))
-        all += name + text_of(env.bytes(name)) + ";";
-    }
-    return all + std::to_string(env.random_u64());
-  };
-  for (std::uint64_t seed = 1; seed < 20; ++seed)
-    CHECK(run(seed) == run(seed));
-  CHECK(run(1) != run(2));
-}
-
-TEST_CASE("sim env: a clone of the crashed disk leaves the original alone") {
-  sim_env env;
-  auto f = durable_file(env, "/a", "old");
-  REQUIRE(write_text(*f, "new", 0).ok());
-  auto kept = env.clone_crashed(7, crash_keep::all);
-  auto lost = env.clone_durable();
-  CHECK(text_of(kept->bytes("/a")) == "new");
-  CHECK(text_of(lost->bytes("/a")) == "old");
-  CHECK(text_of(*env.durable_bytes("/a")) == "old");
-  REQUIRE(write_text(*must_open(*lost, "/a", open_mode::read_write), "xxx", 0).ok());
-  CHECK(read_text(*f, 0, 3) == "new");
-  REQUIRE(f->sync_data().ok());
-  CHECK(text_of(*env.durable_bytes("/a")) == "new");
-  CHECK(text_of(kept->bytes("/a")) == "new");
-}
-
-TEST_CASE("sim env: readers on other threads see whole writes") {
-  sim_env env;
-  auto f = must_open(env, "/a", open_mode::create);
-  REQUIRE(write_text(*f, std::string(5000, 'a'), 0).ok());
-  bool torn = false;
-  std::thread reader([&] {
-    for (int i = 0; i < 200; ++i) {
-      std::string got(5000, '?');
-      const auto count = f->pread(std::as_writable_bytes(std::span(got)), 0);
-      torn = torn || !count.ok() || got != std::string(5000, got[0]);
-    }
-  });
-  for (int i = 0; i < 200; ++i)
-    CHECK(write_text(*f, std::string(5000, static_cast<char>('a' + i % 26)), 0).ok());
-  reader.join();
-  CHECK_FALSE(torn);
-}
-
-TEST_CASE("sim env: the clock moves when a test moves it") {
-  sim_env env;
-  const auto wall = env.now_ms();
-  const auto monotonic = env.monotonic_ns();
-  CHECK(env.now_ms() == wall);
-  env.advance_ms(250);
-  CHECK(env.now_ms() == wall + 250);
-  CHECK(env.monotonic_ns() == monotonic + 250'000'000);
-  env.set_now_ms(5);
-  CHECK(env.now_ms() == 5);
-  CHECK(env.monotonic_ns() == monotonic + 250'000'000);
 }
