@@ -3,6 +3,7 @@
 #include "actors/replica/log_store.hpp"
 
 #include "storage/sim/sim_env.hpp"
+#include "tests/support/seeded_random.hpp"
 
 #include <doctest/doctest.h>
 #include <optional>
@@ -124,14 +125,6 @@ void check_same(const raft::entry& got, const raft::entry& want) {
   CHECK(got.timestamp_ms == want.timestamp_ms);
   CHECK(got.payload.text() == want.payload.text());
 }
-
-class counting_random : public raft::random_source {
-public:
-  std::uint64_t next() override { return ++last_; }
-
-private:
-  std::uint64_t last_ = 0;
-};
 
 /// What a node that ran alone has left: 3 records, and a vote for itself by name.
 void write_alone(storage::env& env) {
@@ -452,7 +445,7 @@ TEST_CASE("log store: a trim removes what is published and says where the log be
   CHECK(boot.start_config == group_of({raft::node_id(1)}));
   CHECK(boot.configs.empty());
   CHECK_FALSE(store->blank());
-  counting_random random;
+  seeded_random<raft::random_source> random(1);
   // A core accepts it as it stands.
   raft::core core({.self = raft::node_id(1)}, boot, random);
   CHECK(core.log().last_index() == log_index(31));

@@ -9,8 +9,8 @@
 #include "actors/node/node_actor.hpp"
 #include "apps/node/node_actors.hpp"
 #include "storage/files/posix_env.hpp"
-#include "storage/sim/sim_random.hpp"
 #include "tests/support/fake_hub.hpp"
+#include "tests/support/seeded_random.hpp"
 #include "tests/support/temporary_directory.hpp"
 #include "tests/support/writes.hpp"
 
@@ -23,12 +23,6 @@ namespace cairn::testing {
 namespace {
 
 using std::chrono::milliseconds;
-
-struct seeded final : raft::random_source {
-  explicit seeded(std::uint64_t seed) : random(seed) {}
-  std::uint64_t next() override { return random.next(); }
-  sim_random random;
-};
 
 proto::cluster_member member_of(std::uint64_t number) {
   proto::cluster_member member;
@@ -107,7 +101,7 @@ public:
     raft.replica.streams = (*store)->streams();
     raft.unapplied = std::move(streams->unapplied);
     raft.boot = *std::move(boot);
-    raft.random = std::make_shared<seeded>(number);
+    raft.random = std::make_shared<seeded_random<raft::random_source>>(number);
     raft.admission = n.admission;
     raft.observer = observer;
     raft.view = n.view;

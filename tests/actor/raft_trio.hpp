@@ -6,8 +6,8 @@
 #include "actors/log/raft_actor.hpp"
 #include "apps/node/node_actors.hpp"
 #include "storage/sim/sim_env.hpp"
-#include "storage/sim/sim_random.hpp"
 #include "tests/support/fake_hub.hpp"
+#include "tests/support/seeded_random.hpp"
 #include "tests/support/writes.hpp"
 
 #include <caf/all.hpp>
@@ -20,12 +20,6 @@
 #include <vector>
 
 namespace cairn::testing {
-
-struct trio_random final : raft::random_source {
-  explicit trio_random(std::uint64_t seed) : random(seed) {}
-  std::uint64_t next() override { return random.next(); }
-  sim_random random;
-};
 
 /// What a node has on disk, and how it answers.
 struct trio_log {
@@ -143,7 +137,7 @@ public:
     config.replica.core.self = raft::node_id(number);
     config.boot = boot(*n.log);
     config.unapplied.assign(n.log->entries.begin(), n.log->entries.end());
-    config.random = std::make_shared<trio_random>(number);
+    config.random = std::make_shared<seeded_random<raft::random_source>>(number);
     config.admission = n.admission;
     config.observer = n.observer;
     config.view = n.view;

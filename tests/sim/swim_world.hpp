@@ -3,7 +3,7 @@
 // follows from the seed.
 
 #include "actors/swim/core.hpp"
-#include "storage/sim/sim_random.hpp"
+#include "tests/support/seeded_random.hpp"
 
 #include <cstdint>
 #include <functional>
@@ -65,14 +65,7 @@ public:
                                    std::uint64_t from_ms) const;
 
 private:
-  class source : public swim::random_source {
-  public:
-    explicit source(std::uint64_t seed) : random_(seed) {}
-    std::uint64_t next() override { return random_.next(); }
-
-  private:
-    sim_random random_;
-  };
+  using source = seeded_random<swim::random_source>;
   struct node {
     std::unique_ptr<source> random;
     std::unique_ptr<swim::core> core;

@@ -4,7 +4,7 @@
 #include "actors/raft/core.hpp"
 #include "actors/raft/invariants.hpp"
 #include "storage/base/text.hpp"
-#include "storage/sim/sim_random.hpp"
+#include "tests/support/seeded_random.hpp"
 
 #include <doctest/doctest.h>
 #include <fmt/format.h>
@@ -15,12 +15,6 @@
 #include <vector>
 
 namespace cairn::testing {
-
-struct raft_random final : raft::random_source {
-  explicit raft_random(std::uint64_t seed) : random(seed) {}
-  std::uint64_t next() override { return random.next(); }
-  sim_random random;
-};
 
 [[nodiscard]] inline raft::node_set nodes(std::initializer_list<std::uint64_t> numbers) {
   raft::node_set set;
@@ -116,7 +110,7 @@ public:
 
 private:
   raft::core_config config_;
-  raft_random random_;
+  seeded_random<raft::random_source> random_;
 
   void take() {
     raft::ready ready = core.take_ready();

@@ -112,7 +112,7 @@ TEST_CASE("publish: what was on disk at the start is shown once the group says s
   raft::boot_state boot = replica_host::boot_of(3);
   boot.last = log_index(5);
   boot.next_offset = record_offset(40);
-  replica_random random(1);
+  seeded_random<raft::random_source> random(1);
   actors::replica it(replica_host::config_of(1), boot, random);
   it.receive(raft::node_id(2),
              {raft::node_id(2), raft::node_id(1), term_id(1),
@@ -153,7 +153,7 @@ TEST_CASE("start: what is known to be committed is shown before anybody is heard
   boot.next_offset = record_offset(9);
   boot.committed = log_index(4);
   boot.committed_offset = record_offset(5);
-  replica_random random(2);
+  seeded_random<raft::random_source> random(2);
   actors::replica it(replica_host::config_of(2), boot, random);
   CHECK(it.range().next == record_offset(5));
   CHECK(it.core().commit_index() == log_index(4));
@@ -178,7 +178,7 @@ TEST_CASE("start: a lone voter knows more than what was known to be committed") 
   boot.next_offset = record_offset(9);
   boot.committed = log_index(4);
   boot.committed_offset = record_offset(5);
-  replica_random random(1);
+  seeded_random<raft::random_source> random(1);
   actors::replica it(replica_host::config_of(1), boot, random);
   const auto first = it.take();
   REQUIRE(first.publish);

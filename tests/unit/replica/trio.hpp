@@ -2,7 +2,7 @@
 // A few replicas whose messages, writes and time the test moves by hand.
 
 #include "actors/replica/replica.hpp"
-#include "storage/sim/sim_random.hpp"
+#include "tests/support/seeded_random.hpp"
 #include "tests/support/writes.hpp"
 
 #include <doctest/doctest.h>
@@ -13,12 +13,6 @@
 #include <vector>
 
 namespace cairn::testing {
-
-struct replica_random final : raft::random_source {
-  explicit replica_random(std::uint64_t seed) : random(seed) {}
-  std::uint64_t next() override { return random.next(); }
-  sim_random random;
-};
 
 [[nodiscard]] inline append_item item_of(request_id id, std::size_t size_bytes = 10,
                                          std::uint64_t deadline_ms = 10'000) {
@@ -125,7 +119,7 @@ struct replica_host {
     return answer(id)->code;
   }
 
-  replica_random random;
+  seeded_random<raft::random_source> random;
   actors::replica it;
   bool hold_writes = false;
   std::uint64_t room_bytes = 64 * k_mib_bytes;

@@ -1,6 +1,6 @@
 #include "actors/swim/core.hpp"
 
-#include "tests/unit/swim/seeded.hpp"
+#include "tests/support/seeded_random.hpp"
 
 #include <algorithm>
 #include <doctest/doctest.h>
@@ -71,7 +71,7 @@ public:
   }
 
   static constexpr std::uint64_t k_start_ms = 1'000'000;
-  testing::seeded random_;
+  testing::seeded_random<random_source> random_;
   core core_;
   std::uint64_t now_ = k_start_ms;
   std::vector<member_changed> changes_;
@@ -333,7 +333,7 @@ TEST_CASE("swim core: messages that no honest member sends are malformed") {
 TEST_CASE("swim core: members are bounded") {
   config c;
   c.members_max = 10;
-  testing::seeded random(1);
+  testing::seeded_random<random_source> random(1);
   core one(c, *info_of("me"), random, 0);
   for (int i = 0; i < 100; ++i) {
     one.receive(0, "b", {gossip{}, {says("n" + std::to_string(i), member_state::alive, 1)}});
@@ -345,7 +345,7 @@ TEST_CASE("swim core: members are bounded") {
 TEST_CASE("swim core: where the list comes from elsewhere, gossip adds nobody to it") {
   config c;
   c.strangers = false;
-  testing::seeded random(1);
+  testing::seeded_random<random_source> random(1);
   core one(c, *info_of("me"), random, 0);
   one.introduce(0, info_of("b"));
   one.receive(0, "b", {sync{false}, {says("new", member_state::alive, 1)}});

@@ -1,6 +1,6 @@
 #include "actors/swim/dissemination.hpp"
 #include "actors/swim/probe_schedule.hpp"
-#include "tests/unit/swim/seeded.hpp"
+#include "tests/support/seeded_random.hpp"
 
 #include <doctest/doctest.h>
 #include <map>
@@ -28,7 +28,7 @@ using names = std::vector<std::string>;
 }  // namespace
 
 TEST_CASE("probe schedule: in each round everybody has one turn, in changing order (SWIM 4.3)") {
-  testing::seeded random(1);
+  testing::seeded_random<random_source> random(1);
   probe_schedule schedule;
   for (int i = 0; i < 10; ++i)
     schedule.add(std::string(1, static_cast<char>('a' + i)), random);
@@ -46,7 +46,7 @@ TEST_CASE("probe schedule: in each round everybody has one turn, in changing ord
 TEST_CASE("probe schedule: a newcomer comes anywhere, and takes nobody's turn away") {
   std::map<int, int> turns;
   for (std::uint64_t seed = 0; seed < 200; ++seed) {
-    testing::seeded random(seed);
+    testing::seeded_random<random_source> random(seed);
     probe_schedule schedule;
     for (const auto* node : {"a", "b", "c", "d"})
       schedule.add(node, random);
@@ -68,7 +68,7 @@ TEST_CASE("probe schedule: a newcomer comes anywhere, and takes nobody's turn aw
 }
 
 TEST_CASE("probe schedule: a member that is removed has no turn, the others keep theirs") {
-  testing::seeded random(4);
+  testing::seeded_random<random_source> random(4);
   probe_schedule schedule;
   for (const auto* node : {"a", "b", "c"})
     schedule.add(node, random);
