@@ -373,8 +373,8 @@ TEST_CASE("cairn bench: when no server is left it shows what it measured and exi
 
 TEST_CASE("cairn replay: says that no step was shown, and what there is") {
   testing::recorded_trio trio;
-  const auto leader = trio.elect();
-  trio.tick_all(1000);
+  const auto leader = trio.await_leader();
+  trio.tick(1000);
   const testing::temporary_directory directory;
   const auto dump = trio.recorder(leader).dump("a test", 1'700'000'000'000);
   const auto file = directory.path() + "/n.dump";

@@ -37,10 +37,10 @@ std::vector<std::string> dumps_in(const std::string& directory) {
   ::dup2(said, STDERR_FILENO);
   std::signal(SIGABRT, SIG_DFL);
   recorded_trio trio;
-  const std::uint64_t leader = trio.elect();
-  const apps::dump_on_failed_check dumps(directory, trio.shared_recorder(leader));
+  const std::uint64_t leader = trio.await_leader();
+  const apps::dump_on_failed_check dumps(directory, trio[leader].recorder);
   // No driver does this: so much is not there.
-  trio.core(leader).step(raft::log_trimmed{log_index(1'000'000), record_offset(5)});
+  trio[leader].core.step(raft::log_trimmed{log_index(1'000'000), record_offset(5)});
   ::_exit(0);
 }
 
@@ -74,7 +74,7 @@ TEST_CASE("recorder dumps: a check that fails leaves a dump that shows the step,
 TEST_CASE("recorder dumps: only the newest few files stay") {
   const temporary_directory directory;
   recorded_trio trio;
-  trio.elect();
+  trio.await_leader();
   std::vector<std::string> written;
   for (std::size_t i = 0; i < apps::k_recorder_dumps_kept + 3; ++i) {
     const auto path = apps::write_recorder_dump(directory.path(), trio.recorder(1), "a test");
@@ -97,7 +97,7 @@ TEST_CASE("recorder dumps: a directory that is not there is named") {
 TEST_CASE("recorder dumps: only a few are in memory at a time") {
   cairn::testing::recorded_trio trio;
   const auto env = cairn::storage::make_posix_env();
-  const auto hook = cairn::apps::recorder_hook(trio.shared_recorder(1), *env, nullptr);
+  const auto hook = cairn::apps::recorder_hook(trio[1].recorder, *env, nullptr);
   std::vector<cairn::shared_bytes> held;
   const auto fetch = [&] {
     hook({}, [&](const auto&, cairn::shared_bytes dump) { held.push_back(std::move(dump)); });

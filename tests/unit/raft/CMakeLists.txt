@@ -10,7 +10,7 @@ cairn_test(raft_tests
     quorum_test.cpp
     read_test.cpp
     replication_test.cpp
-  DEPS cairn::raft rapidcheck LABELS unit)
+  DEPS cairn::recorder rapidcheck LABELS unit)
 
 # Commands in, expected trace out: tests/data/raft.
 cairn_test(raft_script_tests

@@ -5,11 +5,6 @@
 namespace cairn::raft {
 namespace {
 
-using testing::booted;
-using testing::config_of;
-using testing::nodes;
-using testing::raft_node;
-
 // Entries of one record each in a log that begins with entry 1 at offset 0.
 append_request append(std::uint64_t prev_index, std::uint64_t prev_term,
                       const std::vector<std::uint64_t>& terms, std::uint64_t commit = 0) {

@@ -8,9 +8,6 @@
 namespace cairn::raft {
 namespace {
 
-using testing::raft_group;
-using testing::raft_node;
-
 constexpr int k_stall_ticks = 80;  // core_config::commit_stall_ticks
 
 /// Loses entries with a payload that `from` sends, to `to` or to anybody.

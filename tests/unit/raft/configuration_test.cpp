@@ -8,7 +8,6 @@
 namespace cairn::raft {
 namespace {
 
-using testing::nodes;
 using action = member_change::action;
 
 configuration of(node_set voters, node_set learners = {}) {

@@ -6,13 +6,6 @@
 namespace cairn::raft {
 namespace {
 
-using testing::booted;
-using testing::config_of;
-using testing::cut_off;
-using testing::nodes;
-using testing::raft_group;
-using testing::raft_node;
-
 const election_step* first_of(const raft_node& node, election_stage stage) {
   for (const election_step& step : node.elections)
     if (step.stage == stage) return &step;

@@ -7,13 +7,6 @@
 namespace cairn::raft {
 namespace {
 
-using testing::booted;
-using testing::config_of;
-using testing::cut_off;
-using testing::nodes;
-using testing::raft_group;
-using testing::raft_node;
-
 vote_request asking(std::uint64_t index, std::uint64_t term, bool pre = false) {
   return {{log_index(index), term_id(term)}, pre, false};
 }

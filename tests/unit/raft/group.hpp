@@ -1,8 +1,8 @@
 #pragma once
 // A few cores whose messages and writes the test moves by hand. Nothing happens by itself.
 
-#include "actors/raft/core.hpp"
 #include "actors/raft/invariants.hpp"
+#include "actors/recorder/recorded_core.hpp"
 #include "storage/base/text.hpp"
 #include "tests/support/seeded_random.hpp"
 
@@ -12,6 +12,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <vector>
 
 namespace cairn::testing {
@@ -47,8 +48,14 @@ namespace cairn::testing {
 /// One core with its outputs. Writes wait for write_done() unless `instant_disk`.
 class raft_node {
 public:
-  raft_node(raft::core_config config, const raft::boot_state& boot)
-      : config_(config), random_(config.self.value()), core(config, boot, random_) {}
+  static constexpr std::uint64_t k_tick_ns = 50'000'000;
+
+  raft_node(raft::core_config config, const raft::boot_state& boot,
+            std::shared_ptr<actors::flight_recorder> with_recorder = nullptr)
+      : config_(config),
+        random_(config.self.value()),
+        recorder(std::move(with_recorder)),
+        core(config, boot, random_, recorder.get()) {}
 
   void step(raft::input in) {
     const raft::core_status before = core.status();
@@ -59,8 +66,11 @@ public:
     CHECK(raft::broken_transition(before, after) == "");
   }
   void tick(int count = 1) {
-    for (int i = 0; i < count; ++i)
+    for (int i = 0; i < count; ++i) {
+      now_ns_ += k_tick_ns;
+      if (recorder) recorder->set_time(now_ns_, static_cast<unix_ms>(now_ns_ / 1'000'000));
       step(raft::tick{});
+    }
   }
   /// Ticks until this node wants to be elected.
   void time_out() {
@@ -86,7 +96,7 @@ public:
     raft::propose in;
     in.id = raft::proposal_id(id);
     in.record_count = 1;
-    in.payload = shared_bytes::copy_of(std::vector<std::byte>(size_bytes));
+    in.payload = shared_bytes::copy_of(std::vector<std::byte>(size_bytes, std::byte{0x5a}));
     step(std::move(in));
   }
 
@@ -111,6 +121,7 @@ public:
 private:
   raft::core_config config_;
   seeded_random<raft::random_source> random_;
+  std::uint64_t now_ns_ = 0;
 
   void take() {
     raft::ready ready = core.take_ready();
@@ -136,7 +147,8 @@ private:
   }
 
 public:
-  raft::core core;
+  std::shared_ptr<actors::flight_recorder> recorder;  // may be null
+  actors::recorded_core core;
   bool instant_disk = false;
   std::vector<raft::message> outbox;
   std::optional<raft::persist_batch> writing;
@@ -170,15 +182,15 @@ public:
     }
   }
   raft_node& add(std::uint64_t number, const raft::boot_state& boot,
-                 const std::function<void(raft::core_config&)>& adjust = {}) {
+                 const std::function<void(raft::core_config&)>& adjust = {},
+                 std::shared_ptr<actors::flight_recorder> recorder = nullptr) {
     raft::core_config config = config_of(number);
     if (adjust) adjust(config);
-    auto& node = nodes_[number] = std::make_unique<raft_node>(config, boot);
+    auto& node = nodes_[number] = std::make_unique<raft_node>(config, boot, std::move(recorder));
     node->instant_disk = true;
     return *node;
   }
   raft_node& operator[](std::uint64_t number) { return *nodes_.at(number); }
-  void restart(std::uint64_t number, const raft::boot_state& boot) { add(number, boot); }
 
   /// Messages for which `lost` holds vanish.
   void deliver(const filter& lost = {}) {
@@ -192,7 +204,7 @@ public:
       if (in_flight.empty()) return;
       for (raft::message& m : in_flight) {
         const auto to = nodes_.find(m.to.value());
-        if (to == nodes_.end() || (lost && lost(m))) continue;
+        if (to == nodes_.end() || down.contains(to->first) || (lost && lost(m))) continue;
         to->second->step(std::move(m));
       }
     }
@@ -201,7 +213,7 @@ public:
   void tick(int count = 1, const filter& lost = {}) {
     for (int i = 0; i < count; ++i) {
       for (auto& [number, node] : nodes_)
-        node->step(raft::tick{});
+        if (!down.contains(number)) node->tick();
       deliver(lost);
     }
   }
@@ -212,6 +224,18 @@ public:
     REQUIRE(node.core.as() == raft::role::leader);
     return node;
   }
+  /// Ticks until a node that is not down leads. @returns its number.
+  std::uint64_t await_leader() {
+    for (int i = 0; i < 200; ++i) {
+      for (auto& [number, node] : nodes_)
+        if (!down.contains(number) && node->core.as() == raft::role::leader) return number;
+      tick();
+    }
+    FAIL("no leader");
+    return 0;
+  }
+
+  std::set<std::uint64_t> down;  ///< these nodes get no ticks and no messages
 
 private:
   std::map<std::uint64_t, std::unique_ptr<raft_node>> nodes_;
@@ -227,6 +251,13 @@ private:
 }  // namespace cairn::testing
 
 namespace cairn::raft {
+
+using testing::booted;
+using testing::config_of;
+using testing::cut_off;
+using testing::nodes;
+using testing::raft_group;
+using testing::raft_node;
 
 inline configuration three() {
   configuration c;

@@ -9,11 +9,6 @@ namespace cairn::raft {
 namespace {
 
 using action = member_change::action;
-using testing::booted;
-using testing::cut_off;
-using testing::nodes;
-using testing::raft_group;
-using testing::raft_node;
 
 void change(raft_node& leader, std::uint64_t id, std::vector<member_change> changes) {
   leader.step(change_membership{proposal_id(id), std::move(changes), {}});

@@ -3,13 +3,6 @@
 #include "tests/unit/raft/group.hpp"
 
 namespace cairn::raft {
-namespace {
-
-using testing::cut_off;
-using testing::raft_group;
-using testing::raft_node;
-
-}  // namespace
 
 TEST_CASE("read: answered after a round of heartbeats to a quorum (dissertation 6.4)") {
   raft_group group(3);

@@ -6,13 +6,6 @@
 namespace cairn::raft {
 namespace {
 
-using testing::booted;
-using testing::config_of;
-using testing::cut_off;
-using testing::nodes;
-using testing::raft_group;
-using testing::raft_node;
-
 configuration first(std::uint64_t count) {
   configuration c;
   for (std::uint64_t i = 1; i <= count; ++i)
@@ -100,7 +93,7 @@ TEST_CASE("replication: a follower that comes back without what it acknowledged 
   group.deliver();
   configuration c;
   c.voters = nodes({1, 2, 3});
-  group.restart(3, booted(c, {2}, 2));  // an older copy of its disk
+  group.add(3, booted(c, {2}, 2));  // an older copy of its disk
   group.tick(3);
   CHECK(group[3].core.fenced());
   CHECK(leader.core.as() == role::leader);

@@ -5,7 +5,7 @@ namespace {
 
 std::vector<std::byte> a_dump() {
   recorded_trio trio(8 * 1024);
-  const std::uint64_t leader = trio.elect();
+  const std::uint64_t leader = trio.await_leader();
   for (int i = 0; i < 100; ++i)
     trio.propose(leader, 100);
   return trio.recorder(leader).dump("asked for", 1'700'000'000'123);

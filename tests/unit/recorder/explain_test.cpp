@@ -31,10 +31,10 @@ bool tells(const std::string& lines, std::string_view what) {
 
 TEST_CASE("explain: the new leader's recording says why the old one was replaced") {
   recorded_trio trio;
-  const std::uint64_t first = trio.elect();
-  trio.tick_all(10);
+  const std::uint64_t first = trio.await_leader();
+  trio.tick(10);
   trio.down.insert(first);
-  const std::uint64_t second = trio.elect();
+  const std::uint64_t second = trio.await_leader();
   REQUIRE(second != first);
   const std::uint64_t third = 6 - first - second;
   const std::string lines = election_lines(trio.recorder(second));
@@ -43,24 +43,24 @@ TEST_CASE("explain: the new leader's recording says why the old one was replaced
   const auto [low, high] = std::minmax(second, third);
   CHECK(tells(lines, fmt::format("becomes the leader of term {}: n{} and n{} voted for it (2 of 3 "
                                  "voters, 2 needed)",
-                                 trio.core(second).term().value(), low, high)));
+                                 trio[second].core.term().value(), low, high)));
   const std::string voter = election_lines(trio.recorder(third));
   CHECK(tells(voter,
-              fmt::format("votes for n{} in term {}", second, trio.core(second).term().value())));
+              fmt::format("votes for n{} in term {}", second, trio[second].core.term().value())));
   CHECK(tells(voter,
-              fmt::format("follows n{} in term {}", second, trio.core(second).term().value())));
+              fmt::format("follows n{} in term {}", second, trio[second].core.term().value())));
 }
 
 TEST_CASE("explain: a message is named with the article that goes with it") {
   recorded_trio trio;
-  const std::uint64_t first = trio.elect();
+  const std::uint64_t first = trio.await_leader();
   const std::uint64_t second = first % 3 + 1;
   const std::uint64_t third = second % 3 + 1;
   // The first word that the third one hears in a new term.
   raft::message m;
   m.from = raft::node_id(second);
   m.to = raft::node_id(third);
-  m.term = term_id(trio.core(third).term().value() + 1);
+  m.term = term_id(trio[third].core.term().value() + 1);
   m.body = raft::append_request{};
   trio.give(third, std::move(m));
   const std::string lines = election_lines(trio.recorder(third));
@@ -71,12 +71,12 @@ TEST_CASE("explain: a message is named with the article that goes with it") {
 
 TEST_CASE("explain: a leader without answers names the silent nodes") {
   recorded_trio trio;
-  const std::uint64_t leader = trio.elect();
+  const std::uint64_t leader = trio.await_leader();
   for (std::uint64_t n = 1; n <= 3; ++n) {
     if (n != leader) trio.down.insert(n);
   }
-  trio.tick_all(80);
-  REQUIRE(trio.core(leader).as() != raft::role::leader);
+  trio.tick(80);
+  REQUIRE(trio[leader].core.as() != raft::role::leader);
   const std::string lines = election_lines(trio.recorder(leader));
   CHECK(tells(lines, "lost contact with a majority (silent: n"));
   CHECK(tells(lines, "becomes a pre-candidate"));
@@ -85,10 +85,10 @@ TEST_CASE("explain: a leader without answers names the silent nodes") {
 
 TEST_CASE("explain: both recordings show a transfer of leadership") {
   recorded_trio trio;
-  const std::uint64_t first = trio.elect();
+  const std::uint64_t first = trio.await_leader();
   const std::uint64_t target = first % 3 + 1;
   trio.give(first, raft::transfer_leadership{raft::node_id(target)});
-  REQUIRE(trio.core(target).as() == raft::role::leader);
+  REQUIRE(trio[target].core.as() == raft::role::leader);
   CHECK(tells(election_lines(trio.recorder(first)),
               fmt::format("transfers leadership to n{}", target)));
   CHECK(tells(election_lines(trio.recorder(target)),
@@ -97,26 +97,26 @@ TEST_CASE("explain: both recordings show a transfer of leadership") {
 
 TEST_CASE("explain: the reason of a refused vote is given") {
   recorded_trio trio;
-  const std::uint64_t leader = trio.elect();
+  const std::uint64_t leader = trio.await_leader();
   const std::uint64_t other = leader % 3 + 1;
   const std::uint64_t voter = 6 - leader - other;
   raft::message m;
   m.from = raft::node_id(other);
   m.to = raft::node_id(voter);
-  m.term = trio.core(voter).term().next();
-  m.body = raft::vote_request{trio.core(voter).log().last(), true, false};
+  m.term = trio[voter].core.term().next();
+  m.body = raft::vote_request{trio[voter].core.log().last(), true, false};
   trio.give(voter, m);
   CHECK(tells(election_lines(trio.recorder(voter)),
               fmt::format("ignores n{}: it heard from its leader n{}", other, leader)));
   m.body = raft::vote_request{{log_index(1), term_id(1)}, false, true};
-  m.term = trio.core(voter).term();
+  m.term = trio[voter].core.term();
   trio.give(voter, m);
   CHECK(tells(election_lines(trio.recorder(voter)), "is behind this one"));
 }
 
 TEST_CASE("explain: a failed write stops a core permanently") {
   recorded_trio trio;
-  const std::uint64_t leader = trio.elect();
+  const std::uint64_t leader = trio.await_leader();
   trio.give(leader, raft::persist_failed{});
   CHECK(tells(election_lines(trio.recorder(leader)),
               "stops permanently and is no longer leader: a write has failed"));

@@ -4,26 +4,26 @@ namespace cairn::testing {
 
 TEST_CASE("recorder: what is replayed is what the core did") {
   recorded_trio trio;
-  const std::uint64_t leader = trio.elect();
+  const std::uint64_t leader = trio.await_leader();
   for (int i = 0; i < 50; ++i)
     trio.propose(leader, 100);
-  trio.tick_all(20);
+  trio.tick(20);
   for (std::uint64_t n = 1; n <= 3; ++n) {
     const auto dump = dump_of(trio.recorder(n));
     CHECK(actors::first_mismatch(dump) == "");
     actors::replay run(dump);
     while (run.next() != nullptr)
       (void)run.step();
-    CHECK(run.core().term() == trio.core(n).term());
-    CHECK(run.core().commit_index() == trio.core(n).commit_index());
-    CHECK(run.core().fingerprint() == trio.core(n).fingerprint());
+    CHECK(run.core().term() == trio[n].core.term());
+    CHECK(run.core().commit_index() == trio[n].core.commit_index());
+    CHECK(run.core().fingerprint() == trio[n].core.fingerprint());
   }
 }
 
 TEST_CASE("recorder: a long run stays within the ring, and the last election stays in it") {
   constexpr std::uint64_t k_ring_bytes = 32 * 1024;
   recorded_trio trio(k_ring_bytes);
-  const std::uint64_t leader = trio.elect();
+  const std::uint64_t leader = trio.await_leader();
   for (int i = 0; i < 3'000; ++i)
     trio.propose(leader, 10);
   for (std::uint64_t n = 1; n <= 3; ++n) {
@@ -53,7 +53,7 @@ TEST_CASE("recorder: a long run stays within the ring, and the last election sta
   }
   // A later election takes the place of the first.
   trio.down.insert(leader);
-  const std::uint64_t second = trio.elect_another(leader);
+  const std::uint64_t second = trio.await_leader();
   for (int i = 0; i < 3'000; ++i)
     trio.propose(second, 10);
   const auto dump = dump_of(trio.recorder(second));
@@ -64,7 +64,7 @@ TEST_CASE("recorder: a long run stays within the ring, and the last election sta
 
 TEST_CASE("recorder: no byte of a client's record is in a dump") {
   recorded_trio trio;
-  const std::uint64_t leader = trio.elect();
+  const std::uint64_t leader = trio.await_leader();
   for (int i = 0; i < 20; ++i)
     trio.propose(leader, 64);  // of 0x5a
   for (std::uint64_t n = 1; n <= 3; ++n) {
@@ -76,18 +76,18 @@ TEST_CASE("recorder: no byte of a client's record is in a dump") {
 
 TEST_CASE("recorder: inputs that do not fit are missed up to the next image, and said to be") {
   recorded_trio trio(16 * 1024);
-  const std::uint64_t leader = trio.elect();
-  trio.tick_all(5);
+  const std::uint64_t leader = trio.await_leader();
+  trio.tick(5);
   // One chunk is 4 KiB: this many inputs without a take_ready() go beyond it.
   for (std::uint64_t i = 0; i < 400; ++i) {
     raft::propose in;
     in.id = raft::proposal_id(1'000 + i);
     in.record_count = 1;
     in.payload = shared_bytes::copy_of(std::vector<std::byte>(10));
-    trio.core(leader).step(std::move(in));
+    trio[leader].core.step(std::move(in));
   }
   CHECK(trio.recorder(leader).counts().missed > 0);
-  trio.tick_all(20);
+  trio.tick(20);
   const auto dump = dump_of(trio.recorder(leader));
   CHECK(actors::first_mismatch(dump) == "");
   actors::replay run(dump);
@@ -95,12 +95,12 @@ TEST_CASE("recorder: inputs that do not fit are missed up to the next image, and
   while (run.next() != nullptr)
     gap = run.step().after_gap || gap;
   CHECK(gap);
-  CHECK(run.core().fingerprint() == trio.core(leader).fingerprint());
+  CHECK(run.core().fingerprint() == trio[leader].core.fingerprint());
 }
 
 TEST_CASE("recorder: a core that does something else is found at the step where it does") {
   recorded_trio trio;
-  const std::uint64_t leader = trio.elect();
+  const std::uint64_t leader = trio.await_leader();
   trio.propose(leader, 10);
   auto dump = dump_of(trio.recorder(leader));
   auto& steps = dump.chunks.front().steps;
@@ -116,7 +116,7 @@ TEST_CASE("recorder: a core that does something else is found at the step where 
 
 TEST_CASE("recorder: an input from which the core never returned is the last step") {
   recorded_trio trio;
-  const std::uint64_t leader = trio.elect();
+  const std::uint64_t leader = trio.await_leader();
   trio.recorder(leader).input(raft::tick{});  // and no done()
   const auto dump = dump_of(trio.recorder(leader));
   actors::replay run(dump);

@@ -8,7 +8,7 @@ namespace cairn::testing {
 // ThreadSanitizer sees this one.
 TEST_CASE("recorder: any thread may take a dump while the core continues") {
   recorded_trio trio(16 * 1024);
-  const std::uint64_t leader = trio.elect();
+  const std::uint64_t leader = trio.await_leader();
   std::atomic<bool> done{false};
   std::atomic<std::uint64_t> dumps{0};
   std::string broken;
