@@ -101,7 +101,6 @@ void swim_world::collect(std::size_t i) {
 
 void swim_world::deliver(std::size_t from, std::size_t to, swim::message m) {
   ++messages_;
-  claims_ += m.claims.size();
   if (nodes_[to].dead) return;
   if (!sides_.empty() && sides_[from] != sides_[to]) return;
   if (static_cast<double>(random_.below(1'000'000)) < options_.loss * 1'000'000) return;

@@ -57,7 +57,6 @@ public:
   [[nodiscard]] std::uint64_t now_ms() const { return now_ms_; }
   [[nodiscard]] const std::vector<event>& events() const { return events_; }
   [[nodiscard]] std::uint64_t messages() const { return messages_; }
-  [[nodiscard]] std::uint64_t claims() const { return claims_; }
   /// Do all that live believe that `i` is in this state?
   [[nodiscard]] bool all_say(std::size_t i, swim::member_state state) const;
   /// First event of this kind about `i` after `from_ms`, or null.
@@ -102,7 +101,6 @@ private:
   std::uint64_t now_ms_ = 1'000'000;
   std::uint64_t next_number_ = 0;
   std::uint64_t messages_ = 0;
-  std::uint64_t claims_ = 0;
 };
 
 }  // namespace cairn::testing
