@@ -23,12 +23,12 @@ cairn_test(event_tests
 
 cairn_test(membership_tests
   SRCS membership_test.cpp
-  DEPS cairn::cluster_actors cairn::fake_hub cairn::sim_env
+  DEPS cairn::node cairn::cluster_actors cairn::fake_hub cairn::sim_env
   PCH ${actor_test_pch} LABELS actor)
 
 cairn_test(inspect_tests
   SRCS inspect_test.cpp trace_test.cpp
-  DEPS cairn::inspect_actor cairn::fake_hub cairn::sim_env
+  DEPS cairn::node cairn::inspect_actor cairn::fake_hub cairn::sim_env
   PCH ${actor_test_pch} LABELS actor)
 
 # The same with real threads and files.

@@ -1,16 +1,13 @@
 #pragma once
-// A node's actors and a gateway port on one thread: CAF's test coordinator runs them when told to,
-// time is virtual, the disk is simulated.
+// A node's actors and a gateway port on an actor_rig.
 
 #include "actors/type_ids.hpp"
 #include "apps/gateway/actor_backend.hpp"
 #include "proto/cairn/v1/inspect.pb.h"
-#include "storage/sim/sim_env.hpp"
+#include "tests/actor/actor_rig.hpp"
+#include "tests/support/members.hpp"
 #include "tests/support/writes.hpp"
 
-#include <caf/all.hpp>
-#include <caf/scheduler/test_coordinator.hpp>
-#include <chrono>
 #include <memory>
 #include <optional>
 #include <string>
@@ -81,25 +78,14 @@ inline std::vector<actors::actor_report> reports_of(const net::inspect_answer& f
 using append_answer = answer<net::append_receipt>;
 using read_answer = answer<read_reply>;
 
-struct testing_settings : apps::actor_settings {
-  testing_settings() { set("caf.scheduler.policy", "testing"); }
-};
-
-class backend_world {
+class backend_world : public actor_rig {
 public:
   explicit backend_world(actors::log_limits limits = {}, storage::log_config log = small_log(),
-                         actors::retention_config retention = {})
-      : system(settings) {
+                         actors::retention_config retention = {}) {
     apps::node_actors_config config;
     config.log.directory = "/data/logs/default";
     apps::node_membership member;
-    member.self = {.number = 1,
-                   .node_id = "n1",
-                   .data_id = "d1",
-                   .peer = "127.0.0.1:1",
-                   .http = "127.0.0.1:2",
-                   .grpc = {},
-                   .zone = {}};
+    member.self = member_of(1);
     config.log.log = log;
     config.log.retention = retention;
     config.limits = limits;
@@ -129,11 +115,7 @@ public:
     return config;
   }
 
-  caf::scheduler::test_coordinator& scheduler() {
-    return static_cast<caf::scheduler::test_coordinator&>(system.scheduler());
-  }
-
-  /// Runs actors and completions until nothing is left to do now.
+  /// Runs the actors and the completions of the port until all are idle.
   void run() {
     std::size_t seen = 0;
     do {
@@ -201,11 +183,8 @@ public:
 
   std::string stream = "default";  // of the next appends and reads
   std::chrono::milliseconds timeout{60'000};
-  sim_env env{7};
   std::shared_ptr<counting_observer> observer = std::make_shared<counting_observer>();
   storage::recovery_report recovery;
-  testing_settings settings;
-  caf::actor_system system;
   std::vector<std::string> fatal_reasons;
   std::unique_ptr<apps::node_actors> node;
   std::unique_ptr<apps::actor_backend> backend;

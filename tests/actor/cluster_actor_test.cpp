@@ -93,7 +93,7 @@ TEST_CASE("cluster: a member that comes back elsewhere is found there, with its 
   three w;
   w.end("n3");
   CHECK(w.seen_by("n1")->members[2].linked == false);
-  auto moved = member("n3");
+  auto moved = newcomer("n3");
   moved.http = "elsewhere:80";
   moved.zone = "west";
   w.start("n3", 3, moved);

@@ -1,58 +1,33 @@
 #pragma once
-// Cluster- and JoinActors of several nodes. The group of replicas behind them is one shared table
-// that carries out every change at once; the hubs are connected in memory; time is virtual.
+// The ClusterActors and JoinActors of several nodes. A shared configuration stands in for Raft and
+// applies every change at once.
 
 #include "actors/cluster/cluster_actor.hpp"
 #include "actors/cluster/join_actor.hpp"
-#include "apps/node/node_actors.hpp"
-#include "storage/sim/sim_env.hpp"
-#include "tests/support/fake_hub.hpp"
+#include "tests/actor/actor_rig.hpp"
+#include "tests/support/members.hpp"
 
 #include <algorithm>
-#include <caf/all.hpp>
-#include <caf/scheduler/test_coordinator.hpp>
-#include <doctest/doctest.h>
 #include <set>
 
 namespace cairn::testing {
 
 using namespace cairn::actors;
-using std::chrono::milliseconds;
 
 inline constexpr const char* k_cluster = "c";
 
-inline proto::cluster_member member(const std::string& id, const std::string& data = "") {
-  return {.number = 0,
-          .node_id = id,
-          .data_id = data.empty() ? "data-" + id : data,
-          .peer = id + ":1",
-          .http = id + ":80",
-          .grpc = "",
-          .zone = ""};
-}
-
-struct cluster_test_settings : apps::actor_settings {
-  cluster_test_settings() { set("caf.scheduler.policy", "testing"); }
-};
-
-class cluster_world {
+class cluster_world : public actor_rig {
 public:
   cluster_world() {
-    config_ = bootstrap_configuration(k_cluster, member("n1"));
+    config_ = bootstrap_configuration(k_cluster, newcomer("n1"));
     start("n1", 1);
   }
 
-  ~cluster_world() {
-    for (const auto& who : spawned_)
-      caf::anon_send_exit(who, caf::exit_reason::user_shutdown);
-    run();
-  }
-  cluster_world(const cluster_world&) = delete;
-  cluster_world& operator=(const cluster_world&) = delete;
+  ~cluster_world() { kill_all(); }
 
-  /// A node that is a member with that number.
+  /// Starts a member.
   void start(const std::string& id, std::uint64_t number, proto::cluster_member self = {}) {
-    if (self.node_id.empty()) self = member(id);
+    if (self.node_id.empty()) self = newcomer(id);
     self.number = number;
     auto& node = nodes_[id];
     node.number = raft::node_id(number);
@@ -70,25 +45,25 @@ public:
                              .hints = hints,
                              .view = node.view,
                              .on_member = [this, id] { begun.insert(id); }});
-    spawned_.push_back(node.cluster);
-    spawned_.push_back(node.raft);
+    keep(node.cluster);
+    keep(node.raft);
   }
 
-  /// A node that is none yet; becomes one by itself when it is let in.
+  /// Starts a node that asks to join. It starts as a member once it is accepted.
   void join(const std::string& id, std::vector<std::string> addresses,
             const std::string& data = "") {
     auto& hub = network.hub(id);
     hub.set_cluster_id("");
     joins[id] = {};
-    spawned_.push_back(system.spawn<join_actor>(join_actor_config{
+    keep(system.spawn<join_actor>(join_actor_config{
         .env = &env,
         .hub = &hub,
-        .self = member(id, data),
+        .self = newcomer(id, data),
         .addresses = std::move(addresses),
         .on_done =
             [this, id, data](const joined& outcome) {
               joins[id] = outcome;
-              if (outcome.code == errc::none) start(id, outcome.number, member(id, data));
+              if (outcome.code == errc::none) start(id, outcome.number, newcomer(id, data));
             },
         .on_progress = [this, id](const std::string& what) { progress[id].push_back(what); }}));
   }
@@ -101,16 +76,7 @@ public:
     run();
   }
 
-  void run() { scheduler().run(); }
-  void advance(milliseconds time) {
-    for (milliseconds at{0}; at < time; at += milliseconds(50)) {
-      env.advance_ms(50);
-      scheduler().advance_time(milliseconds(50));
-      run();
-    }
-  }
-
-  /// What a client asks of node `via`; the answer stands in `answers` once it has come.
+  /// Sends a client's request to node `via`. @returns the key of its answer in `answers`.
   std::size_t ask(const std::string& via, change_cluster wish) {
     const auto number = asked_++;
     system.spawn([this, number, to = nodes_.at(via).cluster,
@@ -153,25 +119,21 @@ public:
     index_ = index_.next();
     overwrite(std::move(config));
   }
-  /// The same, where the last one stood: another leader's entry has taken its place.
+  /// Like replace(), but at the same index, as when another leader overwrites the entry.
   void overwrite(raft::configuration config) {
     config_ = std::move(config);
     tell();
   }
 
-  sim_env env{7};
-  cluster_test_settings caf_settings;
-  caf::actor_system system{caf_settings};
-  fake_network network;
   std::map<std::string, joined> joins;
   std::map<std::string, std::vector<std::string>> progress;
   std::map<std::size_t, cluster_change_done> answers;
   std::vector<std::string> hints;
-  std::set<std::uint64_t> absent;     // peers that the leader hears nothing of
+  std::set<std::uint64_t> absent;     // peers that do not answer the leader
   std::vector<errc> change_failures;  // of the next changes
   bool uncommitted = false;
   bool unsynced = false;        // the last configuration is in memory, and not on any disk
-  std::set<std::string> begun;  // who was told that it is a member and its log has begun
+  std::set<std::string> begun;  // nodes whose on_member was called
 
 private:
   struct member_actors {
@@ -180,10 +142,6 @@ private:
     caf::actor cluster;
     std::shared_ptr<cluster_view> view;
   };
-
-  caf::scheduler::test_coordinator& scheduler() {
-    return dynamic_cast<caf::scheduler::test_coordinator&>(system.scheduler());
-  }
 
   caf::actor spawn_raft(raft::node_id number) {
     return system.spawn([this, number](caf::event_based_actor*) -> caf::behavior {
@@ -254,7 +212,6 @@ private:
     return {};
   }
 
-  std::vector<caf::actor> spawned_;
   std::map<std::string, member_actors> nodes_;
   raft::configuration config_;
   log_index index_{1};

@@ -1,50 +1,30 @@
 #pragma once
-// InspectActors of several nodes, with played actors behind them; the hubs are connected in memory;
-// time is virtual.
+// The InspectActors of several nodes, with fakes for the actors that they ask.
 
 #include "actors/inspect/inspect_actor.hpp"
 #include "actors/inspect/inspect_question.hpp"
-#include "storage/sim/sim_env.hpp"
-#include "tests/support/fake_hub.hpp"
+#include "tests/actor/actor_rig.hpp"
 
-#include <caf/all.hpp>
-#include <caf/scheduler/test_coordinator.hpp>
-#include <chrono>
-#include <doctest/doctest.h>
 #include <map>
 #include <optional>
 
 namespace cairn::testing {
 
 using namespace actors;
-using std::chrono::milliseconds;
-
-struct inspect_settings : caf::actor_system_config {
-  inspect_settings() {
-    init_type_ids();
-    set("caf.scheduler.policy", "testing");
-  }
-};
 
 /// An answer, once it has come.
 using inspect_slot = std::shared_ptr<std::optional<inspect_reply>>;
 
-/// Takes what comes of another node, for tests that play one.
+/// A fake node that records the envelopes it receives.
 struct played_node {
   caf::actor actor;
   std::shared_ptr<std::vector<peer_envelope>> got = std::make_shared<std::vector<peer_envelope>>();
 };
 
-class inspect_world {
+class inspect_world : public actor_rig {
 public:
-  inspect_world() { network.link_all(); }
-  ~inspect_world() {
-    for (const auto& who : spawned_)
-      caf::anon_send_exit(who, caf::exit_reason::kill);
-    run();
-  }
-  inspect_world(const inspect_world&) = delete;
-  inspect_world& operator=(const inspect_world&) = delete;
+  inspect_world() : actor_rig(3) { network.link_all(); }
+  ~inspect_world() { kill_all(); }
 
   struct node {
     caf::actor inspect;
@@ -86,7 +66,7 @@ public:
     run();
     return one;
   }
-  /// All that were started, n1, n2 ..., know each other as members.
+  /// Makes these nodes members of one cluster.
   void introduce(const std::vector<std::string>& ids) {
     for (const auto& id : ids) {
       cluster_report report{.cluster_id = "c",
@@ -111,7 +91,7 @@ public:
     }
   }
 
-  /// A node that keeps what it gets.
+  /// Adds a fake node.
   played_node play(const std::string& id) {
     played_node out;
     out.actor = system.spawn([got = out.got]() -> caf::behavior {
@@ -137,12 +117,8 @@ public:
 
   /// Asks as a port does.
   inspect_slot ask(const std::string& via, v1::InspectRequest question) {
-    auto slot = std::make_shared<std::optional<inspect_reply>>();
     auto what = std::make_shared<const v1::InspectRequest>(std::move(question));
-    keep(system.spawn([slot, what, to = nodes_.at(via).inspect](caf::event_based_actor* self) {
-      self->request(to, caf::infinite, inspect_question{what})
-          .then([slot](const inspect_reply& reply) { *slot = reply; }, [](const caf::error&) {});
-    }));
+    auto slot = request<inspect_reply>(nodes_.at(via).inspect, inspect_question{what});
     run();
     return slot;
   }
@@ -152,25 +128,9 @@ public:
     return *(*slot)->what;
   }
 
-  void run() { scheduler().run(); }
-  void advance(milliseconds time) {
-    env.advance_ms(time.count());
-    scheduler().advance_time(time);
-    run();
-  }
   node& at(const std::string& id) { return nodes_.at(id); }
 
-  sim_env env{3};
-  inspect_settings settings;
-  caf::actor_system system{settings};
-  fake_network network;
-
 private:
-  caf::scheduler::test_coordinator& scheduler() {
-    return static_cast<caf::scheduler::test_coordinator&>(system.scheduler());
-  }
-  void keep(caf::actor who) { spawned_.push_back(std::move(who)); }
-
   caf::actor played_raft(node& of) {
     auto who = system.spawn([&of](caf::event_based_actor* self) -> caf::behavior {
       return {
@@ -212,8 +172,7 @@ private:
           },
       };
     });
-    keep(who);
-    return who;
+    return keep(who);
   }
   caf::actor played_registry(const node& of) {
     auto who = system.spawn([reports = of.reports]() -> caf::behavior {
@@ -228,12 +187,10 @@ private:
         return list;
       }};
     });
-    keep(who);
-    return who;
+    return keep(who);
   }
 
   std::map<std::string, node> nodes_;
-  std::vector<caf::actor> spawned_;
 };
 
 inline actor_report report_of(std::uint64_t id, std::string kind, std::string state) {

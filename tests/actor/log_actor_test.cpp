@@ -14,10 +14,10 @@ using namespace cairn::testing;
 
 namespace {
 
-/// A LogActor with what it needs, and somebody who stands for the RaftActor.
-class log_world {
+/// A LogActor with what it needs, and a stand-in for the RaftActor.
+class log_world : public actor_rig {
 public:
-  explicit log_world(retention_config retention = {}) : system(settings), raft(system) {
+  explicit log_world(retention_config retention = {}) : raft(system) {
     admission = std::make_shared<admission_control>(log_limits{});
     directory = std::make_shared<segment_directory>();
     auto observer = std::make_shared<counting_observer>();
@@ -62,8 +62,6 @@ public:
     config.prefill_bytes = 2 * k_kib_bytes;
     return config;
   }
-
-  void run() { dynamic_cast<caf::scheduler::test_coordinator&>(system.scheduler()).run(); }
 
   /// Sends `request` and returns the one answer of type T that comes.
   template <class T, class Request>
@@ -119,10 +117,7 @@ public:
         load_entries{{raft::node_id(2), 77, log_index(first), log_index(last), bytes_max}});
   }
 
-  testing_settings settings;
-  sim_env env;
   node_events_ptr events = std::make_shared<node_events>(env, 1);
-  caf::actor_system system;
   caf::scoped_actor raft;
   std::shared_ptr<admission_control> admission;
   std::shared_ptr<segment_directory> directory;

@@ -1,14 +1,10 @@
 #include "actors/cluster/membership_actor.hpp"
 #include "actors/cluster/roster.hpp"
 #include "actors/wire/swim_codec.hpp"
-#include "storage/sim/sim_env.hpp"
-#include "tests/support/fake_hub.hpp"
+#include "tests/actor/actor_rig.hpp"
+#include "tests/support/members.hpp"
 
 #include <algorithm>
-#include <caf/all.hpp>
-#include <caf/scheduler/test_coordinator.hpp>
-#include <chrono>
-#include <doctest/doctest.h>
 #include <map>
 
 namespace cairn::testing {
@@ -17,102 +13,65 @@ namespace {
 using namespace actors;
 using swim::member_state;
 
-struct coordinator_settings : caf::actor_system_config {
-  coordinator_settings() {
-    init_type_ids();
-    set("caf.scheduler.policy", "testing");
-  }
-};
-
-proto::cluster_member member_of(std::uint64_t number) {
-  proto::cluster_member m;
-  m.number = number;
-  m.node_id = fmt::format("n{}", number);
-  m.data_id = fmt::format("d{}", number);
-  m.peer = fmt::format("10.0.0.{}:7080", number);
-  m.http = fmt::format("10.0.0.{}:8080", number);
-  return m;
-}
-
 raft_changed configuration_of(const std::vector<std::uint64_t>& numbers) {
-  raft::configuration config;
-  proto::cluster_context context;
-  context.cluster_id = "c";
-  context.next_number = 10;
-  for (const auto number : numbers) {
-    config.voters.emplace_back(number);
-    context.members.push_back(member_of(number));
-  }
-  config.context = proto::encode(context);
-  return {{}, std::make_shared<const raft::configuration>(std::move(config))};
+  return {{}, std::make_shared<const raft::configuration>(voters_of(numbers))};
 }
 
-class members_world {
+class members_world : public actor_rig {
 public:
-  explicit members_world(std::size_t count) {
-    network_.link_all();
+  explicit members_world(std::size_t count) : actor_rig(1) {
+    network.link_all();
     std::vector<std::uint64_t> numbers;
     for (std::uint64_t i = 1; i <= count; ++i)
       numbers.push_back(i);
-    configuration_ = configuration_of(numbers);
+    configuration = configuration_of(numbers);
     for (const auto number : numbers)
       start(number);
     run_for(100);
   }
 
-  ~members_world() {
-    for (const auto& [id, one] : nodes_) {
-      caf::anon_send_exit(one.actor, caf::exit_reason::kill);
-      caf::anon_send_exit(one.raft, caf::exit_reason::kill);
-    }
-    run();
-  }
+  ~members_world() { kill_all(); }
 
   void start(std::uint64_t number) {
     const auto id = fmt::format("n{}", number);
-    auto& one = nodes_[id];
+    auto& one = nodes[id];
     if (one.raft) caf::anon_send_exit(one.raft, caf::exit_reason::kill);
     one.view = std::make_shared<membership_view>();
-    one.events = std::make_shared<node_events>(env_, 1);
-    one.raft = system_.spawn([this](caf::event_based_actor* self) -> caf::behavior {
+    one.events = std::make_shared<node_events>(env, 1);
+    one.raft = system.spawn([this](caf::event_based_actor* self) -> caf::behavior {
       return {
-          [this, self](const watch_raft& watch) { self->send(watch.who, configuration_); },
+          [this, self](const watch_raft& watch) { self->send(watch.who, configuration); },
       };
     });
     membership_actor_config config;
-    config.env = &env_;
-    config.hub = &network_.hub(id);
+    config.env = &env;
+    config.hub = &network.hub(id);
     config.raft = one.raft;
     config.cluster_id = "c";
     config.self = {id, number, member_of(number).peer, member_of(number).http, "", "0.1.0", "z"};
     config.view = one.view;
     config.events = one.events;
     config.outside = [&one] { return one.outside; };
-    one.actor = system_.spawn<membership_actor>(config);
+    one.actor = keep(system.spawn<membership_actor>(config));
+    keep(one.raft);
   }
   void stop(const std::string& id) {
-    network_.stop(id);
-    caf::anon_send_exit(nodes_[id].actor, caf::exit_reason::kill);
+    network.stop(id);
+    caf::anon_send_exit(nodes[id].actor, caf::exit_reason::kill);
     run();
   }
   void reconfigure(const raft_changed& next, const std::string& at) {
-    caf::anon_send(nodes_[at].actor, next);
+    caf::anon_send(nodes[at].actor, next);
     run();
   }
 
-  void run() { coordinator().run(); }
   void run_for(std::uint64_t ms) {
-    constexpr std::uint64_t k_step_ms = 10;
     run();
-    for (std::uint64_t passed = 0; passed < ms; passed += k_step_ms) {
-      env_.advance_ms(k_step_ms);
-      coordinator().advance_time(std::chrono::milliseconds(k_step_ms));
-      run();
-    }
+    advance(milliseconds(ms), milliseconds(10));
   }
 
   [[nodiscard]] member_status status(const std::string& at, const std::string& about) {
-    const auto report = nodes_[at].view->get();
+    const auto report = nodes[at].view->get();
     const auto* found = report->find(about);
     REQUIRE(found != nullptr);
     return *found;
@@ -121,13 +80,10 @@ public:
     return status(at, about).state;
   }
   [[nodiscard]] actor_report described(const std::string& at) {
-    actor_report report;
-    caf::scoped_actor asker(system_);
-    auto request = asker->request(nodes_[at].actor, caf::infinite, describe{});
+    const auto report = request<actor_report>(nodes[at].actor, describe{});
     run();
-    request.receive([&](const actor_report& got) { report = got; },
-                    [](const caf::error& e) { FAIL(caf::to_string(e)); });
-    return report;
+    REQUIRE(report->has_value());
+    return **report;
   }
 
   struct node {
@@ -138,16 +94,8 @@ public:
     std::string outside;
   };
 
-  caf::scheduler::test_coordinator& coordinator() {
-    return dynamic_cast<caf::scheduler::test_coordinator&>(system_.scheduler());
-  }
-
-  sim_env env_;
-  coordinator_settings settings_;
-  caf::actor_system system_{settings_};
-  fake_network network_;
-  std::map<std::string, node> nodes_;
-  raft_changed configuration_;
+  std::map<std::string, node> nodes;
+  raft_changed configuration;
 };
 
 peer_envelope envelope_of(const swim::message& m, const std::string& cluster = "c") {
@@ -165,7 +113,7 @@ TEST_CASE("membership: everybody sees everybody, with what each says about itsel
   members_world world(3);
   world.run_for(10'000);
   for (const auto* at : {"n1", "n2", "n3"}) {
-    const auto report = world.nodes_[at].view->get();
+    const auto report = world.nodes[at].view->get();
     REQUIRE(report->members.size() == 3);
     for (const auto& one : report->members) {
       CHECK(one.state == member_state::alive);
@@ -180,10 +128,10 @@ TEST_CASE("membership: everybody sees everybody, with what each says about itsel
 TEST_CASE("membership: an idle node sends a handful of messages a second") {
   members_world world(3);
   world.run_for(10'000);
-  const auto before = *world.nodes_["n1"].view->counters.get();
+  const auto before = *world.nodes["n1"].view->counters.get();
   const auto processed = world.described("n1").processed;
   world.run_for(60'000);
-  const auto after = *world.nodes_["n1"].view->counters.get();
+  const auto after = *world.nodes["n1"].view->counters.get();
   CHECK(after.sent - before.sent < 60 * 3);
   CHECK(after.sent - before.sent > 60);
   CHECK(world.described("n1").processed - processed < 60 * 6);
@@ -206,21 +154,21 @@ TEST_CASE("membership: a node that is gone is suspected at once, then failed, an
   world.run_for(6'000);
   CHECK(world.state("n1", "n3") == member_state::failed);
   world.run_for(60'000);
-  CHECK(world.nodes_["n2"].view->get()->members.size() == 3);
+  CHECK(world.nodes["n2"].view->get()->members.size() == 3);
   // One when it became suspect, one when it failed.
-  CHECK(world.nodes_["n1"].events->count(event_kind::reachability, event_severity::warning) == 2);
+  CHECK(world.nodes["n1"].events->count(event_kind::reachability, event_severity::warning) == 2);
 }
 
 TEST_CASE("membership: who was removed itself does not say that the others have failed") {
   members_world world(3);
   world.run_for(5'000);
-  world.nodes_["n3"].outside = "this node was removed from its cluster";
+  world.nodes["n3"].outside = "this node was removed from its cluster";
   world.stop("n1");
   world.stop("n2");
   world.run_for(20'000);
   REQUIRE(world.state("n3", "n1") == member_state::failed);
   std::size_t told = 0;
-  for (const auto& event : world.nodes_["n3"].events->after(0, 100).events) {
+  for (const auto& event : world.nodes["n3"].events->after(0, 100).events) {
     if (event.text.find(" is failed") == std::string::npos) continue;
     ++told;
     CHECK(event.text.ends_with("; this node was removed from its cluster"));
@@ -247,12 +195,12 @@ TEST_CASE("membership: a node that comes back is alive again, and reachable") {
 TEST_CASE("membership: a broken link alone makes nobody a suspect, only unreachable from there") {
   members_world world(3);
   world.run_for(5'000);
-  world.network_.cut("n1", "n3");
+  world.network.cut("n1", "n3");
   world.run_for(20'000);
   CHECK(world.state("n1", "n3") == member_state::alive);
   CHECK_FALSE(world.status("n1", "n3").linked);
   CHECK(world.status("n1", "n3").linked == false);
-  world.network_.heal();
+  world.network.heal();
   world.run_for(1'000);
   CHECK(world.status("n1", "n3").linked == true);
 }
@@ -264,16 +212,16 @@ TEST_CASE("membership: the configuration says who is a member, gossip does not")
   const swim::claim invented{
       "n9", member_state::alive, 4, "",
       std::make_shared<const swim::member_info>(swim::member_info{"n9", 9, "x:1", "", "", "", ""})};
-  CHECK(world.network_.hub("n2").send("n1", peer_lane::control,
-                                      envelope_of({swim::gossip{}, {invented}})));
+  CHECK(world.network.hub("n2").send("n1", peer_lane::control,
+                                     envelope_of({swim::gossip{}, {invented}})));
   world.run_for(2'000);
-  CHECK(world.nodes_["n1"].view->get()->find("n9") == nullptr);
+  CHECK(world.nodes["n1"].view->get()->find("n9") == nullptr);
   // Removed by an operator: has left, whatever it says, although its link is still up.
   world.reconfigure(configuration_of({1, 2}), "n1");
   CHECK(world.state("n1", "n3") == member_state::left);
   world.run_for(5'000);
   CHECK(world.state("n1", "n3") == member_state::left);
-  CHECK(world.nodes_["n1"].view->counters.get()->refused > 0);
+  CHECK(world.nodes["n1"].view->counters.get()->refused > 0);
   // Let in again.
   world.reconfigure(configuration_of({1, 2, 3}), "n1");
   world.run_for(5'000);
@@ -284,9 +232,9 @@ TEST_CASE(
     "membership: strangers, other clusters and garbage change nothing (reliability F.4, 75)") {
   members_world world(3);
   world.run_for(3'000);
-  auto& from = world.network_.hub("n2");
-  auto& stranger = world.network_.hub("evil");
-  const auto refused = [&] { return world.nodes_["n1"].view->counters.get()->refused; };
+  auto& from = world.network.hub("n2");
+  auto& stranger = world.network.hub("evil");
+  const auto refused = [&] { return world.nodes["n1"].view->counters.get()->refused; };
   CHECK(refused() == 0);
   const swim::message lie{swim::gossip{}, {gone("n3", 1)}};
   CHECK(stranger.send("n1", peer_lane::control, envelope_of(lie)));
@@ -310,8 +258,8 @@ TEST_CASE(
     for (const auto* about : {"n1", "n2", "n3"})
       CHECK(world.state(at, about) == member_state::alive);
   }
-  CHECK(world.nodes_["n1"].view->counters.get()->core.claims_refused == 1);
-  CHECK(world.nodes_["n1"].view->get()->members.size() == 3);
+  CHECK(world.nodes["n1"].view->counters.get()->core.claims_refused == 1);
+  CHECK(world.nodes["n1"].view->get()->members.size() == 3);
 }
 
 }  // namespace cairn::testing

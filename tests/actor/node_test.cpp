@@ -205,26 +205,22 @@ TEST_CASE(
 }
 
 TEST_CASE("describe: the mailbox counts what waits, and a description does not wait behind it") {
-  sim_env env;
-  testing_settings settings;
-  caf::actor_system system(settings);
-  auto& scheduler = static_cast<caf::scheduler::test_coordinator&>(system.scheduler());
-  const auto node = system.spawn<actors::node_actor>(
-      actors::node_actor_config{.env = &env, .node_id = "n1", .on_fatal = {}});
-  scheduler.run();
+  actor_rig rig;
+  const auto node = rig.system.spawn<actors::node_actor>(
+      actors::node_actor_config{.env = &rig.env, .node_id = "n1", .on_fatal = {}});
+  rig.keep(node);
+  rig.run();
   std::optional<actors::actor_report> report;
-  system.spawn([&](caf::event_based_actor* self) {
+  rig.system.spawn([&](caf::event_based_actor* self) {
     for (std::uint64_t id = 1; id <= 20; ++id)
       self->send(node, actors::actor_stopped{id});
     self->request<caf::message_priority::high>(node, caf::infinite, actors::describe{})
         .then([&](const actors::actor_report& got) { report = got; });
   });
-  scheduler.run();
+  rig.run();
   REQUIRE(report);
   CHECK(report->mailbox == 20);
   CHECK(report->processed == 1);
-  caf::anon_send_exit(node, caf::exit_reason::user_shutdown);
-  scheduler.run();
 }
 
 TEST_CASE("describe: time in handlers counts as busy, and only that") {

@@ -1,8 +1,8 @@
 // What a RaftActor remembers for people, and the events that it makes of it.
 #include "actors/events/raft_chronicle.hpp"
 
-#include "proto/cluster_context.hpp"
 #include "storage/sim/sim_env.hpp"
+#include "tests/support/members.hpp"
 
 #include <doctest/doctest.h>
 
@@ -11,31 +11,13 @@ using namespace cairn::actors;
 using raft::election_cause;
 using raft::election_stage;
 using raft::election_step;
+using testing::voters_of;
 
 namespace {
 
-raft::configuration named(std::initializer_list<std::uint64_t> voters) {
-  raft::configuration config;
-  proto::cluster_context context;
-  context.cluster_id = "c1";
-  context.next_number = 10;
-  for (const std::uint64_t number : voters) {
-    config.voters.emplace_back(number);
-    context.members.push_back({.number = number,
-                               .node_id = "n" + std::to_string(number),
-                               .data_id = "d",
-                               .peer = "127.0.0.1:1",
-                               .http = {},
-                               .grpc = {},
-                               .zone = {}});
-  }
-  config.context = proto::encode(context);
-  return config;
-}
-
 /// The chronicle of n2, which knows n1, n2 and n3.
 struct history_of_two {
-  history_of_two() { REQUIRE(names.update(named({1, 2, 3}))); }
+  history_of_two() { REQUIRE(names.update(voters_of({1, 2, 3}))); }
 
   void step(election_stage stage, std::uint64_t term, election_cause cause, std::uint64_t previous,
             std::uint64_t candidate = 2) {
@@ -175,10 +157,10 @@ TEST_CASE("chronicle: a transfer of leadership is not a warning") {
 
 TEST_CASE("chronicle: events of membership changes say what has changed") {
   history_of_two n2;
-  auto before = named({1, 2, 3});
+  auto before = voters_of({1, 2, 3});
   auto learner = before;
   learner.learners.emplace_back(4);
-  auto both = named({1, 2, 3, 4});
+  auto both = voters_of({1, 2, 3, 4});
   REQUIRE(n2.names.update(both));
   n2.chronicle.members(before, learner);
   CHECK(n2.last().text == "n4 joined as a learner");
@@ -223,7 +205,7 @@ TEST_CASE("chronicle: a report has the names of peers, leader and vote, and the 
   n2.chronicle.link("n3", true, {});
   n2.env.advance_ms(30);
   raft_report report;
-  report.members = std::make_shared<const raft::configuration>(named({1, 2, 3}));
+  report.members = std::make_shared<const raft::configuration>(voters_of({1, 2, 3}));
   report.lead = {raft::role::follower, term_id(4), raft::node_id(1)};
   n2.chronicle.fill(report, raft::node_id(3));
   CHECK(report.node == "n2");

@@ -10,6 +10,7 @@
 #include "apps/node/node_actors.hpp"
 #include "storage/files/posix_env.hpp"
 #include "tests/support/fake_hub.hpp"
+#include "tests/support/members.hpp"
 #include "tests/support/seeded_random.hpp"
 #include "tests/support/temporary_directory.hpp"
 #include "tests/support/writes.hpp"
@@ -23,15 +24,6 @@ namespace cairn::testing {
 namespace {
 
 using std::chrono::milliseconds;
-
-proto::cluster_member member_of(std::uint64_t number) {
-  proto::cluster_member member;
-  member.number = number;
-  member.node_id = fmt::format("n{}", number);
-  member.data_id = fmt::format("d{}", number);
-  member.peer = fmt::format("127.0.0.1:{}", 7000 + number);
-  return member;
-}
 
 class real_group {
 public:
@@ -169,14 +161,10 @@ public:
   }
 
   void change(raft::member_change::action what, std::uint64_t number) {
-    proto::cluster_context context;
-    context.cluster_id = "c";
-    context.next_number = 4;
-    for (std::uint64_t i = 1; i <= 3; ++i)
-      context.members.push_back(member_of(i));
+    const auto context = voters_of({1, 2, 3}).context;
     CHECK(until([&] {
       const auto done = ask<actors::request_answer>(
-          1, actors::change_members{{{what, raft::node_id(number)}}, proto::encode(context)});
+          1, actors::change_members{{{what, raft::node_id(number)}}, context});
       return done.code == errc::none;
     }));
   }

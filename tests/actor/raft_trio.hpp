@@ -1,21 +1,16 @@
 #pragma once
-// RaftActors of several nodes on one thread: CAF's test coordinator runs them, hubs are connected
-// in memory, logs are vectors that survive a restart.
+// The RaftActors of several nodes. Their logs are vectors that survive a restart.
 
-#include "actors/cluster/roster.hpp"
 #include "actors/log/raft_actor.hpp"
-#include "apps/node/node_actors.hpp"
-#include "storage/sim/sim_env.hpp"
-#include "tests/support/fake_hub.hpp"
+#include "tests/actor/actor_rig.hpp"
+#include "tests/support/members.hpp"
 #include "tests/support/seeded_random.hpp"
 #include "tests/support/writes.hpp"
 
-#include <caf/all.hpp>
-#include <caf/scheduler/test_coordinator.hpp>
-#include <doctest/doctest.h>
 #include <fmt/format.h>
 #include <map>
 #include <memory>
+#include <numeric>
 #include <string>
 #include <vector>
 
@@ -26,7 +21,7 @@ struct trio_log {
   std::vector<raft::entry> entries;
   raft::hard_state state;
   log_index published;
-  bool hold = false;  ///< keeps writes to itself
+  bool hold = false;  ///< queues writes in `held` instead of answering
   bool broken = false;
   std::vector<std::pair<caf::actor, std::shared_ptr<const raft::persist_batch>>> held;
 
@@ -80,11 +75,7 @@ inline caf::behavior fake_log(caf::event_based_actor* self, std::shared_ptr<trio
   };
 }
 
-struct trio_settings : apps::actor_settings {
-  trio_settings() { set("caf.scheduler.policy", "testing"); }
-};
-
-class raft_trio {
+class raft_trio : public actor_rig {
 public:
   struct node {
     std::string name;
@@ -99,7 +90,7 @@ public:
     caf::actor raft;
   };
 
-  explicit raft_trio(std::uint64_t count) : system_(settings_) {
+  explicit raft_trio(std::uint64_t count) : actor_rig(3) {
     network.link_all();
     for (std::uint64_t i = 1; i <= count; ++i) {
       node& n = nodes_[i];
@@ -114,20 +105,14 @@ public:
     for (auto& [number, n] : nodes_)
       stop(number);
     nodes_.clear();
-    for (auto& made : clients_)
-      made->handle = nullptr;
-    run();
+    kill_all();
   }
 
   node& operator[](std::uint64_t number) { return nodes_.at(number); }
-  caf::scheduler::test_coordinator& scheduler() {
-    return static_cast<caf::scheduler::test_coordinator&>(system_.scheduler());
-  }
-  void run() { scheduler().run(); }
 
   void start(std::uint64_t number) {
     node& n = nodes_.at(number);
-    n.storage = system_.spawn(fake_log, n.log);
+    n.storage = system.spawn(fake_log, n.log);
     actors::raft_actor_config config;
     config.env = &env;
     config.hub = &network.hub(n.name);
@@ -148,7 +133,7 @@ public:
       log->published = std::max(log->published, last);
       return last.value() == 0 ? record_offset{} : log->entries.at(last.value() - 1).next_offset();
     };
-    n.raft = system_.spawn<actors::raft_actor>(std::move(config));
+    n.raft = system.spawn<actors::raft_actor>(std::move(config));
   }
   /// As kill -9: nothing is closed.
   void stop(std::uint64_t number) {
@@ -161,13 +146,7 @@ public:
     n.storage = nullptr;
     run();
   }
-  void pass(std::uint64_t ms) {
-    for (std::uint64_t done = 0; done < ms; done += 50) {
-      env.advance_ms(50);
-      scheduler().advance_time(std::chrono::milliseconds(50));
-      run();
-    }
-  }
+  void pass(std::uint64_t ms) { advance(milliseconds(ms)); }
   std::uint64_t elect(std::uint64_t except = 0) {
     for (int i = 0; i < 200; ++i) {
       pass(50);
@@ -191,10 +170,7 @@ public:
     return 0;
   }
 
-  fake_network network;
-  sim_env env{3};
-
-  /// A client of one node: gathers what is answered to it.
+  /// A client of one node: collects its answers.
   struct client {
     std::map<request_id, append_outcome> answers;
     std::uint32_t durable_on = 0;
@@ -204,7 +180,7 @@ public:
   };
   std::shared_ptr<client> make_client() {
     auto made = std::make_shared<client>();
-    made->handle = system_.spawn([made = made.get()](caf::event_based_actor*) -> caf::behavior {
+    made->handle = system.spawn([made = made.get()](caf::event_based_actor*) -> caf::behavior {
       return {
           [made](const append_outcomes& outcomes) {
             for (const auto& item : outcomes.items)
@@ -215,6 +191,7 @@ public:
           [made](const actors::log_advanced&) { ++made->advanced; },
       };
     });
+    keep(made->handle);
     clients_.push_back(made);
     return made;
   }
@@ -236,38 +213,18 @@ public:
   /// Asks a RaftActor; the answer is there once the actors have run.
   template <class Answer, class Question>
   std::shared_ptr<std::optional<Answer>> ask(std::uint64_t of, Question question) {
-    auto answer = std::make_shared<std::optional<Answer>>();
-    system_.spawn([answer, question = std::move(question),
-                   to = nodes_.at(of).raft](caf::event_based_actor* self) {
-      self->request(to, caf::infinite, question).then([answer](const Answer& got) {
-        *answer = got;
-      });
-    });
-    return answer;
+    return request<Answer>(nodes_.at(of).raft, std::move(question));
   }
 
 private:
   void bootstrap(node& n, std::uint64_t count) {
-    proto::cluster_context context;
-    context.cluster_id = "c";
-    context.next_number = count + 1;
-    raft::configuration config;
-    for (std::uint64_t i = 1; i <= count; ++i) {
-      proto::cluster_member member;
-      member.number = i;
-      member.node_id = fmt::format("n{}", i);
-      member.data_id = fmt::format("d{}", i);
-      member.peer = fmt::format("127.0.0.1:{}", 7000 + i);
-      context.members.push_back(member);
-      config.voters.emplace_back(i);
-    }
-    REQUIRE(proto::validate(context).ok());
-    config.context = proto::encode(context);
+    std::vector<std::uint64_t> numbers(count);
+    std::iota(numbers.begin(), numbers.end(), 1);
     raft::entry first;
     first.index = log_index(1);
     first.term = term_id(1);
     first.kind = raft::entry_kind::config;
-    first.payload = raft::encode(config);
+    first.payload = raft::encode(voters_of(numbers));
     n.log->entries.push_back(first);
     n.log->state.term = term_id(1);
   }
@@ -287,9 +244,7 @@ private:
     return boot;
   }
 
-  trio_settings settings_;
-  caf::actor_system system_;
-  caf::scoped_actor sink_{system_};
+  caf::scoped_actor sink_{system};
   std::map<std::uint64_t, node> nodes_;
   std::vector<std::shared_ptr<client>> clients_;
 };

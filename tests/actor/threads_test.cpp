@@ -5,6 +5,7 @@
 #include "proto/cairn/v1/inspect.pb.h"
 #include "storage/files/posix_env.hpp"
 #include "storage/sim/sim_env.hpp"
+#include "tests/support/members.hpp"
 #include "tests/support/temporary_directory.hpp"
 #include "tests/support/writes.hpp"
 
@@ -78,13 +79,7 @@ struct real_node {
     apps::node_actors_config config;
     config.log.directory = path.empty() ? directory.file("log") : path;
     apps::node_membership member;
-    member.self = {.number = 1,
-                   .node_id = "n1",
-                   .data_id = "d1",
-                   .peer = "127.0.0.1:1",
-                   .http = "127.0.0.1:2",
-                   .grpc = {},
-                   .zone = {}};
+    member.self = member_of(1);
     config.log.log.segment_bytes = 256 * k_kib_bytes;
     config.log.log.prefill_bytes = 256 * k_kib_bytes;
     actors = std::make_unique<apps::node_actors>(system, env, std::move(config));

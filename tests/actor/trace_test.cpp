@@ -58,14 +58,6 @@ public:
     caf::actor tracer;
   };
 
-  ~trace_world() {
-    for (const auto& [id, one] : members_) {
-      caf::anon_send_exit(one.tracer, caf::exit_reason::kill);
-      caf::anon_send_exit(one.raft, caf::exit_reason::kill);
-    }
-    run();
-  }
-
   member& trace_at(const std::string& id, const std::string& leader) {
     member& one = members_[id];
     one.view->set({.lead = {}, .leader = leader});
@@ -104,6 +96,8 @@ public:
                                                               .view = one.view});
     const auto& started = start(
         id, [&](inspect_actor_config& config) { config.hooks.trace = trace_hook(one.tracer); });
+    keep(one.raft);
+    keep(one.tracer);
     caf::anon_send(one.tracer, trace_through{started.inspect});
     run();
     return one;
