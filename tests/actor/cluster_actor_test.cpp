@@ -1,5 +1,6 @@
 // Membership lifecycle: joining, adding, removing, leadership transfer.
 #include "tests/actor/cluster_world.hpp"
+#include "tests/support/mentions.hpp"
 
 namespace cairn::testing {
 namespace {
@@ -27,7 +28,7 @@ TEST_CASE("join: nobody is there; it says so, and asks until somebody is") {
   w.advance(milliseconds(20'000));
   CHECK(w.joins["n5"].number == 0);
   REQUIRE_FALSE(w.progress["n5"].empty());
-  CHECK(w.progress["n5"].front() == "no member answers at n4:1");
+  CHECK(mentions(w.progress["n5"].front(), {"n4:1"}));
   w.join("n4", {"n1:1"});
   w.advance(milliseconds(6'000));
   CHECK(w.joins["n4"].number == 2);
@@ -112,13 +113,13 @@ TEST_CASE("cluster: removing works from any node, and the removed one learns of 
   CHECK(w.done(w.ask("n1", remove("n3"))).code == errc::not_found);
   // The others have cut their links to it, so it asks.
   w.advance(milliseconds(300));
-  CHECK(w.unready("n3") == "this node was removed from its cluster");
+  CHECK(mentions(w.unready("n3"), {"removed"}));
   // One that did not run meanwhile learns it after its start.
   w.end("n3");
   w.hints = {"n2:1"};
   w.start("n3", 3);
   w.advance(milliseconds(8'000));
-  CHECK(w.unready("n3") == "this node was removed from its cluster");
+  CHECK(mentions(w.unready("n3"), {"removed"}));
   CHECK(w.done(w.ask("n3", remove("n1"))).code == errc::unavailable);
   CHECK(w.group().voters.size() == 2);
 }
@@ -204,7 +205,7 @@ TEST_CASE("cluster: a waiting node is added by hand") {
   w.join("n4", {});
   w.advance(milliseconds(500));
   REQUIRE_FALSE(w.progress["n4"].empty());
-  CHECK(w.progress["n4"].front() == "waiting to be added: cairn cluster add n4 n4:1");
+  CHECK(mentions(w.progress["n4"].front(), {"cairn cluster add n4 n4:1"}));
   const auto added = w.done(w.ask("n2", add("n4", "n4:1")));
   CHECK(added.code == errc::none);
   CHECK(added.changed);

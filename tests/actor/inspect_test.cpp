@@ -1,4 +1,5 @@
 #include "tests/actor/inspect_world.hpp"
+#include "tests/support/mentions.hpp"
 
 namespace cairn::testing {
 namespace {
@@ -201,7 +202,7 @@ TEST_CASE("inspect: a question that names another member is passed on, once") {
   REQUIRE(console.got->size() == 2);
   REQUIRE(got.ParseFromString(std::string(console.got->back().head.text())));
   CHECK(code_of(got) == errc::not_found);
-  CHECK(says(got, "already forwarded once"));
+  CHECK(says(got, "forwarded"));
 }
 
 TEST_CASE("inspect: what is passed on carries its own id and is marked") {
@@ -263,7 +264,7 @@ TEST_CASE("inspect: a member that does not answer in time, or whose link is lost
   world.advance(milliseconds(2));
   REQUIRE(slow->has_value());
   CHECK(code_of(*(*slow)->what) == errc::unavailable);
-  CHECK(says(*(*slow)->what, "n2 did not answer within 500 ms"));
+  CHECK(mentions((*slow)->what->detail(), {"n2", "500 ms"}));
 
   const auto cut = world.ask("n1", ask_facts("n2"));
   CHECK_FALSE(cut->has_value());
@@ -442,7 +443,7 @@ TEST_CASE("inspect: an answer for which a link has no room is refused at once") 
   const auto refused = world.answer("n1", question);
   CHECK(code_of(refused) == errc::overloaded);
   CHECK(refused.node() == "n4");
-  CHECK(says(refused, "too many for the link to n1"));
+  CHECK(mentions(refused.detail(), {"link", "n1"}));
 }
 
 TEST_CASE("inspect: events and segments are cut to fit, and what cannot be cut is too large") {

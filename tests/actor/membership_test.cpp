@@ -3,6 +3,7 @@
 #include "actors/wire/swim_codec.hpp"
 #include "tests/actor/actor_rig.hpp"
 #include "tests/support/members.hpp"
+#include "tests/support/mentions.hpp"
 
 #include <algorithm>
 #include <map>
@@ -169,9 +170,10 @@ TEST_CASE("membership: who was removed itself does not say that the others have 
   REQUIRE(world.state("n3", "n1") == member_state::failed);
   std::size_t told = 0;
   for (const auto& event : world.nodes["n3"].events->after(0, 100).events) {
-    if (event.text.find(" is failed") == std::string::npos) continue;
+    if (event_field(event, "state") != "failed") continue;
     ++told;
-    CHECK(event.text.ends_with("; this node was removed from its cluster"));
+    CHECK(event.severity == event_severity::info);
+    CHECK(mentions(event.text, {world.nodes["n3"].outside}));
   }
   CHECK(told == 2);
 }

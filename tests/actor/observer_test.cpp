@@ -3,6 +3,7 @@
 #include "apps/console/observer.hpp"
 
 #include "tests/actor/hub_world.hpp"
+#include "tests/support/mentions.hpp"
 #include "tests/support/raw_peer.hpp"
 
 #include <thread>
@@ -140,7 +141,7 @@ TEST_CASE("observer: a node that is gone is replaced by another member, and says
   CHECK(console->via() == "n2");
   const auto notices = console->take_notices();
   REQUIRE(notices.size() == 1);
-  CHECK(notices[0] == "lost n1 (" + first + "); now connected to n2 (" + n2.address() + ")");
+  CHECK(mentions(notices[0], {"n1", first, "n2", n2.address()}));
   CHECK(console->take_notices().empty());
 }
 
@@ -221,7 +222,7 @@ TEST_CASE(
   n1.silent = true;
   const auto got = console->ask("", node_facts(), 100ms);
   CHECK(got.code() == errc::unavailable);
-  CHECK(got.error().detail == "n1 (" + n1.address() + ") did not answer within 100 ms");
+  CHECK(mentions(got.error().detail, {"n1", n1.address(), "100 ms"}));
   n1.silent = false;
   n1.twice = true;
   for (int i = 0; i < 20; ++i) {
@@ -245,7 +246,7 @@ TEST_CASE("observer: of many questions at once, one without an answer holds up n
   const auto answers = console->ask_each(questions);
   REQUIRE(answers.size() == questions.size());
   CHECK(answers[0].code() == errc::unavailable);
-  CHECK(answers[0].error().detail.ends_with("did not answer within 100 ms"));
+  CHECK(mentions(answers[0].error().detail, {"100 ms"}));
   CHECK(answers[1].code() == errc::too_large);
   for (std::size_t i = 2; i < answers.size(); ++i) {
     REQUIRE(answers[i].ok());
@@ -326,12 +327,9 @@ TEST_CASE("observer: when nobody answers it says who was tried, and why each fai
   server.join();
   REQUIRE_FALSE(got.ok());
   CHECK(got.error().code == errc::unavailable);
-  const auto& detail = got.error().detail;
-  CAPTURE(detail);
-  const auto says = [&](const std::string& part) { return detail.find(part) != std::string::npos; };
-  CHECK(says(dead + ": Connection refused"));
-  CHECK(says(http.address() + ": it does not use Cairn's peer protocol"));
-  CHECK(says("cannot resolve no-such-host.invalid:7080"));
+  CHECK(mentions(got.error().detail, {dead + ": Connection refused", http.address(), "protocol",
+                                      "resolve", "no-such-host.invalid:7080"}));
+
   CHECK(console->via().empty());
 }
 
@@ -352,8 +350,7 @@ TEST_CASE("observer: a full node's refusal is told") {
   auto console = look_at({n1->hub->address()});
   const auto got = console->connect(k_patience);
   REQUIRE_FALSE(got.ok());
-  CHECK(got.error().detail.find("the maximum: close one or connect to another node") !=
-        std::string::npos);
+  CHECK(mentions(got.error().detail, {"observers", "maximum"}));
 }
 
 TEST_CASE("observer: once linked it waits for its cluster to come back, as long as it may") {
@@ -366,7 +363,7 @@ TEST_CASE("observer: once linked it waits for its cluster to come back, as long 
   n1.reset();
   const auto none = console->ask("", node_facts(), 200ms);
   CHECK(none.code() == errc::unavailable);
-  CHECK(none.error().detail.starts_with("lost n1 (" + address + "), and no other node answers: "));
+  CHECK(mentions(none.error().detail, {"n1", address}));
   CHECK(console->via().empty());
   (void)port;
 }

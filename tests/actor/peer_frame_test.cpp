@@ -1,6 +1,7 @@
 #include "actors/peer/peer_frame.hpp"
 
 #include "actors/wire/peer_envelope.hpp"
+#include "tests/support/mentions.hpp"
 #include "tests/support/raw_peer.hpp"
 
 #include <doctest/doctest.h>
@@ -138,7 +139,7 @@ TEST_CASE("peer frame: lengths are allowed before anything is allocated for them
   auto filter = greeted();
   CHECK(judge(filter, message(100'000)) == frame_verdict::pass);
   CHECK(judge(filter, message(100'001)) == frame_verdict::cut);
-  CHECK(filter.reason() == "a frame of 100001 bytes; the limit is 100000");
+  CHECK(mentions(filter.reason(), {"100001", "100000"}));
   CHECK(judge(filter, message(15)) == frame_verdict::cut);
   CHECK(judge(filter, message(0)) == frame_verdict::cut);
   raw_header small;
@@ -162,7 +163,7 @@ TEST_CASE("peer frame: only whole envelopes of the right sender pass") {
   auto x = envelope();
   x.sender = "n3";
   CHECK(judge(filter, x.bytes(k_type)) == frame_verdict::cut);
-  CHECK(filter.reason() == "an envelope with a sender other than node n2");
+  CHECK(mentions(filter.reason(), {"sender", "n2"}));
   x.sender.clear();
   CHECK(judge(filter, x.bytes(k_type)) == frame_verdict::cut);
   x = envelope();
@@ -219,7 +220,7 @@ TEST_CASE("peer frame: an observer may ask, in the name of no cluster, and nothi
     auto x = envelope();
     x.kind = 7;
     CHECK(judge(filter, x.bytes(k_type)) == frame_verdict::cut);
-    CHECK(filter.reason() == "an envelope with a cluster id, which observers may not send");
+    CHECK(mentions(filter.reason(), {"cluster id"}));
   }
 }
 

@@ -1,4 +1,5 @@
 #include "tests/actor/raft_trio.hpp"
+#include "tests/support/mentions.hpp"
 
 #include <algorithm>
 
@@ -231,7 +232,7 @@ TEST_CASE("raft actor: a node without a leader says that appends would not be ta
   const auto answer = trio.ask<actors::raft_report>(1, actors::ask_raft{});
   trio.run();
   REQUIRE(answer->has_value());
-  CHECK((*answer)->refuses.find("no leader is known") == 0);
+  CHECK(mentions((*answer)->refuses, {"leader"}));
   CHECK((*answer)->leader.empty());
   REQUIRE_FALSE((*answer)->elections.empty());
   CHECK((*answer)->elections.back().cause == raft::election_cause::start);

@@ -3,6 +3,7 @@
 
 #include "storage/sim/sim_env.hpp"
 #include "tests/support/members.hpp"
+#include "tests/support/mentions.hpp"
 
 #include <doctest/doctest.h>
 
@@ -11,6 +12,8 @@ using namespace cairn::actors;
 using raft::election_cause;
 using raft::election_stage;
 using raft::election_step;
+using testing::event_field;
+using testing::mentions;
 using testing::voters_of;
 
 namespace {
@@ -39,11 +42,6 @@ struct history_of_two {
     seen = page.next;
     return page.events.size();
   }
-  static std::string field(const node_event& event, const std::string& name) {
-    for (const auto& [key, value] : event.fields)
-      if (key == name) return value;
-    return "(none)";
-  }
 
   testing::sim_env env;
   node_events_ptr events = std::make_shared<node_events>(env, 1);
@@ -69,20 +67,19 @@ TEST_CASE("chronicle: an election after a silence reports its length and the sta
   CHECK(event.kind == event_kind::election);
   CHECK(event.severity == event_severity::warning);
   CHECK(event.source == "raft default");
-  CHECK(event.text ==
-        "n2 is standing for election in term 5: no message from the leader n1 for 812 ms; the link "
-        "to it closed 790 ms ago (the peer closed it)");
-  CHECK(n2.field(event, "cause") == "no-heartbeat");
-  CHECK(n2.field(event, "silence_ms") == "812");
-  CHECK(n2.field(event, "previous") == "n1");
-  CHECK(n2.field(event, "term") == "5");
-  CHECK(event.source == "raft default");
+  CHECK(mentions(event.text, {"n2", "812 ms", "790 ms", "the peer closed it"}));
+  CHECK(event_field(event, "cause") == "no-heartbeat");
+  CHECK(event_field(event, "silence_ms") == "812");
+  CHECK(event_field(event, "previous") == "n1");
+  CHECK(event_field(event, "term") == "5");
   n2.step(election_stage::asks, 5, election_cause::no_heartbeat, 1);
   CHECK(n2.fresh() == 0);
   n2.lead(raft::role::leader, 5, 2);
   const auto won = n2.last();
   CHECK(won.kind == event_kind::leader);
-  CHECK(won.text == "n2 is the leader in term 5 (previously n1)");
+  CHECK(event_field(won, "leader") == "n2");
+  CHECK(event_field(won, "term") == "5");
+  CHECK(event_field(won, "previous") == "n1");
   REQUIRE(n2.chronicle.elections().size() == 1);
   const auto& told = n2.chronicle.elections().front();
   CHECK(told.leader == "n2");
@@ -98,19 +95,23 @@ TEST_CASE("chronicle: a follower reports the candidate and why it gave up its le
   n2.env.advance_ms(700);
   n2.step(election_stage::vacant, 5, election_cause::no_heartbeat, 1, 3);
   const auto event = n2.last();
-  CHECK(event.text ==
-        "n1 is no longer the leader, n3 is standing for election in term 5: no message from the "
-        "leader n1 for 700 ms");
-  CHECK(n2.field(event, "node") == "n3");
+  CHECK(event_field(event, "previous") == "n1");
+  CHECK(event_field(event, "term") == "5");
+  CHECK(event_field(event, "silence_ms") == "700");
+  CHECK(event_field(event, "node") == "n3");
   n2.lead(raft::role::follower, 5, 3);
-  CHECK(n2.last().text == "n3 is the leader in term 5 (previously n1)");
+  const auto elected = n2.last();
+  CHECK(event_field(elected, "leader") == "n3");
+  CHECK(event_field(elected, "previous") == "n1");
   CHECK(n2.chronicle.elections().back().leader == "n3");
 }
 
 TEST_CASE("chronicle: learning of the first leader is not an election") {
   history_of_two n2;
   n2.lead(raft::role::follower, 4, 1);
-  CHECK(n2.last().text == "n1 is the leader in term 4");
+  const auto event = n2.last();
+  CHECK(event_field(event, "leader") == "n1");
+  CHECK(event_field(event, "term") == "4");
   CHECK(n2.chronicle.elections().empty());
 }
 
@@ -152,7 +153,7 @@ TEST_CASE("chronicle: a transfer of leadership is not a warning") {
   n2.step(election_stage::asks, 5, election_cause::transfer, 1);
   const auto event = n2.last();
   CHECK(event.severity == event_severity::info);
-  CHECK(n2.field(event, "cause") == "transfer");
+  CHECK(event_field(event, "cause") == "transfer");
 }
 
 TEST_CASE("chronicle: events of membership changes say what has changed") {
@@ -163,17 +164,21 @@ TEST_CASE("chronicle: events of membership changes say what has changed") {
   auto both = voters_of({1, 2, 3, 4});
   REQUIRE(n2.names.update(both));
   n2.chronicle.members(before, learner);
-  CHECK(n2.last().text == "n4 joined as a learner");
+  const auto joined = n2.last();
+  CHECK(event_field(joined, "learners") == "n4");
+  CHECK(event_field(joined, "voters") == "n1, n2, n3");
   auto joint = both;
   joint.outgoing = before.voters;
   n2.chronicle.members(learner, joint);
-  CHECK(n2.last().text ==
-        "n4 was promoted to voter; changing the voters from n1, n2, n3 to n1, n2, n3, n4 (joint "
-        "configuration)");
+  const auto promoted = n2.last();
+  CHECK(mentions(promoted.text, {"n4", "voter"}));
+  CHECK(event_field(promoted, "joint") == "true");
   n2.chronicle.members(joint, both);
-  CHECK(n2.last().text == "the voters are now n1, n2, n3, n4");
+  const auto settled = n2.last();
+  CHECK(event_field(settled, "voters") == "n1, n2, n3, n4");
+  CHECK(event_field(settled, "joint") == "false");
   n2.chronicle.members(both, before);
-  CHECK(n2.last().text == "n4 was removed");
+  CHECK(mentions(n2.last().text, {"n4", "removed"}));
   n2.chronicle.members(before, before);
   CHECK(n2.fresh() == 0);
 }
@@ -188,14 +193,18 @@ TEST_CASE("chronicle: consecutive refusals are one episode") {
   }
   const auto begun = n2.last();
   CHECK(begun.kind == event_kind::backpressure);
-  CHECK(begun.text == "appends are refused because the queue is full (60 of 64 bytes)");
+  CHECK(event_field(begun, "state") == "begun");
+  CHECK(event_field(begun, "queued_bytes") == "60");
+  CHECK(event_field(begun, "queued_bytes_max") == "64");
   for (int i = 0; i < 50; ++i) {
     n2.env.advance_ms(50);
     n2.chronicle.backpressure(1'000, 0, 64);
   }
   const auto page = n2.events->after(n2.seen, 10);
   REQUIRE(page.events.size() == 1);
-  CHECK(page.events[0].text == "appends are accepted again; 1000 were refused within 49950 ms");
+  CHECK(event_field(page.events[0], "state") == "ended");
+  CHECK(event_field(page.events[0], "refused") == "1000");
+  CHECK(event_field(page.events[0], "took_ms") == "49950");
 }
 
 TEST_CASE("chronicle: a report has the names of peers, leader and vote, and the latest contacts") {

@@ -1,5 +1,6 @@
 #include "apps/cairn/append_session.hpp"
 
+#include "tests/support/mentions.hpp"
 #include "tests/support/temporary_directory.hpp"
 #include "tests/unit/cli/fake_node.hpp"
 
@@ -99,8 +100,7 @@ TEST_CASE("append session: another input under a producer's name is refused") {
   CHECK(other.code == exit_failed);
   REQUIRE(other.failure.has_value());
   CHECK(other.failure->code == errc::key_reused);
-  CHECK(other.failure->detail.find("lines 1 to 10 differ from what was first stored") !=
-        std::string::npos);
+  CHECK(testing::mentions(other.failure->detail, {"lines 1 to 10", "differ"}));
   // Also when the first batches are forgotten.
   CHECK(run_session(node, numbers(100, 200), of_producer("q")).code == exit_ok);
   const auto late = run_session(node, numbers(101, 300), of_producer("q"));

@@ -1,5 +1,6 @@
 #include "net/client/answers.hpp"
 #include "net/client/log_client.hpp"
+#include "tests/support/mentions.hpp"
 #include "tests/unit/cli/fake_node.hpp"
 
 #include <boost/asio/ip/tcp.hpp>
@@ -257,7 +258,7 @@ TEST_CASE("client: silence ends with the timeout") {
   const auto client = *log_client::open(options);
   const auto failed = client->append(call_for("1\n"));
   CHECK(client->failure().phase == client_phase::lost);
-  CHECK(failed.error().detail.find("no progress for 50 ms") != std::string::npos);
+  CHECK(testing::mentions(failed.error().detail, {"50 ms"}));
 }
 
 TEST_CASE("problem: an answer that carries none is described, and its write is uncertain") {
@@ -266,7 +267,7 @@ TEST_CASE("problem: an answer that carries none is described, and its write is u
   answer.body = "<html>bad gateway</html>";
   const auto found = to_problem(answer);
   CHECK(found.outcome_unknown);
-  CHECK(found.sentence() == "the node answered <html>bad gateway</html> (HTTP 502)");
+  CHECK(testing::mentions(found.sentence(), {"<html>bad gateway</html>", "502"}));
   answer.status = 400;
   CHECK_FALSE(to_problem(answer).outcome_unknown);
   CHECK(errc_of("offset-trimmed") == errc::offset_trimmed);

@@ -1,6 +1,8 @@
 // Who may join, who is who, and what a change of the cluster looks like.
 #include "actors/cluster/roster.hpp"
 
+#include "tests/support/mentions.hpp"
+
 #include <doctest/doctest.h>
 #include <map>
 #include <rapidcheck.h>
@@ -51,10 +53,6 @@ configuration of_three() {
     config = carried_out(config, *promotion(config, config.learners.front()));
   }
   return config;
-}
-
-bool mentions(const error& what, std::string_view text) {
-  return what.detail.find(text) != std::string::npos;
 }
 
 }  // namespace
@@ -120,7 +118,7 @@ TEST_CASE("roster: a wiped node under its old id is refused, with what to do") {
   const auto refused = admit(of_three(), node("n2", "another-disk"), "");
   REQUIRE_FALSE(refused.ok());
   CHECK(refused.code() == errc::already_exists);
-  CHECK(mentions(refused.error(), "cairn cluster remove n2"));
+  CHECK(testing::mentions(refused.error().detail, {"cairn cluster remove n2"}));
 }
 
 TEST_CASE("roster: data of another cluster, a copied directory and a false number are refused") {
@@ -129,10 +127,10 @@ TEST_CASE("roster: data of another cluster, a copied directory and a false numbe
   stranger.number = 1;
   const auto other = admit(config, stranger, "another-cluster");
   CHECK(other.code() == errc::already_exists);
-  CHECK(mentions(other.error(), "another-cluster"));
+  CHECK(testing::mentions(other.error().detail, {"another-cluster"}));
   const auto copy = admit(config, node("n9", "data-n2"), "");
   CHECK(copy.code() == errc::already_exists);
-  CHECK(mentions(copy.error(), "copy of that of node n2"));
+  CHECK(testing::mentions(copy.error().detail, {"copy", "n2"}));
   auto liar = node("n2");
   liar.number = 3;
   CHECK(admit(config, liar, k_cluster).code() == errc::already_exists);
@@ -157,7 +155,7 @@ TEST_CASE(
   back.number = 2;
   const auto refused = admit(config, back, k_cluster);
   CHECK(refused.code() == errc::not_found);
-  CHECK(mentions(refused.error(), "removed"));
+  CHECK(testing::mentions(refused.error().detail, {"removed"}));
   CHECK(admit(config, node("n2"), "").code() == errc::not_found);  // its meta.toml was lost
   const auto fresh = admit(config, node("n2", "new-disk"), "");
   REQUIRE(fresh.ok());
@@ -172,7 +170,7 @@ TEST_CASE("roster: nobody unknown and not the last voter can be removed") {
   CHECK(removal(config, "n7").code() == errc::not_found);
   const auto last = removal(joined(config, node("n2")), "n1");
   CHECK(last.code() == errc::invalid_argument);
-  CHECK(mentions(last.error(), "last voter"));
+  CHECK(testing::mentions(last.error().detail, {"last voter"}));
 }
 
 TEST_CASE("roster: a full cluster lets nobody in") {

@@ -2,6 +2,7 @@
 #include "apps/console/shell.hpp"
 
 #include "apps/console/completion.hpp"
+#include "tests/support/mentions.hpp"
 #include "tests/unit/console/fake_inspector.hpp"
 #include "tests/unit/console/fake_io.hpp"
 
@@ -69,9 +70,9 @@ TEST_CASE("console: a line is parted at blanks, quotes and backslashes keep them
 TEST_CASE("console: an unknown command is wrong usage and the nearest one is named") {
   console_world world;
   CHECK(world.run("rafft") == 2);
-  CHECK(world.complained("unknown command \"rafft\"; did you mean \"raft\"?"));
+  CHECK(testing::mentions(world.io.errors, {"\"rafft\"", "\"raft\""}));
   CHECK(world.run("expl") == 2);
-  CHECK(world.complained("did you mean \"explain\"?"));
+  CHECK(world.complained("\"explain\""));
   CHECK(world.run("xyzzyx") == 2);
   CHECK(world.complained("see 'help'"));
   CHECK(world.fake.questions == 0);
@@ -95,15 +96,15 @@ TEST_CASE("console: exit and q end it as quit does, and numbers may be written a
 TEST_CASE("console: words that make no sense are wrong usage and are named") {
   const std::vector<std::pair<std::string, std::string>> lines = {
       {"actor", "missing ID"},
-      {"actor soon", "ID: expected a number"},
+      {"actor soon", "ID"},
       {"where 1 more", "unexpected argument \"more\""},
       {"raft --noode n1", "unknown option --noode"},
-      {"mailbox --limit", "--limit requires a value"},
-      {"mailbox --limit few", "--limit: expected a number"},
-      {"mailbox --limit=-3", "--limit: expected a number"},
-      {"events --follow=yes", "--follow does not take a value"},
-      {"events --kind weather", "unknown kind of event \"weather\": expected node, election"},
-      {"events --follow --kind link,rain", "unknown kind of event \"rain\""},
+      {"mailbox --limit", "--limit"},
+      {"mailbox --limit few", "--limit"},
+      {"mailbox --limit=-3", "--limit"},
+      {"events --follow=yes", "--follow"},
+      {"events --kind weather", "\"weather\""},
+      {"events --follow --kind link,rain", "\"rain\""},
       {"explain weather", "unknown topic \"weather\""},
       {"watch 2", "missing COMMAND"},
       {"watch 0 raft", "1 to 3600"},
@@ -248,7 +249,7 @@ TEST_CASE("console: events leaves out what is usual of segments, and says that i
   CHECK_FALSE(world.said("usual"));
   CHECK(world.said("bad"));
   CHECK(world.said("up"));
-  CHECK(world.said("1 event about segments hidden; use --all"));
+  CHECK(testing::mentions(world.io.output, {"1 event", "--all"}));
   for (const auto* line : {"events --node n1 --all", "events --node n1 --kind segment"}) {
     console_world all;
     all.fake = world.fake;

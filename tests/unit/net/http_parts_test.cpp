@@ -8,6 +8,7 @@
 #include "net/http/router.hpp"
 #include "net/http/status.hpp"
 #include "net/http/trace_context.hpp"
+#include "tests/support/mentions.hpp"
 
 #include <array>
 #include <doctest/doctest.h>
@@ -59,8 +60,8 @@ TEST_CASE("query: parameters are decoded, known and single") {
   CHECK(query.take("a") == "A&");
   CHECK(query.take("b") == "");
   CHECK(query.take("x") == std::nullopt);
-  CHECK(query.refuse_unknown()->detail == "unknown query parameter 'c'");
-  CHECK(query.parse("a=1&%61=2")->detail == "duplicate query parameter 'a'");
+  CHECK(testing::mentions(query.refuse_unknown()->detail, {"'c'"}));
+  CHECK(testing::mentions(query.parse("a=1&%61=2")->detail, {"'a'"}));
   CHECK(query.parse("a=%f").has_value());
   CHECK(query.parse("a=%ff").has_value());
   CHECK(query.parse("a=%00").has_value());

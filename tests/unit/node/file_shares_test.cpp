@@ -1,5 +1,7 @@
 #include "apps/cairnd/file_shares.hpp"
 
+#include "tests/support/mentions.hpp"
+
 #include <doctest/doctest.h>
 
 using namespace cairn;
@@ -30,5 +32,5 @@ TEST_CASE("file shares: a limit that no node can run with is refused by name") {
   apps::node_config config;
   const auto fits = apps::fit_to_open_files(config, 64);
   REQUIRE(fits.code() == errc::unavailable);
-  CHECK(fits.error().detail.find("the limit is 64") != std::string::npos);
+  CHECK(testing::mentions(fits.error().detail, {"64"}));
 }

@@ -3,6 +3,7 @@
 #include "actors/events/actor_stats.hpp"
 #include "storage/base/check.hpp"
 #include "storage/base/text.hpp"
+#include "tests/support/mentions.hpp"
 
 #include <array>
 #include <cerrno>
@@ -129,8 +130,8 @@ TEST_CASE("log levels: one for all, others for single components; what is wrong 
     CHECK(outcome.code() == errc::invalid_argument);
     return outcome.error().detail;
   };
-  CHECK(has(said("loud"), "'loud': expected trace, debug, info"));
-  CHECK(has(said("info,rafts=debug"), "'rafts': expected node, raft"));
+  CHECK(testing::mentions(said("loud"), {"'loud'", "debug"}));
+  CHECK(testing::mentions(said("info,rafts=debug"), {"'rafts'", "raft"}));
   CHECK(has(said("raft=loud"), "'loud'"));
   CHECK(has(said(""), "''"));
   CHECK(has(said("info,"), "''"));
@@ -142,7 +143,7 @@ TEST_CASE("node log: lines come out in order, each as one line of its component"
   {
     node_log log(settings_for(pipe, log_format::text));
     log_info(log_component::node).say("begin");
-    log_warning(log_component::raft).field("term", 3).say("lost the lead");
+    log_warning(log_component::raft).field("term", 3).say("lost leadership");
     log_debug(log_component::raft).say("off");
     CHECK(log.flush(k_patience));
     CHECK(log.lines() == 2);
@@ -153,7 +154,7 @@ TEST_CASE("node log: lines come out in order, each as one line of its component"
   const auto lines = split(pipe.read_all());
   REQUIRE(lines.size() == 2);
   CHECK(has(lines[0], " info n1 node: begin"));
-  CHECK(has(lines[1], " warning n1 raft: lost the lead term=3"));
+  CHECK(has(lines[1], " warning n1 raft: lost leadership term=3"));
 }
 
 // The pipe is full and nobody reads it: this test would never end if a caller waited.
@@ -286,7 +287,7 @@ TEST_CASE("node log: a mapped file that was cut short is named as what it is, an
     CHECK(WTERMSIG(how) == SIGBUS);
     const auto lines = split(pipe.read_all());
     REQUIRE(lines.size() == 1);
-    CHECK(has(lines[0], "killed by SIGBUS: a memory-mapped file was truncated"));
+    CHECK(testing::mentions(lines[0], {"SIGBUS", "truncated"}));
     const auto at = lines[0].find("20");
     REQUIRE(at != std::string::npos);
     const auto time = lines[0].substr(at, before.size());

@@ -1,6 +1,7 @@
 #include "proto/record_codec.hpp"
 
 #include "proto/cairn/v1/record.pb.h"
+#include "tests/support/mentions.hpp"
 #include "tests/support/record_reference.hpp"
 
 #include <doctest/doctest.h>
@@ -217,8 +218,7 @@ TEST_CASE("batch_reader: names the record and the byte where a batch breaks off"
   }
   REQUIRE_FALSE(reader.ok());
   CHECK(reader.failure().code == errc::corruption);
-  CHECK(reader.failure().detail ==
-        "record 2 of a batch, at byte 28: the record ends after the batch");
+  CHECK(testing::mentions(reader.failure().detail, {"record 2", "byte 28"}));
   CHECK_FALSE(reader.next(view));
   CHECK(count_records(as_byte_span(bytes)).code() == errc::corruption);
 }

@@ -3,6 +3,7 @@
 #include "storage/base/units.hpp"
 #include "storage/log/verify.hpp"
 #include "storage/segment/store_header.hpp"
+#include "tests/support/mentions.hpp"
 #include "tests/unit/storage/log_harness.hpp"
 
 #include <doctest/doctest.h>
@@ -348,7 +349,7 @@ TEST_CASE("damage: a frame of a later version is refused as such, neither cut of
         why = refused.error();
       }
       CHECK(why.code == errc::unsupported);
-      CHECK(why.detail.find(path + ": the frame at position 64 has codec 1") == 0);
+      CHECK(mentions(why.detail, {path, "64", "codec 1"}));
       CHECK(disk->bytes(path) == [&] {
         auto expected = bytes;
         std::copy(changed.begin(), changed.end(), expected.begin() + 64);

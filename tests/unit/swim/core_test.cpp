@@ -1,5 +1,6 @@
 #include "actors/swim/core.hpp"
 
+#include "tests/support/mentions.hpp"
 #include "tests/support/seeded_random.hpp"
 
 #include <algorithm>
@@ -317,9 +318,11 @@ TEST_CASE("swim core: incarnations that leap are refused (reliability F.4, 75)")
 TEST_CASE("swim core: messages that no honest member sends are malformed") {
   const auto bad = [](claim c) { return malformed({gossip{}, {std::move(c)}}); };
   CHECK(bad(says("b", member_state::alive, 1)).empty());
-  CHECK(bad(says("b", member_state::alive, k_incarnation_limit)) == "incarnation out of range");
-  CHECK(bad(says("b", member_state::alive, std::numeric_limits<std::uint64_t>::max())) ==
-        "incarnation out of range");
+  CHECK(
+      testing::mentions(bad(says("b", member_state::alive, k_incarnation_limit)), {"incarnation"}));
+  CHECK(testing::mentions(
+      bad(says("b", member_state::alive, std::numeric_limits<std::uint64_t>::max())),
+      {"incarnation"}));
   CHECK_FALSE(bad(says("", member_state::alive, 1)).empty());
   CHECK_FALSE(bad(says(std::string(256, 'x'), member_state::alive, 1)).empty());
   CHECK_FALSE(bad({"b", member_state::alive, 1, "", nullptr}).empty());

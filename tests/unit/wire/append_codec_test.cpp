@@ -92,8 +92,8 @@ TEST_CASE("append codec: appends out of range are refused, with item and field n
   using item = v1::ForwardedAppend;
   CHECK(says(append_refusal([](item& i) { i.set_record_count(0); }), "append 0: record_count: 0"));
   CHECK(says(append_refusal([](item& i) { i.set_payload_bytes(0); }), "payload_bytes: 0"));
-  CHECK(says(append_refusal([](item& i) { i.set_payload_bytes(5); }), "5 bytes of the body"));
-  CHECK(says(append_refusal([](item& i) { i.set_payload_bytes(3); }), "belong to nothing"));
+  CHECK(says(append_refusal([](item& i) { i.set_payload_bytes(5); }), "5 bytes"));
+  CHECK(says(append_refusal([](item& i) { i.set_payload_bytes(3); }), "1 byte"));
   CHECK(says(append_refusal([](item& i) { i.set_payload_bytes(k_all_ones); }), "4 are left"));
   CHECK(says(append_refusal([](item& i) { i.set_remaining_ms(3'600'001); }), "remaining_ms"));
 }

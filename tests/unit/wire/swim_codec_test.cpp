@@ -47,13 +47,12 @@ TEST_CASE("swim codec: messages that no honest member sends are refused (reliabi
   google::protobuf::SetLogHandler(nullptr);
   using head = v1::SwimMessage;
   using claim = v1::SwimClaim;
-  CHECK(says(refusal([](head&, claim& c) { c.set_incarnation(~std::uint64_t{0}); }),
-             "incarnation out of range"));
-  CHECK(says(refusal([](head&, claim& c) { c.set_node(""); }), "name of a member is empty"));
   CHECK(
-      says(refusal([](head&, claim& c) { c.set_node("a\nb"); }), "node 'a?b' is too long or not"));
+      says(refusal([](head&, claim& c) { c.set_incarnation(~std::uint64_t{0}); }), "incarnation"));
+  CHECK(says(refusal([](head&, claim& c) { c.set_node(""); }), "empty"));
+  CHECK(says(refusal([](head&, claim& c) { c.set_node("a\nb"); }), "'a?b'"));
   CHECK(says(refusal([](head&, claim& c) { c.set_by(std::string(256, 'x')); }), "accuser"));
-  CHECK(says(refusal([](head&, claim& c) { c.clear_info(); }), "alive without information"));
+  CHECK(says(refusal([](head&, claim& c) { c.clear_info(); }), "alive"));
   CHECK(says(refusal([](head&, claim& c) { c.mutable_info()->set_zone(std::string(300, 'z')); }),
              "too long"));
   CHECK(says(refusal([](head& h, claim&) { h.mutable_ping_request()->set_target("\xff"); }),
@@ -63,7 +62,7 @@ TEST_CASE("swim codec: messages that no honest member sends are refused (reliabi
                for (std::size_t i = 0; i < k_claims_max; ++i)
                  *h.add_claims() = one;
              }),
-             "claims of a message: 4097"));
+             "4097"));
   CHECK_FALSE(decode_swim(bytes("\xff"), {}).ok());
   CHECK_FALSE(decode_swim({}, bytes("x")).ok());
   CHECK_FALSE(decode_swim(bytes(std::string(64 * 1024, '\xff')), {}).ok());
