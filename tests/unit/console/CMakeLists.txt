@@ -5,5 +5,5 @@ cairn_test(console_tests
 
 cairn_require_all_tests_registered()
 
-set_source_files_properties(print_test.cpp PROPERTIES
+set_source_files_properties(explain_election_test.cpp explain_test.cpp print_test.cpp PROPERTIES
   COMPILE_DEFINITIONS CAIRN_EXPECTED_DIR="${CMAKE_CURRENT_SOURCE_DIR}/expected")

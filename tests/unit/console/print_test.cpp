@@ -1,5 +1,5 @@
-// What each command prints, beside files with the expected text: tests/unit/console/expected.
-// CAIRN_REWRITE_EXPECTED=1 writes them again; look at the difference before it is committed.
+// Compares the output of each command with a file in tests/unit/console/expected.
+// CAIRN_REWRITE=1 rewrites the files; review the diff before you commit it.
 #include "apps/console/shell.hpp"
 #include "tests/unit/console/fake_inspector.hpp"
 #include "tests/unit/console/fake_io.hpp"
@@ -39,7 +39,7 @@ std::string file_text(const std::string& path) {
 
 void check_expected(const std::string& name, const std::string& text) {
   const auto path = fmt::format("{}/{}.txt", CAIRN_EXPECTED_DIR, name);
-  if (std::getenv("CAIRN_REWRITE_EXPECTED") != nullptr) {
+  if (std::getenv("CAIRN_REWRITE") != nullptr) {
     std::ofstream(path) << text;
     return;
   }

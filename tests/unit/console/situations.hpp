@@ -1,8 +1,8 @@
 #pragma once
-// What the nodes of a cluster may have answered, for explain(): all is well, and then something is
-// not.
+// Answers of a healthy cluster, and ways to break it, as input for explain().
 
 #include "net/explain/explain.hpp"
+#include "tests/support/transcript.hpp"
 #include "tests/unit/console/fake_inspector.hpp"
 
 #include <doctest/doctest.h>
@@ -82,23 +82,19 @@ inline void add_election(situation& seen, std::string_view by, const std::string
   *node(seen, by).raft.add_elections() = from_text<v1::Election>(text);
 }
 
-inline std::string told(const situation& seen, std::string_view topic) {
-  std::string text;
-  for (const auto& one : explain(seen)) {
-    if (one.topic == topic) text += one.text + (one.advice.empty() ? "" : " " + one.advice) + "\n";
+/// A test changes `seen` and calls show(). The sentences are in expected/situations.txt.
+struct explained {
+  void show(std::string_view topic) {
+    out.text += fmt::format("{}:\n", topic);
+    for (const auto& one : explain(seen)) {
+      if (one.topic != topic) continue;
+      out.text += fmt::format("  {}{}{}\n", one.text, one.advice.empty() ? "" : " ", one.advice);
+    }
   }
-  return text;
-}
 
-inline void check_told(const situation& seen, std::string_view topic, const std::string& part) {
-  const auto text = told(seen, topic);
-  CHECK_MESSAGE(text.find(part) != std::string::npos, text);
-}
-
-inline void check_not_told(const situation& seen, std::string_view topic, const std::string& part) {
-  const auto text = told(seen, topic);
-  CHECK_MESSAGE(text.find(part) == std::string::npos, text);
-}
+  situation seen = three_nodes();
+  testing::transcript out{CAIRN_EXPECTED_DIR "/situations.txt"};
+};
 
 inline bool anything_bad(const situation& seen) {
   for (const auto& one : explain(seen)) {
