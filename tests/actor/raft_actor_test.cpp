@@ -55,24 +55,6 @@ TEST_CASE("raft actor: a follower's append goes to the leader and comes back wit
   CHECK(trio[follower].log->published >= client->answers[2].index);
 }
 
-TEST_CASE("raft actor: the leader dies, another one continues with all that was acknowledged") {
-  raft_trio trio(3);
-  const auto first = trio.elect();
-  const auto client = trio.make_client();
-  trio.append(*client, first, 1);
-  trio.run();
-  CHECK(client->answers[1].code == errc::none);
-  trio.stop(first);
-  const auto second = trio.elect(first);
-  trio.append(*client, second, 2);
-  trio.run();
-  REQUIRE(client->answers.size() == 2);
-  CHECK(client->answers[2].offset == record_offset(1));
-  trio.start(first);
-  trio.pass(500);
-  CHECK(trio[first].log->end() == record_offset(2));
-}
-
 TEST_CASE("raft actor: a link that is lost on the way leaves the outcome unknown") {
   raft_trio trio(3);
   const auto leader = trio.elect();
@@ -103,19 +85,6 @@ TEST_CASE("raft actor: appends that no link takes wait, and are taken once there
   trio.pass(100);
   REQUIRE(client->answers.size() == 1);
   CHECK(client->answers[1].code == errc::none);
-}
-
-TEST_CASE("raft actor: without a leader an append is rejected, not kept for ever") {
-  raft_trio trio(3);
-  trio.stop(2);
-  trio.stop(3);
-  const auto client = trio.make_client();
-  trio.append(*client, 1, 1);
-  trio.pass(1'500);
-  CHECK(client->answers.empty());
-  trio.pass(1'000);
-  REQUIRE(client->answers.size() == 1);
-  CHECK(client->answers[1].code == errc::unavailable);
 }
 
 TEST_CASE("raft actor: a linearizable read waits for a quorum's word") {

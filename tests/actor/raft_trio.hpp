@@ -1,5 +1,5 @@
 #pragma once
-// The RaftActors of several nodes. Their logs are vectors that survive a restart.
+// The RaftActors of several nodes. Their logs are vectors.
 
 #include "actors/log/raft_actor.hpp"
 #include "tests/actor/actor_rig.hpp"
@@ -19,14 +19,12 @@ namespace cairn::testing {
 /// What a node has on disk, and how it answers.
 struct trio_log {
   std::vector<raft::entry> entries;
-  raft::hard_state state;
   log_index published;
   bool hold = false;  ///< queues writes in `held` instead of answering
   bool broken = false;
   std::vector<std::pair<caf::actor, std::shared_ptr<const raft::persist_batch>>> held;
 
   void apply(const raft::persist_batch& batch) {
-    if (batch.state) state = *batch.state;
     if (batch.truncate_from) entries.resize(batch.truncate_from->value() - 1);
     for (const raft::entry& e : batch.entries)
       entries.push_back(e);
@@ -96,8 +94,7 @@ public:
       node& n = nodes_[i];
       n.number = i;
       n.name = fmt::format("n{}", i);
-      bootstrap(n, count);
-      start(i);
+      start(i, count);
     }
     run();
   }
@@ -110,7 +107,7 @@ public:
 
   node& operator[](std::uint64_t number) { return nodes_.at(number); }
 
-  void start(std::uint64_t number) {
+  void start(std::uint64_t number, std::uint64_t count) {
     node& n = nodes_.at(number);
     n.storage = system.spawn(fake_log, n.log);
     actors::raft_actor_config config;
@@ -120,14 +117,14 @@ public:
     config.node = caf::actor{sink_};
     config.cluster_id = "c";
     config.replica.core.self = raft::node_id(number);
-    config.boot = boot(*n.log);
+    config.boot = bootstrap(*n.log, count);
     config.unapplied.assign(n.log->entries.begin(), n.log->entries.end());
     config.random = std::make_shared<seeded_random<raft::random_source>>(number);
     config.admission = n.admission;
     config.observer = n.observer;
     config.view = n.view;
     config.node_id = n.name;
-    if (!n.events) n.events = std::make_shared<actors::node_events>(env, number);
+    n.events = std::make_shared<actors::node_events>(env, number);
     config.events = n.events;
     config.publish = [log = n.log](log_index last) -> result<record_offset> {
       log->published = std::max(log->published, last);
@@ -217,30 +214,20 @@ public:
   }
 
 private:
-  void bootstrap(node& n, std::uint64_t count) {
+  /// Writes the first entry, which makes nodes 1..count voters.
+  static raft::boot_state bootstrap(trio_log& log, std::uint64_t count) {
     std::vector<std::uint64_t> numbers(count);
     std::iota(numbers.begin(), numbers.end(), 1);
-    raft::entry first;
+    raft::entry& first = log.entries.emplace_back();
     first.index = log_index(1);
     first.term = term_id(1);
     first.kind = raft::entry_kind::config;
     first.payload = raft::encode(voters_of(numbers));
-    n.log->entries.push_back(first);
-    n.log->state.term = term_id(1);
-  }
-  static raft::boot_state boot(const trio_log& log) {
     raft::boot_state boot;
-    boot.state = log.state;
-    boot.last = log_index(log.entries.size());
-    boot.next_offset = log.end();
-    for (const raft::entry& e : log.entries) {
-      if (boot.terms.empty() || boot.terms.back().term != e.term) {
-        boot.terms.push_back({e.index, e.term});
-      }
-      if (e.kind == raft::entry_kind::config) {
-        boot.configs.push_back({e.index, *raft::decode_configuration(e.payload)});
-      }
-    }
+    boot.state.term = first.term;
+    boot.last = first.index;
+    boot.terms.push_back({first.index, first.term});
+    boot.configs.push_back({first.index, voters_of(numbers)});
     return boot;
   }
 

@@ -38,7 +38,6 @@ void swim_world::start(std::size_t i) {
   swim::member_info info;
   info.node_id = name(i);
   info.peer = fmt::format("10.0.{}.{}:7080", i / 256, i % 256);
-  ++one.life;
   one.dead = false;
   one.random = std::make_unique<source>(random_.next());
   one.core = std::make_unique<swim::core>(options_.settings, info, *one.random, now_ms_);
@@ -68,7 +67,7 @@ bool swim_world::run_until(const std::function<bool()>& done, std::uint64_t at_m
 
 void swim_world::step(const due& one) {
   auto& to = nodes_[one.to];
-  if (to.dead || one.life != to.life) return;
+  if (to.dead) return;
   if (now_ms_ < to.paused_until_ms) {
     due later = one;
     later.at_ms = to.paused_until_ms;
@@ -96,7 +95,7 @@ void swim_world::collect(std::size_t i) {
   if (one.dead || (one.wakes_ms != 0 && one.wakes_ms <= wake)) return;
   one.wakes_ms = wake;
   one.wake_number = next_number_;
-  queue_.push({wake, next_number_++, i, i, one.life, nullptr});
+  queue_.push({wake, next_number_++, i, i, nullptr});
 }
 
 void swim_world::deliver(std::size_t from, std::size_t to, swim::message m) {
@@ -107,17 +106,12 @@ void swim_world::deliver(std::size_t from, std::size_t to, swim::message m) {
   CAIRN_CHECK(swim::malformed(m).empty(), "{}", swim::malformed(m));
   const auto delay =
       options_.delay_min_ms + random_.below(options_.delay_max_ms - options_.delay_min_ms + 1);
-  queue_.push({now_ms_ + delay, next_number_++, to, from, nodes_[to].life,
+  queue_.push({now_ms_ + delay, next_number_++, to, from,
                std::make_shared<const swim::message>(std::move(m))});
 }
 
 void swim_world::kill(std::size_t i) {
   nodes_[i].dead = true;
-}
-
-void swim_world::restart(std::size_t i, std::size_t contact) {
-  start(i);
-  link_up(i, contact);
 }
 
 void swim_world::leave(std::size_t i) {
@@ -135,11 +129,6 @@ void swim_world::link_up(std::size_t a, std::size_t b) {
   nodes_[b].core->link_changed(now_ms_, name(a), true);
   collect(a);
   collect(b);
-}
-
-void swim_world::link_down(std::size_t a, std::size_t b) {
-  nodes_[a].core->link_changed(now_ms_, name(b), false);
-  collect(a);
 }
 
 bool swim_world::all_say(std::size_t i, swim::member_state state) const {

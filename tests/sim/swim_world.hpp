@@ -41,8 +41,6 @@ public:
 
   /// Gone without a word, as by kill -9; the others' links do not tell.
   void kill(std::size_t i);
-  /// Comes back as a new process that knows only `contact`.
-  void restart(std::size_t i, std::size_t contact);
   /// Says goodbye and is gone.
   void leave(std::size_t i);
   /// Only members of the same side hear each other; links do not tell. Empty: all hear all.
@@ -50,7 +48,6 @@ public:
   /// The process does not run for so long; then it finds its clock and its messages.
   void pause(std::size_t i, std::uint64_t ms);
   void link_up(std::size_t a, std::size_t b);
-  void link_down(std::size_t a, std::size_t b);
 
   [[nodiscard]] swim::core& core(std::size_t i) { return *nodes_[i].core; }
   [[nodiscard]] static std::string name(std::size_t i);
@@ -72,14 +69,12 @@ private:
     std::uint64_t wake_number = 0;
     std::uint64_t paused_until_ms = 0;
     bool dead = false;
-    std::uint64_t life = 0;
   };
   struct due {
     std::uint64_t at_ms = 0;
     std::uint64_t number = 0;
     std::size_t to = 0;
     std::size_t from = 0;
-    std::uint64_t life = 0;
     std::shared_ptr<const swim::message> message;  // null: a tick
     bool operator>(const due& other) const {
       return at_ms != other.at_ms ? at_ms > other.at_ms : number > other.number;

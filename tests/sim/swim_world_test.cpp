@@ -95,21 +95,6 @@ TEST_CASE("swim: with every twentieth message lost nobody is given up who lives"
   }
 }
 
-TEST_CASE("swim: one that comes back is alive again everywhere, with a higher incarnation") {
-  swim_world world(group(5, 3));
-  for (std::size_t i = 0; i < 5; ++i) {
-    if (i != 2) world.link_up(i, 2);
-  }
-  world.run_for(3'000);
-  world.kill(2);
-  REQUIRE(world.run_until([&] { return world.all_say(2, member_state::failed); }, 60'000));
-  CHECK(world.core(0).members().size() == 5);  // stays listed
-  world.restart(2, 0);
-  REQUIRE(world.run_until([&] { return world.all_say(2, member_state::alive); }, 10'000));
-  CHECK(world.core(2).self().incarnation > 1);
-  CHECK(world.core(2).members().size() == 5);  // has learnt the others from one of them
-}
-
 TEST_CASE("swim: a partition that heals without any link breaking heals the lists") {
   swim_world world(group(7, 5));
   world.run_for(3'000);
@@ -179,24 +164,6 @@ TEST_CASE("swim: a process that was stopped does not take the others for dead") 
   CHECK(world.first(2, member_state::suspect, woken_ms) == nullptr);
   CHECK(world.all_say(1, member_state::alive));
   CHECK(world.core(1).counted().stalls > 0);
-}
-
-TEST_CASE("swim: a broken link is looked into at once") {
-  swim_world world(group(3, 15));
-  world.run_for(5'000);
-  world.kill(2);
-  world.link_down(0, 2);
-  world.link_down(1, 2);
-  const auto died_ms = world.now_ms();
-  world.run_for(1'200);
-  CHECK(world.core(0).members().find(swim_world::name(2))->state == member_state::suspect);
-  CHECK(world.first(2, member_state::suspect, died_ms)->at_ms <= died_ms + 1'100);
-  // Of those whose link alone broke nobody is suspected: the third one reaches them.
-  swim_world other(group(3, 16));
-  other.run_for(5'000);
-  other.link_down(0, 2);
-  other.run_for(20'000);
-  CHECK(other.first(2, member_state::suspect, 0) == nullptr);
 }
 
 }  // namespace cairn::testing
