@@ -36,7 +36,8 @@ TEST_CASE("append: the receipt names offset, term, index and time, and the recor
   CHECK(world.backend->next_offset("default") == record_offset{3});
 }
 
-TEST_CASE("append: what waits together is one write and one sync, answered once each") {
+TEST_CASE(
+    "append: appends that wait together share one write and one sync, and each gets one answer") {
   backend_world world;
   world.append_now("makes the first segment's files");
   world.observer->commits.clear();
@@ -127,7 +128,7 @@ TEST_CASE("append: too many queued bytes are refused as well") {
   CHECK(large.code() == errc::overloaded);
 }
 
-TEST_CASE("append: what is larger than the whole queue goes alone, instead of never") {
+TEST_CASE("append: an append larger than the whole queue is accepted alone") {
   actors::log_limits limits;
   limits.queued_bytes_max = 100;
   backend_world world(limits);

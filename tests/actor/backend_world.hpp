@@ -33,7 +33,7 @@ public:
   std::vector<errc> cold_reads;
 };
 
-/// What a completion brought, and how often it was called.
+/// The result of a completion, and how often it was called.
 template <class T>
 struct answer {
   std::size_t calls = 0;
@@ -125,7 +125,7 @@ public:
     } while (scheduler().has_job() || wakes != seen);
   }
 
-  /// Closes the log as a node does at its end.
+  /// Closes the log as a node does at shutdown.
   status stop() {
     // Closing takes several messages, and the caller below waits where nobody runs the actors: so
     // it is done first, and the request below is answered at once.

@@ -12,7 +12,7 @@ TEST_CASE("join: a node that finds a member is let in, and votes once it has cau
   w.advance(milliseconds(2'000));
   CHECK(w.joins["n2"].number == 2);
   CHECK(w.joins["n2"].cluster_id == k_cluster);
-  CHECK(w.names(w.group().learners) == names{"n2"});  // it has never been heard of: no voter
+  CHECK(w.names(w.group().learners) == names{"n2"});  // it has never answered, so it is not a voter
   w.absent.clear();
   w.advance(milliseconds(500));
   CHECK(w.names(w.group().voters) == names{"n1", "n2"});
@@ -22,7 +22,7 @@ TEST_CASE("join: a node that finds a member is let in, and votes once it has cau
   CHECK(w.seen_by("n2")->members.size() == 2);
 }
 
-TEST_CASE("join: nobody is there; it says so, and asks until somebody is") {
+TEST_CASE("join: a node reports that no member answers, and retries until one does") {
   cluster_world w;
   w.join("n5", {"n4:1"});
   w.advance(milliseconds(20'000));
@@ -42,7 +42,7 @@ TEST_CASE("join: a member that does not lead passes the request on") {
   CHECK(w.joins["n4"].number == 4);
 }
 
-TEST_CASE("join: a leader that cannot commit lets nobody in, yet") {
+TEST_CASE("join: nodes wait while the leader cannot commit") {
   cluster_world w;
   w.uncommitted = true;
   w.join("n2", {"n1:1"});
@@ -54,7 +54,7 @@ TEST_CASE("join: a leader that cannot commit lets nobody in, yet") {
   CHECK(w.joins["n2"].number == 2);
 }
 
-TEST_CASE("join: a log has begun once its configuration is on disk, not before") {
+TEST_CASE("join: a node is a member only once its configuration is on disk") {
   cluster_world w;
   w.run();
   w.unsynced = true;
@@ -90,7 +90,7 @@ TEST_CASE("join: a wiped node under its old id is refused for good, with what to
   CHECK(w.joins["n2"].number == 4);
 }
 
-TEST_CASE("cluster: a member that comes back elsewhere is found there, with its role") {
+TEST_CASE("cluster: a member that returns at another address keeps its role") {
   three w;
   w.end("n3");
   CHECK(w.seen_by("n1")->members[2].linked == false);
@@ -114,7 +114,7 @@ TEST_CASE("cluster: removing works from any node, and the removed one learns of 
   // The others have cut their links to it, so it asks.
   w.advance(milliseconds(300));
   CHECK(mentions(w.unready("n3"), {"removed"}));
-  // One that did not run meanwhile learns it after its start.
+  // A node that was down learns it when it starts.
   w.end("n3");
   w.hints = {"n2:1"};
   w.start("n3", 3);
@@ -133,7 +133,7 @@ TEST_CASE("cluster: a leader that is to be removed transfers leadership first") 
   CHECK(w.seen_by("n2")->leader != "n1");
 }
 
-TEST_CASE("cluster: the same, asked of another node") {
+TEST_CASE("cluster: the leader can be removed through another node") {
   three w;
   CHECK(w.done(w.ask("n3", remove("n1")), milliseconds(5'000)).code == errc::none);
   CHECK(w.names(w.group().voters) == names{"n2", "n3"});
@@ -147,7 +147,7 @@ TEST_CASE("cluster: the last voter stays, and says why") {
   CHECK(says(refused, "last voter"));
 }
 
-TEST_CASE("cluster: changes wait for each other and for a quorum, and run out of time honestly") {
+TEST_CASE("cluster: changes wait for each other and for a quorum, and report timeouts") {
   three w;
   w.uncommitted = true;
   auto impatient = remove("n2");
@@ -233,7 +233,8 @@ TEST_CASE("cluster: a manually added node is no longer dialled once it has left"
   CHECK_FALSE(w.network.hub("n4").linked("n2"));
 }
 
-TEST_CASE("cluster: of two that add one node, the one who gives up takes nothing from the other") {
+TEST_CASE(
+    "cluster: of two requests to add one node, one can time out without affecting the other") {
   three w;
   auto soon = add("n4", "n4:1");
   soon.timeout_ms = 500;
@@ -259,7 +260,7 @@ TEST_CASE("cluster: addresses given at the start are dialled only while there is
   CHECK_FALSE(w.network.hub("n9").linked("n3"));
 }
 
-TEST_CASE("cluster: links follow a configuration that takes the place of another one") {
+TEST_CASE("cluster: links follow a configuration that overwrites another") {
   three w;
   auto config = w.group();
   REQUIRE(w.seen_by("n1")->members.size() == 3);

@@ -106,7 +106,7 @@ proto::cluster_request removal_of(const std::string& node, std::uint64_t id,
       .id = id, .forwarded = false, .deadline_ms = deadline_ms, .ask = proto::remove_request{node}};
 }
 
-TEST_CASE("cluster: a leader that says nothing does not make changes pile up") {
+TEST_CASE("cluster: changes do not pile up while the leader is silent") {
   one_node n;
   n.start_member(2);
   for (std::uint64_t id = 1; id <= 300; ++id)

@@ -41,7 +41,7 @@ inline peer_envelope text_envelope(const std::string& head, const std::string& b
   return x;
 }
 
-/// What came, and a way to wait for it. Any thread.
+/// Collects envelopes, link changes and log lines. Thread-safe.
 class notes {
 public:
   void add(peer_envelope x) {
@@ -119,7 +119,7 @@ inline caf::actor note_taker(caf::actor_system& system, notes& to) {
   });
 }
 
-/// Returns once it takes no more notes: only then may the notes go.
+/// Waits for the actor to end. Destroy the notes only after that.
 inline void end_note_taker(caf::actor_system& system, const caf::actor& taker) {
   caf::scoped_actor self{system};
   self->send_exit(taker, caf::exit_reason::kill);

@@ -19,7 +19,7 @@ struct three_nodes : inspect_world {
 
 }  // namespace
 
-TEST_CASE("inspect: a node tells its facts, its links and why it does not serve") {
+TEST_CASE("inspect: a node reports its facts, its links and why it is not ready") {
   inspect_world world;
   world.start("n1", [](inspect_actor_config& config) {
     config.hooks.node_facts = [](v1::NodeFacts& facts) { facts.set_pid(42); };
@@ -44,7 +44,7 @@ TEST_CASE("inspect: a node tells its facts, its links and why it does not serve"
   CHECK_FALSE(world.answer("n1", ask_facts()).node_facts().links(0).up());
 }
 
-TEST_CASE("inspect: the group is told with the names of its members") {
+TEST_CASE("inspect: the Raft state includes the names of the members") {
   three_nodes world;
   auto question = question_for("");
   question.mutable_raft();
@@ -63,7 +63,7 @@ TEST_CASE("inspect: the group is told with the names of its members") {
   CHECK(state.peers(1).state().empty());
 }
 
-TEST_CASE("inspect: the log is told with its settings") {
+TEST_CASE("inspect: the log state includes its settings") {
   inspect_world world;
   world.start("n1", [](inspect_actor_config& config) { config.log_limits.set_segment_bytes(777); });
   auto question = question_for("");
@@ -80,7 +80,7 @@ TEST_CASE("inspect: the log is told with its settings") {
   CHECK(says(unknown, "'other'"));
 }
 
-TEST_CASE("inspect: members come with what gossip says of them, and a new node with itself") {
+TEST_CASE("inspect: members are listed with their SWIM state, and a new node lists itself") {
   inspect_world world;
   world.start("n1");
   auto question = question_for("");
@@ -110,7 +110,7 @@ TEST_CASE("inspect: members come with what gossip says of them, and a new node w
   CHECK(members.members(1).by() == "n1");
 }
 
-TEST_CASE("inspect: what nobody tells is unsupported, and the answer says what it is") {
+TEST_CASE("inspect: a question without a handler is unsupported, and the answer names it") {
   inspect_world world;
   world.start("n1");
   auto question = question_for("");
@@ -145,7 +145,7 @@ TEST_CASE("inspect: a hook may answer later, from anywhere, and with bytes") {
   world.run();
 }
 
-TEST_CASE("inspect: a node that is not a member yet says so, and tells what it can") {
+TEST_CASE("inspect: a node that is not a member yet says so, and answers what it can") {
   inspect_world world;
   auto& node = world.start("n1", [](inspect_actor_config& config) {
     config.raft = {};
@@ -179,7 +179,7 @@ TEST_CASE("inspect: a node that is not a member yet says so, and tells what it c
 
 // --- other nodes ---------------------------------------------------------------------------------
 
-TEST_CASE("inspect: a question that names another member is passed on, once") {
+TEST_CASE("inspect: a question for another member is forwarded once") {
   three_nodes world;
   const auto answer = world.answer("n1", ask_facts("n2"));
   CHECK(answer.code() == 0);
@@ -205,7 +205,7 @@ TEST_CASE("inspect: a question that names another member is passed on, once") {
   CHECK(says(got, "forwarded"));
 }
 
-TEST_CASE("inspect: what is passed on carries its own id and is marked") {
+TEST_CASE("inspect: a forwarded question has its own id and is marked") {
   inspect_world world;
   world.start("n1");
   world.introduce({"n1", "n2"});
@@ -222,7 +222,7 @@ TEST_CASE("inspect: what is passed on carries its own id and is marked") {
   CHECK(passed.deadline_ms() <= 700);
   CHECK(passed.node() == "n2");
 
-  // Somebody else's answer, and one to a question that is not open, change nothing.
+  // An answer from another node, or to an unknown question, changes nothing.
   v1::InspectAnswer forged;
   forged.set_id(passed.id());
   forged.mutable_node_facts()->set_node("forged");
@@ -240,7 +240,7 @@ TEST_CASE("inspect: what is passed on carries its own id and is marked") {
   world.send("n2", "n1", peer_kind::inspect_answer, forged.SerializeAsString());  // once more
 }
 
-TEST_CASE("inspect: a node that nobody knows is not found, one without a link is unavailable") {
+TEST_CASE("inspect: an unknown node is not found, and one without a link is unavailable") {
   three_nodes world;
   const auto nobody = world.answer("n1", ask_facts("n7"));
   CHECK(code_of(nobody) == errc::not_found);
@@ -288,7 +288,7 @@ TEST_CASE("inspect: an actor that does not answer in time is named") {
   CHECK(says(*(*slot)->what, "RaftActor"));
 }
 
-TEST_CASE("inspect: open questions are limited, and room comes back") {
+TEST_CASE("inspect: the number of open questions is limited") {
   three_nodes world;
   world.network.one_way("n1", "n2");
   std::vector<inspect_slot> slots;
@@ -343,7 +343,7 @@ TEST_CASE("inspect: bad input is refused naming the field, or dropped when it is
 
 // --- events --------------------------------------------------------------------------------------
 
-TEST_CASE("inspect: who waits for an event gets it as it comes, or nothing when time is over") {
+TEST_CASE("inspect: a waiting client gets the next event, or an empty answer at its timeout") {
   three_nodes world;
   auto& events = *world.at("n2").events;
   const auto local = world.ask("n2", ask_events(0, 1'000));
@@ -395,7 +395,8 @@ TEST_CASE("inspect: waiting for events is limited, and others are answered meanw
 
 // --- sizes ---------------------------------------------------------------------------------------
 
-TEST_CASE("inspect: ten thousand actors are cut to fit a link, honestly, and the rest can be had") {
+TEST_CASE(
+    "inspect: a list of ten thousand actors is truncated to fit a link, and can be continued") {
   three_nodes world;
   constexpr std::uint64_t k_actors = 10'000;
   for (std::uint64_t id = 1; id <= k_actors; ++id)

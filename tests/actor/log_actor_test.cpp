@@ -172,7 +172,7 @@ TEST_CASE("log actor: published entries are loaded by a reader, newer ones by th
   CHECK(world.load(2, 12, 1).entries.size() == 1);
 }
 
-TEST_CASE("log actor: a load of what is gone says so") {
+TEST_CASE("log actor: loading trimmed entries is reported as an error") {
   log_world world({.bytes = 5'000});
   CHECK(world.write(30, 700).code == errc::none);
   REQUIRE(world.publisher->publish(log_index(31)).ok());

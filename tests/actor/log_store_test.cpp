@@ -156,7 +156,7 @@ TEST_CASE("log store: a vote is a number, and the name in an old file is not one
   }
 }
 
-TEST_CASE("log store: a new log is blank until it is bootstrapped, wherever the power goes") {
+TEST_CASE("log store: a new log is blank until it is bootstrapped, after any power cut") {
   for (std::uint64_t stop = 1;; ++stop) {
     sim_env env(stop);
     CAPTURE(stop);
@@ -187,7 +187,7 @@ TEST_CASE("log store: a new log is blank until it is bootstrapped, wherever the 
   }
 }
 
-TEST_CASE("log store: a log written alone gets its group behind what is there") {
+TEST_CASE("log store: the log of a single node gets a configuration after its entries") {
   for (std::uint64_t stop = 1;; ++stop) {
     sim_env env(stop);
     CAPTURE(stop);
@@ -345,20 +345,20 @@ TEST_CASE("log store: a batch that met a full disk continues where it stopped") 
   CHECK(store->room_bytes() >= 20'000);
 }
 
-TEST_CASE("log store: whether the disk counts as full is not its to say") {
+TEST_CASE("log store: it does not decide whether the disk counts as full") {
   sim_env env(1);
   auto store = open_store(env);
   must(store->bootstrap(group_of({raft::node_id(1)})));
   batch_maker make(boot_of(*store));
   store->admission().set_disk_full(true);
-  must(store->write(make.of(1, 1)));  // a small write that squeezes in
+  must(store->write(make.of(1, 1)));  // a small write that still fits
   CHECK(store->admission().disk_full());
   must(store->reserve(1000));
   CHECK(store->admission().disk_full());
   store->admission().set_disk_full(false);
   env.set_capacity_bytes(env.used_bytes());
   CHECK(store->reserve(9000).code() == errc::disk_full);
-  CHECK_FALSE(store->admission().disk_full());  // nobody's append has been refused
+  CHECK_FALSE(store->admission().disk_full());  // no append has been refused
 }
 
 TEST_CASE("log store: a failed write, sync or save is never tried again") {
@@ -392,7 +392,7 @@ TEST_CASE("log store: a failed write, sync or save is never tried again") {
   }
 }
 
-TEST_CASE("log store: loads give what was written, bounded, and only what a reader may see") {
+TEST_CASE("log store: loads return what was written, within limits, and only published entries") {
   sim_env env(1);
   auto store = open_store(env);
   must(store->bootstrap(group_of({raft::node_id(1)})));
@@ -446,7 +446,7 @@ TEST_CASE("log store: a trim removes what is published and says where the log be
   CHECK(boot.configs.empty());
   CHECK_FALSE(store->blank());
   seeded_random<raft::random_source> random(1);
-  // A core accepts it as it stands.
+  // A core accepts it unchanged.
   raft::core core({.self = raft::node_id(1)}, boot, random);
   CHECK(core.log().last_index() == log_index(31));
 }

@@ -110,7 +110,7 @@ swim::claim gone(const std::string& node, std::uint64_t incarnation) {
 
 }  // namespace
 
-TEST_CASE("membership: everybody sees everybody, with what each says about itself") {
+TEST_CASE("membership: each node sees all others and their details") {
   members_world world(3);
   world.run_for(10'000);
   for (const auto* at : {"n1", "n2", "n3"}) {
@@ -160,7 +160,7 @@ TEST_CASE("membership: a node that is gone is suspected at once, then failed, an
   CHECK(world.nodes["n1"].events->count(event_kind::reachability, event_severity::warning) == 2);
 }
 
-TEST_CASE("membership: who was removed itself does not say that the others have failed") {
+TEST_CASE("membership: a removed node does not warn that the others have failed") {
   members_world world(3);
   world.run_for(5'000);
   world.nodes["n3"].outside = "this node was removed from its cluster";
@@ -194,7 +194,7 @@ TEST_CASE("membership: a node that comes back is alive again, and reachable") {
   CHECK(world.state("n3", "n1") == member_state::alive);
 }
 
-TEST_CASE("membership: a broken link alone makes nobody a suspect, only unreachable from there") {
+TEST_CASE("membership: a broken link alone makes a node unreachable, not suspect") {
   members_world world(3);
   world.run_for(5'000);
   world.network.cut("n1", "n3");
@@ -210,7 +210,7 @@ TEST_CASE("membership: a broken link alone makes nobody a suspect, only unreacha
 TEST_CASE("membership: the configuration says who is a member, gossip does not") {
   members_world world(3);
   world.run_for(3'000);
-  // Heard of by gossip only: not listed.
+  // A node known only from gossip is not listed.
   const swim::claim invented{
       "n9", member_state::alive, 4, "",
       std::make_shared<const swim::member_info>(swim::member_info{"n9", 9, "x:1", "", "", "", ""})};
@@ -218,7 +218,7 @@ TEST_CASE("membership: the configuration says who is a member, gossip does not")
                                      envelope_of({swim::gossip{}, {invented}})));
   world.run_for(2'000);
   CHECK(world.nodes["n1"].view->get()->find("n9") == nullptr);
-  // Removed by an operator: has left, whatever it says, although its link is still up.
+  // A removed node counts as left, although its link is still up.
   world.reconfigure(configuration_of({1, 2}), "n1");
   CHECK(world.state("n1", "n3") == member_state::left);
   world.run_for(5'000);

@@ -47,7 +47,7 @@ TEST_CASE("a reader that is too late learns how many events are gone") {
   CHECK(page.events[0].text == "c");
 }
 
-TEST_CASE("an event larger than its room is cut, not refused") {
+TEST_CASE("an oversized event is truncated, not refused") {
   testing::sim_env env;
   node_events events(env, 7);
   events.add(event_kind::fault, event_severity::error, "log default",
@@ -58,7 +58,7 @@ TEST_CASE("an event larger than its room is cut, not refused") {
   CHECK(page.events[0].fields.empty());
 }
 
-TEST_CASE("listeners are woken until they leave, and there are not more than fit") {
+TEST_CASE("listeners are woken until they leave, and their number is limited") {
   testing::sim_env env;
   node_events events(env, 7);
   int woken = 0;
@@ -73,7 +73,7 @@ TEST_CASE("listeners are woken until they leave, and there are not more than fit
   CHECK(events.listen([] {}) == 0);
 }
 
-TEST_CASE("a kind that never ends pushes out its own events, not those of others") {
+TEST_CASE("a flood of one kind evicts only events of that kind") {
   testing::sim_env env;
   node_events events(env, 7, 100);
   events.add(event_kind::election, event_severity::warning, "raft default", "last night");

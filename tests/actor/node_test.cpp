@@ -25,8 +25,7 @@ void pass_seconds(backend_world& world, int count) {
 }
 
 TEST_CASE(
-    "fence: a failed sync makes what waited unknown, later appends unavailable, and ends the "
-    "node") {
+    "fence: a failed sync leaves pending appends unknown, refuses later ones, and stops the node") {
   backend_world world;
   world.append_now("kept");
   world.env.fail(sim_op::sync_data, 1, errc::io_error);
@@ -98,11 +97,11 @@ TEST_CASE("disk full: the append is rejected, reads continue, and appends too on
 
   world.env.set_capacity_bytes(std::nullopt);
   CHECK(world.append_now("room again") == end);
-  pass_seconds(world, 2);  // that one may just have squeezed in
+  pass_seconds(world, 2);  // that one may still have fitted
   CHECK(world.backend->unready_reasons().empty());
 }
 
-TEST_CASE("disk full: what squeezes in does not make the node ready, room does, by itself") {
+TEST_CASE("disk full: a small append that fits does not make the node ready; free space does") {
   backend_world world;
   world.append_now("kept");
   world.env.set_capacity_bytes(world.env.used_bytes());
@@ -188,8 +187,7 @@ TEST_CASE("describe: a closed port is not listed") {
   CHECK(ports == 1);
 }
 
-TEST_CASE(
-    "describe: a caller that asks for all actors while they are asked gets the same answers") {
+TEST_CASE("describe: concurrent requests for all actors share the same answers") {
   backend_world world;
   const auto asked_before = world.describe(world.node->writer().id())[0].processed;
   std::array<answer<net::inspect_answer>, 50> all;

@@ -1,4 +1,4 @@
-// The console's way to the nodes, with real hubs as the nodes and an actor that answers at each.
+// The console's connection to the nodes. Each node is a real hub with an actor that answers.
 
 #include "apps/console/observer.hpp"
 
@@ -91,7 +91,7 @@ std::unique_ptr<observer> look_at(std::vector<std::string> addresses,
   return std::move(*made);
 }
 
-/// A port of this machine that nobody listens at.
+/// A local port without a listener.
 std::string dead_address() {
   return raw_listener().address();
 }
@@ -113,7 +113,7 @@ TEST_CASE("observer: asks the first node that answers, about itself and about ot
   CHECK(n1.node->got.changes().empty());  // nobody there has heard of a node
 }
 
-TEST_CASE("observer: a node's refusal comes back with its code, fit for a terminal") {
+TEST_CASE("observer: a refusal keeps its code, and its text is safe for a terminal") {
   hub_world world;
   answering_node n1(world, "n1");
   auto console = look_at({n1.address()});
@@ -132,7 +132,7 @@ TEST_CASE("observer: a node that is gone is replaced by another member, and says
   const auto first = n1->address();
   auto console = look_at({first});  // knows of n2 only from n1
   REQUIRE(console->ask("", node_facts(), k_patience).ok());
-  // The list of members is asked for beside the questions: the next answer is behind it.
+  // The list of members is requested in the background, and arrives before the next answer.
   REQUIRE(console->ask("", node_facts(), k_patience).ok());
   n1.reset();
   const auto got = console->ask("", node_facts(), k_patience);
@@ -145,7 +145,7 @@ TEST_CASE("observer: a node that is gone is replaced by another member, and says
   CHECK(console->take_notices().empty());
 }
 
-TEST_CASE("observer: a question at the very moment at which its node goes is not refused") {
+TEST_CASE("observer: a question asked just as its node stops is not refused") {
   hub_world world;
   answering_node n2(world, "n2");
   // The hub knows that the link has broken a moment before the observer hears of it.
@@ -176,8 +176,7 @@ TEST_CASE("observer: a question that no node takes is refused at once") {
   CHECK(got.code() == errc::too_large);
 }
 
-TEST_CASE(
-    "observer: a question in flight when its node goes is put to another, unless it appends") {
+TEST_CASE("observer: a question in flight when its node stops goes to another, unless it appends") {
   hub_world world;
   auto n1 = std::make_unique<answering_node>(world, "n1");
   answering_node n2(world, "n2");
@@ -213,8 +212,7 @@ TEST_CASE(
   killer.join();
 }
 
-TEST_CASE(
-    "observer: no answer within the deadline is said, and a late one is not taken for another") {
+TEST_CASE("observer: a timeout is reported, and a late answer is not mistaken for another") {
   hub_world world;
   answering_node n1(world, "n1");
   auto console = look_at({n1.address()});
@@ -254,7 +252,7 @@ TEST_CASE("observer: of many questions at once, one without an answer holds up n
   }
 }
 
-TEST_CASE("observer: who does not answer takes nothing from the time of those asked after it") {
+TEST_CASE("observer: a silent node does not use up the time of later questions") {
   hub_world world;
   answering_node n1(world, "n1");
   auto console = look_at({n1.address()});
@@ -269,7 +267,7 @@ TEST_CASE("observer: who does not answer takes nothing from the time of those as
     REQUIRE_MESSAGE(answers[i].ok(), answers[i].error().detail);
 }
 
-TEST_CASE("observer: of many questions at once, those that a lost link leaves go to another node") {
+TEST_CASE("observer: concurrent questions go to another node when their link is lost") {
   hub_world world;
   auto n1 = std::make_unique<answering_node>(world, "n1");
   answering_node n2(world, "n2");
@@ -286,13 +284,13 @@ TEST_CASE("observer: of many questions at once, those that a lost link leaves go
   killer.join();
   for (std::size_t i = 0; i < answers.size(); ++i) {
     REQUIRE(answers[i].ok());
-    // What n1 answered at its end may not have left it.
+    // The last answers of n1 may not have been sent.
     if (i >= 10) CHECK(answers[i]->node() == "n2");
   }
   CHECK(console->via() == "n2");
 }
 
-TEST_CASE("observer: what waits ends when the user has had enough") {
+TEST_CASE("observer: an interrupt ends the wait") {
   hub_world world;
   answering_node n1(world, "n1");
   n1.silent = true;
@@ -311,7 +309,7 @@ TEST_CASE("observer: what waits ends when the user has had enough") {
   CHECK(std::chrono::steady_clock::now() - begun < k_patience);
 }
 
-TEST_CASE("observer: when nobody answers it says who was tried, and why each failed") {
+TEST_CASE("observer: if no node answers, the error lists each address and its failure") {
   hub_world world;
   raw_listener http;
   std::thread server([&] {
@@ -333,7 +331,7 @@ TEST_CASE("observer: when nobody answers it says who was tried, and why each fai
   CHECK(console->via().empty());
 }
 
-TEST_CASE("observer: one that accepts and then says nothing costs its share of the time") {
+TEST_CASE("observer: a node that accepts and stays silent uses only its share of the time") {
   raw_listener mute;
   hub_world world;
   answering_node n1(world, "n1");
@@ -342,7 +340,7 @@ TEST_CASE("observer: one that accepts and then says nothing costs its share of t
   CHECK(console->via() == "n1");
 }
 
-TEST_CASE("observer: a full node's refusal is told") {
+TEST_CASE("observer: the refusal of a full node is reported") {
   hub_world world;
   auto settings = answering_node::patient("n1");
   settings.limits.observers = 0;
@@ -353,7 +351,7 @@ TEST_CASE("observer: a full node's refusal is told") {
   CHECK(mentions(got.error().detail, {"observers", "maximum"}));
 }
 
-TEST_CASE("observer: once linked it waits for its cluster to come back, as long as it may") {
+TEST_CASE("observer: once connected, it waits for its cluster to return until the deadline") {
   hub_world world;
   auto n1 = std::make_unique<answering_node>(world, "n1");
   const auto port = n1->node->hub->port();
@@ -368,7 +366,7 @@ TEST_CASE("observer: once linked it waits for its cluster to come back, as long 
   (void)port;
 }
 
-TEST_CASE("observer: addresses are taken apart, and what is none is named") {
+TEST_CASE("observer: addresses are parsed, and invalid ones are named") {
   CHECK(*console::parse_addresses("n1:7080,[::1]:7081") ==
         std::vector<std::string>{"n1:7080", "[::1]:7081"});
   for (const std::string bad : {"", "n1", ":7080", "n1:", "n1:0", "n1:65536", "n1:7080x",

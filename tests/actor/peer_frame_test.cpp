@@ -66,7 +66,7 @@ frame_verdict judge(peer_frame_filter& filter, const std::string& payload) {
   return verdict == frame_verdict::pass ? filter.judge_payload(as_byte_span(payload)) : verdict;
 }
 
-TEST_CASE("peer frame: nothing before the handshake, and only the right one") {
+TEST_CASE("peer frame: nothing passes before a valid handshake") {
   for (int op = 0; op < 256; ++op) {
     for (const bool dialled : {false, true}) {
       auto config = settings();
@@ -87,7 +87,8 @@ TEST_CASE("peer frame: nothing before the handshake, and only the right one") {
   CHECK(judge(again, greeting()) == frame_verdict::cut);
 }
 
-TEST_CASE("peer frame: heartbeats pass, what CAF says by itself is swallowed, the rest cuts") {
+TEST_CASE(
+    "peer frame: heartbeats pass, CAF's own messages are dropped, anything else closes the link") {
   for (int op = 0; op < 256; ++op) {
     auto filter = greeted();
     raw_header header;
@@ -106,7 +107,7 @@ TEST_CASE("peer frame: heartbeats pass, what CAF says by itself is swallowed, th
         CHECK(verdict == frame_verdict::cut);
         break;
     }
-    // Whatever it is, 4 GiB of it are not.
+    // No kind of frame may have 4 GiB.
     header.payload_bytes = UINT32_MAX;
     CHECK(judge(filter, header) == frame_verdict::cut);
   }
@@ -173,7 +174,7 @@ TEST_CASE("peer frame: only whole envelopes of the right sender pass") {
   CHECK(judge(filter, x.bytes(k_type)) == frame_verdict::cut);
 }
 
-TEST_CASE("peer frame: kinds of a later version are dropped and counted, not the rest of them") {
+TEST_CASE("peer frame: kinds of a later version are dropped and counted, and the link stays") {
   std::size_t unknown = 0;
   std::size_t cuts = 0;
   auto config = settings();
@@ -194,7 +195,7 @@ TEST_CASE("peer frame: kinds of a later version are dropped and counted, not the
   }
   CHECK(unknown == 63 - actors::k_peer_kind_last);
   CHECK(cuts == 256 - 63);
-  // Whatever it is about, it is of this sender and this cluster.
+  // An envelope that passes has this sender and this cluster.
   auto x = envelope();
   x.kind = 63;
   x.sender = "n3";
@@ -205,7 +206,7 @@ TEST_CASE("peer frame: kinds of a later version are dropped and counted, not the
   CHECK(judge(filter, x.bytes(k_type)) == frame_verdict::cut);
 }
 
-TEST_CASE("peer frame: an observer may ask, in the name of no cluster, and nothing else") {
+TEST_CASE("peer frame: an observer may send only questions, without a cluster id") {
   for (const std::string ours : {"c1", ""}) {
     auto config = settings(ours);
     config.role = actors::peer_role::observer;
@@ -224,7 +225,7 @@ TEST_CASE("peer frame: an observer may ask, in the name of no cluster, and nothi
   }
 }
 
-TEST_CASE("peer frame: an observer is told answers, whatever cluster the node belongs to") {
+TEST_CASE("peer frame: an observer receives answers from a node of any cluster") {
   for (const std::string theirs : {"c1", ""}) {
     auto config = settings("");
     config.role = actors::peer_role::observed;
@@ -241,7 +242,9 @@ TEST_CASE("peer frame: an observer is told answers, whatever cluster the node be
   }
 }
 
-TEST_CASE("peer frame: another cluster cuts; without a cluster only requests and answers pass") {
+TEST_CASE(
+    "peer frame: another cluster closes the link; without a cluster only requests and answers "
+    "pass") {
   auto filter = greeted();
   auto x = envelope();
   x.cluster = "c2";
@@ -257,7 +260,7 @@ TEST_CASE("peer frame: another cluster cuts; without a cluster only requests and
   }
 }
 
-TEST_CASE("peer frame: random bytes never pass as an envelope of somebody else") {
+TEST_CASE("peer frame: random bytes never pass as an envelope of another sender") {
   std::mt19937 random(3);
   auto filter = greeted();
   const auto good = envelope().bytes(k_type);

@@ -1,5 +1,4 @@
-// What a peer may do that has said a right hello and then turns out to be broken or hostile, and
-// what strangers may do at the port.
+// Peers that send a valid hello and then misbehave, and hostile connections to the peer port.
 
 #include "storage/base/bytes.hpp"
 #include "tests/actor/hub_world.hpp"
@@ -36,7 +35,7 @@ struct hostile_world : hub_world {
   hostile_world(const hostile_world&) = delete;
   hostile_world& operator=(const hostile_world&) = delete;
 
-  /// A peer that n1 thinks well of.
+  /// A peer that n1 has accepted.
   raw_node intruder(int receive_buffer_bytes = 0) {
     raw_node x(n1->hub->port(), "evil", "c1", receive_buffer_bytes);
     CHECK(n1->got.wait_up("evil"));
@@ -54,7 +53,7 @@ struct hostile_world : hub_world {
   std::unique_ptr<hub_node> n2 = start(patient("n2"));
 };
 
-TEST_CASE("hostile peer: one that behaves is served like any other") {
+TEST_CASE("hostile peer: a correct peer is served") {
   hostile_world world;
   auto x = world.intruder();
   CHECK(x.control.send(whole({}, x.control_actor)));
@@ -89,7 +88,7 @@ TEST_CASE("hostile peer: a header that announces 4 GiB ends the link and costs n
   CHECK(resident_bytes() < before + (std::size_t{16} << 20));
 }
 
-TEST_CASE("hostile peer: whatever no node of ours sends ends the link") {
+TEST_CASE("hostile peer: any frame that a real node never sends closes the link") {
   hostile_world world;
   auto x = world.intruder();
   std::string bytes;
@@ -170,8 +169,7 @@ TEST_CASE("hostile peer: messages to other actors are dropped without harm") {
   CHECK(world.n1->got.take()[0].head.text() == "after all that");
 }
 
-TEST_CASE(
-    "hostile peer: one that never reads gets no more than its share of memory, others are served") {
+TEST_CASE("hostile peer: a peer that never reads uses limited memory, and others are served") {
   hostile_world world;
   auto x = world.intruder(4096);
   const auto before = resident_bytes();
@@ -257,7 +255,7 @@ TEST_CASE("hostile peer: a process that has lost its link takes the old one's pl
   auto n1 = world.start("n1");
   auto first = std::make_unique<raw_node>(n1->hub->port(), "evil", "c1");
   REQUIRE(n1->got.wait_up("evil"));
-  // It restarts, and nobody has told us that the first one is dead.
+  // It restarts before n1 notices that the first process is dead.
   raw_node second(n1->hub->port(), "evil", "c1");
   CHECK(first->control.closed_within(20s));
   CHECK(n1->got.wait([](const notes& n) { return n.change_count() == 3; }));  // up, down, up
@@ -265,7 +263,7 @@ TEST_CASE("hostile peer: a process that has lost its link takes the old one's pl
   CHECK(n1->got.wait_count(1));
 }
 
-TEST_CASE("hostile peer: a right hello with a wrong transport gets no link") {
+TEST_CASE("hostile peer: a valid hello with an invalid transport gets no link") {
   hostile_world world;
   for (const std::string& transport :
        {std::string(), std::string(33, '\x01'), std::string(33, '\xff'), std::string(512, 'x')}) {
@@ -283,7 +281,7 @@ TEST_CASE("hostile peer: a right hello with a wrong transport gets no link") {
   }
 }
 
-TEST_CASE("hostile peer: idle and babbling strangers at the port do not delay an envelope") {
+TEST_CASE("hostile peer: idle and noisy connections do not delay an envelope") {
   hostile_world world;
   std::vector<raw_peer> strangers;
   for (int i = 0; i < 200; ++i) {
@@ -296,7 +294,7 @@ TEST_CASE("hostile peer: idle and babbling strangers at the port do not delay an
     REQUIRE(world.n2->got.wait_count(1));
     (void)world.n2->got.take();
   }
-  // A hundred one after the other within what one silent stranger is given.
+  // A hundred envelopes in a row arrive within the timeout of one silent connection.
   CHECK(std::chrono::steady_clock::now() - begun < 5s);
 }
 

@@ -66,14 +66,14 @@ TEST_CASE("peer hub: large and many small envelopes come whole and in order") {
   CHECK(odd == k_small + 1);
 }
 
-// malloc counts only where nothing has taken its place.
+// The statistics of malloc work only if it has not been replaced.
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
 constexpr bool k_malloc_counts = false;
 #else
 constexpr bool k_malloc_counts = true;
 #endif
 
-TEST_CASE("peer hub: what has waited for a slow peer costs no memory for ever" *
+TEST_CASE("peer hub: the buffer for a slow peer is released later" *
           doctest::skip(!k_malloc_counts)) {
   const auto in_use = [] {
     const auto info = ::mallinfo2();
@@ -143,7 +143,7 @@ TEST_CASE("peer hub: nodes that dial each other at once end up with one link") {
   }
 }
 
-TEST_CASE("peer hub: three nodes, everybody with everybody") {
+TEST_CASE("peer hub: three nodes link with each other") {
   hub_world world;
   std::map<std::string, std::unique_ptr<hub_node>> nodes;
   for (const char* id : {"n1", "n2", "n3"})
@@ -234,7 +234,7 @@ TEST_CASE(
   CHECK(n2->got.changes().size() == 1);  // the link lived through it
 }
 
-TEST_CASE("peer hub: what cannot be linked is refused with a reason on both sides") {
+TEST_CASE("peer hub: a refused link has a reason on both sides") {
   hub_world world;
   auto n1 = world.start("n1");
   SUBCASE("another cluster") {
@@ -294,7 +294,8 @@ TEST_CASE("peer hub: what cannot be linked is refused with a reason on both side
   }
 }
 
-TEST_CASE("peer hub: envelopes for nobody are dropped, a receiver can be replaced and removed") {
+TEST_CASE(
+    "peer hub: envelopes without a receiver are dropped; receivers can be replaced and removed") {
   hub_world world;
   auto n1 = world.start("n1");
   auto n2 = world.start("n2");
@@ -317,7 +318,7 @@ TEST_CASE("peer hub: envelopes for nobody are dropped, a receiver can be replace
 }
 
 // LeakSanitizer judges: a tick that came after BASP's end would keep BASP, see plane::end_basp().
-TEST_CASE("peer hub: one that ends in the middle of its heartbeats leaves nothing behind") {
+TEST_CASE("peer hub: a hub that stops between heartbeats leaks nothing") {
   hub_world world;
   for (int round = 0; round < 20; ++round) {
     auto often = hub_world::settings("n1");

@@ -1,4 +1,4 @@
-// Observers at a node's hub: what they may do, and that nobody takes one for a node.
+// Observers at a node's hub: what they may do, and that they are never mistaken for nodes.
 
 #include "tests/actor/hub_world.hpp"
 
@@ -51,7 +51,7 @@ struct observed_world : hub_world {
     (void)n2->got.take();
     CHECK(n1->hub->send("n2", peer_lane::control, text_envelope("still")));
     CHECK(n2->got.wait_count(1));
-    // Whatever observers did, nobody that counts nodes has heard of them.
+    // Observers never appear as nodes.
     CHECK(n1->got.changes().size() == 1);
     CHECK(n1->got.changes()[0].node == "n2");
     CHECK(n2->got.changes().size() == 1);
@@ -141,7 +141,7 @@ TEST_CASE("observer: a node that waits to be let in answers it as well") {
   CHECK(n4->got.changes().empty());
 }
 
-TEST_CASE("observer: what is not a question is neither sent by our hub nor delivered") {
+TEST_CASE("observer: the hub sends and delivers only its questions") {
   observed_world world;
   auto console = world.look("console-1");
   REQUIRE(console->got.wait_up("n1"));
@@ -151,12 +151,12 @@ TEST_CASE("observer: what is not a question is neither sent by our hub nor deliv
   CHECK(console->hub->send("n1", peer_lane::control, question("?", std::string(60'000, 'b'))));
   CHECK(world.n1->got.wait_count(1));
   (void)world.n1->got.take();
-  // The other way round: who sends Raft's to a node of that id does not reach an observer.
+  // Conversely, Raft messages for a node of that id do not reach an observer.
   CHECK_FALSE(world.n1->hub->send("console-1", peer_lane::bulk, text_envelope("raft")));
   CHECK_FALSE(world.n1->hub->send("console-1", peer_lane::control, question("?")));
 }
 
-TEST_CASE("observer: whatever is not a question ends its link, is counted, and reaches nobody") {
+TEST_CASE("observer: any other message closes its link, is counted, and is not delivered") {
   observed_world world;
   raw_node x(world.n1->hub->port(), observer_hello("console-1"));
   REQUIRE(world.n1->got.wait_line("observer console-1 connected"));
@@ -192,7 +192,7 @@ TEST_CASE("observer: whatever is not a question ends its link, is counted, and r
   CHECK(world.metric("cairn_peer_cut_total", "node") == 0);
 }
 
-TEST_CASE("observer: one that comes again and again to be cut does not fill the log") {
+TEST_CASE("observer: repeated disconnections do not flood the log") {
   observed_world world;
   for (int i = 0; i < 20; ++i) {
     raw_node x(world.n1->hub->port(), observer_hello("console-1"));
@@ -204,7 +204,7 @@ TEST_CASE("observer: one that comes again and again to be cut does not fill the 
   std::size_t lines = 0;
   for (const auto& line : world.n1->got.lines())
     lines += line.find("console-1") != std::string::npos ? 1U : 0U;
-  CHECK(lines <= 3);  // came, was cut, and perhaps went; once in ten seconds
+  CHECK(lines <= 3);  // connected, disconnected, and perhaps closed; once in ten seconds
   CHECK(world.metric("cairn_peer_cut_total", "observer") == 20);
 }
 
@@ -224,7 +224,7 @@ TEST_CASE("observer: a ninth is refused with a reason, and let in when another h
   CHECK(ninth->got.wait_up("n1"));
 }
 
-TEST_CASE("observer: half-made links count, and make room when they come to nothing") {
+TEST_CASE("observer: half-open links count towards the limit until they fail") {
   apps::peer_hub_limits limits;
   limits.observers = 2;
   observed_world world(limits);
@@ -238,7 +238,7 @@ TEST_CASE("observer: half-made links count, and make room when they come to noth
   CHECK(world.look("console-4")->got.wait_up("n1"));
 }
 
-TEST_CASE("observer: the id of a node is refused to it") {
+TEST_CASE("observer: it cannot use the id of a node") {
   observed_world world;
   for (const std::string id : {"n1", "n2"}) {
     raw_peer x(world.n1->hub->port());
@@ -253,7 +253,7 @@ TEST_CASE("observer: the id of a node is refused to it") {
   world.n1->hub->forget("n3");
 }
 
-TEST_CASE("observer: a node whose id one has taken comes in, and the observer goes") {
+TEST_CASE("observer: a node replaces an observer that has its id") {
   hub_world world;
   auto n1 = world.start("n1");
   SUBCASE("the node dials") {
@@ -276,7 +276,7 @@ TEST_CASE("observer: a node whose id one has taken comes in, and the observer go
   }
 }
 
-TEST_CASE("observer: an id of another observer is its own, unless it is the same process") {
+TEST_CASE("observer: only the same process can reuse the id of an observer") {
   observed_world world;
   auto hello = observer_hello("console-1");
   raw_node x(world.n1->hub->port(), hello);
@@ -303,7 +303,7 @@ TEST_CASE("observer: lanes of a node and of an observer do not make one link") {
   CHECK(bulk.greet(hello).refusal.why == peer_refusal::bad_hello);
 }
 
-TEST_CASE("observer: one that names a node's plane as its own does not cut that node's link") {
+TEST_CASE("observer: claiming a node's plane does not close that node's link") {
   observed_world world;
   // n2's welcome tells every caller the names of its planes.
   std::array<std::string, 2> planes;
@@ -329,9 +329,9 @@ TEST_CASE("observer: one that names a node's plane as its own does not cut that 
   REQUIRE(bulk.greet(hello).welcome.has_value());
   CHECK(control.closed_within(20s));
   CHECK(bulk.closed_within(20s));
-}  // the world looks whether n2 is still linked
+}  // the fixture checks that n2 is still linked
 
-TEST_CASE("observer: one that never reads gets its share of memory, and delays no vote") {
+TEST_CASE("observer: an observer that never reads uses limited memory, and delays no vote") {
   observed_world world;
   raw_node x(world.n1->hub->port(), observer_hello("console-1"), 4096);
   REQUIRE(world.n1->got.wait_line("observer console-1 connected"));
@@ -354,13 +354,13 @@ TEST_CASE("observer: one that never reads gets its share of memory, and delays n
   CHECK(std::chrono::steady_clock::now() - begun < 5s);
 }
 
-TEST_CASE("observer: questions that nobody reads are dropped beyond a bound, its link stays") {
+TEST_CASE("observer: unread questions are dropped beyond a limit, and the link stays") {
   apps::peer_hub_limits limits;
   limits.observer_unread = 5;
   observed_world world(limits);
   auto console = world.look("console-1");
   REQUIRE(console->got.wait_up("n1"));
-  // The notes keep what came: so it is unread as long as they have it.
+  // An envelope counts as unread while the notes hold it.
   for (int i = 0; i < 20; ++i)
     REQUIRE(console->hub->send("n1", peer_lane::control, question(std::to_string(i))));
   REQUIRE(world.n1->got.wait_count(5));
@@ -375,7 +375,8 @@ TEST_CASE("observer: questions that nobody reads are dropped beyond a bound, its
   CHECK(world.n1->got.take()[0].head.text() == "now");
 }
 
-TEST_CASE("observer: it does not link with an older node, which would take it for one that joins") {
+TEST_CASE(
+    "observer: it does not link with an older node, which would mistake it for a joining node") {
   hub_world world;
   auto console = world.start(observer_settings("console-1"));
   raw_listener older;
@@ -400,7 +401,7 @@ TEST_CASE("observer: it does not link with an older node, which would take it fo
   CHECK(console->got.wait_line("support observers"));
 }
 
-TEST_CASE("observer: garbage after a right hello ends its link and nothing else") {
+TEST_CASE("observer: garbage after a valid hello closes only its link") {
   observed_world world;
   raw_node x(world.n1->hub->port(), observer_hello("console-1"));
   REQUIRE(world.n1->got.wait_line("observer console-1 connected"));

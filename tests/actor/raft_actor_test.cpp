@@ -5,7 +5,7 @@
 
 namespace cairn::testing {
 
-TEST_CASE("raft actor: three elect one, and what it takes is on all of them") {
+TEST_CASE("raft actor: three nodes elect a leader, and its appends reach all of them") {
   raft_trio trio(3);
   const auto leader = trio.elect();
   const auto client = trio.make_client();
@@ -26,7 +26,7 @@ TEST_CASE("raft actor: three elect one, and what it takes is on all of them") {
   }
 }
 
-TEST_CASE("raft actor: what is in the mailbox together becomes one entry") {
+TEST_CASE("raft actor: appends that wait in the mailbox become one entry") {
   raft_trio trio(1);
   const auto client = trio.make_client();
   const auto before = trio[1].log->entries.size();
@@ -72,7 +72,7 @@ TEST_CASE("raft actor: a link that is lost on the way leaves the outcome unknown
   CHECK(trio[follower].admission->queued_appends() == 0);
 }
 
-TEST_CASE("raft actor: appends that no link takes wait, and are taken once there is one") {
+TEST_CASE("raft actor: appends wait while the link is full") {
   raft_trio trio(3);
   const auto leader = trio.elect();
   const auto follower = trio.other_than(leader);
@@ -87,7 +87,7 @@ TEST_CASE("raft actor: appends that no link takes wait, and are taken once there
   CHECK(client->answers[1].code == errc::none);
 }
 
-TEST_CASE("raft actor: a linearizable read waits for a quorum's word") {
+TEST_CASE("raft actor: a linearizable read waits for a quorum") {
   raft_trio trio(3);
   const auto leader = trio.elect();
   const auto follower = trio.other_than(leader);
@@ -126,7 +126,7 @@ TEST_CASE("raft actor: readers that wait are woken on every node") {
     CHECK(reader->advanced == 1);
 }
 
-TEST_CASE("raft actor: leadership is transferred, and who watches is told") {
+TEST_CASE("raft actor: leadership is transferred, and the old leader refuses changes") {
   raft_trio trio(3);
   const auto leader = trio.elect();
   const auto target = trio.other_than(leader);
@@ -222,7 +222,7 @@ TEST_CASE("raft actor: a failed write fences the log and answers everything") {
   CHECK(client->answers[2].code == errc::unavailable);
 }
 
-TEST_CASE("raft actor: closing finishes what is in flight, then the log") {
+TEST_CASE("raft actor: closing finishes pending writes before it closes the log") {
   raft_trio trio(1);
   const auto client = trio.make_client();
   trio[1].log->hold = true;

@@ -1,4 +1,4 @@
-// What a RaftActor remembers for people, and the events that it makes of it.
+// The history that a RaftActor keeps for operators, and the events that it reports.
 #include "actors/events/raft_chronicle.hpp"
 
 #include "storage/sim/sim_env.hpp"

@@ -55,7 +55,7 @@ TEST_CASE("read: earliest, latest and a time find their start") {
   CHECK(at_time.value().frames.at(0).payload.text() == "new");
 }
 
-TEST_CASE("read: what is not in the page cache comes from a reader by way of the segment") {
+TEST_CASE("read: data outside the page cache is read by a reader actor") {
   backend_world world;
   world.append_now("cold");
   world.env.set_reads_cached(false);
@@ -70,7 +70,7 @@ TEST_CASE("read: what is not in the page cache comes from a reader by way of the
   CHECK(world.node->admission()->cold_reads.count() == 0);
 }
 
-TEST_CASE("read: more cold reads than a segment may have waiting are refused") {
+TEST_CASE("read: cold reads beyond a segment's limit are refused") {
   actors::log_limits limits;
   limits.segment_reads_max = 2;
   backend_world world(limits);
@@ -120,7 +120,7 @@ TEST_CASE("read: a reader that waits in another port is woken too") {
   CHECK(got.value().start == record_offset{0});
 }
 
-TEST_CASE("read: a commit between the look and the wait is not missed") {
+TEST_CASE("read: a commit between the read and the wait is not missed") {
   backend_world world;
   auto other = world.backend->open_port([] {});
   read_answer got;
@@ -134,7 +134,7 @@ TEST_CASE("read: a commit between the look and the wait is not missed") {
   CHECK(got.ok());
 }
 
-TEST_CASE("read: waiting ends empty-handed when the time is over, each reader at its own") {
+TEST_CASE("read: each waiting reader gets an empty answer at its own timeout") {
   backend_world world;
   read_answer later;
   read_answer sooner;
@@ -189,7 +189,7 @@ TEST_CASE("read: a thousand readers of the same end share a few reads") {
   CHECK(buffers.size() <= 10);
 }
 
-TEST_CASE("read: an idle port with nobody waiting sets no timer and is told of no commit") {
+TEST_CASE("read: a port without waiting readers sets no timer and is not notified of commits") {
   backend_world world;
   world.append_now("a");
   auto other = world.backend->open_port([] {});
@@ -258,7 +258,7 @@ TEST_CASE("read: a reader that saw a commit before its port was told is woken by
   CHECK(second.ok());
 }
 
-TEST_CASE("read: a crowd of cold reads waits its turn") {
+TEST_CASE("read: many cold reads are queued") {
   backend_world world;
   world.append_now("cold");
   world.env.set_reads_cached(false);

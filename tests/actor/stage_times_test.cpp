@@ -1,4 +1,4 @@
-// Who counts which stage of an append, and what is known of an entry's way.
+// Which node counts each stage of an append, and the timeline of an entry.
 #include "tests/actor/backend_world.hpp"
 #include "tests/actor/raft_trio.hpp"
 
@@ -36,7 +36,7 @@ TEST_CASE("stage times: a node alone counts every stored append once in each of 
   CHECK(times.peers().empty());
 }
 
-TEST_CASE("stage times: the leader of three counts replication, a follower what it sends on") {
+TEST_CASE("stage times: the leader counts replication, and a follower counts forwarding") {
   raft_trio trio(3);
   const auto leader = trio.elect();
   const auto follower = trio.other_than(leader);
@@ -61,7 +61,7 @@ TEST_CASE("stage times: the leader of three counts replication, a follower what 
   CHECK(here.peers().at(trio[follower].name).count() == 2);
 }
 
-TEST_CASE("stage times: the leader knows the way of its entry, and of no other") {
+TEST_CASE("stage times: the leader has the timeline of its own entries only") {
   raft_trio trio(3);
   const auto leader = trio.elect();
   const auto client = trio.make_client();

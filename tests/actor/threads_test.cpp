@@ -208,7 +208,7 @@ TEST_CASE("threads: a node that stops under load answers every append exactly on
   CHECK(stored == node.backend->next_offset("default")->value());
 }
 
-TEST_CASE("threads: ports come and go while others work") {
+TEST_CASE("threads: ports open and close while others work") {
   real_node node;
   std::jthread writer([&] { append_many(*node.backend, 1'000, 8); });
   for (int i = 0; i < 50; ++i) {

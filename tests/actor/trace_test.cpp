@@ -1,4 +1,4 @@
-// A trace: what it appends, whom it asks, and which steps it tells.
+// Traces: the record they append, the nodes they ask, and the steps they report.
 #include "actors/inspect/trace_actor.hpp"
 #include "tests/actor/inspect_world.hpp"
 
@@ -10,7 +10,7 @@ namespace {
 
 constexpr std::uint64_t k_us = 1'000;
 
-/// The way of entry 7: its group has one append; the last peer's word comes late.
+/// The timeline of entry 7, which has one append. The last peer acknowledges late.
 entry_timeline way_of_seven(std::uint64_t t0_ns, bool all_acked = true) {
   entry_timeline out;
   out.way.entry = {.index = log_index(7), .appends = 1, .records = 1, .received_ns = t0_ns};
@@ -38,7 +38,7 @@ append_outcome stored_as_seven() {
   return out;
 }
 
-/// A RaftActor that is played: keeps what is appended, answers at once.
+/// A fake RaftActor that keeps appends and answers at once.
 struct played_group {
   std::vector<append_item> items;
   append_outcome outcome = stored_as_seven();
@@ -130,7 +130,7 @@ void check_ascending(const v1::Trace& trace) {
 
 }  // namespace
 
-TEST_CASE("trace: a leader appends a record through the queue and tells its way in order") {
+TEST_CASE("trace: a leader appends a record and reports its steps in order") {
   trace_world world;
   auto& n1 = world.trace_at("n1", "n1");
   n1.group->timeline = way_of_seven(world.env.monotonic_ns());
@@ -140,7 +140,7 @@ TEST_CASE("trace: a leader appends a record through the queue and tells its way 
   CHECK(n1.group->items[0].record_count == 1);
   CHECK(n1.group->items[0].received_ns > 0);
   CHECK(n1.group->items[0].payload.text().find("cairn_trace") != std::string::npos);
-  CHECK(n1.admission->queued_appends() == 1);  // it is the RaftActor that lets go of it
+  CHECK(n1.admission->queued_appends() == 1);  // the RaftActor releases it
 
   const v1::Trace& trace = answer.trace();
   CHECK(trace.offset() == 42);
@@ -169,7 +169,7 @@ TEST_CASE("trace: a leader appends a record through the queue and tells its way 
   CHECK(step_of(trace, "committed by a majority of 3 voters")->at_ns() == 810 * k_us);
 }
 
-TEST_CASE("trace: what its entry did before the append came is not the append's time") {
+TEST_CASE("trace: steps of the entry before the append arrived are not counted") {
   trace_world world;
   auto& n1 = world.trace_at("n1", "n1");
   world.env.advance_ms(1);
@@ -186,7 +186,7 @@ TEST_CASE("trace: what its entry did before the append came is not the append's 
   CHECK(step_of(trace, "synced")->at_ns() == 70 * k_us);
 }
 
-TEST_CASE("trace: what comes after the answer is waited for, but not for ever") {
+TEST_CASE("trace: it waits a limited time for late acknowledgements") {
   trace_world world;
   auto& n1 = world.trace_at("n1", "n1");
   n1.group->timeline = way_of_seven(world.env.monotonic_ns());
@@ -207,7 +207,7 @@ TEST_CASE("trace: what comes after the answer is waited for, but not for ever") 
   CHECK(step_of((*late)->what->trace(), "written, synced and acknowledged", "n2") != nullptr);
 }
 
-TEST_CASE("trace: a follower tells the leader's steps, and its own part as a duration") {
+TEST_CASE("trace: a follower reports the leader's steps, and its own part as a duration") {
   trace_world world;
   auto& n1 = world.trace_at("n1", "n1");
   world.trace_at("n2", "n1");
@@ -228,7 +228,7 @@ TEST_CASE("trace: a follower tells the leader's steps, and its own part as a dur
     CHECK(step.at_ns() < 10'000 * k_us);  // no clock is mixed with another
 }
 
-TEST_CASE("trace: without the leader's word the record's place is told all the same") {
+TEST_CASE("trace: the record's position is reported even if the leader does not answer") {
   trace_world world;
   world.trace_at("n2", "n1");
   world.introduce({"n1", "n2"});
@@ -238,7 +238,7 @@ TEST_CASE("trace: without the leader's word the record's place is told all the s
   CHECK(step_of(answer.trace(), "no details") != nullptr);
 }
 
-TEST_CASE("trace: what is refused is said, and nothing is appended when the log is closed") {
+TEST_CASE("trace: refusals are reported, and nothing is appended to a closed log") {
   trace_world world;
   auto& n1 = world.trace_at("n1", "n1");
   n1.group->outcome.code = errc::disk_full;

@@ -1,4 +1,4 @@
-// Frame headers and payloads from bytes that anybody may have written.
+// Frame headers and payloads from arbitrary bytes.
 #include "storage/base/check.hpp"
 #include "storage/base/checksum.hpp"
 #include "storage/segment/frame.hpp"
@@ -31,7 +31,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     [[maybe_unused]] const bool matches = payload_matches(*header, payload.first(count));
   };
   check(rest);
-  // And with the checksum made right, to reach what stands behind it.
+  // Again with a correct checksum, to reach the checks after it.
   if (rest.size() < k_frame_header_bytes) return 0;
   std::vector<std::byte> fixed(rest.begin(), rest.end());
   store_le(fixed.data(),

@@ -1,6 +1,6 @@
 // The bytes of a hard state file. It opens with a state or is refused as corrupt, and what opened
 // can be saved and read back. The first byte chooses whether the checksums of both slots are made
-// right, to reach what stands behind them.
+// correct, to reach the checks after them.
 #include "storage/base/checksum.hpp"
 #include "storage/log/hard_state.hpp"
 #include "storage/sim/sim_env.hpp"

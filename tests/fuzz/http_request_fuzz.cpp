@@ -1,6 +1,6 @@
 // What a client sends: a head, and a body in chunks if it says so. Cutting the bytes anywhere must
-// not change what they are taken for; a head that passes has no line ends and no control characters
-// left in it; a path that is found was one of ours.
+// not change the result; a head that passes has no line ends and no control characters
+// left in it; a path that matches is in the table of routes.
 #include "net/http/accept.hpp"
 #include "net/http/chunk_decoder.hpp"
 #include "net/http/header_scan.hpp"

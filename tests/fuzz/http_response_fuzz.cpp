@@ -1,5 +1,5 @@
 // What a node, or something that is not one, answers to a client. Cutting the bytes anywhere must
-// not change what they are taken for.
+// not change the result.
 #include "net/http/response_reader.hpp"
 #include "storage/base/check.hpp"
 

@@ -1,5 +1,5 @@
 #pragma once
-// What the fuzzers of storage have in common: a small log that was really written, to be damaged.
+// A small valid log for the storage fuzzers to damage.
 
 #include "storage/base/check.hpp"
 #include "storage/log/segmented_log.hpp"

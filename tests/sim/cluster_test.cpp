@@ -38,7 +38,7 @@ std::vector<std::uint64_t> seeds_that_failed() {
 
 }  // namespace
 
-TEST_CASE("cluster: every promise is kept under every seed") {
+TEST_CASE("cluster: all invariants hold for every seed") {
   const std::uint64_t only = from_environment("CAIRN_SIM_SEED", 0);
   const std::uint64_t last =
       only != 0 ? only : from_environment("CAIRN_SIM_SEEDS", CAIRN_CLUSTER_SEED_COUNT);
@@ -62,7 +62,7 @@ TEST_CASE("cluster: every promise is kept under every seed") {
       fmt::format("{} acknowledged appends, {} of them replayed, {} leaders, {} restarts, {} "
                   "cleanings, {} copies",
                   appends, replays, leaders, restarts, cleanings, copies));
-  // A world in which nothing happens proves nothing.
+  // A run without activity proves nothing.
   CHECK(appends > 100);
   CHECK(leaders > 1);
   if (only == 0) CHECK(replays > 0);

@@ -11,7 +11,7 @@
 namespace cairn::testing {
 namespace {
 
-// What is found must be a broken promise, and no accident of the simulation.
+// The failure must be a violated invariant, not a fault of the simulation.
 void must_be_found(int bug, std::uint64_t seeds_max, const sim::swarm_tweak& tweak) {
   // Without the bug the same swarm is clean, so that what is found is the bug.
   for (std::uint64_t seed = 1; seed <= 3; ++seed) {

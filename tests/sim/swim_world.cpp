@@ -77,7 +77,7 @@ void swim_world::step(const due& one) {
   if (one.message) {
     to.core->receive(now_ms_, name(one.from), *one.message);
   } else {
-    if (one.number != to.wake_number) return;  // an earlier one was called for since
+    if (one.number != to.wake_number) return;  // an earlier tick has been scheduled since
     to.wakes_ms = 0;
     to.core->tick(now_ms_);
   }

@@ -39,13 +39,13 @@ public:
   /// Runs until `done`, looking every 10 ms. False: not within `at_most_ms`.
   bool run_until(const std::function<bool()>& done, std::uint64_t at_most_ms);
 
-  /// Gone without a word, as by kill -9; the others' links do not tell.
+  /// Like kill -9, but the others see no link close.
   void kill(std::size_t i);
   /// Says goodbye and is gone.
   void leave(std::size_t i);
-  /// Only members of the same side hear each other; links do not tell. Empty: all hear all.
+  /// Only members on the same side hear each other; no link closes. Empty: no partition.
   void partition(std::vector<int> sides) { sides_ = std::move(sides); }
-  /// The process does not run for so long; then it finds its clock and its messages.
+  /// Pauses the process for `ms`. Its messages wait.
   void pause(std::size_t i, std::uint64_t ms);
   void link_up(std::size_t a, std::size_t b);
 
@@ -54,7 +54,7 @@ public:
   [[nodiscard]] std::uint64_t now_ms() const { return now_ms_; }
   [[nodiscard]] const std::vector<event>& events() const { return events_; }
   [[nodiscard]] std::uint64_t messages() const { return messages_; }
-  /// Do all that live believe that `i` is in this state?
+  /// True if all live members see `i` in this state.
   [[nodiscard]] bool all_say(std::size_t i, swim::member_state state) const;
   /// First event of this kind about `i` after `from_ms`, or null.
   [[nodiscard]] const event* first(std::size_t i, swim::member_state state,

@@ -60,7 +60,7 @@ TEST_CASE("swim: detection and load do not grow from 10 to 1000 members (SWIM 3.
         "{} members: first suspicion after {:.0f} ms, {:.2f} messages/s each, "
         "failed everywhere {:.0f} ms later",
         sizes[i], of[i].suspected_ms, of[i].messages_a_second, of[i].failed_everywhere_ms));
-    // A round of T' until somebody's turn, e/(e-1) of them on average, and one until it is over.
+    // On average e/(e-1) periods T' until it is probed, and one more until the probe fails.
     CHECK(of[i].suspected_ms < 4'000);
     CHECK(of[i].messages_a_second < 2.6);  // a ping and an ack, and a sync now and then
   }
@@ -70,7 +70,7 @@ TEST_CASE("swim: detection and load do not grow from 10 to 1000 members (SWIM 3.
   CHECK(of[2].failed_everywhere_ms < 5 * 3 * 1000 + 12'000);
 }
 
-TEST_CASE("swim: with every twentieth message lost nobody is given up who lives") {
+TEST_CASE("swim: with 5 % message loss no live member is marked as failed") {
   for (const std::size_t members : {3, 10, 300}) {
     const std::uint64_t k_seconds = members > 100 ? 120 : 3000;
     swim_world world(group(members, 7, 0.05));
@@ -115,7 +115,7 @@ TEST_CASE("swim: a partition that heals without any link breaking heals the list
       },
       60'000));
   for (std::size_t i = 0; i < 4; ++i) {
-    // Nobody has believed the other side about its own.
+    // No member believed the other side's claims about its own side.
     for (const auto& e : world.events()) {
       if (e.at_ms >= healed_ms && e.seen_by < 4 && e.what.node == swim_world::name(i)) {
         CHECK(e.what.after != member_state::failed);

@@ -12,7 +12,7 @@
 
 namespace cairn::test {
 
-/// How a fake node answers operators. Nothing: not at all.
+/// Answers operators' questions; nullopt means no answer.
 using fake_inspector =
     std::function<std::optional<net::outcome<net::inspect_answer>>(const v1::InspectRequest&)>;
 

@@ -1,5 +1,5 @@
 #pragma once
-// The inside of fake_backend: its log, what is held back and what waits. For tests/support alone.
+// The state of fake_backend: its log, held answers and waiting reads. Internal to tests/support.
 
 #include "actors/state/stream_state.hpp"
 #include "proto/command.hpp"
@@ -80,7 +80,7 @@ struct fake_backend::state {
   bool stopping = false;
   std::thread clock;
 
-  // All of these: with the mutex held.
+  // Call these with the mutex held.
   outcome<append_receipt> append(const append_request& request);
   outcome<record_offset> start_of(const read_request& request) const;
   outcome<read_reply> read(const read_request& request) const;

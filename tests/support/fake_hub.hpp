@@ -82,7 +82,7 @@ public:
   void set_cluster_id(const std::string& id);
   [[nodiscard]] const std::string& node() const { return node_; }
   [[nodiscard]] bool linked(const std::string& node) const;
-  /// Envelopes that came for nobody.
+  /// Envelopes that had no receiver.
   [[nodiscard]] std::size_t unrouted() const;
 
 private:

@@ -40,7 +40,7 @@ public:
     send(bytes);
     return receive();
   }
-  /// A GET that says nothing but the Host.
+  /// A GET with only a Host header.
   [[nodiscard]] raw_response get(std::string_view target, std::string_view header_lines = {});
   /// A POST with Content-Length.
   [[nodiscard]] raw_response post(std::string_view target, std::string_view content_type,

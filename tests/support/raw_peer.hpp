@@ -51,7 +51,7 @@ private:
   int descriptor_ = -1;
 };
 
-/// A port of 127.0.0.1 that says what a test wants.
+/// A listener on 127.0.0.1 that the test controls.
 class raw_listener {
 public:
   raw_listener();
@@ -61,7 +61,7 @@ public:
 
   [[nodiscard]] std::uint16_t port() const { return port_; }
   [[nodiscard]] std::string address() const { return "127.0.0.1:" + std::to_string(port_); }
-  /// The next connection; nullopt: none within a test's patience.
+  /// The next connection; nullopt after the timeout.
   [[nodiscard]] std::optional<raw_peer> accept();
 
 private:
@@ -69,7 +69,7 @@ private:
   std::uint16_t port_ = 0;
 };
 
-/// A hello that a hub takes, with a transport that its CAF half takes.
+/// A valid hello, with valid transport data for CAF.
 [[nodiscard]] net::peer_hello right_hello(const std::string& node, const std::string& cluster);
 
 /// The same of an observer.

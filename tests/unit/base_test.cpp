@@ -42,7 +42,7 @@ TEST_CASE("checksum64: the short, the wide and the piecewise way agree at every 
     CHECK(wide::checksum64(pieces, size) == expected);
     CHECK(checksum64(pieces, size) == expected);
   }
-  // Made by xxHash without vectors beyond SSE2: what is on disk must not depend on the CPU.
+  // Computed by xxHash with SSE2 only: checksums on disk must not depend on the CPU.
   CHECK(checksum64(bytes, 42) == 0x2e7058b487ce7fa0);
 }
 
@@ -58,7 +58,7 @@ TEST_CASE("checksum128: is XXH3-128 in its canonical order, the same on every ma
   CHECK(hex("a") != hex("b"));
 }
 
-TEST_CASE("shared_bytes: what was moved from is empty, and points nowhere") {
+TEST_CASE("shared_bytes: a moved-from value is empty") {
   auto first = shared_bytes::copy_of(as_byte_span("hello world"));
   auto second = std::move(first);
   CHECK(first.empty());

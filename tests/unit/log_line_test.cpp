@@ -45,7 +45,7 @@ TEST_CASE("log line: a component's level decides, and only its own") {
   CHECK(log_level_of(log_component::log) == log_level::info);
 }
 
-TEST_CASE("log line: nothing is made of a line that is off, or that nobody takes") {
+TEST_CASE("log line: a line is not formatted if its level is off or there is no sink") {
   CHECK_FALSE(log_enabled(log_component::raft, log_level::critical));  // no sink
   const log_capture capture;
   CHECK(log_enabled(log_component::raft, log_level::info));
@@ -84,7 +84,7 @@ void complain(int number) {
   log_warning(log_component::peer).sparsely().say("refused {}", number);
 }
 
-TEST_CASE("log line: repeats go out at first, are counted then, and the count is told in time") {
+TEST_CASE("log line: the first repeats are logged; later ones are counted and reported in time") {
   log_capture capture;
   const auto before = log_lines_held_back();
   for (int i = 0; i < 42; ++i)
@@ -106,7 +106,7 @@ TEST_CASE("log line: repeats go out at first, are counted then, and the count is
   CHECK(capture.messages().back() == "refused 50");
 }
 
-TEST_CASE("log line: without a tick the next line of the place tells the count") {
+TEST_CASE("log line: without a tick, the next line of the call site reports the count") {
   log_capture capture;
   for (int i = 0; i < 8; ++i)
     complain(i);
@@ -115,7 +115,7 @@ TEST_CASE("log line: without a tick the next line of the place tells the count")
   CHECK(capture.messages().back() == "refused 8 (3 more like it in the last 10 s)");
 }
 
-TEST_CASE("log line: places are told apart by where they stand and by what the caller says") {
+TEST_CASE("log line: call sites differ by location and by the caller's key") {
   const log_capture capture;
   for (int i = 0; i < 100; ++i) {
     log_warning(log_component::peer).sparsely().say("here");
@@ -144,7 +144,7 @@ TEST_CASE("log line: many threads at once lose nothing and tear nothing") {
   CHECK(capture.count(log_component::inspect, log_level::info, "often") == 5);
 }
 
-TEST_CASE("repeat limiter: memory is bounded, and places beyond share one count") {
+TEST_CASE("repeat limiter: memory is bounded, and extra call sites share one count") {
   repeat_limiter<std::string> limiter;
   using limits = repeat_limiter<std::string>;
   std::uint64_t passed = 0;
@@ -154,7 +154,7 @@ TEST_CASE("repeat limiter: memory is bounded, and places beyond share one count"
   CHECK(limiter.places() == limits::k_places_max);
   CHECK(passed == limits::k_places_max + limits::k_at_once);
   CHECK(limiter.due(limits::k_interval_ms).size() == 1);
-  // Places whose time is over make room.
+  // Expired call sites are evicted.
   CHECK(limiter.ask(1'000'000, limits::k_interval_ms).pass);
   CHECK(limiter.places() == 1);
 }

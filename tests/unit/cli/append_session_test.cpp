@@ -64,7 +64,7 @@ append_outcome run_session(const fake_node& node, const std::vector<std::string>
 
 }  // namespace
 
-TEST_CASE("append session: lines are stored once, whatever becomes of the answers") {
+TEST_CASE("append session: lines are stored once, even if answers are lost") {
   fake_node node;
   for (const auto fault :
        {append_fault::none, append_fault::drop_after, append_fault::drop_before,
@@ -89,7 +89,8 @@ TEST_CASE("append session: the same command again continues where the first one 
   CHECK(again.found_count == 80);
   CHECK(again.stored_count == 40);
   CHECK(node.values() == numbers(0, 120));
-  // The first batch told how many there are, the last known one that the input is the same.
+  // The first batch returns the number of stored batches; the last one proves the input is the
+  // same.
   CHECK(node.append_count() - before == 2 + 4);
 }
 
@@ -136,7 +137,7 @@ TEST_CASE("append session: a key with more than one append can hold is refused f
   CHECK(node.append_count() == 0);
 }
 
-TEST_CASE("append session: what stays unanswered is called unknown, and is settled later") {
+TEST_CASE("append session: an unanswered batch is reported as unknown, and resolved later") {
   fake_node node;
   node.add_fault(append_fault::drop_after);
   node.add_fault(append_fault::drop_before);

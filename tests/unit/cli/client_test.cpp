@@ -104,7 +104,7 @@ TEST_CASE("client: reads go to the followers in turn") {
   CHECK(reads == std::map<std::string, int>{{cluster.n1.url(), 3}, {cluster.n2.url(), 3}});
 }
 
-TEST_CASE("client: does without a leader that it cannot reach, and forgets removed members") {
+TEST_CASE("client: works when the leader is unreachable, and forgets removed members") {
   fake_node node;
   node.set_cluster(
       fmt::format(R"({{"node":"a","leader":"b","members":[{{"id":"a"}},)"
@@ -168,7 +168,7 @@ TEST_CASE("client: a problem document becomes an error with its facts") {
   CHECK(client->describe("nope").code() == errc::not_found);
 }
 
-TEST_CASE("client: tells what became of a write that failed") {
+TEST_CASE("client: reports the outcome of a failed write") {
   fake_node node;
   const auto client = client_of(node.url());
   node.add_fault(append_fault::busy);
@@ -238,7 +238,7 @@ TEST_CASE("client: follows a stream over broken connections, but not into anothe
   CHECK(ended.code() == errc::offset_trimmed);
 }
 
-TEST_CASE("client: a flag that is set ends the call") {
+TEST_CASE("client: the cancel flag ends the call") {
   std::atomic<bool> stop{true};
   boost::asio::io_context io;
   // Accepts, and never answers.
@@ -261,7 +261,7 @@ TEST_CASE("client: silence ends with the timeout") {
   CHECK(testing::mentions(failed.error().detail, {"50 ms"}));
 }
 
-TEST_CASE("problem: an answer that carries none is described, and its write is uncertain") {
+TEST_CASE("problem: an answer without one is described, and the write's outcome is unknown") {
   http_answer answer;
   answer.status = 502;
   answer.body = "<html>bad gateway</html>";

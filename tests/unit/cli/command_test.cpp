@@ -213,7 +213,7 @@ TEST_CASE("cairn cluster: members are a table, or what the node says") {
   CHECK(run(server + "members -o json").text == document);
 }
 
-TEST_CASE("cairn cluster: changes go to the node and say what has become of them") {
+TEST_CASE("cairn cluster: changes are sent to the node, and their outcome is reported") {
   fake_node node;
   node.set_cluster(R"({"cluster_id":"c","node":"n7","members":[]})");
   const auto server = "cairn -s " + node.url() + " cluster ";
@@ -259,7 +259,7 @@ TEST_CASE("cairn read: without a leader it prints what the node has, and says so
   CHECK(testing::mentions(done.text, {"one node"}));
 }
 
-TEST_CASE("cairn tail -f: continues with what comes, over a stream that ended") {
+TEST_CASE("cairn tail -f: continues after its event stream ends") {
   fake_node node;
   for (int i = 0; i < 9; ++i)
     node.add_value(std::to_string(i));
@@ -318,8 +318,7 @@ TEST_CASE("cairn bench: measures, and fails when requests do") {
   CHECK(says(bad, "BROKEN connections: 1"));
 }
 
-TEST_CASE(
-    "cairn bench: continues at the next server when one breaks off, is away or says nothing") {
+TEST_CASE("cairn bench: moves to the next server when one disconnects, is down or stays silent") {
   fake_node node;
   fake_node other(node);
   std::string gone;
@@ -345,7 +344,7 @@ TEST_CASE(
   CHECK(says(round, "\"broken_connections\":1,"));
   CHECK(node.append_count() > 2);
 
-  // Its connections stand, for the kernel accepts them, but nobody reads there.
+  // The kernel accepts connections to this port, but nothing reads from them.
   boost::asio::io_context io;
   const boost::asio::ip::tcp::acceptor silent(io, {boost::asio::ip::address_v4::loopback(), 0});
   const auto silent_url = "127.0.0.1:" + std::to_string(silent.local_endpoint().port());
@@ -371,7 +370,7 @@ TEST_CASE("cairn bench: when no server is left it shows what it measured and exi
   CHECK(says(done, "127.0.0.1:"));
 }
 
-TEST_CASE("cairn replay: says that no step was shown, and what there is") {
+TEST_CASE("cairn replay: an empty selection is reported with the recorded range") {
   testing::recorded_trio trio;
   const auto leader = trio.await_leader();
   trio.tick(1000);

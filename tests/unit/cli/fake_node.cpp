@@ -316,7 +316,7 @@ void fake_node::answer_read(const request& asked, response& reply) {
   }
   const auto limit = stream ? stream_count_.load() : parameter(target, "limit", 100);
   for (auto i = from; i < values_.size() && i - from < limit; ++i) {
-    // The order of fields is not what a client may rely on.
+    // Clients must not rely on the order of fields.
     const auto object = fmt::format(R"({{"timestamp":"t","value":{},"offset":{}}})", values_[i], i);
     reply.body() +=
         stream ? fmt::format(":\nid: {}.{}\ndata: {}\n\n", i, creation_, object) : object + "\n";

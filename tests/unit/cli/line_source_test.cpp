@@ -157,7 +157,7 @@ TEST_CASE("line source: text lines become JSON strings") {
   CHECK(batch.error().detail == "-, line 4: invalid UTF-8");
 }
 
-TEST_CASE("line source: what has come makes a batch while more is awaited") {
+TEST_CASE("line source: available lines form a batch while more input is awaited") {
   input pipe("1\n2\npart", true);
   pipe.write_all();
   line_source source(pipe.descriptor(), {});
@@ -166,7 +166,7 @@ TEST_CASE("line source: what has come makes a batch while more is awaited") {
   CHECK((**batch).body == "1\n2\n");
 }
 
-TEST_CASE("line source: lines can be passed over") {
+TEST_CASE("line source: lines can be skipped") {
   const input pipe("bad\n2\n3\n");
   line_source source(pipe.descriptor(), {});
   CHECK(source.skip_lines(1).ok());

@@ -18,7 +18,7 @@ const std::vector<std::string> k_objects{
     R"({"offset":2,"timestamp":"t","value_base64":"AP8="})",
 };
 
-// What a printer of that format makes of the objects. Short enough for the buffer of a pipe.
+// The output for these objects. It must fit the buffer of a pipe.
 std::string printed(print_format format, const std::vector<std::string>& objects) {
   std::array<int, 2> ends{};
   REQUIRE(::pipe(ends.data()) == 0);

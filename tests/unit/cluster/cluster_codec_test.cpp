@@ -1,4 +1,4 @@
-// Codecs of what nodes say about their cluster: what goes in comes out, and bad input is named.
+// Codecs of cluster messages: round trips, and errors that name the bad field.
 #include "proto/cairn/v1/cluster.pb.h"
 #include "proto/cluster_requests.hpp"
 #include "tests/support/mentions.hpp"

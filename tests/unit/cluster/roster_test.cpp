@@ -1,4 +1,4 @@
-// Who may join, who is who, and what a change of the cluster looks like.
+// Rules for joining, member identities, and membership changes.
 #include "actors/cluster/roster.hpp"
 
 #include "tests/support/mentions.hpp"
@@ -29,7 +29,7 @@ cluster_member node(const std::string& id, const std::string& data = "") {
           .zone = ""};
 }
 
-/// What the core makes of a change, once the joint phase is over.
+/// The configuration after a change and its joint phase.
 configuration carried_out(const configuration& from, const roster_change& change) {
   auto next = raft::changed(from, change.changes);
   REQUIRE(next.ok());
@@ -82,7 +82,7 @@ TEST_CASE("roster: a newcomer becomes a learner with the next number, then a vot
   CHECK(context_of(config)->by_node_id("n2")->number == 2);
 }
 
-TEST_CASE("roster: a member that says the same again changes nothing") {
+TEST_CASE("roster: a repeated announcement changes nothing") {
   const auto config = of_three();
   for (const std::uint64_t claimed : {0, 2}) {
     auto again = node("n2");
@@ -165,7 +165,7 @@ TEST_CASE(
   CHECK(context_of(config)->by_number(2) == nullptr);
 }
 
-TEST_CASE("roster: nobody unknown and not the last voter can be removed") {
+TEST_CASE("roster: unknown nodes and the last voter cannot be removed") {
   const auto config = bootstrap_configuration(k_cluster, node("n1"));
   CHECK(removal(config, "n7").code() == errc::not_found);
   const auto last = removal(joined(config, node("n2")), "n1");
@@ -173,7 +173,7 @@ TEST_CASE("roster: nobody unknown and not the last voter can be removed") {
   CHECK(testing::mentions(last.error().detail, {"last voter"}));
 }
 
-TEST_CASE("roster: a full cluster lets nobody in") {
+TEST_CASE("roster: a full cluster refuses new nodes") {
   auto config = bootstrap_configuration(k_cluster, node("n1"));
   for (std::size_t i = 2; i <= raft::k_members_max; ++i)
     config = joined(config, node("n" + std::to_string(i)));

@@ -1,11 +1,12 @@
-// explain(): why the last election was.
+// explain(): the cause of the latest election.
 #include "tests/unit/console/situations.hpp"
 
 using namespace cairn;
 using namespace cairn::console;
 
 TEST_CASE_FIXTURE(
-    explained, "explain: the election after the leader was killed: who stood, why, who is away") {
+    explained,
+    "explain: the election after the leader was killed: candidate, cause and missing node") {
   take_away(seen, "n1");
   add_election(seen, "n2",
                fmt::format(R"(term: 3 time_ms: {} cause: "no-heartbeat" leader: "n2" previous: "n1"
@@ -70,8 +71,9 @@ TEST_CASE_FIXTURE(explained, "explain: the link to a leader that was killed had 
   show("election");
 }
 
-TEST_CASE_FIXTURE(explained,
-                  "explain: of two that stood, the one that knows who led before says why") {
+TEST_CASE_FIXTURE(
+    explained,
+    "explain: of two candidates, the one that knows the previous leader gives the cause") {
   take_away(seen, "n1");
   add_election(seen, "n3", fmt::format(R"(term: 3 time_ms: {} cause: "start")", k_elected_ms - 5));
   add_election(seen, "n2",
@@ -79,7 +81,7 @@ TEST_CASE_FIXTURE(explained,
                               silence_ms: 1230)",
                            k_elected_ms));
   show("election");
-  // Two that stood: the winner says why, the other is named.
+  // With two candidates, the winner gives the cause and the other is named.
   seen = three_nodes();
   for (const auto* node_id : {"n3", "n2"}) {
     add_election(seen, node_id,
@@ -101,7 +103,7 @@ TEST_CASE_FIXTURE(explained,
   add_election(seen, "n2", election("n2", 600));
   add_election(seen, "n3", election("n2", 610));
   show("election");
-  // The one that stood is away by now: the other tells of it, not of itself.
+  // The candidate is now unreachable, so the other node's report is used.
   take_away(seen, "n2");
   show("election");
 }
@@ -156,7 +158,7 @@ TEST_CASE_FIXTURE(explained, "explain: an election without a winner yet") {
   show("election");
 }
 
-TEST_CASE_FIXTURE(explained, "explain: nobody remembers an election") {
+TEST_CASE_FIXTURE(explained, "explain: no node remembers an election") {
   show("election");
 }
 

@@ -1,4 +1,4 @@
-// explain(): each situation that an operator may be in, and what is said about it.
+// explain(): one test for each state of a cluster.
 #include "net/explain/explain_trace.hpp"
 #include "tests/unit/console/situations.hpp"
 
@@ -13,7 +13,8 @@ TEST_CASE_FIXTURE(explained, "explain: a link that loses large packets is named,
   show("replicas");
 }
 
-TEST_CASE_FIXTURE(explained, "explain: all is well: who leads, since when, in contact with whom") {
+TEST_CASE_FIXTURE(explained,
+                  "explain: a healthy cluster: the leader, since when, and its contacts") {
   show("leader");
   show("replicas");
   show("writes");
@@ -43,7 +44,8 @@ TEST_CASE_FIXTURE(
   CHECK(anything_bad(seen));
 }
 
-TEST_CASE_FIXTURE(explained, "explain: no leader although all answer: who stands") {
+TEST_CASE_FIXTURE(explained,
+                  "explain: no leader although all nodes answer: the candidate is named") {
   for (auto& one : seen.nodes) {
     one.raft.set_role("follower");
     one.raft.clear_leader();
@@ -200,7 +202,7 @@ TEST_CASE_FIXTURE(explained,
   show("replicas");
 }
 
-TEST_CASE_FIXTURE(explained, "explain: some entries on their way under load are not behind") {
+TEST_CASE_FIXTURE(explained, "explain: entries in flight under load do not count as lag") {
   node(seen, "n2").raft.set_last_index(300);
   show("replicas");
 }

@@ -47,7 +47,7 @@ result<v1::InspectAnswer> fake_inspector::ask(const std::string& node, v1::Inspe
   if (!answer) return answer;
   answer->set_node(who);
   if (question.has_events()) {
-    // As the ring does: what is behind `after`.
+    // Like the event ring, returns the events after `after`.
     auto& list = *answer->mutable_events();
     v1::EventList kept;
     for (const auto& one : list.events()) {

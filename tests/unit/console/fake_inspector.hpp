@@ -31,7 +31,7 @@ public:
   void fail(const std::string& node, ask_case what, error why);
   /// Every question to it fails.
   void silence(const std::string& node, error why);
-  /// What is to be answered to the n-th question instead (and all later ones).
+  /// Replaces the answer from the n-th question on.
   std::function<void(fake_inspector&, std::uint64_t)> before_question;
 
   std::string linked = "n1";
@@ -46,7 +46,7 @@ private:
   std::map<std::string, error> silent_;
 };
 
-/// Message of a type from Protobuf's text format; a test that has a mistake in it ends.
+/// Parses Protobuf's text format. Aborts on invalid text.
 template <class Message>
 [[nodiscard]] Message from_text(const std::string& text);
 

@@ -109,7 +109,7 @@ TEST_CASE("gateway: trailers change nothing [11]") {
   CHECK(client.get("/v1/streams/default/records/0").body.find("\"key\"") == std::string::npos);
 }
 
-TEST_CASE("gateway: heads that are not HTTP/1.1 to the letter are refused [12-15, 20]") {
+TEST_CASE("gateway: heads that are not strictly HTTP/1.1 are refused [12-15, 20]") {
   gateway_fixture f;
   const std::vector<bad_case> cases{
       {"[12] bare LF", "GET /livez HTTP/1.1\nHost: t\n\n", 400, true, "LF"},
@@ -141,7 +141,7 @@ TEST_CASE("gateway: heads that are not HTTP/1.1 to the letter are refused [12-15
     check_case(f, bad);
 }
 
-TEST_CASE("gateway: methods and paths that are not there are told apart [16, 19]") {
+TEST_CASE("gateway: unknown methods and unknown paths get different answers [16, 19]") {
   gateway_fixture f;
   const auto method = [](std::string_view word, std::string_view target) {
     return fmt::format("{} {} HTTP/1.1\r\nHost: t\r\n\r\n", word, target);
@@ -334,7 +334,7 @@ TEST_CASE("gateway: invalid stream names are refused, unknown streams are not fo
   CHECK(f.get("/v1/streams//records").status == 400);
 }
 
-TEST_CASE("gateway: bodies that are not what they are announced as store nothing [31-38]") {
+TEST_CASE("gateway: bodies that do not match their content type store nothing [31-38]") {
   gateway_fixture f;
   struct body_case {
     std::string_view type;
@@ -373,7 +373,7 @@ TEST_CASE("gateway: bodies that are not what they are announced as store nothing
   CHECK(f.node.append_count() == 0);
 }
 
-TEST_CASE("gateway: Accept that nobody can serve is not acceptable") {
+TEST_CASE("gateway: an unsupported Accept header is refused") {
   gateway_fixture f;
   f.node.append_json({"1"});
   CHECK(f.get(k_records, "Accept: text/html\r\n").status == 406);
@@ -395,7 +395,7 @@ TEST_CASE("gateway: a wrong Cairn header is refused, never ignored") {
   CHECK(f.node.append_count() == 0);
 }
 
-TEST_CASE("gateway: a body where none belongs is refused") {
+TEST_CASE("gateway: an unexpected body is refused") {
   gateway_fixture f;
   CHECK(f.ask("GET /livez HTTP/1.1\r\nHost: t\r\nContent-Length: 3\r\n\r\nabc").status == 400);
   CHECK(f.ask("GET /livez HTTP/1.1\r\nHost: t\r\nContent-Length: 0\r\n\r\n").status == 200);

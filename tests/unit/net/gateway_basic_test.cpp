@@ -235,7 +235,7 @@ TEST_CASE("gateway: metrics count requests by method, route and status") {
   }
 }
 
-TEST_CASE("gateway: a trace that a client began is continued, none is invented") {
+TEST_CASE("gateway: a client's trace is continued, and none is invented") {
   gateway_fixture f;
   const std::string trace = "0af7651916cd43dd8448eb211c80319c";
   const auto with = f.get("/livez", "traceparent: 00-" + trace + "-b7ad6b7169203331-01\r\n");

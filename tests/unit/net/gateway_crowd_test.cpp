@@ -1,4 +1,4 @@
-// Many connections at once: who waits for whom.
+// How connections are distributed over threads.
 #include "tests/unit/net/gateway_fixture.hpp"
 
 #include <atomic>

@@ -110,7 +110,7 @@ private:
   std::shared_ptr<known_rings> known_ = std::make_shared<known_rings>();
 };
 
-/// Reads on until `wanted` was there; all that was read.
+/// Reads until `wanted` arrives. Returns everything that was read.
 std::string read_until(raw_client& client, std::string_view wanted) {
   const auto got = client.read_past(wanted);
   return got.value_or("(the stream ended)");
@@ -118,7 +118,7 @@ std::string read_until(raw_client& client, std::string_view wanted) {
 
 }  // namespace
 
-TEST_CASE("events: a stream tells what there is, with ids, kinds and fields") {
+TEST_CASE("events: a stream sends existing events with ids, kinds and fields") {
   gateway_fixture f;
   event_nodes nodes(f);
   nodes["n1"]->events = {event(1, "election", "n2 stands"), event(2, "leader", "n2 leads")};
@@ -135,7 +135,7 @@ TEST_CASE("events: a stream tells what there is, with ids, kinds and fields") {
   CHECK(text.find("id: n1:1f.2\nevent: leader\n") != std::string::npos);
 }
 
-TEST_CASE("events: ?kind= filters, and a kind that is none is named") {
+TEST_CASE("events: ?kind= filters, and an unknown kind is named") {
   gateway_fixture f;
   event_nodes nodes(f);
   nodes["n1"]->events = {event(1, "segment", "rolls"), event(2, "leader", "n2 leads")};
@@ -148,7 +148,7 @@ TEST_CASE("events: ?kind= filters, and a kind that is none is named") {
   CHECK(wrong.body.find("'weather'") != std::string::npos);
 }
 
-TEST_CASE("events: Last-Event-ID resumes behind it, and a slow reader is told of its gap") {
+TEST_CASE("events: Last-Event-ID resumes after it, and a slow reader learns of its gap") {
   gateway_fixture f;
   event_nodes nodes(f);
   nodes["n1"]->forgotten = 5;
@@ -228,7 +228,7 @@ TEST_CASE("events: ?cluster=true merges all members, and continues without one t
   }
 }
 
-TEST_CASE("events: who was away is asked again, though nothing that is wanted happens here") {
+TEST_CASE("events: an unreachable node is asked again, even without matching local events") {
   gateway_fixture f;
   auto of_n1 = std::make_shared<std::atomic<int>>(0);
   auto of_n3 = std::make_shared<std::atomic<int>>(0);
@@ -322,7 +322,7 @@ TEST_CASE("events: the number of streams is limited") {
   CHECK(read_until(fourth, "n2 leads").find("n2 leads") != std::string::npos);
 }
 
-TEST_CASE("events: a quiet stream shows that it lives") {
+TEST_CASE("events: an idle stream sends keep-alives") {
   net::gateway_limits limits;
   limits.event_comment = std::chrono::milliseconds(30);
   gateway_fixture f(limits);

@@ -120,7 +120,7 @@ TEST_CASE("gateway: a body that comes too slowly is answered with 408 and stores
   CHECK(f.node.append_count() == 0);
 }
 
-TEST_CASE("gateway: an idle connection is closed without a word") {
+TEST_CASE("gateway: an idle connection is closed without a response") {
   net::gateway_limits limits;
   limits.idle = milliseconds(50);
   gateway_fixture f(limits);
@@ -148,7 +148,7 @@ TEST_CASE("gateway: a client that never reads is cut off at the write deadline [
     std::this_thread::yield();
   }
   CHECK(client.read_all().size() < 15'000'000);
-  CHECK(f.node.read_count() < 15);  // what nobody read was not asked of the node
+  CHECK(f.node.read_count() < 15);  // the node was not asked for data that the client did not read
 }
 
 TEST_CASE("gateway: the request bodies of all connections are bounded together") {
@@ -193,7 +193,7 @@ TEST_CASE("gateway: connections over the cap are refused, probes are still answe
     REQUIRE(one.get("/v1/streams").status == 200);
 }
 
-TEST_CASE("gateway: nothing is stored of a request whose sender leaves within the body [28]") {
+TEST_CASE("gateway: nothing is stored if the client disconnects during the body [28]") {
   gateway_fixture f;
   const std::string begun = fmt::format(
       "POST {} HTTP/1.1\r\nHost: t\r\nContent-Type: text/plain\r\nContent-Length: 100\r\n\r\nabc",
@@ -283,7 +283,7 @@ TEST_CASE("gateway: HTTP/1.0 gets its answer and the connection closes unless it
   CHECK(std::count(lines.body.begin(), lines.body.end(), '\n') == 3);
 }
 
-TEST_CASE("gateway: Connection: close is honoured and what comes behind is not carried out") {
+TEST_CASE("gateway: Connection: close is honoured, and later requests are ignored") {
   gateway_fixture f;
   raw_client client = f.connect();
   client.send(append_request("a", "Connection: close\r\n") + append_request("b"));
@@ -353,7 +353,7 @@ TEST_CASE("gateway: stopping does not wait longer than its deadline") {
   CHECK(busy.is_closed());
 }
 
-TEST_CASE("gateway: a port that is taken and an address that is none are refused by name") {
+TEST_CASE("gateway: a port in use and an invalid address are refused by name") {
   gateway_fixture f;
   net::gateway_config config;
   config.registry = std::make_shared<prometheus::Registry>();

@@ -32,7 +32,7 @@ TEST_CASE("gateway: a retry with the same key and body gets the first answer") {
   CHECK(f.node.values() == std::vector<std::string>{"x", "other"});
 }
 
-TEST_CASE("gateway: a key with another body is refused, whatever makes the body another one") {
+TEST_CASE("gateway: a key with a different body is refused, whichever part differs") {
   gateway_fixture f;
   REQUIRE(f.post(k_records, "text/plain", "x", key_line("k")).status == 201);
   const auto other = f.post(k_records, "text/plain", "y", key_line("k"));
@@ -57,7 +57,7 @@ TEST_CASE("gateway: a key in quotes is the key between them [42]") {
   CHECK(f.node.values().size() == 2);
 }
 
-TEST_CASE("gateway: a malformed key is refused with a word on what is wrong") {
+TEST_CASE("gateway: a malformed key is refused with the reason") {
   gateway_fixture f;
   struct bad_key {
     std::string lines;
@@ -148,7 +148,7 @@ TEST_CASE("gateway: a producer's appends are stored once each and in order [42]"
   CHECK(f.node.values().size() == 8);
 }
 
-TEST_CASE("gateway: a producer that the log does not know cannot tell what is stored") {
+TEST_CASE("gateway: an unknown producer cannot learn what is stored") {
   gateway_fixture f;
   const auto answer = f.post(k_records, "text/plain", "x", producer_lines("new", "0", "7"));
   CHECK(answer.status == 409);
@@ -156,7 +156,7 @@ TEST_CASE("gateway: a producer that the log does not know cannot tell what is st
   CHECK(says(answer, "\"outcome\":\"unknown\""));
 }
 
-TEST_CASE("gateway: proglog's path takes an identity, too, and ignores no header of ours") {
+TEST_CASE("gateway: proglog's path accepts an identity too, and ignores no Cairn header") {
   gateway_fixture f;
   const std::string body = R"({"record":{"value":"YQ=="}})";
   CHECK(f.post("/", "application/json", body, key_line("k")).status == 200);

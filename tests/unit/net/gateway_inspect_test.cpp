@@ -10,7 +10,7 @@ namespace {
 
 using got = std::optional<net::outcome<net::inspect_answer>>;
 
-/// n1, n2 and n3; n3 does not answer in time, n4 is nobody.
+/// n1, n2 and n3; n3 does not answer in time, n4 does not exist.
 got three_nodes(const v1::InspectRequest& question) {
   auto answer = std::make_shared<v1::InspectAnswer>();
   const std::string node = question.node().empty() ? "n1" : question.node();
@@ -66,7 +66,7 @@ TEST_CASE("gateway: ?node= asks that node, and says when there is none") {
   CHECK(f.get("/v1/actors?cluster=false").body.starts_with("{\"node\":\"n1\","));
 }
 
-TEST_CASE("gateway: ?cluster=true asks all, and one that does not answer spoils nothing") {
+TEST_CASE("gateway: ?cluster=true asks all nodes, and tolerates one that does not answer") {
   gateway_fixture f;
   f.node.answer_questions(three_nodes);
   const auto all = f.get("/v1/actors?cluster=true");
@@ -91,7 +91,7 @@ TEST_CASE("gateway: ?cluster=true asks all, and one that does not answer spoils 
   }
 }
 
-TEST_CASE("gateway: nobody answers for all when this node cannot say who they are") {
+TEST_CASE("gateway: ?cluster=true fails if this node cannot list the members") {
   gateway_fixture f;
   f.node.answer_questions([](const v1::InspectRequest&) -> got {
     return net::failure{.code = errc::overloaded, .detail = "256 questions are open already"};
@@ -105,7 +105,7 @@ TEST_CASE("gateway: nobody answers for all when this node cannot say who they ar
   CHECK(f.get("/v1/actors?cluster=true").body == "{\"nodes\":[]}\n");
 }
 
-TEST_CASE("gateway: a client that goes while all are asked takes its questions with it") {
+TEST_CASE("gateway: questions to all nodes are cancelled when the client disconnects") {
   gateway_fixture f;
   f.node.answer_questions([](const v1::InspectRequest& question) -> got {
     if (question.has_members()) return three_nodes(question);
@@ -121,7 +121,7 @@ TEST_CASE("gateway: a client that goes while all are asked takes its questions w
   CHECK(f.node.wait_for_cancelled(3));
 }
 
-TEST_CASE("gateway: the node and its replica are described with what is not known as null") {
+TEST_CASE("gateway: unknown values of the node and its replica are null") {
   gateway_fixture f;
   f.node.answer_questions(three_nodes);
   const auto facts = f.get("/v1/node");
@@ -139,7 +139,7 @@ TEST_CASE("gateway: the node and its replica are described with what is not know
   CHECK(raft.body.find("\"cause\":\"no-heartbeat\"") != std::string::npos);
 }
 
-TEST_CASE("gateway: whom to ask is judged before anybody is asked") {
+TEST_CASE("gateway: the target is validated before any node is asked") {
   gateway_fixture f;
   for (const char* query : {"node=", "node=n1&cluster=true", "cluster=yes", "node=n1&node=n2"}) {
     for (const char* target :

@@ -1,4 +1,4 @@
-// What the gateway says about requests in the node's log, and what it never says.
+// What the gateway logs about requests, and what it must never log.
 #include "tests/support/log_capture.hpp"
 #include "tests/support/mentions.hpp"
 #include "tests/unit/net/gateway_fixture.hpp"
@@ -36,7 +36,7 @@ std::string request_id_in(const std::string& body) {
   return at == std::string::npos ? std::string() : body.substr(at + key.size(), 32);
 }
 
-TEST_CASE("gateway log: a request is told at debug, with its route, answer, time and id") {
+TEST_CASE("gateway log: a request is logged at debug level with route, status, time and id") {
   gateway_fixture f;
   const log_capture capture;
   set_log_level(k_gateway, log_level::debug);
@@ -53,7 +53,7 @@ TEST_CASE("gateway log: a request is told at debug, with its route, answer, time
   CHECK(field_of(line_with(capture, "/livez"), "request_id").size() == 32);  // made up
 }
 
-TEST_CASE("gateway log: at info, requests that work and clients' mistakes say nothing") {
+TEST_CASE("gateway log: at info level, successes and client errors are not logged") {
   gateway_fixture f;
   const log_capture capture;
   CHECK(f.post(k_records, "text/plain", "hello").status == 201);
@@ -65,8 +65,7 @@ TEST_CASE("gateway log: at info, requests that work and clients' mistakes say no
   CHECK(capture.lines().empty());
 }
 
-TEST_CASE(
-    "gateway log: a write that the node refuses is told, with what follows, and few of them") {
+TEST_CASE("gateway log: refused writes are logged, at a limited rate") {
   gateway_fixture f;
   log_capture capture;
   f.node.fail_appends(net::failure{.code = errc::unavailable, .detail = "no leader is known"});
@@ -88,7 +87,7 @@ TEST_CASE(
   CHECK(testing::mentions(capture.messages().back(), {"36"}));
 }
 
-TEST_CASE("gateway log: an unknown outcome is told as one") {
+TEST_CASE("gateway log: an unknown outcome is logged with its code") {
   gateway_fixture f;
   const log_capture capture;
   f.node.fail_appends(net::failure{.code = errc::outcome_unknown, .detail = "leadership was lost"});
@@ -96,7 +95,7 @@ TEST_CASE("gateway log: an unknown outcome is told as one") {
   CHECK(field_of(line_with(capture, "504"), "code") == "outcome-unknown");
 }
 
-TEST_CASE("gateway log: what is not HTTP is told without what it was, and few times") {
+TEST_CASE("gateway log: invalid HTTP is logged at a limited rate") {
   gateway_fixture f;
   const log_capture capture;
   for (int i = 0; i < 20; ++i)
@@ -104,7 +103,7 @@ TEST_CASE("gateway log: what is not HTTP is told without what it was, and few ti
   CHECK(capture.count(k_gateway, log_level::info, "HTTP") == 5);
 }
 
-TEST_CASE("gateway log: nothing that a client put into its request is ever in a line") {
+TEST_CASE("gateway log: no line contains text from a client's request") {
   gateway_fixture f;
   const log_capture capture;
   for (std::size_t i = 0; i < k_log_components; ++i)

@@ -38,7 +38,7 @@ TEST_CASE("gateway: a long poll ends empty when its time is up") {
         "{\"stream\":\"default\",\"records\":[],\"next_offset\":0,\"end_offset\":0}\n");
 }
 
-TEST_CASE("gateway: who leaves a long poll or a stream is forgotten by the node") {
+TEST_CASE("gateway: the node forgets a client that leaves a long poll or a stream") {
   gateway_fixture f;
   raw_client poll = f.connect();
   poll.send(get("/v1/streams/default/records?wait_ms=60000"));
@@ -87,7 +87,7 @@ TEST_CASE("gateway: Last-Event-ID resumes after it, whatever from says") {
       400);
 }
 
-TEST_CASE("gateway: an idle stream shows signs of life") {
+TEST_CASE("gateway: an idle stream sends keep-alives") {
   net::gateway_limits limits;
   limits.event_comment = milliseconds(10);
   gateway_fixture f(limits);
@@ -117,7 +117,7 @@ TEST_CASE("gateway: a stream that fails ends with an error event") {
         std::string::npos);
 }
 
-TEST_CASE("gateway: a slow reader of a stream holds nothing but a step of it") {
+TEST_CASE("gateway: a slow reader of a stream holds only one chunk") {
   gateway_fixture f;
   const std::string value = "\"" + std::string(100'000, 'x') + "\"";
   for (int i = 0; i < 300; ++i)

@@ -77,11 +77,11 @@ TEST_CASE("web access: a page cannot store by following a link or sending a form
   check_refused(f.ask(request("POST", "/", "t", k_navigation, "{\"record\":{\"value\":\"eA==\"}}")),
                 "origin-not-allowed");
   CHECK(f.node.values().empty());
-  // What a person opens by a link is shown to the person.
+  // Following a link is allowed: only the user sees the response.
   CHECK(f.ask(request("GET", "/v1/cluster", "t", k_navigation)).status == 200);
 }
 
-TEST_CASE("web access: a name that is not the node's is refused, whatever is asked") {
+TEST_CASE("web access: a foreign host name is refused on every path") {
   gateway_fixture f;
   for (const std::string_view host :
        {"evil.example", "evil.example:8080", "127.0.0.1.evil.example", "localhost.evil.example",
@@ -108,7 +108,7 @@ TEST_CASE("web access: a name that is not the node's is refused, whatever is ask
   CHECK(f.ask("GET /livez HTTP/1.0\r\n\r\n").status == 200);
 }
 
-TEST_CASE("web access: with any host allowed, only pages are judged") {
+TEST_CASE("web access: with any host allowed, only the origin is checked") {
   net::web_access_config web;
   web.any_host = true;
   gateway_fixture f({}, 1, web);

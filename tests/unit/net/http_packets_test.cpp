@@ -1,4 +1,4 @@
-// The network may cut a message anywhere. Whatever the borders are, it means the same.
+// The network may split a message anywhere. The result must not depend on where.
 #include "net/http/chunk_decoder.hpp"
 #include "net/http/header_scan.hpp"
 #include "net/http/request_parser.hpp"
@@ -15,7 +15,7 @@ namespace {
 
 using packets = std::vector<std::string_view>;
 
-// `read` must say the same of `bytes` in one packet, cut at any one place and at any two.
+// `read` must give the same result for `bytes` in one, two or three packets.
 void check_all_cuts(std::string_view bytes,
                     const std::function<std::string(const packets&)>& read) {
   CAPTURE(bytes);

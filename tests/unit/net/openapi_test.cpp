@@ -21,7 +21,7 @@ std::string lower(std::string_view text) {
 /// "get /v1/streams" of every operation.
 std::set<std::string> operations_of(simdjson::dom::element document) {
   std::set<std::string> out;
-  // Named: a range-for would not keep what value() gives out.
+  // A variable, because a range-for would not keep the temporary alive.
   const simdjson::dom::object paths = document["paths"].get_object().value();
   for (const auto path : paths) {
     const simdjson::dom::object operations = path.value.get_object().value();

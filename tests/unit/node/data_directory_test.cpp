@@ -36,7 +36,7 @@ TEST_CASE("data directory: the first start binds it durably to a node and a rand
         first.cluster_id);
 }
 
-TEST_CASE("data directory: a joiner belongs to nobody until it is bound, then for ever") {
+TEST_CASE("data directory: a joining node has no cluster until it is bound, and then keeps it") {
   sim_env env;
   std::string data_id;
   {
@@ -168,7 +168,7 @@ TEST_CASE("data directory: a start that is cut off at any write can be repeated"
   }
 }
 
-TEST_CASE("data directory: an identity that was lost or damaged is not made up") {
+TEST_CASE("data directory: a lost or damaged identity is not recreated") {
   sim_env env;
   REQUIRE(data_directory::open(env, "/data", "n1", first_start::alone).ok());
   env.put_file("/data/meta.toml", as_byte_span("format = 1\nnode_id = \"n1\"\n"));
@@ -208,7 +208,7 @@ TEST_CASE("data directory: ports.json is written on a full disk, too, again and 
   for (int life = 0; life < 4; ++life) {
     auto data = data_directory::open(env, "/data", "n1", first_start::alone);
     REQUIRE(data.ok());
-    data->remove_ports();  // of the life before, which was killed
+    data->remove_ports();  // of the previous run, which was killed
     CHECK_FALSE(env.exists("/data/ports.json"));
     const auto told = data->write_ports(life % 2 == 0 ? ports : longer);
     CHECK_MESSAGE(told.ok(), told.error().detail);
@@ -216,7 +216,8 @@ TEST_CASE("data directory: ports.json is written on a full disk, too, again and 
   }
 }
 
-TEST_CASE("data directory: ports.json survives that somebody removed it before the disk was full") {
+TEST_CASE(
+    "data directory: ports.json is written even if it was removed before the disk filled up") {
   sim_env env;
   auto data = data_directory::open(env, "/data", "n1", first_start::alone);
   REQUIRE(data.ok());

@@ -1,4 +1,4 @@
-// What the gateway takes as ?kind=, and the console as --kind, is what the actors tell.
+// The gateway's ?kind= and the console's --kind accept the kinds that the actors report.
 #include "actors/events/node_events.hpp"
 #include "apps/console/event_commands.hpp"
 #include "net/handlers/node_event_stream.hpp"
@@ -7,7 +7,7 @@
 
 namespace cairn::testing {
 
-TEST_CASE("events: every kind that a node tells can be asked for by name, and no other") {
+TEST_CASE("events: exactly the kinds that a node reports can be requested by name") {
   std::vector<std::string_view> told;
   for (unsigned kind = 0;; ++kind) {
     const auto name = to_string(static_cast<actors::event_kind>(kind));

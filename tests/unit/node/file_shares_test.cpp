@@ -6,7 +6,7 @@
 
 using namespace cairn;
 
-TEST_CASE("file shares: with enough of them everybody gets what was configured") {
+TEST_CASE("file shares: with enough descriptors all configured limits apply") {
   apps::node_config config;
   const apps::node_config wanted;
   REQUIRE(apps::fit_to_open_files(config, 1'000'000).ok());

@@ -30,7 +30,7 @@ void empty(large_block_cache& cache) {
 
 }  // namespace
 
-TEST_CASE("large blocks: one that was kept is handed out again, once") {
+TEST_CASE("large blocks: a cached block is reused once") {
   large_block_cache cache;
   CHECK(cache.take(k_mib) == nullptr);
   const auto one = make_block(k_mib);
@@ -42,7 +42,7 @@ TEST_CASE("large blocks: one that was kept is handed out again, once") {
   std::free(one.address);
 }
 
-TEST_CASE("large blocks: nobody gets less than was asked for, or more than half as much again") {
+TEST_CASE("large blocks: a block has 100 to 150 % of the requested size") {
   large_block_cache cache;
   const auto one = make_block(3 * k_mib);
   REQUIRE(cache.keep(one.address, one.bytes));
@@ -52,7 +52,7 @@ TEST_CASE("large blocks: nobody gets less than was asked for, or more than half 
   std::free(one.address);
 }
 
-TEST_CASE("large blocks: of those that fit, the one that was freed last is handed out") {
+TEST_CASE("large blocks: the most recently freed block that fits is reused") {
   large_block_cache cache;
   const auto first = make_block(k_mib);
   const auto second = make_block(k_mib);

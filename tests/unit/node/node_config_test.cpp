@@ -29,7 +29,7 @@ struct fake_sources {
     return read_command_line(arguments, sources);
   }
 
-  /// The complaint about these arguments.
+  /// The error message for these arguments.
   [[nodiscard]] std::string complaint(const std::vector<std::string>& arguments) const {
     const auto line = read(arguments);
     REQUIRE_FALSE(line.ok());
@@ -99,7 +99,7 @@ TEST_CASE("node config: every flag is a key of the file too, spelled either way"
   CHECK(line->config.bootstrap);
 }
 
-TEST_CASE("node config: a complaint names the flag, variable or key") {
+TEST_CASE("node config: an error names the flag, variable or key") {
   fake_sources sources;
   CHECK(contains(sources.complaint({"--http", "localhost:80"}), "--http"));
   CHECK(contains(sources.complaint({"--nonsense"}), "--nonsense"));
@@ -165,7 +165,7 @@ TEST_CASE("node config: lists are values between commas, repeated flags, or an a
   CHECK(contains(sources.complaint({"--config", "c"}), "readers"));
 }
 
-TEST_CASE("node config: others are told an address that they can reach") {
+TEST_CASE("node config: the advertised address is reachable by others") {
   const fake_sources sources;
   CHECK(contains(sources.complaint({"--peer", "0.0.0.0:7080"}), "--advertise-host"));
   CHECK(contains(sources.complaint({"--peer", "[::]:7080"}), "--advertise-host"));
@@ -207,7 +207,7 @@ TEST_CASE("node config: no two settings share a name") {
     CHECK(names.insert(option.variable()).second);
 }
 
-TEST_CASE("config values: sizes, durations, addresses and what is none") {
+TEST_CASE("config values: sizes, durations and addresses are parsed, and invalid ones refused") {
   CHECK(*parse_bytes("4096", 1, k_gib_bytes) == 4096);
   CHECK(*parse_bytes("3KiB", 1, k_gib_bytes) == 3072);
   CHECK_FALSE(parse_bytes("3KB", 1, k_gib_bytes).ok());

@@ -116,7 +116,7 @@ TEST_CASE("node log: a line as text and as JSON, with fields") {
         R"("message":"no \"answer\" of\u000an2","term":3,"peer":"n2","why":"it is = slow"})");
 }
 
-TEST_CASE("log levels: one for all, others for single components; what is wrong is named") {
+TEST_CASE("log levels: a default and per-component levels are parsed, and errors are named") {
   const auto levels = parse_log_levels("warning,raft=debug,peer=off");
   REQUIRE(levels.ok());
   CHECK(levels->at(static_cast<std::size_t>(log_component::raft)) == log_level::debug);
@@ -158,7 +158,7 @@ TEST_CASE("node log: lines come out in order, each as one line of its component"
 }
 
 // The pipe is full and nobody reads it: this test would never end if a caller waited.
-TEST_CASE("node log: a caller that logs never waits, and what was lost is told") {
+TEST_CASE("node log: logging never blocks, and dropped lines are reported") {
   small_pipe pipe;
   constexpr int k_lines = 20'000;
   node_log log(settings_for(pipe, log_format::text));
@@ -190,7 +190,7 @@ TEST_CASE("node log: a caller that logs never waits, and what was lost is told")
   CHECK(has(lines.front(), "the first one"));
 }
 
-TEST_CASE("node log: the end comes although nobody reads") {
+TEST_CASE("node log: shutdown finishes even if the output is not read") {
   small_pipe pipe;
   const auto begun = std::chrono::steady_clock::now();
   {
@@ -258,7 +258,7 @@ TEST_CASE("node log: a failed check ends the process although nobody reads") {
   CHECK(WTERMSIG(how) == SIGABRT);
 }
 
-TEST_CASE("node log: a crash gives the queue a moment, and stays that crash") {
+TEST_CASE("node log: a crash briefly flushes the queue, and keeps its signal") {
   small_pipe pipe;
   const int how = in_child(pipe, log_format::text, [] {
     log_info(log_component::raft).say("the last words");
@@ -272,7 +272,7 @@ TEST_CASE("node log: a crash gives the queue a moment, and stays that crash") {
   CHECK(has(lines[0], "the last words"));
 }
 
-TEST_CASE("node log: a mapped file that was cut short is named as what it is, and when") {
+TEST_CASE("node log: SIGBUS from a truncated file is reported with its time") {
   for (const auto format : {log_format::json, log_format::text}) {
     small_pipe pipe;
     const auto before = utc_text(std::chrono::duration_cast<std::chrono::milliseconds>(

@@ -31,7 +31,7 @@ std::vector<std::string> dumps_in(const std::string& directory) {
   return found;
 }
 
-// What the process does whose check fails; never returns.
+// Runs in the child process and fails a check.
 [[noreturn]] void fail_a_check(const std::string& directory) {
   const int said = ::open((directory + "/stderr").c_str(), O_WRONLY | O_CREAT, 0600);
   ::dup2(said, STDERR_FILENO);
@@ -39,7 +39,7 @@ std::vector<std::string> dumps_in(const std::string& directory) {
   recorded_trio trio;
   const std::uint64_t leader = trio.await_leader();
   const apps::dump_on_failed_check dumps(directory, trio[leader].recorder);
-  // No driver does this: so much is not there.
+  // Invalid input: the log is not that long.
   trio[leader].core.step(raft::log_trimmed{log_index(1'000'000), record_offset(5)});
   ::_exit(0);
 }

@@ -50,7 +50,7 @@ TEST_CASE("commit stall: a leader whose entries are lost gives way, and another 
   CHECK(leader_of(group, 3) == next);
 }
 
-TEST_CASE("commit stall: without entries that wait nobody gives way") {
+TEST_CASE("commit stall: a leader without pending entries stays") {
   raft_group group(3);
   raft_node& leader = group.elect(1);
   leader.propose(1, 10);
@@ -101,7 +101,7 @@ TEST_CASE("commit stall: a follower that takes small entries does not hold up a 
   CHECK(leader_of(group, 5) > 1);
 }
 
-TEST_CASE("commit stall: the only one that can lead leads again") {
+TEST_CASE("commit stall: the only possible leader is elected again") {
   raft_group group(3);
   raft_node& leader = group.elect(1);
   const auto lost = [](const message& m) { return large_lost(1)(m) || testing::cut_off({3})(m); };

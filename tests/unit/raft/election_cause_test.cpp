@@ -132,7 +132,7 @@ TEST_CASE("election cause: the leader is no longer a voter") {
   CHECK(group[winner].elections.front().previous == node_id(1));
 }
 
-TEST_CASE("election cause: there is nobody else to ask") {
+TEST_CASE("election cause: the node is the only voter") {
   raft_group group(1);
   group.elect(1);
   const auto* step = first_of(group[1], election_stage::stands);
@@ -140,7 +140,7 @@ TEST_CASE("election cause: there is nobody else to ask") {
   CHECK(step->cause == election_cause::only_voter);
 }
 
-TEST_CASE("election cause: what is asked in vain is told as lost, with the same cause") {
+TEST_CASE("election cause: a failed attempt is reported as lost, with the same cause") {
   raft_group group(3);
   raft_node& node = group[1];
   node.time_out();

@@ -281,7 +281,7 @@ TEST_CASE("election: a leader whose links closed is replaced without waiting for
   }
 }
 
-TEST_CASE("election: of two that lost their leader the one with the newer log wins soon") {
+TEST_CASE("election: after the leader is lost, the follower with the newer log wins soon") {
   raft_group group(3);
   raft_node& leader = group.elect(1);
   group.tick(3);
@@ -293,7 +293,7 @@ TEST_CASE("election: of two that lost their leader the one with the newer log wi
   CHECK(group[3].core.as() == role::leader);
 }
 
-TEST_CASE("election: who notices late that the leader is gone is asked again") {
+TEST_CASE("election: a node that notices the leader's loss late is asked again") {
   raft_group group(3);
   group.elect(1);
   group.tick(3);
@@ -334,7 +334,7 @@ TEST_CASE("election: what a dead leader had sent does not delay the next one") {
   CHECK((group[2].core.as() == role::leader || group[3].core.as() == role::leader));
 }
 
-TEST_CASE("election: a leader that is heard of has a link, whatever was said of it") {
+TEST_CASE("election: a message from the leader overrides a report that its link closed") {
   raft_group group(3);
   group.elect(1);
   group.tick(3);
@@ -346,7 +346,7 @@ TEST_CASE("election: a leader that is heard of has a link, whatever was said of 
   CHECK(group[2].elections.empty());
 }
 
-TEST_CASE("election: nobody counts as silent while messages are unread") {
+TEST_CASE("election: no node counts as silent while messages are unread") {
   raft_group group(3);
   raft_node& leader = group.elect(1);
   group.tick(3);

@@ -143,7 +143,7 @@ TEST_CASE("quorum: any two quorums of successive configurations meet (paper sect
   }));
 }
 
-TEST_CASE("quorum: nobody agrees on anything when nobody votes") {
+TEST_CASE("quorum: without voters there is no agreement") {
   const configuration empty;
   CHECK(quorum_value(empty, [](node_id) { return 5; }) == 0);
   CHECK(quorum_vote(empty, [](node_id) { return std::optional<bool>(true); }) == vote_result::lost);

@@ -247,7 +247,7 @@ TEST_CASE("replication: entries that storage cannot read are asked for again by 
     leader.loads.clear();
     leader.step(entries_loaded{want.peer, want.request, {}});
     leader.step(persist_done{});
-    CHECK(leader.loads.empty());  // else a bad sector keeps a core busy
+    CHECK(leader.loads.empty());  // otherwise a bad sector causes a busy loop
     group.tick(static_cast<int>(config_of(1).heartbeat_ticks));
     REQUIRE(leader.loads.size() == 1);
     CHECK(leader.loads[0].request != want.request);
@@ -339,7 +339,7 @@ TEST_CASE("proposal: timestamps never go back") {
   CHECK(leader->core.log().at(log_index(3)).timestamp_ms == 500);
 }
 
-TEST_CASE("proposal: nothing is stamped older than what a snapshot stands for") {
+TEST_CASE("proposal: no timestamp is older than the snapshot's") {
   raft_node node(config_of(1), booted(first(3), {}, 1));
   snapshot content;
   content.last = {log_index(8), term_id(2)};

@@ -8,7 +8,7 @@ namespace cairn::testing {
 namespace {
 
 constexpr std::string_view k_separator = "----";
-// More than any group or log of a script needs: what is beyond it is a slip of the pen.
+// No script needs more, so larger numbers are typing errors.
 constexpr std::uint64_t k_list_max = 1000;
 
 std::vector<std::string> lines_of(std::string_view text) {

@@ -45,7 +45,7 @@ public:
   explicit script_args(std::string_view line);
 
   [[nodiscard]] const std::string& command() const { return command_; }
-  /// The next word, of which `what` is said when it is missing.
+  /// The next word. `what` names it in the error if it is missing.
   std::string word(std::string_view what);
   [[nodiscard]] bool has_word() const { return !words_.empty(); }
   std::uint64_t number(std::string_view what);

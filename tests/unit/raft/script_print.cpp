@@ -150,7 +150,7 @@ std::string print(log_position position) {
 
 std::string print(const entry& e) {
   std::string text = fmt::format("{} {}", print(e.position()), print_payload(e));
-  // A data entry of one record is the rule.
+  // The default is a data entry with one record.
   if (e.kind == entry_kind::data && e.record_count != 1) {
     text += fmt::format(" records {}", e.record_count);
   }

@@ -77,7 +77,7 @@ std::string problem_of(std::string_view text) {
 
 }  // namespace
 
-TEST_CASE("raft scripts: print what is expected") {
+TEST_CASE("raft scripts: the output matches the files") {
   const char* rewrite = std::getenv("CAIRN_REWRITE");
   const auto paths = all_scripts();
   CHECK(paths.size() >= 15);

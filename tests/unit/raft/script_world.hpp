@@ -30,7 +30,7 @@ struct script_disk {
   [[nodiscard]] raft::boot_state boot() const;
 };
 
-/// Gives one number again and again: the timeout of an election is then known.
+/// Always returns the same number, so the election timeout is known.
 struct script_random final : raft::random_source {
   explicit script_random(std::uint64_t number) : value(number) {}
   std::uint64_t next() override { return value; }
@@ -48,7 +48,7 @@ struct script_node {
   std::vector<raft::snapshot_needed> snapshots;
 };
 
-/// Which messages in flight are meant.
+/// Selects messages in flight.
 struct script_filter {
   std::uint64_t from = 0;  // 0: any
   std::uint64_t to = 0;
@@ -81,11 +81,11 @@ public:
   bool snapshot(std::uint64_t number, std::uint64_t last);
   /// @pre what is removed is visible and durable.
   void compact(std::uint64_t number, std::uint64_t last_removed);
-  /// What is being written is lost, or on disk without anybody knowing (`written`).
+  /// The write in flight is lost, or reaches the disk unacknowledged (`written`).
   void crash(std::uint64_t number, bool written);
   void restart(std::uint64_t number);
 
-  /// These work on the messages that are in flight when they begin. @returns how many they meant.
+  /// These work on the messages that are in flight when they begin. @returns how many matched.
   std::size_t deliver(const script_filter& which);
   std::size_t drop(const script_filter& which);
   std::size_t duplicate(const script_filter& which);

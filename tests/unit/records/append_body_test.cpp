@@ -71,7 +71,7 @@ TEST_CASE("append body: the content type is kept when it is not the usual one") 
   CHECK(good("x", options_for("application/octet-stream"))[0].content_type.empty());
 }
 
-TEST_CASE("append body: a JSON error is one of the request and names the place") {
+TEST_CASE("append body: invalid JSON is a client error that names the position") {
   const auto failure = bad("{\"a\":1,}", options_for("application/json"));
   CHECK(failure.code == errc::invalid_argument);
   CHECK(testing::mentions(failure.detail, {"body", "byte 7"}));

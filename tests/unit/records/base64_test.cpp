@@ -40,7 +40,7 @@ TEST_CASE("base64: what is encoded is decoded to the same bytes") {
   }));
 }
 
-TEST_CASE("base64: every text that is taken is the one spelling of its bytes") {
+TEST_CASE("base64: every accepted text is the canonical encoding of its bytes") {
   CHECK(rc::check([] {
     const auto text = *rc::gen::container<std::string>(
         *rc::gen::element<std::size_t>(4, 8),

@@ -141,13 +141,13 @@ TEST_CASE("json: 1,000 levels are taken, 1,001 are refused, whatever is innermos
   CHECK_FALSE(checker.check(nested(1000, "1,")).ok());
 }
 
-TEST_CASE("json: a text may stand in the middle of others without a copy") {
+TEST_CASE("json: a text inside a larger buffer needs no copy") {
   const std::string lines = "[1]\n[2]x\n{\"a\":[3]}\n" + std::string(100, ' ');
   json_checker checker;
   CHECK(checker.check(std::string_view(lines).substr(0, 3), lines.size()).ok());
   CHECK_FALSE(checker.check(std::string_view(lines).substr(4, 4), lines.size() - 4).ok());
   CHECK(checker.check(std::string_view(lines).substr(9, 9), lines.size() - 9).ok());
-  // What follows the text must not heal it.
+  // The bytes after the text must not make it valid.
   CHECK_FALSE(checker.check(std::string_view(lines).substr(9, 8), lines.size() - 9).ok());
   CHECK_FALSE(checker.check(std::string_view("\"a\"", 3).substr(0, 2), 3).ok());
 }

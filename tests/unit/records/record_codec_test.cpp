@@ -280,7 +280,7 @@ TEST_CASE("batch_encoder: can be used again after finish, and its overhead bound
   CHECK(encoder.finish().payload.empty());
 }
 
-TEST_CASE("usual_content_type: stands in when none was kept") {
+TEST_CASE("usual_content_type: is the default when none was stored") {
   record_view view;
   view.kind = value_kind::text;
   CHECK(content_type_of(view) == "text/plain");

@@ -45,7 +45,7 @@ const std::string k_head = "{\"offset\":7,\"timestamp\":\"2026-11-22T21:14:00.12
 
 }  // namespace
 
-TEST_CASE("record object: a JSON value stands in it as it is") {
+TEST_CASE("record object: a JSON value is embedded unchanged") {
   CHECK(json_of(value_of("{\"a\": 1e999}")) == k_head + ",\"value\":{\"a\": 1e999}}");
 }
 

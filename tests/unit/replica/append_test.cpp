@@ -19,7 +19,7 @@ TEST_CASE("replica: a lone voter leads at once and publishes what it has") {
   CHECK(host.released_bytes == 2 * item_of(1).payload.size());
 }
 
-TEST_CASE("replica: what comes during a write becomes one entry of the next") {
+TEST_CASE("replica: appends that arrive during a write become one entry of the next") {
   replica_host host(1, 1);
   host.run();
   host.hold_writes = true;
@@ -70,7 +70,7 @@ TEST_CASE("replica: a committed append is answered when its own node has applied
   CHECK(leader.published == record_offset(1));
 }
 
-TEST_CASE("replica: a lost lead leaves what was proposed unknown") {
+TEST_CASE("replica: losing leadership leaves proposed appends unknown") {
   replica_group group(3);
   replica_host& leader = group.elect();
   const std::uint64_t number = group.number_of(leader);
@@ -120,7 +120,7 @@ TEST_CASE("replica: without a leader appends are held, then rejected") {
   CHECK(group[1].code(1) == errc::unavailable);
 }
 
-TEST_CASE("replica: an append that was held is taken by the leader that comes") {
+TEST_CASE("replica: a held append goes to the next leader") {
   replica_group group(3);
   group[2].it.append(1, {item_of(1)});
   group.elect();
@@ -140,7 +140,7 @@ TEST_CASE("replica: an expected offset that was missed is answered once that is 
   CHECK(leader.code(3) == errc::expected_offset_missed);
 }
 
-TEST_CASE("replica: a leader that is cut off says nobody was first") {
+TEST_CASE("replica: a leader that is cut off does not report a missed condition") {
   replica_group group(3);
   replica_host& old = group.elect();
   group.isolate(group.number_of(old));
@@ -174,7 +174,7 @@ TEST_CASE("replica: a full disk refuses whole appends, and takes them again") {
   CHECK_FALSE(host.disk_full);
 }
 
-TEST_CASE("replica: a full disk stays full, whatever squeezes in, until there is room for more") {
+TEST_CASE("replica: a disk counts as full until it has enough space, even if small appends fit") {
   replica_host host(1, 1);
   std::uint64_t now_ms = 0;
   const auto pass_seconds = [&](int count) {
@@ -186,7 +186,7 @@ TEST_CASE("replica: a full disk stays full, whatever squeezes in, until there is
   };
   host.room_bytes = 300;
   host.run();
-  CHECK_FALSE(host.disk_full);  // not all that is wanted in stock, but nothing has been refused
+  CHECK_FALSE(host.disk_full);  // less is reserved than wanted, but nothing has been refused
   pass_seconds(3);
   CHECK_FALSE(host.disk_full);
   host.it.append(1, {item_of(1, 1000)});
@@ -262,7 +262,7 @@ TEST_CASE("replica: appends and the core's own entries are not written together"
   CHECK(with_own >= 2);
 }
 
-TEST_CASE("replica: after a large refusal a disk is full until there is room for as much") {
+TEST_CASE("replica: after a large append is refused, the disk is full until it would fit") {
   replica_host host(1, 1);
   host.room_bytes = 10 * k_mib_bytes;  // more than is kept in stock
   host.run();
@@ -306,7 +306,7 @@ TEST_CASE("replica: a leader whose disk is full transfers leadership to a node t
   replica_group group(3);
   replica_host& full = group.elect();
   full.room_bytes = 0;
-  // What it had in stock is used up first.
+  // Its reserved space is used first.
   request_id id = 0;
   for (bool refused = false; !refused && id < 10;) {
     full.it.append(1, {item_of(++id, 8 << 20)});
@@ -326,10 +326,10 @@ TEST_CASE("replica: a leader whose disk is full transfers leadership to a node t
   replica_group group(5);
   replica_host& full = group.elect();
   full.room_bytes = 0;
-  full.it.append(1, {item_of(1)});  // what was in stock is gone with it
+  full.it.append(1, {item_of(1)});  // the reserved space is gone too
   group.tick(4);
   REQUIRE(full.code(1) == errc::none);
-  // It lacks nothing either, so only its silence tells it from the others.
+  // It has all entries too, so it differs only in being silent.
   group.isolate(group.number_of(full) == 1 ? 2 : 1);
   group.tick(30);
   REQUIRE(full.it.leads());
@@ -340,7 +340,7 @@ TEST_CASE("replica: a leader whose disk is full transfers leadership to a node t
   CHECK_FALSE(full.it.leads());
 }
 
-TEST_CASE("replica: a write that finds no room is given out again, appends are refused meanwhile") {
+TEST_CASE("replica: a write that finds no space is retried, and appends are refused meanwhile") {
   replica_host host(1, 1);
   host.hold_writes = true;
   host.run();
@@ -380,7 +380,7 @@ TEST_CASE("replica: a failed write leaves what it held unknown and refuses the r
   CHECK(host.it.fence_reason() == "the disk says no");
 }
 
-TEST_CASE("replica: closing carries out what waits and refuses what comes") {
+TEST_CASE("replica: closing finishes pending appends and refuses new ones") {
   replica_host host(1, 1);
   host.run();
   host.hold_writes = true;

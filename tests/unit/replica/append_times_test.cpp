@@ -16,7 +16,7 @@ TEST_CASE("append times: a duration belongs to the first bucket whose bound is n
   CHECK(time_bucket_of(UINT64_MAX) == k_time_bucket_count - 1);
 }
 
-TEST_CASE("append times: a weight counts as often, and so does its time") {
+TEST_CASE("append times: a weight multiplies the count and the sum") {
   time_counts counts;
   counts.add(30'000, 4);
   counts.add(30'000, 0);

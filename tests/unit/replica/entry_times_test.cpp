@@ -45,7 +45,7 @@ struct world {
 
 }  // namespace
 
-TEST_CASE("entry times: an entry's way through a group of three, point by point") {
+TEST_CASE("entry times: each step of an entry in a group of three has a time") {
   world w;
   w.lead(group_of(3));
   w.propose(7, 1'000, 4);
@@ -134,7 +134,7 @@ TEST_CASE("entry times: one acknowledgement, one commit and one write can cover 
   CHECK(w.way(7)->committed_ns == 3'400);
 }
 
-TEST_CASE("entry times: the ring forgets the oldest and never speaks of one entry for another") {
+TEST_CASE("entry times: the ring drops the oldest entries and never confuses two") {
   world w;
   w.lead(group_of(3));
   const std::uint64_t last = 3 * entry_times::k_entries_max + 5;
@@ -150,8 +150,7 @@ TEST_CASE("entry times: the ring forgets the oldest and never speaks of one entr
   CHECK_FALSE(w.way(last + 1));
 }
 
-TEST_CASE(
-    "entry times: what another lead has proposed is not counted, nor by whom it was followed") {
+TEST_CASE("entry times: entries and acknowledgements of another term are not counted") {
   world w;
   w.lead(group_of(3));
   w.propose(4, 1'000);

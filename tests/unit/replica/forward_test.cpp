@@ -44,7 +44,7 @@ TEST_CASE("forward: a link that is lost leaves the outcome unknown") {
   CHECK(host.code(1) == errc::outcome_unknown);
 }
 
-TEST_CASE("forward: what was not sent is tried again") {
+TEST_CASE("forward: an append that was not sent is retried") {
   replica_group group(3);
   replica_host& leader = group.elect();
   replica_host& host = group.follower();
@@ -68,7 +68,7 @@ TEST_CASE("forward: a leader that is dead for good ends the wait") {
   host.it.append(1, {item_of(1)});
   host.run();
   host.forwards.clear();                  // it has reached the leader, which says nothing more
-  group.cut = {group.number_of(leader)};  // and nobody is told of a lost link
+  group.cut = {group.number_of(leader)};  // without reporting a lost link
   group.tick(60);
   CHECK(host.code(1) == errc::outcome_unknown);
 }
@@ -99,7 +99,8 @@ TEST_CASE("forward: a node that does not lead refuses, and the sender tries the 
   CHECK(host.code(2) == errc::none);
 }
 
-TEST_CASE("forward: outcomes of an earlier life, of another node, or twice, change nothing") {
+TEST_CASE(
+    "forward: outcomes from an earlier run, from another node, or duplicates change nothing") {
   replica_group group(3);
   replica_host& leader = group.elect();
   replica_host& host = group.follower();
@@ -124,7 +125,7 @@ TEST_CASE("forward: outcomes of an earlier life, of another node, or twice, chan
   CHECK(host.code(1) == errc::disk_full);
 }
 
-TEST_CASE("forward: a leader takes only so much of other nodes") {
+TEST_CASE("forward: a leader limits the appends forwarded to it") {
   replica_group group(3);
   replica_host& leader = group.elect();
   const raft::node_id other(group.number_of(group.follower()));

@@ -110,7 +110,7 @@ TEST_CASE("log clock: time jumps ahead after a month without power, if a majorit
   CHECK(c.log.wrong(c.members).empty());
 }
 
-TEST_CASE("log clock: what a majority has said holds while nobody is heard") {
+TEST_CASE("log clock: the majority's time holds while no node answers") {
   clocks c(3, k_now - 30 * 24 * k_hour);
   c.hear(k_second, 0);
   CHECK(c.error() == 0);
@@ -123,7 +123,7 @@ TEST_CASE("log clock: what a majority has said holds while nobody is heard") {
   CHECK(c.error() == 0);
 }
 
-TEST_CASE("log clock: a clock that was corrected while it was not heard has no say") {
+TEST_CASE("log clock: the old value of a clock that was corrected while silent is ignored") {
   clocks c(3, k_now);
   c.hear(k_third, k_year);
   c.pass(20'000);

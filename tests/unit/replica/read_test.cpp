@@ -49,7 +49,7 @@ TEST_CASE("barrier: waits for a leader, but not beyond its time") {
   CHECK(group[1].barriers[2].code == errc::none);
 }
 
-TEST_CASE("barrier: a lone voter needs nobody") {
+TEST_CASE("barrier: a single voter passes at once") {
   replica_host host(1, 1);
   host.run();
   host.it.append(1, {item_of(1)});
@@ -59,7 +59,7 @@ TEST_CASE("barrier: a lone voter needs nobody") {
   CHECK(host.barriers[1].code == errc::none);
 }
 
-TEST_CASE("await: told once the end is beyond") {
+TEST_CASE("await: a reader is notified once the end passes its offset") {
   replica_group group(3);
   replica_host& leader = group.elect();
   leader.it.await(1, record_offset(0));
@@ -108,7 +108,7 @@ TEST_CASE("requests: a node that does not lead refuses them") {
   CHECK(host.requests[1].code == errc::unavailable);
 }
 
-TEST_CASE("publish: what was on disk at the start is shown once the group says so") {
+TEST_CASE("publish: entries found at startup become visible once they are known to be committed") {
   raft::boot_state boot = replica_host::boot_of(3);
   boot.last = log_index(5);
   boot.next_offset = record_offset(40);
@@ -147,7 +147,7 @@ TEST_CASE("snapshot: a follower keeps its log until it has copied the streams") 
   CHECK(group[lost].writes.back()->install.value().last_timestamp_ms == saved.timestamp_ms);
 }
 
-TEST_CASE("start: what is known to be committed is shown before anybody is heard, the rest after") {
+TEST_CASE("start: entries known to be committed are visible at once, the rest after contact") {
   raft::boot_state boot = replica_host::boot_of(3);
   boot.last = log_index(6);
   boot.next_offset = record_offset(9);

@@ -1,4 +1,4 @@
-// Rot on several replicas at once: as long as each entry has one good copy, all of them come back.
+// Damage on several replicas at once is repaired as long as each entry has one good copy.
 #include "actors/replica/log_repair.hpp"
 #include "actors/replica/log_store.hpp"
 #include "storage/log/background_work.hpp"
@@ -66,7 +66,7 @@ struct member {
   [[nodiscard]] errc read(std::uint64_t offset) const {
     return store->reader()->read_entries(log_index(offset + 1), {.bytes_max = 1}).code();
   }
-  /// Reads the log with entry after entry, as a reader does that meets damage in the middle.
+  /// The offsets that cannot be read.
   [[nodiscard]] std::vector<std::uint64_t> unreadable() const {
     std::vector<std::uint64_t> found;
     for (std::uint64_t offset = 0; offset < k_entries; ++offset) {
@@ -98,7 +98,7 @@ struct trio {
 
   member& operator[](std::size_t i) { return *members[i]; }
 
-  /// Everybody works until nobody has anything to do at once.
+  /// Runs all members until they are idle.
   void settle() {
     for (bool busy = true; busy;) {
       busy = false;
@@ -203,7 +203,7 @@ TEST_CASE("repair: neighbours that are damaged on different members are repaired
     CHECK(group[i].unreadable().empty());
 }
 
-TEST_CASE("repair: what is damaged everywhere is named, refused, and tried again later") {
+TEST_CASE("repair: an entry damaged on all members is reported, refused, and retried later") {
   trio group;
   for (std::size_t i = 0; i < 3; ++i)
     group[i].env.flip_bit(group[i].stores[1], 150);
@@ -251,7 +251,7 @@ TEST_CASE("repair: a member that cannot be asked may have the copy") {
   CHECK(m.unreadable().empty());
 }
 
-TEST_CASE("repair: a disk that does not take the copy is told apart") {
+TEST_CASE("repair: a failure to write the copy is reported separately") {
   trio group;
   member& m = group[0];
   m.env.flip_bit(m.stores[1], 150);

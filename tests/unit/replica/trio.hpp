@@ -30,7 +30,7 @@ namespace cairn::testing {
   return item;
 }
 
-/// One replica and what it has said. Writes are done at once unless `hold_writes`.
+/// One replica and its outputs. Writes are done at once unless `hold_writes`.
 struct replica_host {
   replica_host(std::uint64_t number, std::uint64_t count)
       : random(number), it(config_of(number), boot_of(count), random) {}
@@ -175,7 +175,7 @@ public:
       deliver();
     }
   }
-  /// Ticks until somebody leads and has committed its first entry.
+  /// Ticks until a leader has committed its first entry.
   replica_host& elect() {
     for (int i = 0; i < 100; ++i) {
       tick();
@@ -202,7 +202,7 @@ public:
     FAIL("all lead");
     return *hosts_.begin()->second;
   }
-  /// Cuts a node off, and tells everybody that the links are down.
+  /// Cuts a node off, and reports the closed links to all nodes.
   void isolate(std::uint64_t number) {
     cut.insert(number);
     links(number, false);

@@ -50,7 +50,7 @@ std::string rule(const history& h) {
 
 }  // namespace
 
-TEST_CASE("history checker: an honest history is accepted") {
+TEST_CASE("history checker: a correct history is accepted") {
   history h;
   h.appends = {ok(1, 5, 0, {10}), ok(2, 6, 1, {11, 12}), unknown(3, {13}), failed(4, {14})};
   h.reads = {linearizable(7, 8, 0, {10, 11, 12}, 3), read(7, 9, 1, {11}),
@@ -140,7 +140,7 @@ TEST_CASE("history checker: each rule has a history that breaks it alone") {
   }
 }
 
-TEST_CASE("history checker: a read of the past may be stale, but not invent") {
+TEST_CASE("history checker: only a linearizable read must not be stale") {
   history h;
   h.appends = {ok(1, 2, 0, {10}), ok(3, 4, 1, {11})};
   h.reads = {read(5, 6, 0, {10})};
@@ -150,7 +150,7 @@ TEST_CASE("history checker: a read of the past may be stale, but not invent") {
   CHECK(rule(h) == "stale read");
 }
 
-TEST_CASE("history checker: a trimmed log is judged from its start on") {
+TEST_CASE("history checker: a trimmed log is checked from its lowest offset") {
   history h;
   h.appends = {ok(1, 2, 0, {10}), ok(3, 4, 1, {11}), unknown(3, {12}), ok(5, 6, 3, {13})};
   h.reads = {at_the_end({})};

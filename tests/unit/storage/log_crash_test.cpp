@@ -51,7 +51,7 @@ void go_on(log_harness& h) {
   h.abandon();
 }
 
-/// The offline check calls sound what the log opens, and leaves the disk alone.
+/// The offline check accepts every log that opens, and does not write.
 void check_verify(sim_env& env) {
   const auto before = env.operations();
   const auto report = storage::verify_log(env, log_harness::k_directory, {});
@@ -225,7 +225,7 @@ TEST_CASE(
   }
 }
 
-TEST_CASE("log: a close was graceful only until the log is opened again") {
+TEST_CASE("log: opening a log clears its clean-shutdown mark") {
   sim_env env(1);
   log_harness h(env, small_config(), 1);
   REQUIRE(h.open());
@@ -256,7 +256,7 @@ TEST_CASE("log: what was acknowledged is never shortened when the file is cut be
   REQUIRE(h.open());
   REQUIRE(h.append(5, 150));
   REQUIRE(h.acknowledge());
-  // Without the padding behind the last frame: that is nobody's.
+  // Without the unused padding after the last frame.
   REQUIRE(h.append_one("12345678"));
   REQUIRE(h.acknowledge());
   const auto end = h.log().segments().back().size_bytes;
@@ -296,7 +296,7 @@ TEST_CASE("log: a batch of several frames torn before its sync is cut, not refus
   CHECK(torn > 50);
 }
 
-TEST_CASE("log: a power cut while durable entries are truncated leaves no hole to stumble over") {
+TEST_CASE("log: a power cut while durable entries are truncated leaves no hole") {
   // Each entry synced by itself, so that every frame vouches for those before it.
   for (std::uint64_t seed = 1; seed <= 40; ++seed) {
     for (std::uint64_t stop = 1;; ++stop) {

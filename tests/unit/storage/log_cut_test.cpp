@@ -1,4 +1,4 @@
-// A suffix that goes, and a power cut on the way: what is left must not look like damage.
+// A power cut during a truncation must not look like damage.
 #include "storage/log/log_reader.hpp"
 #include "storage/log/segmented_log.hpp"
 #include "storage/sim/sim_env.hpp"
@@ -21,7 +21,7 @@ result<std::unique_ptr<segmented_log>> open_cut_log(sim_env& env) {
   return segmented_log::open(env, "/log", config, report);
 }
 
-// Each entry is synced, so each says of all before it that they were durable.
+// Each entry is synced, so each marks all earlier ones as durable.
 std::unique_ptr<segmented_log> log_of_twenty(sim_env& env) {
   REQUIRE(env.make_directories("/log").ok());
   auto log = open_cut_log(env);
@@ -47,7 +47,7 @@ void must_open(sim_env& env, std::uint64_t seed) {
 
 }  // namespace
 
-TEST_CASE("cut: the power goes while a suffix is removed, and the log opens") {
+TEST_CASE("cut: the log opens after a power cut during a truncation") {
   for (std::uint64_t seed = 1; seed <= 400; ++seed) {
     sim_env env(seed);
     auto log = log_of_twenty(env);

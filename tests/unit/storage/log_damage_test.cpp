@@ -48,7 +48,7 @@ struct written_log {
 
 enum class outcome { identical, refused_open, refused_read };
 
-/// Opens a damaged copy. Either everything is there, or somebody says which file is broken.
+/// Opens a damaged copy. Either everything is there, or an error names the broken file.
 outcome try_damaged(const written_log& log, sim_env& disk, const std::string& file) {
   const auto names_file = [&](const error& refused) {
     REQUIRE_MESSAGE(refused.code == errc::corruption, refused.detail);
@@ -156,7 +156,7 @@ TEST_CASE("damage: a flipped bit in a frame is named, it never shortens the log"
       const auto seen = flip_each(log, path, 64, end);
       CAPTURE(base);
       CAPTURE(closed);
-      // Only the padding between frames is nobody's.
+      // Only the padding between frames is unchecked.
       const auto harmless = seen.contains(outcome::identical) ? seen.at(outcome::identical) : 0;
       CHECK(harmless <= 8 * 7);
       // After a kill all of the last segment is read again, so it does not open.
@@ -316,7 +316,7 @@ TEST_CASE("damage: a flipped bit in a sealed index never makes a truncation cut 
   }
 }
 
-TEST_CASE("damage: a frame of a later version is refused as such, neither cut off nor called rot") {
+TEST_CASE("damage: a frame of a later version is reported as unsupported, not as torn or damaged") {
   for (const bool closed : {true, false}) {
     const written_log log(closed);
     for (const auto base : log.bases) {
@@ -341,7 +341,7 @@ TEST_CASE("damage: a frame of a later version is refused as such, neither cut of
       auto refused = storage::segmented_log::open(*disk, log_harness::k_directory, config, report);
       error why;
       if (refused.ok()) {
-        // Without a scan nobody has met it yet.
+        // Without a scan the damage has not been found yet.
         const auto got = (*refused)->reader()->read_entries(log_index(base), {.bytes_max = 1});
         REQUIRE_FALSE(got.ok());
         why = got.error();
@@ -438,7 +438,7 @@ TEST_CASE("damage: intact frames of an earlier use behind the tail of a recycled
       REQUIRE(h.roll());
       REQUIRE(h.append(1, 30));
       REQUIRE(h.acknowledge());
-      // Far behind the end of the last frame there is more than zeros?
+      // Checks for non-zero bytes far beyond the last frame.
       const auto part = h.log().segments().back();
       const auto bytes = env.bytes(store_path(part.base_index.value()));
       recycled =

@@ -92,7 +92,7 @@ TEST_CASE("log: on a full disk reads and trims continue, and appends come back w
   }
 }
 
-TEST_CASE("log: what it cannot have is not tried, and the last bytes are left to others") {
+TEST_CASE("log: space that is not free is not requested, and the last bytes are left to others") {
   for (const bool by_reserve : {false, true}) {
     sim_env env(1);
     INFO(context_of_failure(env));
@@ -128,7 +128,7 @@ TEST_CASE("log: what it cannot have is not tried, and the last bytes are left to
   }
 }
 
-TEST_CASE("reserve: as many frames as it says find their room on a full disk, however small") {
+TEST_CASE("reserve: all promised frames fit on a full disk, however small they are") {
   sim_env env(1);
   log_harness h(env, small_config(), 1);  // an index of 16 entries
   REQUIRE(h.open());

@@ -159,7 +159,7 @@ bool log_harness::append_entries(std::vector<model_entry> batch) {
     REQUIRE_FALSE(log_->fenced());
     return false;
   }
-  // After io_error nobody can say which of them are on the disk.
+  // After io_error it is unknown which of them are on disk.
   entries_.insert(entries_.end(), batch.begin(), batch.end());
   if (!got) return !failed(got.error());
   REQUIRE(*got == base);
@@ -215,7 +215,7 @@ bool log_harness::front_is_visible() const {
 void log_harness::take_trim() {
   REQUIRE(log_->lowest_offset() >= lowest_);
   lowest_ = log_->lowest_offset();
-  // Nothing stays that lies wholly below, but for the segment that is written.
+  // Segments entirely below it are removed, except the active one.
   const auto front = log_->segments();
   if (!front.empty()) {
     REQUIRE((!front[0].sealed || front[0].next_offset > lowest_ || !front_is_visible()));

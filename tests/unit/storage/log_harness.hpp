@@ -59,7 +59,7 @@ public:
 
   log_harness(storage::env& env, storage::log_config config, std::uint64_t seed);
 
-  /// The same model over another env, with the log not open: to try several futures.
+  /// A copy of the model on another env, with the log closed, to try several continuations.
   [[nodiscard]] std::unique_ptr<log_harness> fork(storage::env& env) const;
 
   /// Opens the log and compares it with what it must hold. False if the env refused: the reason is

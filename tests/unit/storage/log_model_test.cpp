@@ -58,7 +58,7 @@ void take_step(sim_env& env, log_harness& h, unsigned action, std::uint64_t argu
       argument % 4 == 0 ? env.kill() : env.crash();
       return;
     case 13: {
-      // The power goes while the log is at work.
+      // A power cut in the middle of an operation.
       env.stop_at(env.operations() + 1 + argument % 5);
       if (h.append(2 + argument % 3, argument % 2000) && h.sync() && h.truncate_some(2) && h.roll())
         h.append(1, 50);
@@ -102,7 +102,7 @@ std::uint64_t rounds(std::uint64_t usual) {
 
 }  // namespace
 
-TEST_CASE("log: a segment that has lost all its records is used on after a roll") {
+TEST_CASE("log: a segment that has lost all its records is still used after a roll") {
   sim_env env(1);
   log_harness h(env, small_config(), 7);
   REQUIRE(h.open());

@@ -1,4 +1,4 @@
-// What readers were shown before an end they are shown after it, and nothing else.
+// Records that were visible before a restart are visible after it, and no others.
 #include "storage/log/durable_mark.hpp"
 #include "storage/log/log_publisher.hpp"
 #include "storage/log/log_reader.hpp"
@@ -94,7 +94,7 @@ TEST_CASE("shown: after a power cut a replica shows what it has shown, or less")
   CHECK(most == 6);  // else this proves nothing
 }
 
-TEST_CASE("shown: a graceful end changes nothing about it") {
+TEST_CASE("shown: a clean shutdown does not change what is visible") {
   sim_env env(1);
   auto log = open_shown_log(env);
   append_entries(*log, 5);
@@ -125,7 +125,7 @@ TEST_CASE(
   check_shown(*open_shown_log(env), 5);
 }
 
-TEST_CASE("shown: of a log that began again, nothing of the old one") {
+TEST_CASE("shown: nothing of the old log is visible after a reset") {
   sim_env env(1);
   auto log = open_shown_log(env);
   append_entries(*log, 5);

@@ -98,7 +98,7 @@ TEST_CASE("posix env: create empties an existing file, the other modes need one"
   CHECK(*must_open(*env, dir.file("a"), open_mode::create)->size_bytes() == 0);
 }
 
-TEST_CASE("posix env: a failure names the path and the system's words") {
+TEST_CASE("posix env: a failure names the path and the system error") {
   const temporary_directory dir;
   auto env = make_posix_env();
   auto f = must_open(*env, dir.file("a"), open_mode::create);

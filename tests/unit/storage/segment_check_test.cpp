@@ -84,7 +84,7 @@ TEST_CASE("segment check: a sound log has no damage, in no segment") {
 TEST_CASE("segment check: each flipped byte is found and repaired, and the log reads as before") {
   sound_log log;
   const auto first = log.h.log().segments().front();
-  // Padding between frames means nothing, so its damage is none.
+  // Changed padding between frames is not damage.
   std::size_t found = 0;
   for (std::uint64_t at = storage::k_store_header_bytes; at < first.size_bytes; at += 3) {
     log.env.flip_bit(log.stores[0], at, static_cast<unsigned>(at % 8));

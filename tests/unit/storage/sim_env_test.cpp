@@ -218,7 +218,7 @@ TEST_CASE("sim env: stores through a mapping survive by page unless synced") {
     bytes[k_sim_page_bytes] = std::byte{'b'};
     CHECK(read_text(*f, 0, 1) == "a");
     env.crash();
-    bytes[1] = std::byte{'z'};  // the memory of a dead mapping is still there, for nobody
+    bytes[1] = std::byte{'z'};  // a dead mapping stays writable, but has no effect
     const auto after = text_of(env.bytes("/a"));
     CHECK(after[0] == after[k_sim_page_bytes - 1]);
     CHECK(after[1] == '\0');

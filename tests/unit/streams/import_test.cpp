@@ -29,7 +29,7 @@ errc import_bytes(checked_state& s, std::string_view bytes) {
       .code;
 }
 
-TEST_CASE("import: each step can be repeated, and the idle time starts again") {
+TEST_CASE("import: each step can be repeated, and resets the idle time") {
   checked_state s;
   for (const auto step : {restore_step::open, restore_step::fill, restore_step::finish}) {
     for (int i = 0; i < 2; ++i)

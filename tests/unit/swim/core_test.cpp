@@ -116,7 +116,7 @@ TEST_CASE(
     helpers.push_back(m.to);
   }
   CHECK(helpers.size() == 3);
-  // All three were there, but without an answer: this member is in good health, the target not.
+  // All three helpers sent a nack, so this member is healthy and the target is not.
   for (const auto& helper : helpers)
     (void)b.hear(helper, nack{std::get<ping>(first->what.body).sequence});
   b.pass(500);
@@ -148,13 +148,12 @@ TEST_CASE("swim core: an ack, direct or through a helper, ends the probe") {
   }
 }
 
-TEST_CASE(
-    "swim core: helpers that are silent speak against this member's health (Lifeguard IV-A)") {
+TEST_CASE("swim core: silent helpers lower this member's health (Lifeguard IV-A)") {
   bench b({"b", "c", "d", "e"});
   REQUIRE(b.wait_for<ping_request>().has_value());
   REQUIRE(b.wait_for<ping>().has_value());
   CHECK(b.core_.health_score() == 3);
-  // Four times as patient now: the next probe asks others only after two seconds.
+  // Timeouts are now four times as long: the next probe asks helpers after two seconds.
   const auto sent_ms = b.now_;
   REQUIRE(b.wait_for<ping_request>().has_value());
   CHECK(b.now_ == sent_ms + 2'000);
@@ -214,7 +213,7 @@ TEST_CASE("swim core: what overrides what (SWIM 4.2)") {
   CHECK(overrides(left, 1, known(failed, 1)));
 }
 
-TEST_CASE("swim core: in whatever order claims are heard, the end is the same") {
+TEST_CASE("swim core: the order of claims does not change the result") {
   std::vector<claim> claims = {
       says("b", member_state::alive, 3), says("b", member_state::suspect, 3, "c"),
       says("b", member_state::failed, 2, "d"), says("b", member_state::alive, 4),
@@ -244,7 +243,7 @@ TEST_CASE("swim core: an accused member objects with a higher incarnation") {
   }
 }
 
-TEST_CASE("swim core: a member that is not taken for alive is told so with every message") {
+TEST_CASE("swim core: every message to a suspect or failed member includes its state") {
   bench b({"b", "c"});
   (void)b.hear("c", gossip{}, {says("b", member_state::suspect, 1, "c")});
   for (int i = 0; i < 20; ++i) {
@@ -263,7 +262,7 @@ TEST_CASE("swim core: a suspect that does not object fails, stays listed, and ma
   CHECK(b.state("b") == member_state::failed);
   CHECK(b.core_.members().size() == 3);
   CHECK(b.changes_.back().after == member_state::failed);
-  // It is asked now and then, and told what is believed of it.
+  // It is pinged occasionally, with the claim about it.
   const auto asked = b.wait_for<ping>(10'000);
   REQUIRE(asked.has_value());
   (void)b.hear("b", gossip{}, {says("b", member_state::alive, 2)});
@@ -280,7 +279,7 @@ TEST_CASE("swim core: an objection in time ends the suspicion") {
   CHECK(b.state("b") == member_state::alive);
 }
 
-TEST_CASE("swim core: a failure that a sync tells of only makes a suspect of a living member") {
+TEST_CASE("swim core: a failure reported by a sync only makes a live member suspect") {
   bench b({"b", "c"});
   (void)b.hear("c", sync{false}, {says("b", member_state::failed, 0, "c")});
   CHECK(b.state("b") == member_state::suspect);
@@ -289,7 +288,7 @@ TEST_CASE("swim core: a failure that a sync tells of only makes a suspect of a l
   CHECK(b.state("old") == member_state::failed);
 }
 
-TEST_CASE("swim core: a sync is answered with all that is known, and is not news about others") {
+TEST_CASE("swim core: a sync is answered with all members, and is not gossiped") {
   bench b({"b"});
   const auto out = b.hear("b", sync{true},
                           {says("b", member_state::alive, 1), says("c", member_state::alive, 5)});
@@ -303,7 +302,7 @@ TEST_CASE("swim core: a sync is answered with all that is known, and is not news
   CHECK(!find_claim(b.hear("b", ping{1}), "c").has_value());
 }
 
-TEST_CASE("swim core: incarnations that leap are refused (reliability F.4, 75)") {
+TEST_CASE("swim core: incarnations that jump ahead are refused (reliability F.4, 75)") {
   bench b({"b", "c"});
   const auto limit = k_incarnation_leap_max;
   (void)b.hear("c", gossip{}, {says("me", member_state::failed, limit + 2)});
@@ -315,7 +314,7 @@ TEST_CASE("swim core: incarnations that leap are refused (reliability F.4, 75)")
   CHECK(b.core_.counted().claims_refused == 3);
 }
 
-TEST_CASE("swim core: messages that no honest member sends are malformed") {
+TEST_CASE("swim core: impossible messages are malformed") {
   const auto bad = [](claim c) { return malformed({gossip{}, {std::move(c)}}); };
   CHECK(bad(says("b", member_state::alive, 1)).empty());
   CHECK(
@@ -345,7 +344,7 @@ TEST_CASE("swim core: members are bounded") {
   CHECK(one.counted().claims_refused == 91);
 }
 
-TEST_CASE("swim core: where the list comes from elsewhere, gossip adds nobody to it") {
+TEST_CASE("swim core: gossip adds no member to a configured list") {
   config c;
   c.strangers = false;
   testing::seeded_random<random_source> random(1);
@@ -358,12 +357,12 @@ TEST_CASE("swim core: where the list comes from elsewhere, gossip adds nobody to
   CHECK(one.members().size() == 3);
 }
 
-TEST_CASE("swim core: a member that starts again overtakes its earlier life") {
+TEST_CASE("swim core: a restarted member gets a higher incarnation") {
   bench b({"b"});
   auto old_life = says("me", member_state::alive, 9);
   (void)b.hear("b", sync{false}, {old_life});
   CHECK(b.core_.self().incarnation == 10);
-  // The same incarnation with another address is an earlier life, too.
+  // The same incarnation with another address is also from an earlier run.
   bench other({"b"});
   old_life = says("me", member_state::alive, 1);
   old_life.info = info_of("me", "elsewhere");
@@ -417,7 +416,7 @@ TEST_CASE("swim core: an unknown member that pings is asked who it is, but not w
   CHECK(b.hear("stranger", ping{2}).messages.size() == 1);
 }
 
-TEST_CASE("swim core: a member alone is idle but for its periods") {
+TEST_CASE("swim core: a single member wakes only once per period") {
   bench b({});
   b.pass(100'000);
   CHECK(b.core_.counted().probes == 0);

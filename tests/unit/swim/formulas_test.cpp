@@ -58,7 +58,7 @@ TEST_CASE("formulas: health is between 0 and S, and stretches times by score + 1
   CHECK(health.score() == 0);
 }
 
-TEST_CASE("formulas: large groups sync more seldom") {
+TEST_CASE("formulas: large groups sync less often") {
   const config c;
   CHECK(full_sync_interval_ms(c, 3) == 30'000);
   CHECK(full_sync_interval_ms(c, 32) == 30'000);

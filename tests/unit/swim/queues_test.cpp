@@ -27,7 +27,7 @@ using names = std::vector<std::string>;
 
 }  // namespace
 
-TEST_CASE("probe schedule: in each round everybody has one turn, in changing order (SWIM 4.3)") {
+TEST_CASE("probe schedule: each round probes every member once, in changing order (SWIM 4.3)") {
   testing::seeded_random<random_source> random(1);
   probe_schedule schedule;
   for (int i = 0; i < 10; ++i)
@@ -43,7 +43,7 @@ TEST_CASE("probe schedule: in each round everybody has one turn, in changing ord
   CHECK(orders.size() == 5);
 }
 
-TEST_CASE("probe schedule: a newcomer comes anywhere, and takes nobody's turn away") {
+TEST_CASE("probe schedule: a new member gets a random place, and no other loses its turn") {
   std::map<int, int> turns;
   for (std::uint64_t seed = 0; seed < 200; ++seed) {
     testing::seeded_random<random_source> random(seed);
@@ -103,7 +103,7 @@ TEST_CASE("dissemination: nothing is sent more often than the limit") {
   CHECK(news.size() == 0);
 }
 
-TEST_CASE("dissemination: there is one claim about a member, the last one, from the beginning") {
+TEST_CASE("dissemination: a new claim about a member replaces the old one and resets its count") {
   dissemination news;
   news.add(about("a", 1), true);
   CHECK(taken(news, 5, 2) == names{"a"});
@@ -125,7 +125,7 @@ TEST_CASE("dissemination: a crowd of newcomers does not hold up an urgent claim"
     CHECK(taken(news, 3, 9).front() == "failed");
 }
 
-TEST_CASE("dissemination: nobody is told about itself here") {
+TEST_CASE("dissemination: claims are not sent to the member they are about") {
   dissemination news;
   news.add(about("a"), true);
   news.add(about("b"), true);

@@ -69,7 +69,7 @@ TEST_CASE("raft codec: what is sent is what arrives, whatever the messages") {
 }
 
 TEST_CASE("raft codec: appends travel on the bulk lane, everything small on the control lane") {
-  // An append without entries, too: it asks whether those that went before it came in.
+  // Also an empty append: it asks whether the earlier ones arrived.
   std::vector<raft::message> messages = {with_entries(2, 3), with_entries(0, 0)};
   messages.push_back({raft::node_id(1), raft::node_id(2), term_id(2), raft::heartbeat_request{}});
   const auto parts = encode_raft(messages);

@@ -43,7 +43,7 @@ TEST_CASE("swim codec: what is sent is what arrives, on the control lane") {
   }));
 }
 
-TEST_CASE("swim codec: messages that no honest member sends are refused (reliability F.4, 75)") {
+TEST_CASE("swim codec: impossible messages are malformed") {
   google::protobuf::SetLogHandler(nullptr);
   using head = v1::SwimMessage;
   using claim = v1::SwimClaim;

@@ -104,7 +104,7 @@ TEST_CASE("endpoint: a link needs both lanes of one session") {
   }
 }
 
-TEST_CASE("endpoint: a host that is told without a port gets the one that was found") {
+TEST_CASE("endpoint: an advertised host without a port gets the listening port") {
   peer_endpoint_config config;
   config.listen_host = "127.0.0.1";
   config.self.node_id = "n1";
@@ -269,8 +269,7 @@ TEST_CASE("endpoint: two endpoints find each other, and again after the link was
       ::close(descriptor);
 }
 
-TEST_CASE(
-    "endpoint: an address where nobody listens is tried again and again, and reported rarely") {
+TEST_CASE("endpoint: an unreachable address is retried, and reported rarely") {
   peer_endpoint_limits limits;
   limits.backoff_min = 1ms;
   limits.backoff_max = 5ms;

@@ -24,7 +24,7 @@ peer_hello some_hello() {
   return x;
 }
 
-TEST_CASE("hello: comes back as it went") {
+TEST_CASE("hello: survives encoding and decoding") {
   const auto x = some_hello();
   const auto bytes = encode_hello(peer_frame_type::welcome, x);
   const auto header = decode_header(bytes.substr(0, k_peer_header_bytes));
@@ -46,7 +46,7 @@ TEST_CASE("hello: comes back as it went") {
   CHECK(y->cluster_version_max == x.cluster_version_max);
 }
 
-TEST_CASE("hello: cuts are refused, hellos of earlier and later versions are not") {
+TEST_CASE("hello: truncated hellos are refused; those of earlier and later versions are accepted") {
   const auto bytes = encode_hello(peer_frame_type::hello, some_hello());
   const auto body = bytes.substr(k_peer_header_bytes);
   const auto version_1_bytes = body.size() - sizeof(std::uint32_t);
@@ -58,7 +58,7 @@ TEST_CASE("hello: cuts are refused, hellos of earlier and later versions are not
     CHECK_FALSE(decode_header(bytes.substr(0, size)).ok());
 }
 
-TEST_CASE("hello: fields that make no sense are refused") {
+TEST_CASE("hello: invalid fields are refused") {
   const auto refused = [](auto change) {
     auto x = some_hello();
     change(x);
@@ -96,7 +96,7 @@ TEST_CASE("hello: an observer has an id and a data id, and neither a cluster nor
   CHECK_FALSE(taken([](peer_hello& x) { x.capabilities = k_peer_takes_observers; }));
 }
 
-TEST_CASE("hello: a header with another magic, type or length is none; another version is one") {
+TEST_CASE("hello: a wrong magic, type or length is invalid; another version is not") {
   const auto good = encode_hello(peer_frame_type::hello, some_hello()).substr(0, 16);
   const auto with = [&](std::size_t at, char value) {
     auto x = good;
@@ -112,7 +112,7 @@ TEST_CASE("hello: a header with another magic, type or length is none; another v
   CHECK_FALSE(decode_header("GET / HTTP/1.1\r\n").ok());
 }
 
-TEST_CASE("hello: random bytes are decoded or refused, never more") {
+TEST_CASE("hello: random bytes are decoded or refused") {
   std::mt19937 random(7);
   for (int i = 0; i < 20'000; ++i) {
     std::string bytes(random() % 80, '\0');
@@ -124,8 +124,7 @@ TEST_CASE("hello: random bytes are decoded or refused, never more") {
   }
 }
 
-TEST_CASE(
-    "refusal: reason and code come back, long and unprintable reasons are made fit for a log") {
+TEST_CASE("refusal: reason and code survive encoding; long and unprintable reasons are cleaned") {
   const auto body_of = [](const peer_refusal_note& note) {
     return encode_refusal(note).substr(k_peer_header_bytes);
   };

@@ -28,7 +28,7 @@ TEST_CASE("link table: of two dials at once, the one of the smaller id goes firs
   const auto at_large = large.judge(from("a", 2, 2), now);
   CHECK(at_large.refuse == peer_refusal::none);
   CHECK(at_large.give_up_dial);
-  // A dial that has ended counts no more.
+  // A finished dial no longer counts.
   small.dial_ends("b");
   CHECK(small.judge(from("b", 1, 1), now).refuse == peer_refusal::none);
 }
