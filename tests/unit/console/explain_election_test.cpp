@@ -128,7 +128,7 @@ TEST_CASE_FIXTURE(explained, "explain: the former leader never stopped: it was c
 TEST_CASE_FIXTURE(explained, "explain: leadership was transferred") {
   add_election(seen, "n2",
                fmt::format(R"(term: 3 time_ms: {} cause: "transfer" leader: "n2" previous: "n1"
-                              detail: "n1 asked n2 to take over.")",
+                              detail: "n1 asked n2 to take over")",
                            k_elected_ms));
   show("election");
 }

@@ -292,7 +292,7 @@ TEST_CASE("explain: empty answers are tolerated") {
 }
 
 TEST_CASE_FIXTURE(explained, "explain: the headline follows a failover") {
-  const auto show_headline = [&] { out.text += headline(seen, explain(seen)) + "\n"; };
+  const auto show_headline = [&] { out.add(headline(seen, explain(seen))); };
   show_headline();
   take_away(seen, "n2");
   show_headline();

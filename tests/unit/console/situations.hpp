@@ -85,10 +85,10 @@ inline void add_election(situation& seen, std::string_view by, const std::string
 /// A test changes `seen` and calls show(). The sentences are in expected/situations.txt.
 struct explained {
   void show(std::string_view topic) {
-    out.text += fmt::format("{}:\n", topic);
+    out.add(fmt::format("{}:", topic));
     for (const auto& one : explain(seen)) {
       if (one.topic != topic) continue;
-      out.text += fmt::format("  {}{}{}\n", one.text, one.advice.empty() ? "" : " ", one.advice);
+      out.add(fmt::format("  {}{}{}", one.text, one.advice.empty() ? "" : " ", one.advice));
     }
   }
 

@@ -12,13 +12,13 @@ std::string named(raft::node_id node) {
 struct explained_trio {
   /// Replays the recording of a node, and keeps what is said about elections.
   void show(std::uint64_t node) {
-    out.text += fmt::format("n{}:\n", node);
+    out.add(fmt::format("n{}:", node));
     const auto dump = dump_of(trio.recorder(node));
     actors::replay run(dump);
     while (run.next() != nullptr) {
       const actors::replay_step step = run.step();
       for (const auto& change : actors::explain(step, dump.head.identity.core, named)) {
-        if (change.topic == actors::change_topic::election) out.text += "  " + change.text + "\n";
+        if (change.topic == actors::change_topic::election) out.add("  " + change.text);
       }
     }
   }
