@@ -44,7 +44,7 @@ cairn_library(storage
     segment/store_header.cpp
   DEPS cairn::base)
 
-# The planted-bug build replaces them.
+# The planted-bug build compiles its own copies of these files.
 set_source_files_properties(log/recovery.cpp log/segmented_log.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 
 add_subdirectory(sim)

@@ -12,7 +12,7 @@
 
 namespace cairn {
 
-/// Names a request within its port. Never reused.
+/// Identifies a request within its port. Never reused.
 using request_id = std::uint64_t;
 
 /// The committed range of a log, [lowest, next).
@@ -26,8 +26,8 @@ struct append_item {
   request_id id = 0;
   shared_bytes payload;
   std::uint32_t record_count = 0;  ///< the positions that it takes in the log
-  std::uint64_t deadline_ns = 0;   ///< env::monotonic_ns(); not begun by then: refused
-  std::uint64_t received_ns = 0;   ///< env::monotonic_ns() when it came in; 0: not known
+  std::uint64_t deadline_ns = 0;   ///< env::monotonic_ns(); refused if not started by then
+  std::uint64_t received_ns = 0;   ///< env::monotonic_ns() on arrival; 0: unknown
 };
 
 /// The outcome of one append, by `code`. none: durable on a quorum, at the place in the other
@@ -41,12 +41,12 @@ struct append_outcome {
   unix_ms timestamp_ms = 0;
   term_id term{};
   log_index index{};  ///< of the entry that decided it; 0: it did not reach the log
-  /// Nothing has changed: this is the first outcome of a duplicate, or what a command asks for is
-  /// already so.
+  /// Nothing changed: the append is a duplicate and this is its original outcome, or the command
+  /// was already in effect.
   bool replayed = false;
   std::uint64_t expected_seq = 0;  ///< with sequence_gap, sequence_too_old: the expected number
   record_offset position{};        ///< of the first record
-  std::uint32_t part = 0;          ///< which append of several has failed
+  std::uint32_t part = 0;          ///< index of the failed append in a multi-stream write
   std::vector<record_offset> other_offsets{};  ///< of the appends after the first
   durable_outcome durable{};
 };

@@ -59,7 +59,7 @@ public:
   shared_bytes(std::shared_ptr<const void> owner, byte_span bytes)
       : owner_(std::move(owner)), bytes_(bytes) {}
 
-  /// A copy of `bytes` with an owner of its own.
+  /// Copies `bytes` into a new buffer.
   [[nodiscard]] static shared_bytes copy_of(byte_span bytes) {
     auto buffer = std::make_shared_for_overwrite<std::byte[]>(bytes.size());
     if (!bytes.empty()) std::memcpy(buffer.get(), bytes.data(), bytes.size());

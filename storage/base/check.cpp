@@ -43,7 +43,7 @@ void set_check_hook(check_hook_fn hook) {
 }
 
 void check_failed(const char* file, int line, const char* condition, const std::string& message) {
-  // Once: the printer may be what is broken.
+  // Use the printer only once: it may have caused the failure.
   if (const auto print = printer.exchange(nullptr); print != nullptr) {
     print(file, line, condition, message);
   } else {

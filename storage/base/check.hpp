@@ -7,7 +7,7 @@
 
 namespace cairn {
 
-/// Prints the failed condition with its place and message to stderr and aborts.
+/// Prints the failed condition with its location and message to stderr and aborts.
 [[noreturn]] void check_failed(const char* file, int line, const char* condition,
                                const std::string& message);
 
@@ -15,7 +15,7 @@ namespace cairn {
 /// block for long: the reader of stderr may be stuck too.
 using check_printer = void (*)(const char* file, int line, const char* condition,
                                const std::string& message);
-/// Null: the plain text.
+/// Null restores the default output.
 void set_check_printer(check_printer printer);
 
 }  // namespace cairn

@@ -10,7 +10,7 @@ namespace cairn {
 /// may hold, and must not fail a check.
 using check_hook_fn = void (*)(std::string_view message);
 
-/// Null: none. Any thread.
+/// Null removes the hook. Thread-safe.
 void set_check_hook(check_hook_fn hook);
 
 }  // namespace cairn

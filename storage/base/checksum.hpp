@@ -12,15 +12,15 @@ namespace cairn {
 /// XXH3-64 of `bytes` with `seed`. Not cryptographic: it finds accidents, not attackers.
 [[nodiscard]] std::uint64_t checksum64(byte_span bytes, std::uint64_t seed = 0);
 
-/// The same over several pieces as if they stood in one buffer.
+/// The checksum of the concatenation of several pieces.
 [[nodiscard]] std::uint64_t checksum64(std::span<const byte_span> pieces, std::uint64_t seed = 0);
 
-/// The lower half of checksum64(), where millions are stored.
+/// The lower half of checksum64(), for places that store millions of checksums.
 [[nodiscard]] inline std::uint32_t checksum32(byte_span bytes) {
   return static_cast<std::uint32_t>(checksum64(bytes));
 }
 
-/// XXH3-128 in its canonical order of bytes.
+/// XXH3-128 in canonical byte order.
 using hash128 = std::array<std::byte, 16>;
 
 /// XXH3-128 of `bytes`: names do not collide by accident, but an attacker can create collisions.

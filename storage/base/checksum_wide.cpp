@@ -1,8 +1,8 @@
 #include "storage/base/checksum_wide.hpp"
 
-// Not inlined: on x86-64 libxxhash chooses between SSE2, AVX2 and AVX-512 when it runs, so that one
-// binary is fast on a new CPU and correct on an old one. The macros of the second header put that
-// choice behind the usual names.
+// Not inlined: on x86-64, libxxhash chooses between SSE2, AVX2 and AVX-512 at run time, so one
+// binary is fast on a new CPU and still runs on an old one. The second header maps the usual names
+// to the dispatching functions.
 #define XXH_STATIC_LINKING_ONLY
 #include <xxhash.h>
 #if defined(__x86_64__)

@@ -1,6 +1,5 @@
 #pragma once
-// XXH3-64 with the widest vectors that this CPU has, for inputs that are worth a call. An inner
-// part of checksum.hpp.
+// XXH3-64 with the widest vectors that this CPU has, for large inputs. Private to checksum.cpp.
 
 #include "storage/base/bytes.hpp"
 

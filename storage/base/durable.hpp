@@ -18,7 +18,7 @@ struct stream_expiry {
   std::optional<std::uint64_t> ttl_s{};  ///< after the last read or write
   unix_ms at_ms = 0;                     ///< 0: not set
 
-  /// A stream outlives its TTL by this much, so that only a few of its reads must be logged.
+  /// A stream outlives its TTL by this much, so that most reads need no log entry.
   [[nodiscard]] unix_ms grace_ms() const {
     return std::clamp<unix_ms>(static_cast<unix_ms>(ttl_s.value_or(0)) * 100, 1000, 120'000);
   }
@@ -30,9 +30,10 @@ struct fork_point {
   std::uint64_t source_id = 0;  ///< 0: the stream is not a fork
   std::uint64_t offset = 0;
   std::uint64_t sub_offset = 0;  ///< bytes or JSON messages taken from the append at `offset`
-  std::uint64_t generation = 0;  ///< that `offset` has in the source
+  std::uint64_t generation = 0;  ///< the generation of `offset` in the source
 
-  /// The first half of a protocol offset: the stream's id, but inherited offsets keep their text.
+  /// The first half of a protocol offset. It is the stream's id, except that inherited offsets keep
+  /// the generation they had in the source.
   [[nodiscard]] std::uint64_t generation_at(std::uint64_t at, std::uint64_t stream_id) const {
     return source_id != 0 && at <= offset ? generation : stream_id;
   }
@@ -47,12 +48,12 @@ struct durable_info {
   bool closed = false;
 };
 
-/// How stream and producer stand after a write of the protocol, also if it was refused.
+/// State of the stream and the producer after a Durable Streams write, even a refused one.
 struct durable_outcome {
   std::uint64_t generation = 0;  ///< of `end`; 0: there is no such stream
   std::uint64_t end = 0;
   std::uint64_t epoch = 0;
-  std::uint64_t seq = 0;  ///< the highest that was accepted
+  std::uint64_t seq = 0;  ///< the highest accepted number
   bool closed = false;
 };
 

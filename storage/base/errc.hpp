@@ -13,12 +13,12 @@ enum class errc : std::uint8_t {
   // The caller's fault: fix the request.
   invalid_argument = 1,        ///< invalid request; `detail` names the field
   too_large = 2,               ///< over a documented limit; nothing was stored
-  not_found = 3,               ///< no such log, actor, file
+  not_found = 3,               ///< no such stream, cursor, actor or file
   already_exists = 4,          ///< exists with other settings
   offset_not_written = 5,      ///< at or beyond the end: wait, or read lower
   offset_trimmed = 6,          ///< below the lowest kept: start at `earliest`
-  expected_offset_missed = 7,  ///< conditional append: somebody else was first; nothing was stored
-  unsupported = 8,             ///< part of the contract that this node does not do yet
+  expected_offset_missed = 7,  ///< conditional append: wrong offset; nothing was stored
+  unsupported = 8,             ///< this node does not implement the request
   stream_closed = 50,          ///< the stream takes no more records
   content_type_mismatch = 51,  ///< the stream takes another content type
   stream_seq_conflict = 52,    ///< Stream-Seq does not sort after the last one
@@ -30,7 +30,7 @@ enum class errc : std::uint8_t {
   overloaded = 10,   ///< a bounded queue is full: back off
   unavailable = 11,  ///< no leader, no quorum, shutting down, fenced
   disk_full = 12,    ///< no space for writes; reads still work
-  would_block = 13,  ///< the answer is not in memory and the caller asked not to wait for the disk
+  would_block = 13,  ///< the read needs the disk, but the caller must not block
   locked = 14,       ///< another process owns the data directory
   // The write may or may not have happened: retry only with the same idempotency key.
   outcome_unknown = 20,
@@ -42,7 +42,7 @@ enum class errc : std::uint8_t {
   // Something is broken: report, do not retry.
   corruption = 30,  ///< bytes on disk are not what was written
   io_error = 31,    ///< the operating system failed a read, write or sync
-  internal = 32,    ///< a bug of ours
+  internal = 32,    ///< a bug in Cairn
 };
 
 /// Stable lower-case name with hyphens, such as "offset-not-written": the `code` of a problem

@@ -1,6 +1,6 @@
 #pragma once
-// Strong 64-bit ids. Two of them with different meanings cannot be mixed up, and arithmetic has a
-// name.
+// Strongly typed 64-bit ids. Ids of different kinds cannot be mixed up, and arithmetic on them is
+// explicit.
 
 #include <compare>
 #include <cstdint>
@@ -30,11 +30,11 @@ private:
   std::uint64_t value_ = 0;
 };
 
-/// Where a record stands, from 0: its offset in a stream, or its position in the log. Raft and
-/// segments know only positions.
+/// A record's offset in a stream, or its position in the log, from 0. Raft and segments know only
+/// positions.
 using record_offset = strong_u64<struct record_offset_tag>;
-/// Position of an entry (one frame, 0..n records) in Raft's log. The first entry has index 1; 0
-/// means "none".
+/// Index of an entry (one frame, 0..n records) in Raft's log. The first entry has index 1; 0 means
+/// "none".
 using log_index = strong_u64<struct log_index_tag>;
 /// Raft's term. The first term is 1; 0 means "none yet".
 using term_id = strong_u64<struct term_id_tag>;

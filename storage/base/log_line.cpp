@@ -24,7 +24,7 @@ std::optional<Enum> named(const std::array<std::string_view, N>& names, std::str
   return static_cast<Enum>(found - names.begin());
 }
 
-/// What all threads share.
+/// State shared by all threads.
 struct log_state {
   log_state() {
     for (auto& level : levels)
@@ -50,7 +50,7 @@ log_state& state() {
   return *shared;
 }
 
-/// Cut where a character begins, so that UTF-8 stays UTF-8.
+/// Truncates at a character boundary, so that the text stays valid UTF-8.
 void cut(std::string& text, std::size_t bytes_max) {
   if (text.size() <= bytes_max) return;
   constexpr std::string_view k_more = "...";
@@ -62,7 +62,7 @@ void cut(std::string& text, std::size_t bytes_max) {
 }
 
 std::uint64_t place_of(const std::source_location& here, std::uint64_t which) {
-  // FNV-1a: the same place has the same number, whatever the address of its file's name.
+  // FNV-1a of the file name, not of its address, which may differ for the same call site.
   std::uint64_t hash = 0xcbf29ce484222325U;
   const auto mix = [&hash](std::uint64_t value) { hash = (hash ^ value) * 0x100000001b3U; };
   for (const char c : std::string_view(here.file_name()))

@@ -47,7 +47,7 @@ inline constexpr std::size_t k_log_levels = 7;
 struct log_field {
   std::string_view key;
   std::string value;
-  bool bare = false;  ///< a number or truth value: no quotes in JSON
+  bool bare = false;  ///< a number or boolean: no quotes in JSON
 };
 
 struct log_record {
@@ -57,12 +57,12 @@ struct log_record {
   std::vector<log_field> fields;
 };
 
-/// Longer messages and values are cut, more fields are left out.
+/// Longer messages and values are truncated, and further fields are dropped.
 inline constexpr std::size_t k_log_message_bytes_max = 4'096;
 inline constexpr std::size_t k_log_value_bytes_max = 512;
 inline constexpr std::size_t k_log_fields_max = 16;
 
-/// Takes lines. Called from any thread; must not wait, and must not log.
+/// Receives log lines. Called from any thread; must not block or log.
 class log_sink {
 public:
   virtual ~log_sink() = default;
@@ -78,13 +78,13 @@ std::shared_ptr<log_sink> set_log_sink(std::shared_ptr<log_sink> sink);
 /// Disables lines below `level`. The default is info.
 void set_log_level(log_component component, log_level level);
 [[nodiscard]] log_level log_level_of(log_component component);
-/// True if a line would go out. Costs two loads.
+/// True if a line at this level would be logged. Costs two loads.
 [[nodiscard]] bool log_enabled(log_component component, log_level level);
 
 /// Reports suppressed lines whose interval has ended (see log_line::sparsely). Call about once a
 /// second; otherwise the report waits for the next such line.
 void tell_log_repeats();
-/// Lines that sparsely() has held back since the start of the program.
+/// Number of lines that sparsely() has suppressed since the program started.
 [[nodiscard]] std::uint64_t log_lines_held_back();
 
 /// Builds a line. Use log_warning() or a similar function, in one expression that ends with say().
@@ -126,7 +126,7 @@ private:
   bool on_;
   std::function<void(log_record&)> observer_;
   std::uint64_t place_ = 0;        // 0: not limited
-  std::uint64_t held_before_ = 0;  // of this place, not told yet
+  std::uint64_t held_before_ = 0;  // suppressed here and not yet reported
   log_record line_;
 };
 

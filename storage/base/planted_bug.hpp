@@ -1,13 +1,13 @@
 #pragma once
-// Bugs that a test build plants on purpose, to prove that the simulator and the checkers see them.
-// The numbers are those of the list of known bugs in docs/protocol/raft.md. Production builds
-// define nothing, and every use of planted() is then compiled away.
+// Deliberate bugs for a test build, to prove that the simulator and the checkers detect them. The
+// numbers refer to the list of known bugs in docs/protocol/raft.md. In production builds, every use
+// of planted() is compiled away.
 
 namespace cairn {
 
 #ifdef CAIRN_PLANTED_BUGS
 
-/// The bug of this process; 0: none. Set before anything else happens.
+/// The bug planted in this process; 0: none. Set it at startup.
 inline int planted_bug_number = 0;
 
 [[nodiscard]] inline bool planted(int bug) {

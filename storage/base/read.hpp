@@ -1,4 +1,4 @@
-// What readers ask for and get. The same types travel from the gateway to storage and back.
+// Read requests and replies. The same types are used from the gateway to storage.
 #pragma once
 
 #include "storage/base/stream.hpp"
@@ -18,8 +18,8 @@ enum class read_subject : std::uint8_t {
   cursors,   ///< of one stream
   defaults,  ///< for new streams with a prefix; listed as streams whose name is their prefix
   // For backups. The reply has one frame, whose payload is a page (proto/backup_page.hpp).
-  saved_streams,  ///< with a prefix, from the id `offset` on
-  saved_runs,     ///< of those and of deleted streams, in the positions [offset, end)
+  saved_streams,  ///< streams with a prefix, starting at id `offset`
+  saved_runs,     ///< runs of those and of deleted streams, in positions [offset, end)
 };
 
 enum class read_start : std::uint8_t {
@@ -41,8 +41,8 @@ struct read_request {
   read_start start = read_start::earliest;
   record_offset offset{};
   unix_ms time_ms = 0;
-  std::uint32_t max_records = 100;        ///< or streams. A hint for records: frames come whole
-  std::uint64_t max_bytes = 1024 * 1024;  ///< likewise; at least one frame comes if there is any
+  std::uint32_t max_records = 100;  ///< or streams; for records a hint, as frames are never split
+  std::uint64_t max_bytes = 1024 * 1024;  ///< also a hint; the first frame is always returned
   std::chrono::milliseconds wait{0};      ///< for a record, if there is none yet
   bool linearizable = false;              ///< learn the end from the leader first
   bool may_be_missing = false;            ///< a stream that does not exist counts as empty
@@ -60,7 +60,7 @@ struct read_request {
   bool operator==(const read_request&) const = default;
 };
 
-/// Neighbouring records of one stream. The record at `base_offset + i` is the i-th of the payload.
+/// Consecutive records of one stream. Record i of the payload has offset `base_offset + i`.
 struct record_frame {
   record_offset base_offset;
   std::uint32_t record_count = 0;  ///< 0: the payload is a command that deleted or trimmed
@@ -75,7 +75,7 @@ struct record_frame {
 struct read_reply {
   record_offset start;  ///< the request's start, as an offset
   std::vector<record_frame> frames;
-  log_range bounds;             ///< of the stream or log, when the frames were taken
+  log_range bounds;             ///< of the stream or log at the time of the read
   std::uint64_t stream_id = 0;  ///< counts creations and is never reused; 0: no such stream
   record_offset searched_to{};  ///< with read_subject::log: where the next read starts
 

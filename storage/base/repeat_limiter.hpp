@@ -1,5 +1,5 @@
 #pragma once
-// Lines that repeat: the first few at once, then a count every ten seconds.
+// Rate limit for repeated lines: the first few pass, then a count is reported every ten seconds.
 
 #include <cstdint>
 #include <map>
@@ -23,14 +23,14 @@ public:
 
   struct verdict {
     bool pass = false;
-    std::uint64_t held_before = 0;  ///< of an interval that is over; with `pass` only
+    std::uint64_t held_before = 0;  ///< suppressed in the last interval; set only with `pass`
   };
   struct held {
     Kept last_passed;
     std::uint64_t count = 0;
   };
 
-  /// Judges one line of `place`.
+  /// Decides whether to log a line from `place`.
   [[nodiscard]] verdict ask(std::uint64_t place, std::int64_t now_ms) {
     auto& at = entry_of(place, now_ms);
     verdict out;
@@ -48,7 +48,7 @@ public:
     return out;
   }
 
-  /// Keeps what due() gives back for `place`.
+  /// Stores the value that due() returns for `place`.
   void passed(std::uint64_t place, Kept what) {
     const auto known = places_.find(place);
     (known == places_.end() ? rest_ : known->second).last_passed = std::move(what);

@@ -1,5 +1,5 @@
 #pragma once
-// result<T>: a value or an error. Errors are values; no exception crosses a function of ours.
+// result<T>: a value or an error. Errors are values; Cairn's functions do not throw.
 //
 //   result<int> parse(std::string_view text);
 //   auto n = parse("7");
@@ -16,8 +16,7 @@
 
 namespace cairn {
 
-/// What went wrong: a code to react to and a sentence for people that names the input, file or
-/// position.
+/// An error: a code for programs, and a message for people that names the input, file or position.
 struct [[nodiscard]] error {
   errc code = errc::internal;
   std::string detail;

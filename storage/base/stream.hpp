@@ -1,4 +1,4 @@
-// What all layers know of a stream.
+// Stream settings and descriptions, shared by all layers.
 #pragma once
 
 #include "storage/base/append.hpp"
@@ -13,7 +13,7 @@ namespace cairn {
 /// The stream that always exists.
 inline constexpr std::string_view k_default_stream = "default";
 
-/// 0: no limit.
+/// In every field, 0 means no limit.
 struct stream_settings {
   std::uint64_t retention_ms = 0;
   std::uint64_t retention_bytes = 0;

@@ -20,7 +20,7 @@ char* put_digits(char* to, unsigned number, int digits) {
 
 }  // namespace
 
-// By hand, because every receipt and every record has a timestamp.
+// Formatted by hand for speed: every receipt and every record has a timestamp.
 void append_utc(std::string& out, unix_ms timestamp_ms) {
   namespace chrono = std::chrono;
   const chrono::sys_time<chrono::milliseconds> moment{

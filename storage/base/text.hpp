@@ -23,7 +23,7 @@ void append_utc(std::string& out, unix_ms timestamp_ms);
   return std::ranges::equal(a, b, {}, lower, lower);
 }
 
-/// Without spaces and tabs at either end.
+/// Strips spaces and tabs from both ends.
 [[nodiscard]] std::string_view trimmed(std::string_view text);
 
 }  // namespace cairn

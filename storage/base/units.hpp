@@ -1,5 +1,5 @@
 #pragma once
-// Byte units, spelled once.
+// Byte units.
 
 #include <cstdint>
 

@@ -1,4 +1,4 @@
-// Writes and reads numbers as Protobuf varints, and texts with their length in front.
+// Writes and reads numbers as Protobuf varints, and strings with a length prefix.
 #pragma once
 
 #include "storage/base/bytes.hpp"

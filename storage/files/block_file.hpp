@@ -21,7 +21,7 @@ public:
   block_writer(const block_writer&) = delete;
   block_writer& operator=(const block_writer&) = delete;
 
-  /// Errors are kept for finish().
+  /// finish() reports any error.
   void add_bytes(std::string_view bytes);
   void add_block(std::string_view content);
   [[nodiscard]] std::uint64_t size_bytes() const { return written_ + buffer_.size(); }
@@ -40,15 +40,15 @@ private:
   bool finished_ = false;
 };
 
-/// Opens the file at the first read. Errors: corruption if it is missing, unreadable or not what
-/// was written; overloaded without a free descriptor; would_block only with `cached_only`.
+/// Opens the file at the first read. Errors: corruption if it is missing, unreadable or damaged;
+/// overloaded without a free descriptor; would_block only with `cached_only`.
 class block_reader {
 public:
   block_reader(env& env, std::string path, bool cached_only = false)
       : env_(env), path_(std::move(path)), cached_only_(cached_only) {}
 
   [[nodiscard]] result<shared_bytes> bytes(std::uint64_t at, std::uint64_t size);
-  /// The content of the block that starts at `at`, and ends at `end` or before.
+  /// Reads the block that starts at `at`. It must end at or before `end`.
   [[nodiscard]] result<shared_bytes> block(std::uint64_t at, std::uint64_t end);
   [[nodiscard]] error damage(std::uint64_t at) const;
 

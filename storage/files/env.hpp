@@ -1,11 +1,10 @@
 #pragma once
-// Files, directories, clocks and randomness as storage needs them. The POSIX one (posix_env.hpp)
-// talks to the kernel; the simulated one (storage/sim/sim_env.hpp) loses, tears, flips and
-// refuses on command. Nothing else in storage/ touches the operating system, so whatever storage
-// does can be broken by a test.
+// The interface to files, directories, clocks and randomness. The POSIX implementation
+// (posix_env.hpp) calls the kernel. The simulated one (storage/sim/sim_env.hpp) can lose, tear,
+// corrupt and fail writes. Nothing else in storage/ calls the operating system, so a test can
+// inject a fault anywhere.
 //
-// Errors of every call: io_error with the path and the system's error message, unless stated
-// otherwise.
+// Unless stated otherwise, a call fails with io_error, the path and the system's error message.
 
 #include "storage/base/bytes.hpp"
 #include "storage/base/ids.hpp"
@@ -19,9 +18,8 @@
 
 namespace cairn::storage {
 
-/// A shared writable mapping of the first bytes of a file. Unmapped on destruction; nothing is
-/// synced by it. Bytes that were stored through it reach the disk at the latest with the file's
-/// sync_data().
+/// A shared writable mapping of the first bytes of a file. Destruction unmaps it without syncing.
+/// The file's sync_data() also makes writes through the mapping durable.
 class mapping {
 public:
   virtual ~mapping() = default;
@@ -57,7 +55,7 @@ public:
   /// of the data is unknown: fence the log and never retry.
   [[nodiscard]] virtual status sync_data() = 0;
 
-  /// Cuts the file or extends it with zeros (a sparse hole). Durable after sync_data().
+  /// Truncates the file or extends it with zeros (a sparse hole). Durable after sync_data().
   [[nodiscard]] virtual status truncate(std::uint64_t size_bytes) = 0;
 
   [[nodiscard]] virtual result<std::uint64_t> size_bytes() = 0;
@@ -79,8 +77,7 @@ public:
 enum class open_mode : std::uint8_t {
   read,        ///< must exist
   read_write,  ///< must exist
-  create,      ///< read-write; made when missing, emptied when not. The name is durable after
-               ///< sync_directory()
+  create,      ///< read-write; created or emptied; sync_directory() makes the name durable
 };
 
 struct directory_entry {
@@ -100,9 +97,9 @@ public:
   /// Replaces `to` atomically. Durable after sync_directory() of the parent (of both, if they
   /// differ).
   [[nodiscard]] virtual status rename(const std::string& from, const std::string& to) = 0;
-  /// ok when it is already gone. Durable after sync_directory().
+  /// Succeeds if the file does not exist. Durable after sync_directory().
   [[nodiscard]] virtual status remove(const std::string& path) = 0;
-  /// Makes the directory and missing parents, mode 0700, and syncs the parents of what it made.
+  /// Creates the directory and any missing parents with mode 0700, and makes their names durable.
   [[nodiscard]] virtual status make_directories(const std::string& path) = 0;
   /// Entries without "." and "..", in no order. not_found when there is no such directory.
   [[nodiscard]] virtual result<std::vector<directory_entry>> list(const std::string& path) = 0;

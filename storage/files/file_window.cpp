@@ -7,7 +7,7 @@ namespace cairn::storage {
 namespace {
 
 constexpr std::uint64_t k_page_bytes = 4096;
-/// No payload of ours is likely to have a page of these at the same place.
+/// A real payload is unlikely to have a whole page of this byte at the same place.
 constexpr std::byte k_junk{0xdb};
 
 }  // namespace
@@ -22,8 +22,8 @@ result<byte_span> file_window::at(std::uint64_t position, std::uint64_t size) {
 
 status file_window::load(std::uint64_t position, std::uint64_t size) {
   if (ended_ && position >= start_ && position + size > start_ + filled_) return {};
-  // Never more than the file has: most files of a small log are far smaller than a window, and
-  // the size that a frame claims need not be true.
+  // Limit the buffer to the file's size: most files of a small log are far smaller than a window,
+  // and the size in a frame header may be corrupt.
   const std::uint64_t left = file_bytes_ - std::min(position, file_bytes_);
   buffer_.resize(std::min(std::max(size, k_window_bytes), left));
   auto count = source_.pread(buffer_, position);

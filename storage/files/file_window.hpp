@@ -16,7 +16,7 @@ inline constexpr std::uint64_t k_window_bytes = 1 * k_mib_bytes;
 /// What to do with a part of the file that the disk cannot read.
 enum class unreadable : std::uint8_t {
   fails,    ///< at() returns the error
-  is_junk,  ///< at() returns other bytes in its place: checksums over them do not match
+  is_junk,  ///< at() returns filler bytes instead, so checksums over them fail
 };
 
 class file_window {
@@ -29,7 +29,7 @@ public:
 
 private:
   status load(std::uint64_t position, std::uint64_t size);
-  /// Page by page, with junk for the pages that cannot be read.
+  /// Reads page by page, and fills unreadable pages with junk.
   [[nodiscard]] std::size_t read_pages(std::uint64_t position);
 
   file& source_;

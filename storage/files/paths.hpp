@@ -12,9 +12,9 @@ namespace cairn::storage {
 
 inline constexpr std::string_view k_store_suffix = ".store";
 inline constexpr std::string_view k_index_suffix = ".index";
-/// Files that are being made; removed at the next start.
+/// Files that are still being written. Removed at the next start.
 inline constexpr std::string_view k_temporary_suffix = ".tmp";
-/// Prepared or recycled store files that wait for their turn.
+/// Prepared or recycled store files that are not yet in use.
 inline constexpr std::string_view k_spare_suffix = ".spare";
 inline constexpr std::string_view k_mark_name = "durable.mark";
 inline constexpr std::string_view k_start_name = "log.start";

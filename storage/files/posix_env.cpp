@@ -47,7 +47,8 @@ std::string parent_of(const std::string& path) {
   return slash == 0 ? "/" : path.substr(0, slash);
 }
 
-/// Leaves the process id in the lock file for people. Best effort: the lock is what counts.
+/// Writes the process id to the lock file, for operators. Errors are ignored: the lock works
+/// without it.
 void write_owner(int number) {
   const auto text = fmt::format("{}\n", ::getpid());
   if (::ftruncate(number, 0) != 0) return;
@@ -75,7 +76,7 @@ public:
       const int failed = errno;
       if (failed == ENOENT && mode != open_mode::create) return no_such(path);
       auto why = system_error(mode == open_mode::create ? "create" : "open", path, failed);
-      // Nothing has happened to the file, and later there may be a descriptor for it.
+      // The file is untouched, and a retry may get a descriptor.
       if (failed == EMFILE || failed == ENFILE || failed == ENOMEM) why.code = errc::disk_full;
       return why;
     }
@@ -147,8 +148,8 @@ public:
     if (!opened.valid()) {
       return errno == ENOENT ? no_such(path) : system_error("open", name, errno);
     }
-    // flock belongs to the open file description, not to the process: a second lock of this process
-    // is refused like one of another.
+    // flock belongs to the open file description, not to the process, so a second lock in this
+    // process is refused too.
     if (::flock(opened.number(), LOCK_EX | LOCK_NB) != 0) {
       if (errno != EWOULDBLOCK) return system_error("lock", name, errno);
       return error{errc::locked, fmt::format("{} is in use{}", path, owner_of(opened.number()))};
@@ -191,8 +192,8 @@ public:
 private:
   using shared_descriptor = std::shared_ptr<const descriptor>;
 
-  /// Directories stay open. Once a file has been renamed, a lack of descriptors must not keep its
-  /// new name from becoming durable.
+  /// Directories stay open, so that running out of descriptors cannot prevent the sync after a
+  /// rename.
   [[nodiscard]] result<shared_descriptor> open_directory(const std::string& path) {
     constexpr std::size_t k_kept_max = 16;
     struct stat now {};
@@ -200,7 +201,7 @@ private:
     const std::lock_guard lock(mutex_);
     auto& kept = directories_[path];
     struct stat then {};
-    // Another one may have taken its place.
+    // The directory may have been replaced since it was opened.
     if (kept && ::fstat(kept->number(), &then) == 0 && then.st_dev == now.st_dev &&
         then.st_ino == now.st_ino) {
       return kept;
@@ -221,19 +222,20 @@ private:
     return {errc::not_found, fmt::format("{} does not exist", path)};
   }
 
-  /// Makes one directory and syncs its parent. `is_last`: sync even when it was there.
+  /// Creates one directory and syncs its parent. With `is_last`, syncs even if it already existed.
   [[nodiscard]] status make_directory(const std::string& path, bool is_last) {
     const bool made = ::mkdir(path.c_str(), k_directory_mode) == 0;
     if (!made) {
       const int failed = errno;
       struct stat info {};
-      // Not only EEXIST: a read-only or foreign parent may say EROFS or EACCES first.
+      // Check after any error: a read-only or foreign parent may return EROFS or EACCES instead of
+      // EEXIST.
       if (::stat(path.c_str(), &info) != 0) return system_error("make directory", path, failed);
       if (!S_ISDIR(info.st_mode)) return system_error("make directory", path, ENOTDIR);
       if (!is_last) return {};
     }
     const auto parent = parent_of(path);
-    // The parent of what was there already need not be ours to open.
+    // We may lack permission to open the parent of an existing directory.
     if (!made && ::access(parent.c_str(), R_OK) != 0) return {};
     return sync_directory(parent);
   }

@@ -75,8 +75,8 @@ public:
         return ::preadv2(opened_.number(), &piece, 1, to_off(position + done), RWF_NOWAIT);
       });
       if (got > 0) {
-        // A short count may mean "the rest is not in memory" or "the file ends": the next call
-        // tells them apart, 0 only at the end.
+        // A short read means that the rest is not cached, or that the file ends. The next call
+        // tells which: it returns 0 only at the end.
         done += static_cast<std::size_t>(got);
         continue;
       }
@@ -92,7 +92,7 @@ public:
   status pwrite(std::span<const byte_span> pieces, std::uint64_t position) override {
     std::array<iovec, k_pieces_per_call_max> batch;  // NOLINT(*-member-init): filled below
     std::size_t next = 0;                            // first piece that is not written yet
-    std::size_t offset = 0;                          // bytes of it that are
+    std::size_t offset = 0;                          // bytes of that piece already written
     while (next < pieces.size()) {
       std::size_t count = 0;
       for (std::size_t i = next; i < pieces.size() && count < batch.size(); ++i) {
@@ -106,7 +106,7 @@ public:
         return ::pwritev(opened_.number(), batch.data(), static_cast<int>(count), to_off(position));
       });
       if (wrote < 0) return failure(fmt::format("write at {} of", position), errno);
-      // A regular file never takes 0 bytes of a non-empty request; looping on it would not end.
+      // A regular file never accepts 0 bytes of a non-empty write. Retrying could loop forever.
       if (wrote == 0) return failure(fmt::format("write at {} of", position), EIO);
       auto left = static_cast<std::size_t>(wrote);
       position += left;
@@ -137,8 +137,8 @@ public:
   }
 
   status sync_data() override {
-    // Not again after EINTR or anything else: what a failed sync has dropped stays dropped, and the
-    // next call would report success.
+    // Never retry, not even after EINTR: a failed sync may have dropped data, and the next call
+    // would report success.
     if (::fdatasync(opened_.number()) != 0) return failure("sync", errno);
     return {};
   }

@@ -30,7 +30,7 @@ private:
   int number_;
 };
 
-/// open(2) with O_CLOEXEC, again after EINTR. Not valid: errno says why.
+/// open(2) with O_CLOEXEC, retried after EINTR. If the result is invalid, errno has the reason.
 [[nodiscard]] descriptor open_descriptor(const std::string& path, int flags, unsigned mode = 0);
 
 /// A file over an open descriptor. `path` is for messages only.

@@ -56,11 +56,11 @@ result<std::unique_ptr<slot_file>> slot_file::open(env& env, const std::string& 
   CAIRN_CHECK(initial.size() <= k_slot_value_bytes_max, "slot value of {} bytes", initial.size());
   auto opened = env.open(path, open_mode::read_write);
   if (opened.code() == errc::not_found) {
-    // Written under another name first: the file exists whole or not at all.
+    // Write under a temporary name, so that a crash cannot leave a partial file.
     const std::string fresh = path + std::string(k_temporary_suffix);
     auto made = env.open(fresh, open_mode::create);
     if (!made) return made.error();
-    // Both slots get their place on the disk now: a full one must not keep a vote from being saved.
+    // Allocate both slots now, so that a vote can be saved even on a full disk.
     if (auto s = (*made)->allocate(0, k_file_bytes); !s) return s.error();
     auto fresh_file = std::unique_ptr<slot_file>(
         new slot_file(std::move(*made), 0, {initial.begin(), initial.end()}));

@@ -1,7 +1,7 @@
 #pragma once
 // A small value that is replaced atomically and durably: two slots, each with sequence number and
-// checksum. A save writes one, syncs, and then writes the other, so that a write cut short leaves
-// the older value and rot in one slot does no harm. Layout in docs/formats/hard_state.md.
+// checksum. A save writes one, syncs, and then writes the other, so that a torn write leaves the
+// older value and bit rot in one slot does no harm. Layout in docs/formats/hard_state.md.
 
 #include "storage/base/bytes.hpp"
 #include "storage/base/result.hpp"
@@ -20,7 +20,7 @@ inline constexpr std::size_t k_slot_value_bytes_max = 480;
 /// Owner: one thread.
 class slot_file {
 public:
-  /// Opens `path`, or makes it with `initial` as its value (durable on return). corruption when
+  /// Opens `path`, or creates it with `initial` as its value (durable on return). corruption when
   /// both slots are bad.
   [[nodiscard]] static result<std::unique_ptr<slot_file>> open(env& env, const std::string& path,
                                                                byte_span initial);

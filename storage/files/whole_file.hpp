@@ -14,7 +14,7 @@ namespace cairn::storage {
 [[nodiscard]] result<shared_bytes> read_whole_file(env& env, const std::string& path,
                                                    std::uint64_t bytes_max);
 
-/// Replaces the file, or makes it, atomically; durable on return. Writes `<path>.tmp` first.
+/// Creates or replaces the file atomically; durable on return. Writes `<path>.tmp` first.
 /// disk_full: the old file remains. io_error: the file is either the old or the new one.
 [[nodiscard]] status replace_whole_file(env& env, const std::string& path, byte_span bytes);
 

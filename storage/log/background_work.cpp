@@ -35,7 +35,7 @@ void background_work::stop() {
     stopped_ = true;
     chores_.clear();
   }
-  const std::lock_guard running(running_);  // the one that runs has ended when we get this
+  const std::lock_guard running(running_);  // waits for the running chore
 }
 
 void background_work::finish() {

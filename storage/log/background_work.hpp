@@ -19,7 +19,7 @@ public:
     tidy,    ///< run by finish(), so that the next start finds less to do
   };
 
-  /// Adds a chore; the oldest is dropped when `k_chores_max` wait.
+  /// Adds a chore. If `k_chores_max` are waiting, drops the oldest.
   void add(kind what, std::function<void()> chore);
   /// Runs the oldest chore on the calling thread. False when there was none.
   bool run_one();

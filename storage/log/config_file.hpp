@@ -1,5 +1,6 @@
 #pragma once
-// The file "log.configs": the configurations of a log's Raft group. docs/formats/log_configs.md.
+// The file "log.configs", which holds the configurations of a log's Raft group. See
+// docs/formats/log_configs.md.
 //
 // A configuration is written here, durably, before its entry goes into the log. So the file lists
 // at least the configuration entries of the log, and recovery looks up those few instead of reading
@@ -25,12 +26,12 @@ struct stored_config {
 };
 
 inline constexpr std::uint64_t k_config_bytes_max = 256 * 1024;
-/// Older ones are forgotten.
+/// Older configurations are dropped.
 inline constexpr std::size_t k_configs_max = 1024;
 
-/// @pre `configs` ascend in index, then in term, and keep the limits above.
+/// @pre `configs` ascend in index, then in term, and are within the limits above.
 [[nodiscard]] std::vector<std::byte> encode_configs(const std::vector<stored_config>& configs);
-/// corruption: not what encode_configs() makes; `path` is for the message.
+/// corruption: the bytes are invalid. `path` is for the error message.
 [[nodiscard]] result<std::vector<stored_config>> decode_configs(const shared_bytes& bytes,
                                                                 const std::string& path);
 

@@ -20,7 +20,7 @@ namespace cairn::storage {
 struct damaged_log {
   /// For all durable entries, committed or not.
   log_scrubber scrubber;
-  /// What is known to be committed.
+  /// Reads the entries that are known to be committed.
   std::shared_ptr<const log_reader> reader;
   std::vector<stored_config> configs;  ///< ascending
 };

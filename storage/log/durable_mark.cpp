@@ -19,7 +19,7 @@ constexpr std::size_t k_at_base_index = 24;
 constexpr std::size_t k_at_position = 32;
 constexpr std::size_t k_at_index_checksum = 40;
 
-// What was published has slots of its own: another thread writes them.
+// The published index has its own slots, because another thread writes it.
 constexpr std::size_t k_published_slots = 1024;
 constexpr std::size_t k_published_slot_bytes = 24;
 constexpr std::size_t k_at_published = 16;
@@ -35,7 +35,7 @@ result<std::unique_ptr<durable_mark>> durable_mark::open(env& env, const std::st
   auto opened = env.open(path, open_mode::read_write);
   std::uint64_t size = 0;
   if (opened) {
-    // Read before it is mapped: a page that cannot be read ends the process under a mapping.
+    // Read the page before mapping it: a read error under a mapping kills the process.
     std::array<std::byte, k_file_bytes> page{};
     const auto count = (*opened)->pread(page, 0);
     size = count ? *count : 0;
@@ -49,8 +49,8 @@ result<std::unique_ptr<durable_mark>> durable_mark::open(env& env, const std::st
     if (auto s = (*opened)->sync_data(); !s) return s.error();
     if (auto s = env.sync_directory(parent_path(path)); !s) return s.error();
   }
-  // Also when it is there: a power cut or a copy may have left a hole, and a store into a mapped
-  // hole on a full disk kills the process.
+  // Allocate even if the file exists: a power cut or a copy may have left a hole, and a store into
+  // a mapped hole on a full disk kills the process.
   if (auto s = (*opened)->allocate(0, k_file_bytes); !s) return s.error();
   auto map = (*opened)->map(k_file_bytes);
   if (!map) return map.error();
@@ -125,7 +125,7 @@ void durable_mark::set(const mark& next) {
   store_le(slot.data() + k_at_position, next.position_bytes);
   store_le(slot.data() + k_at_index_checksum, next.index_checksum);
   store_le(slot.data(), checksum64(byte_span(slot).subspan(k_at_sequence)));
-  // The other slot stays intact should the process end in the middle of this copy.
+  // The other slot stays intact if the process dies during this copy.
   const auto to = map_->bytes().subspan(sequence_ % 2 * k_slot_distance_bytes, k_slot_bytes);
   std::memcpy(to.data(), slot.data(), slot.size());
   current_ = next;

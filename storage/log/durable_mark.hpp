@@ -2,9 +2,9 @@
 // Lower bounds of the durable and the published end. They are in a mapped page, so they cost
 // nothing per sync and survive a process kill.
 //
-// After a kill it tells recovery that a bad frame below it is damage to acknowledged data and not a
-// write cut short. After a power cut it may be old, never too high: it is only raised after a sync,
-// and lowered durably before a cut.
+// After a kill, they tell recovery that a bad frame below the mark is damaged acknowledged data,
+// not a torn write. After a power cut the mark may be too low, but never too high: it is raised
+// only after a sync, and lowered durably before a truncation.
 
 #include "storage/base/ids.hpp"
 #include "storage/base/result.hpp"
@@ -22,9 +22,9 @@ class durable_mark {
 public:
   struct mark {
     std::uint64_t identity = 0;        ///< of the active segment
-    std::uint64_t base_index = 0;      ///< of the active segment: one that starts there has existed
+    std::uint64_t base_index = 0;      ///< of the active segment; proves that it existed
     std::uint64_t position_bytes = 0;  ///< everything below is durable
-    /// Set by a graceful close: the checksum of the cut index file. 0 while the log is open.
+    /// Set by a graceful close: the checksum of the truncated index file. 0 while the log is open.
     std::uint64_t index_checksum = 0;
 
     bool operator==(const mark&) const = default;
@@ -43,7 +43,7 @@ public:
   /// Replaces the mark in memory. The kernel writes it to disk later.
   void set(const mark& next);
 
-  /// Forgets the mark: the log holds no data on purpose. In memory, as set().
+  /// Clears the mark when the log is emptied on purpose. In memory only, like set().
   void clear();
 
   /// The last published entry; 0: unknown. After a power cut it may be too low, but never too high:

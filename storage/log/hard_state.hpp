@@ -1,6 +1,6 @@
 #pragma once
-// State that a replica must persist before it responds (Raft dissertation, figure 3.1, "persistent
-// state"), beside the log itself. Kept in two alternating checksummed slots,
+// State that a replica must persist before it responds, apart from the log itself (Raft
+// dissertation, figure 3.1). Kept in two alternating checksummed slots; see
 // docs/formats/hard_state.md.
 
 #include "storage/base/ids.hpp"
@@ -16,7 +16,7 @@ class slot_file;
 
 struct hard_state {
   term_id term;
-  std::string voted_for;  ///< node id, at most 128 bytes; empty: nobody in this term
+  std::string voted_for;  ///< node id, at most 128 bytes; empty: no vote in this term
 
   bool operator==(const hard_state&) const = default;
 };
@@ -24,7 +24,7 @@ struct hard_state {
 /// Owner: one thread.
 class hard_state_file {
 public:
-  /// Opens or makes `path`. A fresh file holds a default hard_state. corruption when neither slot
+  /// Opens or creates `path`. A fresh file holds a default hard_state. corruption when neither slot
   /// is intact although the file has been written: starting with a forgotten vote could elect two
   /// leaders.
   [[nodiscard]] static result<hard_state_file> open(env& env, const std::string& path);

@@ -57,7 +57,7 @@ void log_shared::show(log_index last, record_offset end, std::uint64_t end_bytes
 
 namespace {
 
-/// Where entry `last` ends, one that was there when the log was opened, as was the entry after it.
+/// Finds the end of entry `last`. It and the next entry existed when the log was opened.
 result<entry_end> find_end(log_shared& shared, log_index last) {
   const auto list = shared.segments();
   const auto after = std::ranges::upper_bound(

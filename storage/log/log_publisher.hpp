@@ -16,12 +16,11 @@ class log_publisher {
 public:
   explicit log_publisher(std::shared_ptr<log_shared> shared);
 
-  /// Lets readers see everything up to and including entry `last`; returns the offset after its
-  /// last record. Never goes back: an entry below the published one changes nothing. Takes a lock
-  /// for a few instructions, and looks into an index file only for entries that were there when the
-  /// log was opened.
-  /// @pre the log has the entry, durably, and will never truncate it. corruption, io_error: cannot
-  /// find the end of the entry; nothing has changed.
+  /// Makes all entries up to and including `last` visible to readers, and returns the offset after
+  /// its last record. An entry that is already published changes nothing. Takes a lock briefly, and
+  /// reads an index file only for entries that existed when the log was opened.
+  /// @pre the entry is durable and will never be truncated.
+  /// corruption, io_error: cannot find the end of the entry; nothing has changed.
   [[nodiscard]] result<record_offset> publish(log_index last) const;
 
   /// The last entry that readers see, or that lies before the start of the log.

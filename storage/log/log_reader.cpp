@@ -16,11 +16,12 @@ struct slice {
   std::uint64_t last = 0;
   std::uint64_t begin_bytes = 0;
   std::uint64_t end_bytes = 0;
-  /// The last entry ends there. After the last one that readers know, more may have come since.
+  /// The last entry ends exactly at the end of the slice. False if more may have been appended
+  /// after it.
   bool ends_exactly = true;
 };
 
-/// Entries of a segment that may be looked at, and where the last of them ends (or further on).
+/// The readable entries of a segment, and an upper bound for the end of the last one.
 struct readable {
   index_search index;
   std::uint64_t end_bytes = 0;
@@ -43,7 +44,7 @@ std::uint64_t count_ending_by(readable& from, std::uint64_t limit_bytes) {
   return begin_by == 0 ? 0 : begin_by - 1;
 }
 
-/// `head`: what stands there instead of a header, if it is known.
+/// `head`: the bytes found in place of a header, if known.
 error bad_frame(const segment& part, std::uint64_t position, byte_span head = {}) {
   const auto unknown = unknown_in_frame(head, part.header.identity);
   if (!unknown.empty()) return unknown_frame(part.store_path, position, unknown);
@@ -82,7 +83,7 @@ status read_slice(const segment& part, file& store, const slice& range, bool cac
   return agrees ? status() : bad_frame(part, range.begin_bytes + at);
 }
 
-/// Reads of entries [first, last) as many as fit `bytes_max`; the first in any case while `into` is
+/// Reads as many of the entries [first, last) as fit in `bytes_max`, and at least one if `into` is
 /// empty. @pre first < from.index.size()
 status read_some(const segment& part, const segment_handles& handles, readable& from,
                  std::uint64_t first, std::uint64_t last, std::uint64_t bytes_max,

@@ -29,7 +29,7 @@ struct read_limits {
   bool cached_only = false;               ///< fail with would_block rather than wait for the disk
   /// Stop before this entry.
   log_index before{0xffff'ffff'ffff'ffff};
-  /// Nothing that has not been published. Needed on any thread but the log's.
+  /// Return only published entries. Required on any thread but the log's.
   bool published_only = false;
 };
 
@@ -41,16 +41,16 @@ public:
   [[nodiscard]] record_offset lowest_offset() const;
   [[nodiscard]] record_offset end_offset() const;
 
-  /// Frames of every kind in index order from `from` on, also unpublished ones: what Raft sends to
-  /// a follower. Empty when `from` is the next index. invalid_argument below the first index;
-  /// offset_trimmed, would_block, io_error, corruption (names file and position). Only the log's
-  /// owner thread may read above the published end.
+  /// Reads frames of every kind in index order, starting at `from`, for Raft to send to a follower.
+  /// Includes unpublished ones. Empty when `from` is the next index. invalid_argument below the
+  /// first index; offset_trimmed, would_block, io_error, corruption (names file and position). Only
+  /// the log's owner thread may read above the published end.
   [[nodiscard]] result<std::vector<stored_frame>> read_entries(log_index from,
                                                                const read_limits& limits) const;
 
-  /// Appends the verified bytes of each run; after a failure, of those before it. Errors:
-  /// unavailable (the entry has been trimmed), would_block, io_error, corruption. @pre positions
-  /// rise, and the entries are committed.
+  /// Appends the verified bytes of each run, and stops at the first failure. Errors: unavailable
+  /// (the entry has been trimmed), would_block, io_error, corruption. @pre positions rise, and the
+  /// entries are committed.
   [[nodiscard]] status read_runs(std::span<const run> runs, bool cached_only,
                                  std::vector<shared_bytes>& to) const;
 

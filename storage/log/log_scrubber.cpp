@@ -15,7 +15,7 @@ check_limit published_part(const log_shared& shared, const segment& part, const 
   store_extent extent = empty_extent(part.header);
   extent.frames = part.published_entries.load(std::memory_order_acquire);
   extent.next_index = part.header.base_index.plus(extent.frames);
-  // More may have been published since, and then this is too high.
+  // This may be too high if more has been published since.
   extent.end_bytes = part.published_bytes.load(std::memory_order_relaxed);
   const bool whole = next != nullptr && next->header.base_index == extent.next_index;
   extent.next_offset = whole ? next->header.base_offset
@@ -45,7 +45,7 @@ std::unique_ptr<segment_check> log_scrubber::check(log_index from,
       if (skipped && !removed(*part)) skipped(*part, store.error());
       continue;
     }
-    if (part->sealed) (*store)->drop_cache();  // what is on the disk counts, not what was read once
+    if (part->sealed) (*store)->drop_cache();  // check the disk, not the page cache
     return std::make_unique<segment_check>(part, std::move(*store), limit);
   }
   return nullptr;

@@ -27,7 +27,7 @@ public:
   [[nodiscard]] std::unique_ptr<segment_check> check(log_index from,
                                                      const skip_handler& skipped = {}) const;
 
-  /// Base indexes of segments in which readers have met damage since the last call.
+  /// Base indexes of segments in which readers have found damage since the last call.
   [[nodiscard]] std::vector<log_index> take_suspects() const;
 
   /// As storage::replace_frames(). The segment's index is rebuilt at the next read.
@@ -38,9 +38,9 @@ public:
   /// True if the segment is no longer part of the log.
   [[nodiscard]] bool removed(segment& part) const;
 
-  /// Of what is published.
+  /// The last published entry.
   [[nodiscard]] log_index last_index() const;
-  /// Of all published frames.
+  /// Total size of all published frames.
   [[nodiscard]] std::uint64_t size_bytes() const;
 
 private:

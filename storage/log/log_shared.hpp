@@ -1,5 +1,5 @@
 #pragma once
-// What a log's writer and its readers share.
+// State shared by a log's writer and its readers.
 
 #include "storage/base/ids.hpp"
 #include "storage/base/latest.hpp"
@@ -21,7 +21,7 @@ namespace cairn::storage {
 
 class durable_mark;
 
-/// The header of an entry and where it stands in its store.
+/// The header of an entry and its position in the store.
 struct located_header {
   frame_header header;
   std::uint64_t position = 0;
@@ -29,7 +29,7 @@ struct located_header {
 
 using segment_list = std::vector<std::shared_ptr<segment>>;
 
-/// Segments in which readers have met damage, by their base index. Thread-safe.
+/// Segments in which readers have found damage, by their base index. Thread-safe.
 class suspect_segments {
 public:
   void add(log_index base) {
@@ -48,20 +48,20 @@ private:
   std::set<log_index> bases_;  // guarded by mutex_; no more than there are segments
 };
 
-/// Keeps the handles of sealed segments open, the most recently used ones, so that a log of
-/// thousands of segments needs few descriptors. Thread-safe.
+/// Keeps only the most recently used sealed segments open, so that a log of thousands of segments
+/// needs few descriptors. Thread-safe.
 class segment_cache {
 public:
   segment_cache(env& env, std::size_t open_max) : env_(env), open_max_(open_max) {}
 
-  /// The handles of a segment. Opens them if needed; with `cached_only` that is would_block
-  /// instead, as opening may wait for the disk. offset_trimmed when the files have gone.
+  /// Returns the handles of a segment, and opens them if needed. With `cached_only` it returns
+  /// would_block instead of opening. offset_trimmed: the files have been removed.
   [[nodiscard]] result<std::shared_ptr<segment_handles>> acquire(
       const std::shared_ptr<segment>& target, bool cached_only);
 
-  /// Runs `read` with the segment's handles. If it fails with corruption and the segment is sealed,
-  /// its index is built again from the store, and `read` runs once more: the index is a cache. What
-  /// still fails makes the segment a suspect.
+  /// Runs `read` with the segment's handles. If it fails with corruption on a sealed segment,
+  /// rebuilds the index from the store and retries once. If that fails too, marks the segment as
+  /// suspect.
   template <class Read>
   [[nodiscard]] status use(const std::shared_ptr<segment>& target, bool cached_only,
                            const Read& read) {
@@ -81,13 +81,13 @@ public:
     }
   }
 
-  /// From now on the segment's handles count as the cache's own and may be closed.
+  /// Hands the segment's handles over to the cache, which may close them.
   void adopt(const std::shared_ptr<segment>& target);
 
   /// Closes the segment's handles as soon as no reader has them.
   void drop(const std::shared_ptr<segment>& target);
 
-  /// As drop(), for a segment whose files are about to go: it is never opened again.
+  /// Like drop(), for a segment that is about to be removed. It is never opened again.
   void forget(const std::shared_ptr<segment>& target);
 
   /// The header of entry `number` of a segment. corruption, io_error, and as acquire(). @pre the
@@ -117,8 +117,8 @@ struct entry_end {
 /// writer fills it and the publishing thread drains it.
 class unpublished_entries {
 public:
-  /// The log was opened with `last` as its last entry, ending at `end`. Entries before it have to
-  /// be looked up, should one of them be published.
+  /// The log was opened with `last` as its last entry, ending at `end`. Publishing an earlier entry
+  /// needs an index lookup.
   void reset(log_index last, entry_end end);
   void append(entry_end end);
   /// The log now ends with `last`. @pre `last` has not been published.
@@ -150,7 +150,7 @@ struct log_shared {
     log_index committed;
   };
   std::optional<unopened_log> unopened;
-  /// Remembers what was published while the log is open, else null. Guarded likewise.
+  /// Records the published end while the log is open; otherwise null. Guarded by the same lock.
   durable_mark* mark = nullptr;
 
   void remember_in(durable_mark* page);
@@ -158,7 +158,7 @@ struct log_shared {
   /// Lets readers see the records below `end`, the entries up to `last`, and the bytes below
   /// `end_bytes` of the store that has `last`. @pre the lock of `unpublished` is held.
   void show(log_index last, record_offset end, std::uint64_t end_bytes);
-  /// The same for an `end` that need not be where an entry ends. For the writer's thread.
+  /// Like show(), but `end` may be inside an entry. Only for the writer's thread.
   [[nodiscard]] status show_to(record_offset end);
 
   /// Segments in offset order, the last one active. Immutable: a change makes a new list.

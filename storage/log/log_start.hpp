@@ -9,14 +9,14 @@
 
 namespace cairn::storage {
 
-/// Where a log begins. The entry before the first one kept is gone, but its position is part of
-/// every Raft message about the first one.
+/// Where a log begins. The entry before the first one kept is gone, but Raft still needs its index
+/// and term.
 struct log_start {
   record_offset lowest;           ///< lowest offset that readers may ask for
   log_index index;                ///< of the entry before the first one kept; 0: none was trimmed
   term_id term;                   ///< of that entry
   record_offset first_offset;     ///< after that entry: the base offset of the first segment
-  unix_ms last_timestamp_ms = 0;  ///< of that entry: what follows is not older
+  unix_ms last_timestamp_ms = 0;  ///< of that entry; later entries are not older
   /// An install is replacing the log. All existing segments belong to the old log.
   bool installing = false;
 

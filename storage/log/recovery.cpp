@@ -13,8 +13,8 @@ namespace cairn::storage {
 
 namespace {
 
-// Up to here zeros are written over erased frames, which keeps the space warm; beyond it the file
-// is cut.
+// Erase up to this size by writing zeros, which keeps the blocks allocated. Truncate the file for
+// more.
 constexpr std::uint64_t k_erase_by_zeros_bytes_max = 4 * k_mib_bytes;
 
 /// The frame header at `position`, if it is intact.
@@ -26,8 +26,7 @@ result<std::optional<frame_header>> read_frame_header(file& store, std::uint64_t
   return decode_frame_header(byte_span(bytes).first(*count), identity);
 }
 
-/// The extent that the last entry of an index of `count` entries leads to; nothing if index and
-/// store disagree.
+/// The extent according to the last of `count` index entries; nothing if index and store disagree.
 result<std::optional<store_extent>> extent_of_last_entry(file& store, const store_header& header,
                                                          const index_entry& last,
                                                          std::uint64_t count) {
@@ -54,8 +53,8 @@ result<std::optional<store_extent>> extent_of_last_entry(file& store, const stor
   return std::optional(extent);
 }
 
-/// Reads an index file whole; nothing if it cannot be that of `store`: missing, too long, or not a
-/// multiple of an entry.
+/// Reads a whole index file. Returns nothing if it is missing, too long for `store`, or not a whole
+/// number of entries.
 std::vector<index_entry> read_index(env& env, const std::string& path, file& store) {
   auto opened = env.open(path, open_mode::read);
   if (!opened) return {};
@@ -69,7 +68,7 @@ std::vector<index_entry> read_index(env& env, const std::string& path, file& sto
   return entries;
 }
 
-/// First and last entry only: sealed segments may be thousands.
+/// Only the first and last entry, because there may be thousands of sealed segments.
 struct index_ends {
   index_entry first, last;
   std::uint64_t count = 0;
@@ -187,7 +186,7 @@ result<std::shared_ptr<segment>> load_sealed_segment(env& env, const std::string
   }
   ++report.rebuilt_indexes;
   loaded->advance(scan->extent);
-  // Both are for speed and space: a full disk must not keep a sound log from opening.
+  // Both steps are optional: a full disk must not prevent an intact log from opening.
   if (!write_index_file(env, *loaded, scan->entries).ok()) loaded->index_suspect = true;
   if (scan->file_bytes > scan->extent.end_bytes &&
       (*store)->truncate(scan->extent.end_bytes).ok()) {
@@ -211,8 +210,8 @@ status open_writable_index(env& env, const std::string& path, index_span entries
                            std::uint64_t index_bytes, segment_handles& into) {
   const std::uint64_t used = entries.size() * sizeof(index_entry);
   const std::uint64_t wanted = std::max(index_bytes, used);
-  // A new file, never the old one cut: readers may still have that mapped, and touching a page that
-  // is no longer in the file kills the process.
+  // Create a new file instead of truncating the old one. Readers may still have it mapped, and
+  // touching a page beyond its end kills the process.
   if (auto s = env.remove(path); !s) return s;
   auto opened = env.open(path, open_mode::create);
   if (!opened) return opened.error();
@@ -236,8 +235,7 @@ status open_writable_index(env& env, const std::string& path, index_span entries
 
 namespace {
 
-/// After a graceful close the mark vouches for end and index: nothing has to be read but the last
-/// frame.
+/// After a graceful close the mark confirms the end and the index, so only the last frame is read.
 result<std::optional<store_extent>> load_closed_extent(file& store, const store_header& header,
                                                        const durable_mark::mark& mark,
                                                        const std::vector<index_entry>& entries) {
@@ -304,8 +302,8 @@ result<std::shared_ptr<segment>> load_active_segment(env& env, const std::string
           fmt::format("{}: cut {} bytes at position {}: a write that had never been acknowledged",
                       loaded->store_path, torn_end - end, end));
     }
-    // A killed process leaves whole frames that nobody had synced; from here on they count as
-    // durable.
+    // A killed process may leave complete frames that were never synced. Sync them, because they
+    // count as durable from now on.
     if (auto s = handles->store->sync_data(); !s) return s.error();
     if (!scan->entries.empty()) ++report.rebuilt_indexes;
     entries = std::move(scan->entries);

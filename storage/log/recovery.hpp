@@ -17,40 +17,39 @@ namespace cairn::storage {
 struct directory_content {
   std::vector<log_index> segments;          ///< base indexes of stores, rising
   std::vector<std::string> orphan_indexes;  ///< names without a store
-  std::vector<std::string> temporaries;     ///< names of files that were being made
+  std::vector<std::string> temporaries;     ///< names of unfinished files
   std::vector<directory_entry> spares;
 };
 
 [[nodiscard]] result<directory_content> list_log_directory(env& env, const std::string& directory);
 
-/// Reads and checks the header of segment `base`. corruption also when it says another base or
-/// another log.
+/// Reads and checks the header of segment `base`. Also returns corruption if it names another base
+/// index or log.
 [[nodiscard]] result<store_header> read_store_header(env& env, const std::string& directory,
                                                      log_index base, std::uint64_t log_id);
 
-/// Loads a segment that is not the last one. Its end must meet `next` exactly. Cheap when index and
-/// store agree at both ends; else scans the store and rebuilds the index.
+/// Loads a segment that is not the last one. It must end exactly where `next` begins. Cheap when
+/// index and store agree at both ends; else scans the store and rebuilds the index.
 [[nodiscard]] result<std::shared_ptr<segment>> load_sealed_segment(env& env,
                                                                    const std::string& directory,
                                                                    const store_header& header,
                                                                    const store_header& next,
                                                                    recovery_report& report);
 
-/// Loads the last segment for writing: finds its end, cuts what was never durable, opens both
-/// files. What it changed is durable on return.
+/// Loads the last segment for writing: finds its end, truncates what was never durable, opens both
+/// files. Changes are durable on return.
 [[nodiscard]] result<std::shared_ptr<segment>> load_active_segment(
     env& env, const std::string& directory, const store_header& header,
     const std::optional<durable_mark::mark>& mark, std::uint64_t index_bytes,
     recovery_report& report);
 
-/// Opens or makes an index for writing, with reserved room for `index_bytes`, holding exactly
+/// Opens or creates an index for writing, with reserved room for `index_bytes`, holding exactly
 /// `entries`. With a full disk it has only the room that it already had. The size is durable on
 /// return.
 [[nodiscard]] status open_writable_index(env& env, const std::string& path, index_span entries,
                                          std::uint64_t index_bytes, segment_handles& into);
 
-/// Destroys the frames in [position, end) so that they can never be read as such again; durable on
-/// return.
+/// Erases the frames in [position, end), so that no scan can find them again. Durable on return.
 [[nodiscard]] status erase_frames(file& store, std::uint64_t position, std::uint64_t end_bytes);
 
 }  // namespace cairn::storage

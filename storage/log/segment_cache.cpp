@@ -17,7 +17,7 @@ result<std::shared_ptr<segment_handles>> segment_cache::acquire(
     } else if (!lock.try_lock()) {
       return error{errc::would_block, "segment is being opened or sealed"};
     }
-    // The active segment's index is the writer's own; only a sealed one is ever suspected.
+    // The writer owns the active segment's index, so only sealed indexes are ever suspect.
     if (target->handles && !target->index_suspect.load(std::memory_order_relaxed)) {
       return target->handles;
     }
@@ -29,7 +29,7 @@ result<std::shared_ptr<segment_handles>> segment_cache::acquire(
     if (opened.code() == errc::not_found) {
       return error{errc::corruption, fmt::format("{} is missing", target->store_path)};
     }
-    // No descriptor is left: a reader tries again, and need not know of the disk.
+    // Out of descriptors. Tell the reader to retry instead of reporting a full disk.
     if (opened.code() == errc::disk_full) return error{errc::overloaded, opened.error().detail};
     if (!opened) return opened.error();
     target->handles = *opened;
@@ -109,7 +109,7 @@ void segment_cache::evict_beyond_limit() {
       if (std::ranges::find(open_, victim) == open_.end()) open_.push_back(victim);
       continue;
     }
-    // A truncation may have made it the active segment again: its handles are the writer's.
+    // A truncation may have made it the active segment again. Then the writer owns its handles.
     if (victim->sealed) victim->handles.reset();
   }
 }

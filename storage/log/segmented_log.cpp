@@ -88,7 +88,7 @@ status segmented_log::sync() {
     if (auto s = fill_ahead(); !s) return fence(error{errc::io_error, s.error().detail});
   }
   if (auto s = active_->handles->store->sync_data(); !s && !planted(41)) {
-    // A spare became this segment by rename: the file still tells its first name.
+    // The file may be a renamed spare, and then its errors have the old name.
     return fence(error{s.code(), fmt::format("{}: {}", active_->store_path, s.error().detail)});
   }
   active_->durable_bytes = active_->extent.end_bytes;
@@ -121,7 +121,7 @@ void segmented_log::set_mark(const segment& of, std::uint64_t position_bytes,
 void segmented_log::publish(record_offset end) {
   CAIRN_CHECK(end <= next_offset_, "publishing {} beyond the end {}", end.value(),
               next_offset_.value());
-  // A failed look into an index: readers learn of it with the next call.
+  // If an index lookup fails, the next call publishes these records.
   static_cast<void>(shared_->show_to(end));
 }
 
@@ -147,7 +147,7 @@ status segmented_log::close() {
   const auto bytes = std::as_bytes(entries);
   const std::uint64_t checksum = checksum64(byte_span(bytes.data(), bytes.size()));
   if (auto s = write_index_file(env_, *active_, entries); !s) return s;
-  // Last: it vouches for what has just been made durable.
+  // Set the mark last, because it confirms what has just been made durable.
   set_mark(*active_, active_->durable_bytes, checksum);
   return mark_->sync();
 }

@@ -2,12 +2,11 @@
 // The log on disk: many segments, one of them active. The writer's side; log_reader.hpp is the
 // readers' side.
 //
-// Words (design): appended = written into the active store; durable = fdatasync'd; visible = below
-// the end that publish() set, which is what readers see. With Raft "visible" is "committed"; one
-// node publishes what is durable.
+// Terms: appended = written to the active store; durable = fdatasync'd; visible = published to
+// readers. A replica publishes entries once they are committed.
 //
-// Owner: one thread at a time (the log actor's). Only what reader(), publisher() and background()
-// return is used from others.
+// Owner: one thread at a time (the log actor's). Other threads may use only the results of
+// reader(), publisher(), scrubber() and background().
 
 #include "storage/base/bytes.hpp"
 #include "storage/base/ids.hpp"
@@ -29,7 +28,7 @@
 
 namespace cairn::storage {
 
-/// A segment is never larger.
+/// Upper limit for the size of a segment.
 inline constexpr std::uint64_t k_segment_bytes_max = 4 * k_gib_bytes - 1;
 
 class log_reader;
@@ -47,31 +46,31 @@ struct log_config {
   /// A segment takes frames until this size. 4 KiB to 4 GiB - 1. A single larger frame gets a
   /// segment of its own.
   std::uint64_t segment_bytes = 64 * k_mib_bytes;
-  /// Size of an index, 16 bytes a frame; full means roll. 0: a sixteenth of segment_bytes, 16 MiB
-  /// at most.
+  /// Size of an index, at 16 bytes per frame. The log rolls when it is full. 0: a sixteenth of
+  /// segment_bytes, at most 16 MiB.
   std::uint64_t index_bytes = 0;
   /// Space is reserved, and in the background filled with zeros, in steps of this many bytes ahead
   /// of the writes.
   std::uint64_t prefill_bytes = 64 * k_mib_bytes;
   /// How many sealed segments stay open for readers (two descriptors each).
   std::uint32_t open_segments_max = 64;
-  /// Store files that are kept ready for use, and one more that has been trimmed; 0: none.
+  /// Number of store files to prepare ahead. One trimmed file may be kept in addition. 0: none.
   std::uint32_t spare_segments_max = 1;
-  /// Which log this is: a store file of another one is refused. Kept in every file header.
+  /// Identifies the log. Stored in every file header; files of another log are refused.
   std::uint64_t log_id = 0;
   /// Publish all entries on open. Off for a replica, which must first learn what is committed. It
   /// shows only what it had published before (durable.mark).
   bool publish_on_open = true;
 };
 
-/// What opening found and did. The counts are zero after a clean close.
+/// What recovery found and did. The counts are zero after a clean close.
 struct recovery_report {
   bool clean = true;                ///< the last close was graceful
   std::uint64_t scanned_bytes = 0;  ///< read to find the end
-  std::uint64_t torn_bytes =
-      0;  ///< cut off the active segment: a write that was never acknowledged
+  /// Cut off the active segment: a write that was never acknowledged.
+  std::uint64_t torn_bytes = 0;
   std::uint64_t rebuilt_indexes = 0;  ///< rebuilt from their stores
-  std::uint64_t removed_files = 0;    ///< left-overs of an interrupted roll or trim
+  std::uint64_t removed_files = 0;    ///< left by an interrupted roll or trim
   std::vector<std::string> warnings;  ///< one sentence each, naming file and position
   /// Base index of the segment that was loaded last. If opening has failed, look for damage there.
   log_index last_segment;
@@ -90,13 +89,13 @@ struct log_origin {
   term_id term;                   ///< of that entry
   record_offset next_offset;      ///< of the first record after it
   shared_bytes configuration;     ///< in force there; empty: none is known
-  unix_ms last_timestamp_ms = 0;  ///< of that entry: none after it is older; 0: not known
+  unix_ms last_timestamp_ms = 0;  ///< of that entry; later ones are not older; 0: unknown
 };
 
 class segmented_log {
 public:
-  /// Opens the log in `directory`, or makes an empty one. After a crash: scans the active segment,
-  /// cuts a torn end and rebuilds what is only a cache; all of that is durable on return.
+  /// Opens the log in `directory`, or creates an empty one. After a crash: scans the active
+  /// segment, truncates a torn write and rebuilds indexes; all of that is durable on return.
   /// Everything found is published, unless `config` says otherwise. Fails with corruption (names
   /// file and position; nothing has been changed), io_error, disk_full, invalid_argument (config).
   /// The directory must be locked by the caller for as long as the log lives.
@@ -116,7 +115,7 @@ public:
   /// @pre index as frame_input says; terms do not fall.
   [[nodiscard]] result<record_offset> append(std::span<const frame_input> frames);
 
-  /// Makes everything appended durable: one fdatasync. A failure fences the log for ever.
+  /// Makes everything appended durable: one fdatasync. A failure fences the log permanently.
   [[nodiscard]] status sync();
 
   /// Lets readers see the records below `end`. Never goes back. @pre `end <= next_offset()`. A
@@ -144,22 +143,22 @@ public:
   /// @pre first_removed >= the index of the first entry kept, and the entry is not published.
   [[nodiscard]] status truncate_suffix(log_index first_removed);
 
-  /// Makes `offset` the lowest one, durably, then removes segments that lie wholly below it. The
-  /// active one stays. invalid_argument beyond the published end; at or below the lowest offset the
-  /// offset stays and only segments that were in use before go.
+  /// Durably makes `offset` the lowest offset, then removes sealed segments that lie wholly below
+  /// it. invalid_argument: beyond the published end. If `offset` is not above the lowest offset,
+  /// only removes segments that an earlier trim had to keep.
   [[nodiscard]] status trim_prefix(record_offset offset);
 
   /// Prevents all trims from removing entries from `first_held` on.
   void hold_from(log_index first_held) { first_held_ = first_held; }
-  /// Leaves this much of the disk to others; beyond it, writes fail with disk_full.
+  /// Leaves this much disk space free. Writes that would use it fail with disk_full.
   void keep_free(std::uint64_t bytes) { kept_free_bytes_ = bytes; }
 
   /// Makes the next append start a new segment, if the active one holds entries. What was appended
   /// is durable on return.
   [[nodiscard]] status roll();
 
-  /// Syncs and closes: index padding and unused space are cut, so that the next open needs no scan.
-  /// The log takes no more writes, whatever is returned.
+  /// Syncs and closes the log. Truncates index padding and unused space, so that the next open
+  /// needs no scan. The log takes no more writes, even if this fails.
   [[nodiscard]] status close();
 
   [[nodiscard]] record_offset lowest_offset() const;
@@ -169,18 +168,17 @@ public:
   [[nodiscard]] log_index next_index() const;
   [[nodiscard]] term_id last_term() const;  ///< 0 when the log has never held an entry
   [[nodiscard]] unix_ms last_timestamp_ms() const;
-  /// The position before the first entry kept, with what is kept for it.
+  /// The entry before the first one kept, and the configuration at that point.
   [[nodiscard]] log_origin start() const;
   /// The config entries kept, ascending.
   [[nodiscard]] std::vector<stored_config> configs() const;
   /// The terms of the entries kept. Cheap: looks only into segments where the term changes.
   /// corruption, io_error.
   [[nodiscard]] result<std::vector<stored_term_run>> term_runs() const;
-  [[nodiscard]] std::uint64_t size_bytes()
-      const;  ///< of all frames and headers; not what is reserved ahead
+  /// Of all frames and headers; not what is reserved ahead.
+  [[nodiscard]] std::uint64_t size_bytes() const;
   [[nodiscard]] std::vector<segment_info> segments() const;
-  /// Both are cheap, unlike segments(): the log actor looks after each group whether the log
-  /// rolled.
+  /// Both are cheap, unlike segments(), and can be called after each write to detect a roll.
   [[nodiscard]] std::size_t segment_count() const;
   [[nodiscard]] log_index active_base_index() const;  ///< next_index() without a segment
   /// True after a failed write or sync: the state on disk is unknown. Every later write fails with
@@ -197,7 +195,7 @@ public:
   [[nodiscard]] log_scrubber scrubber() const;
 
   /// Work that makes later appends faster (zero-filled spare segments, sealing old ones). Run it on
-  /// any other thread; nothing breaks if nobody does. Thread-safe.
+  /// any other thread; running it is optional. Thread-safe.
   [[nodiscard]] std::shared_ptr<background_work> background() const;
 
 private:
@@ -217,8 +215,7 @@ private:
   [[nodiscard]] status check_frames(std::span<const frame_input> frames) const;
   [[nodiscard]] std::vector<run> plan(std::span<const frame_input> frames,
                                       std::uint64_t active_limit_bytes) const;
-  /// Reserves and prepares what `runs` need; nothing of it remains after a failure but reserved
-  /// space.
+  /// Reserves space and prepares segments for `runs`. A failure leaves only reserved space behind.
   [[nodiscard]] status find_room(std::span<const run> runs, std::span<const frame_input> frames,
                                  std::vector<prepared_segment>& prepared);
   [[nodiscard]] bool fits(const cursor& at, const frame_input& frame) const;
@@ -230,21 +227,21 @@ private:
   status reserve_active(std::uint64_t end_bytes);
   /// ok, or disk_full with the reason why `path` cannot grow by this size.
   [[nodiscard]] status disk_has(std::uint64_t bytes, const std::string& path) const;
-  /// Opens the active segment's index for writing, should the disk have been too full for it.
+  /// Opens the active segment's index for writing, if a full disk prevented that earlier.
   status make_active_writable();
   [[nodiscard]] bool has_entries_for(std::uint64_t bytes) const;
   status begin_segment(std::uint64_t bytes);
   status write_run(const run& part, std::span<const frame_input> frames);
   /// How many sealed segments, from the front, lie wholly below `offset`.
   [[nodiscard]] std::size_t count_below(record_offset offset);
-  /// Published, not held, and takes no more writes.
+  /// True if the segment is published, not held, and takes no more writes.
   [[nodiscard]] bool may_go(const segment& part);
   status remove_front(std::size_t count);
-  /// The start of the log once `count` segments have gone from its front.
+  /// The start of the log after removing its first `count` segments.
   [[nodiscard]] log_start start_after(std::size_t count) const;
   status save_start(const log_start& next);
   status drop_segments();
-  /// Looks up term and time of the last entry, also when the last segment holds none.
+  /// Looks up the term and time of the last entry, even if the last segment is empty.
   void note_last_entry();
   /// Header of an entry that is kept.
   [[nodiscard]] result<frame_header> header_of(log_index index) const;
@@ -271,9 +268,9 @@ private:
   std::unique_ptr<durable_mark> mark_;
   std::unique_ptr<slot_file> start_file_;
   log_start start_;
-  std::vector<stored_config> configs_;  // ascending; at most one up to the start is of use
-  bool configs_changed_ = false;        // in memory: the file lists more than there is
-  std::uint64_t room_end_ = 0;          // the active segment takes frames up to here in any case
+  std::vector<stored_config> configs_;  // ascending; only the last before the start matters
+  bool configs_changed_ = false;        // the file still lists dropped configurations
+  std::uint64_t room_end_ = 0;          // the active segment always takes frames up to here
   std::shared_ptr<spare_segments> spares_;
   std::shared_ptr<background_work> background_;
   // Invariant: lowest <= durable_offset_ <= next_offset_.

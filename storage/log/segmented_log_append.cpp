@@ -1,4 +1,4 @@
-// Appending: plan which frames go into which segment, find all the room, then write.
+// Appending: assign frames to segments, reserve all space, then write.
 
 #include "storage/base/checksum.hpp"
 #include "storage/files/paths.hpp"
@@ -18,7 +18,7 @@ namespace cairn::storage {
 /// Where the next frame would go, while an append is planned.
 struct segmented_log::cursor {
   record_offset base_offset;
-  unix_ms first_timestamp_ms = 0;  // of no meaning without frames
+  unix_ms first_timestamp_ms = 0;  // valid only if there are frames
   std::uint64_t position = k_store_header_bytes;
   std::uint64_t frames = 0;
   std::uint64_t frames_max = 0;
@@ -35,7 +35,7 @@ struct segmented_log::run {
   std::uint64_t end_bytes = 0;  // position in the segment after the last of them
 };
 
-/// A store file with a durable header that lacks only its name.
+/// A store file with a durable header that only needs to be renamed.
 struct segmented_log::prepared_segment {
   std::shared_ptr<segment> made;
   std::shared_ptr<segment_handles> handles;
@@ -93,7 +93,7 @@ status segmented_log::check_frames(std::span<const frame_input> frames) const {
 }
 
 bool segmented_log::fits(const cursor& at, const frame_input& frame) const {
-  if (at.frames == 0) return true;  // whatever its size and time: it fits no segment better
+  if (at.frames == 0) return true;  // an empty segment takes a frame of any size and time
   constexpr std::uint64_t k_max = std::numeric_limits<std::uint32_t>::max();
   return at.frames < at.frames_max && at.position + stride_of(frame) <= at.limit_bytes &&
          at.next_offset.since(at.base_offset) <= k_max &&
@@ -145,7 +145,7 @@ result<record_offset> segmented_log::append(std::span<const frame_input> frames)
   const record_offset base = next_offset_;
   if (frames.empty()) return base;
   if (auto s = make_active_writable(); !s) return s.error();
-  // All room is found before the first byte is written, so that a full disk refuses the whole call.
+  // Reserve all space before writing anything, so that a full disk refuses the whole call.
   auto runs = plan(frames, config_.segment_bytes);
   std::vector<prepared_segment> prepared;
   auto room = find_room(runs, frames, prepared);

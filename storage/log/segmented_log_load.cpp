@@ -1,4 +1,4 @@
-// Opening: what of a directory is the log, and what an interrupted change has left over.
+// Opening: finds the files of the log, and removes those left by an interrupted change.
 
 #include "storage/files/paths.hpp"
 #include "storage/files/slot_file.hpp"
@@ -28,7 +28,7 @@ status segmented_log::load(recovery_report& report) {
   }
 
   // A trim removes files after the new start is durable; finish one that was interrupted. Such a
-  // file may already have been recycled under its old name, so its content is not looked at.
+  // file may already have been recycled under its old name, so its content is ignored.
   while (!bases.empty() && bases[0] <= start_.index) {
     for (const auto suffix : {k_index_suffix, k_store_suffix}) {
       const auto path = join_path(directory_, segment_file_name(bases[0], suffix));
@@ -55,7 +55,7 @@ status segmented_log::load(recovery_report& report) {
   if (!bases.empty()) {
     if (auto s = load_segments(bases, report); !s) return s;
   } else {
-    // The very first segment should be warm too. A failure shows at the first append.
+    // Pre-fill the first segment too. The first append reports any failure.
     spares_->prepare_one();
   }
   if (next_offset_ < start_.lowest) {
@@ -95,7 +95,7 @@ status segmented_log::load_start(const std::vector<log_index>& bases) {
                                "not known",
                                path)};
     }
-    // First, so that a log with a start has this file, too.
+    // Create this file first, so that it exists whenever log.start does.
     const std::string configs = join_path(directory_, k_configs_name);
     if (auto s = write_config_file(env_, configs, {}); !s) return s;
   }
@@ -163,7 +163,7 @@ status segmented_log::load_segments(const std::vector<log_index>& bases, recover
   durable_index_ = log_index(end.next_index.value() - 1);
   shared_->set_segments(std::move(list));
   note_last_entry();
-  // Durably, before the log takes anything: the last close counts as graceful only until now.
+  // Durably clear the record of the graceful close before the log takes any write.
   set_mark(*active_, end.end_bytes);
   return mark_->sync();
 }

@@ -1,4 +1,4 @@
-// Room found ahead of the writes, so that a full disk is noticed before anything is promised.
+// Reserves space ahead of writes, so that a full disk is detected before an append is accepted.
 
 #include "storage/log/log_shared.hpp"
 #include "storage/log/segmented_log.hpp"
@@ -64,13 +64,14 @@ status segmented_log::reserve(std::uint64_t bytes) {
   }
   if (auto s = make_active_writable(); !s) return s;
   if (!active_) return begin_segment(bytes);
-  // An empty segment takes what the next one would.
+  // Rolling an empty segment would gain no space.
   const bool may_roll = active_->extent.frames > 0;
   const bool fits_here = active_->extent.end_bytes + bytes <= config_.segment_bytes;
   const bool fits_next = k_store_header_bytes + bytes <= config_.segment_bytes;
   const bool roll = roll_before_next_ || !has_entries_for(bytes) || (!fits_here && fits_next);
   if (may_roll && roll) return begin_segment(bytes);
-  // More than a segment takes: it is written beyond its end only if the disk is full by then.
+  // The request exceeds the segment's size. The excess is used only if the disk is too full to
+  // roll.
   const std::uint64_t end = active_->extent.end_bytes + bytes;
   if (end > k_segment_bytes_max) {
     return error{errc::too_large,

@@ -22,7 +22,7 @@ status segmented_log::load_configs() {
   }
   if (!found) return found.error();
   configs_ = std::move(*found);
-  // The file lists at least what is in the log. Up to the start it has been checked before.
+  // The file may list entries that are not in the log. Those up to the start were checked earlier.
   const std::size_t listed = configs_.size();
   status failed;
   std::erase_if(configs_, [&](const stored_config& config) {
@@ -68,7 +68,7 @@ void segmented_log::forget_configs_from(log_index first_removed) {
 
 status segmented_log::save_configs() {
   auto& list = configs_;
-  // Of those up to the start only the last is of use.
+  // Of the configurations up to the start, only the last one matters.
   const auto kept = std::ranges::partition_point(
       list, [&](const stored_config& config) { return config.index <= start_.index; });
   if (kept - list.begin() > 1) list.erase(list.begin(), kept - 1);
@@ -101,7 +101,7 @@ log_origin segmented_log::start() const {
 
 // --- terms ---------------------------------------------------------------------------------------
 
-/// Through the index, which only says where to look.
+/// The index only locates the header, which is then read from the store.
 result<frame_header> segmented_log::header_of(log_index index) const {
   const auto list = shared_->segments();
   const auto after = std::ranges::upper_bound(
@@ -128,7 +128,7 @@ result<std::vector<stored_term_run>> segmented_log::term_runs() const {
     add(first, part->extent.first_term);
     term_id term = part->extent.first_term;
     while (term != part->extent.last_term) {
-      // Terms never fall: halve [first, end) until the first entry of a later term is found.
+      // Terms never decrease, so binary search [first, end) for the first entry of a later term.
       log_index low = first.next();
       log_index high = log_index(end.value() - 1);
       while (low < high) {
@@ -176,7 +176,8 @@ status segmented_log::install(const log_origin& origin) {
     return error{errc::too_large,
                  fmt::format("a configuration of {} bytes", origin.configuration.size())};
   }
-  // Step 1 serves both logs: for the old one it lists a configuration that is not in it.
+  // Step 1 is valid for both logs: the old log ignores a listed configuration that it does not
+  // contain.
   std::vector<stored_config> next = configs_;
   const auto later = std::ranges::partition_point(next, [&](const stored_config& config) {
     return config.index < origin.index ||

@@ -1,4 +1,4 @@
-// Removing from the front (retention) and from the back (a Raft follower's conflict).
+// Removes entries from the front (retention) and from the back (a conflict on a Raft follower).
 
 #include "storage/files/slot_file.hpp"
 #include "storage/log/durable_mark.hpp"
@@ -21,15 +21,16 @@ status segmented_log::trim_prefix(record_offset offset) {
                              shared_->visible_end.load())};
   }
   const record_offset lowest = std::max(offset, lowest_offset());
-  // Also when the lowest offset stays: the segment that was active then may be sealed by now.
+  // Do this even if the lowest offset is unchanged: the segment that was active at the last trim
+  // may be sealed now.
   const std::size_t count = count_below(lowest);
   if (count == 0 && lowest == lowest_offset()) return {};
-  // The configuration at the new start is looked up in the file: it must not list what has been
-  // truncated.
+  // The configuration at the new start will be read from the file, so first remove truncated ones
+  // from it.
   if (count > 0 && configs_changed_) {
     if (auto s = save_configs(); !s) return s.code() == errc::io_error ? fence(s) : s;
   }
-  // The new beginning first: after a crash the files below it are known to be left-overs.
+  // Save the new start first, so that recovery knows that the files below it are leftovers.
   log_start next = start_after(count);
   next.lowest = lowest;
   if (auto s = save_start(next); !s) return s;
@@ -51,7 +52,7 @@ log_start segmented_log::start_after(std::size_t count) const {
   return next;
 }
 
-// Entries without records may stand at the end of a segment and not be visible yet.
+// Entries without records at the end of a segment may not be visible yet.
 bool segmented_log::may_go(const segment& part) {
   const log_index next = part.extent.next_index;
   if (!part.sealed || next.value() > shared_->visible_index.load() + 1) return false;
@@ -79,7 +80,7 @@ status segmented_log::remove_front(std::size_t count) {
     sealed_bytes_ -= part->extent.end_bytes;
     shared_->cache.forget(part);
     auto gone = env_.remove(part->index_path);
-    // Only we know the segment now, hence nobody reads the file and it may be written over.
+    // If we hold the only reference, the file has no readers and can be recycled.
     const bool unused = part.use_count() == 1;
     if (!unused || !spares_->recycle(part->store_path, part->extent.end_bytes)) {
       if (auto s = env_.remove(part->store_path); !s && gone) gone = s;
@@ -114,8 +115,8 @@ status segmented_log::truncate_suffix(log_index first_removed) {
   // Do this first: a concurrent publisher must not use a removed entry to find the end of the last
   // one kept.
   shared_->unpublished.truncate(log_index(first_removed.value() - 1), {end, position});
-  // The mark must never be too high, also after a power cut: lowered durably before anything goes.
-  // What is kept of the active segment need not have been synced.
+  // The mark must never be too high, even after a power cut, so lower it durably before removing
+  // anything. The kept part of the active segment may not be synced yet.
   set_mark(*target, target->sealed ? position : std::min(position, target->durable_bytes));
   if (auto s = mark_->sync(); !s) return fence(s);
   while (list.size() > kept) {
@@ -147,8 +148,8 @@ result<store_extent> segmented_log::extent_before(const std::shared_ptr<segment>
   if (entries_kept >= target->extent.frames) return target->extent;
   store_extent extent = empty_extent(target->header);
   if (entries_kept == 0) return extent;
-  // What is cut follows from the frame itself: an index entry that has rotted must not cut into a
-  // frame that is kept.
+  // Take the cut position from the frame itself, so that a corrupt index entry cannot cut into a
+  // kept frame.
   const auto last = shared_->cache.read_header(target, entries_kept - 1);
   if (!last) return last.error();
   extent.end_bytes = last->position;
@@ -173,7 +174,7 @@ status segmented_log::reopen_for_writing(const std::shared_ptr<segment>& target)
   const std::lock_guard no_readers(target->reopen_mutex);
   target->index_suspect = false;
   {
-    // From here on a chore that seals the segment either has ended or will do nothing.
+    // Once we hold the lock, a chore that seals the segment has finished or will do nothing.
     const std::lock_guard lock(target->handles_mutex);
     target->sealed = false;
   }
@@ -205,8 +206,8 @@ status segmented_log::cut_active(const store_extent& kept) {
     CAIRN_CHECK(target.published_entries <= kept.frames,
                 "{}: cutting to {} entries, readers saw {}", target.store_path, kept.frames,
                 target.published_entries.load());
-    // Cut, not filled with zeros: a cut has happened or has not. Zeros can arrive in part, and the
-    // frames left after them would prove to the next start that all of it had been durable.
+    // Truncate instead of writing zeros, because truncation is atomic. If only some zeros reached
+    // the disk, recovery would take the frames after them as proof that the gap had been durable.
     if (auto s = target.handles->store->truncate(kept.end_bytes); !s) return s;
     if (auto s = target.handles->store->sync_data(); !s) return s;
     auto size = target.handles->store->size_bytes();

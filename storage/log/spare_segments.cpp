@@ -14,8 +14,8 @@ namespace {
 // Create no spare if the disk has space for fewer than this many.
 constexpr std::uint64_t k_free_spares_min = 8;
 constexpr std::size_t k_zeros_bytes = 256 * k_kib_bytes;
-// Synced in pieces of this size: a whole file's zeros at once would keep the disk from the log's
-// own syncs for tens of milliseconds.
+// Sync in pieces of this size. Syncing a whole file of zeros would delay the log's own syncs by
+// tens of milliseconds.
 constexpr std::uint64_t k_fill_step_bytes = 2 * k_mib_bytes;
 const std::vector<std::byte> k_zeros(k_zeros_bytes);
 }  // namespace
@@ -66,7 +66,7 @@ void spare_segments::adopt(const std::string& name, std::uint64_t size_bytes) {
   const std::lock_guard lock(mutex_);
   next_number_ = std::max(next_number_, number + 1);
   const std::string path = join_path(directory_, name);
-  // A file of another size was made under another configuration. Its content is unknown: it counts
+  // A file of another size is from another configuration. The content is unknown, so treat the file
   // as recycled.
   if (room_for_recycled() && size_bytes >= fill_bytes_ / 2 && size_bytes <= fill_bytes_ * 2) {
     spares_.push_back({path, size_bytes, true});

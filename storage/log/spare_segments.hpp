@@ -1,8 +1,8 @@
 #pragma once
 // Store files prepared ahead of use. A write into space that already holds data needs no new block
-// from the file system, and its fdatasync no journal commit: half the time for small writes. So
-// files are filled with zeros in the background, unless writes are large, and trimmed segments are
-// used again.
+// from the file system, and its fdatasync needs no journal commit. That halves the time of small
+// writes. So files are filled with zeros in the background, unless writes are large, and trimmed
+// segments are reused.
 
 #include "storage/base/result.hpp"
 #include "storage/base/units.hpp"
@@ -31,7 +31,7 @@ public:
 
   spare_segments(env& env, std::string directory, std::uint64_t fill_bytes, std::size_t spares_max);
 
-  /// Takes over a spare file found at start; removes it when there are enough.
+  /// Takes over a spare file found at start; removes it if there are enough spares.
   void adopt(const std::string& name, std::uint64_t size_bytes);
 
   /// A prepared file, or nothing. The caller owns the file from then on.
@@ -40,8 +40,8 @@ public:
   /// Gives back a file that take() returned and that was not used after all.
   void give_back(spare unused);
 
-  /// Makes one zero-filled file unless there are enough or the disk is nearly full. Blocks for as
-  /// long as the writing takes; other calls do not wait for it. Failing is no harm.
+  /// Creates one zero-filled file, unless there are enough or the disk is nearly full. Blocks while
+  /// it writes, but does not block other calls. A failure is harmless.
   void prepare_one();
 
   /// Keeps the file of a trimmed segment for later use, by renaming it, if there is room for one
@@ -50,8 +50,8 @@ public:
 
 private:
   std::string next_path();
-  /// One more than is made ahead: it costs nothing to make, and with it a log that is trimmed as it
-  /// grows fills no file with zeros at all. @pre mutex_ is held.
+  /// Allows one file more than is prepared ahead. Recycling is free, and a log that is trimmed as
+  /// it grows then never needs zero-filling. @pre mutex_ is held.
   [[nodiscard]] bool room_for_recycled() const;
 
   env& env_;

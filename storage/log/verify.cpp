@@ -18,7 +18,7 @@ namespace {
 
 constexpr std::size_t k_findings_max = 1000;
 
-/// One skip a directory. Opens files for reading only.
+/// Checks one directory. Opens files for reading only.
 class verifier {
 public:
   verifier(env& env, std::string directory,
@@ -64,8 +64,7 @@ private:
     add(verify_finding::severity::damage, std::move(file), position, std::move(what));
   }
 
-  /// The newest intact value of a slot file is what slot_file::open reads; it writes only when the
-  /// file is missing.
+  /// slot_file::open writes only if the file is missing, so it is safe to read the value with it.
   void read_start(bool has_segments) {
     const std::string path = join_path(directory_, k_start_name);
     if (env_.open(path, open_mode::read).code() == errc::not_found) {
@@ -154,7 +153,7 @@ private:
     return {};
   }
 
-  /// Does this segment begin where the one before it ends?
+  /// Checks that this segment begins where the previous one ends.
   void check_joint(const std::string& name, log_index base, const store_header& header) {
     if (header.base_index != base) {
       damage(name, 0, fmt::format("made for base index {}", header.base_index.value()));
@@ -226,8 +225,8 @@ private:
   verify_report report_;
   std::optional<log_start> start_;
   std::optional<durable_mark::mark> mark_;
-  std::optional<store_extent>
-      expected_;  // where the segment before ended; nothing if it has no header
+  // End of the previous segment; nothing if it has no header.
+  std::optional<store_extent> expected_;
   std::string previous_name_;
   std::uint64_t done_bytes_ = 0;
   std::uint64_t total_bytes_ = 0;

@@ -13,11 +13,10 @@
 
 namespace cairn::storage {
 
-/// One thing that is wrong, in a sentence that names file and position.
+/// One problem, described in a sentence that names the file and position.
 struct verify_finding {
   enum class severity : std::uint8_t {
-    note,    ///< repaired at the next start without loss (an index to rebuild, space to reclaim, an
-             ///< unfinished write)
+    note,    ///< repaired at the next start without loss: a stale index, a torn write, unused space
     damage,  ///< bytes that were stored are gone or changed
   };
   severity level = severity::damage;
@@ -38,9 +37,9 @@ struct verify_report {
   [[nodiscard]] bool damaged() const;
 };
 
-/// Checks every header, frame, payload, index entry and the joints between segments of the log in
-/// `directory`. `progress` is called now and then with the bytes done and the bytes in all.
-/// not_found when there is no such directory, io_error when a file cannot be read.
+/// Checks every header, frame, payload, index entry and the boundaries between segments of the log
+/// in `directory`. `progress` is called periodically with the bytes done and the total. not_found
+/// when there is no such directory, io_error when a file cannot be read.
 [[nodiscard]] result<verify_report> verify_log(
     env& env, const std::string& directory,
     const std::function<void(std::uint64_t done, std::uint64_t total)>& progress);

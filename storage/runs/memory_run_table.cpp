@@ -5,7 +5,7 @@
 
 namespace cairn::storage {
 
-// Readers bring it up to date, so a node that nobody reads from does not pay for it.
+// Only readers update this index, so a node without readers does not pay for it.
 struct memory_run_table::by_stream {
   boost::unordered_flat_map<std::uint64_t, boost::container::small_vector<std::uint32_t, 2>> rows;
   std::uint32_t count = 0;

@@ -1,4 +1,4 @@
-// A run: neighbouring records of one stream within one entry. docs/formats/streams.md.
+// A run: consecutive records of one stream within one entry. See docs/formats/streams.md.
 #pragma once
 
 #include "storage/base/varint.hpp"
@@ -18,14 +18,15 @@ struct run {
   std::uint64_t offset = 0;    ///< of the first record
   std::uint64_t count = 0;     ///< of records; 1 for an event
   std::uint64_t position = 0;  ///< of the first record
-  std::uint64_t previous = 0;  ///< position of the stream's previous run; of an event: its stream
+  /// Position of the stream's previous run; for an event, its stream id.
+  std::uint64_t previous = 0;
   std::uint64_t bytes_before = 0;  ///< sum of the sizes of all earlier runs of the stream
   std::uint64_t time_ms = 0;
   std::uint64_t term = 0;
   std::uint64_t index = 0;  ///< of the entry
   std::uint64_t at = 0;     ///< first byte in the entry's payload, or in a cleaned segment
   std::uint64_t size = 0;
-  std::uint64_t cut = 0;       ///< the first records are gone; their bytes count as `bytes_before`
+  std::uint64_t cut = 0;       ///< records cut from the front; their bytes count as `bytes_before`
   std::uint32_t checksum = 0;  ///< checksum32() of those bytes
 
   bool operator==(const run&) const = default;
@@ -39,7 +40,7 @@ struct run_floor {
   std::uint64_t time_ms = 0;
   std::uint64_t position = 0;
 
-  /// True if some of the run is at or above the floor.
+  /// True if any part of the run is at or above the floor.
   [[nodiscard]] bool keeps(const run& r) const {
     return r.offset + r.count > offset && r.bytes_before + r.size > bytes && r.time_ms >= time_ms &&
            r.position >= position;
@@ -47,7 +48,7 @@ struct run_floor {
   bool operator==(const run_floor&) const = default;
 };
 
-/// Appends the runs, each as the difference to the one before.
+/// Appends the runs, each encoded as the difference from the previous one.
 void encode_runs(std::string& to, std::span<const run> runs);
 /// Appends to `to`. False: malformed.
 [[nodiscard]] bool decode_runs(std::string_view bytes, std::vector<run>& to);

@@ -76,7 +76,7 @@ result<std::shared_ptr<const run_file::block_list>> run_file::blocks(bool cached
   return {std::move(list)};
 }
 
-// The wanted runs are neighbours, and neither `before` nor `after`.
+// The wanted runs are consecutive: those for which neither `before` nor `after` is true.
 template <class Before, class After>
 status run_file::search(bool by_stream, Before before, After after, std::size_t count_max,
                         bool cached_only, std::vector<run>& to) const {
@@ -140,7 +140,7 @@ status run_file::scan(std::uint64_t position, std::uint64_t time_ms, std::size_t
   const std::size_t known = to.size();
   const status found = search(false, before, never, count_max, cached_only, to);
   if (found.code() != errc::corruption || cached_only) return found;
-  // The other order has the same runs.
+  // Both orders must contain the same runs.
   std::vector<run> all;
   if (!search(true, never, never, SIZE_MAX, false, all)) return found;
   std::erase_if(all, before);

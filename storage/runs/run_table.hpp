@@ -13,7 +13,7 @@
 
 namespace cairn::storage {
 
-/// Thread-safe. Errors as block_reader.
+/// Thread-safe. Returns the same errors as block_reader.
 class run_table {
 public:
   explicit run_table(std::uint64_t first_position) : begin(first_position) {}
@@ -38,7 +38,7 @@ public:
 
   /// @pre positions rise.
   void add(std::span<const run> runs);
-  /// Not while another thread adds.
+  /// Must not be called while another thread adds runs.
   [[nodiscard]] const std::vector<run>& runs() const { return runs_; }
 
   status find(std::uint64_t stream, const run_floor& from, std::size_t count_max, bool cached_only,
@@ -55,7 +55,7 @@ private:
   const std::unique_ptr<by_stream> by_stream_;
 };
 
-/// What the manifest says of a run file.
+/// The manifest's description of a run file.
 struct run_file_info {
   std::uint64_t number = 0;  ///< names the file
   /// The file is a cleaned segment: it has the records, too. Otherwise they are in the log.
@@ -66,16 +66,16 @@ struct run_file_info {
   std::uint64_t directory_at = 0;
   std::uint64_t log_bytes = 0;   ///< of its entries; 0 if cleaned
   std::uint64_t run_bytes = 0;   ///< sum of the runs' sizes
-  std::uint64_t void_bytes = 0;  ///< part of log_bytes that has only changed the state, or nothing
-  std::uint64_t first_ms = 0;    ///< of the first run; 0 if the runs are not in the order of time
+  std::uint64_t void_bytes = 0;  ///< part of log_bytes that no reader will ever need
+  std::uint64_t first_ms = 0;    ///< of the first run; 0 if the runs are not sorted by time
   std::uint64_t last_ms = 0;     ///< of the newest run
 
   [[nodiscard]] std::string name() const;
   [[nodiscard]] std::uint64_t disk_bytes() const { return file_bytes + log_bytes; }
 };
 
-/// Writes the table after whatever `to` has already, finishes it, and completes `info`. @pre `runs`
-/// are in the order of their positions.
+/// Appends the table to `to`, finishes the file, and completes `info`. @pre `runs` are sorted by
+/// position.
 [[nodiscard]] status write_run_file(block_writer& to, std::span<const run> runs,
                                     run_file_info& info);
 
@@ -95,14 +95,14 @@ public:
   [[nodiscard]] status verify() const;
 
   [[nodiscard]] std::uint64_t memory_bytes() const;
-  /// Frees that memory until the next use.
+  /// Frees the cached first runs until the next use.
   void unload() const { directory_.set({}); }
   /// An estimate of what cleaning would free, from live_bytes.
   [[nodiscard]] std::uint64_t dead_bytes() const;
 
   const run_file_info info;
   const std::string path;
-  std::atomic<std::uint64_t> live_bytes;  ///< of info.run_bytes, when the cleaner last looked
+  std::atomic<std::uint64_t> live_bytes;  ///< part of info.run_bytes, at the cleaner's last check
 
 private:
   /// The first half of the blocks is ordered by position, the second by stream.

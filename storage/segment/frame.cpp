@@ -68,8 +68,8 @@ std::optional<frame_header> decode_frame_header(byte_span bytes, std::uint64_t i
   header.durable_bytes = load_le<std::uint32_t>(p + k_at_durable_bytes);
   const auto kind = load_le<std::uint8_t>(p + k_at_kind);
   const auto codec = load_le<std::uint8_t>(p + k_at_codec);
-  // A checksum can be right and the content still impossible: a later version's frame, or a bug of
-  // the writer.
+  // A header with a valid checksum may still be invalid: a later version or a buggy writer may have
+  // written it.
   if (kind < static_cast<std::uint8_t>(frame_kind::data) ||
       kind > static_cast<std::uint8_t>(frame_kind::control) ||
       codec != static_cast<std::uint8_t>(frame_codec::none) ||

@@ -1,10 +1,10 @@
 #pragma once
-// Frames: one frame is one batch of records is one Raft entry. Layout in docs/formats/segment.md.
+// Frames: a frame stores one Raft entry. Layout in docs/formats/segment.md.
 //
-// Two checksums, because two parties make them. `payload_checksum` is computed once, when the batch
-// is created, and stays the same on every replica. `header_checksum` covers the rest of the header
-// (hence also the payload checksum) and is seeded with the identity of the segment file, so that a
-// whole, intact frame of an earlier use of a recycled file, or of a swapped file, never passes.
+// A frame has two checksums. `payload_checksum` is computed once, when the batch is created, and is
+// the same on every replica. `header_checksum` covers the rest of the header, including the payload
+// checksum. It is seeded with the identity of the segment file, so an intact frame from an earlier
+// use of a recycled file, or from another file, is never accepted.
 
 #include "storage/base/bytes.hpp"
 #include "storage/base/ids.hpp"
@@ -20,7 +20,7 @@ namespace cairn::storage {
 
 /// Size of the header in front of every payload.
 inline constexpr std::size_t k_frame_header_bytes = 64;
-/// Frames begin at multiples of this, so that a search for one after damage looks at few places.
+/// Frames begin at multiples of this, which shortens the search for the next frame after damage.
 inline constexpr std::size_t k_frame_align_bytes = 8;
 /// Largest payload. Leaves room below the 4 GiB that a position can express.
 inline constexpr std::uint64_t k_frame_payload_bytes_max = 64 * k_mib_bytes;
@@ -29,10 +29,10 @@ enum class frame_kind : std::uint8_t {
   data = 1,     ///< records
   no_op = 2,    ///< a new leader's first entry
   config = 3,   ///< Raft membership
-  control = 4,  ///< anything else that replicas must agree on; 0 records
+  control = 4,  ///< anything else that replicas must agree on; no records
 };
 
-/// How the payload is encoded. The others are for later versions.
+/// How the payload is encoded. Other values are reserved for later versions.
 enum class frame_codec : std::uint8_t { none = 0 };
 
 /// Bytes that a frame with this much payload takes in a store, header and padding included.
@@ -49,9 +49,8 @@ struct frame_header {
   log_index index;
   record_offset base_offset;
   unix_ms timestamp_ms = 0;
-  /// Position in this store file up to which everything was known durable when the frame was
-  /// written. A valid frame with `durable_bytes > p` proves that whatever is wrong at position p is
-  /// damage and not a write cut short.
+  /// The end of the durable part of this store file when the frame was written. A valid frame with
+  /// `durable_bytes > p` proves that a bad frame at position p is damage, not a torn write.
   std::uint32_t durable_bytes = 0;
   frame_kind kind = frame_kind::data;
   frame_codec codec = frame_codec::none;
@@ -66,20 +65,20 @@ struct frame_header {
 
 using frame_header_bytes = std::array<std::byte, k_frame_header_bytes>;
 
-/// Writes the header as it stands on disk, seeded with the segment's identity.
+/// Writes the header in its on-disk form. The checksum is seeded with the segment's identity.
 void encode_frame_header(const frame_header& header, std::uint64_t identity,
                          std::span<std::byte, k_frame_header_bytes> to);
 
 /// The header at the start of `bytes`, or nothing if it is not a header of this segment (too short,
-/// wrong checksum, impossible values). The payload has still to be checked.
+/// wrong checksum, impossible values). Does not check the payload.
 [[nodiscard]] std::optional<frame_header> decode_frame_header(byte_span bytes,
                                                               std::uint64_t identity);
 
-/// Why decode_frame_header() returned nothing although the header is intact: a later version of
-/// Cairn wrote the frame, for example with "codec 1". Empty for anything else.
+/// If the header is intact but was written by a later version of Cairn, returns what is unknown in
+/// it, such as "codec 1". Otherwise returns an empty string.
 [[nodiscard]] std::string unknown_in_frame(byte_span bytes, std::uint64_t identity);
 
-/// True if `payload` is what the header was made for.
+/// True if `payload` matches the header.
 [[nodiscard]] bool payload_matches(const frame_header& header, byte_span payload);
 
 /// One frame to append.
@@ -90,8 +89,8 @@ struct frame_input {
   log_index index;           ///< must be next_index()
   unix_ms timestamp_ms = 0;  ///< must not be lower than last_timestamp_ms()
   std::uint32_t record_count = 0;
-  std::vector<shared_bytes>
-      payload;  ///< pieces, stored one after the other; at most k_frame_payload_bytes_max
+  /// Pieces, stored one after the other; at most k_frame_payload_bytes_max.
+  std::vector<shared_bytes> payload;
   /// The base offset that the entry's creator expects; checked against the log's own count.
   std::optional<record_offset> base_offset = {};
 };

@@ -13,8 +13,8 @@ namespace cairn::storage {
   return static_cast<std::uint64_t>(later) - static_cast<std::uint64_t>(earlier);
 }
 
-/// One frame. Relative to the segment's base offset and index and to the time of its first frame;
-/// position in bytes from the start of the store.
+/// Locates one frame. Offset and index are relative to the segment's base, and the time to its
+/// first frame. The position is in bytes from the start of the store.
 struct index_entry {
   std::uint32_t relative_offset = 0;
   std::uint32_t relative_index = 0;
@@ -31,8 +31,7 @@ using index_span = std::span<const index_entry>;
 /// times never falling.
 [[nodiscard]] bool follows(const index_entry& before, const index_entry& next);
 
-/// True if the entries could be an index from its beginning. What they point at has still to be
-/// checked against the store.
+/// True if the entries could be the beginning of an index. Does not check them against the store.
 [[nodiscard]] bool plausible_index(index_span entries);
 
 }  // namespace cairn::storage

@@ -40,7 +40,7 @@ result<index_span> sealed_index::read_block(std::uint64_t number, bool cached_on
                  fmt::format("{}: damaged entry at position {}", path_, position)};
   };
   if (!count || *count != bytes.size()) return changed();
-  // Not seen before while the file is being opened.
+  // While the file is being opened, there is nothing to compare with yet.
   if (number < firsts_.size() && entries.front() != firsts_[number]) return changed();
   for (std::size_t i = 1; i < entries.size(); ++i) {
     if (!follows(entries[i - 1], entries[i])) return changed();
@@ -89,7 +89,7 @@ std::uint64_t index_search::count_while(Below below) {
   };
   if (from_ == nullptr) return count_in(entries_);
   if (count_ == from_->size() && below(from_->last())) return count_;
-  // The first block that begins after what is looked for; the answer is in the one before.
+  // Find the first block that begins after the target. The answer is in the block before it.
   const std::uint64_t after = count_in(from_->firsts());
   if (after == 0 || !load(after - 1)) return 0;
   return std::min(first_ + count_in(entries_), count_);

@@ -21,8 +21,8 @@ public:
   static constexpr std::uint64_t k_block_entries = 64;
   using block = std::array<index_entry, k_block_entries>;
 
-  /// Reads the whole file once. not_found if it does not begin with `count` entries that could be
-  /// an index: it has to be built from the store. @pre count > 0
+  /// Reads the whole file once. not_found: it does not begin with `count` plausible entries, and
+  /// must be rebuilt from the store. @pre count > 0
   [[nodiscard]] static result<std::unique_ptr<sealed_index>> open(env& env, const std::string& path,
                                                                   std::uint64_t count);
 
@@ -31,7 +31,7 @@ public:
   /// The first entry of each block.
   [[nodiscard]] index_span firsts() const { return firsts_; }
 
-  /// Reads a block into `to` and returns its entries. corruption if they are not what open() saw;
+  /// Reads a block into `to` and returns its entries. corruption if they have changed since open();
   /// would_block only with `cached_only`.
   [[nodiscard]] result<index_span> read_block(std::uint64_t number, bool cached_only,
                                               block& to) const;
@@ -74,7 +74,7 @@ private:
   /// The number of entries for which `below` is true. @pre they come before all others.
   template <class Below>
   std::uint64_t count_while(Below below);
-  /// Makes entries_ the block. False if it could not be read.
+  /// Loads a block into entries_. False if it cannot be read.
   bool load(std::uint64_t number);
 
   const sealed_index* from_ = nullptr;

@@ -86,7 +86,7 @@ result<store_scan> scan_store(file& store, const store_header& header, const sca
       break;
     }
     const auto entry = make_index_entry(header, scan.extent, *frame);
-    if (!entry) break;  // no writer of ours made this
+    if (!entry) break;  // Cairn cannot have written this frame
     scan.entries.push_back(*entry);
     scan.extent.add(*frame);
     if (visit) visit(*frame, position);

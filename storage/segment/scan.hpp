@@ -1,5 +1,5 @@
 #pragma once
-// Reading a store file from front to back: what recovery, index rebuild and verify are made of.
+// Sequential scans of a store file, for recovery, index rebuilds and verification.
 
 #include "storage/base/ids.hpp"
 #include "storage/base/result.hpp"
@@ -41,11 +41,11 @@ struct store_extent {
                                                           const store_extent& extent,
                                                           const frame_header& frame);
 
-/// True if `frame` can stand at the end of `extent`: next offset, next index, term and time not
-/// falling.
+/// True if `frame` can follow `extent`: it has the next offset and index, and term and time do not
+/// decrease.
 [[nodiscard]] bool continues(const store_extent& extent, const frame_header& frame);
 
-/// Why a frame of a later version is not read: `unknown` is what unknown_in_frame() said.
+/// The error for a frame from a later version. `unknown` is the result of unknown_in_frame().
 [[nodiscard]] error unknown_frame(const std::string& store_path, std::uint64_t position,
                                   const std::string& unknown);
 
@@ -53,31 +53,29 @@ struct store_scan {
   store_extent extent;
   std::vector<index_entry> entries;
   std::uint64_t file_bytes = 0;
-  /// What is at extent.end_bytes: the end of the file, a header's length of zeros, or an invalid
-  /// frame.
+  /// True if the scan stopped at an invalid frame, rather than at zeros or the end of the file.
   bool stopped_at_data = false;
-  /// Set if a frame of a later version stands there: what this program does not know about it.
+  /// If the frame there is from a later version: what this program does not know about it.
   std::string unknown;
 };
 
 /// Called after each good frame with its position and how much has been read.
 using scan_visitor = std::function<void(const frame_header&, std::uint64_t position)>;
 
-/// Checks frames one after the other, payloads included, until the first that is not good. Reads
-/// ahead in large pieces. io_error when the file cannot be read.
+/// Checks frames in order, including payloads, up to the first bad one. Reads ahead in large
+/// pieces. io_error: the file cannot be read.
 [[nodiscard]] result<store_scan> scan_store(file& store, const store_header& header,
                                             const scan_visitor& visit = {});
 
-/// What lies after the place where a scan stopped.
+/// What was found after the position where a scan stopped.
 struct tail_evidence {
-  /// The highest position that an intact frame header after it says was durable when it was
-  /// written; 0: none found.
+  /// The highest `durable_bytes` in any intact frame header there; 0: none found.
   std::uint64_t durable_bytes = 0;
-  /// End of the last frame whose header is intact; where to zero up to. 0: none found.
+  /// End of the last frame whose header is intact; recovery erases up to here. 0: none found.
   std::uint64_t frames_end_bytes = 0;
 };
 
-/// Looks for intact frame headers of this segment at every place from `position` on.
+/// Searches for intact frame headers of this segment at every aligned position from `position` on.
 [[nodiscard]] result<tail_evidence> search_tail(file& store, const store_header& header,
                                                 std::uint64_t position, std::uint64_t file_bytes);
 

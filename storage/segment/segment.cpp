@@ -96,8 +96,8 @@ result<std::shared_ptr<segment_handles>> open_sealed_handles(env& env, segment& 
 }
 
 void seal_files(env& env, segment& target) {
-  // The lock keeps a removal and a return to writing from running in between; readers that already
-  // have handles do not need it.
+  // The lock prevents a concurrent removal or reactivation. Readers that already have handles do
+  // not need it.
   const std::lock_guard lock(target.handles_mutex);
   if (target.removed || !target.sealed) return;
   // Use the current values: the segment may have been truncated and rewritten since the request.
@@ -119,7 +119,7 @@ void seal_files(env& env, segment& target) {
     return;
   }
   if (!target.handles || !target.handles->map) return;
-  // The mapping goes with the last reader that has it.
+  // The last reader of the old handles unmaps the index.
   if (auto unmapped = open_sealed_handles(env, target)) target.handles = std::move(*unmapped);
 }
 

@@ -1,6 +1,6 @@
 #pragma once
-// One segment: a store file, its index file, and what is known of them. The log's owner thread
-// writes; readers come with handles from the segment cache.
+// One segment: a store file, its index file, and their state. The log's owner thread writes;
+// readers get handles from the segment cache.
 
 #include "storage/base/ids.hpp"
 #include "storage/base/result.hpp"
@@ -19,24 +19,25 @@
 
 namespace cairn::storage {
 
-/// Open files of a segment. Shared by readers; the descriptors close with the last of them.
+/// Open files of a segment. Shared by readers; closed when the last reader releases them.
 struct segment_handles {
   std::unique_ptr<file> store;
-  // The index is in one of three places. While the segment is active: mapped, to be written.
+  // The index is in one of three places. For the active segment, in this file, mapped for writing.
   std::unique_ptr<file> index;
   std::unique_ptr<mapping> map;
-  /// Once it is sealed: in its file.
+  /// For a sealed segment, in its file.
   std::unique_ptr<sealed_index> sealed;
-  /// When it had to be rebuilt and could not be written.
+  /// In memory, if it was rebuilt and could not be written.
   std::vector<index_entry> rebuilt;
-  /// Some frames are damaged: their entries lead nowhere, and are not for the index file.
+  /// Some frames are damaged. Their entries are placeholders and must not be written to the index
+  /// file.
   bool around_damage = false;
 
   /// For searches in the first `count` entries. @pre the segment has that many.
   [[nodiscard]] index_search search(std::uint64_t count, bool cached_only) const;
   /// The first `count` entries, likewise. corruption: the index has to be rebuilt.
   [[nodiscard]] result<std::vector<index_entry>> read_entries(std::uint64_t count) const;
-  /// For the writer: room for that many entries in all.
+  /// For the writer: all slots of the mapped index.
   [[nodiscard]] std::span<index_entry> writable_entries() const;
 };
 
@@ -50,30 +51,30 @@ public:
 
   // Owner thread only.
   store_extent extent;
-  std::uint64_t allocated_bytes =
-      0;  ///< space up to here is reserved: a write inside cannot meet a full disk
+  /// Reserved up to here; writes below it cannot fail with disk_full.
+  std::uint64_t allocated_bytes = 0;
   std::uint64_t durable_bytes = k_store_header_bytes;
-  /// Space up to here holds data, of whatever kind: a sync of what is written there needs no
-  /// journal commit of the file system.
+  /// Blocks up to here have been written before, so syncing a write to them needs no journal commit
+  /// by the file system.
   std::uint64_t filled_bytes = k_store_header_bytes;
   std::uint64_t syncs = 0;  ///< since it became the active one
 
   // Any thread. Entries and bytes below these are complete in index and store.
   std::atomic<std::uint64_t> entries{0};
-  /// Those of them that lie wholly below the published end. Readers look at no others: the rest may
-  /// be cut and written again. Never falls.
+  /// The entries that lie wholly below the published end. Readers use only these, because the rest
+  /// may be truncated and rewritten. Never decreases.
   std::atomic<std::uint64_t> published_entries{0};
   /// Where they end. Written before published_entries, so a later reader may see more, never less.
   std::atomic<std::uint64_t> published_bytes{k_store_header_bytes};
-  /// Time of the first entry. Only of use to readers once that has been published.
+  /// Time of the first entry. Readers may use it only once that entry is published.
   std::atomic<unix_ms> first_timestamp_ms{0};
   std::atomic<std::uint64_t> end_bytes{k_store_header_bytes};
   std::atomic<bool> sealed{false};
-  /// Set when a lookup met an entry that the store contradicts: the next open rebuilds the index.
+  /// Set when a lookup finds an entry that contradicts the store. The next open rebuilds the index.
   std::atomic<bool> index_suspect{false};
 
-  /// Shared by readers, and exclusive while a sealed segment becomes the active one again: the old
-  /// handles do not know the entries that come then. Locked before handles_mutex.
+  /// Readers lock it shared. It is locked exclusively while a sealed segment becomes active again,
+  /// because the old handles would not see new entries. Lock it before handles_mutex.
   std::shared_mutex reopen_mutex;
 
   // For the cache.
@@ -82,7 +83,7 @@ public:
   bool removed = false;  ///< being deleted or gone: never recreate its files
   std::atomic<std::uint64_t> last_used{0};
 
-  /// Takes over what was written or found. Owner thread.
+  /// Adopts the extent after a write or a scan. Owner thread only.
   void advance(const store_extent& to);
 };
 
@@ -92,14 +93,14 @@ public:
 [[nodiscard]] result<std::shared_ptr<segment_handles>> open_sealed_handles(env& env,
                                                                            segment& target);
 
-/// Writes a whole index file under another name, syncs it and puts it in place. Never over the old
-/// file itself: readers may have that mapped since the segment was active, and a page that is cut
-/// off under a mapping kills the process.
+/// Writes a whole index file under a temporary name, syncs it and renames it. It never overwrites
+/// the old file: readers may still have that mapped, and touching a truncated page kills the
+/// process.
 [[nodiscard]] status write_index_file(env& env, segment& target, index_span entries);
 
-/// Gives back the reserved space after the last frame and entry of a sealed segment; its files
-/// then are what a graceful close leaves, and later readers no longer map the index. Any thread,
-/// while others read. Errors leave the segment as it was.
+/// Releases the reserved space after the last frame and index entry of a sealed segment, as a
+/// graceful close does. Later readers no longer map the index. May run on any thread while others
+/// read. On an error the segment is unchanged.
 void seal_files(env& env, segment& target);
 
 }  // namespace cairn::storage

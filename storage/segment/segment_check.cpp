@@ -16,11 +16,11 @@ segment_check::segment_check(std::shared_ptr<segment> where, std::unique_ptr<fil
       exact_end_(limit.exact_end),
       bytes_(*store_, end_.end_bytes, unreadable::is_junk),
       at_(empty_extent(where_->header)) {
-  // Entries are relative to it, also when the first frame is damaged.
+  // Index entries are relative to this time, even if the first frame is damaged.
   at_.first_timestamp_ms = where_->first_timestamp_ms.load(std::memory_order_relaxed);
 }
 
-/// The whole and intact frame at `position`, if there is one that may follow at_.
+/// The intact frame at `position`, if there is one and it can follow at_.
 std::optional<frame_header> segment_check::good_frame(std::uint64_t position) {
   const auto head = bytes_.at(position, k_frame_header_bytes);
   if (!head) return std::nullopt;
@@ -92,7 +92,7 @@ std::vector<index_entry> index_around_damage(env& env, segment& target, std::uin
   limit.extent.frames = count;
   limit.extent.next_index = target.header.base_index.plus(count);
   limit.extent.next_offset = record_offset(~std::uint64_t{0});
-  // The caller keeps the segment.
+  // The caller keeps the segment alive.
   segment_check check(std::shared_ptr<segment>(std::shared_ptr<void>(), &target), std::move(*store),
                       limit);
   while (!check.step(limit.extent.end_bytes)) {
@@ -122,7 +122,7 @@ error misfit(const damaged_range& range, std::string_view what) {
                       range.first_index().value(), range.before.end_bytes, what)};
 }
 
-/// The header for an entry at the beginning of the damage, if it can stand there.
+/// The header for an entry at the start of the damage, if the entry fits there.
 result<frame_header> header_for(const damaged_range& range, const frame_input& entry,
                                 std::span<const byte_span> payload) {
   std::uint64_t size = 0;
@@ -179,7 +179,7 @@ status check_remains(const damaged_range& range, file& store, frame_header& head
 
 status replace_frames(env& env, damaged_range& range, std::span<const frame_input> entries) {
   const segment& part = *range.where;
-  // While this is held, nobody removes the segment and uses its file for another one.
+  // The lock prevents the segment from being removed and its file from being recycled.
   const std::lock_guard lock(range.where->handles_mutex);
   if (part.removed) {
     return error{errc::offset_trimmed, fmt::format("{} has been trimmed", part.store_path)};

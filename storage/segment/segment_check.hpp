@@ -18,15 +18,15 @@
 
 namespace cairn::storage {
 
-/// Consecutive entries of a store that are not what was written. The frames in front of them and
-/// after them are good.
+/// Consecutive damaged entries of a store. The frames before and after them are good.
 struct damaged_range {
   std::shared_ptr<segment> where;
   store_extent before;       ///< ends where the first damaged frame begins
   log_index end_index;       ///< of the first entry after the damage
-  record_offset end_offset;  ///< likewise
+  record_offset end_offset;  ///< of the first record after the damage
   std::uint64_t end_bytes = 0;
-  std::optional<frame_header> behind;  ///< that entry; nothing at the end of what is checked
+  /// Header of that entry; nothing at the end of the checked part.
+  std::optional<frame_header> behind;
   /// No frame follows the damage: it ends at `end_bytes` or before.
   bool loose_end = false;
   /// Later entries may be uncommitted here, and so differ from those of other members.
@@ -37,15 +37,15 @@ struct damaged_range {
   [[nodiscard]] bool done() const { return first_index() == end_index; }
 };
 
-/// The part of a segment that is checked: everything up to `extent`, which says end_bytes, frames,
-/// next_index and next_offset.
+/// The part of a segment to check: everything up to `extent`. Only its end_bytes, frames,
+/// next_index and next_offset are used.
 struct check_limit {
   store_extent extent;
   bool exact_end = true;  ///< the last frame ends at extent.end_bytes, not before
 };
 
-/// Reads the published part of a segment from front to back, a piece at a time. Any thread, while
-/// others read and write. Keeps the files of the segment from being used for another one.
+/// Reads the published part of a segment from front to back, a piece at a time. May run on any
+/// thread while others read and write. Prevents the segment's files from being recycled.
 class segment_check {
 public:
   static constexpr std::size_t k_damage_max = 1024;
@@ -60,7 +60,7 @@ public:
   /// The damage found so far, ascending. At most k_damage_max ranges; the next check finds the
   /// rest.
   [[nodiscard]] const std::vector<damaged_range>& damage() const { return damage_; }
-  /// Entries as the index must have them, unless there is damage.
+  /// The correct index entries, if there is no damage.
   [[nodiscard]] const std::vector<index_entry>& entries() const { return entries_; }
   [[nodiscard]] std::uint64_t read_bytes() const { return at_.end_bytes; }
   [[nodiscard]] const std::shared_ptr<segment>& where() const { return where_; }
@@ -82,20 +82,21 @@ private:
   std::vector<damaged_range> damage_;
 };
 
-/// An index for the first `count` frames of a segment some of which are damaged. Entries of damaged
-/// ones lead to the damage: reading them fails, and nothing else does.
+/// Builds an index for the first `count` frames of a damaged segment. Entries of damaged frames
+/// point to the damage, so only reads of those frames fail.
 [[nodiscard]] std::vector<index_entry> index_around_damage(env& env, segment& target,
                                                            std::uint64_t count);
 
-/// Writes entries over the first frames of `range`, which begins after them afterwards. Durable on
-/// return. invalid_argument: they do not fit between the good frames, or contradict what is still
-/// known of the damaged ones; the detail names it. offset_trimmed: the segment has been removed.
-/// io_error, disk_full: not done, or in part; the frames are damaged as before.
+/// Overwrites the first frames of `range` with `entries`, and advances `range` past them. Durable
+/// on return.
+/// invalid_argument: they do not fit between the good frames, or contradict what remains of the
+/// damaged ones. offset_trimmed: the segment has been removed. io_error, disk_full: the frames are
+/// still damaged.
 [[nodiscard]] status replace_frames(env& env, damaged_range& range,
                                     std::span<const frame_input> entries);
 
 /// Rewrites a damaged file header from memory; recreates a missing sealed store with just its
-/// header. True: it did, durably.
+/// header. Returns true if it made a change, which is then durable.
 [[nodiscard]] bool restore_store_header(env& env, segment& part);
 
 }  // namespace cairn::storage

@@ -42,7 +42,7 @@ void sim_directory::sync() {
 
 void sim_directory::apply(const unsynced& change) {
   if (!change.removed.empty()) {
-    // Not if the name means something else by now: an earlier change may not have survived.
+    // Skip the removal if the name refers to something else: an earlier change may have been lost.
     const auto found = durable_.find(change.removed);
     if (found != durable_.end() && found->second == change.node) durable_.erase(found);
   }
@@ -50,8 +50,8 @@ void sim_directory::apply(const unsynced& change) {
 }
 
 void sim_directory::crash(sim_random& random, crash_keep keep, name_order order) {
-  // Files first, in the order of the names: the same seed must give the same disk, whatever
-  // addresses the allocator has handed out.
+  // Visit files first, sorted by name. The same seed must give the same disk, regardless of memory
+  // addresses.
   std::set<const void*> seen;
   const auto visit = [&](const sim_node& node) {
     if (node.file && seen.insert(node.file.get()).second) node.file->crash(random, keep);

@@ -1,6 +1,6 @@
 #pragma once
-// The name tree of the simulated disk. As for files, every directory has two images: the names that
-// the kernel shows and the ones that a power cut leaves.
+// The directory tree of the simulated disk. Like a file, each directory has two images: the names
+// that the kernel shows, and the names that survive a power cut.
 
 #include "storage/sim/sim_disk.hpp"
 
@@ -14,7 +14,7 @@ namespace cairn::testing {
 
 class sim_directory;
 
-/// What a name stands for: a file or a directory, never both.
+/// The target of a name: a file or a directory, never both.
 struct sim_node {
   std::shared_ptr<sim_inode> file;
   std::shared_ptr<sim_directory> directory;
@@ -22,10 +22,10 @@ struct sim_node {
   bool operator==(const sim_node&) const = default;
 };
 
-/// In which order changes of names that were not synced survive a power cut.
+/// Which unsynced changes to a directory survive a power cut.
 enum class name_order : std::uint8_t {
-  journal,   ///< the first k of a directory, as ext4 and XFS keep them
-  any_order  ///< each on its own
+  journal,   ///< a prefix of them, as on ext4 and XFS
+  any_order  ///< any subset
 };
 
 class sim_directory {
@@ -38,23 +38,24 @@ public:
 
   void add(const std::string& name, sim_node node);
   void remove(const std::string& name);
-  /// Moves `name` of this directory to `to_name` of `to`, atomically also over a power cut if both
-  /// are the same directory.
+  /// Moves `name` in this directory to `to_name` in `to`. Within one directory, this is atomic even
+  /// across a power cut.
   void rename(const std::string& name, sim_directory& to, const std::string& to_name);
 
   /// Makes the names durable.
   void sync();
-  /// Power cut, of this directory and everything below it.
+  /// Simulates a power cut for this directory and everything below it.
   void crash(sim_random& random, crash_keep keep, name_order order);
 
-  /// Every file below that still has a name in either image or had one since the last sync.
+  /// Visits every file below this directory that has a name in either image, or had one since the
+  /// last sync.
   void for_each_file(const std::function<void(sim_inode&)>& visit) const;
 
-  /// An independent copy with all images and everything that is pending.
+  /// A deep copy, including both images and all unsynced changes.
   [[nodiscard]] std::shared_ptr<sim_directory> clone() const;
 
 private:
-  /// `remove` and `add` take effect together. An empty name: nothing on that side.
+  /// `remove` and `add` take effect together. Either name may be empty.
   struct unsynced {
     std::string removed;
     std::string added;

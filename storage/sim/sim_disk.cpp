@@ -136,7 +136,7 @@ std::uint64_t page_ranges::missing(std::uint64_t first, std::uint64_t end) const
   return end - first - have;
 }
 
-// ---- sim_inode: what the kernel shows
+// ---- sim_inode: the cached image
 
 std::uint64_t sim_inode::growth_bytes(std::uint64_t position, std::uint64_t size) const {
   return allocated_.missing(page_of(position), pages_for(position + size)) * k_sim_page_bytes;
@@ -229,7 +229,7 @@ void sim_inode::fold_mapping() {
               inside);
 }
 
-// ---- sim_inode: what survives
+// ---- sim_inode: syncs and power cuts
 
 void sim_inode::forget_pending() {
   pending_.clear();
@@ -251,7 +251,8 @@ void sim_inode::sync() {
 }
 
 void sim_inode::make_durable(sim_random& random) {
-  // The size and the data are independent: a size without its data reads as zeros or old bytes.
+  // Size and data survive independently. If only the size does, the file has zeros or old bytes
+  // there.
   const auto size_changes = random.below(pending_.size() + 1);
   for (std::size_t i = 0; i < size_changes; ++i) {
     if (pending_[i].truncates && random.coin()) durable_.clear_from(pending_[i].position);
@@ -264,8 +265,8 @@ void sim_inode::make_durable(sim_random& random) {
       durable_allocated_.remove_from(pages_for(durable_size_));
     }
   }
-  // A sector holds what it held at some moment since the last sync: the first k of the writes that
-  // touched it. k differs from sector to sector, so later writes can survive without earlier ones.
+  // Each sector keeps the first k of the unsynced writes that touched it. k differs from sector to
+  // sector, so later writes can survive without earlier ones.
   std::map<std::uint64_t, std::vector<std::size_t>> writers;
   for (std::size_t i = 0; i < pending_.size(); ++i) {
     const auto& change = pending_[i];
@@ -302,7 +303,8 @@ void sim_inode::fail_sync(sim_random& random, bool evict) {
   fold_mapping();
   make_durable(random);
   if (evict && mapped_.expired()) {
-    // Reads go to the disk from now on. The size stays: that is the inode's, not the pages'.
+    // From now on, reads see what is on the disk. The size is unchanged, because it is stored in
+    // the inode.
     for (const auto& change : pending_) {
       for_each_page(change.position, change.bytes.size(),
                     [&](auto number, auto, auto, auto) { cached_.take_page(durable_, number); });

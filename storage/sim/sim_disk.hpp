@@ -1,6 +1,6 @@
 #pragma once
-// The disk under sim_env: files with two images, what the kernel shows (cached) and what would be
-// found after a power cut (durable). Knows nothing of paths, faults or threads.
+// The disk under sim_env. Each file has two images: what the kernel shows (cached), and what
+// survives a power cut (durable). Paths, faults and threads are left to sim_env.
 
 #include "storage/base/bytes.hpp"
 #include "storage/sim/sim_random.hpp"
@@ -16,10 +16,10 @@
 namespace cairn::testing {
 
 inline constexpr std::uint64_t k_sim_page_bytes = 4096;
-/// A disk writes a sector whole or not at all; of a longer write, any set of sectors may arrive.
+/// A disk writes each sector atomically. Any subset of the sectors of a longer write may reach it.
 inline constexpr std::uint64_t k_sim_sector_bytes = 512;
 
-/// How much of what was not synced survives a power cut.
+/// How much unsynced data survives a power cut.
 enum class crash_keep : std::uint8_t { at_random, all, none };
 
 /// Bytes of one image. Sparse: what was never written reads as zeros and takes no memory, so
@@ -40,7 +40,7 @@ private:
   std::map<std::uint64_t, std::shared_ptr<page>> pages_;
 };
 
-/// Which pages of a file have a place on the disk: a set of ranges [first, end) of page numbers.
+/// The allocated pages of a file, as a set of ranges [first, end) of page numbers.
 class page_ranges {
 public:
   void add(std::uint64_t first, std::uint64_t end);
@@ -53,14 +53,14 @@ private:
   std::map<std::uint64_t, std::uint64_t> ranges_;
 };
 
-/// One file, named or not.
+/// One file, with or without a name.
 class sim_inode {
 public:
   [[nodiscard]] std::uint64_t size() const { return size_; }
   [[nodiscard]] std::uint64_t allocated_bytes() const {
     return allocated_.count() * k_sim_page_bytes;
   }
-  /// Bytes of disk space that writing [position, position + size) would take in addition.
+  /// Additional disk space that a write to [position, position + size) would need.
   [[nodiscard]] std::uint64_t growth_bytes(std::uint64_t position, std::uint64_t size) const;
 
   [[nodiscard]] std::size_t read(std::uint64_t position, mutable_byte_span to);
@@ -72,10 +72,10 @@ public:
   using mapped_memory = std::vector<std::byte>;
   /// @pre the range is within the file.
   [[nodiscard]] std::shared_ptr<mapped_memory> map(std::uint64_t size);
-  /// Takes what was stored through mappings into the cached image. Aborts when a store went where
-  /// the file has no space on the disk, or after its end: a real one can be a SIGBUS there.
+  /// Copies writes made through mappings into the cached image. Aborts if one hit a hole or lay
+  /// beyond the end of the file, which can cause SIGBUS on a real system.
   void fold_mapping();
-  /// Later stores through the present mappings no longer reach the file; their memory stays valid.
+  /// Later writes through existing mappings no longer reach the file. Their memory stays valid.
   void detach_mapping() {
     fold_mapping();
     mapped_.reset();
@@ -86,15 +86,15 @@ public:
 
   /// fdatasync: the cached image becomes the durable one.
   void sync();
-  /// A failed fdatasync: some sectors arrive, some do not, all count as clean from now on (as Linux
-  /// does it), so that no later sync writes them. With `evict` the cached pages go too.
+  /// Simulates a failed fdatasync. Only some sectors reach the disk, but all are marked clean, as
+  /// on Linux, so no later sync writes them. With `evict`, the cached pages are dropped too.
   void fail_sync(sim_random& random, bool evict);
-  /// Power cut. Writes that were not synced survive by sector, stores through a mapping by page,
-  /// each with any of the contents that it had since the last sync; the size is any that the file
-  /// had since then. Mappings keep their memory but no longer belong to the file.
+  /// Simulates a power cut. Unsynced writes survive sector by sector, and writes through a mapping
+  /// page by page. Each sector or page, and the file size, gets any value that it had since the
+  /// last sync. Mappings keep their memory but are detached from the file.
   void crash(sim_random& random, crash_keep keep);
 
-  /// What a power cut that keeps nothing would leave.
+  /// The contents after a power cut that loses all unsynced data.
   [[nodiscard]] std::vector<std::byte> durable_bytes() const;
   [[nodiscard]] std::size_t read_durable(std::uint64_t position, mutable_byte_span to) const;
   /// Changes both images directly: bit rot, or a file made by a test.
@@ -110,7 +110,7 @@ private:
     bool truncates = false;
   };
 
-  /// Makes the file at least this long; mappings show zeros in what is new.
+  /// Extends the file to at least this size. Mappings show zeros in the new part.
   void grow(std::uint64_t size);
   void make_durable(sim_random& random);
   void forget_pending();
@@ -123,7 +123,7 @@ private:
   std::uint64_t durable_size_ = 0;
   page_ranges durable_allocated_;
   std::vector<unsynced> pending_;        // since the last sync, in order
-  std::set<std::uint64_t> dirty_pages_;  // stored through a mapping since the last sync
+  std::set<std::uint64_t> dirty_pages_;  // written through a mapping since the last sync
   std::weak_ptr<mapped_memory> mapped_;
 };
 

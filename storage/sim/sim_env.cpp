@@ -34,7 +34,7 @@ error failed(std::string_view action, const std::string& path, std::string_view 
   return {errc::io_error, fmt::format("cannot {} {}: {}", action, path, why)};
 }
 
-/// Runs `effect` unless the verdict forbids it and turns the verdict into what the caller gets.
+/// Runs `effect` unless the verdict forbids it, and returns the result for the caller.
 template <class Effect>
 status carry_out(sim_state& state, const sim_verdict& verdict, Effect effect) {
   if (!verdict.failure || (verdict.may_take_effect && state.random.coin())) effect();
@@ -299,7 +299,7 @@ void sim_env::swap_files(const std::string& a, const std::string& b) {
   state_->parent_of(b)->sync();
 }
 
-// ---- looking
+// ---- inspection
 
 bool sim_env::exists(const std::string& path) const {
   const std::lock_guard guard(state_->mutex);

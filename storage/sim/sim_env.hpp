@@ -1,6 +1,6 @@
 #pragma once
-// A disk, a clock and a source of randomness in memory that fail on command, as real ones were
-// seen to fail. Whatever happens follows from the seed and the calls.
+// An in-memory disk, clock and random source that can be told to fail as real ones do. The seed and
+// the sequence of calls determine everything that happens.
 //
 //   sim_env env(seed);
 //   auto log = segmented_log::open(env, "/log", ...);
@@ -9,7 +9,7 @@
 //   env.crash();                         // power comes back
 //   log = segmented_log::open(env, "/log", ...);
 //
-// Thread-safe as an env is. The functions below "crash" and "tamper" need exclusive access.
+// Thread-safe, like any env. The functions under "power" and "tampering" need exclusive access.
 
 #include "storage/files/env.hpp"
 #include "storage/sim/sim_directory.hpp"
@@ -55,7 +55,7 @@ public:
                                                             storage::open_mode mode) override;
   [[nodiscard]] status rename(const std::string& from, const std::string& to) override;
   [[nodiscard]] status remove(const std::string& path) override;
-  /// Durable on return, all of it or nothing.
+  /// Atomic, and durable on return.
   [[nodiscard]] status make_directories(const std::string& path) override;
   [[nodiscard]] result<std::vector<storage::directory_entry>> list(
       const std::string& path) override;
@@ -69,16 +69,16 @@ public:
 
   // ---- power
 
-  /// Cuts the power and brings it back: what was not synced survives as `keep` says, all open
-  /// files, mappings and locks are dead (io_error), a stopped world resumes, faults are cleared.
+  /// Simulates a power cut and restart. `keep` decides which unsynced data survives. All open
+  /// files, mappings and locks become invalid (io_error). Clears faults and ends a stop_at().
   void crash(crash_keep keep = crash_keep::at_random);
-  /// The process dies, the machine does not: as crash(), but everything that was written is there.
+  /// Simulates a process kill: like crash(), but all written data survives.
   void kill() { crash(crash_keep::all); }
-  /// Changes of the disk so far, failed ones too.
+  /// Number of operations that changed the disk or tried to.
   [[nodiscard]] std::uint64_t operations() const;
-  /// Lets change number `operation` (operations() + 1 is the next one) be the last: it happens,
-  /// wholly, partly or not at all, but is answered with io_error, as is everything after it, until
-  /// crash().
+  /// Cuts the power during change number `operation`; the next change is operations() + 1. That
+  /// change takes effect fully, partly or not at all. It and all later calls fail with io_error
+  /// until crash().
   void stop_at(std::uint64_t operation);
   [[nodiscard]] bool stopped() const;
   /// Default: journal.
@@ -87,65 +87,65 @@ public:
   // ---- faults
 
   /// Fails the `nth` (1 is the next) operation of a kind on a path that contains `path_part`. A
-  /// failed write has written any part; a failed sync has dropped or kept any sectors and marked
-  /// all of them clean, so that the next one succeeds. Each call adds a fault; each fires once.
+  /// failed write may be partial. A failed sync may drop any sectors and marks all of them clean,
+  /// so the next sync succeeds. Each call adds a fault; each fires once.
   void fail(sim_op kind, std::uint64_t nth, errc code, std::string path_part = {});
   /// Faults that have not fired yet.
   [[nodiscard]] std::size_t faults_left() const;
   void clear_faults();
-  /// Size of the disk for the contents of files. Nothing: without limit.
+  /// Limits the total size of all files. Nothing: no limit.
   void set_capacity_bytes(std::optional<std::uint64_t> capacity_bytes);
-  /// Bytes that files take now.
+  /// Disk space that files use now.
   [[nodiscard]] std::uint64_t used_bytes() const;
-  /// Reads that touch the range fail with io_error (a bad sector) until the path is written there.
+  /// Simulates a bad sector: reads that touch the range fail with io_error until it is overwritten.
   void set_bad_range(const std::string& path, std::uint64_t position, std::uint64_t size);
-  /// Is called with the path at the start of every sync_data, outside of all locks: may block (a
-  /// hung disk) or look at the env.
+  /// The hook is called with the path at the start of every sync_data(), with no lock held. It may
+  /// block, to simulate a hung disk, or inspect the env.
   void set_sync_hook(std::function<void(const std::string& path)> hook);
-  /// True (default): pread_cached hits. False: it always would block.
+  /// True (default): pread_cached() succeeds. False: it always returns would_block.
   void set_reads_cached(bool cached);
 
-  // ---- tampering, unseen by the program
+  // ---- tampering: changes that bypass the program
 
   /// Flips bit `bit` of the byte at `position`, on the disk and in the cache. @pre it exists.
   void flip_bit(const std::string& path, std::uint64_t position, unsigned bit = 0);
-  /// Replaces bytes, or makes the file with parents, durably.
+  /// Durably overwrites bytes. Creates the file and its parents if needed.
   void overwrite(const std::string& path, std::uint64_t position, byte_span bytes);
   void put_file(const std::string& path, byte_span bytes);
   void resize_file(const std::string& path, std::uint64_t size_bytes);
   void erase_file(const std::string& path);
-  /// Exchanges the contents that two names stand for.
+  /// Swaps the contents of two files.
   void swap_files(const std::string& a, const std::string& b);
 
-  // ---- looking
+  // ---- inspection
 
   [[nodiscard]] bool exists(const std::string& path) const;
-  /// The bytes that a power cut now would surely leave. Nothing if the name would be gone.
+  /// The bytes that are sure to survive a power cut now. Nothing if the file's name would be lost.
   [[nodiscard]] std::optional<std::vector<std::byte>> durable_bytes(const std::string& path) const;
-  /// The durable bytes of [position, position + to.size()), as many as there are. Nothing if the
-  /// name would be gone.
+  /// Reads durable bytes at `position` into `to`, and returns their count. Nothing if the file's
+  /// name would be lost.
   [[nodiscard]] std::optional<std::size_t> read_durable(const std::string& path,
                                                         std::uint64_t position,
                                                         mutable_byte_span to) const;
-  /// Names that a power cut now would leave in a directory, sorted.
+  /// The names in a directory that are sure to survive a power cut now, sorted.
   [[nodiscard]] std::vector<std::string> durable_names(const std::string& path) const;
-  /// The bytes that a read shows.
+  /// The bytes that a read would return.
   [[nodiscard]] std::vector<std::byte> bytes(const std::string& path) const;
   /// Names in a directory, sorted.
   [[nodiscard]] std::vector<std::string> names(const std::string& path) const;
-  /// Another disk with what this one would have after crash(keep); this one is unchanged.
+  /// Returns a copy of this disk as it would be after crash(keep).
   [[nodiscard]] std::unique_ptr<sim_env> clone_crashed(
       std::uint64_t seed, crash_keep keep = crash_keep::at_random) const;
   [[nodiscard]] std::unique_ptr<sim_env> clone_durable(std::uint64_t seed = 1) const {
     return clone_crashed(seed, crash_keep::none);
   }
-  /// The last operations, one a line, for the message of a failed test.
+  /// The latest operations, one per line, for the message of a failed test.
   [[nodiscard]] std::string recent_operations() const;
 
   // ---- time
 
   void advance_ms(std::uint64_t milliseconds);
-  /// Sets the monotonic clock. @pre not before what it shows.
+  /// Sets the monotonic clock. @pre `now` is not earlier than its current value.
   void set_monotonic_ns(std::uint64_t now);
   /// Sets the wall clock only; it may jump.
   void set_now_ms(unix_ms now);

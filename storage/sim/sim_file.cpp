@@ -18,7 +18,7 @@ public:
 
   ~sim_mapping() override {
     const std::lock_guard guard(state_->mutex);
-    inode_->fold_mapping();  // nothing after a crash: the memory is no longer the file's
+    inode_->fold_mapping();  // does nothing after a crash, which detaches the mapping
     memory_.reset();
   }
   sim_mapping(const sim_mapping&) = delete;
@@ -65,7 +65,7 @@ public:
     if (!refused) {
       refused = state_->refuse_growth(path_, inode_->growth_bytes(position, bytes.size()));
     }
-    // A real write that fails has got up to some byte; a power cut then tears what has arrived.
+    // A real failed write may have written a prefix. A power cut can then tear that prefix.
     if (refused) bytes.resize(verdict.may_take_effect ? state_->random.below(bytes.size() + 1) : 0);
     const auto count = bytes.size();
     inode_->write(position, std::move(bytes));
@@ -103,7 +103,7 @@ public:
     if (!verdict.failure) {
       inode_->sync();
     } else if (state_->stopped) {
-      // The power goes during the sync: what has arrived is drawn at the crash.
+      // The power fails during the sync. crash() decides what has reached the disk.
       if (verdict.may_take_effect && state_->random.coin()) inode_->sync();
     } else {
       inode_->fail_sync(state_->random, state_->random.coin());
@@ -173,7 +173,7 @@ private:
     return inode_->read(position, to);
   }
 
-  /// The world stops after the effect of its last operation.
+  /// Stops the disk after its last operation has taken effect.
   status finish(const std::optional<error>& failure) {
     if (state_->stopped) state_->stop_world();
     if (failure) return *failure;

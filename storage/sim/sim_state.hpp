@@ -8,10 +8,10 @@
 
 namespace cairn::testing {
 
-/// How an operation is to go.
+/// The planned outcome of an operation.
 struct sim_verdict {
   std::optional<error> failure;
-  /// The world stops with this operation, or a fault hits it: its effect may still take place.
+  /// The power fails during this operation, or a fault hits it. It may still take effect.
   bool may_take_effect = false;
 };
 
@@ -20,11 +20,11 @@ public:
   explicit sim_state(std::uint64_t seed) : random(seed), public_random(~seed) {}
 
   std::mutex mutex;
-  sim_random random;         // what survives
-  sim_random public_random;  // random_u64(): apart, so that callers do not change what survives
+  sim_random random;         // decides what survives
+  sim_random public_random;  // for random_u64(); separate, so calls do not affect `random`
   std::shared_ptr<sim_directory> root = std::make_shared<sim_directory>();
   name_order order = name_order::journal;
-  /// Handles of an older generation are dead.
+  /// Handles from an older generation are invalid.
   std::uint64_t generation = 0;
   std::uint64_t operations = 0;
   std::optional<std::uint64_t> stop_operation;
@@ -50,30 +50,30 @@ public:
     std::uint64_t size;
   };
   std::vector<bad_range> bad_ranges;
-  /// The path gets another place on the disk.
+  /// Call this when the path gets new blocks on the disk.
   void forget_bad_ranges(const std::string& path) {
     std::erase_if(bad_ranges, [&](const bad_range& bad) { return bad.path == path; });
   }
 
-  /// Counts and logs an operation and decides its fate. Once per operation.
+  /// Counts and logs an operation and decides its outcome. Call once per operation.
   [[nodiscard]] sim_verdict begin(sim_op kind, const std::string& path, std::uint64_t position = 0,
                                   std::uint64_t size = 0);
-  /// Freezes the disk in the state that the power cut will hit.
+  /// Freezes the disk until crash().
   void stop_world();
   void revive();
 
   [[nodiscard]] std::string describe_recent() const;
 
-  /// The directory that holds the last name of the path, or null.
+  /// The parent directory of the path, or null.
   [[nodiscard]] sim_directory* parent_of(const std::string& path) const;
   [[nodiscard]] sim_node find(const std::string& path) const;
-  /// What a power cut would leave under the path.
+  /// What the path would refer to after a power cut.
   [[nodiscard]] sim_node find_durable(const std::string& path) const;
   [[nodiscard]] std::shared_ptr<sim_inode> must_find_file(const std::string& path) const;
   void make_parents(const std::string& path);
   void visit_files(const std::function<void(sim_inode&)>& visit) const;
   [[nodiscard]] std::uint64_t used_bytes() const;
-  /// The error if `growth_bytes` more do not fit.
+  /// Returns an error if `growth_bytes` more bytes do not fit on the disk.
   [[nodiscard]] std::optional<error> refuse_growth(const std::string& path,
                                                    std::uint64_t growth_bytes) const;
 
@@ -89,7 +89,7 @@ private:
   std::deque<logged> recent_;
 };
 
-/// The names of a path, without empty ones and ".".
+/// The components of a path, without empty ones and ".".
 [[nodiscard]] std::vector<std::string> sim_split_path(const std::string& path);
 /// The name after the last slash.
 [[nodiscard]] std::string sim_base_name(const std::string& path);
