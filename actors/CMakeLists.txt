@@ -16,8 +16,8 @@ cairn_library(streams
     streams/stream_store.cpp
   DEPS cairn::storage cairn::proto cairn::wire)
 
-# What needs neither an actor system nor a thread: the RaftActor and the LogActor are thin adapters
-# around it, and simulation drives it (apps/sim).
+# One replica, without actors or threads. The RaftActor and the LogActor are thin adapters around
+# it, and the simulator (apps/sim) drives it directly.
 cairn_library(replica
   SRCS
     replica/append_times.cpp
@@ -36,7 +36,7 @@ cairn_library(replica
     replica/replica_time.cpp
   DEPS cairn::storage cairn::raft cairn::recorder cairn::streams cairn::wire)
 
-# The planted-bug build replaces them.
+# The planted-bug build compiles its own copies of these files.
 set_source_files_properties(replica/replica_apply.cpp state/stream_commands.cpp state/stream_state.cpp
   streams/stream_cleaner.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 

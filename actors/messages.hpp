@@ -3,11 +3,11 @@
 // declares them to CAF. Only peer_envelope crosses processes.
 //
 // Handles are dynamically typed (caf::actor), because a gateway port is an actor_companion and has
-// no behaviour that a typed handle could check. Who takes what:
+// no behaviour that a typed handle could check. Messages by receiver:
 //
-//   writer (RaftActor)          append_batch, await_commit, ask_log -> log_report,
+//   RaftActor, from clients     append_batch, await_commit, ask_log -> log_report,
 //                               close_log -> log_closed
-//   port (apps/gateway/actor_port)      append_outcomes, log_advanced, wait_alarm
+//   gateway port                append_outcomes, log_advanced, wait_alarm
 //   LogActor                    persist -> persisted, reserve_room -> room_reserved,
 //                               load_entries -> loaded, attach_raft, ask_log, close_log,
 //                               apply_retention, trim_log
@@ -29,8 +29,9 @@
 //                               peer_envelope, link_changed
 //   all of them                 describe -> actor_report
 //
-// An arrow is a CAF request with a response: if the receiver dies, the asker gets an error. Appends
-// are plain messages, because one answer covers many; a port monitors the writer instead.
+// An arrow is a CAF request with a response: if the receiver dies, the sender gets an error.
+// Appends are plain messages, because one answer covers many; a port monitors the RaftActor
+// instead.
 
 #include "actors/raft/progress.hpp"
 #include "actors/raft/ready.hpp"
@@ -73,7 +74,7 @@ struct log_advanced {
   log_range range;
 };
 
-/// Before a linearizable read: what is the end of the log? Answered with barrier_answer.
+/// Asks for the end of the log before a linearizable read. Answered with barrier_answer.
 struct read_barrier {
   std::uint64_t deadline_ns = 0;  ///< env::monotonic_ns(); ends the wait for a leader
 };
@@ -82,7 +83,7 @@ struct wait_alarm {
   std::uint64_t generation = 0;
 };
 
-/// A read that the page cache could not answer, on its way to a thread that may wait.
+/// A read that missed the page cache. It goes to a thread that may block.
 struct cold_read {
   read_request request;
   caf::actor segment;  ///< null if the log has none
@@ -96,7 +97,7 @@ struct cold_read_done {
 // --- between a RaftActor and its LogActor: also replica/messages.hpp
 // -------------------------------
 
-/// To the LogActor: tell this RaftActor what retention removes.
+/// Tells the LogActor which RaftActor to notify about retention.
 struct attach_raft {
   caf::actor raft;
 };
@@ -109,7 +110,7 @@ struct segment_sealed {
   std::uint64_t size_bytes = 0;
 };
 
-/// To the MaintenanceActor: this is the log to look after.
+/// Tells the MaintenanceActor which log to maintain.
 struct watch_log {
   caf::actor log;
 };
@@ -120,17 +121,17 @@ struct chores_done {
   std::uint64_t count = 0;
 };
 
-/// Roll by age, and see what has expired.
+/// Roll the active segment if it is old, and check what has expired.
 struct apply_retention {};
 
 /// Process the pending work. The RaftActor queues this at the end of its own mailbox.
 struct flush_group {};
 
-/// A RaftActor's own clock.
+/// A RaftActor's timer tick.
 struct raft_tick {};
 
-/// Close the log: what waits is written first, later appends are refused. Answered with log_closed
-/// as a response message.
+/// Closes the log. Queued appends are written first; later ones are refused. Answered with
+/// log_closed.
 struct close_log {};
 struct log_closed {
   errc code = errc::none;
@@ -145,7 +146,8 @@ struct watch_raft {
   caf::actor who;
 };
 
-/// Sent as soon as the core says so: a configuration is in effect from the moment it is appended.
+/// Sent as soon as the core reports a change, because a configuration takes effect when it is
+/// appended.
 struct raft_changed {
   raft::leadership lead;
   std::shared_ptr<const raft::configuration> members;  ///< in effect; never null
@@ -165,7 +167,7 @@ struct request_transfer {
   raft::node_id target;
 };
 
-/// Not known, or never.
+/// Means "unknown" or "never".
 inline constexpr std::uint64_t k_unknown = ~std::uint64_t{0};
 
 /// What a leader knows of a peer.
@@ -181,7 +183,7 @@ struct raft_peer_report {
   std::uint64_t in_flight_messages = 0;
 };
 
-/// Another member, as any member knows it.
+/// Another member, as seen by this node in any role.
 struct raft_member_report {
   raft::node_id node;
   std::string name;  ///< node id; empty: not known
@@ -196,15 +198,15 @@ struct election_report {
   term_id term;
   unix_ms time_ms = 0;
   raft::election_cause cause = raft::election_cause::start;
-  std::string leader;                    ///< who won, a node id; empty: nobody yet
-  std::string previous;                  ///< who led before; empty: not known
+  std::string leader;                    ///< node id of the winner; empty: none yet
+  std::string previous;                  ///< the previous leader; empty: unknown
   std::string candidate;                 ///< who asked for votes, as far as this node knows
   std::uint64_t silence_ms = k_unknown;  ///< since the last message from `previous`
   std::uint64_t attempts = 0;            ///< of this node
   std::string detail;                    ///< one sentence
 };
 
-/// A node's wall clock is wrong: it differs from what most others say.
+/// A node whose wall clock differs from the majority's.
 struct wrong_clock {
   std::string node;           ///< node id
   std::int64_t ahead_ms = 0;  ///< negative: it is behind
@@ -225,7 +227,7 @@ struct raft_report {
 
   // For diagnostics.
   std::string node;             ///< this one; empty: its number has no name yet
-  std::string leader;           ///< node id; empty: nobody is known
+  std::string leader;           ///< node id; empty: unknown
   std::string voted_for;        ///< likewise
   unix_ms since_ms = 0;         ///< in this role
   unix_ms leader_since_ms = 0;  ///< `leader` has led since then, as far as this node knows
@@ -237,8 +239,8 @@ struct raft_report {
   std::uint64_t election_timeout_ms = 0;      ///< as set; a wait is up to twice that
   std::uint64_t heartbeat_ms = 0;
   std::string fence_reason{};
-  std::string disk_full_reason{};  ///< empty: it is not
-  std::string refuses{};           ///< why an append would be refused now; empty: it would not
+  std::string disk_full_reason{};  ///< empty: the disk is not full
+  std::string refuses{};           ///< why appends are refused now; empty: they are not
   std::uint64_t waiting_appends = 0;
   std::uint64_t open_appends = 0;
   std::uint64_t queued_bytes = 0;
@@ -255,7 +257,7 @@ struct change_cluster {
   enum class action : std::uint8_t { add_member, remove_member, move_leader };
   action what = action::add_member;
   std::string node;
-  std::string peer;  ///< add_member: where it waits
+  std::string peer;  ///< add_member: the new node's address
   std::string log;   ///< move_leader
   std::uint32_t timeout_ms = 10'000;
 };
@@ -280,12 +282,12 @@ struct cluster_member_report {
   std::uint32_t version_max = 0;  ///< highest cluster version that it allows; 0: not linked
 };
 
-/// To the ClusterActor: clients reach this node here. It announces itself once it knows that.
+/// Tells the ClusterActor this node's client addresses. It announces the node only after that.
 struct serves_clients {
   std::string http;
 };
 
-/// A ClusterActor's and a JoinActor's own alarm.
+/// Timer tick of a ClusterActor or JoinActor.
 struct cluster_tick {};
 
 struct cluster_report {
@@ -298,7 +300,7 @@ struct cluster_report {
   std::uint32_t version = 0;  ///< the committed cluster version; 0: unknown
 };
 
-// --- what people see -----------------------------------------------------------------------------
+// --- diagnostics ---------------------------------------------------------------------------------
 
 struct describe {};
 
@@ -325,7 +327,7 @@ struct actor_stopped {
   std::uint64_t id = 0;
 };
 
-/// All actors without events when `actor` is 0, else that one.
+/// Lists all actors without their events if `actor` is 0; otherwise that actor with its events.
 struct list_actors {
   std::uint64_t actor = 0;
 };
@@ -335,7 +337,7 @@ struct actor_list {
   std::vector<actor_report> actors;
 };
 
-/// A NodeActor's own alarm: answer a list_actors with what has come.
+/// A NodeActor's timeout: answer a list_actors with the reports received so far.
 struct list_alarm {
   std::uint64_t list = 0;
 };
@@ -349,7 +351,7 @@ struct log_report {
   streams_summary streams{};
 };
 
-/// The log takes no more writes because the disk's state is unknown; the node must end.
+/// The log takes no more writes because the disk's state is unknown; the node must exit.
 struct log_fenced {
   std::string reason;
 };

@@ -1,6 +1,6 @@
 #pragma once
 // The one block of CAF type ids. Ids follow from the order. Only the first type crosses processes:
-// leave it first, and append to the rest. Every program calls init_type_ids() before it makes an
+// leave it first, and append to the rest. Every program calls init_type_ids() before it creates an
 // actor_system.
 
 #include "actors/messages.hpp"
@@ -103,8 +103,8 @@ bool inspect(Inspector& f, errc& x) {
 
 namespace cairn::actors {
 
-/// Tells CAF about its own types and ours. Once per process, before the first actor_system; later
-/// calls do nothing.
+/// Registers CAF's types and Cairn's. Call it before the first actor_system; later calls do
+/// nothing.
 void init_type_ids();
 
 }  // namespace cairn::actors

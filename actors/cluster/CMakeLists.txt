@@ -1,10 +1,10 @@
-# What a cluster's life is made of, without actors: who may join, and what a change looks like.
+# Membership rules, without actors: who may join, and how a change is planned.
 cairn_library(cluster
   SRCS roster.cpp
   DEPS cairn::raft cairn::proto)
 
-# The actors: JoinActor until a node is a member, ClusterActor from then on, and MembershipActor, which
-# knows who answers.
+# JoinActor runs until a node is a member, ClusterActor from then on. MembershipActor detects failed
+# members.
 cairn_library(cluster_actors
   SRCS
     cluster_actor.cpp

@@ -407,7 +407,7 @@ void cluster_state::tick_invitations() {
   }
 }
 
-// --- what others see -----------------------------------------------------------------------------
+// --- reports -------------------------------------------------------------------------------------
 
 std::string cluster_state::name_of(raft::node_id number) const {
   const auto* member = context_.by_number(number.value());

@@ -79,8 +79,8 @@ private:
     std::uint64_t deadline_ns = 0;
     bool maybe_done = false;    // an earlier attempt may have succeeded
     std::string last_reason{};  // why it is not done yet
-    std::function<void(const proto::cluster_answer&)>
-        answer{};  // empty: already answered, or not requested
+    // Empty: already answered, or not requested.
+    std::function<void(const proto::cluster_answer&)> answer{};
   };
   /// A client's request to add the node that waits at an address.
   struct invitation {

@@ -340,7 +340,7 @@ void cluster_state::promote_learners() {
           [](const caf::error&) {});
 }
 
-// --- the end of an operation ---------------------------------------------------------------------
+// --- completing an operation ---------------------------------------------------------------------
 
 void cluster_state::complete(proto::cluster_answer answer) {
   auto op = std::move(*running_);

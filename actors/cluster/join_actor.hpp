@@ -1,6 +1,6 @@
 #pragma once
 // JoinActor: joins a cluster. It keeps asking the given addresses in turn until the leader accepts
-// the node or refuses it for good. A member may also invite it.
+// the node or refuses it permanently. A member may also invite it.
 
 #include "actors/cluster/peer_requests.hpp"
 #include "actors/events/actor_stats.hpp"
@@ -19,7 +19,7 @@ namespace cairn::actors {
 
 /// Result of joining.
 struct joined {
-  errc code = errc::none;  ///< otherwise refused for good
+  errc code = errc::none;  ///< any other code: refused permanently
   std::string detail;      ///< the reason, and what the operator can do
   std::string cluster_id;
   std::uint64_t number = 0;

@@ -53,7 +53,7 @@ struct admission {
 /// is 0). A returning member keeps its number and role and may have new addresses. A new one gets a
 /// new number and starts as a learner.
 ///
-/// Refused for good: invalid_argument (invalid description), already_exists (member of another
+/// Permanent refusals: invalid_argument (invalid description), already_exists (member of another
 /// cluster, id in use with another data directory, or copied data), not_found (removed), too_large
 /// (cluster full). `detail` says what the operator can do.
 [[nodiscard]] result<admission> admit(const raft::configuration& config,

@@ -128,7 +128,7 @@ private:
   std::string name_;
 };
 
-/// A message of another node is invalid, or not meant for this one.
+/// Reports a message from another node that is invalid or not meant for this node.
 void report_ignored_message(const event_source& events, std::string_view sender,
                             std::string_view why);
 

@@ -227,7 +227,7 @@ void raft_chronicle::members(const raft::configuration& before, const raft::conf
       .say("{}", text);
 }
 
-// --- what goes wrong -----------------------------------------------------------------------------
+// --- problems ------------------------------------------------------------------------------------
 
 void raft_chronicle::disk_full(bool full, const std::string& reason) {
   if (full) {

@@ -9,8 +9,8 @@
 
 namespace cairn::actors {
 
-/// Owner: one RaftActor. Uses names from configurations, and until there is one, those that peers
-/// give themselves.
+/// Owner: one actor. Takes names from configurations. Until it has one, it trusts the names that
+/// peers give.
 class raft_peers {
 public:
   /// Adds the names in a configuration's context. Keeps names of nodes that have left, as numbers

@@ -1,4 +1,4 @@
-# Answers what operators ask.
+# Answers operators' questions.
 cairn_library(inspect_actor
   SRCS inspect_actor.cpp inspect_facts.cpp inspect_kinds.cpp inspect_question.cpp inspect_raft.cpp
     trace_actor.cpp trace_steps.cpp

@@ -128,7 +128,7 @@ void inspect_state::link_told(const link_changed& change) {
     fail(ticket, errc::unavailable, fmt::format("the link to node {} was lost", change.node));
 }
 
-// --- a question's way ----------------------------------------------------------------------------
+// --- handling a question -------------------------------------------------------------------------
 
 void inspect_state::take(v1::InspectRequest question, asker from) {
   if (const auto checked = check_question(question); !checked) {
@@ -302,7 +302,7 @@ void inspect_state::arm(std::uint64_t at_ns) {
                       inspect_alarm{++alarm_generation_});
 }
 
-// --- what is known -------------------------------------------------------------------------------
+// --- cluster state -------------------------------------------------------------------------------
 
 std::shared_ptr<const cluster_report> inspect_state::cluster() const {
   if (config_.cluster) return config_.cluster->get();

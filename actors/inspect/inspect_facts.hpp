@@ -22,7 +22,7 @@ void fill_actors(std::vector<actor_report>& reports, std::uint64_t after, v1::Ac
 void fill_members(const cluster_report& cluster, const membership_report& gossip,
                   const v1::MemberState& self, v1::MemberList& out);
 
-/// A replica of the log. `cluster` maps numbers to names. `admission` may be null.
+/// Describes a replica. `cluster` maps numbers to names. `admission` may be null.
 void fill_raft(const raft_report& report, const admission_control* admission, std::uint64_t now_ns,
                v1::RaftState& out);
 

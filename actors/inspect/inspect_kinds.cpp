@@ -67,7 +67,7 @@ void inspect_state::ask_actor(std::uint64_t ticket, const caf::actor& whom, cons
             });
 }
 
-// --- known here ----------------------------------------------------------------------------------
+// --- answered by this actor ----------------------------------------------------------------------
 
 void inspect_state::node_facts(std::uint64_t ticket) {
   answer what;
@@ -165,7 +165,7 @@ void inspect_state::wake_events() {
     events(ticket, open_.at(ticket));
 }
 
-// --- known to others -----------------------------------------------------------------------------
+// --- answered by other actors --------------------------------------------------------------------
 
 void inspect_state::actors(std::uint64_t ticket, const v1::AskActors& ask) {
   if (!config_.node) return fail(ticket, errc::unavailable, why_no_log());

@@ -257,7 +257,7 @@ void log_state::segment_down(const caf::down_msg& down) {
   start_segment(*segment, restarts);
 }
 
-// --- the rest ------------------------------------------------------------------------------------
+// --- other messages ------------------------------------------------------------------------------
 
 void log_state::start_chores() {
   if (chores_running_ || store_->log().background()->empty()) return;

@@ -5,9 +5,9 @@
 // does background work. Reads of published entries for lagging peers go to a ReaderActor, so that
 // they never delay a write.
 //
-// Supervises the SegmentActors: one per segment, made and ended as the log rolls and is trimmed,
-// restarted when one fails. A failed write or sync is not restarted: the log is fenced, and the
-// NodeActor ends the node.
+// Supervises the SegmentActors: one per segment, started and stopped as the log rolls and is
+// trimmed, restarted when one fails. A failed write or sync is not retried: the log is fenced, and
+// the NodeActor stops the node.
 
 #include "actors/events/actor_stats.hpp"
 #include "actors/events/node_events.hpp"
@@ -54,7 +54,7 @@ private:
   caf::result<caf::message> load(load_entries& wanted);
   void apply_retention_now();
   void trim(const trim_log& unused);
-  /// What is due once the answer is on its way.
+  /// Work that can wait until the answer has been sent.
   void after_write();
 
   log_closed close();

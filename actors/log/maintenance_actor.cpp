@@ -35,7 +35,7 @@ caf::behavior maintenance_state::make_behavior() {
 
 void maintenance_state::run() {
   std::uint64_t done = 0;
-  // Bounded, so that `describe` and the end of the node get their turn between many chores.
+  // Limit the batch, so that a long queue does not delay `describe` or shutdown.
   constexpr std::uint64_t k_chores_at_once = 16;
   while (done < k_chores_at_once && config_.work->run_one())
     ++done;

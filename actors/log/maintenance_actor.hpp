@@ -1,6 +1,6 @@
 #pragma once
-// MaintenanceActor: runs the chores that storage has set aside (filling space with zeros, sealing
-// old segments), and reminds the LogActor of retention periodically. apps/ spawns it detached.
+// MaintenanceActor: runs storage's background tasks (filling space with zeros, sealing old
+// segments), and reminds the LogActor of retention periodically. apps/ spawns it detached.
 
 #include "actors/events/actor_stats.hpp"
 #include "actors/messages.hpp"

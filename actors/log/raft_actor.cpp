@@ -42,7 +42,7 @@ caf::behavior raft_state::make_behavior() {
       .or_else(peer_handlers());
 }
 
-// --- what comes in -------------------------------------------------------------------------------
+// --- inputs --------------------------------------------------------------------------------------
 
 // Runs before every input: sets the time and schedules one flush for the whole mailbox.
 void raft_state::entered() {
@@ -176,7 +176,7 @@ void raft_state::down(const caf::down_msg& message) {
   if (ports_.erase(message.source.id()) > 0) replica_.forget(message.source.id());
 }
 
-// --- what goes out -------------------------------------------------------------------------------
+// --- effects -------------------------------------------------------------------------------------
 
 void raft_state::flush() {
   flush_queued_ = false;
@@ -214,7 +214,7 @@ void raft_state::carry_out(replica_effects& out) {
   take_changes(out);
 }
 
-// Readers first: an answer must not be ahead of them.
+// Publish before answering, so that a client can read what it has just written.
 bool raft_state::publish(const replica_effects& out) {
   if (!out.publish) return true;
   const auto end = config_.publish(out.publish_last);
@@ -326,7 +326,7 @@ raft_changed raft_state::changed() const {
   return {.lead = leadership_, .members = members_};
 }
 
-// --- the end -------------------------------------------------------------------------------------
+// --- shutdown ------------------------------------------------------------------------------------
 
 caf::result<log_closed> raft_state::close() {
   entered();

@@ -37,7 +37,7 @@ struct raft_actor_config {
   peer_hub* hub = nullptr;      ///< likewise; null: there are no other nodes
   std::uint64_t parent = 0;
   caf::actor node;     ///< NodeActor
-  caf::actor log;      ///< LogActor; this actor ends when that does
+  caf::actor log;      ///< LogActor; this actor exits with it
   caf::actor repair;   ///< RepairActor; may be null
   caf::actor streams;  ///< StreamsActor; may be null
   std::string log_name = "default";
@@ -130,14 +130,14 @@ private:
   raft_peers peers_;
   raft_chronicle chronicle_;
   entry_times times_;
-  log_index writing_first_;  // of the write in flight; first > last: none, or without entries
+  log_index writing_first_;  // of the write in flight; first > last: no entries
   log_index writing_last_;
   log_index writing_segment_;  // of the last write
-  std::uint64_t now_ns_ = 0;   // as the replica was told last
+  std::uint64_t now_ns_ = 0;   // the time last given to the replica
   bool flush_queued_ = false;
   std::uint64_t flush_asked_ns_ = 0;
-  std::uint32_t flow_ticks_ = 0;                          // since watch_flow() looked
-  std::map<raft::node_id, std::uint64_t> arrived_bytes_;  // as it saw them then
+  std::uint32_t flow_ticks_ = 0;                          // since watch_flow() last ran
+  std::map<raft::node_id, std::uint64_t> arrived_bytes_;  // at that time
   std::uint32_t report_due_ticks_ = 0;
   bool awaiting_repair_ = false;
   bool fence_reported_ = false;
@@ -156,7 +156,7 @@ private:
   bool log_closing_ = false;
   std::uint64_t close_by_ns_ = 0;
   std::vector<caf::typed_response_promise<log_closed>> closers_;
-  std::optional<log_closed> closed_;  // how closing went
+  std::optional<log_closed> closed_;  // the result of closing
 
   std::uint64_t groups_ = 0;
 };

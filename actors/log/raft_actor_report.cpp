@@ -16,7 +16,7 @@ void raft_state::tell_clocks() {
   wrong_clocks_ = std::move(now);
 }
 
-// Why an append that came now would be refused; empty: it would not.
+// Why an append would be refused now; empty if it would be accepted.
 std::string raft_state::why_refused() const {
   if (config_.admission->closing()) return config_.admission->closed_reason();
   if (auto why = replica_.why_refused(); !why.empty()) return why;
@@ -41,7 +41,7 @@ raft_report raft_state::report() const {
   report.members_index = status.config_index;
   report.fenced = status.fenced;
   for (const auto& [node, peer] : status.peers) {
-    // Of a peer that is far behind only a bound is known.
+    // For a peer that is far behind, only a bound of its offset is known.
     const auto offset = log.offset_after(peer.match).value_or(log.start_offset());
     auto& one = report.peers.emplace_back();
     one.node = node;

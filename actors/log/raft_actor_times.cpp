@@ -15,7 +15,7 @@ caf::message_handler raft_state::times_handlers() {
   };
 }
 
-// Before anything of `out` is carried out.
+// Call before executing any effect in `out`.
 void raft_state::time_taken(const replica_effects& out, std::uint64_t now_ns) {
   if (out.lead || out.members_changed) time_group();
   if (!out.proposed.empty()) {
@@ -56,7 +56,7 @@ void raft_state::time_acknowledged(const raft::message& m) {
   if (answer != nullptr && answer->accepted) times_.acknowledged(m.from, answer->index, now_ns_);
 }
 
-// Once the clients' answers are on their way.
+// Call after sending the answers to the clients.
 void raft_state::time_answered(const replica_effects& out) {
   if (!times_.leads() || (!out.publish && out.answered == log_index{})) return;
   const std::uint64_t now_ns = config_.env->monotonic_ns();

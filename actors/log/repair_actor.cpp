@@ -92,7 +92,7 @@ void repair_state::drive() {
   repair_.set_time(config_.env->monotonic_ns());
   repair_.look();
   repair_.work();
-  // A request that cannot be sent causes a request to the next member.
+  // If a request cannot be sent, the repair asks the next member.
   for (auto out = repair_.take(); !out.requests.empty() || !out.events.empty();
        out = repair_.take()) {
     for (const repair_event& event : out.events)

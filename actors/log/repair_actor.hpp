@@ -33,7 +33,7 @@ struct repair_actor_config {
   caf::actor streams{};    ///< the StreamsActor; may be null
 };
 
-/// Starts to work when raft_changed has named the members.
+/// Starts work once raft_changed has named the members.
 class repair_state {
 public:
   static constexpr const char* name = "cairn.repair";

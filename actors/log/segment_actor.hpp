@@ -1,7 +1,7 @@
 #pragma once
-// SegmentActor: one per segment of a log. Event-based and idle unless somebody reads its segment
-// from the disk, so that ten thousand of them cost memory only. It bounds the reads that wait for
-// its segment and passes them to a ReaderActor.
+// SegmentActor: one per segment of a log. Event-based and idle unless its segment is read from the
+// disk, so ten thousand of them cost only memory. It bounds the reads that wait for its segment and
+// passes them to a ReaderActor.
 
 #include "actors/events/actor_stats.hpp"
 #include "actors/messages.hpp"

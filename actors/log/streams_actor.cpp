@@ -46,7 +46,7 @@ caf::behavior streams_actor_state::make_behavior() {
       [this](const peer_envelope& envelope) { receive(envelope); },
       [this](const await_repair& request) { return repair(request); },
       [this](close_log) {
-        // Without this checkpoint the next start only takes longer.
+        // If this checkpoint fails, the next start just takes longer.
         const status saved =
             std::exchange(closed_, true) || config_.admission->fenced() ? status() : store_->save();
         return saved.code() == errc::io_error ? log_closed{saved.code(), saved.error().detail}

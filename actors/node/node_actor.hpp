@@ -45,8 +45,8 @@ private:
   /// A list of reports being collected for one or more callers.
   struct pending_list {
     std::vector<caf::response_promise> promises;
-    std::map<std::uint64_t, actor_report>
-        reports;  // for all actors asked; filled in as answers arrive
+    // For all actors asked; filled in as answers arrive.
+    std::map<std::uint64_t, actor_report> reports;
     std::size_t missing = 0;
     bool with_events = false;
   };

@@ -12,7 +12,7 @@
 
 namespace cairn {
 
-/// CAF asks for it with every message type, and uses it to print.
+/// CAF requires this for every message type, and uses it for printing.
 template <class Inspector>
 bool inspect(Inspector& f, shared_bytes& x) {
   auto get = [&x] { return std::string(x.text()); };

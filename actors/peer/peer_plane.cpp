@@ -187,7 +187,7 @@ void channel::close(std::string reason) {
                        reason = std::move(reason)] { owner->close_now(*self, reason); });
 }
 
-// --- plane: begin and end ------------------------------------------------------------------------
+// --- plane: start and shutdown -------------------------------------------------------------------
 
 void plane::begin() {
   auto& middleman = system_.middleman();

@@ -19,6 +19,6 @@ cairn_library(raft
     progress.cpp
     quorum.cpp
   DEPS cairn::base)
-# The planted-bug builds replace these one by one.
+# Each planted-bug build compiles its own copy of one of these files.
 set_source_files_properties(core.cpp core_read.cpp core_replication.cpp persist_queue.cpp
   PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

@@ -29,7 +29,7 @@ public:
 
   explicit image_writer(mutable_byte_span to) : to_(to) {}
 
-  /// Unsigned LEB128: seven bits a byte, the lowest first; the top bit says that more follow.
+  /// Unsigned LEB128: seven bits per byte, lowest first. The top bit means that more follow.
   void number(std::uint64_t value) {
     for (; value >= 0x80; value >>= 7U)
       byte(static_cast<std::uint8_t>(value | 0x80U));
@@ -50,7 +50,7 @@ public:
       used_ += bytes.size();
     }
   }
-  /// The bytes of the payload are left out.
+  /// Writes only the size of the payload.
   void elided(const shared_bytes& payload) { number(payload.size()); }
 
   /// The buffer overflowed, so its content is unusable.
@@ -63,13 +63,13 @@ private:
   bool full_ = false;
 };
 
-/// Reads what an image_writer wrote. Anything else makes it fail: then all further values are 0.
-/// Never reads beyond its bytes, and allocates in proportion to them.
+/// Reads the output of an image_writer. After invalid input it fails, and all further values are 0.
+/// Never reads beyond its input, and allocates in proportion to the input's size.
 class image_reader {
 public:
   static constexpr bool k_reads = true;
   static constexpr bool k_hashes = false;
-  /// Payloads that were left out may claim to be as large as this.
+  /// Largest size accepted for an omitted payload.
   static constexpr std::uint64_t k_payload_bytes_max = std::uint64_t{256} << 20U;
 
   explicit image_reader(byte_span from) : from_(from) {}
@@ -100,7 +100,7 @@ public:
     at_ += size;
     return from_.subspan(at_ - size, size);
   }
-  /// As many zeros as there were bytes.
+  /// Restores an omitted payload as zeros of the same size.
   void elided(shared_bytes& payload);
 
   void fail() {
@@ -109,7 +109,7 @@ public:
     at_ = from_.size();
   }
   [[nodiscard]] bool failed() const { return failed_; }
-  /// Where it failed, or how far it got.
+  /// The position of the failure, or else the current position.
   [[nodiscard]] std::size_t position() const { return failed_ ? failed_at_ : at_; }
   [[nodiscard]] bool at_end() const { return at_ == from_.size(); }
   [[nodiscard]] std::size_t rest_bytes() const { return from_.size() - at_; }
@@ -122,8 +122,8 @@ private:
   shared_bytes zeros_;
 };
 
-/// A fingerprint of the values. Payloads, timestamps and codecs are not part of it: the core passes
-/// them through, and a core made from an image has lost those of the entries in memory.
+/// A fingerprint of the values. It excludes payloads, timestamps and codecs: the core only passes
+/// them through, and an image does not keep them.
 class image_hash {
 public:
   static constexpr bool k_reads = false;
@@ -152,7 +152,7 @@ private:
 template <class X, class T>
 concept like = std::same_as<std::remove_const_t<X>, T>;
 
-/// A value to read into, for types that have no empty one.
+/// A value to read into, for types without a default constructor.
 template <class T>
 [[nodiscard]] T blank() {
   return T{};
@@ -213,7 +213,7 @@ void pass_sequence(Archive& archive, T& x) {
   if constexpr (Archive::k_reads) {
     const std::uint64_t count = archive.number();
     x.clear();
-    // Every element takes a byte at least.
+    // Every element takes at least one byte.
     if (count > archive.rest_bytes()) return archive.fail();
     for (std::uint64_t i = 0; i < count && !archive.failed(); ++i) {
       x.push_back(blank<typename T::value_type>());

@@ -170,7 +170,7 @@ void fields(A& a, T& x) {
   pass(a, x.node);
 }
 
-// --- ready.hpp, outputs: only fingerprints are taken of them ------------------------------------
+// --- ready.hpp, outputs: used only for fingerprints ---------------------------------------------
 
 template <class A, like<persist_batch> T>
 void fields(A& a, T& x) {

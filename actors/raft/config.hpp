@@ -1,5 +1,5 @@
 #pragma once
-// The core's settings. Time is counted in ticks, whose length is the driver's choice.
+// The core's settings. Time is counted in ticks, and the driver chooses their length.
 
 #include "actors/raft/types.hpp"
 #include "storage/base/units.hpp"
@@ -16,31 +16,32 @@ struct core_config {
   /// several times heartbeat_ticks.
   std::uint32_t election_ticks = 10;
   std::uint32_t heartbeat_ticks = 2;
-  /// A write that is not done after this many ticks counts as a hung disk: a leader steps down, and
-  /// nobody campaigns.
+  /// A write that takes this many ticks counts as a hung disk: a leader steps down, and the node
+  /// does not campaign.
   std::uint32_t disk_stall_ticks = 40;
   /// A leader steps down when appends wait this long for a commit and its data does not reach a
   /// quorum.
   std::uint32_t commit_stall_ticks = 80;
-  /// An unanswered snapshot is asked for again after this many ticks.
+  /// An unanswered snapshot is requested again after this many ticks.
   std::uint32_t snapshot_retry_ticks = 100;
 
   /// Largest payload of one entry.
   std::uint64_t entry_bytes_max = 64 * k_mib_bytes;
-  /// Entries of one append message, unless a single entry is larger.
+  /// Size limit for the entries of one append message. A single entry may exceed it.
   std::uint64_t append_bytes_max = k_mib_bytes;
   /// Entries sent to one follower and not yet acknowledged by it. One message may exceed it.
   std::uint64_t peer_window_bytes = 4 * k_mib_bytes;
-  /// Proposed and not yet committed; beyond it proposals are refused. One proposal always fits.
+  /// Limit for proposed but uncommitted bytes; further proposals are refused. One proposal always
+  /// fits.
   std::uint64_t uncommitted_bytes_max = 64 * k_mib_bytes;
   /// A follower drops appends while this much waits for its disk; the leader sends them again.
   std::uint64_t unpersisted_bytes_max = 64 * k_mib_bytes;
   /// Entries kept in memory for slow followers. Entries that are not durable stay in any case, and
   /// are bounded by the two limits above.
   std::uint64_t window_bytes_max = 16 * k_mib_bytes;
-  /// Reads that wait for their round of heartbeats; beyond it reads are refused.
+  /// Limit for reads that wait for a heartbeat round; further reads are refused.
   std::uint32_t pending_reads_max = 4096;
-  /// A learner becomes a voter only when it lacks no more than this many entries.
+  /// A learner can become a voter only if it lags by at most this many entries.
   std::uint64_t promote_lag_entries_max = 1024;
 };
 

@@ -10,7 +10,7 @@
 
 namespace cairn::raft {
 
-/// Ascending, without repetition.
+/// Sorted, without duplicates.
 using node_set = std::vector<node_id>;
 
 [[nodiscard]] bool holds(const node_set& set, node_id node);
@@ -24,15 +24,15 @@ inline constexpr std::size_t k_config_context_bytes_max = 64 * 1024;
 struct configuration {
   node_set voters;         ///< the half that remains
   node_set outgoing;       ///< the half that leaves; empty: not joint
-  node_set learners;       ///< get entries, count in no quorum
+  node_set learners;       ///< receive entries, but count in no quorum
   node_set learners_next;  ///< outgoing voters that become learners when the joint phase ends
-  shared_bytes context;    ///< the driver's: names and addresses. Opaque to the core.
+  shared_bytes context;    ///< names and addresses, for the driver; opaque to the core
 
   [[nodiscard]] bool joint() const { return !outgoing.empty(); }
-  /// True in either half: such a node may campaign.
+  /// True for a voter in either half. Such a node may campaign.
   [[nodiscard]] bool is_voter(node_id node) const;
   [[nodiscard]] bool contains(node_id node) const;
-  /// Everybody, each once.
+  /// All members, without duplicates.
   [[nodiscard]] node_set members() const;
 
   bool operator==(const configuration& other) const;
@@ -44,25 +44,25 @@ struct member_change {
   node_id node;
 };
 
-/// The invariants above. invalid_argument names the one that does not hold.
+/// Checks the invariants above. invalid_argument names the broken one.
 [[nodiscard]] status validate(const configuration& config);
 
-/// The next configuration: joint if the voters differ, otherwise final. add_learner on a voter
-/// demotes it; on a learner changes nothing. invalid_argument: `from` is joint, a node named twice
-/// or 0, an unknown node removed, nobody left to vote, too many members.
+/// The next configuration: joint if the voters differ, otherwise final. add_learner demotes a
+/// voter, and does nothing to a learner. invalid_argument: `from` is joint, a node is named twice
+/// or is 0, an unknown node is removed, no voter remains, or there are too many members.
 [[nodiscard]] result<configuration> changed(const configuration& from,
                                             const std::vector<member_change>& changes);
 
-/// What follows a joint configuration. @pre `from.joint()`.
+/// The final configuration after a joint one. @pre `from.joint()`.
 [[nodiscard]] configuration joint_left(const configuration& from);
 
 /// The payload of a config entry: layout in docs/protocol/raft.md.
 [[nodiscard]] shared_bytes encode(const configuration& config);
-/// invalid_argument: not what encode() makes, or not valid.
+/// invalid_argument: the bytes are malformed, or the configuration is invalid.
 [[nodiscard]] result<configuration> decode_configuration(const shared_bytes& payload);
 
-/// The configurations of a log: that at its start, and one for each config entry after it. Derived
-/// from the log, hence truncated and trimmed with it.
+/// The configurations of a log: the one at its start, and one for each later config entry. It is
+/// truncated and trimmed together with the log.
 class config_history {
 public:
   struct item {
@@ -81,7 +81,7 @@ public:
   /// @pre `index` is beyond the latest.
   void append(log_index index, configuration config);
   void truncate_from(log_index first_removed);
-  /// Forgets what is superseded at `start`.
+  /// Drops configurations that are superseded at `start`.
   void trim_to(log_index start);
 
 private:

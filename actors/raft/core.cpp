@@ -76,7 +76,8 @@ ready core::take_ready() {
     out_.persist = persist_.issue(log_);
     const log_index visible = std::min(commit_, persist_.durable());
     if (visible > visible_) out_.visible = visible_ = visible;
-    // Readers are told offsets, which only entries in memory have.
+    // Readers need offsets, which are known only for entries in memory, so keep entries until they
+    // are visible.
     log_.evict(std::min(persist_.durable(), visible_), config_.window_bytes_max);
   }
   if (const leadership now{role_, term_, leader_}; now != told_) out_.lead = told_ = now;
@@ -106,8 +107,7 @@ void core::on(message& m) {
 }
 
 // Paper 5.1 and figure 2, "rules for all servers"; pre-vote and lease: dissertation 9.6 and 4.2.3.
-// @returns true if the message is of our term now (or a pre-vote, which has none) and to be
-// handled.
+// @returns true if the message should be handled: it now has our term, or is a pre-vote.
 bool core::settle_term(const message& m) {
   const auto* request = std::get_if<vote_request>(&m.body);
   const auto* response = std::get_if<vote_response>(&m.body);
@@ -268,7 +268,7 @@ void core::restart_election_timer() {
       config_.election_ticks + static_cast<std::uint32_t>(random_.next() % config_.election_ticks);
 }
 
-// A hung disk does not stop heartbeats, only progress: without this the group would follow such a
+// A hung disk stops progress but not heartbeats. Without this check, the group would follow such a
 // leader forever.
 void core::tick_disk() {
   if (!persist_.in_flight()) return;

@@ -1,10 +1,11 @@
 #pragma once
 // The Raft core: a state machine without clock, thread, file, socket or random device. ready.hpp
-// has the contract and the driving loop; docs/protocol/raft.md what it does beyond the paper.
+// has the contract and the driving loop; docs/protocol/raft.md describes what it does beyond the
+// paper.
 //
 // One file per kind of message: core_election (votes), core_append (follower's side of the log),
-// core_replication (leader's side), core_snapshot, core_read, core_membership.
-// core_image makes bytes of a core and a core of bytes.
+// core_replication (leader's side), core_snapshot, core_read, core_membership. core_image saves and
+// loads a core.
 
 #include "actors/raft/archive.hpp"
 #include "actors/raft/config.hpp"
@@ -36,18 +37,18 @@ struct boot_state {
   log_index last;
   record_offset next_offset;                  ///< of the first record after `last`
   std::vector<config_history::item> configs;  ///< the config entries kept, ascending
-  unix_ms last_timestamp_ms = 0;              ///< of `last`, also when that is `start`
-  log_index committed;             ///< known to be, and durable; not before `start` if set
+  unix_ms last_timestamp_ms = 0;              ///< of `last`, even if that is `start`
+  log_index committed;             ///< known to be committed and durable; 0, or at least `start`
   record_offset committed_offset;  ///< of the first record after `committed`, if that is set
 };
 
-/// Owner: one thread. Nothing here fails: bad input from outside is refused with a notice or an
-/// answer, and a broken invariant or a driver that breaks the contract ends the process.
+/// Owner: one thread. No function returns an error. Invalid external input is refused with a notice
+/// or an answer. A broken invariant, or a driver that breaks the contract, aborts the process.
 class core {
 public:
-  /// `random` must outlive the core. Reads a number from it (the incarnation). Starts as a
-  /// follower. What the only voter of a group has durably is committed, so such a node serves reads
-  /// at once, also when its disk has no room for a leader's first entry.
+  /// `random` must outlive the core; the constructor draws the incarnation from it. Starts as a
+  /// follower. If the node is the only voter, its durable entries count as committed, so it serves
+  /// reads at once, even if its disk is too full for a leader's first entry.
   core(const core_config& config, const boot_state& boot, random_source& random);
   core(const core&) = delete;
   core& operator=(const core&) = delete;
@@ -68,7 +69,7 @@ public:
   [[nodiscard]] node_id leader() const { return leader_; }
   [[nodiscard]] log_index commit_index() const { return commit_; }
   [[nodiscard]] const log_view& log() const { return log_; }
-  /// The last entry that has been issued to be written.
+  /// The last entry that was handed to the driver for writing.
   [[nodiscard]] log_index handed_index() const { return persist_.handed(); }
   [[nodiscard]] const configuration& members() const { return configs_.latest().config; }
   [[nodiscard]] const config_history& configs() const { return configs_; }
@@ -251,7 +252,7 @@ private:
   void abort_transfer(std::string_view why);
   void handle(const message& m, const timeout_now_request& body);
 
-  // What the driver knows about links.
+  // Link hints from the driver.
   void on(const link_changed& in);
   void on(const bytes_arrived& in);
 
@@ -281,7 +282,8 @@ private:
   std::uint32_t stall_ticks_ = 0;
   std::uint32_t rest_ticks_ = 0;  // until this node may campaign again, see give_way()
 
-  // The leader whose connection to us closed; nobody: none, or it was heard from again.
+  // The leader whose connection to us closed. k_nobody if there is none, or if it has been heard
+  // from since.
   node_id lost_leader_;
   std::uint32_t lost_ticks_ = 0;  // since then
 
@@ -292,7 +294,7 @@ private:
 
   // Candidates.
   std::map<node_id, bool> votes_;
-  persist_ticket own_vote_ticket_;  // of the write that makes our own vote count; 0: none due
+  persist_ticket own_vote_ticket_;  // the write that makes our own vote count; 0: none pending
 
   // Leaders.
   std::map<node_id, progress> peers_;  // without ourselves

@@ -19,7 +19,7 @@ constexpr std::string_view k_vote_forgotten =
 
 // Handles a message from this term's leader. @returns false if the term has two leaders.
 bool core::accept_leader(const message& m) {
-  // Somebody voted twice, and entries of this term may differ although they look alike.
+  // A node voted twice, so entries with the same index and term may differ.
   if (role_ == role::leader && !committed_in_term()) {
     fence(notice_kind::history_differs, m.from, k_vote_forgotten);
     return false;
@@ -34,7 +34,8 @@ bool core::accept_leader(const message& m) {
     follow(m.from);
   }
   election_elapsed_ticks_ = 0;
-  // What it sent before its connection closed may still arrive; later messages show that it lives.
+  // Messages sent before the connection closed may still arrive. Only later ones show that the
+  // leader is alive.
   if (lost_leader() && lost_ticks_ >= config_.heartbeat_ticks) lost_leader_ = k_nobody;
   return true;
 }
@@ -51,7 +52,8 @@ void core::handle(const message& m, append_request& body) {
   }
   if (!take_entries(m, body)) return;
   received_ = std::max(received_, verified);
-  // Only what this message has verified: what follows in our log may conflict with the leader's.
+  // Commit only what this message has verified: later entries in our log may conflict with the
+  // leader's.
   if (const log_index commit = std::min(body.commit, verified); commit > commit_) {
     set_commit(commit);
   }
@@ -59,8 +61,8 @@ void core::handle(const message& m, append_request& body) {
   send(m.from, append_response{true, acknowledged, {}}, persist_.covering(acknowledged));
 }
 
-// Adds what is new. A delayed request may end within our log: nothing is removed unless an entry
-// conflicts. @returns false if the message contradicts a committed entry.
+// Appends the new entries. A delayed request may end within our log: nothing is removed unless an
+// entry conflicts. @returns false if the message contradicts a committed entry.
 bool core::take_entries(const message& m, append_request& body) {
   for (entry& e : body.entries) {
     const std::optional<term_id> mine = log_.term_of(e.index);
@@ -112,8 +114,8 @@ bool core::follow_commit(log_index commit) {
   return true;
 }
 
-// `acknowledged` is what the leader counts on this replica for, committed or not. @returns false if
-// it is gone: the disk has lost it, or an older copy of the disk was put in its place.
+// `acknowledged` is the last entry that the leader believes this replica has, committed or not.
+// @returns false if it is gone: the disk lost it, or was restored from an older copy.
 bool core::still_has(const message& m, log_position acknowledged) {
   if (acknowledged.index > log_.last_index()) {
     fence(notice_kind::entries_lost, config_.self, k_entries_lost);

@@ -77,13 +77,13 @@ void core::tick_follower() {
 
 void core::stand() {
   if (!may_campaign(configs_, config_.self, commit_)) return;
-  // A node whose disk does not answer could not lead.
+  // A node with a hung disk could not lead.
   if (stall_ticks_ >= config_.election_ticks || rest_ticks_ > 0) return;
   campaign(true, false);
 }
 
-// The connection to our leader has closed: it is probably dead. Others who still hear it refuse
-// their pre-votes, so a connection that merely broke deposes nobody.
+// The connection to our leader has closed, so it is probably dead. If only the connection broke,
+// nodes that still hear the leader refuse our pre-vote, and it stays leader.
 void core::lose_leader() {
   lost_leader_ = leader_;
   lost_ticks_ = 0;
@@ -94,8 +94,8 @@ bool core::lost_leader() const {
   return leader_ != k_nobody && lost_leader_ == leader_;
 }
 
-// All followers notice at the same moment. They ask one after the other, a tick apart, so that
-// their votes do not split.
+// All followers notice at the same moment. They ask in turn, a tick apart, so that their votes do
+// not split.
 std::uint32_t core::turn() const {
   std::uint32_t before = 0;
   for (const node_id node : members().members()) {
@@ -131,7 +131,7 @@ void core::start_election(bool transfer) {
   vote_ = config_.self;
   received_ = {};
   save_state();
-  // Our own vote is a vote like others: it counts once it is durable.
+  // Like any other vote, our own counts only once it is durable.
   own_vote_ticket_ = persist_.covering_state();
   tell_election(election_stage::asks, term_, config_.self);
   request_votes(false, transfer);
@@ -170,7 +170,7 @@ void core::become_leader() {
   round_ = 0;
   peers_.clear();
   config_changed();
-  // Paper section 8: only an entry of the own term tells what is committed.
+  // Paper section 8: a leader learns what is committed only by committing an entry of its own term.
   append_internal(entry_kind::no_op, {});
   broadcast_heartbeat();
 }
@@ -182,7 +182,7 @@ bool core::in_lease() const {
 void core::handle(const message& m, const vote_request& body) {
   if (body.pre) {
     const bool granted = m.term > term_ && !in_lease() && log_.not_newer_than(body.last);
-    if (granted) lost_ticks_ = 0;  // it probably wins: our turn comes later
+    if (granted) lost_ticks_ = 0;  // it will probably win, so delay our turn
     send_as(granted ? m.term : term_, m.from, vote_response{granted, true}, {});
     return;
   }

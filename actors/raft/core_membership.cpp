@@ -1,5 +1,5 @@
-// Membership changes by joint consensus (paper section 6; dissertation 4.3) and handing over the
-// lead (dissertation 3.10).
+// Membership changes by joint consensus (paper section 6; dissertation 4.3) and leadership transfer
+// (dissertation 3.10).
 
 #include "actors/raft/core.hpp"
 
@@ -59,15 +59,15 @@ void core::config_changed() {
   for (const node_id node : members().members()) {
     if (node == config_.self) continue;
     const auto [peer, added] = peers_.try_emplace(node, log_.last_index().next());
-    if (added) peer->second.active = true;  // time to answer until the next quorum check
+    if (added) peer->second.active = true;  // give it until the next quorum check
   }
   if (transferee_ != k_nobody && !members().is_voter(transferee_)) {
     abort_transfer("the target is no longer a voter");
   }
 }
 
-// Once a joint configuration is committed, the final one follows; once that is, the change is done
-// and a leader that is not part of it retires (paper section 6).
+// Once a joint configuration is committed, the leader appends the final one. Once that is
+// committed, the change is done, and a leader that is not part of it steps down (paper section 6).
 void core::continue_membership_change() {
   const config_history::item& latest = configs_.latest();
   if (role_ != role::leader || latest.index > commit_) return;

@@ -1,5 +1,5 @@
-// Linearizable reads without writing to the log: dissertation 6.4. No leases: a clock that jumps
-// or stands still would make them wrong.
+// Linearizable reads without writing to the log: dissertation 6.4. They use no leases, which would
+// be wrong if a clock jumped or stopped.
 
 #include "actors/raft/core.hpp"
 #include "actors/raft/quorum.hpp"
@@ -58,7 +58,7 @@ void core::start_barred_reads() {
 }
 
 // One round of heartbeats serves all reads that came in before it. Its number is never used again
-// in this term, so a late answer to an earlier round confirms nothing of this one.
+// in this term, so a late answer to an earlier round cannot confirm this one.
 void core::begin_round() {
   round_due_ = false;
   heartbeat_elapsed_ticks_ = 0;

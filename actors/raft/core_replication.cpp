@@ -69,7 +69,8 @@ log_position core::append_internal(entry_kind kind, shared_bytes payload) {
 void core::tick_leader() {
   if (++election_elapsed_ticks_ >= config_.election_ticks) {
     election_elapsed_ticks_ = 0;
-    // Dissertation 6.2: a leader that no majority hears must not hold up its clients.
+    // Dissertation 6.2: a leader that cannot reach a majority steps down, so that its clients do
+    // not hang.
     const bool heard = is_quorum(
         members(), [this](node_id node) { return node == config_.self || peers_.at(node).active; });
     if (!heard) return step_down(notice_kind::quorum_lost);
@@ -138,7 +139,8 @@ void core::broadcast_heartbeat() {
   }
 }
 
-// Unset if it is nothing, or before the start of our log.
+// The peer's last acknowledged entry. Unset if there is none, or if it is before the start of our
+// log.
 log_position core::acknowledged_by(const progress& peer) const {
   const std::optional<term_id> term = log_.term_of(peer.match());
   return term ? log_position{peer.match(), *term} : log_position{};
@@ -237,7 +239,7 @@ void core::handle(const message& m, const append_response& body) {
     peer.refused(body.index, known ? log_.last_agreement(body.hint).index : body.hint.index);
     return;
   }
-  // It holds committed entries that we lack.
+  // The follower holds committed entries that we lack.
   if (body.index > log_.last_index()) return contradicted_by(m.from);
   if (!peer.acknowledged(body.index)) return;
   peer.moved = true;

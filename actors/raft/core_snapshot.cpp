@@ -29,7 +29,7 @@ void core::on(snapshot_available& in) {
   send(in.peer, snapshot_request{std::move(in.content)});
 }
 
-// A snapshot, or its answer, may get lost like anything else.
+// A snapshot or its answer may be lost, like any message.
 void core::tick_snapshots() {
   for (auto& [node, peer] : peers_) {
     if (peer.state() != send_state::snapshot) continue;
@@ -45,12 +45,12 @@ void core::handle(const message& m, snapshot_request& body) {
     return contradicted_by(m.from);
   }
   if (last > commit_ && log_.contains(content.last)) {
-    // We have the entry after all, hence everything before it: what follows it stays.
+    // We already have this entry, and so all earlier ones. Keep the entries after it.
     set_commit(last);
   } else if (last > commit_ && content.next_offset < log_.start_offset()) {
     return refuse(m, "a snapshot's offset contradicts the log");
   } else if (last > commit_) {
-    // Nothing of the old log survives, in particular no conflicting entry at `last`.
+    // Drop the whole old log, including any conflicting entry at `last`.
     log_.reset(content.last, content.next_offset);
     configs_ = config_history({last, content.config});
     unpersisted_bytes_ = 0;

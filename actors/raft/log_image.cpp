@@ -1,4 +1,5 @@
-// A log_view as bytes. Entries in memory are many and mostly alike: they are written as runs.
+// Serializes a log_view. The entries in memory are many and mostly alike, so they are run-length
+// encoded.
 
 #include "actors/raft/archive_fields.hpp"
 #include "actors/raft/log_view.hpp"

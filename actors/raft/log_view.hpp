@@ -29,14 +29,16 @@ public:
   [[nodiscard]] record_offset start_offset() const { return start_offset_; }
   /// Offset of the first record after last().
   [[nodiscard]] record_offset next_offset() const { return next_offset_; }
-  /// Likewise after `index`. Nothing if that is neither the start, nor the end, nor in memory.
+  /// Offset of the first record after `index`. Nothing unless `index` is the start, the end, or in
+  /// memory.
   [[nodiscard]] std::optional<record_offset> offset_after(log_index index) const;
-  /// Also for the start. Nothing outside [start, last].
+  /// The term of an entry in [start, last]; nothing outside that range.
   [[nodiscard]] std::optional<term_id> term_of(log_index index) const;
   [[nodiscard]] bool contains(log_position position) const {
     return term_of(position.index) == position.term;
   }
-  /// True if a log that ends at `other` may lead this one (paper 5.4.1).
+  /// True if a candidate whose log ends at `other` is at least as up to date as this log (paper
+  /// 5.4.1).
   [[nodiscard]] bool not_newer_than(log_position other) const;
 
   /// The last position at or before `limit` whose term is at most limit.term. Two logs cannot match
@@ -46,9 +48,9 @@ public:
   /// @pre index and offset follow the end of the log, and the term does not fall.
   void append(entry e);
   /// `next_offset` is where the entry at `first_removed` begins. @pre `first_removed` is beyond the
-  /// start; the offset is the right one as far as that is known.
+  /// start; the offset agrees with the entries in memory.
   void truncate_from(log_index first_removed, record_offset next_offset);
-  /// Empty, starting after `start` at `start_offset`.
+  /// Empties the log, and restarts it after `start` at `start_offset`.
   void reset(log_position start, record_offset start_offset);
   /// Forgets entries through `last_removed`; the next record has `start_offset`. @pre within the
   /// log.
@@ -64,8 +66,8 @@ public:
   [[nodiscard]] std::vector<entry> slice(log_index first, std::uint64_t bytes_max) const;
   /// @pre within the window.
   [[nodiscard]] const entry& at(log_index index) const;
-  /// Drops the oldest entries from memory, none above `keep_after`, while there are more than
-  /// `bytes_max`.
+  /// Drops the oldest entries from memory until at most `bytes_max` remain. Keeps all entries after
+  /// `keep_after`.
   void evict(log_index keep_after, std::uint64_t bytes_max);
 
   /// For entries in memory, saves only kinds, record counts and sizes, run-length encoded.

@@ -18,7 +18,7 @@ namespace cairn::raft {
 struct vote_request {
   log_position last;      ///< of the candidate's log
   bool pre = false;       ///< pre-vote: the message's term is the one that *would* be used
-  bool transfer = false;  ///< the leader asked for this election: its lease does not protect it
+  bool transfer = false;  ///< the leader asked for this election, so ignore its lease
 };
 
 struct vote_response {
@@ -26,7 +26,7 @@ struct vote_response {
   bool pre = false;  ///< answers a pre-vote; if granted, the message's term is the one asked for
 };
 
-/// Entries that follow `prev`, or none: then a probe (paper 5.3).
+/// Entries that follow `prev`. Without entries it is a probe (paper 5.3).
 struct append_request {
   log_position prev;
   std::vector<entry> entries;
@@ -38,7 +38,7 @@ struct append_response {
   /// Accepted: the follower's log equals the leader's up to here, durably.
   /// Refused: the index of the request's `prev`.
   log_index index;
-  /// Refused: the last place where the logs may still agree (paper 5.3, end, by terms).
+  /// Refused: the last position where the logs may still agree (end of paper 5.3).
   log_position hint;
 };
 
@@ -61,10 +61,10 @@ struct commit_notice {
   log_index commit;  ///< never beyond what this follower has acknowledged
 };
 
-/// "Your log now starts at `next_offset`": replaces the whole log (paper section
+/// Replaces the follower's whole log with an empty one that starts at `next_offset` (paper section
 /// 7).
 struct snapshot {
-  log_position last;  ///< the last entry that the snapshot stands for
+  log_position last;  ///< the last entry that the snapshot covers
   record_offset next_offset;
   configuration config;  ///< in effect at `last`
   /// Timestamp of `last`; 0: unknown. Keeps timestamps from going back if the receiver becomes
@@ -81,7 +81,7 @@ struct timeout_now_request {};
 
 /// A follower asks for a read index on behalf of its own reader.
 struct read_index_request {
-  std::uint64_t incarnation = 0;  ///< random per core, so that answers never reach a successor
+  std::uint64_t incarnation = 0;  ///< random per core, so that a restarted core ignores old answers
   read_id id;
 };
 

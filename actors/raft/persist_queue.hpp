@@ -1,5 +1,5 @@
 #pragma once
-// What has to be written, what is being written, and what is durable.
+// Tracks which entries must be written, which are being written, and which are durable.
 //
 // One batch is in flight at a time. A truncation invalidates part of it, and only the rest counts
 // as durable when it completes. Comparing (index, term) is not enough: the same entries may have
@@ -32,8 +32,8 @@ public:
   /// The log in memory is now empty, after `content.last`.
   void replaced(snapshot content);
 
-  /// The batch to wait for until the hard state and the log up to `index` are durable; ticket 0 if
-  /// they are.
+  /// The batch that makes the hard state and the log up to `index` durable. Ticket 0 if they
+  /// already are.
   [[nodiscard]] persist_ticket covering(log_index index) const;
   /// Likewise for the hard state alone.
   [[nodiscard]] persist_ticket covering_state() const;
@@ -52,7 +52,7 @@ public:
 private:
   struct flight {
     persist_ticket ticket;
-    log_index valid_to;  // what the batch makes durable of the log as it is now
+    log_index valid_to;  // the batch makes the current log durable up to here
     bool with_state = false;
 
     template <class Archive, class Self>
@@ -63,7 +63,7 @@ private:
 
   [[nodiscard]] persist_ticket next_ticket() const { return last_ticket_.next(); }
 
-  // Invariants: durable_ <= handed_; with a flight, valid_to <= handed_.
+  // Invariants: durable_ <= handed_; while a batch is in flight, valid_to <= handed_.
   log_index durable_;
   log_index handed_;
   persist_ticket last_ticket_;

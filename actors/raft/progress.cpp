@@ -47,7 +47,7 @@ bool progress::acknowledged(log_index index) {
   const bool caught =
       state_ == send_state::probe || (state_ == send_state::snapshot && match_ >= snapshot_index_);
   if (caught) {
-    // What was sent as a probe beyond the acknowledged part is sent again: it may have been lost.
+    // Resend the unacknowledged part of the probe, because it may have been lost.
     state_ = send_state::replicate;
     next_ = match_.next();
     clear_window();

@@ -10,16 +10,16 @@
 namespace cairn::raft {
 
 enum class send_state : std::uint8_t {
-  probe,      ///< where the logs agree is not known: one message at a time
-  replicate,  ///< known: messages follow each other without waiting, up to the byte window
-  snapshot,   ///< needs entries that are gone: waits for a snapshot to be made and taken
+  probe,      ///< the match point is unknown: one message at a time
+  replicate,  ///< it is known: messages are pipelined, up to the byte window
+  snapshot,   ///< the peer needs trimmed entries: waits for a snapshot
 };
 
-/// Of a peer that is probed.
+/// The state of a probe.
 enum class probe_step : std::uint8_t {
-  fresh,    ///< nothing has been sent from here on
-  waiting,  ///< the answer is due
-  retry,    ///< the peer lives, but the answer has not come
+  fresh,    ///< no probe has been sent for this index
+  waiting,  ///< waiting for the answer
+  retry,    ///< the peer is alive, but has not answered the probe
 };
 
 /// Invariants: match < next. match never decreases within a term, even with late, duplicate or
@@ -38,16 +38,17 @@ public:
   /// True if an append may be sent now.
   [[nodiscard]] bool may_send(std::uint64_t window_bytes_max) const;
 
-  /// Entries up to `last` of `size_bytes` were sent; none if `last` is before next().
+  /// Records that entries up to `last`, `size_bytes` in total, were sent. `last` is before next()
+  /// for an empty message.
   void sent(log_index last, std::uint64_t size_bytes);
   /// The peer has everything up to `index`. @returns true if this is new information.
   bool acknowledged(log_index index);
   /// The peer refused an append after `prev`; it may agree at `agreement`. @returns false if that
   /// is an old answer, which changes nothing.
   bool refused(log_index prev, log_index agreement);
-  /// Storage could not read what is next: nothing is sent until resume().
+  /// Storage could not read the next entries. Nothing is sent until resume().
   void pause() { paused_ = true; }
-  /// The peer is alive: a lost probe may be sent again, and a failed read be tried again.
+  /// The peer is alive, so a lost probe or a failed read may be retried.
   void resume();
   /// A probe was already sent, and is more likely late than lost. The retry carries no entries, so
   /// a peer that answers many heartbeats at once does not get many copies.
@@ -58,16 +59,16 @@ public:
   void enter_probe(log_index next);
   void enter_snapshot(std::uint64_t request, log_index at_least);
 
-  // Kept by the replication code; no invariant ties them together.
+  // Maintained by the replication code. No invariant links these fields.
   bool active = false;               ///< heard from since the last quorum check
-  bool was_active = true;            ///< heard from between the last two
-  bool moved = false;                ///< something has reached it since commits stalled
+  bool was_active = true;            ///< heard from between the last two checks
+  bool moved = false;                ///< data has reached it since commits stalled
   log_index received;                ///< it has entries up to here, durably or not
-  log_index sent_commit;             ///< highest commit told
+  log_index sent_commit;             ///< highest commit index sent
   std::uint64_t round = 0;           ///< highest heartbeat round answered
   std::uint64_t request = 0;         ///< of the load or snapshot in flight; 0: none
-  bool snapshot_sent = false;        ///< the snapshot has left; its answer is due
-  std::uint32_t snapshot_ticks = 0;  ///< since the snapshot was asked for
+  bool snapshot_sent = false;        ///< the snapshot was sent and is not answered yet
+  std::uint32_t snapshot_ticks = 0;  ///< since the snapshot was requested
   log_index match_at_heartbeat;      ///< match at the last heartbeat answered
 
   template <class Archive, class Self>

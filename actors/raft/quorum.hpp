@@ -42,8 +42,8 @@ template <class ValueOf>
   return std::min(remaining, of_half(config.outgoing));
 }
 
-/// Result of a ballot with `vote_of(node)` an optional<bool> for each voter: both halves must be
-/// won, and losing one loses.
+/// Result of a ballot; `vote_of(node)` returns an optional<bool> for each voter. A candidate must
+/// win both halves, and loses if it loses either.
 template <class VoteOf>
 [[nodiscard]] vote_result quorum_vote(const configuration& config, VoteOf&& vote_of) {
   const auto of_half = [&vote_of](const node_set& half) {

@@ -1,5 +1,5 @@
 #pragma once
-// Where the core's random numbers come from: injected, so that a run can be repeated.
+// The core's source of random numbers. It is injected, so that a run can be repeated.
 
 #include <cstdint>
 
@@ -10,7 +10,7 @@ namespace cairn::raft {
 class random_source {
 public:
   virtual ~random_source() = default;
-  /// Any 64 bits, uniformly.
+  /// Returns 64 uniformly distributed bits.
   [[nodiscard]] virtual std::uint64_t next() = 0;
 };
 

@@ -12,8 +12,8 @@
 //   ... core.step(persist_done{ticket});    // releases the messages that had to wait for it
 //
 // Messages that depend on a write stay inside the core until its persist_done, so a driver cannot
-// send them too early, and replies of an outdated term are dropped there (docs/adr, "messages wait
-// in the core").
+// send them too early, and replies from an outdated term are dropped there
+// (docs/adr/0021-raft-messages-wait-in-core.md).
 
 #include "actors/raft/messages.hpp"
 #include "storage/base/errc.hpp"
@@ -27,10 +27,10 @@ namespace cairn::raft {
 
 // ---------------------------------------------------------------------------------------- inputs
 
-/// Time has passed. All timeouts of core_config are counted in these.
+/// One unit of time has passed. All timeouts in core_config are counted in ticks.
 struct tick {
-  /// The driver has messages that have waited for longer than a tick: heartbeats are sent, but
-  /// nobody counts as silent because of this tick.
+  /// The driver has messages that have waited longer than a tick. Heartbeats are still sent, but
+  /// this tick does not count towards any peer's timeout.
   bool behind = false;
 };
 
@@ -40,7 +40,7 @@ struct propose {
   entry_kind kind = entry_kind::data;  ///< data or control
   std::uint8_t codec = 0;
   std::uint32_t record_count = 0;
-  unix_ms timestamp_ms = 0;  ///< raised to that of the entry before, if lower
+  unix_ms timestamp_ms = 0;  ///< raised to the previous entry's if lower
   shared_bytes payload;
 };
 
@@ -57,20 +57,22 @@ struct transfer_leadership {
   node_id target;
 };
 
-/// Which index must be visible before a linearizable read? Answered exactly once in ready::reads.
+/// Asks which index must be visible before a linearizable read. Answered exactly once in
+/// ready::reads.
 struct read_index {
   read_id id;
 };
 
-/// The batch with this ticket is durable, all of it.
+/// The whole batch with this ticket is durable.
 struct persist_done {
   persist_ticket ticket;
 };
 
-/// A write or sync has failed: nobody knows what is on disk. The core stops permanently.
+/// A write or sync has failed, so the state of the disk is unknown. The core stops permanently.
 struct persist_failed {};
 
-/// Answer to a load_request. Fewer entries than asked for are fine, none means a failed read.
+/// Answer to a load_request. It may have fewer entries than requested; none means that the read
+/// failed.
 struct entries_loaded {
   node_id peer;
   std::uint64_t request = 0;
@@ -91,15 +93,15 @@ struct log_trimmed {
   record_offset start_offset;  ///< of the first record after it
 };
 
-/// The connection to a node has closed, or there is one again. When the leader's closes, the leader
-/// is probably dead: this node asks for pre-votes without waiting for its election timeout.
+/// The connection to a node has closed, or reopened. If it is the leader's that closed, the leader
+/// is probably dead, so this node asks for pre-votes without waiting for its election timeout.
 struct link_changed {
   node_id node;
   bool up = true;
 };
 
-/// The machine of this peer has received more of what was sent to it, though it has not
-/// acknowledged an entry: its link is slow, not broken.
+/// The peer's machine has received more data, although the peer has not acknowledged an entry. Its
+/// link is slow, not broken.
 struct bytes_arrived {
   node_id node;
 };
@@ -112,7 +114,7 @@ using input = std::variant<tick, message, propose, change_membership, transfer_l
 
 /// One write. In this order: `state`, `install`, `truncate_from`, `entries`; then one sync; then
 /// persist_done. After a crash any prefix of these steps may be on disk, a part of `entries`
-/// included. At most one batch is in flight at a time: what happens meanwhile becomes the next one.
+/// included. At most one batch is in flight at a time; changes made meanwhile go into the next one.
 struct persist_batch {
   persist_ticket ticket;
   std::optional<hard_state> state;  ///< must be on disk before any entry of this batch
@@ -124,7 +126,7 @@ struct persist_batch {
 enum class proposal_outcome : std::uint8_t {
   ok,        ///< committed at `position`
   not_done,  ///< nothing was appended, for `reason`
-  unknown,   ///< lost leadership (or the disk) with the entry in the log: may be committed or not
+  unknown,   ///< leadership or the disk was lost after the append; it may still commit
 };
 
 struct proposal_answer {
@@ -141,7 +143,8 @@ struct read_answer {
   log_index index;  ///< read when this is visible
 };
 
-/// Entries that the core no longer holds: read [first, last), at most `bytes_max` but at least one.
+/// Requests entries that the core no longer holds: read [first, last), up to `bytes_max` but at
+/// least one entry.
 struct load_request {
   node_id peer;
   std::uint64_t request = 0;
@@ -159,13 +162,13 @@ struct snapshot_needed {
 };
 
 enum class notice_kind : std::uint8_t {
-  message_refused,     ///< invalid message from `node` (`detail`): count it and disconnect
-  entries_lost,        ///< this replica lacks what it has acknowledged: it is fenced (`detail`)
-  history_differs,     ///< `node` contradicts what is committed here: this replica is fenced
-  disk_stalled,        ///< the write in flight takes longer than disk_stall_ticks
-  quorum_lost,         ///< stepped down: no quorum was heard for an election timeout
-  commit_stalled,      ///< stepped down: heartbeats reach the others, entries do not
-  removed_from_group,  ///< stepped down: the committed configuration is without this node
+  message_refused,  ///< invalid message from `node` (`detail`): count it and disconnect
+  entries_lost,     ///< this replica lacks entries that it acknowledged, and is fenced (`detail`)
+  history_differs,  ///< `node` contradicts what is committed here: this replica is fenced
+  disk_stalled,     ///< the write in flight takes longer than disk_stall_ticks
+  quorum_lost,      ///< stepped down: no quorum was heard for an election timeout
+  commit_stalled,   ///< stepped down: heartbeats reach the others, entries do not
+  removed_from_group,  ///< stepped down: the committed configuration excludes this node
   transfer_done,       ///< `node` has taken over
   transfer_aborted,    ///< this node stays leader (`detail`)
 };
@@ -187,13 +190,13 @@ enum class election_cause : std::uint8_t {
   disk_stalled,    ///< this node led, and its disk did not finish a write
   higher_term,     ///< another node is in a later term
   leader_removed,  ///< the leader is no longer a voter
-  only_voter,      ///< there is nobody else to ask
+  only_voter,      ///< this node is the only voter
 };
 /// Lower-case name with hyphens, such as "no-heartbeat".
 [[nodiscard]] std::string_view to_string(election_cause cause);
 
 enum class election_stage : std::uint8_t {
-  vacant,  ///< this node's leader, or its term, is over
+  vacant,  ///< this node has lost its leader, or the term has ended
   stands,  ///< this node asks whether it would be elected: the pre-vote
   asks,    ///< this node asks for votes
   lost,    ///< this node lost, or yielded to another candidate
@@ -204,16 +207,16 @@ struct election_step {
   election_stage stage = election_stage::vacant;
   term_id term;  ///< of the election
   election_cause cause = election_cause::start;
-  node_id previous;                ///< who led before; nobody: not known
-  node_id candidate;               ///< who asks for votes; nobody: not known
+  node_id previous;                ///< the previous leader; k_nobody: unknown
+  node_id candidate;               ///< k_nobody: unknown
   std::uint32_t silent_ticks = 0;  ///< since the last message from `previous`
 };
 
-/// Who leads, as far as this node knows.
+/// The leader, as far as this node knows.
 struct leadership {
   role as = role::follower;
   term_id term;
-  node_id leader;  ///< nobody: unknown
+  node_id leader;  ///< k_nobody: unknown
   bool operator==(const leadership&) const = default;
 };
 
@@ -226,14 +229,14 @@ struct ready {
   /// Entries up to here are committed and durable on this node: show them to readers. Needs no
   /// write. Never goes back in a process.
   std::optional<log_index> visible;
-  /// Answer now. Each proposal has exactly one; ok means durable on a quorum, which need not
-  /// include this node yet.
+  /// Answer now. Each proposal gets exactly one answer; ok means durable on a quorum, which need
+  /// not include this node yet.
   std::vector<proposal_answer> proposals;
   /// Answer once `index` is visible.
   std::vector<read_answer> reads;
-  /// Read from storage, off the critical path; then entries_loaded.
+  /// Read from storage, off the critical path; then step entries_loaded.
   std::vector<load_request> loads;
-  /// Then snapshot_available.
+  /// Create a snapshot; then step snapshot_available.
   std::vector<snapshot_needed> snapshots;
   /// For logs, metrics and operators. The driver must act on message_refused and fencing notices.
   std::vector<notice> notices;

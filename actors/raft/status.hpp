@@ -42,7 +42,7 @@ struct core_status {
   std::size_t read_count = 0;
   std::size_t waiting_message_count = 0;
   std::uint32_t election_elapsed_ticks = 0;  ///< since the leader, or a candidate, was heard from
-  std::uint32_t election_timeout_ticks = 0;  ///< as drawn for now; a follower's
+  std::uint32_t election_timeout_ticks = 0;  ///< a follower's current randomised timeout
   std::uint32_t stall_ticks = 0;             ///< of the write in flight
   std::map<node_id, bool> votes;             ///< of a candidate
   node_id transferee;                        ///< target of the leadership transfer

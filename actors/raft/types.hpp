@@ -13,22 +13,22 @@ namespace cairn::raft {
 /// A replica's number; 0: none. The driver maps names and addresses to numbers that are unique in
 /// the group and never reused.
 using node_id = strong_u64<struct raft_node_tag>;
-/// Names one proposal to the core that took it. The driver never reuses one within a process.
+/// Identifies a proposal. The driver never reuses an id within a process.
 using proposal_id = strong_u64<struct raft_proposal_tag>;
-/// Names one read to the core that took it. The driver never reuses one within a process.
+/// Identifies a read. The driver never reuses an id within a process.
 using read_id = strong_u64<struct raft_read_tag>;
-/// Names one batch to persist. Increases by one from batch to batch, from 1; 0 means "none".
+/// Identifies a batch to persist. Increases by one from batch to batch, from 1; 0 means "none".
 using persist_ticket = strong_u64<struct raft_ticket_tag>;
 
 inline constexpr node_id k_nobody{};
-/// Terms from here on are refused in messages: no honest group gets there, and one such message
-/// must not use up the number space.
+/// Messages with this term or a higher one are refused. No correct group reaches it, and one bad
+/// message must not exhaust the range of terms.
 inline constexpr term_id k_term_limit{std::uint64_t{1} << 62U};
 /// Likewise for indexes.
 inline constexpr log_index k_index_limit{std::uint64_t{1} << 62U};
 /// Likewise for record offsets.
 inline constexpr record_offset k_offset_limit{std::uint64_t{1} << 62U};
-/// What an entry costs besides its payload, in every byte limit of the core.
+/// Added to each entry's payload size in all byte limits of the core.
 inline constexpr std::uint64_t k_entry_overhead_bytes = 64;
 
 /// The index before `index`. @pre `index` is not 0.
@@ -53,7 +53,7 @@ struct entry {
   entry_kind kind = entry_kind::data;
   std::uint8_t codec = 0;          ///< passed through
   std::uint32_t record_count = 0;  ///< 0 unless `kind` is data
-  record_offset base_offset;       ///< of its first record; that of the next one if it has none
+  record_offset base_offset;       ///< of its first record, or of the next record if it has none
   unix_ms timestamp_ms = 0;        ///< leader's clock; never lower than the entry before it
   shared_bytes payload;
 
@@ -63,10 +63,10 @@ struct entry {
   [[nodiscard]] std::uint64_t size_bytes() const { return k_entry_overhead_bytes + payload.size(); }
 };
 
-/// What must not be forgotten besides the log (paper, figure 2, "persistent state").
+/// State that must be durable besides the log (paper, figure 2, "persistent state").
 struct hard_state {
   term_id term;
-  node_id vote;  ///< nobody: has not voted in this term
+  node_id vote;  ///< k_nobody: no vote in this term
   bool operator==(const hard_state&) const = default;
 };
 

@@ -1,4 +1,4 @@
-# What went into a core, kept in a ring, and the same core driven with it again. Pure.
+# Records the inputs of a Raft core in a ring, and replays them. Pure.
 cairn_library(recorder
   SRCS describe.cpp dump.cpp explain.cpp flight_recorder.cpp replay.cpp
   DEPS cairn::raft)

@@ -24,8 +24,8 @@ using node_namer = std::function<std::string(raft::node_id)>;
 [[nodiscard]] std::vector<std::string> describe_output(const raft::ready& out,
                                                        const node_namer& name);
 
-/// Why an election began: the one wording for events, the console and replays. `previous` names the
-/// previous leader and `silence` how long it was silent, with its unit; both may be empty.
+/// Says why an election began. Events, the console and replays all use this text. `previous` names
+/// the previous leader, and `silence` is how long it was silent, with a unit. Both may be empty.
 [[nodiscard]] std::string explain_cause(raft::election_cause cause, std::string_view previous,
                                         std::string_view silence);
 

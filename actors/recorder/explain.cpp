@@ -51,7 +51,7 @@ private:
     return message_ == nullptr ? nullptr : std::get_if<T>(&message_->body);
   }
 
-  // Names say more than a number.
+  // Lists nodes by name.
   [[nodiscard]] std::string names(const std::vector<raft::node_id>& nodes) const {
     std::string text;
     for (std::size_t i = 0; i < nodes.size(); ++i) {

@@ -101,8 +101,8 @@ private:
   const recorder_identity identity_;
   const std::uint64_t chunk_bytes_;
   std::array<chunk, k_chunks> chunks_;
-  mutable std::atomic<std::uint32_t> copying_{
-      0};  // number of running dump() calls; no chunk starts meanwhile
+  // Number of running dump() calls; no chunk starts meanwhile.
+  mutable std::atomic<std::uint32_t> copying_{0};
   std::size_t current_ = k_chunks - 1;
   std::size_t kept_ = k_chunks;  // the chunk with the latest change of leadership_; k_chunks: none
   raft::leadership leadership_;

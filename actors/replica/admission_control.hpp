@@ -1,6 +1,6 @@
 #pragma once
-// State that a log's actors share with gateway ports: queue limits, and why the log is not ready.
-// It is shared memory, mostly atomic counters, so a refusal needs no message.
+// State that a log's actors share with gateway ports: queue limits, the reasons why the log is not
+// ready, and gauges. It is mostly atomic counters, so refusing a request needs no message.
 
 #include "actors/streams/stream_store.hpp"
 #include "storage/base/ids.hpp"
@@ -23,12 +23,12 @@ struct log_limits {
   std::uint32_t segment_reads_max = 64;               ///< the same, of one segment
 };
 
-/// A counter with a ceiling.
+/// A counter with an upper limit.
 class bounded_count {
 public:
   explicit bounded_count(std::uint64_t max) : max_(max) {}
 
-  /// Adds `n`, or adds nothing and says false when that would exceed the ceiling.
+  /// Adds `n`. Returns false and adds nothing if that would exceed the limit.
   [[nodiscard]] bool try_add(std::uint64_t n) {
     if (count_.fetch_add(n, std::memory_order_relaxed) + n <= max_) return true;
     count_.fetch_sub(n, std::memory_order_relaxed);
@@ -55,8 +55,8 @@ class admission_control {
 public:
   explicit admission_control(const log_limits& limits);
 
-  /// Takes room in the append queue. False, and nothing is taken, when it is full. An append that
-  /// is larger than the whole queue is admitted when nothing else waits.
+  /// Reserves room in the append queue. Returns false if the queue is full. An append that is
+  /// larger than the whole queue is admitted if the queue is empty.
   [[nodiscard]] bool admit_append(std::uint64_t bytes);
   void release_appends(std::uint64_t count, std::uint64_t bytes);
 
@@ -93,10 +93,10 @@ public:
 
   /// Why this log is not ready, one sentence per reason.
   [[nodiscard]] std::vector<std::string> unready_reasons(std::uint64_t now_ns) const;
-  /// Why it takes no appends at all, or empty.
+  /// Why the log refuses all appends; empty if it does not.
   [[nodiscard]] std::string closed_reason() const;
 
-  // Gauges for metrics; written by the log's actor.
+  // Gauges for metrics; written by the LogActor.
   std::atomic<std::uint64_t> size_bytes{0};
   std::atomic<std::uint64_t> segment_count{0};
   std::atomic<std::uint64_t> segment_restarts{0};

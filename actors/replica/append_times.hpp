@@ -20,7 +20,7 @@ namespace cairn::actors {
 /// or entry counts once for each append in it.
 enum class append_stage : std::uint8_t {
   queue,      ///< received by the gateway (if forwarded: by the leader) -> proposed
-  forward,    ///< on a node that does not lead: sent to the leader -> its outcome is here
+  forward,    ///< on a follower: sent to the leader -> outcome received
   write,      ///< the write to the store that the entry was part of
   sync,       ///< the fdatasync after the write
   replicate,  ///< proposed -> durable on enough followers to form a quorum with the leader
@@ -81,7 +81,7 @@ private:
   std::atomic<std::uint64_t> sum_ns_{0};
 };
 
-/// The stages as one thread counts them.
+/// One thread's counters for all stages.
 class stage_counts {
 public:
   [[nodiscard]] time_counts& of(append_stage stage) {

@@ -1,5 +1,5 @@
 #pragma once
-// A core's entries as frames of storage.
+// Converts a Raft entry to a storage frame. The payload is shared, not copied.
 
 #include "actors/raft/types.hpp"
 #include "storage/log/segmented_log.hpp"

@@ -60,13 +60,13 @@ struct ask_timeline {
   log_index index;
   term_id term;
 };
-/// `code` not_found: this node has not proposed it, or too long ago. Names as the group knows them.
+/// `code` is not_found if this node did not propose the entry, or proposed it too long ago.
 struct entry_timeline {
   errc code = errc::none;
   std::string detail;
   entry_trace way;
   std::vector<std::string> peers;  ///< node ids of `way.peers`; empty: not known
-  std::uint32_t peers_wanted = 0;  ///< members that will acknowledge it if all is well
+  std::uint32_t peers_wanted = 0;  ///< peers that are expected to acknowledge it
   std::uint32_t voters = 0;
   log_index segment;  ///< base index of the segment that the last write went to
 };

@@ -8,7 +8,7 @@ namespace cairn::actors {
 namespace {
 
 constexpr std::uint64_t k_ns_per_ms = 1'000'000;
-/// In the year 37648. Later clocks count as this, so that no sum overflows.
+/// In the year 37648. Later times are clamped to this, so that no sum overflows.
 constexpr unix_ms k_time_limit_ms = unix_ms{1} << 50;
 
 }  // namespace
@@ -55,7 +55,7 @@ log_clock::bounds log_clock::bounds_of(const raft::configuration& members) const
 unix_ms log_clock::now(const raft::configuration& members) {
   const auto [earliest, latest] = bounds_of(members);
   estimate_.run_to(now_ns_, k_ns_per_ms);
-  // Both halves of a joint configuration have a say, so the bounds may cross.
+  // Both halves of a joint configuration count, so the bounds may cross.
   estimate_.ms = std::max(std::min(estimate_.ms, latest), earliest);
   const unix_ms wall = readings_[self_].ms;
   if (std::abs(wall - estimate_.ms) <= k_tolerance_ms) estimate_ = {wall, now_ns_};

@@ -7,14 +7,14 @@
 // most `latest`. With three clocks, both are the median. With two, they are the lower and the
 // higher clock, because either may be right.
 //
-// - The estimate continues as fast as this node's monotonic clock, and is moved only as far as the
-//   bounds ask for. This is how time jumps ahead after a month without power.
+// - The estimate advances with this node's monotonic clock, and is adjusted only as far as needed
+//   to stay within the bounds. This is how time catches up after a month without power.
 // - The log's time never goes back. If the newest entry is ahead of the estimate, for example
 //   because all clocks were wrong when it was written, time continues from it at half speed until
 //   the clocks have caught up. So retention takes at most twice as long, however far ahead an entry
 //   is.
 //
-// A node without other voters has one clock, and has to believe it. But removing records cannot be
+// A node without other voters has one clock, and must trust it. But removing records cannot be
 // undone: after its clock has jumped ahead, retention waits an hour before it follows, so that a
 // wrong clock can be corrected.
 //
@@ -30,7 +30,7 @@
 
 namespace cairn::actors {
 
-/// A node's wall clock differs from what most nodes say.
+/// How far a node's wall clock differs from the majority's.
 struct clock_difference {
   raft::node_id node;
   std::int64_t ms = 0;  ///< positive: the node's clock is ahead
@@ -59,14 +59,14 @@ public:
   void set_time(std::uint64_t monotonic_ns, unix_ms wall_ms);
   /// Records that `node` sent a message at `wall_ms` by its own clock.
   void heard(raft::node_id node, unix_ms wall_ms);
-  /// The log has an entry of this time.
+  /// Records that the log has an entry with this timestamp.
   void stamped(unix_ms timestamp_ms);
 
   /// The timestamp for a new entry. Call at least every few seconds.
   [[nodiscard]] unix_ms now(const raft::configuration& members);
   /// The time used to expire records, except those with future timestamps.
   [[nodiscard]] unix_ms settled(const raft::configuration& members);
-  /// Clocks of this node and of those it has heard that differ by more than k_wrong_ms.
+  /// The clocks, of this node or of recently heard peers, that are off by more than k_wrong_ms.
   [[nodiscard]] std::vector<clock_difference> wrong(const raft::configuration& members);
 
 private:
@@ -75,7 +75,8 @@ private:
     unix_ms ms = 0;
     std::uint64_t at_ns = 0;
 
-    /// One millisecond for each `ns_per_ms` until `now_ns`; what is left counts next time.
+    /// Advances to `now_ns` by one millisecond per `ns_per_ms`. The remainder carries over to the
+    /// next call.
     void run_to(std::uint64_t now_ns, std::uint64_t ns_per_ms);
   };
   struct bounds {
@@ -90,7 +91,7 @@ private:
   std::uint64_t now_ns_ = 0;
   std::map<raft::node_id, moment> readings_;  // this node's too
   moment estimate_;
-  moment newest_;   // the newest entry; carried on while it is ahead of the estimate
+  moment newest_;   // the newest entry; advances while it is ahead of the estimate
   moment settled_;  // the estimate without suspicious jumps
   std::optional<std::uint64_t> jumped_at_ns_;
 };

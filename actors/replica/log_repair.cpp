@@ -122,7 +122,8 @@ bool log_repair::begin_urgent_check() {
     const log_index base = suspects_.front();
     suspects_.pop_front();
     if (paused_ && paused_->where()->header.base_index == base) {
-      scrub_next_ = std::exchange(paused_, nullptr)->end_index();  // this check does its work
+      // This check covers that segment too.
+      scrub_next_ = std::exchange(paused_, nullptr)->end_index();
     }
     auto begun = open_check(base);
     if (!begun || begun->where()->header.base_index != base) continue;  // trimmed
@@ -272,7 +273,7 @@ void log_repair::request_dropped(std::uint64_t id) {
 }
 
 void log_repair::receive(raft::node_id from, const wire::repair_answer& answer) {
-  if (open_.id != answer.id || open_.peer != from) return;  // given up meanwhile
+  if (open_.id != answer.id || open_.peer != from) return;  // the request has timed out
   damage* const asked = find(open_.first);
   open_ = {};
   if (asked != nullptr && answer.entries.empty()) {
@@ -303,14 +304,14 @@ void log_repair::take_entries(damage& of, raft::node_id from,
     if (theirs) return ask_another(of, done.error().detail, false);
     of.write_failed = true;
     of.why = "cannot write the good copy:  " + done.error().detail;
-    of.next_peer = peers_.size();  // others would not help
+    of.next_peer = peers_.size();  // another copy would not help
     return;
   }
   checked_.erase(base);
   helpful_peer_ = (of.first_peer + of.next_peer) % std::max<std::size_t>(peers_.size(), 1);
   counts_.repaired_entries += of.range.first_index().since(first);
   if (!of.range.done()) {
-    of.next_peer = 0;  // each may have a part of it
+    of.next_peer = 0;  // each peer may have a part of the range
     of.silent = false;
     return;
   }

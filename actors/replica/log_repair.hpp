@@ -27,8 +27,8 @@
 namespace cairn::actors {
 
 struct repair_config {
-  /// Everything committed is read once in this time, sooner if that takes less than
-  /// k_scrub_bytes_per_s_min. 0: only segments in which readers have met damage are checked.
+  /// All committed data is read once in this time, or sooner for a small log (see
+  /// k_scrub_bytes_per_s_min). 0: check only segments in which readers have found damage.
   std::uint64_t scrub_interval_ns = 7 * 24 * 3600 * std::uint64_t{1'000'000'000};
   std::uint64_t answer_timeout_ns = 2'000'000'000;
   /// Pause before asking again when no member had a good copy. If one was silent, the pause is
@@ -41,7 +41,7 @@ struct repair_event {
   enum class kind : std::uint8_t {
     damaged,   ///< found
     repaired,  ///< replaced, durably
-    stuck,     ///< no member has a good copy, or the disk does not take it
+    stuck,     ///< no member has a good copy, or it cannot be written
   };
   kind what = kind::damaged;
   std::string file;
@@ -55,7 +55,7 @@ struct repair_event {
 };
 
 struct repair_effects {
-  /// Tell request_dropped() about what cannot be sent.
+  /// Call request_dropped() for each one that cannot be sent.
   std::vector<std::pair<raft::node_id, wire::repair_request>> requests;
   std::vector<repair_event> events;
   /// Positions of damaged entries that no member has. For stream_store::evacuate().
@@ -83,8 +83,8 @@ public:
   void set_time(std::uint64_t monotonic_ns) { now_ns_ = monotonic_ns; }
   /// The other members of the group.
   void set_peers(std::vector<raft::node_id> peers);
-  /// A reader has met damage: its segment is checked now.
-  /// A segment with known damage is checked only every few seconds, unless `thoroughly`.
+  /// Checks the segments in which readers have found damage. A segment with known damage is checked
+  /// only every few seconds, unless `thoroughly` is set.
   void look(bool thoroughly = false);
   void receive(raft::node_id from, const wire::repair_answer& answer);
   void request_dropped(std::uint64_t id);
@@ -102,7 +102,7 @@ public:
 
 private:
   struct damage {
-    storage::damaged_range range;  // what is left of it
+    storage::damaged_range range;  // the part not repaired yet
     repair_event found;
     std::size_t first_peer = 0;  // in peers_
     std::size_t next_peer = 0;   // counted from first_peer
@@ -145,7 +145,7 @@ private:
   std::map<log_index, std::uint64_t> checked_;  // time of the latest check that found damage
   std::unique_ptr<storage::segment_check> check_;
   std::unique_ptr<storage::segment_check> paused_;  // of the scrub, during urgent checks
-  bool urgent_ = false;                             // check_ is of a suspect
+  bool urgent_ = false;                             // check_ is checking a suspect segment
   log_index scrub_next_;                            // where the pass continues
   std::uint64_t scrub_due_ns_ = 0;
   std::uint64_t pass_begun_ns_ = 0;
@@ -153,8 +153,8 @@ private:
   // Repairing. One request at a time, for the first range that is not stuck.
   std::deque<damage> damage_;
   question open_;
-  std::size_t helpful_peer_ =
-      0;  // sent the latest copy. Asked first, so that a silent one delays us once
+  // Sent the latest copy. Asked first, so that a silent one delays us once.
+  std::size_t helpful_peer_ = 0;
   std::uint64_t last_id_ = 0;
 
   repair_counts counts_;
@@ -164,7 +164,7 @@ private:
 [[nodiscard]] wire::repair_answer answer_repair(const storage::log_reader& reader,
                                                 const wire::repair_request& request);
 
-/// "records 120 to 124", "entry 7" if it has no records, or "a segment file".
+/// "log positions 120 to 124", "entry 7" if it has no records, or "a segment file".
 [[nodiscard]] std::string affected(const repair_event& event);
 
 }  // namespace cairn::actors

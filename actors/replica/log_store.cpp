@@ -13,7 +13,7 @@ namespace cairn::actors {
 namespace {
 
 constexpr term_id k_first_term{1};
-/// More than the frame of a control entry takes.
+/// Upper bound for the frame size of a control entry.
 constexpr std::uint64_t k_control_room_bytes = 128;
 
 result<raft::configuration> decode(const shared_bytes& payload, log_index index,
@@ -265,8 +265,8 @@ status log_store::append(const std::vector<raft::entry>& entries, commit_facts& 
   return fence("append", appended.error());
 }
 
-// The cleaner writes a segment before it can remove one, and likewise the state. On a tiny disk it
-// gets what can be spared.
+// The cleaner must write a new segment before it can remove an old one, and the same goes for
+// checkpoints. On a tiny disk it gets less room.
 std::uint64_t log_store::cleaner_room_bytes() const {
   const auto free = env_.free_bytes(config_.directory);
   const auto streams = admission_->stream_counts.get();
@@ -348,7 +348,7 @@ log_range log_store::range() const {
           .next = reader_->end_offset()};
 }
 
-// --- retention and the end -----------------------------------------------------------------------
+// --- retention and closing -----------------------------------------------------------------------
 
 void log_store::report_trim(const char* attempted, const status& outcome) {
   if (outcome.ok()) return;

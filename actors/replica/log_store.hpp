@@ -31,8 +31,8 @@ struct retention_config {
 
 /// See log_clock.hpp.
 struct retention_time {
-  unix_ms log_ms = 0;      ///< what the next entry is stamped with
-  unix_ms settled_ms = 0;  ///< what clocks say; 0: not known, so nothing is too old
+  unix_ms log_ms = 0;      ///< the timestamp for the next entry
+  unix_ms settled_ms = 0;  ///< see log_clock::settled(); 0: unknown, so nothing expires
 };
 
 struct log_store_config {
@@ -61,7 +61,7 @@ public:
   log_store(const log_store&) = delete;
   log_store& operator=(const log_store&) = delete;
 
-  /// What a core starts with. Only before the first write(). corruption, io_error.
+  /// The state to start a core with. Call it only before the first write(). corruption, io_error.
   [[nodiscard]] result<raft::boot_state> boot_state() const;
   /// Loads the newest checkpoint into streams(), and applies the entries after it that are known to
   /// be committed. Call it once, before boot_state(). Errors: corruption if the checkpoint is
@@ -92,8 +92,9 @@ public:
   [[nodiscard]] const write_times& last_write() const { return last_write_; }
 
   /// Reserves space (see segmented_log::reserve), plus room for one control entry. The functions
-  /// below exclude that extra room: a full disk must still accept the trim that frees space. It
-  /// leaves room for the cleaner, and unless the entries `free_space`, also for those that do.
+  /// below exclude that extra room: a full disk must still accept the trim that frees space. Leaves
+  /// disk space for the cleaner. Unless `free_space` is set, also leaves some for entries that
+  /// delete or trim.
   [[nodiscard]] status reserve(std::uint64_t bytes, bool free_space = false);
   [[nodiscard]] std::uint64_t room_bytes() const;
   /// 0 also when there is no room for the control entry.
@@ -104,7 +105,7 @@ public:
   [[nodiscard]] result<std::vector<raft::entry>> load(log_index first, log_index last,
                                                       std::uint64_t bytes_max) const;
 
-  /// Shows readers what is committed. Thread-safe; may outlive the store.
+  /// Makes committed entries visible to readers. Thread-safe; may outlive the store.
   [[nodiscard]] storage::log_publisher publisher() const { return log_->publisher(); }
   [[nodiscard]] const std::shared_ptr<storage::log_reader>& reader() const { return reader_; }
 
@@ -116,10 +117,10 @@ public:
   /// made durable.
   std::optional<log_trimmed> trim(const trim_log& unused = {});
 
-  /// Syncs and closes. Fails with what storage says; io_error if fenced.
+  /// Syncs and closes. Returns storage's error, or io_error if the store is fenced.
   [[nodiscard]] status close();
 
-  /// What readers see.
+  /// The range that readers see.
   [[nodiscard]] log_range range() const;
   [[nodiscard]] term_id term() const { return hard_state_.current().term; }
   [[nodiscard]] bool fenced() const { return log_->fenced() || !fence_reason_.empty(); }

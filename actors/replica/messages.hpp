@@ -22,9 +22,9 @@ struct persist {
   std::shared_ptr<const raft::persist_batch> batch;
 };
 
-/// The outcome of a persist. `code` none: all of it is durable. disk_full: it may be written in
-/// part; ask again later with the same batch. Anything else: the log is fenced forever and the node
-/// ends.
+/// The outcome of a persist, by `code`. none: the whole batch is durable. disk_full: it may be
+/// partly written; retry the same batch later. Anything else: the log is permanently fenced and the
+/// node stops.
 struct persisted {
   raft::persist_ticket ticket;
   errc code = errc::none;
@@ -35,7 +35,8 @@ struct persisted {
   log_index segment{};            ///< base index of the segment that takes writes now
 };
 
-/// Find room for entries of `bytes` together, counted as storage::frame_stride_bytes(payload).
+/// Reserves space for entries with a total of `bytes`, each counted as
+/// storage::frame_stride_bytes(payload).
 struct reserve_room {
   std::uint64_t bytes = 0;
   bool free_space = false;  ///< the entries delete or trim, so they may use the last reserve
@@ -56,7 +57,7 @@ struct load_entries {
   raft::load_request request;
 };
 
-/// Fewer entries than asked for are fine; none means that the read failed, `code` says why.
+/// May have fewer entries than requested. None means that the read failed, and `code` says why.
 struct loaded {
   raft::node_id peer;
   std::uint64_t request = 0;
@@ -74,14 +75,14 @@ struct trim_wanted {
 struct log_trimmed {
   raft::log_position start;
   record_offset start_offset;  ///< of the first record after `start`
-  record_offset lowest;        ///< what readers may still ask for; not below start_offset
+  record_offset lowest;  ///< the lowest position that readers may request; at least start_offset
 };
 
 /// Identifies a local client, such as a port. Chosen by the driver; never 0.
 using client_token = std::uint64_t;
 
-/// A linearizable read may begin: everything below `end` was committed at a moment after it was
-/// asked for, and is visible here.
+/// A linearizable read may begin. `end` was the committed end at some time after the request, and
+/// everything below it is visible here.
 struct barrier_answer {
   client_token client = 0;
   std::uint64_t id = 0;
@@ -97,7 +98,7 @@ struct request_answer {
   std::string detail;
 };
 
-/// A read has met damage. Answered with repair_result when everything is repaired that can be.
+/// A read has found damage. Answered with repair_result once all possible repairs are done.
 struct await_repair {
   std::optional<record_offset> from;  ///< where the read starts; nullopt: anywhere
   bool again = false;  ///< the read has failed again, so the known damage does not explain it

@@ -57,7 +57,7 @@ std::uint64_t replica::hold_ns() const {
 void replica::tick(bool behind) {
   core_.step(raft::tick{behind});
   watch_clocks();
-  sweep_waiting();  // knows by forward_paused_ whether the leader could be reached lately
+  sweep_waiting();  // reads forward_paused_ to see if the leader was reachable
   forward_paused_ = false;
   ask_again_ = true;
   if (room_pause_ticks_ > 0) --room_pause_ticks_;
@@ -123,7 +123,7 @@ void replica::take_leadership(const raft::leadership& lead) {
   out_.lead = lead;
   ask_again_ = true;
   forward_paused_ = false;
-  // The old leader answers what it was sent, unless it is gone.
+  // The old leader still answers forwarded appends, unless it is down.
   const auto give_up_ns = now_.monotonic_ns + config_.core.election_ticks * config_.tick_ns;
   for (auto& [batch, sent] : forwards_) {
     if (sent.to != lead.leader) sent.give_up_ns = std::min(sent.give_up_ns, give_up_ns);
@@ -263,7 +263,7 @@ void replica::transfer(std::uint64_t request, raft::node_id target) {
   core_.step(raft::transfer_leadership{target});
 }
 
-// --- the end -------------------------------------------------------------------------------------
+// --- shutdown ------------------------------------------------------------------------------------
 
 std::string replica::why_not() const {
   return fence_reason_.empty() ? close_reason_ : fence_reason_;

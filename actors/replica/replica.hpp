@@ -1,5 +1,5 @@
 #pragma once
-// One replica of a log: a raft::core and everything around it that needs neither a thread nor CAF.
+// One replica of a log: a raft::core plus all surrounding logic that needs no threads or CAF.
 //
 // The driving loop, the same for the RaftActor and for simulation:
 //
@@ -54,15 +54,15 @@ struct write_room {
 struct replica_config {
   raft::core_config core;
   std::uint64_t tick_ns = 50'000'000;
-  /// Appends of other nodes that are not answered yet; beyond it they are refused as overloaded.
+  /// Limit for unanswered appends from other nodes. Further ones are refused as overloaded.
   std::uint64_t forwarded_bytes_max = 64 * k_mib_bytes;
   std::uint64_t forwarded_items_max = 64 * 1024;
-  /// Room that a leader keeps reserved; filled up when a quarter is left.
+  /// Space that a leader keeps reserved. Refilled when a quarter is left.
   std::uint64_t room_wanted_bytes = 8 * k_mib_bytes;
-  /// Linearizable reads that are not answered yet; likewise.
+  /// Limit for unanswered linearizable reads. Further ones are refused as overloaded.
   std::size_t barriers_max = 32 * 1024;
-  /// Has applied all entries that the boot state knows to be committed. Null: those of an empty
-  /// log.
+  /// Must have applied all entries that the boot state knows to be committed. Null: start with
+  /// empty state.
   std::shared_ptr<applied_streams> streams;
   /// Records all inputs of the core. May be null.
   std::shared_ptr<flight_recorder> recorder;
@@ -74,13 +74,13 @@ struct client_outcomes {
   append_outcomes outcomes;
 };
 
-/// Appends on their way to the leader.
+/// Appends to forward to the leader.
 struct outgoing_appends {
   raft::node_id to;
   wire::forwarded_appends appends;
 };
 
-/// Outcomes on their way back to the node that sent the appends.
+/// Outcomes to return to the node that forwarded the appends.
 struct outgoing_outcomes {
   raft::node_id to;
   wire::forwarded_outcomes outcomes;
@@ -88,32 +88,33 @@ struct outgoing_outcomes {
 
 /// Work for the driver. Each effect is returned only once.
 struct replica_effects {
-  std::optional<record_offset> publish;   ///< show readers the records below; do it first
+  std::optional<record_offset> publish;   ///< publish records below this; do it first
   log_index publish_last;                 ///< with `publish`: the entry that ends there
   std::vector<raft::message> messages;    ///< may be lost
-  std::vector<outgoing_appends> appends;  ///< tell appends_dropped() about what cannot be sent
-  std::vector<outgoing_outcomes> remote_outcomes;      ///< after `messages`, which tell the commit
+  std::vector<outgoing_appends> appends;  ///< call appends_dropped() for any that cannot be sent
+  /// Send after `messages`, which carry the commit.
+  std::vector<outgoing_outcomes> remote_outcomes;
   std::shared_ptr<const raft::persist_batch> persist;  ///< then persisted()
   std::optional<reserve_room> reserve;                 ///< then room_reserved()
   std::optional<copy_wanted> copy;                     ///< for the stream_store; then copied()
   bool checkpoint_due = false;                         ///< the stream_store has work
   std::vector<raft::load_request> loads;               ///< then loaded()
   std::vector<client_outcomes> outcomes;               ///< one for each client
-  std::vector<proposed_entry> proposed;                ///< entries that appends became
+  std::vector<proposed_entry> proposed;                ///< entries built from appends
   time_tally queue;                                    ///< how long these had waited
   time_tally forward;                                  ///< appends answered by the leader
   log_index answered;                                  ///< last entry answered; 0: none
-  std::uint64_t proposed_appends = 0;                  ///< that became entries
+  std::uint64_t proposed_appends = 0;                  ///< appends put into entries
   std::uint64_t released_appends = 0;                  ///< in `outcomes`
   std::uint64_t released_bytes = 0;                    ///< payloads of these
-  std::vector<client_token> advanced;                  ///< of await(): `range.next` is beyond it
+  std::vector<client_token> advanced;                  ///< clients whose await() is satisfied
   std::vector<barrier_answer> barriers;
   std::vector<request_answer> requests;
   std::vector<raft::notice> notices;
-  std::vector<raft::election_step> elections;  ///< oldest first; before what `lead` says
+  std::vector<raft::election_step> elections;  ///< oldest first; all happened before `lead`
   std::optional<raft::leadership> lead;        ///< when it has changed
-  bool members_changed = false;                ///< look at replica::members()
-  bool clocks_changed = false;                 ///< look at replica::wrong_clocks()
+  bool members_changed = false;                ///< see replica::members()
+  bool clocks_changed = false;                 ///< see replica::wrong_clocks()
   std::optional<bool> disk_full;               ///< when it has changed, see no_room() for why
   log_range range;                             ///< as published now
 };
@@ -145,7 +146,7 @@ public:
   /// Asks for one `advanced` once the published end is beyond `beyond`. One request per client is
   /// kept; a later one replaces it.
   void await(client_token client, record_offset beyond);
-  /// Asks for one barrier_answer, at the latest at `deadline_ns` (monotonic).
+  /// Asks for one barrier_answer, no later than `deadline_ns` (monotonic).
   void barrier(client_token client, std::uint64_t id, std::uint64_t deadline_ns);
   /// Drops all answers for a disconnected client. Its appends still run.
   void forget(client_token client);
@@ -156,11 +157,12 @@ public:
   void receive(raft::node_id from, raft::message m);
   void receive(raft::node_id from, wire::forwarded_appends appends);
   void receive(raft::node_id from, const wire::forwarded_outcomes& outcomes);
-  /// These appends, taken as effects, were not sent: they are tried again.
+  /// Reports that a batch from replica_effects::appends could not be sent. Its appends are retried.
   void appends_dropped(raft::node_id to, std::uint64_t batch);
-  /// The link to a node is up or down. Down: what was in flight to it may or may not have arrived.
+  /// Reports that the link to a node is up or down. If down, messages in flight may or may not have
+  /// arrived.
   void link_changed(raft::node_id node, bool up);
-  /// More of what was sent to a node has reached its machine.
+  /// Reports that a node's machine has received more data.
   void bytes_arrived(raft::node_id node) { core_.step(raft::bytes_arrived{node}); }
 
   // --- storage ----------------------------------------------------------------------------------
@@ -179,43 +181,44 @@ public:
 
   // --- the group --------------------------------------------------------------------------------
 
-  /// Each is answered exactly once in replica_effects::requests. A request is not k_own_request.
+  /// Each is answered exactly once in replica_effects::requests. @pre `request` is not
+  /// k_own_request.
   void change_membership(std::uint64_t request, std::vector<raft::member_change> changes,
                          shared_bytes context);
   void transfer(std::uint64_t request, raft::node_id target);
   /// Transfers leadership to any suitable voter, because of trouble with this disk. Rate-limited.
   void yield_leadership();
 
-  // --- the end ----------------------------------------------------------------------------------
+  // --- shutdown ---------------------------------------------------------------------------------
 
-  /// Later appends are refused, as unavailable for this reason; what waits is still carried out.
+  /// Refuses later appends as unavailable, with this reason. Queued appends are still written.
   void close(const std::string& reason);
   /// True if all client requests are answered.
   [[nodiscard]] bool drained() const;
-  /// Answers all that is left: outcome_unknown where something may have been stored.
+  /// Answers all remaining requests, with outcome_unknown for those that may have been stored.
   void abandon(const std::string& reason);
 
   [[nodiscard]] const raft::core& core() const { return core_; }
   [[nodiscard]] applied_streams& streams() const { return *streams_; }
   [[nodiscard]] const raft::configuration& members() const { return core_.members(); }
   [[nodiscard]] bool leads() const { return core_.as() == raft::role::leader; }
-  /// What readers may see.
+  /// The range that readers may see.
   [[nodiscard]] log_range range() const;
-  /// What an entry would be stamped with now.
+  /// The timestamp that a new entry would get.
   [[nodiscard]] unix_ms log_time() { return clock_.now(members()); }
   /// See log_clock::settled().
   [[nodiscard]] unix_ms settled_time() { return clock_.settled(members()); }
-  /// Of this node and its peers; empty unless it leads.
+  /// Wrong clocks among this node and its peers. Empty unless this node is the leader.
   [[nodiscard]] const std::vector<clock_difference>& wrong_clocks() const { return wrong_clocks_; }
   [[nodiscard]] const std::string& fence_reason() const { return fence_reason_; }
   /// The latest out-of-space message from storage.
   [[nodiscard]] const std::string& no_room() const { return no_room_; }
   [[nodiscard]] bool disk_full() const { return room_missed_bytes_ != 0; }
-  /// Why an append would be refused now; empty: it would not.
+  /// Why an append would be refused now; empty if it would be accepted.
   [[nodiscard]] std::string why_refused() const;
   /// The last entry that readers see.
   [[nodiscard]] log_index visible_index() const { return visible_; }
-  /// Appends that wait to be proposed or sent, and those that are on their way.
+  /// Appends that wait to be proposed or sent, and those in flight.
   [[nodiscard]] std::size_t waiting_count() const { return waiting_.size(); }
   [[nodiscard]] std::size_t open_count() const { return open_items_; }
   /// Distinguishes outcomes for this process from those for an earlier run of the node.
@@ -225,8 +228,8 @@ private:
   /// Marks a transfer that the replica started itself.
   static constexpr std::uint64_t k_own_request = 0;
 
-  /// Who asked: a client of this node, or another node on behalf of one of its own. Neither: this
-  /// replica.
+  /// The source of an append: a local client, or another node that forwarded it. If neither is set,
+  /// the replica itself.
   struct origin {
     client_token client = 0;
     raft::node_id node;
@@ -239,10 +242,10 @@ private:
   struct waiting_item {
     origin from;
     append_item item;
-    std::uint64_t held_until_ns = 0;  // without a leader
+    std::uint64_t held_until_ns = 0;  // how long it may wait for a leader
     bool frees_space = false;
   };
-  /// An append that is in an entry by now.
+  /// An append that has been put into an entry.
   struct open_item {
     origin from;
     append_outcome outcome;
@@ -353,7 +356,7 @@ private:
   log_index core_visible_;
   log_index visible_;
   record_offset published_;
-  raft::log_position members_at_;  // of the configuration that was last told
+  raft::log_position members_at_;  // of the last configuration reported
 
   // Time.
   log_clock clock_;
@@ -377,22 +380,22 @@ private:
 
   // Storage.
   std::shared_ptr<const raft::persist_batch> writing_;  // issued, not finished
-  std::uint64_t retry_persist_ns_ = 0;                  // 0: it is being written
+  std::uint64_t retry_persist_ns_ = 0;                  // 0: the write is in flight
   write_room room_;
-  std::uint64_t reserving_bytes_ = 0;   // 0: nothing is asked for
-  bool reserving_for_appends_ = false;  // those that do not fit are refused if it fails
-  bool reserving_to_free_ = false;      // the same, and all of them free space
-  std::uint64_t room_pause_ticks_ = 0;  // before more is reserved ahead of need
-  std::string no_room_;                 // why there is no more, if so
-  std::uint64_t room_missed_bytes_ =
-      0;  // bytes to reserve to leave the disk-full state; 0: not full
+  std::uint64_t reserving_bytes_ = 0;   // 0: no reservation is pending
+  bool reserving_for_appends_ = false;  // if it fails, appends that do not fit are refused
+  bool reserving_to_free_ = false;      // and all those appends free space
+  std::uint64_t room_pause_ticks_ = 0;  // until the next reservation ahead of need
+  std::string no_room_;                 // storage's latest out-of-space message
+  // Bytes to reserve to leave the disk-full state; 0: not full.
+  std::uint64_t room_missed_bytes_ = 0;
   std::uint64_t next_transfer_ns_ = 0;
   std::string fence_reason_;
   std::string close_reason_;
 
   // Appends.
   std::deque<waiting_item> waiting_;
-  std::vector<proto::command> write_;  // of the item that is being looked at
+  std::vector<proto::command> write_;  // the commands of the current item
   std::deque<open_frame> open_;        // ascending in id
   std::uint64_t open_bytes_ = 0;
   std::size_t open_items_ = 0;

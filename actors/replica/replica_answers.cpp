@@ -55,7 +55,7 @@ void replica::release_held() {
   });
 }
 
-// A quorum has the entry, or it would not be committed, even if we have stopped counting since.
+// A committed entry is on a quorum, even if this node no longer counts acknowledgements.
 replica::answer_facts replica::facts_at(log_index index) const {
   const auto replicas = static_cast<std::uint32_t>(members().voters.size());
   return {std::max(core_.voters_with(index), replicas / 2 + 1), replicas};

@@ -1,4 +1,4 @@
-// Appends on the leader: from waiting to entry to answer.
+// Appends on the leader: queued, proposed, and answered.
 
 #include "actors/replica/replica.hpp"
 #include "storage/segment/frame.hpp"
@@ -13,7 +13,7 @@ namespace {
 constexpr std::uint64_t k_merged_payload_bytes = 64 * k_kib_bytes;
 /// Smallest reservation, so that a full disk keeps some space for the node's other files.
 constexpr std::uint64_t k_room_least_bytes = k_mib_bytes;
-/// After a reservation ahead of need has failed.
+/// Pause after a failed reservation ahead of need.
 constexpr std::uint64_t k_room_pause_ticks = 20;
 /// Caps the space needed for a refused group, as a multiple of the normal reserve.
 constexpr std::uint64_t k_room_missed_factor = 8;
@@ -101,7 +101,7 @@ std::vector<replica::waiting_item> replica::next_group() {
 void replica::ask_for_room() {
   const bool full = room_missed_bytes_ > 0;
   if ((!leads() && !full) || reserving_bytes_ > 0 || core_.fenced()) return;
-  if (retry_persist_ns_ != 0) return;  // that finds out as well
+  if (retry_persist_ns_ != 0) return;  // retrying the write also tests for space
   std::uint64_t wanted_bytes = 0;
   if (leads() && !writing_ && !transfer_) {
     for (const waiting_item& item : waiting_)
@@ -160,7 +160,7 @@ void replica::room_reserved(errc code, const std::string& detail, const write_ro
   for (waiting_item& item : std::exchange(waiting_, {})) {
     const std::uint64_t bytes = storage::frame_stride_bytes(item.item.payload.size());
     if (item.frees_space && !reserving_to_free_) {
-      waiting_.push_front(std::move(item));  // it asks for the last reserve next
+      waiting_.push_front(std::move(item));  // it will ask for the last reserve next
     } else if (used_bytes + bytes > room_.bytes || waiting_.size() >= room_.frames) {
       refuse(item, reason, no_room_);
       refused_bytes = std::max(refused_bytes, bytes);
@@ -189,7 +189,8 @@ void replica::yield_leadership() {
   transfer(k_own_request, successor);
 }
 
-// Only the header of a duplicate or of a missed condition goes into the log.
+// Strips the records from a duplicate or an append with a missed condition. Only its header goes
+// into the log.
 append_item replica::without_futile_records(const append_item& item) {
   byte_span rest = item.payload.span();
   CAIRN_CHECK(proto::next_write(rest, write_), "a malformed append was admitted");

@@ -70,8 +70,8 @@ void replica::give_snapshots(const std::vector<raft::snapshot_needed>& wanted) {
   }
 }
 
-// The core must not drop the log before the streams are complete without it. To Raft, the message
-// is only late.
+// The core must not drop the log until the streams are complete without it. To Raft, the message
+// just looks delayed.
 bool replica::defers_snapshot(const raft::message& m) {
   const auto* const given = std::get_if<raft::snapshot_request>(&m.body);
   if (given == nullptr || core_.fenced() || m.term < core_.term() || !raft::malformed(m).empty())

@@ -13,7 +13,7 @@ constexpr std::uint64_t k_grace_ticks = 4;
 
 }  // namespace
 
-// --- on the way to the leader --------------------------------------------------------------------
+// --- forwarding to the leader --------------------------------------------------------------------
 
 void replica::forward_waiting() {
   const raft::node_id leader = core_.leader();
@@ -124,7 +124,7 @@ void replica::sweep_forwards() {
   }
 }
 
-// --- here, for other nodes -----------------------------------------------------------------------
+// --- receiving from other nodes ------------------------------------------------------------------
 
 void replica::receive(raft::node_id from, wire::forwarded_appends appends) {
   std::uint64_t position = 0;

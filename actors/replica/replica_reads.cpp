@@ -31,7 +31,7 @@ void replica::end_barrier(const pending_barrier& barrier, errc code, std::string
                            .end = published_});
 }
 
-// One round for all that came in since the last one.
+// One heartbeat round serves all reads that arrived since the last one.
 void replica::ask_reads() {
   const bool ask = ask_again_ && core_.leader() != raft::k_nobody && !waiting_barriers_.empty();
   if (!ask) return;
@@ -49,7 +49,7 @@ void replica::take_reads(const std::vector<raft::read_answer>& answers) {
       if (a.ok) {
         confirmed_.emplace(a.index, b);
       } else {
-        waiting_barriers_.push_back(b);  // asked for again with the next tick or leader
+        waiting_barriers_.push_back(b);  // retry with the next tick or leader
       }
     }
   }

@@ -65,7 +65,8 @@ void replica::propose_control() {
 }
 
 void replica::watch_expiry() {
-  // Nobody could use a stream while the leader was paused, so give that time back.
+  // No client could use a stream while the leader was paused, so that time does not count towards
+  // expiry.
   const std::uint64_t now_ns = now_.monotonic_ns;
   const std::uint64_t before_ns = std::exchange(last_tick_ns_, now_ns);
   if (before_ns != 0 && now_ns > before_ns + config_.tick_ns + k_paused_ns) {

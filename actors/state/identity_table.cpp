@@ -9,7 +9,7 @@ namespace {
 constexpr std::size_t k_producer_writes = 5;
 constexpr std::uint64_t k_first_seq_max = 1;
 constexpr std::uint64_t k_keys_per_row = 64;
-/// More than an entry can add.
+/// More than one entry can add, so that forgetting keeps up.
 constexpr int k_forgotten_at_once = 16'384;
 
 hash128 name_in_stream(const proto::command& first, std::size_t part) {

@@ -1,5 +1,5 @@
-// Which appends the log has already: the state behind Idempotency-Key and Cairn-Producer-*.
-// docs/append_once.md has the rules.
+// Recognises appends that are already in the log: the state behind Idempotency-Key and
+// Cairn-Producer-*. The rules are in docs/append_once.md.
 #pragma once
 
 #include "actors/state/state_rows.hpp"
@@ -15,10 +15,10 @@ namespace cairn::actors {
 
 /// The same on all replicas. Only tests use other values.
 struct identity_limits {
-  unix_ms guaranteed_ms = 600'000;    ///< nothing is forgotten sooner
+  unix_ms guaranteed_ms = 600'000;    ///< every identity is kept at least this long
   std::size_t keys_max = 13'000'000;  ///< more than 20,000 a second for that time
   std::size_t producers_max = 1'000'000;
-  std::size_t kept_longer = 65'536;  ///< the newest keys, and the newest producers
+  std::size_t kept_longer = 65'536;  ///< this many newest keys and producers are kept longer
   unix_ms key_age_ms_max = 86'400'000;
 };
 
@@ -27,15 +27,15 @@ class identity_table {
 public:
   explicit identity_table(const identity_limits& limits) : limits_(limits) {}
 
-  /// The answer that a write gets because of its identity; nothing if it is new. `stream_id`
-  /// is the lowest id of its streams; 0: none exists.
+  /// The outcome of a write with a known identity; nothing if the write is new. `stream_id` is the
+  /// lowest id of its streams; 0: none exists.
   [[nodiscard]] std::optional<append_outcome> judge(std::span<const proto::command> write,
                                                     std::uint64_t stream_id) const;
   /// Keeps the outcome of a new write that was stored, or has missed its condition. `stream_id` is
   /// the highest id of its streams; 0: the first does not exist.
   void remember(const proto::command& first, std::uint64_t stream_id,
                 const append_outcome& outcome);
-  /// Forgets a bounded number of identities that are old at this time of the log.
+  /// Forgets a bounded number of identities that have expired at log time `now_ms`.
   void forget_old(unix_ms now_ms);
 
   /// The last stored write of this command's producer; nothing if there is none.
@@ -53,15 +53,15 @@ public:
   void finish_restore();
 
 private:
-  /// A write to several streams has one for each of them.
+  /// A write to several streams has one receipt per stream.
   struct receipt {
     hash128 name{};
     std::uint64_t body_hash = 0;
     std::uint64_t stream_id = 0;
     std::uint64_t offset = 0;
-    std::uint64_t position = 0;  // of a missed condition: which part of the write it was
+    std::uint64_t position = 0;  // for a missed condition: the index of the failed part
     unix_ms timestamp_ms = 0;
-    std::uint64_t term = 0;  // 0: it has missed a condition
+    std::uint64_t term = 0;  // 0: the write missed a condition
     std::uint64_t index = 0;
   };
   struct by_name {

@@ -16,7 +16,8 @@ stream_settings changed_by(const proto::command& c, stream_settings settings) {
   return settings;
 }
 
-/// Descriptions show the node's record limit for a stream without one, so both count as the same.
+/// True if `create` asks for these settings. A stream without a record limit is described with the
+/// node's limit, so both count as the same.
 bool asks_for(const proto::command& create, const stream_settings& defaults,
               const stream_settings& existing) {
   stream_settings wanted = changed_by(create, defaults);
@@ -118,7 +119,7 @@ append_outcome stream_state::manage_stream(stream& s, const proto::command& c, c
 
 void stream_state::add_event(const stream& s, const context& at) {
   storage::run& event = add_run(at.bytes, at.position, at);
-  event.previous = s.id;  // a backup finds the name of a deleted stream by it
+  event.previous = s.id;  // lets a backup find the deleted stream's name
   event.bytes_before = event_bytes_;
   event_bytes_ += at.bytes.size();
 }
@@ -126,7 +127,7 @@ void stream_state::add_event(const stream& s, const context& at) {
 void stream_state::configure(stream& s, const stream_settings& settings) {
   if (settings == s.settings()) return;
   if (!s.limited) s.limited = std::make_unique<stream::limits>();
-  s.limited->floor = floor_of(s);  // a longer retention brings nothing back
+  s.limited->floor = floor_of(s);  // a longer retention must not revive records
   s.limited->settings = settings;
   queue_expiry(s, expiry_of(s));
   watch_age(s);

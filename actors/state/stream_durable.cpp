@@ -1,4 +1,4 @@
-// The rules of the Durable Streams protocol. docs/adr/0042-durable-streams.md.
+// The rules of the Durable Streams protocol. See docs/adr/0042-durable-streams.md.
 #include "actors/state/stream_state.hpp"
 #include "proto/record_codec.hpp"
 #include "storage/base/text.hpp"
@@ -107,7 +107,8 @@ std::optional<append_outcome> stream_state::judge_creation() const {
   return std::nullopt;
 }
 
-// The node's own retry first. Then the protocol's order: closed, type, producer, Stream-Seq.
+// Check for the node's own retry first, then in the protocol's order: closed, content type,
+// producer, Stream-Seq.
 std::optional<append_outcome> stream_state::judge_durable_append() const {
   const proto::command& c = write_[0];
   const stream* const s = targets_[0];

@@ -46,7 +46,8 @@ append_outcome stream_state::open_import(const proto::saved_stream& saved) {
   const std::string& mark = saved.cursors[0].name;
   stream* s = lookup(saved.name);
   if (s != nullptr && cursors_.contains({s->id, mark})) return {};
-  // The client cannot know this beforehand. It finds the stream missing, and restores the others.
+  // The client cannot know in advance that the name is held. It finds the stream missing, and
+  // restores the others.
   if (s == nullptr && is_held(saved.name)) return {};
   const bool is_free =
       s == nullptr || (s->name == k_default_stream && s->next_offset == 0 && !s->importing);
@@ -115,7 +116,7 @@ append_outcome stream_state::finish_import(const proto::saved_stream& saved) {
   remove_import_mark(*s);
   for (const cursor_info& one : saved.cursors)
     put_cursor(*s, one.name, one.offset);
-  // Nobody could use the stream since the backup, so its idle time starts again.
+  // The stream could not be used since the backup, so its idle time starts again.
   stream_settings settings = saved.settings;
   if (s->name == k_default_stream) settings.expire_ms = 0;
   s->last_append_ms = settings.expire_ms != 0 ? applied_.timestamp_ms

@@ -1,4 +1,4 @@
-// Which records and streams have expired. docs/adr/0025-the-logs-time.md.
+// Decides which records and streams have expired. See docs/adr/0025-the-logs-time.md.
 #include "actors/state/stream_state.hpp"
 
 namespace cairn::actors {
@@ -7,7 +7,8 @@ namespace {
 /// Times that differ by more come from a wrong clock.
 constexpr unix_ms k_wrong_time_ms = 60'000;
 
-/// Between commits of the time, while records with a retention of at least ten pauses can expire.
+/// Intervals at which the leader commits the time. Each applies while records with a retention of
+/// at least ten such intervals can expire.
 constexpr std::array<unix_ms, 3> k_time_pauses_ms{500, 5000, 60'000};
 
 std::uint64_t all_but(std::uint64_t total, std::uint64_t kept) {
@@ -92,7 +93,8 @@ void stream_state::queue_expiry(stream& s, unix_ms at_ms) {
   if (at_ms != 0) expiring_.emplace(at_ms, s.id);
 }
 
-// Appends do not move a stream in the queue. It moves here, when it turns out to be too early.
+// Appends do not update a stream's place in the queue. It is moved here, when it turns out not to
+// have expired yet.
 std::vector<std::string> stream_state::take_expired(unix_ms settled_ms) {
   constexpr int k_at_once = 2000;
   constexpr unix_ms k_again_ms = 5000;

@@ -1,4 +1,4 @@
-// The state as rows. docs/formats/streams.md.
+// Saves and restores the state as rows. See docs/formats/streams.md.
 #include "actors/state/stream_state.hpp"
 
 namespace cairn::actors {

@@ -8,7 +8,8 @@
 namespace cairn::actors {
 
 std::size_t stream_state::name_hash::operator()(name_of of) const {
-  // An address differs between processes, so clients cannot prepare names that collide.
+  // Seed with an address, which differs between processes, so that clients cannot prepare colliding
+  // names.
   return checksum64(as_byte_span(of.name), reinterpret_cast<std::uintptr_t>(&k_default_stream));
 }
 

@@ -1,7 +1,8 @@
-// What the committed entries amount to: streams, cursors, defaults, keys and producers. It depends
-// on the log alone, so every replica gives a write the same outcome. docs/adr/0040-streams.md.
+// The state built from committed entries: streams, cursors, defaults, keys and producers. It
+// depends on the log alone, so every replica gives a write the same outcome.
+// docs/adr/0040-streams.md.
 //
-// Retention is a rule, not work: floor_of() says which runs of a stream are live, and nothing
+// Retention is computed on demand: floor_of() says which runs of a stream are live, and nothing
 // happens when one expires.
 #pragma once
 
@@ -16,12 +17,12 @@
 
 namespace cairn::actors {
 
-/// What applying one entry has produced.
+/// The result of applying one entry.
 struct applied_entry {
   std::vector<append_outcome> outcomes;  ///< one for each write, without ids
   std::vector<storage::run> runs;
   std::vector<std::size_t> changed;  ///< std::hash of the names of changed streams
-  std::uint64_t void_bytes = 0;      ///< of the entry, that no reader will ever need
+  std::uint64_t void_bytes = 0;      ///< bytes of the entry that no reader will ever need
 };
 
 /// Pure. Owner: one thread at a time.
@@ -32,23 +33,23 @@ public:
   static constexpr std::uint32_t k_stream_cursors_max = 10'000;
   static constexpr std::size_t k_defaults_max = 1000;
   /// Readers of the whole log see a deletion or trim for this long, or until this many bytes of
-  /// them follow.
+  /// later events follow.
   static constexpr std::uint64_t k_event_age_ms = 7 * 86'400'000;
   static constexpr std::uint64_t k_event_bytes_max = std::uint64_t{64} << 20U;
 
   struct stream {
-    /// Most streams have none.
+    /// Settings and floor of a stream. Most streams have none.
     struct limits {
       stream_settings settings;
       storage::run_floor floor;  ///< from trims, and from earlier settings
       unix_ms queued_ms = 0;     ///< its place in expiring_
     };
 
-    /// Only of streams that the Durable Streams protocol has created.
+    /// Extra state of streams created through the Durable Streams protocol.
     struct protocol : durable_info {
       explicit protocol(durable_info info) : durable_info(std::move(info)) {}
       std::string last_seq;
-      std::optional<proto::append_identity> closed_by;  ///< if that was a producer
+      std::optional<proto::append_identity> closed_by;  ///< set if a producer closed the stream
       unix_ms used_ms = 0;
     };
 
@@ -103,7 +104,7 @@ public:
   [[nodiscard]] bool is_held(std::string_view name) const { return held_names_.contains(name); }
   /// True if `s` is a fork of the stream with this id, directly or through other forks.
   [[nodiscard]] bool descends_from(const stream& s, std::uint64_t id) const;
-  /// What a new stream with this name would get.
+  /// The settings that a new stream with this name would get.
   [[nodiscard]] stream_settings defaults_for(std::string_view name) const;
   [[nodiscard]] const auto& defaults() const { return defaults_; }
   /// All cursors of the stream by name, or only `name` if that is not empty.
@@ -114,12 +115,12 @@ public:
   [[nodiscard]] storage::run_floor floor_of(const stream& s) const;
   /// The floor that keeps this run. Nothing: the run is dead.
   [[nodiscard]] std::optional<storage::run_floor> floor_if_live(const storage::run& r) const;
-  /// Rises when runs may have died for another reason than their stream's retention.
+  /// Increases when runs may have died for a reason other than their stream's retention.
   [[nodiscard]] std::uint64_t removals() const { return removals_; }
 
-  /// For the leader: true if a control entry with this time of the log may let records expire.
+  /// For the leader: true if a control entry with this log time may let records expire.
   [[nodiscard]] bool wants_time(unix_ms log_ms) const;
-  /// For the leader: streams whose `expire_ms` has passed. Names them again after a few seconds.
+  /// For the leader: streams whose `expire_ms` has passed. Returns them again after a few seconds.
   [[nodiscard]] std::vector<std::string> take_expired(unix_ms settled_ms);
 
   /// The rows that have changed since the last call, or `all` rows. Equal states have equal rows.
@@ -180,7 +181,7 @@ private:
   [[nodiscard]] append_outcome finish_import(const proto::saved_stream& saved);
   void remove_import_mark(stream& s);
 
-  // stream_durable.cpp. The judges return nothing if the write is to be stored.
+  // stream_durable.cpp. The checks return nothing if the write is to be stored.
   [[nodiscard]] static std::optional<append_outcome> check_native(const stream& s,
                                                                   const proto::command& c);
   [[nodiscard]] append_outcome missing_durable(std::string_view name) const;
@@ -228,11 +229,12 @@ private:
   unix_ms settled_ms_ = 0;
   unix_ms control_ms_ = 0;      // that entry's timestamp
   unix_ms ahead_since_ms_ = 0;  // settled_ms_ when timestamps were found in the future; else 0
-  // No record expires by age later than this: for short, medium and long retention.
+  // The latest time at which a record expires by age, for short, medium and long retention.
   std::array<unix_ms, 3> last_expiry_ms_{};
 
   // Not part of the replicated state.
-  std::set<std::pair<unix_ms, std::uint64_t>> expiring_;  // no later than their real time; ids
+  // (time, id); the real expiry may be later.
+  std::set<std::pair<unix_ms, std::uint64_t>> expiring_;
   std::uint64_t removals_ = 0;
   std::vector<std::uint64_t> changed_streams_;
   std::set<std::uint64_t> changed_held_;

@@ -23,7 +23,7 @@ using run_files = std::vector<std::shared_ptr<storage::run_file>>;
 /// All run tables, by position and without gaps.
 struct run_tables {
   run_files files;
-  /// The last one takes new runs. One before it is on its way to a file.
+  /// The last one takes new runs. An earlier one is being written to a file.
   std::vector<std::shared_ptr<storage::memory_run_table>> recent;
 
   [[nodiscard]] std::size_t size() const { return files.size() + recent.size(); }
@@ -43,7 +43,7 @@ struct streams_summary {
   std::uint64_t removals = 0;  ///< see stream_state
 };
 
-/// Everything that has changed since the checkpoint before.
+/// Everything that has changed since the previous checkpoint.
 struct checkpoint {
   applied_point at;
   state_rows rows;
@@ -66,7 +66,8 @@ public:
 
   /// Does nothing, and gives no outcomes, if a copied state includes the entry already.
   [[nodiscard]] status apply(const raft::entry& e, std::vector<append_outcome>& outcomes);
-  /// A committed log_control says so, but the disk is too full to write it. It needs that most.
+  /// Releases records below `begin` for a committed log_control that is not written yet. The disk
+  /// is too full to write it, which is when the space is needed most.
   void release_early(record_offset begin) { released_ = std::max(released_.load(), begin); }
   [[nodiscard]] bool is_futile(std::span<const proto::command> write) const;
   [[nodiscard]] bool wants_time(unix_ms log_ms) const;
@@ -74,7 +75,7 @@ public:
 
   // --- for readers -------------------------------------------------------------------------------
 
-  /// Calls `look(state, tables)` while nothing is applied. It must be quick.
+  /// Calls `look(state, tables)` while applying is blocked. `look` must be quick.
   template <class Look>
   auto with_state(Look look) const {
     const std::lock_guard lock(mutex_);
@@ -83,10 +84,11 @@ public:
   [[nodiscard]] std::shared_ptr<const run_tables> tables() const;
   [[nodiscard]] streams_summary summary() const;
   [[nodiscard]] std::optional<record_offset> next_offset(std::string_view stream) const;
-  /// Of the stream, or those that it would be created with.
+  /// The stream's settings, or those that it would get if it were created now.
   [[nodiscard]] stream_settings settings_for(std::string_view stream) const;
-  /// std::hash of the names of the streams that have changed at or after `position`, which then
-  /// moves to the end. Nothing: too long ago, any stream may have changed.
+  /// std::hash of the names of the streams that have changed at or after `position`. Advances
+  /// `position` to the end. Returns nothing if `position` is too old; then any stream may have
+  /// changed.
   [[nodiscard]] std::optional<std::vector<std::size_t>> changed_since(
       record_offset& position) const;
   /// Puts the cleaned segments in front of the log's own, and estimates the dead bytes of all.

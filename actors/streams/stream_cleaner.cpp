@@ -1,5 +1,5 @@
-// Gives space back. The log can only drop its oldest segments, so their live records first move to
-// cleaned segments. Those are rewritten when enough of them has died.
+// Reclaims disk space. The log can only drop its oldest segments, so their live records are first
+// moved to cleaned segments. A cleaned segment is rewritten when enough of its records are dead.
 #include "actors/streams/stream_store.hpp"
 #include "storage/base/planted_bug.hpp"
 
@@ -32,14 +32,15 @@ status stream_store::clean() {
     clean_at_ns_ = measured_ns + std::max(k_rest_ns, 20 * (measured_ns - begun_ns));
     return {};
   }
-  // At most a fifth of the time, much of which is waiting for the disk; a twentieth while there is
-  // nothing to gain.
+  // Clean at most a fifth of the time, much of which is spent waiting for the disk. Use a twentieth
+  // while there is nothing to gain.
   const std::uint64_t factor = range.first == range.second ? 20 : short_of_space() ? 0 : 4;
   clean_at_ns_ = now_ns() + std::min(factor * (now_ns() - begun_ns), 5 * k_rest_ns);
   return {};
 }
 
-// Looks only at tables whose runs may have died since the last look. False at the end of a round.
+// Measures only tables whose runs may have died since they were last measured. False at the end of
+// a round.
 bool stream_store::measure_next() {
   const streams_summary now = streams_->summary();
   for (std::uint64_t bytes = 0; next_measured_ < manifest_.tables.size(); ++next_measured_) {
@@ -94,8 +95,8 @@ status stream_store::measure(storage::run_file& table, std::uint64_t read_bytes)
   return {};
 }
 
-// The end of the tables from `first` on whose live records fill one segment; at least one, unless
-// that is damaged.
+// Returns the end of the range of tables, starting at `first`, whose live records fill one segment.
+// Includes at least one table, unless that one is damaged.
 std::size_t stream_store::fill_segment(std::size_t first, std::size_t end) const {
   const std::uint64_t limit =
       short_of_space() ? 0
@@ -112,7 +113,7 @@ std::size_t stream_store::fill_segment(std::size_t first, std::size_t end) const
   return end;
 }
 
-// Two segments further on, the damaged one has certainly ended.
+// The damaged segment is sure to end within two segment sizes.
 void stream_store::evacuate(record_offset position) {
   static_cast<void>(repair(position));
   std::uint64_t end = streams_->summary().applied.next_position.value();
@@ -124,7 +125,8 @@ void stream_store::evacuate(record_offset position) {
   evacuate_to_ = std::max(evacuate_to_, end);
 }
 
-// A log without dead records is never copied, and one that dies from its front hardly ever.
+// Chooses tables to move out of the log. A log without dead records is never copied, and one whose
+// oldest records die first is rarely copied.
 std::pair<std::size_t, std::size_t> stream_store::choose_in_log() const {
   const std::size_t first = cleaned_count();
   std::size_t end = first;
@@ -148,7 +150,8 @@ std::pair<std::size_t, std::size_t> stream_store::choose_in_log() const {
   return {first, fill_segment(first, end)};
 }
 
-// One that no member has repaired. It can be written again if no live record is affected.
+// Chooses a damaged table that no member has repaired. It can be rewritten if no live record is
+// affected.
 std::pair<std::size_t, std::size_t> stream_store::choose_damaged() {
   const std::uint64_t removals = streams_->summary().removals;
   for (std::size_t i = 0; i < manifest_.tables.size(); ++i) {
@@ -160,7 +163,7 @@ std::pair<std::size_t, std::size_t> stream_store::choose_damaged() {
   return {};
 }
 
-// The one with the most dead bytes, or small neighbours.
+// Chooses the cleaned segment with the most dead bytes, or small neighbours to merge.
 std::pair<std::size_t, std::size_t> stream_store::choose_cleaned() const {
   const run_files& tables = manifest_.tables;
   const std::size_t count = cleaned_count();
@@ -176,7 +179,7 @@ std::pair<std::size_t, std::size_t> stream_store::choose_cleaned() const {
       best = {i, i + 1};
       most = dead_bytes;
     }
-    // Only if the older is not much larger, so that no record is copied often.
+    // Merge only if the older one is not much larger, so that no record is copied often.
     const bool merges = most == 0 && i + 1 < count &&
                         tables[i + 1]->info.file_bytes < small_bytes &&
                         tables[i]->info.file_bytes <= 2 * tables[i + 1]->info.file_bytes;

@@ -44,7 +44,7 @@ status stream_store::receive(raft::node_id from, peer_kind kind, const shared_by
 
 // --- the sender ----------------------------------------------------------------------------------
 
-// The state files up to that checkpoint, newest first, as if they were one.
+// Serves the state files up to that checkpoint, newest first, as one byte sequence.
 status stream_store::serve_state(const wire::copy_request& request, wire::copy_answer& answer) {
   keep_states_until_ns_ = now_ns() + k_keep_ns;
   auto state = std::ranges::find(manifest_.states.rbegin(), manifest_.states.rend(), request.state,
@@ -202,7 +202,7 @@ status stream_store::take_runs(const wire::copy_answer& answer) {
     position = r.position + r.count;
   }
   if (!job.wanted) {
-    // Members that have failed at an earlier record may have the next damaged one.
+    // Members that lacked a good copy of an earlier record may have one of the next.
     const raft::node_id source = std::exchange(job.sources, peers_).back();
     std::erase(job.sources, source);
     job.sources.push_back(source);
@@ -221,7 +221,7 @@ status stream_store::take_runs(const wire::copy_answer& answer) {
   if (!complete && !full) return {};
   const auto made = std::exchange(job.writer, {})->finish(answer.next);
   if (!made) {
-    job.sources.resize(1);  // others would not help
+    job.sources.resize(1);  // another member would not help
     return made.error();
   }
   if (job.wanted) {
@@ -238,7 +238,7 @@ status stream_store::take_runs(const wire::copy_answer& answer) {
   return {};
 }
 
-// All of it is committed, so readers may see it at once, although the log is still behind.
+// The copy is committed, so readers may see it at once, although the log is still behind.
 status stream_store::finish_catch_up() {
   auto state = files_.read_state({&job_->state, 1});
   if (!state) return state.error();

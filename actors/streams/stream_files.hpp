@@ -15,7 +15,7 @@ struct state_file_info {
   [[nodiscard]] std::string name() const;
 };
 
-/// Names the files that count. Others are left over from an interrupted change.
+/// Lists the files in use. Any others are left over from an interrupted change.
 struct manifest {
   std::uint64_t last_number = 0;
   std::vector<state_file_info> states;  ///< oldest first
@@ -23,7 +23,7 @@ struct manifest {
   run_files copied;  ///< of an unfinished copy; they follow the leading cleaned `tables`
 };
 
-/// Waits for the disk. Errors of reads as block_reader; of writes disk_full, io_error.
+/// Blocks on the disk. Reads fail like block_reader; writes fail with disk_full or io_error.
 class stream_files {
 public:
   stream_files(storage::env& env, const std::string& log_directory);
@@ -32,13 +32,14 @@ public:
   [[nodiscard]] result<manifest> read_manifest() const;
   /// Atomic, and durable on return.
   [[nodiscard]] status write_manifest(const manifest& content) const;
-  /// Removes the files that `content` does not name. Only while nothing reads or writes them.
+  /// Removes the files that `content` does not name. Call it only while no thread uses them.
   void remove_others(const manifest& content) const;
 
   /// Reads all files, and returns what is wrong with each.
   [[nodiscard]] std::vector<error> verify() const;
 
-  /// Calls `row(key, value)` for each row that counts. It returns false if that is malformed.
+  /// Calls `row(key, value)` for the newest version of each row. `row` returns false if the row is
+  /// malformed.
   [[nodiscard]] status read_rows(
       std::span<const state_file_info> states,
       const std::function<bool(std::uint64_t, std::string_view)>& row) const;

@@ -9,7 +9,7 @@ namespace {
 using storage::run;
 using storage::run_floor;
 
-/// Runs or streams that are looked at under the state's lock at a time.
+/// Most runs or streams to examine while holding the state's lock.
 constexpr std::size_t k_look_rows = 1024;
 constexpr std::uint64_t k_search_bytes_max = 64 * k_mib_bytes;
 
@@ -57,7 +57,7 @@ std::uint64_t records_below(const run& r, std::uint64_t offset) {
   return offset - std::min(offset, r.offset + r.cut);
 }
 
-/// An estimate, and less than its size if any record remains.
+/// Estimates the size of the run's first `records`. Less than the run's size if any record remains.
 std::uint64_t bytes_of_first(const run& r, std::uint64_t records) {
   return r.size * records / (r.count - r.cut);
 }
@@ -73,7 +73,7 @@ void cut_front(run& r, shared_bytes& bytes, std::uint64_t records) {
   r.checksum = checksum32(bytes.span());
 }
 
-/// Appends the bytes of runs of one table; after a failure, of those before it.
+/// Appends the bytes of runs from one table, and stops at the first failure.
 status read_runs(const storage::log_reader& log, const run_tables& tables, std::size_t table,
                  std::span<const run> runs, bool cached_only, std::vector<shared_bytes>& to) {
   if (table < tables.files.size() && tables.files[table]->info.cleaned)
@@ -154,7 +154,7 @@ private:
     return {};
   }
 
-  /// Replaces runs_.
+  /// Replaces runs_ with the stream's runs in one table.
   status find(const stream_view& s, std::size_t table, const run_floor& from,
               std::size_t count_max) {
     runs_.clear();
@@ -292,7 +292,8 @@ private:
       if (count < runs_.size() || count == wanted || records_ >= request_.max_records) break;
     }
     if (!reply_.frames.empty()) return {};
-    // The cleaner of this node, or of the one that it has copied, knew later entries.
+    // The records were removed by a cleaner that had applied later entries: this node's, or that of
+    // the node it copied from.
     return error{
         errc::unavailable,
         fmt::format("offset {} is being removed, and this node is still catching up", next)};
@@ -332,7 +333,7 @@ private:
     return {};
   }
 
-  /// Adds what is live of runs_ and has the prefix.
+  /// Adds the live runs in runs_ whose stream has the prefix.
   status read_matching(const run_tables& tables, std::size_t table, std::uint64_t from) {
     std::vector<run> chosen;
     std::vector<std::pair<std::string, std::uint64_t>> facts;  // name, records to skip
@@ -395,7 +396,7 @@ private:
 
   status list_streams() {
     if (cached_only_) return error{errc::would_block, "a list may take long"};
-    // No name has the characters 0x01 and 0x7f.
+    // Stream names never contain 0x01 or 0x7f.
     const auto after = [this](std::string_view name) {
       return group_of(name).empty() ? std::string(name) + '\x01'
                                     : std::string(group_of(name)) + '\x7f';
@@ -444,7 +445,7 @@ private:
     return s.name.starts_with(request_.stream) && !s.name.starts_with('_');
   }
 
-  // By id, so that the end of the list has all streams that were created meanwhile.
+  // Lists streams by id, so that those created during the backup come at the end.
   status save_streams(proto::backup_page& page) {
     std::uint64_t id = request_.offset.value();
     std::vector<stream_view> views;
@@ -477,7 +478,7 @@ private:
     return {};
   }
 
-  // Dead runs too, while they are on the disk: they were live at an earlier point in time.
+  // Includes dead runs that are still on disk, because a restore to an earlier time needs them.
   status save_runs(proto::backup_page& page) {
     const auto [applied, tables] = streams_.with_state(
         [](const stream_state& state, const auto& now) { return std::pair(state.applied(), now); });

@@ -82,7 +82,7 @@ status stream_store::step() {
                       saved_.next_position.value() < evacuate_to_;
   const status saved = wanted ? save() : commit();
   if (saved.code() == errc::io_error) return saved;
-  // Also if the disk was too full for the checkpoint: cleaning makes room.
+  // Clean even if the disk was too full for the checkpoint, because cleaning makes room.
   if (!job_ && now_ns() >= clean_at_ns_) {
     if (auto cleaned = clean(); !cleaned) return cleaned;
   }
@@ -134,7 +134,8 @@ status stream_store::write_checkpoint() {
   return {};
 }
 
-// Once the changes are as large as the oldest file, so that the cost follows the changes.
+// Merges the state files once the changes are as large as the oldest file, so that the cost is
+// proportional to the changes.
 status stream_store::merge_states() {
   const auto& states = manifest_.states;
   if (states.size() < 4 || now_ns() < keep_states_until_ns_) return {};
@@ -192,7 +193,7 @@ status stream_store::commit() {
   return {};
 }
 
-// What the durable manifest no longer needs.
+// Releases files and log entries that the durable manifest no longer needs.
 void stream_store::release() {
   if (caught_up_) out_.copied = copy_ended{*std::exchange(caught_up_, {}), true};
   std::erase_if(old_states_,
@@ -213,7 +214,7 @@ void stream_store::release() {
   }
 }
 
-// One file at a time, and the state files after the last. The log has its own scrubber.
+// Verifies one run file at a time, and then the state files. The log has its own scrubber.
 void stream_store::scrub() {
   const std::size_t steps = manifest_.tables.size() + 1;
   if (config_.scrub_interval_ns == 0 || now_ns() < scrub_at_ns_) return;

@@ -20,7 +20,7 @@ struct stream_store_config {
   std::uint64_t scrub_interval_ns = 0;  ///< all files are read once in this time; 0: never
 };
 
-/// The log may drop what lies below both.
+/// The log may drop entries that lie below both limits.
 struct trim_log {
   record_offset begin;
   log_index first_kept;
@@ -28,7 +28,7 @@ struct trim_log {
   bool operator==(const trim_log&) const = default;
 };
 
-/// The leader no longer has the entries that this node needs, but a checkpoint.
+/// The leader no longer has the entries that this node needs, and offers a checkpoint instead.
 struct copy_wanted {
   raft::node_id from;
   log_index index;    ///< the checkpoint's last entry
@@ -38,7 +38,7 @@ struct copy_wanted {
 /// Answers the latest copy_wanted.
 struct copy_ended {
   log_index index;
-  bool done = false;  ///< the streams are durable up to there, and need nothing of the log
+  bool done = false;  ///< the streams are durable up to `index`, without the log
 };
 
 struct stream_event {
@@ -76,28 +76,28 @@ public:
                std::shared_ptr<const storage::log_reader> log);
   ~stream_store();
 
-  /// Loads the newest checkpoint if `fits(its last entry, whether it needs the log's entries)`.
-  /// Otherwise, or if it is damaged: corruption, and nothing has changed. Call this first.
+  /// Loads the newest checkpoint if `fits(its last entry, whether it needs the log's entries)`. If
+  /// it does not fit or is damaged, returns corruption and changes nothing. Call this first.
   [[nodiscard]] status load(const std::function<bool(raft::log_position, bool)>& fits);
-  /// Instead: removes all files, so that the log is applied from its first entry.
+  /// The alternative to load(): removes all files, so that the log is applied from its first entry.
   [[nodiscard]] status reset();
   /// Writes a checkpoint if anything has changed; durable on return. disk_full: try again later.
   /// io_error: the node must stop.
   [[nodiscard]] status save();
 
-  /// Does what is due, at most about one segment of it.
+  /// Does the work that is due, up to about one segment's worth.
   [[nodiscard]] stream_effects work();
 
   /// The other members.
   void set_peers(std::vector<raft::node_id> peers) { peers_ = std::move(peers); }
-  /// Replaces an earlier one, and keeps the records that it has copied.
+  /// Starts a copy. Replaces an earlier request, but keeps the records already copied.
   void catch_up(const copy_wanted& wanted);
   /// invalid_argument: malformed.
   [[nodiscard]] status receive(raft::node_id from, peer_kind kind, const shared_bytes& head,
                                const shared_bytes& body);
-  /// A reader has failed at this position. If its table or records are damaged, they are copied
-  /// from another member. Returns would_block while that is in progress (ask again after work()),
-  /// ok if it may read again, else why not.
+  /// Call this when a reader has failed at `position`. If its table or records are damaged, they
+  /// are copied from another member. Returns would_block while that is in progress (call again
+  /// after work()), ok if the read may be retried, or else the error.
   [[nodiscard]] status repair(record_offset position);
   /// The entry at this position is damaged, and no member's log has it. They may have cleaned it,
   /// so this node gets the records from them and cleans that far too.
@@ -106,7 +106,7 @@ public:
   [[nodiscard]] stream_store_counts counts() const;
 
 private:
-  /// What the cleaner and the repair know of a run file.
+  /// Cleaner and repair state of a run file.
   struct table_facts {
     std::optional<std::uint64_t> removals;  // when its live bytes were measured
     log_index applied;                      // likewise

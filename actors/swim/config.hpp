@@ -9,11 +9,12 @@ namespace cairn::swim {
 struct config {
   /// The protocol period T' (SWIM 3.1) of a healthy member: one member is probed in each.
   std::uint32_t probe_interval_ms = 1000;
-  /// After this long without an answer others are asked to probe, too. Below probe_interval_ms.
+  /// After this long without an answer, other members are asked to probe too. Must be below
+  /// probe_interval_ms.
   std::uint32_t probe_timeout_ms = 500;
-  /// How many are asked (k in SWIM 3.1).
+  /// Number of members asked to probe (k in SWIM 3.1).
   std::uint32_t indirect_probes = 3;
-  /// Largest health score S (Lifeguard IV-A): an unhealthy member is up to S+1 times as patient.
+  /// Largest health score S (Lifeguard IV-A): an unhealthy member waits up to S+1 times as long.
   std::uint32_t health_max = 8;
   /// Suspicion timeout (Lifeguard IV-B). The minimum is alpha * log10(members) * probe_interval;
   /// the maximum is beta times that. The given number of confirmations reduces it from maximum to
@@ -23,7 +24,7 @@ struct config {
   std::uint32_t suspicion_confirmations = 3;
   /// A claim is passed on lambda * ceil(log10(members + 1)) times (SWIM 4.1).
   std::uint32_t retransmit_lambda = 4;
-  /// Claims on one message, unless it is a sync.
+  /// Most claims per message, except in a sync.
   std::size_t claims_per_message_max = 12;
   /// Interval between full syncs with one other member. Longer in large groups: see
   /// full_sync_interval_ms().
@@ -35,9 +36,9 @@ struct config {
   /// Whether gossip may add members. If false, only introduce() adds them, and gossip only changes
   /// states.
   bool strangers = true;
-  /// Members in any state. Nobody is added beyond it.
+  /// Most members, counting all states. Further ones are not added.
   std::size_t members_max = 4096;
-  /// Pings on behalf of others at a time.
+  /// Most concurrent pings on behalf of other members.
   std::size_t relays_max = 256;
 };
 

@@ -19,7 +19,7 @@ core::core(const config& settings, member_info self, random_source& random, std:
       next_probe_ms_(now_ms + random.below(settings.probe_interval_ms)),
       next_sync_ms_(now_ms + random.below(settings.sync_interval_ms)),
       next_ask_failed_ms_(now_ms + settings.failed_probe_interval_ms),
-      // Random, so that answers to a predecessor of the same name are not taken for ours.
+      // Random, so that answers to an earlier run of this member are not mistaken for ours.
       next_sequence_(random.next()) {
   CAIRN_CHECK(!self_.empty(), "a member without a name");
   CAIRN_CHECK(config_.probe_timeout_ms < config_.probe_interval_ms, "probe timeout of {} ms",
@@ -69,7 +69,8 @@ void core::introduce(std::uint64_t now_ms, info_ptr info) {
   run(now_ms);
   retired_.erase(info->node_id);
   if (members_.find(info->node_id) != nullptr) return;
-  add_unknown({info->node_id, member_state::alive, 0, {}, info}, false);  // hearsay
+  // Incarnation 0: not confirmed by the member.
+  add_unknown({info->node_id, member_state::alive, 0, {}, info}, false);
 }
 
 void core::retire(std::uint64_t now_ms, const std::string& node) {
@@ -166,7 +167,7 @@ void core::forget_left() {
   for (const auto& node : gone) {
     members_.remove(node);
     news_.remove(node);
-    // retired_ keeps the name: the driver retires few, and each of them once.
+    // The name stays in retired_, which stays small: the driver retires few members, once each.
   }
 }
 

@@ -56,8 +56,8 @@ struct counters {
   std::uint64_t probes = 0;
   std::uint64_t probes_failed = 0;   ///< unanswered, directly and through others
   std::uint64_t suspicions = 0;      ///< begun by this member
-  std::uint64_t objections = 0;      ///< this member said that it is alive after all
-  std::uint64_t claims_refused = 0;  ///< incarnations that leap, no room for one more member
+  std::uint64_t objections = 0;      ///< times this member refuted a claim about itself
+  std::uint64_t claims_refused = 0;  ///< the incarnation jumped too far, or the table is full
   std::uint64_t stalls = 0;          ///< this member did not run for longer than a probe interval
 };
 
@@ -71,7 +71,7 @@ public:
 
   /// Time has passed.
   void tick(std::uint64_t now_ms);
-  /// @pre malformed(m) accepts it, and `from` is who the link says.
+  /// @pre malformed(m) accepts the message, and `from` is the sender as identified by the link.
   void receive(std::uint64_t now_ms, const std::string& from, const message& m);
   /// Adds a member that the driver knows. It counts as alive until it fails to answer. A known
   /// member keeps its state. @pre not null.
@@ -79,18 +79,19 @@ public:
   /// Marks a member as left, regardless of its own claims, until it is introduced again. No effect
   /// if unknown.
   void retire(std::uint64_t now_ms, const std::string& node);
-  /// Hint. Up: both compare all they know. Down: probe at once, through others.
+  /// A hint from the driver. Link up: both members exchange their full state. Link down: probe at
+  /// once, through other members.
   void link_changed(std::uint64_t now_ms, const std::string& node, bool up);
   /// What others are told about this member. @pre the same name.
   void set_info(std::uint64_t now_ms, member_info info);
-  /// Says goodbye to some of the others. From now on nothing is probed or answered.
+  /// Tells some members that this one is leaving. Afterwards it neither probes nor answers.
   void leave(std::uint64_t now_ms);
 
   // ---- outputs
 
-  /// What to do since the last time.
+  /// Returns the outputs since the last call.
   [[nodiscard]] outputs take();
-  /// When tick() is due; it may come earlier or later.
+  /// When tick() is next due. Calling it earlier or later is safe.
   [[nodiscard]] std::uint64_t next_wake_ms() const;
 
   [[nodiscard]] const member_table& members() const { return members_; }
@@ -99,15 +100,15 @@ public:
   [[nodiscard]] const counters& counted() const { return counters_; }
 
 private:
-  // A probe that is not decided yet.
+  // A probe in progress.
   struct probe {
     std::uint64_t sequence = 0;
     std::string target;
     std::uint64_t indirect_ms = 0;  // when others are asked
     std::uint64_t ends_ms = 0;
     bool indirect = false;
-    std::vector<std::string> helpers;  // were asked
-    std::vector<std::string> silent;   // of them: have not even sent a nack
+    std::vector<std::string> helpers;  // members asked to probe
+    std::vector<std::string> silent;   // helpers that have not even sent a nack
   };
   // A ping on behalf of another member.
   struct relay {
@@ -171,14 +172,14 @@ private:
   std::set<std::string> retired_;
   outputs outputs_;
   counters counters_;
-  // Below, "clock" is the driver's time without the time in which this member did not run.
+  // Below, "clock" is the driver's time minus the time during which this member was stalled.
   std::uint64_t clock_ms_;
   std::uint64_t lost_ms_ = 0;
   std::uint64_t next_probe_ms_;
   std::uint64_t next_sync_ms_;
   std::uint64_t next_ask_failed_ms_;
   std::uint64_t next_sequence_;
-  std::uint64_t introduced_myself_ms_ = 0;  // to somebody who does not seem to know this member
+  std::uint64_t introduced_myself_ms_ = 0;  // to a peer that did not seem to know us
   bool leaving_ = false;
 };
 

@@ -69,7 +69,7 @@ void core::object(std::uint64_t incarnation) {
 }
 
 void core::add_unknown(const claim& c, bool is_news) {
-  if (!c.info) return;  // told by somebody who hears more; a sync will tell
+  if (!c.info) return;  // cannot add a member without info; a sync will bring it
   if (members_.size() >= config_.members_max || c.incarnation >= k_incarnation_leap_max) {
     ++counters_.claims_refused;
     return;
@@ -91,7 +91,7 @@ void core::confirm(const claim& c) {
   }
 }
 
-// Takes over a claim that overrides what is known. @pre known, and not this member itself.
+// Adopts a claim that overrides what is known. @pre `node` is known, and is not this member.
 void core::become(const std::string& node, const claim& c, bool is_news) {
   const auto before = members_.find(node)->state;
   const auto old_incarnation = members_.find(node)->incarnation;
@@ -120,7 +120,7 @@ void core::become(const std::string& node, const claim& c, bool is_news) {
   }
 }
 
-// This member got no answer. @pre alive or suspect.
+// Suspects a member that did not answer our probe. @pre it is alive or suspect.
 void core::accuse(const std::string& node) {
   const auto& known = *members_.find(node);
   const claim c{node, member_state::suspect, known.incarnation, self_, nullptr};

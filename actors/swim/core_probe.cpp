@@ -83,7 +83,8 @@ void core::on(const std::string& from, const ping_request& body) {
     return;
   }
   if (relays_.size() >= config_.relays_max || members_.find(body.target) == nullptr) return;
-  // The nack must be back before the asker's time is over: 80 % of the timeout (Lifeguard IV-A).
+  // The nack must arrive before the requester times out, so send it after 80% of the timeout
+  // (Lifeguard IV-A).
   const auto nack_after_ms = config_.probe_timeout_ms * 4 / 5;
   relay r{next_sequence_++,
           body.target,

@@ -27,7 +27,7 @@ void dissemination::take(std::size_t count, std::uint32_t limit, const std::stri
     if (one.news.node != except) order.push_back(&one);
   }
   const auto chosen = order.begin() + static_cast<std::ptrdiff_t>(std::min(count, order.size()));
-  // The youngest of those that were sent equally often.
+  // Among claims sent equally often, prefer the newest.
   std::partial_sort(order.begin(), chosen, order.end(), [](const item* a, const item* b) {
     if (a->urgent != b->urgent) return a->urgent;
     return a->sent != b->sent ? a->sent < b->sent : a->number > b->number;

@@ -15,12 +15,12 @@ public:
   /// Replaces any queued claim about the same member. State changes are urgent and new members are
   /// not, so that many joins do not delay news of a failure.
   void add(claim news, bool urgent);
-  /// Is there something about `node`?
+  /// True if a claim about `node` is queued.
   [[nodiscard]] bool has(const std::string& node) const;
   void remove(const std::string& node);
 
-  /// Appends up to `count` claims to `to`, none about `except`, and counts them as sent; what was
-  /// sent `limit` times is forgotten.
+  /// Appends up to `count` claims to `to`, none about `except`, and counts them as sent. Drops
+  /// claims that have been sent `limit` times.
   void take(std::size_t count, std::uint32_t limit, const std::string& except,
             std::vector<claim>& to);
 

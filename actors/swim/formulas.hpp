@@ -12,7 +12,7 @@ namespace cairn::swim {
 /// everybody with high probability). At least lambda.
 [[nodiscard]] std::uint32_t retransmit_limit(const config& c, std::size_t members);
 
-/// How many further accusers count in a group of `members`: none where there cannot be that many.
+/// Number of further accusers that count in a group of `members`. 0 if the group is too small.
 [[nodiscard]] std::uint32_t confirmations_wanted(const config& c, std::size_t members);
 
 struct suspicion_range {
@@ -22,9 +22,8 @@ struct suspicion_range {
 /// Min and Max of Lifeguard IV-B for a group of `members`.
 [[nodiscard]] suspicion_range suspicion_bounds(const config& c, std::size_t members);
 
-/// How long a suspect has, with `confirmations` accusers besides the first of `wanted`:
-///   max(Min, Max - (Max - Min) * log(C + 1) / log(K + 1))      (Lifeguard IV-B)
-/// Min if none are wanted.
+/// Suspicion timeout after C of K wanted confirmations, not counting the first accuser (Lifeguard
+/// IV-B): max(Min, Max - (Max - Min) * log(C + 1) / log(K + 1)). Min if K is 0.
 [[nodiscard]] std::uint64_t suspicion_timeout_ms(suspicion_range range, std::uint32_t confirmations,
                                                  std::uint32_t wanted);
 

@@ -19,7 +19,7 @@ struct member {
   std::string by;              ///< who suspected it or declared it failed; empty for alive
 
   [[nodiscard]] const std::string& node() const { return info->node_id; }
-  /// What to tell others. `with_info`: a claim of alive always carries it.
+  /// The claim to gossip about this member. A claim of alive has the info even without `with_info`.
   [[nodiscard]] claim as_claim(bool with_info) const;
 };
 
@@ -36,7 +36,7 @@ public:
   [[nodiscard]] const std::vector<member>& all() const { return members_; }
   [[nodiscard]] std::size_t size() const { return members_.size(); }
   [[nodiscard]] std::size_t count(member_state state) const;
-  /// Alive and suspect: who takes part.
+  /// Number of alive and suspect members.
   [[nodiscard]] std::size_t active() const {
     return count(member_state::alive) + count(member_state::suspect);
   }

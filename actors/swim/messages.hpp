@@ -12,7 +12,7 @@
 
 namespace cairn::swim {
 
-/// What somebody says about a member; travels on every message (SWIM 4.1).
+/// A statement about a member's state. Claims are attached to every message (SWIM 4.1).
 struct claim {
   std::string node;
   member_state state = member_state::alive;
@@ -21,28 +21,28 @@ struct claim {
   info_ptr info;   ///< always with alive; may be missing otherwise
 };
 
-/// Answer me (SWIM 3.1).
+/// Asks for an ack (SWIM 3.1).
 struct ping {
   std::uint64_t sequence = 0;
 };
-/// Ping `target` for me (SWIM 3.1).
+/// Asks the receiver to ping `target` on the sender's behalf (SWIM 3.1).
 struct ping_request {
   std::uint64_t sequence = 0;
   std::string target;
 };
-/// To a ping, or to a ping_request whose target has answered.
+/// Answers a ping, or a ping_request whose target has answered.
 struct ack {
   std::uint64_t sequence = 0;
 };
-/// To a ping_request: I am here, but the target has not answered me yet (Lifeguard IV-A).
+/// Answers a ping_request whose target has not answered yet (Lifeguard IV-A).
 struct nack {
   std::uint64_t sequence = 0;
 };
-/// The claims are all that the sender knows.
+/// Its claims are the sender's full state.
 struct sync {
   bool want_answer = false;
 };
-/// Nothing but claims.
+/// Carries only claims.
 struct gossip {};
 
 using message_body = std::variant<ping, ping_request, ack, nack, sync, gossip>;
@@ -55,8 +55,8 @@ struct message {
 /// Stable lower-case name of the body, such as "ping-request".
 [[nodiscard]] std::string_view name_of(const message_body& body);
 
-/// Why no honest member can have sent this, or an empty text: names missing or too long,
-/// incarnations beyond the limit, alive without information.
+/// Why the message is invalid, or empty. Checks for missing or overlong names, incarnations beyond
+/// the limit, and claims of alive without info.
 [[nodiscard]] std::string_view malformed(const message& m);
 
 }  // namespace cairn::swim

@@ -6,8 +6,8 @@
 namespace cairn::swim {
 
 void probe_schedule::add(const std::string& node, random_source& random) {
-  // A random place in the round: before at_ means that its first turn is in the next one. Swapping
-  // keeps it cheap, and what it displaces is in random order anyway.
+  // Insert at a random place. If that is before at_, its first turn is in the next round. A swap is
+  // cheap, and the order is random anyway.
   const auto place = random.below(order_.size() + 1);
   order_.push_back(node);
   if (place < at_) {

@@ -11,7 +11,7 @@ namespace cairn::swim {
 
 class suspicion {
 public:
-  /// `members`: size of the group now; it is not looked at again.
+  /// `members`: the current size of the group. Later changes have no effect.
   suspicion(const config& c, std::size_t members, std::string first_accuser, std::uint64_t now_ms)
       : range_(suspicion_bounds(c, members)),
         wanted_(confirmations_wanted(c, members)),

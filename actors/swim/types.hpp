@@ -15,12 +15,12 @@ namespace cairn::swim {
 /// the wire format.
 enum class member_state : std::uint8_t {
   alive = 1,
-  suspect = 2,  ///< did not answer; has time to object
-  failed = 3,   ///< did not object. Stays listed: it may come back, and gossip shrinks no quorum
-  left = 4,     ///< said goodbye, or was removed by an operator
+  suspect = 2,  ///< did not answer; has time to refute
+  failed = 3,   ///< did not refute; stays listed, as it may return and still counts for quorums
+  left = 4,     ///< announced that it leaves, or was removed by an operator
 };
 
-/// What a member tells about itself. Only the member changes it, with a new incarnation.
+/// A member's description of itself. Only that member changes it, with a new incarnation.
 struct member_info {
   std::string node_id;
   std::uint64_t number = 0;  ///< Raft's; 0: not a member of the cluster yet
@@ -38,8 +38,8 @@ using info_ptr = std::shared_ptr<const member_info>;
 
 /// Longest text in a claim: names, addresses, versions.
 inline constexpr std::size_t k_text_bytes_max = 255;
-/// Incarnations from here on are refused: no honest member gets there, and one message must not use
-/// up the number space.
+/// Incarnations from here on are refused. No correct member reaches this, and one bad message must
+/// not exhaust the range.
 inline constexpr std::uint64_t k_incarnation_limit = std::uint64_t{1} << 62U;
 /// Largest accepted increase of an incarnation. A member adds one per refutation, so a larger jump
 /// is invalid.
@@ -60,11 +60,11 @@ inline constexpr std::uint64_t k_incarnation_leap_max = std::uint64_t{1} << 32U;
   return "unknown";
 }
 
-/// Where random numbers come from: injected, so that a run can be repeated.
+/// The source of random numbers. It is injected, so that a run can be repeated.
 class random_source {
 public:
   virtual ~random_source() = default;
-  /// Any 64 bits, uniformly.
+  /// Returns 64 uniformly distributed bits.
   [[nodiscard]] virtual std::uint64_t next() = 0;
   /// Below `limit`; 0 if that is 0. The bias of the remainder does not matter here.
   [[nodiscard]] std::size_t below(std::size_t limit) { return limit == 0 ? 0 : next() % limit; }

@@ -15,11 +15,11 @@
 
 namespace cairn::wire {
 
-/// Longest time that a forwarded append may have left; encoders cut what is longer.
+/// Largest remaining deadline of a forwarded append. Encoders clamp longer ones.
 inline constexpr std::uint32_t k_remaining_ms_max = 3'600'000;
 
 struct forwarded_append {
-  shared_bytes payload;  ///< one write (proto/command.hpp): not looked into here
+  shared_bytes payload;  ///< one write (proto/command.hpp); opaque here
   std::uint32_t record_count = 0;
   std::uint32_t remaining_ms = 0;  ///< of its deadline, when it was sent
 };
@@ -48,15 +48,15 @@ struct forwarded_outcomes {
   std::uint64_t batch = 0;
   /// append_outcome::id is the position of the item in its batch.
   append_outcomes outcomes;
-  raft::node_id leader;  ///< according to the sender; nobody: unknown
+  raft::node_id leader;  ///< according to the sender; k_nobody: unknown
 };
 
-/// Kind append_outcomes, lane control; several if there are many. A detail is cut to
+/// Kind append_outcomes, lane control; split into several envelopes if needed. A detail is cut to
 /// k_detail_bytes_max. @pre every id is below k_items_max.
 [[nodiscard]] std::vector<envelope_parts> encode_outcomes(const forwarded_outcomes& outcomes);
-/// A code that this version does not know becomes outcome_unknown. Whether `id` is in the batch is
-/// for the receiver to check.
-/// invalid_argument: no outcomes, over a limit, or a field out of range; the detail names it.
+/// A code that this version does not know becomes outcome_unknown. The receiver must check that
+/// `id` is in the batch. invalid_argument: no outcomes, over a limit, or a field out of range; the
+/// detail names it.
 [[nodiscard]] result<forwarded_outcomes> decode_outcomes(const shared_bytes& head,
                                                          const shared_bytes& body);
 

@@ -26,7 +26,8 @@ struct copy_answer {
 
 [[nodiscard]] envelope_parts encode_copy(const copy_request& request);
 [[nodiscard]] envelope_parts encode_copy(const copy_answer& answer);
-/// invalid_argument. The receiver checks the numbers against what it has, or has asked for.
+/// invalid_argument: malformed. The receiver must check the numbers against its own state or
+/// request.
 [[nodiscard]] result<copy_request> decode_copy_request(const shared_bytes& head,
                                                        const shared_bytes& body);
 [[nodiscard]] result<copy_answer> decode_copy_answer(const shared_bytes& head,

@@ -7,7 +7,7 @@
 
 namespace cairn::wire {
 
-/// Everything but the payload, which belongs into the body.
+/// Encodes everything but the payload, which goes into the body.
 void put_entry(v1::RaftEntry* to, const raft::entry& e);
 
 /// invalid_argument: a field is out of range, or the body is too short; the detail names it.

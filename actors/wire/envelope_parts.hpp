@@ -20,16 +20,17 @@ namespace cairn::wire {
 using actors::peer_kind;
 using actors::peer_lane;
 
-/// Largest head. Far above what an encoder makes: k_head_bytes_wanted and one message more.
+/// Largest head. Encoders stay far below it: they exceed k_head_bytes_wanted by at most one
+/// message.
 inline constexpr std::size_t k_head_bytes_max = 2 * k_mib_bytes;
 /// Largest body: the largest Raft entry plus a margin.
 inline constexpr std::size_t k_body_bytes_max = 65 * k_mib_bytes;
 /// An encoder begins a new envelope when a message would take it beyond one of these.
 inline constexpr std::size_t k_head_bytes_wanted = 128 * 1024;
 inline constexpr std::size_t k_body_bytes_wanted = 1 * k_mib_bytes;
-/// Messages, entries, appends or outcomes of one envelope.
+/// Most messages, entries, appends or outcomes in one envelope.
 inline constexpr std::size_t k_items_max = 32 * 1024;
-/// Longest text for diagnostics; encoders cut what is longer.
+/// Longest text for diagnostics; encoders truncate longer ones.
 inline constexpr std::size_t k_detail_bytes_max = 1024;
 
 struct envelope_parts {
@@ -44,7 +45,7 @@ class body_writer {
 public:
   void add(const shared_bytes& payload);
   [[nodiscard]] std::size_t size_bytes() const { return size_bytes_; }
-  /// What was added, in that order; empty again afterwards.
+  /// Returns the payloads in the order they were added, and resets the writer.
   [[nodiscard]] shared_bytes finish();
 
 private:
@@ -71,7 +72,7 @@ private:
 
   shared_bytes body_;
   std::size_t at_ = 0;
-  bool whole_ = true;  // body_ is all that its owner keeps
+  bool whole_ = true;  // body_ is its owner's entire buffer
 };
 
 /// invalid_argument: the head or the body is beyond its limit.

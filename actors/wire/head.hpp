@@ -1,5 +1,5 @@
 #pragma once
-// Heads as bytes, and the refusals that all codecs share. Only for the sources of this folder.
+// Serialization of heads, and errors that all codecs share. Private to this folder.
 
 #include "storage/base/bytes.hpp"
 #include "storage/base/check.hpp"
@@ -12,7 +12,7 @@
 
 namespace cairn::wire {
 
-/// @pre below 2 GiB, as everything that keeps to our limits is.
+/// @pre the message is below 2 GiB, which our limits guarantee.
 template <class Message>
 [[nodiscard]] shared_bytes head_bytes(const Message& message) {
   const auto size = message.ByteSizeLong();
@@ -23,7 +23,7 @@ template <class Message>
   return {std::move(buffer), view};
 }
 
-/// False: not such a message. @pre check_sizes() accepts `head`.
+/// False if `head` is not such a message. @pre check_sizes() accepts `head`.
 template <class Message>
 [[nodiscard]] bool parse_head(const shared_bytes& head, Message& to) {
   return to.ParseFromArray(head.data(), static_cast<int>(head.size()));

@@ -13,7 +13,7 @@
 
 namespace cairn::actors {
 
-/// What an envelope is about. Numbers are the wire's and never reused.
+/// The kind of an envelope. The numbers are part of the wire format and never reused.
 enum class peer_kind : std::uint8_t {
   raft = 1,
   swim = 2,
@@ -31,9 +31,9 @@ inline constexpr std::uint8_t k_peer_kind_last = 10;
 /// counted. A higher kind closes the link.
 inline constexpr std::uint8_t k_peer_kind_reserved_last = 63;
 
-/// Each lane is a connection of its own, so that what is on `control` (heartbeats, votes,
-/// acknowledgements, swim) never waits behind what is on `bulk` (entries, snapshots, forwarded
-/// appends). Order holds within a lane only.
+/// Each lane has its own connection, so that `control` (heartbeats, votes, acknowledgements, SWIM)
+/// never waits behind `bulk` (entries, snapshots, forwarded appends). Order is kept only within a
+/// lane.
 enum class peer_lane : std::uint8_t { control = 0, bulk = 1 };
 inline constexpr std::size_t k_peer_lanes = 2;
 
@@ -51,8 +51,7 @@ struct peer_envelope {
   shared_bytes body;
 };
 
-/// What `x` takes on the wire without BASP's own header. 0: a name is too long or there are more
-/// than 4 GiB.
+/// Size of `x` on the wire, without BASP's header. 0: a name is too long, or a part exceeds 4 GiB.
 [[nodiscard]] inline std::uint64_t peer_envelope_bytes(const peer_envelope& x) {
   if (x.cluster_id.size() > k_peer_name_bytes_max || x.sender.size() > k_peer_name_bytes_max ||
       x.log.size() > k_peer_name_bytes_max || x.head.size() > UINT32_MAX ||

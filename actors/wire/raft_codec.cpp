@@ -232,7 +232,7 @@ result<raft::message_body> decode_body(const v1::RaftMessage& from, body_reader&
   return error{errc::internal, "unknown kind of message"};
 }
 
-// One message, with the part of the body that is its own.
+// Decodes one message with its part of the body.
 result<raft::message> decode_message(const v1::RaftMessage& from, const v1::RaftBatch& batch,
                                      body_reader body) {
   auto what = decode_body(from, body);

@@ -1,8 +1,8 @@
 #pragma once
 // Raft messages <-> peer envelopes (cairn.v1.RaftBatch).
 //
-// Messages may be lost, duplicated and reordered between replicas, so what is sent together need
-// not arrive together: an encoder is free to spread messages over envelopes and lanes.
+// Raft tolerates lost, duplicated and reordered messages, so an encoder may spread messages over
+// envelopes and lanes.
 
 #include "actors/raft/messages.hpp"
 #include "actors/wire/envelope_parts.hpp"
@@ -17,16 +17,16 @@ namespace cairn::wire {
 /// lossy and get everything twice.
 [[nodiscard]] peer_lane lane_of(const raft::message& m);
 
-/// Everything that goes to one node now, in as few envelopes as limits and lanes allow; control
-/// first. Payloads are copied once, or not at all if there is one.
-/// @pre all have the same `from` and `to`, and raft::malformed() accepts them.
+/// Encodes messages to one node in as few envelopes as limits and lanes allow; control first.
+/// Payloads are copied once, or not at all if there is one. @pre all have the same `from` and `to`,
+/// and raft::malformed() accepts them.
 [[nodiscard]] std::vector<envelope_parts> encode_raft(std::span<const raft::message> messages);
 
 struct raft_batch {
   raft::node_id from;
   raft::node_id to;
   std::vector<raft::message> messages;  ///< all of them between these two
-  std::uint32_t unknown = 0;            ///< passed over: kinds that this version does not know
+  std::uint32_t unknown = 0;            ///< skipped messages of unknown kinds
 };
 
 /// Payloads do not keep the rest of `body` alive. Each message has passed raft::malformed(). The

@@ -19,11 +19,11 @@ struct repair_request {
   log_index end;
 };
 
-/// Payloads that an answer carries at most, unless its first entry alone is larger.
+/// Size limit for the payloads of an answer. The first entry may exceed it.
 inline constexpr std::uint64_t k_repair_bytes_wanted = 4 * k_mib_bytes;
 
-/// The first entries of those that were asked for. None: the sender cannot read them either, and
-/// `detail` says why.
+/// A prefix of the requested entries. Empty: the sender cannot read them either, and `detail` says
+/// why.
 struct repair_answer {
   std::uint64_t id = 0;
   std::string detail;
@@ -39,9 +39,9 @@ struct repair_answer {
 
 /// Kind answer, lane bulk. @pre at most k_items_max entries, within k_body_bytes_max.
 [[nodiscard]] envelope_parts encode_repair_answer(const repair_answer& answer);
-/// The entries are contiguous, and as well formed as those of a Raft append; whether they were
-/// asked for is for the receiver to check. invalid_argument: not an answer, over a limit, or a
-/// field out of range; the detail names it.
+/// The entries are contiguous, and as well formed as those of a Raft append. The receiver must
+/// check that it asked for them. invalid_argument: not an answer, over a limit, or a field out of
+/// range; the detail names it.
 [[nodiscard]] result<repair_answer> decode_repair_answer(const shared_bytes& head,
                                                          const shared_bytes& body);
 

@@ -10,8 +10,7 @@ namespace cairn::wire {
 inline constexpr std::size_t k_claims_max = 4096;
 
 /// Kind swim, lane control. Claims beyond k_claims_max or the size of a head are left out, as if
-/// they had got lost.
-/// @pre swim::malformed() accepts it.
+/// they were lost. @pre swim::malformed() accepts it.
 [[nodiscard]] envelope_parts encode_swim(const swim::message& m);
 
 /// An unknown message kind becomes a gossip with its claims. Claims with an unknown state are
