@@ -1,6 +1,6 @@
-# Generated classes have their own target, without our warning flags. Their include path is the one of the
-# .proto file: #include "proto/cairn/v1/record.pb.h". The C++ namespace of proto/log/v1/log.proto is
-# proglog::v1.
+# Generated classes have their own target, without our warning flags. Their include path is the one
+# of the .proto file: #include "proto/cairn/v1/record.pb.h". The C++ namespace of
+# proto/log/v1/log.proto is proglog::v1, because `log` would clash with the C function.
 set(generated_dir ${PROJECT_BINARY_DIR}/generated)
 file(MAKE_DIRECTORY ${generated_dir})
 

@@ -64,7 +64,7 @@ struct backup_page {
 /// format.
 [[nodiscard]] result<backup_page> decode_page(const shared_bytes& bytes);
 
-/// At least the encoded size.
+/// An upper bound of the encoded size.
 [[nodiscard]] std::size_t saved_bytes(const saved_stream& s);
 
 }  // namespace cairn::proto

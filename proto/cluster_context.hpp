@@ -16,7 +16,7 @@ namespace cairn::proto {
 struct cluster_member {
   std::uint64_t number = 0;  ///< Raft's; never given to another node
   std::string node_id;
-  std::string data_id;  ///< of the data directory: tells a wiped node from the one it was
+  std::string data_id;  ///< identifies the data directory, to detect a wiped node
   std::string peer;     ///< ADDRESS:PORT that other nodes dial
   std::string http;     ///< for clients; empty: none
   std::string grpc;     ///< for clients; empty: none
@@ -27,8 +27,9 @@ struct cluster_member {
 
 struct cluster_context {
   std::string cluster_id;
-  std::uint64_t next_number = 1;  ///< the first one that was never given out
-  /// Ascending in number. Those of the configuration, and those that the last change has removed.
+  std::uint64_t next_number = 1;  ///< the lowest number never assigned
+  /// Sorted by number. Includes the members of the configuration, and those that the last change
+  /// removed.
   std::vector<cluster_member> members;
   std::uint32_t version = k_cluster_version_first;  ///< in effect once committed
 
@@ -47,16 +48,16 @@ inline constexpr std::size_t k_address_bytes_max = 128;  // host and port
 inline constexpr std::size_t k_zone_bytes_max = 64;
 inline constexpr std::size_t k_context_members_max = 128;
 
-/// The rules above, names not empty, numbers from 1, ascending, below next_number.
-/// invalid_argument names the member and the field.
+/// Checks the limits above. Names must not be empty, and numbers must ascend from 1 and stay below
+/// next_number. invalid_argument names the member and the field.
 [[nodiscard]] status validate(const cluster_context& context);
 /// The same for one member; `number` may be 0.
 [[nodiscard]] status validate(const cluster_member& member);
 
 /// @pre validate() accepts it.
 [[nodiscard]] shared_bytes encode(const cluster_context& context);
-/// invalid_argument: no ClusterContext, or not a valid one. Fields that this version does not know
-/// are skipped.
+/// invalid_argument: not a valid ClusterContext. Fields that this version does not know are
+/// skipped.
 [[nodiscard]] result<cluster_context> decode_cluster_context(byte_span bytes);
 
 }  // namespace cairn::proto

@@ -1,6 +1,6 @@
 #pragma once
-// What nodes ask of each other about their cluster: cairn.v1.ClusterRequest and ClusterAnswer.
-// Heads of peer envelopes; there is no body.
+// Membership requests between nodes: cairn.v1.ClusterRequest and ClusterAnswer. They are heads of
+// peer envelopes without a body.
 
 #include "proto/cluster_context.hpp"
 #include "storage/base/errc.hpp"
@@ -14,8 +14,8 @@ namespace cairn::proto {
 
 /// Sent by a node that wants to become a member, or a member that has started.
 struct announce_request {
-  cluster_member node;                                  ///< number 0: not a member of anything yet
-  std::string cluster_id;                               ///< empty: likewise
+  cluster_member node;     ///< number 0: not a member of any cluster yet
+  std::string cluster_id;  ///< empty: likewise
   std::uint32_t version_max = k_cluster_version_first;  ///< highest cluster version it allows
 };
 
@@ -25,12 +25,12 @@ struct remove_request {
 
 struct transfer_request {
   std::string log;
-  std::string node_id;  ///< empty: to whom the leader likes
+  std::string node_id;  ///< empty: the leader chooses
 };
 
-/// To a node that waits for a cluster: announce yourself to these.
+/// Asks a node that is waiting for a cluster to announce itself to these peers.
 struct invite_request {
-  std::string node_id;  ///< whom the inviter believes to talk to
+  std::string node_id;  ///< the node that the inviter expects to reach
   std::string cluster_id;
   std::vector<std::string> peers;
 };
@@ -38,17 +38,17 @@ struct invite_request {
 struct cluster_request {
   std::uint64_t id = 0;           ///< chosen by the sender; echoed in the answer
   bool forwarded = false;         ///< not to be forwarded again
-  std::uint32_t deadline_ms = 0;  ///< what is left of it
+  std::uint32_t deadline_ms = 0;  ///< the remaining time
   std::variant<announce_request, remove_request, transfer_request, invite_request> ask;
 };
 
 struct cluster_answer {
   std::uint64_t id = 0;
   errc code = errc::none;
-  std::string detail;        ///< with a code: why, for people
-  bool final = false;        ///< with a code: asking again will not help
+  std::string detail;        ///< with an error code: the message
+  bool final = false;        ///< with an error code: a retry will not help
   std::string cluster_id;    ///< of the responder; empty: not a member
-  std::uint64_t number = 0;  ///< announce: the asker's
+  std::uint64_t number = 0;  ///< announce: the sender's member number
   cluster_context context;   ///< as the leader knows it; without members: unknown
   std::string leader;        ///< node id, empty: unknown
   std::uint32_t version = k_cluster_version_first;  ///< announce: the committed cluster version

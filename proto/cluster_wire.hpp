@@ -1,5 +1,5 @@
 #pragma once
-// Between the structs of cluster_context.hpp and the generated classes. For proto/ alone.
+// Converts between the structs of cluster_context.hpp and the generated classes. Private to proto/.
 
 #include "proto/cairn/v1/cluster.pb.h"
 #include "proto/cluster_context.hpp"
@@ -9,14 +9,14 @@ namespace cairn::proto::wire {
 void to_wire(const cluster_member& from, cairn::v1::ClusterMember& to);
 void to_wire(const cluster_context& from, cairn::v1::ClusterContext& to);
 [[nodiscard]] cluster_member from_wire(const cairn::v1::ClusterMember& from);
-/// Valid, or invalid_argument.
+/// Returns a valid context, or invalid_argument.
 [[nodiscard]] result<cluster_context> from_wire(const cairn::v1::ClusterContext& from);
 
 [[nodiscard]] shared_bytes serialized(const google::protobuf::MessageLite& message);
 [[nodiscard]] bool parse(byte_span bytes, google::protobuf::MessageLite& message);
 
-/// invalid_argument unless `text` has at most `most` bytes, none of them a control character, and,
-/// if `needed`, at least one.
+/// invalid_argument if `text` has more than `most` bytes, has a control character, or is empty
+/// although `needed`.
 [[nodiscard]] status check_text(std::string_view field, std::string_view text, std::size_t most,
                                 bool needed);
 

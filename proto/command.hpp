@@ -1,7 +1,7 @@
 // Commands: what data entries carry. A command is a header, followed by its records if it is an
 // append. Every replica applies them in order (actors/state). Layout in docs/formats/record.md.
 //
-// To a reader of cairn.v1.RecordBatch a header is an unknown field. So neighbouring appends are one
+// To a reader of cairn.v1.RecordBatch a header is an unknown field. So consecutive appends form one
 // batch without a copy.
 #pragma once
 
@@ -15,7 +15,7 @@
 
 namespace cairn::proto {
 
-/// Epochs and numbers of producers are below this: one more never overflows.
+/// Producer epochs and sequence numbers are below this, so adding one never overflows.
 inline constexpr std::uint64_t k_sequence_limit = std::uint64_t{1} << 63;
 /// Streams in one atomic append.
 inline constexpr std::size_t k_parts_max = 1000;
@@ -38,7 +38,7 @@ struct append_identity {
 /// The numbers are those on disk.
 enum class command_kind : std::uint8_t {
   append = 0,     ///< `records`, if the next offset is `expected`
-  create = 1,     ///< `number` is the record limit of the node that took it
+  create = 1,     ///< `number` is the record limit of the receiving node
   configure = 2,  ///< changes `settings`
   remove = 3,
   expire = 4,      ///< removes the stream if its `expire_ms` had passed at the time `number`
@@ -68,7 +68,7 @@ void put_durable_write(std::string& to, const durable_write& write);
 /// Fails the reader if the bytes are malformed. The result points into them.
 [[nodiscard]] durable_write take_durable_write(varint_reader& from);
 
-/// Points into memory of its creator.
+/// Does not own its strings and bytes.
 struct command {
   command_kind kind = command_kind::append;
   std::string_view stream{};

@@ -79,17 +79,17 @@ std::uint8_t* write_kind(std::uint8_t* to, value_kind kind) {
 
 // ---- decoding
 
-// Fields of one message. CodedInputStream also takes tags and lengths that are spelt in more than
-// the five bytes which the generated classes allow; this reader refuses them as those do.
+// Reads the fields of one message. CodedInputStream accepts tags and lengths longer than five
+// bytes. This reader refuses them, as the generated classes do.
 class field_reader {
 public:
-  // `depth_left`: groups may nest so deep (they occur only as unknown fields).
+  // `depth_left`: how deeply groups may nest. They occur only as unknown fields.
   field_reader(byte_span bytes, int depth_left)
       : size_(static_cast<int>(bytes.size())),
         depth_left_(depth_left),
         in_(reinterpret_cast<const std::uint8_t*>(bytes.data()), size_) {}
 
-  // The next tag, or 0 at the end and for a tag that no encoder makes.
+  // The next tag; 0 at the end or for an invalid tag.
   std::uint32_t tag() {
     const int before = in_.CurrentPosition();
     const auto tag = in_.ReadTag();
@@ -173,7 +173,7 @@ private:
   CodedInputStream in_;
 };
 
-// As the generated classes: a hundred levels, of which each message takes one.
+// As in the generated classes: 100 levels, one per nested message.
 constexpr int k_batch_depth = 100;
 constexpr int k_record_depth = k_batch_depth - 1;
 constexpr int k_header_depth = k_record_depth - 1;
@@ -199,7 +199,7 @@ bool decode_header(byte_span encoded, header_view& header) {
 }
 
 value_kind kind_of(std::uint64_t number) {
-  // As the generated classes do it: an enum field keeps the low 32 bits.
+  // As in the generated classes, an enum field keeps the low 32 bits.
   switch (static_cast<std::uint32_t>(number)) {
     case 0:
       return value_kind::json;

@@ -18,8 +18,8 @@
 
 namespace cairn::proto {
 
-/// What a value was sent as: cairn.v1.ValueKind. A number that this version does not know is read
-/// as `bytes`.
+/// The kind of a value: cairn.v1.ValueKind. A number that this version does not know is read as
+/// `bytes`.
 enum class value_kind : std::uint8_t { json = 0, text = 1, bytes = 2 };
 
 /// One header of a record: a UTF-8 name as the client spelt it, and any bytes.
@@ -54,7 +54,8 @@ public:
   };
 
   header_range() = default;
-  /// @pre `encoded_record` is a Record that batch_reader has accepted. `count` of its headers.
+  /// @pre `encoded_record` is a Record that batch_reader has accepted. `count` is the number of its
+  /// headers.
   header_range(byte_span encoded_record, std::uint32_t count)
       : encoded_record_(encoded_record), count_(count) {}
 
@@ -107,12 +108,11 @@ struct encoded_records {
 class batch_encoder {
 public:
   batch_encoder() = default;
-  /// Room for `size_bytes` of encoded records (a value costs at most k_record_overhead_bytes more
-  /// than itself), so that no byte is moved later.
+  /// Reserves `size_bytes` for encoded records, so that the buffer is never reallocated. A value
+  /// needs at most its own size plus k_record_overhead_bytes.
   explicit batch_encoder(std::size_t size_bytes) { reserve(size_bytes); }
 
-  /// Upper bound of what a record costs beyond its bytes when it has neither key, headers nor a
-  /// content type.
+  /// Largest overhead of a record without key, headers and content type.
   static constexpr std::size_t k_record_overhead_bytes = 14;
 
   void reserve(std::size_t size_bytes);
@@ -138,7 +138,7 @@ private:
   std::uint32_t record_count_ = 0;
 };
 
-/// Walks over the records of a batch without copying.
+/// Iterates over the records of a batch without copying.
 ///
 ///   batch_reader reader(payload);
 ///   record_view record;
@@ -159,10 +159,10 @@ public:
   /// when the batch is malformed.
   [[nodiscard]] bool skip(std::uint64_t count);
 
-  /// Records passed so far: next() gives the record with this number, from 0.
+  /// Number of records read or skipped so far.
   [[nodiscard]] std::uint64_t position() const { return position_; }
 
-  /// The batch of the records that have not been passed.
+  /// The remaining records, as a batch.
   [[nodiscard]] byte_span rest() const { return rest_; }
   [[nodiscard]] bool ok() const { return failed_.ok(); }
   /// corruption. @pre `!ok()`.

@@ -1,6 +1,6 @@
 #pragma once
-// How TraceStep.what starts for the steps that programs look for. Nodes send these words to each
-// other, so do not reword them.
+// Prefixes of TraceStep.what for the steps that programs look for. Nodes send them to each other,
+// so do not reword them.
 
 namespace cairn::proto {
 
