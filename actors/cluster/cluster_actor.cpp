@@ -338,13 +338,12 @@ void cluster_state::add(const change_cluster& wish, caf::response_promise promis
                             .leader = {},
                             .term = {}});
   }
-  invitations_.push_back(
-      {.node = wish.node,
-       .peer = wish.peer,
-       .deadline_ns = now_ns() + wish.timeout_ms * std::uint64_t{1'000'000},
-       .invited = false,
-       .last_reason = fmt::format("no node that waits to join answers at {}", wish.peer),
-       .promise = std::move(promise)});
+  invitations_.push_back({.node = wish.node,
+                          .peer = wish.peer,
+                          .deadline_ns = now_ns() + wish.timeout_ms * std::uint64_t{1'000'000},
+                          .invited = false,
+                          .last_reason = fmt::format("no node is waiting to join at {}", wish.peer),
+                          .promise = std::move(promise)});
   auto& added = invitations_.back();
   const auto members = current_members(*members_, context_);
   const auto known = std::find_if(members.begin(), members.end(),

@@ -21,7 +21,7 @@ std::string raft_state::why_refused() const {
   if (config_.admission->closing()) return config_.admission->closed_reason();
   if (auto why = replica_.why_refused(); !why.empty()) return why;
   if (!config_.admission->full()) return {};
-  return fmt::format("the queue is full: {} appends with {} of {} bytes wait",
+  return fmt::format("the queue is full: {} appends with {} of {} bytes are waiting",
                      config_.admission->queued_appends(), config_.admission->queued_bytes(),
                      config_.admission->queued_bytes_max());
 }

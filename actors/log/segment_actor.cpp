@@ -35,7 +35,7 @@ caf::result<caf::message> segment_state::read(read_request& request) {
   if (!room || !config_.admission->cold_reads.try_add(1)) {
     read_outcome refused;
     refused.code = errc::overloaded;
-    refused.detail = fmt::format("{} reads wait for the disk already",
+    refused.detail = fmt::format("{} reads are already waiting for the disk",
                                  room ? config_.admission->cold_reads.count() : in_flight_);
     return caf::make_message(std::move(refused));
   }

@@ -72,7 +72,7 @@ status validate(const configuration& config) {
   }
   if (config.voters.empty() && !members.empty()) return invalid("at least one voter is required");
   if (!disjoint(config.learners, united(config.voters, config.outgoing))) {
-    return invalid("a learner votes");
+    return invalid("a learner is also a voter");
   }
   for (const node_id node : config.learners_next) {
     if (!holds(config.outgoing, node) || holds(config.voters, node)) {
@@ -149,7 +149,7 @@ shared_bytes encode(const configuration& config) {
 }
 
 result<configuration> decode_configuration(const shared_bytes& payload) {
-  if (payload.size() < k_encoded_head_bytes) return invalid("configuration is cut short");
+  if (payload.size() < k_encoded_head_bytes) return invalid("configuration is truncated");
   const std::byte* data = payload.data();
   if (data[0] != std::byte{k_encoding_version}) {
     return invalid(fmt::format("configuration of version {}", std::to_integer<int>(data[0])));
@@ -161,7 +161,7 @@ result<configuration> decode_configuration(const shared_bytes& payload) {
     const auto count = std::to_integer<std::size_t>(data[1 + i]);
     if (count > k_members_max) return invalid("configuration names too many nodes");
     if (payload.size() - at < count * sizeof(std::uint64_t)) {
-      return invalid("configuration is cut short");
+      return invalid("configuration is truncated");
     }
     for (std::size_t n = 0; n < count; ++n, at += sizeof(std::uint64_t)) {
       sets[i]->emplace_back(load_le<std::uint64_t>(data + at));

@@ -19,7 +19,7 @@ void core::on(change_membership& in) {
     return refused(errc::too_large, "the configuration's context is too large");
   }
   auto next = changed(members(), in.changes);
-  if (!next) return refused(errc::invalid_argument, "no such change is possible here");
+  if (!next) return refused(errc::invalid_argument, "the change is invalid for this configuration");
   next->context = std::move(in.context);
   append_configuration(*next);
   membership_ = membership_proposal{in.id, log_.last_index()};
@@ -94,7 +94,7 @@ void core::on(const transfer_leadership& in) {
   if (fenced_ || role_ != role::leader) return refuse_transfer("not the leader");
   if (transferee_ != k_nobody)
     return refuse_transfer("a leadership transfer is already in progress");
-  if (in.target == config_.self) return refuse_transfer("the target leads already");
+  if (in.target == config_.self) return refuse_transfer("the target is already the leader");
   if (!members().is_voter(in.target)) return refuse_transfer("the target is not a voter");
   transferee_ = in.target;
   transfer_ticks_ = 0;

@@ -42,7 +42,7 @@ std::string_view core::refusal(const propose& in, errc& reason) const {
   reason = errc::overloaded;
   const std::uint64_t size_bytes = k_entry_overhead_bytes + in.payload.size();
   if (uncommitted_bytes_ > 0 && uncommitted_bytes_ + size_bytes > config_.uncommitted_bytes_max) {
-    return "too much is not committed yet";
+    return "too much data is waiting to be committed";
   }
   reason = errc::none;
   return {};

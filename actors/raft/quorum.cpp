@@ -5,7 +5,7 @@
 namespace cairn::raft {
 
 std::uint64_t majority_value(std::span<std::uint64_t> values) {
-  CAIRN_CHECK(!values.empty(), "majority of nobody");
+  CAIRN_CHECK(!values.empty(), "majority of an empty set");
   // In descending order, the value at place majority - 1 is reached by a majority.
   const auto place = static_cast<std::ptrdiff_t>(majority_of(values.size()) - 1);
   const auto nth = values.begin() + place;

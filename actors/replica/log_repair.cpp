@@ -294,7 +294,7 @@ void log_repair::take_entries(damage& of, raft::node_id from,
   for (const raft::entry& e : entries) {
     if (e.index < of.range.end_index) frames.push_back(frame_of(e));
   }
-  if (frames.empty()) return ask_another(of, "a member has sent other entries", false);
+  if (frames.empty()) return ask_another(of, "a member sent the wrong entries", false);
   const log_index base = of.range.where->header.base_index;
   const log_index first = of.range.first_index();
   const status done = scrubber_.replace(of.range, frames);
@@ -303,7 +303,7 @@ void log_repair::take_entries(damage& of, raft::node_id from,
     const bool theirs = done.code() == errc::invalid_argument;
     if (theirs) return ask_another(of, done.error().detail, false);
     of.write_failed = true;
-    of.why = "cannot write the good copy:  " + done.error().detail;
+    of.why = "cannot write the good copy: " + done.error().detail;
     of.next_peer = peers_.size();  // another copy would not help
     return;
   }

@@ -126,13 +126,12 @@ bool log_store::blank() const {
 status log_store::bootstrap(const raft::configuration& config) {
   if (!blank()) {
     return error{errc::already_exists,
-                 fmt::format("{}: this log has a configuration already", config_.directory)};
+                 fmt::format("{}: this log already has a configuration", config_.directory)};
   }
   if (auto s = raft::validate(config); !s) return s;
   if (config.voters.size() != 1 || config.joint()) {
-    return error{
-        errc::invalid_argument,
-        fmt::format("a new group begins with one voter, not with {}", config.voters.size())};
+    return error{errc::invalid_argument,
+                 fmt::format("a new group must have one voter, not {}", config.voters.size())};
   }
   const term_id term = std::max(hard_state_.current().term, k_first_term);
   // No entry may have a higher term than the hard state.

@@ -32,7 +32,7 @@ replica::replica(const replica_config& config, const raft::boot_state& boot,
       streams_(config.streams ? config.streams : std::make_shared<applied_streams>()),
       unapplied_(unapplied.begin(), unapplied.end()),
       first_position_(streams_->summary().applied.first_position) {
-  CAIRN_CHECK(config_.tick_ns > 0, "a tick takes no time");
+  CAIRN_CHECK(config_.tick_ns > 0, "tick_ns must be positive");
   elect_sole_voter();
 }
 
@@ -246,7 +246,7 @@ void replica::take_requests(const raft::proposal_answer& answer) {
     out.detail = std::string(answer.detail);
   } else if (answer.outcome == raft::proposal_outcome::unknown) {
     out.code = errc::outcome_unknown;
-    out.detail = "leadership was lost before the change was known to be done";
+    out.detail = "leadership was lost before the change was known to be committed";
   }
   changes_.erase(found);
   out_.requests.push_back(std::move(out));

@@ -139,11 +139,11 @@ void replica::receive(raft::node_id from, wire::forwarded_appends appends) {
     ++remote_items_;
     remote_bytes_ += size_bytes;
     if (!leads()) {
-      refuse(item, errc::unavailable, "this node does not lead");
+      refuse(item, errc::unavailable, "this node is not the leader");
     } else if (remote_items_ > config_.forwarded_items_max ||
                (remote_bytes_ > config_.forwarded_bytes_max && remote_bytes_ > size_bytes)) {
       refuse(item, errc::overloaded,
-             fmt::format("{} appends with {} bytes of other nodes wait for the disk already",
+             fmt::format("{} forwarded appends with {} bytes are already waiting for the disk",
                          remote_items_, remote_bytes_));
     } else {
       wait(std::move(item));

@@ -14,9 +14,9 @@ void replica::barrier(client_token client, std::uint64_t id, std::uint64_t deadl
     return end_barrier(asked, errc::unavailable, why);
   }
   if (barrier_count_ > config_.barriers_max) {
-    return end_barrier(
-        asked, errc::overloaded,
-        fmt::format("{} linearizable reads wait for the leader already", config_.barriers_max));
+    return end_barrier(asked, errc::overloaded,
+                       fmt::format("{} linearizable reads are already waiting for the leader",
+                                   config_.barriers_max));
   }
   waiting_barriers_.push_back(asked);
   ask_again_ = true;

@@ -310,7 +310,7 @@ private:
     for (std::uint64_t searched = 0, rows = 0;
          next < end && reply_.frames.empty() && searched < k_search_bytes_max;) {
       if (cached_only_ && rows >= k_look_rows)
-        return error{errc::would_block, "the search takes long"};
+        return error{errc::would_block, "the search may be slow"};
       out_.last_position = next;
       const std::size_t table = tables->find(next.value());
       runs_.clear();
@@ -395,7 +395,7 @@ private:
   }
 
   status list_streams() {
-    if (cached_only_) return error{errc::would_block, "a list may take long"};
+    if (cached_only_) return error{errc::would_block, "listing streams may be slow"};
     // Stream names never contain 0x01 or 0x7f.
     const auto after = [this](std::string_view name) {
       return group_of(name).empty() ? std::string(name) + '\x01'
@@ -433,7 +433,7 @@ private:
   }
 
   status save_page() {
-    if (cached_only_) return error{errc::would_block, "a page of a backup takes long"};
+    if (cached_only_) return error{errc::would_block, "reading a backup page may be slow"};
     proto::backup_page page;
     const status saved =
         request_.subject == read_subject::saved_runs ? save_runs(page) : save_streams(page);

@@ -12,7 +12,7 @@ result<shared_bytes> read_whole_file(env& env, const std::string& path, std::uin
   auto size = (*opened)->size_bytes();
   if (!size) return size.error();
   if (*size > bytes_max) {
-    return error{errc::corruption, fmt::format("{}: {} bytes are too many", path, *size)};
+    return error{errc::corruption, fmt::format("{}: file too large ({} bytes)", path, *size)};
   }
   auto owner = std::make_shared_for_overwrite<std::byte[]>(*size);
   const mutable_byte_span buffer(owner.get(), *size);

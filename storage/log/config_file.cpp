@@ -57,20 +57,20 @@ result<std::vector<stored_config>> decode_configs(const shared_bytes& bytes,
   const auto bad = [&](std::string_view why) {
     return error{errc::corruption, fmt::format("{}: {}", path, why)};
   };
-  if (bytes.size() < k_head_bytes + k_checksum_bytes) return bad("cut short");
+  if (bytes.size() < k_head_bytes + k_checksum_bytes) return bad("truncated");
   const std::size_t end = bytes.size() - k_checksum_bytes;
   if (load_le<std::uint64_t>(bytes.data() + end) != checksum64(bytes.span().first(end))) {
     return bad("the checksum does not match");
   }
-  if (load_le<std::uint64_t>(bytes.data()) != k_magic) return bad("not a file of configurations");
+  if (load_le<std::uint64_t>(bytes.data()) != k_magic) return bad("not a configuration file");
   const auto version = load_le<std::uint32_t>(bytes.data() + k_at_version);
-  if (version != k_version) return bad(fmt::format("version {} is not known", version));
+  if (version != k_version) return bad(fmt::format("unknown version {}", version));
   const auto count = load_le<std::uint32_t>(bytes.data() + k_at_count);
-  if (count > k_configs_max) return bad("impossible sizes");
+  if (count > k_configs_max) return bad("invalid sizes");
   std::vector<stored_config> configs;
   std::size_t at = k_head_bytes;
   for (std::uint32_t i = 0; i < count; ++i) {
-    if (end - at < k_config_head_bytes) return bad("impossible sizes");
+    if (end - at < k_config_head_bytes) return bad("invalid sizes");
     const std::byte* head = bytes.data() + at;
     stored_config config;
     config.index = log_index(load_le<std::uint64_t>(head));
@@ -78,7 +78,7 @@ result<std::vector<stored_config>> decode_configs(const shared_bytes& bytes,
     const auto payload = load_le<std::uint32_t>(head + k_at_config_bytes);
     at += k_config_head_bytes;
     if (payload > k_config_bytes_max || payload > end - at) {
-      return bad("impossible sizes");
+      return bad("invalid sizes");
     }
     config.payload = bytes.slice(at, payload);
     at += payload;

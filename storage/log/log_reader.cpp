@@ -214,7 +214,8 @@ status log_reader::read_runs(std::span<const run> runs, bool cached_only,
       });
     }
     if (done.code() == errc::offset_trimmed)
-      return error{errc::unavailable, fmt::format("entry {} has just left the log", runs[0].index)};
+      return error{errc::unavailable,
+                   fmt::format("entry {} was just trimmed from the log", runs[0].index)};
     if (!done) return done;
   }
   return {};

@@ -140,7 +140,7 @@ result<store_header> read_store_header(env& env, const std::string& directory, l
   if (!header) return header.error();
   if (header->base_index != base) {
     return error{errc::corruption,
-                 fmt::format("{}: file header at position 0: made for base index {}", path,
+                 fmt::format("{}: file header at position 0: belongs to base index {}", path,
                              header->base_index.value())};
   }
   if (header->log_id != log_id) {
@@ -299,7 +299,7 @@ result<std::shared_ptr<segment>> load_active_segment(env& env, const std::string
       if (auto s = erase_frames(*handles->store, end, torn_end); !s) return s.error();
       report.torn_bytes += torn_end - end;
       report.warnings.push_back(
-          fmt::format("{}: cut {} bytes at position {}: a write that had never been acknowledged",
+          fmt::format("{}: cut {} bytes at position {}: an unfinished write, never acknowledged",
                       loaded->store_path, torn_end - end, end));
     }
     // A killed process may leave complete frames that were never synced. Sync them, because they

@@ -69,12 +69,12 @@ status segmented_log::check_frames(std::span<const frame_input> frames) const {
                 term.value());
     if (frame.timestamp_ms < time) {
       return error{errc::invalid_argument,
-                   fmt::format("entry {} has the time {}, before {} of the entry before",
+                   fmt::format("entry {} has timestamp {}, but the previous entry has {}",
                                index.value(), frame.timestamp_ms, time)};
     }
     if (frame.base_offset && *frame.base_offset != offset) {
       return error{errc::invalid_argument,
-                   fmt::format("entry {} is said to begin at offset {}, but the log is at {}",
+                   fmt::format("entry {} begins at offset {}, but the log ends at {}",
                                index.value(), frame.base_offset->value(), offset.value())};
     }
     if (frame.kind == frame_kind::data && frame.record_count == 0) {

@@ -91,8 +91,8 @@ status segmented_log::load_start(const std::vector<log_index>& bases) {
   if (env_.open(path, open_mode::read).code() == errc::not_found) {
     if (!bases.empty()) {
       return error{errc::corruption,
-                   fmt::format("{}: missing, although there are segments: where the log begins is "
-                               "not known",
+                   fmt::format("{}: missing, although there are segments: the start of the log is "
+                               "unknown",
                                path)};
     }
     // Create this file first, so that it exists whenever log.start does.
@@ -126,7 +126,7 @@ status segmented_log::check_names(const std::vector<log_index>& bases) const {
   }
   if (mark && mark->base_index > bases.back().value()) {
     return error{errc::corruption,
-                 fmt::format("{}: segment {} is missing: it has held data", directory_,
+                 fmt::format("{}: segment {} is missing, although it held data", directory_,
                              segment_file_name(log_index(mark->base_index), k_store_suffix))};
   }
   return {};

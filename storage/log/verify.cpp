@@ -79,7 +79,7 @@ private:
       report_.next_offset = found->first_offset;  // unless there are segments
       start_ = *found;
     } else {
-      damage(std::string(k_start_name), 0, "holds no start of a log");
+      damage(std::string(k_start_name), 0, "unsupported format");
     }
   }
 
@@ -156,7 +156,7 @@ private:
   /// Checks that this segment begins where the previous one ends.
   void check_joint(const std::string& name, log_index base, const store_header& header) {
     if (header.base_index != base) {
-      damage(name, 0, fmt::format("made for base index {}", header.base_index.value()));
+      damage(name, 0, fmt::format("belongs to base index {}", header.base_index.value()));
     }
     if (!expected_) return;
     if (header.base_offset != expected_->next_offset ||
@@ -179,7 +179,7 @@ private:
     if (durable > end) {
       damage(name, end, fmt::format("bad frame: everything below {} had been synced", durable));
     } else if (tail->frames_end_bytes > end || (scan.stopped_at_data && !header.recycled)) {
-      note(name, end, "a write that was cut short; the next start removes it");
+      note(name, end, "an unfinished write; the next start removes it");
     }
     return {};
   }
@@ -206,7 +206,7 @@ private:
 
   void check_ends(const std::vector<log_index>& bases) {
     if (bases.empty()) {
-      if (mark_) damage(std::string(k_mark_name), 0, "the log has held data, but has no segment");
+      if (mark_) damage(std::string(k_mark_name), 0, "all segment files are missing");
       return;
     }
     if (start_ && bases.front() > start_->index.next()) {
@@ -215,7 +215,7 @@ private:
     }
     if (mark_ && mark_->base_index > bases.back().value()) {
       damage(segment_file_name(log_index(mark_->base_index), k_store_suffix), 0,
-             "missing, although it has held data");
+             "missing, although it held data");
     }
   }
 

@@ -122,7 +122,7 @@ status run_file::scan(std::uint64_t position, std::uint64_t time_ms, std::size_t
   if (info.last_ms < time_ms) return {};
   // Restored runs keep their time, so a binary search could miss newer runs before them.
   while (info.first_ms == 0 && time_ms != 0) {
-    if (cached_only) return error{errc::would_block, "the search takes long"};
+    if (cached_only) return error{errc::would_block, "the search may be slow"};
     std::vector<run> some;
     if (auto found = scan(position, 0, 16 * k_block_runs, false, some); !found || some.empty())
       return found;

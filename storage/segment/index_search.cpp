@@ -9,7 +9,7 @@ namespace cairn::storage {
 
 result<std::unique_ptr<sealed_index>> sealed_index::open(env& env, const std::string& path,
                                                          std::uint64_t count) {
-  const error unusable{errc::not_found, path + ": has to be built from the store"};
+  const error unusable{errc::not_found, path + ": must be rebuilt from the store"};
   auto opened = env.open(path, open_mode::read);
   if (!opened) return unusable;
   auto made = std::unique_ptr<sealed_index>(new sealed_index(std::move(*opened), path, count));

@@ -42,7 +42,7 @@ result<store_header> decode_store_header(byte_span bytes, const std::string& pat
   const auto bad = [&](std::string_view what) {
     return error{errc::corruption, fmt::format("{}: file header at position 0: {}", path, what)};
   };
-  if (bytes.size() < k_store_header_bytes) return bad("cut short");
+  if (bytes.size() < k_store_header_bytes) return bad("truncated");
   const std::byte* p = bytes.data();
   if (as_text(bytes.first(k_magic.size())) != k_magic) return bad("not a store file");
   if (load_le<std::uint64_t>(p + k_at_checksum) != checksum64(bytes.first(k_at_checksum))) {
