@@ -9,6 +9,8 @@ cairn_library(streams
     state/stream_rows.cpp
     state/stream_state.cpp
     streams/applied_streams.cpp
+    streams/run_search.cpp
+    streams/stream_backup.cpp
     streams/stream_cleaner.cpp
     streams/stream_copy.cpp
     streams/stream_files.cpp

@@ -1,6 +1,6 @@
 #include "actors/streams/stream_reader.hpp"
 
-#include "actors/state/stream_state.hpp"
+#include "actors/streams/run_search.hpp"
 #include "proto/record_codec.hpp"
 
 namespace cairn::actors {
@@ -9,58 +9,7 @@ namespace {
 using storage::run;
 using storage::run_floor;
 
-/// Most runs or streams to examine while holding the state's lock.
-constexpr std::size_t k_look_rows = 1024;
 constexpr std::uint64_t k_search_bytes_max = 64 * k_mib_bytes;
-
-/// A copy of a stream's row. Its lowest offset and bytes are not known yet.
-struct stream_view {
-  stream_info info;
-  std::uint64_t id = 0;
-  std::uint64_t total_bytes = 0;
-  std::uint64_t last_position = 0;
-  run_floor floor;
-  std::shared_ptr<const run_tables> tables;
-};
-
-stream_view view_of(const stream_state& state, const stream_state::stream& s,
-                    std::shared_ptr<const run_tables> tables) {
-  const run_floor floor = state.floor_of(s);
-  return {{s.name,
-           {record_offset(floor.offset), record_offset(s.next_offset)},
-           s.total_bytes,
-           s.created_ms,
-           s.last_append_ms,
-           s.settings(),
-           s.durable ? durable_info(*s.durable) : durable_info{}},
-          s.id,
-          s.total_bytes,
-          s.last_position,
-          floor,
-          std::move(tables)};
-}
-
-record_frame frame_of(const run& r) {
-  const auto count =
-      static_cast<std::uint32_t>(r.stream == storage::k_event_stream ? 0 : r.count - r.cut);
-  return {record_offset(r.offset + r.cut),
-          count,
-          static_cast<unix_ms>(r.time_ms),
-          term_id(r.term),
-          log_index(r.index),
-          {},
-          record_offset(r.position + r.cut)};
-}
-
-/// How many of the run's stored records are below `offset`.
-std::uint64_t records_below(const run& r, std::uint64_t offset) {
-  return offset - std::min(offset, r.offset + r.cut);
-}
-
-/// Estimates the size of the run's first `records`. Less than the run's size if any record remains.
-std::uint64_t bytes_of_first(const run& r, std::uint64_t records) {
-  return r.size * records / (r.count - r.cut);
-}
 
 void cut_front(run& r, shared_bytes& bytes, std::uint64_t records) {
   proto::batch_reader rest(bytes.span());
@@ -73,24 +22,15 @@ void cut_front(run& r, shared_bytes& bytes, std::uint64_t records) {
   r.checksum = checksum32(bytes.span());
 }
 
-/// Appends the bytes of runs from one table, and stops at the first failure.
-status read_runs(const storage::log_reader& log, const run_tables& tables, std::size_t table,
-                 std::span<const run> runs, bool cached_only, std::vector<shared_bytes>& to) {
-  if (table < tables.files.size() && tables.files[table]->info.cleaned)
-    return tables.files[table]->read(runs, cached_only, to);
-  return log.read_runs(runs, cached_only, to);
-}
-
 /// One read.
-class reading {
+class reading : run_search {
 public:
   reading(const applied_streams& streams, const storage::log_reader& log,
           const read_request& request, bool cached_only, read_outcome& out)
-      : streams_(streams),
+      : run_search(cached_only, out),
+        streams_(streams),
         log_(log),
         request_(request),
-        cached_only_(cached_only),
-        out_(out),
         reply_(out.reply) {}
 
   status run_all() {
@@ -98,8 +38,10 @@ public:
     if (request_.subject == read_subject::streams) return list_streams();
     if (request_.subject == read_subject::defaults) return list_defaults();
     if (request_.subject == read_subject::saved_streams ||
-        request_.subject == read_subject::saved_runs)
-      return save_page();
+        request_.subject == read_subject::saved_runs) {
+      if (cached_only_) return error{errc::would_block, "reading a backup page may be slow"};
+      return read_backup_page(streams_, log_, request_, out_);
+    }
     stream_view s;
     if (auto found = open_stream(s); !found || s.id == 0) return found;
     if (request_.subject == read_subject::cursors) return {};
@@ -151,70 +93,6 @@ private:
       return error{errc::not_found,
                    fmt::format("stream '{}' has no cursor '{}'", request_.stream, request_.name)};
     }
-    return {};
-  }
-
-  /// Replaces runs_ with the stream's runs in one table.
-  status find(const stream_view& s, std::size_t table, const run_floor& from,
-              std::size_t count_max) {
-    runs_.clear();
-    out_.last_position = record_offset((*s.tables)[table].begin);
-    const status found = (*s.tables)[table].find(s.id, from, count_max, cached_only_, runs_);
-    std::erase_if(runs_, [&](const run& r) { return r.position > s.last_position; });
-    return found;
-  }
-
-  // The tables that have the stream's first runs from `from` on, oldest first. Each run names the
-  // one before it, so this visits only tables that have the stream. In a long log it also tries the
-  // middle, which turns the walk into a binary search for busy streams.
-  result<std::vector<std::size_t>> locate(const stream_view& s, const run_floor& from) {
-    std::vector<std::size_t> chain;
-    std::size_t low = s.tables->find(from.position);
-    for (std::size_t table = s.tables->find(s.last_position); table >= low;) {
-      if (auto found = find(s, table, {}, 1); !found) return found.error();
-      if (runs_.empty()) break;  // cleaned
-      chain.push_back(table);
-      if (!from.keeps(runs_[0]) || runs_[0].offset <= from.offset) break;
-      const std::size_t before = s.tables->find(runs_[0].previous);
-      if (before == table) break;  // likewise
-      table = before;
-      if (table < low + 4) continue;
-      const std::size_t middle = (low + table) / 2;
-      if (auto found = find(s, middle, {}, 1); !found) return found.error();
-      if (runs_.empty()) continue;
-      if (from.keeps(runs_[0]) && runs_[0].offset > from.offset) {
-        chain.clear();
-        table = middle;
-      } else {
-        low = middle;
-      }
-    }
-    std::ranges::reverse(chain);
-    return chain;
-  }
-
-  /// Leaves the first run that `from` keeps in runs_, and returns its first offset or the end.
-  result<record_offset> find_first(const stream_view& s, const run_floor& from) {
-    runs_.clear();
-    if (from.offset >= s.info.bounds.next.value()) return s.info.bounds.next;
-    const auto chain = locate(s, from);
-    if (!chain) return chain.error();
-    for (const std::size_t table : *chain) {
-      if (auto found = find(s, table, from, 1); !found) return found.error();
-      if (!runs_.empty()) return record_offset(std::max(from.offset, runs_[0].offset));
-    }
-    return s.info.bounds.next;
-  }
-
-  status find_lowest(stream_view& s) {
-    if (s.floor == run_floor{}) return {};
-    const auto lowest = find_first(s, s.floor);
-    if (!lowest) return lowest.error();
-    s.info.bounds.lowest = reply_.bounds.lowest = *lowest;
-    s.info.bytes = 0;
-    for (const run& r : runs_)
-      s.info.bytes =
-          s.total_bytes - r.bytes_before - bytes_of_first(r, records_below(r, lowest->value()));
     return {};
   }
 
@@ -432,98 +310,10 @@ private:
     }
   }
 
-  status save_page() {
-    if (cached_only_) return error{errc::would_block, "reading a backup page may be slow"};
-    proto::backup_page page;
-    const status saved =
-        request_.subject == read_subject::saved_runs ? save_runs(page) : save_streams(page);
-    if (saved) reply_.frames.emplace_back().payload = shared_bytes::from(proto::encode_page(page));
-    return saved;
-  }
-
-  [[nodiscard]] bool is_saved(const stream_state::stream& s) const {
-    return s.name.starts_with(request_.stream) && !s.name.starts_with('_');
-  }
-
-  // Lists streams by id, so that those created during the backup come at the end.
-  status save_streams(proto::backup_page& page) {
-    std::uint64_t id = request_.offset.value();
-    std::vector<stream_view> views;
-    const auto has_room = [&] {
-      return bytes_ < proto::k_page_bytes && views.size() < proto::k_page_rows;
-    };
-    for (int look = 0; look == 0 || (look < 1024 && page.next_id != 0 && has_room()); ++look) {
-      streams_.with_state([&](const stream_state& state, const auto& tables) {
-        page.end = state.applied().next_position.value();
-        if (look == 0) page.begin = page.end;
-        page.time_ms = state.applied().timestamp_ms;
-        page.last_stream_id = state.last_stream_id();
-        page.streams_max = state.streams_max();
-        if (id == 0) page.defaults.assign(state.defaults().begin(), state.defaults().end());
-        for (const auto end = id + k_look_rows; id < end && has_room(); ++id) {
-          const auto* const s = state.find(id);
-          if (s == nullptr || !is_saved(*s)) continue;
-          views.push_back(view_of(state, *s, tables));
-          page.streams.push_back({views.back().info, id, s->durable ? s->durable->last_seq : "",
-                                  state.cursors(*s, {})});
-          bytes_ += proto::saved_bytes(page.streams.back());
-        }
-        page.next_id = id > page.last_stream_id ? 0 : id;
-      });
-    }
-    for (std::size_t i = 0; i < views.size(); ++i) {
-      if (auto found = find_lowest(views[i]); !found) return found;
-      static_cast<stream_info&>(page.streams[i]) = std::move(views[i].info);
-    }
-    return {};
-  }
-
-  // Includes dead runs that are still on disk, because a restore to an earlier time needs them.
-  status save_runs(proto::backup_page& page) {
-    const auto [applied, tables] = streams_.with_state(
-        [](const stream_state& state, const auto& now) { return std::pair(state.applied(), now); });
-    page.begin = request_.offset.value();
-    page.end = std::min(request_.end, applied.next_position).value();
-    const std::uint64_t from = std::max(page.begin, applied.first_position.value());
-    const std::size_t table = tables->find(from);
-    if (table + 1 < tables->size()) page.end = std::min(page.end, (*tables)[table + 1].begin);
-    out_.last_position = record_offset(from);
-    if (auto found = (*tables)[table].scan(from, 0, proto::k_page_rows, false, runs_); !found)
-      return found;
-    if (runs_.size() == proto::k_page_rows) page.end = std::min(page.end, runs_.back().position);
-    std::vector<run> chosen;
-    for (std::size_t i = 0; i < runs_.size() && runs_[i].position < page.end;) {
-      streams_.with_state([&](const stream_state& state, const auto&) {
-        for (const auto end = std::min(i + k_look_rows, runs_.size()); i < end; ++i) {
-          if (bytes_ >= proto::k_page_bytes) page.end = std::min(page.end, runs_[i].position);
-          if (runs_[i].position >= page.end) return;
-          if (const auto* const s = state.find(runs_[i].stream); s == nullptr || is_saved(*s))
-            bytes_ += chosen.emplace_back(runs_[i]).size;
-        }
-      });
-    }
-    if (from > page.begin) page.cleaned_to = std::min(from, page.end);
-    if (table < tables->files.size() && tables->files[table]->info.cleaned)
-      page.cleaned_to = page.end;
-    std::vector<shared_bytes> bytes;
-    const status read = read_runs(log_, *tables, table, chosen, false, bytes);
-    if (!read) out_.last_position = record_offset(chosen[bytes.size()].position);
-    for (std::size_t i = 0; i < bytes.size(); ++i) {
-      const record_frame f = frame_of(chosen[i]);
-      page.runs.push_back({f.record_count == 0 ? chosen[i].previous : chosen[i].stream,
-                           f.base_offset.value(), f.record_count, f.position.value(),
-                           f.timestamp_ms, std::move(bytes[i])});
-    }
-    return read;
-  }
-
   const applied_streams& streams_;
   const storage::log_reader& log_;
   const read_request& request_;
-  const bool cached_only_;
-  read_outcome& out_;
   read_reply& reply_;
-  std::vector<run> runs_;
   std::uint64_t records_ = 0;
   std::uint64_t bytes_ = 0;
 };

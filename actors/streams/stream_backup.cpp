@@ -1,0 +1,111 @@
+// Reads the pages of a backup (proto/backup_page.hpp): the list of streams, and their runs.
+#include "actors/streams/run_search.hpp"
+#include "proto/backup_page.hpp"
+
+namespace cairn::actors {
+namespace {
+
+using storage::run;
+
+class page_reader : run_search {
+public:
+  page_reader(const applied_streams& streams, const storage::log_reader& log,
+              const read_request& request, read_outcome& out)
+      : run_search(false, out), streams_(streams), log_(log), request_(request) {}
+
+  // Lists streams by id, so that those created during the backup come at the end.
+  status save_streams(proto::backup_page& page) {
+    std::uint64_t id = request_.offset.value();
+    std::vector<stream_view> views;
+    const auto has_room = [&] {
+      return bytes_ < proto::k_page_bytes && views.size() < proto::k_page_rows;
+    };
+    for (int look = 0; look == 0 || (look < 1024 && page.next_id != 0 && has_room()); ++look) {
+      streams_.with_state([&](const stream_state& state, const auto& tables) {
+        page.end = state.applied().next_position.value();
+        if (look == 0) page.begin = page.end;
+        page.time_ms = state.applied().timestamp_ms;
+        page.last_stream_id = state.last_stream_id();
+        page.streams_max = state.streams_max();
+        if (id == 0) page.defaults.assign(state.defaults().begin(), state.defaults().end());
+        for (const auto end = id + k_look_rows; id < end && has_room(); ++id) {
+          const auto* const s = state.find(id);
+          if (s == nullptr || !is_saved(*s)) continue;
+          views.push_back(view_of(state, *s, tables));
+          page.streams.push_back({views.back().info, id, s->durable ? s->durable->last_seq : "",
+                                  state.cursors(*s, {})});
+          bytes_ += proto::saved_bytes(page.streams.back());
+        }
+        page.next_id = id > page.last_stream_id ? 0 : id;
+      });
+    }
+    for (std::size_t i = 0; i < views.size(); ++i) {
+      if (auto found = find_lowest(views[i]); !found) return found;
+      static_cast<stream_info&>(page.streams[i]) = std::move(views[i].info);
+    }
+    return {};
+  }
+
+  // Includes dead runs that are still on disk, because a restore to an earlier time needs them.
+  status save_runs(proto::backup_page& page) {
+    const auto [applied, tables] = streams_.with_state(
+        [](const stream_state& state, const auto& now) { return std::pair(state.applied(), now); });
+    page.begin = request_.offset.value();
+    page.end = std::min(request_.end, applied.next_position).value();
+    const std::uint64_t from = std::max(page.begin, applied.first_position.value());
+    const std::size_t table = tables->find(from);
+    if (table + 1 < tables->size()) page.end = std::min(page.end, (*tables)[table + 1].begin);
+    out_.last_position = record_offset(from);
+    if (auto found = (*tables)[table].scan(from, 0, proto::k_page_rows, false, runs_); !found)
+      return found;
+    if (runs_.size() == proto::k_page_rows) page.end = std::min(page.end, runs_.back().position);
+    std::vector<run> chosen;
+    for (std::size_t i = 0; i < runs_.size() && runs_[i].position < page.end;) {
+      streams_.with_state([&](const stream_state& state, const auto&) {
+        for (const auto end = std::min(i + k_look_rows, runs_.size()); i < end; ++i) {
+          if (bytes_ >= proto::k_page_bytes) page.end = std::min(page.end, runs_[i].position);
+          if (runs_[i].position >= page.end) return;
+          if (const auto* const s = state.find(runs_[i].stream); s == nullptr || is_saved(*s))
+            bytes_ += chosen.emplace_back(runs_[i]).size;
+        }
+      });
+    }
+    if (from > page.begin) page.cleaned_to = std::min(from, page.end);
+    if (table < tables->files.size() && tables->files[table]->info.cleaned)
+      page.cleaned_to = page.end;
+    std::vector<shared_bytes> bytes;
+    const status read = read_runs(log_, *tables, table, chosen, false, bytes);
+    if (!read) out_.last_position = record_offset(chosen[bytes.size()].position);
+    for (std::size_t i = 0; i < bytes.size(); ++i) {
+      const record_frame f = frame_of(chosen[i]);
+      page.runs.push_back({f.record_count == 0 ? chosen[i].previous : chosen[i].stream,
+                           f.base_offset.value(), f.record_count, f.position.value(),
+                           f.timestamp_ms, std::move(bytes[i])});
+    }
+    return read;
+  }
+
+private:
+  [[nodiscard]] bool is_saved(const stream_state::stream& s) const {
+    return s.name.starts_with(request_.stream) && !s.name.starts_with('_');
+  }
+
+  const applied_streams& streams_;
+  const storage::log_reader& log_;
+  const read_request& request_;
+  std::uint64_t bytes_ = 0;
+};
+
+}  // namespace
+
+status read_backup_page(const applied_streams& streams, const storage::log_reader& log,
+                        const read_request& request, read_outcome& out) {
+  page_reader reader(streams, log, request, out);
+  proto::backup_page page;
+  const status saved = request.subject == read_subject::saved_runs ? reader.save_runs(page)
+                                                                   : reader.save_streams(page);
+  if (saved) out.reply.frames.emplace_back().payload = shared_bytes::from(proto::encode_page(page));
+  return saved;
+}
+
+}  // namespace cairn::actors
