@@ -35,6 +35,7 @@
 
 #include "actors/raft/progress.hpp"
 #include "actors/raft/ready.hpp"
+#include "actors/raft/status.hpp"
 #include "actors/replica/messages.hpp"
 #include "actors/streams/stream_store.hpp"
 #include "storage/base/append.hpp"
@@ -171,16 +172,9 @@ struct request_transfer {
 inline constexpr std::uint64_t k_unknown = ~std::uint64_t{0};
 
 /// What a leader knows of a peer.
-struct raft_peer_report {
+struct raft_peer_report : raft::peer_status {
   raft::node_id node;
-  log_index match;
   record_offset match_offset;  ///< everything below is on the peer's disk
-  bool replicating = false;    ///< entries flow: the logs are known to agree up to `match`
-  bool active = false;         ///< heard from since the last quorum check
-  raft::send_state state = raft::send_state::probe;
-  log_index next;  ///< is sent next
-  std::uint64_t in_flight_bytes = 0;
-  std::uint64_t in_flight_messages = 0;
 };
 
 /// Another member, as seen by this node in any role.

@@ -329,7 +329,7 @@ void cluster_state::promote_learners() {
               // The learner must be reachable, and have all that was written before it joined.
               // A small lag is not enough: it may be stuck at an entry that we cannot read.
               const bool caught_up =
-                  peer.active && peer.replicating && peer.match >= group.members_index &&
+                  peer.active && peer.replicating() && peer.match >= group.members_index &&
                   peer.match.value() + k_promote_lag_entries >= group.commit.value();
               if (!caught_up || !raft::holds(group.members->learners, peer.node)) continue;
               operation op{.what = promotion_request{peer.node}};

@@ -39,8 +39,8 @@ void fill_peer(const raft_member_report& member, const raft_report& report, v1::
   out.set_match_index(peer->match.value());
   out.set_next_index(peer->next.value());
   out.set_match_offset(peer->match_offset.value());
-  out.set_in_flight_bytes(peer->in_flight_bytes);
-  out.set_in_flight_messages(peer->in_flight_messages);
+  out.set_in_flight_bytes(peer->window_bytes);
+  out.set_in_flight_messages(peer->window_messages);
   out.set_active(peer->active);
 }
 

@@ -43,16 +43,7 @@ raft_report raft_state::report() const {
   for (const auto& [node, peer] : status.peers) {
     // For a peer that is far behind, only a bound of its offset is known.
     const auto offset = log.offset_after(peer.match).value_or(log.start_offset());
-    auto& one = report.peers.emplace_back();
-    one.node = node;
-    one.match = peer.match;
-    one.match_offset = peer.match < log.start().index ? record_offset{} : offset;
-    one.replicating = peer.state == raft::send_state::replicate;
-    one.active = peer.active;
-    one.state = peer.state;
-    one.next = peer.next;
-    one.in_flight_bytes = peer.window_bytes;
-    one.in_flight_messages = peer.window_messages;
+    report.peers.push_back({peer, node, peer.match < log.start().index ? record_offset{} : offset});
   }
   report.first = status.start.index.next();
   report.applied = replica_.visible_index();

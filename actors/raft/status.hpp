@@ -13,10 +13,13 @@ struct peer_status {
   log_index match;
   log_index next;
   send_state state = send_state::probe;
-  std::uint64_t window_bytes = 0;
+  std::uint64_t window_bytes = 0;  ///< sent, but not acknowledged
   std::size_t window_messages = 0;
   bool active = false;  ///< heard from within the last one or two election timeouts
   bool heard = false;   ///< since the last quorum check
+
+  /// True if the logs are known to agree up to `match`, and entries are being sent.
+  [[nodiscard]] bool replicating() const { return state == send_state::replicate; }
 };
 
 struct core_status {

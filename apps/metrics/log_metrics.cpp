@@ -112,13 +112,13 @@ void collect_peers(const node_metric_sources& from, const actors::raft_report& r
     };
     // Until a peer's first answer a new leader does not know what it holds: 0 would look as if the
     // whole log were missing.
-    if (peer.replicating || peer.match.value() > 0) {
+    if (peer.replicating() || peer.match.value() > 0) {
       peers.sample(lag, name->second, behind(report.last.value(), peer.match.value()));
       peers.sample(records, name->second,
                    behind(report.next_offset.value(), peer.match_offset.value()));
     }
-    peers.sample(in_flight, name->second, as_double(peer.in_flight_bytes));
-    peers.sample(flows, name->second, peer.replicating ? 1 : 0);
+    peers.sample(in_flight, name->second, as_double(peer.window_bytes));
+    peers.sample(flows, name->second, peer.replicating() ? 1 : 0);
     peers.sample(active, name->second, peer.active ? 1 : 0);
   }
 }

@@ -229,12 +229,12 @@ private:
     for (const auto peer : config_.members()) {
       const bool here = !absent.contains(peer.value());
       if (peer != number) {
-        out.peers.push_back({.node = peer,
-                             .match = here ? index_ : log_index{},
-                             .match_offset = {},
-                             .replicating = here,
-                             .active = here,
-                             .next = here ? index_.next() : log_index{1}});
+        out.peers.push_back({{.match = here ? index_ : log_index{},
+                              .next = here ? index_.next() : log_index{1},
+                              .state = here ? raft::send_state::replicate : raft::send_state::probe,
+                              .active = here},
+                             peer,
+                             {}});
       }
     }
     return out;

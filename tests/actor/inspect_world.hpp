@@ -191,13 +191,12 @@ private:
             report.last = log_index(12);
             report.next_offset = record_offset(99);
             report.members = std::make_shared<const raft::configuration>(group);
-            report.peers.push_back({.node = raft::node_id(2),
-                                    .match = log_index(11),
-                                    .match_offset = record_offset(98),
-                                    .replicating = true,
-                                    .active = true,
-                                    .state = raft::send_state::replicate,
-                                    .next = log_index(12)});
+            report.peers.push_back({{.match = log_index(11),
+                                     .next = log_index(12),
+                                     .state = raft::send_state::replicate,
+                                     .active = true},
+                                    raft::node_id(2),
+                                    record_offset(98)});
             return report;
           },
           [](ask_log) {

@@ -170,7 +170,7 @@ TEST_CASE("raft actor: leadership is transferred, and who watches is told") {
   trio.run();
   REQUIRE(report->has_value());
   CHECK((*report)->peers.size() == 2);
-  CHECK((*report)->peers[0].replicating);
+  CHECK((*report)->peers[0].replicating());
   CHECK((*report)->members->voters.size() == 3);
   const auto refused = trio.ask<actors::request_answer>(leader, actors::change_members{});
   trio.run();
