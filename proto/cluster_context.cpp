@@ -87,12 +87,6 @@ const cluster_member* cluster_context::by_number(std::uint64_t number) const {
   return found == members.end() ? nullptr : &*found;
 }
 
-const cluster_member* cluster_context::by_node_id(std::string_view node_id) const {
-  const auto found = std::find_if(members.rbegin(), members.rend(),
-                                  [&](const auto& member) { return member.node_id == node_id; });
-  return found == members.rend() ? nullptr : &*found;
-}
-
 status validate(const cluster_member& member) {
   using wire::check_text;
   if (auto ok = check_text("node_id", member.node_id, k_node_id_bytes_max, true); !ok) return ok;

@@ -35,8 +35,6 @@ struct cluster_context {
 
   /// Null when there is none.
   [[nodiscard]] const cluster_member* by_number(std::uint64_t number) const;
-  /// The latest of that name.
-  [[nodiscard]] const cluster_member* by_node_id(std::string_view node_id) const;
 
   bool operator==(const cluster_context&) const = default;
 };

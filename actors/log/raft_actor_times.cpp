@@ -84,7 +84,6 @@ entry_timeline raft_state::timeline(const ask_timeline& question) const {
     out.peers.push_back(peers_.name_of(peer.node));
   out.way = *std::move(way);
   const auto& members = replica_.members();
-  out.peers_wanted = static_cast<std::uint32_t>(out.way.peers.size());
   out.voters = static_cast<std::uint32_t>(members.voters.size());
   out.segment = writing_segment_;
   return out;

@@ -334,10 +334,8 @@ core_status core::status() const {
                      peer.active};
   }
   s.window_bytes = log_.window_bytes();
-  s.uncommitted_bytes = uncommitted_bytes_;
   s.proposal_count = proposals_.size();
   s.read_count = reads_.size() + barred_reads_.size() + forwarded_reads_.size();
-  s.waiting_message_count = waiting_.size();
   s.election_elapsed_ticks = election_elapsed_ticks_;
   s.election_timeout_ticks = election_timeout_ticks_;
   s.stall_ticks = stall_ticks_;

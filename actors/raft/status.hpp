@@ -40,10 +40,8 @@ struct core_status {
   configuration config;
   std::map<node_id, peer_status> peers;  ///< of a leader
   std::uint64_t window_bytes = 0;        ///< entries in memory
-  std::uint64_t uncommitted_bytes = 0;
   std::size_t proposal_count = 0;
   std::size_t read_count = 0;
-  std::size_t waiting_message_count = 0;
   std::uint32_t election_elapsed_ticks = 0;  ///< since the leader, or a candidate, was heard from
   std::uint32_t election_timeout_ticks = 0;  ///< a follower's current randomised timeout
   std::uint32_t stall_ticks = 0;             ///< of the write in flight

@@ -66,7 +66,6 @@ struct entry_timeline {
   std::string detail;
   entry_trace way;
   std::vector<std::string> peers;  ///< node ids of `way.peers`; empty: not known
-  std::uint32_t peers_wanted = 0;  ///< peers that are expected to acknowledge it
   std::uint32_t voters = 0;
   log_index segment;  ///< base index of the segment that the last write went to
 };

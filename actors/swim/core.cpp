@@ -3,7 +3,6 @@
 #include "storage/base/check.hpp"
 
 #include <algorithm>
-#include <limits>
 #include <memory>
 #include <utility>
 
@@ -36,7 +35,7 @@ core::core(const config& settings, member_info self, random_source& random, std:
 // answers. That time does not count toward timeouts (Lifeguard IV, "slow message processing").
 void core::run(std::uint64_t now_ms) {
   const auto now = now_ms < lost_ms_ ? 0 : now_ms - lost_ms_;
-  if (!leaving_ && now > std::max(clock_ms_, wake()) + config_.probe_interval_ms) {
+  if (now > std::max(clock_ms_, wake()) + config_.probe_interval_ms) {
     lost_ms_ += now - clock_ms_;
     ++counters_.stalls;
     health_.change(1);
@@ -47,7 +46,6 @@ void core::run(std::uint64_t now_ms) {
 
 void core::tick(std::uint64_t now_ms) {
   run(now_ms);
-  if (leaving_) return;
   run_relays();
   run_probes();
   run_suspicions();
@@ -58,7 +56,7 @@ void core::tick(std::uint64_t now_ms) {
 
 void core::receive(std::uint64_t now_ms, const std::string& from, const message& m) {
   run(now_ms);
-  if (leaving_ || from == self_) return;
+  if (from == self_) return;
   const bool is_sync = std::holds_alternative<sync>(m.body);
   for (const auto& c : m.claims)
     merge(c, from, is_sync);
@@ -84,7 +82,7 @@ void core::retire(std::uint64_t now_ms, const std::string& node) {
 
 void core::link_changed(std::uint64_t now_ms, const std::string& node, bool up) {
   run(now_ms);
-  if (leaving_ || node == self_) return;
+  if (node == self_) return;
   if (up) {
     send_all_known(node, true);
     return;
@@ -93,35 +91,12 @@ void core::link_changed(std::uint64_t now_ms, const std::string& node, bool up) 
   if (known != nullptr && known->state == member_state::alive) start_probe(node, true);
 }
 
-void core::set_info(std::uint64_t now_ms, member_info info) {
-  run(now_ms);
-  CAIRN_CHECK(info.node_id == self_, "{} cannot be renamed to {}", self_, info.node_id);
-  if (leaving_ || *self().info == info) return;
-  auto next = std::make_shared<const member_info>(std::move(info));
-  members_.update(self_, [&](member& me) { me.info = std::move(next); });
-  object(self().incarnation);
-}
-
-void core::leave(std::uint64_t now_ms) {
-  run(now_ms);
-  if (leaving_) return;
-  members_.update(self_, [&](member& me) {
-    me.state = member_state::left;
-    me.since_ms = clock_ms_;
-  });
-  news_.add(self().as_claim(true), true);
-  constexpr std::size_t k_told_at_once = 8;
-  for (const auto& node : some_alive(k_told_at_once, self_))
-    send(node, gossip{});
-  leaving_ = true;
-}
-
 outputs core::take() {
   return std::exchange(outputs_, {});
 }
 
 std::uint64_t core::next_wake_ms() const {
-  return leaving_ ? std::numeric_limits<std::uint64_t>::max() : wake() + lost_ms_;
+  return wake() + lost_ms_;
 }
 
 std::uint64_t core::wake() const {

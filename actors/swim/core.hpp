@@ -82,10 +82,6 @@ public:
   /// A hint from the driver. Link up: both members exchange their full state. Link down: probe at
   /// once, through other members.
   void link_changed(std::uint64_t now_ms, const std::string& node, bool up);
-  /// What others are told about this member. @pre the same name.
-  void set_info(std::uint64_t now_ms, member_info info);
-  /// Tells some members that this one is leaving. Afterwards it neither probes nor answers.
-  void leave(std::uint64_t now_ms);
 
   // ---- outputs
 
@@ -180,7 +176,6 @@ private:
   std::uint64_t next_ask_failed_ms_;
   std::uint64_t next_sequence_;
   std::uint64_t introduced_myself_ms_ = 0;  // to a peer that did not seem to know us
-  bool leaving_ = false;
 };
 
 }  // namespace cairn::swim

@@ -17,7 +17,7 @@ enum class member_state : std::uint8_t {
   alive = 1,
   suspect = 2,  ///< did not answer; has time to refute
   failed = 3,   ///< did not refute; stays listed, as it may return and still counts for quorums
-  left = 4,     ///< announced that it leaves, or was removed by an operator
+  left = 4,     ///< was removed from the cluster
 };
 
 /// A member's description of itself. Only that member changes it, with a new incarnation.

@@ -130,9 +130,6 @@ private:
   log_record line_;
 };
 
-inline log_line log_trace(log_component component) {
-  return {component, log_level::trace};
-}
 inline log_line log_debug(log_component component) {
   return {component, log_level::debug};
 }

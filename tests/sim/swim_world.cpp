@@ -121,12 +121,6 @@ void swim_world::restart(std::size_t i, std::size_t contact) {
   link_up(i, contact);
 }
 
-void swim_world::leave(std::size_t i) {
-  nodes_[i].core->leave(now_ms_);
-  collect(i);
-  kill(i);
-}
-
 void swim_world::pause(std::size_t i, std::uint64_t ms) {
   nodes_[i].paused_until_ms = now_ms_ + ms;
 }

@@ -43,8 +43,6 @@ public:
   void kill(std::size_t i);
   /// Comes back as a new process that knows only `contact`.
   void restart(std::size_t i, std::size_t contact);
-  /// Says goodbye and is gone.
-  void leave(std::size_t i);
   /// Only members of the same side hear each other; links do not tell. Empty: all hear all.
   void partition(std::vector<int> sides) { sides_ = std::move(sides); }
   /// The process does not run for so long; then it finds its clock and its messages.

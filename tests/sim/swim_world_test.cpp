@@ -140,17 +140,6 @@ TEST_CASE("swim: a partition that heals without any link breaking heals the list
   CHECK(world.first(5, member_state::failed, cut_ms) != nullptr);
 }
 
-TEST_CASE("swim: goodbye is left, not failed, and is known within seconds") {
-  swim_world world(group(50, 9));
-  world.run_for(3'000);
-  world.leave(4);
-  const auto left_ms = world.now_ms();
-  CHECK(world.run_until([&] { return world.all_say(4, member_state::left); }, 10'000));
-  world.run_for(60'000);
-  CHECK(world.first(4, member_state::failed, left_ms) == nullptr);
-  CHECK(world.first(4, member_state::suspect, left_ms) == nullptr);
-}
-
 TEST_CASE("swim: strangers that meet one member know all") {
   auto o = group(30, 11);
   o.introduced = false;

@@ -38,7 +38,7 @@ TEST_CASE("log line: a component's level decides, and only its own") {
   set_log_level(log_component::peer, log_level::off);
   log_debug(log_component::raft).say("seen");
   log_debug(log_component::log).say("not seen");
-  log_trace(log_component::raft).say("not seen");
+  log_line(log_component::raft, log_level::trace).say("not seen");
   log_critical(log_component::peer).say("not seen");
   CHECK(capture.messages() == std::vector<std::string>{"seen"});
   CHECK(log_level_of(log_component::raft) == log_level::debug);

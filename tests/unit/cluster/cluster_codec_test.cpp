@@ -34,14 +34,12 @@ bool says(const error& what, std::string_view text) {
 
 }  // namespace
 
-TEST_CASE("cluster context: what goes in comes out, and is found by number and by name") {
+TEST_CASE("cluster context: what goes in comes out, and is found by number") {
   const auto decoded = decode_cluster_context(encode(context()).span());
   REQUIRE(decoded.ok());
   CHECK(*decoded == context());
   CHECK(decoded->by_number(3)->node_id == "n3");
   CHECK(decoded->by_number(2) == nullptr);
-  CHECK(decoded->by_node_id("n1")->number == 1);
-  CHECK(decoded->by_node_id("n2") == nullptr);
 }
 
 TEST_CASE("cluster context: a field out of range is named") {

@@ -67,7 +67,7 @@ TEST_CASE("roster: a new cluster has one voter, number 1") {
   REQUIRE(context.ok());
   CHECK(context->cluster_id == k_cluster);
   CHECK(context->next_number == 2);
-  CHECK(context->by_node_id("n1")->number == 1);
+  CHECK(context->by_number(1)->node_id == "n1");
 }
 
 TEST_CASE("roster: a newcomer becomes a learner with the next number, then a voter") {
@@ -81,7 +81,7 @@ TEST_CASE("roster: a newcomer becomes a learner with the next number, then a vot
   CHECK(config.learners == node_set{node_id(2)});
   config = carried_out(config, *promotion(config, node_id(2)));
   CHECK(config.voters == node_set{node_id(1), node_id(2)});
-  CHECK(context_of(config)->by_node_id("n2")->number == 2);
+  CHECK(context_of(config)->by_number(2)->node_id == "n2");
 }
 
 TEST_CASE("roster: a member that says the same again changes nothing") {
@@ -149,7 +149,7 @@ TEST_CASE(
   auto config = of_three();
   const auto change = removal(config, "n2");
   REQUIRE(change.ok());
-  CHECK(change->context.by_node_id("n2") != nullptr);
+  CHECK(change->context.by_number(2) != nullptr);
   config = carried_out(config, *change);
   CHECK(config.voters == node_set{node_id(1), node_id(3)});
   CHECK(current_members(config, *context_of(config)).size() == 2);
@@ -163,7 +163,7 @@ TEST_CASE(
   REQUIRE(fresh.ok());
   CHECK(fresh->number == 4);
   config = carried_out(config, fresh->change);
-  CHECK(context_of(config)->by_node_id("n2")->number == 4);
+  CHECK(context_of(config)->by_number(4)->node_id == "n2");
   CHECK(context_of(config)->by_number(2) == nullptr);
 }
 

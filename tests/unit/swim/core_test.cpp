@@ -368,16 +368,6 @@ TEST_CASE("swim core: a member that starts again overtakes its earlier life") {
   CHECK(other.core_.self().incarnation == 2);
 }
 
-TEST_CASE("swim core: other information is a new incarnation") {
-  bench b({"b"});
-  b.core_.set_info(b.now_, *info_of("me", "zone-2"));
-  CHECK(b.core_.self().incarnation == 2);
-  const auto out = b.hear("b", ping{1});
-  const auto news = find_claim(out, "me");
-  REQUIRE(news.has_value());
-  CHECK(news->info->zone == "zone-2");
-}
-
 TEST_CASE(
     "swim core: one that is retired has left, whatever it says, until it is introduced again") {
   bench b({"b", "c"});
@@ -390,20 +380,6 @@ TEST_CASE(
   b.core_.introduce(b.now_, info_of("b"));
   (void)b.hear("b", gossip{}, {says("b", member_state::alive, 5)});
   CHECK(b.state("b") == member_state::alive);
-}
-
-TEST_CASE("swim core: a member that leaves says so and falls silent") {
-  bench b({"b", "c"});
-  b.core_.leave(b.now_);
-  const auto out = b.core_.take();
-  CHECK(out.messages.size() == 2);
-  for (const auto& m : out.messages) {
-    REQUIRE(m.what.claims.size() == 1);
-    CHECK(m.what.claims[0].node == "me");
-    CHECK(m.what.claims[0].state == member_state::left);
-  }
-  CHECK(b.hear("b", ping{1}).messages.empty());
-  CHECK(b.core_.next_wake_ms() == std::numeric_limits<std::uint64_t>::max());
 }
 
 TEST_CASE("swim core: an unknown member that pings is asked who it is, but not with every ping") {
