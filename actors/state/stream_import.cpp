@@ -1,4 +1,4 @@
-// Applies restore commands. docs/adr/0060-backups.md.
+// Applies restore commands. See docs/adr/0060-backups.md.
 #include "actors/state/stream_state.hpp"
 #include "proto/backup_page.hpp"
 
