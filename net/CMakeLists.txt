@@ -1,6 +1,5 @@
-# The compiled part of Asio and Beast, for everything that links with this. Each event loop of ours runs
-# on one thread and what is posted to it goes through a mutex, so Asio's fences around handlers order
-# nothing; ThreadSanitizer does not understand them.
+# The compiled part of Asio. Each event loop runs on one thread, and posts to it go through a mutex.
+# So Asio's fences around handlers are unnecessary, and ThreadSanitizer does not understand them.
 cairn_library(asio
   SRCS asio_impl.cpp
   DEPS Boost::headers Threads::Threads)
@@ -26,7 +25,7 @@ add_custom_command(
   DEPENDS openapi.json embed_openapi.cmake
   VERBATIM)
 
-# What needs no socket: usable by tests and fuzzers without an event loop.
+# No sockets, so that tests and fuzzers can use it without an event loop.
 cairn_library(net_http
   SRCS http/accept.cpp http/chunk_decoder.cpp http/field_line.cpp http/header_scan.cpp
     http/json_out.cpp http/problem.cpp http/query.cpp http/request.cpp http/request_parser.cpp

@@ -1,11 +1,11 @@
 #pragma once
-// What the gateway needs from a node, and nothing else. net/ knows neither actors nor storage:
-// apps/ binds this interface to them, tests bind it to a fake.
+// The gateway's interface to the node. net/ knows neither actors nor storage: apps/ implements this
+// interface with them, and tests with a fake.
 //
-// Threads: the gateway has a few threads, each with many connections. Each thread opens one
-// `backend_port` and is the only one to call it. Completions run inside `poll()`, hence on that
-// same thread: sessions need no lock. The backend calls the port's `wake` function, from any
-// thread, when completions have arrived and the port was empty before.
+// Threads: the gateway has a few threads, each with many connections. Each thread opens its own
+// `backend_port`. Completions run inside `poll()`, on the same thread, so sessions need no lock.
+// The backend calls the port's `wake` function, from any thread, when a completion arrives at an
+// empty port.
 
 #include "proto/command.hpp"
 #include "storage/base/bytes.hpp"
@@ -31,30 +31,30 @@ namespace cairn::net {
 
 using steady_time = std::chrono::steady_clock::time_point;
 
-/// Why a request failed: a code to react to, a sentence that names the input, and the facts that a
-/// problem document carries. For appends `errc::outcome_unknown` means "may have happened", and
-/// sequence_too_old and producer_fenced leave open whether an earlier attempt has been stored; with
-/// every other code nothing was stored and nothing will be.
+/// Why a request failed: a code, a message that names the input, and details for the problem
+/// document. For appends, outcome_unknown means "may be stored". With sequence_too_old and
+/// producer_fenced, an earlier attempt may be stored. With any other code, nothing was stored and
+/// nothing will be.
 struct failure {
   errc code = errc::internal;
   std::string detail{};
   std::optional<log_range> bounds{};
-  std::string leader{};                         ///< node id, empty when unknown or of no matter
+  std::string leader{};                         ///< node id; empty if unknown or irrelevant
   std::uint32_t retry_after_ms = 0;             ///< 0: no hint
   std::optional<std::uint64_t> expected_seq{};  ///< the producer's expected sequence number
-  std::optional<record_offset> next_offset{};   ///< with expected_offset_missed: the real one
-  std::optional<std::size_t> part{};            ///< which append of several is the cause
+  std::optional<record_offset> next_offset{};   ///< the actual one, if expected_offset_missed
+  std::optional<std::size_t> part{};            ///< which of several appends failed
   durable_outcome durable{};
 };
 
-/// A value or why there is none.
+/// A value or a failure.
 template <class T>
 using outcome = std::variant<T, failure>;
 
 template <class T>
 using completion = std::function<void(outcome<T>)>;
 
-/// Records as one serialized cairn.v1.RecordBatch (proto/record_codec.hpp makes and reads it).
+/// Records as one serialized cairn.v1.RecordBatch (see proto/record_codec.hpp).
 struct encoded_batch {
   shared_bytes payload;
   std::uint32_t record_count = 0;
@@ -78,8 +78,8 @@ struct replica_info {
   std::string node;
   std::string role;                           ///< voter, learner
   std::string state;                          ///< leader, follower, candidate
-  std::optional<record_offset> match_offset;  ///< nothing: not known here, ask the leader
-  std::optional<std::uint64_t> lag;           ///< records; likewise
+  std::optional<record_offset> match_offset;  ///< nullopt: only the leader knows
+  std::optional<std::uint64_t> lag;           ///< in records; nullopt as above
   bool healthy = true;
 };
 
@@ -97,27 +97,27 @@ struct log_description {
 /// A membership change or a leadership transfer.
 struct cluster_change {
   enum class action : std::uint8_t {
-    add_member,     ///< let in the node that waits at `peer`
-    remove_member,  ///< its lead goes to another first
+    add_member,     ///< admit the node that waits at `peer`
+    remove_member,  ///< a leader transfers leadership first
     move_leader,    ///< to `node`
   };
   action what = action::add_member;
   std::string node;      ///< id of the member
   std::string peer{};    ///< add_member
-  steady_time deadline;  ///< past it: outcome_unknown, or unavailable if not yet begun
+  steady_time deadline;  ///< then outcome_unknown, or unavailable if not yet begun
 };
 
-/// How the cluster stands after a change.
+/// The state of the cluster after a change.
 struct cluster_changed {
-  bool changed = true;   ///< false: it stood so before
-  std::string leader{};  ///< of the log in question
+  bool changed = true;   ///< false: it was already in this state
+  std::string leader{};  ///< node id
   term_id term;
 };
 
-/// What a node says to an operator (proto/cairn/v1/inspect.proto).
+/// A node's answer to an operator's question (proto/cairn/v1/inspect.proto).
 struct inspect_answer {
   std::shared_ptr<const v1::InspectAnswer> what;  ///< never null; its code is none
-  shared_bytes body{};                            ///< of a recorder's dump
+  shared_bytes body{};                            ///< the flight recording, if requested
 };
 
 /// A gateway thread's connection to the node. All calls come from that thread. Every accepted
@@ -127,40 +127,39 @@ class backend_port {
 public:
   virtual ~backend_port() = default;
 
-  /// Submits one command, or several appends as one (proto::encode_write); copies what they point
-  /// to. The node decides `may_create`. Completes once it is durable on a quorum and applied, or
-  /// with a failure: overloaded, unavailable, disk_full, outcome_unknown, or a refusal by the
-  /// state. Past the deadline: outcome_unknown, or unavailable if it has not begun. A duplicate
-  /// gets its first outcome.
+  /// Submits one command, or several appends atomically (proto::encode_write). Copies the data that
+  /// `parts` point to. The node sets `may_create`. Completes when the write is durable on a
+  /// majority and applied. Fails with overloaded, unavailable, disk_full, outcome_unknown, or the
+  /// error from applying it. After the deadline it fails with outcome_unknown, or with unavailable
+  /// if it has not begun. A duplicate gets the outcome of the original.
   virtual request_id write(std::span<proto::command> parts, steady_time deadline,
                            completion<append_receipt> done) = 0;
 
-  /// Reads what is committed. Fails with not_found (stream or cursor) and offset_not_written, both
-  /// only after asking the leader; offset_trimmed, stream_deleted, overloaded (too many are
-  /// waiting), unavailable, corruption, io_error.
+  /// Reads committed data. Fails with not_found (stream or cursor) or offset_not_written only after
+  /// asking the leader. Other errors: offset_trimmed, stream_deleted, overloaded (too many reads
+  /// are waiting), unavailable, corruption, io_error.
   virtual request_id read(read_request request, completion<read_reply> done) = 0;
 
   virtual request_id describe_log(completion<log_description> done) = 0;
-  /// Asks this node, or the member that the question names; its `id`, `forwarded` and `deadline_ms`
-  /// are filled in. Completes at the latest shortly after `deadline` (at most two minutes). Errors:
-  /// not_found (no such node, actor, log), unavailable (the target node does not answer, or this
-  /// one is not a member yet), unsupported, overloaded, invalid_argument.
+  /// Asks this node, or the member that the question names. Fills in its `id`, `forwarded` and
+  /// `deadline_ms`. Completes no later than shortly after `deadline` (at most two minutes). Errors:
+  /// not_found (no such node or actor), unavailable (the target node does not answer, or this one
+  /// is not a member yet), unsupported, overloaded, invalid_argument.
   virtual request_id inspect(v1::InspectRequest question, std::chrono::milliseconds deadline,
                              completion<inspect_answer> done) = 0;
 
-  /// Carries out a change, wherever the leader is, and completes once it is committed. Fails with
-  /// not_found (no such node or log), invalid_argument (`detail` says why), already_exists (the id
-  /// belongs to a member with other data), unavailable (no leader, another change is in progress,
-  /// the target node does not answer), outcome_unknown.
+  /// Sends a change to the leader, and completes once it is committed. Fails with not_found (no
+  /// such node), invalid_argument (`detail` says why), already_exists (the id belongs to a member
+  /// with other data), unavailable (no leader, another change is in progress, the target node does
+  /// not answer), outcome_unknown.
   virtual request_id change_cluster(cluster_change change, completion<cluster_changed> done) = 0;
 
   /// Cancels a request, for example because the client has disconnected. Its completion is never
   /// called. An append that was already submitted still runs.
   virtual void cancel(request_id id) = 0;
 
-  /// Submits the requests made since the last flush. The gateway calls it after each round of
-  /// socket events, so that requests which arrived together travel together. Requests may be
-  /// submitted earlier.
+  /// Submits the requests made since the last flush. Call it after each round of socket events, so
+  /// that requests that arrived together are sent in one batch. The port may submit them earlier.
   virtual void flush() = 0;
 
   /// Runs the completions that have arrived.
@@ -178,14 +177,14 @@ public:
 
   [[nodiscard]] virtual const std::string& node_id() const = 0;
 
-  /// Why this node does not serve, one sentence each; empty when it does.
+  /// The reasons why this node is not ready, one sentence each; empty if it is ready.
   [[nodiscard]] virtual std::vector<std::string> unready_reasons() const = 0;
 
-  /// The largest record that the stream takes, or would take, in bytes. Cheap: asked
-  /// per append, so that a too large record is refused before it has been read whole.
+  /// The record size limit of a stream, even if it does not exist yet. Cheap enough to call for
+  /// each append, so that an oversized record can be refused before it is read.
   [[nodiscard]] virtual std::uint64_t max_record_bytes(std::string_view stream) const = 0;
 
-  /// For the Cairn-Next-Offset header; nothing if this node knows no such stream. Cheap.
+  /// For the Cairn-Next-Offset header; nullopt if this node does not know the stream. Cheap.
   [[nodiscard]] virtual std::optional<record_offset> next_offset(std::string_view stream) const = 0;
 };
 

@@ -23,7 +23,7 @@ struct gateway_limits {
 
   // One connection.
   std::size_t max_pipelined = 16;                     ///< unanswered requests; then reading pauses
-  std::size_t output_chunk_bytes = 64 * k_kib_bytes;  ///< a stream continues once this is written
+  std::size_t output_chunk_bytes = 64 * k_kib_bytes;  ///< the most a response writes at a time
 
   // One request.
   std::size_t target_bytes = 8 * k_kib_bytes;
@@ -51,9 +51,8 @@ struct gateway_limits {
 
   // Durable Streams.
   ms long_poll{20'000};
-  ms event_stream_age{
-      60'000};  ///< then the reader connects again, so that proxies can merge readers
-  ms unknown_outcome{60'000};                   ///< to find out whether a write was stored
+  ms event_stream_age{60'000};  ///< then the reader reconnects, so proxies can merge readers
+  ms unknown_outcome{60'000};   ///< to find out whether a write was stored
   std::uint64_t fork_bytes = 64 * k_mib_bytes;  ///< copies in memory, per thread; more get 429
 };
 
@@ -68,7 +67,7 @@ inline constexpr std::uint64_t k_read_bytes_max = 16 * k_mib_bytes;
 /// How much a response reads from the node at a time.
 inline constexpr std::uint64_t k_read_step_bytes = 256 * k_kib_bytes;
 
-/// gRPC has the limits above, and these.
+/// Additional limits of gRPC.
 inline constexpr std::size_t k_grpc_metadata_bytes = 8 * k_kib_bytes;
 inline constexpr std::size_t k_grpc_small_message_bytes = 16 * k_kib_bytes;  ///< without records
 inline constexpr std::uint32_t k_grpc_connection_calls_max = 256;

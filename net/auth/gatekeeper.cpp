@@ -23,7 +23,8 @@ constexpr std::int64_t k_issuer_ahead_s = 60;
 constexpr unsigned k_forgeries_max = 50;  // per address and window
 constexpr std::chrono::milliseconds k_forgery_window{5'000};
 
-/// With an observer the line is built at any log level, and with the field `audit` it is written.
+/// The observer makes the logger build the line at any log level; the field `audit` makes it write
+/// the line.
 log_line audit_line() {
   return {log_component::gateway, log_level::warning, [](log_record&) {}};
 }
@@ -34,7 +35,7 @@ problem unauthenticated(std::string detail, bool has_token) {
                                                  : R"(Bearer realm="cairn")");
 }
 
-/// Tokens are looked up by their hash, so the time of a comparison tells nothing about them.
+/// Tokens are looked up by their hash, so the timing of a comparison reveals nothing about them.
 std::string hash_of(std::string_view token) {
   static const EVP_MD* const sha256 = EVP_MD_fetch(nullptr, "SHA256", nullptr);
   std::string hash(32, '\0');
@@ -86,7 +87,7 @@ struct gatekeeper::impl {
   std::shared_ptr<const policy> rules;
   std::shared_ptr<const token_keys> keys = std::make_shared<token_keys>();
   std::uint64_t remembered_version = 0;
-  /// Null: it was genuine under earlier files.
+  /// Null: it was valid with an earlier version of the files.
   std::unordered_map<std::string, std::shared_ptr<const standing>> remembered;
   std::unordered_map<std::string, unsigned> forgeries;  // by address
   std::chrono::steady_clock::time_point window_end;
@@ -176,7 +177,8 @@ struct caller::state {
 
   problem refuse(problem why) {
     ++keeper->refusals;
-    // Limited per subject, so that strangers cannot hide what a known client tries.
+    // Rate-limited per subject, so that unauthenticated requests cannot hide the attempts of a
+    // known client.
     const auto source = standing ? 1 + std::hash<std::string>{}(standing->claims.subject) % 64 : 0;
     audit(audit_line().sparsely(source), "refused", "a request was refused: " + why.detail);
     if (why.status != 403) standing = nullptr;

@@ -1,5 +1,5 @@
 #pragma once
-// Who is asking, and may they do this? The one check behind HTTP, gRPC and the console.
+// Authentication and authorization for HTTP, gRPC and the console.
 //
 //   caller who;  // may do everything while authentication is off
 //   if (keeper) {
@@ -30,13 +30,14 @@ struct auth_config {
   std::string audience = "cairn";
 };
 
-/// What a request presents. A token wins over a certificate, even if it is invalid.
+/// The credentials of a request. A token takes precedence over a certificate, even if it is
+/// invalid.
 struct presented_identity {
   const char* door = "";                ///< a literal: "http", "grpc", "console"
   std::string_view address{};           ///< the client's IP address, without the port
   std::string_view request{};           ///< for the audit log: the path or method; no secrets
   std::string_view authorization{};     ///< "Bearer ...", or empty
-  std::string_view certificate_name{};  ///< certificate_facts::subject of a verified one, or empty
+  std::string_view certificate_name{};  ///< subject of a verified certificate, or empty
   std::int64_t certificate_expires_s = std::numeric_limits<std::int64_t>::max();
 };
 
@@ -51,8 +52,8 @@ public:
   [[nodiscard]] std::optional<problem> require_all(action what, std::string_view prefix);
   /// Refuses a subject that has `what` for no stream. Ask before a large body is held in memory.
   [[nodiscard]] std::optional<problem> require_some(action what);
-  /// Repeats the latest requirement. Responses without an end call it about once a second, so that
-  /// they stop when a token expires or the policy changes. Cheap if neither has happened.
+  /// Repeats the latest check. Endless responses call it about once a second, so that they stop
+  /// when a token expires or the policy changes. Cheap if neither has happened.
   [[nodiscard]] std::optional<problem> recheck();
 
   /// Adds to the audit log what an allowed request is about, if its path does not say.
@@ -80,16 +81,16 @@ public:
   [[nodiscard]] static result<std::shared_ptr<gatekeeper>> open(auth_config config);
   ~gatekeeper();
 
-  /// Sets `who`; after a refusal it may do nothing. A signature is verified once, then remembered.
+  /// Sets `who`, which has no permissions after a refusal. Verified signatures are cached.
   [[nodiscard]] std::optional<problem> authenticate(const presented_identity& from,
                                                     caller& who) const;
 
-  /// True if the file has changed and is now in use. Fail like open(); the old one then stays.
-  /// Call them regularly, from one thread.
+  /// Return true if the file has changed and is now in use. They fail like open(), and then keep
+  /// the old version. Call them regularly, from one thread.
   [[nodiscard]] result<bool> reload_policy();
   [[nodiscard]] result<bool> reload_keys();
 
-  /// Requests refused since the start, at all doors.
+  /// Requests refused since the start, over all protocols.
   [[nodiscard]] std::uint64_t refusals() const;
 
 private:

@@ -15,8 +15,8 @@ namespace {
 constexpr std::array<std::string_view, 5> k_action_names{"append", "read", "manage", "observe",
                                                          "admin"};
 
-/// `or_longer`: it is enough that the pattern matches some name that begins with `name`. Follows
-/// all ways through the pattern at once, so no name makes it slow.
+/// `or_longer`: also true if the pattern matches some name that begins with `name`. Tracks all
+/// positions in the pattern at once, so no name causes backtracking.
 bool pattern_matches(std::string_view pattern, std::string_view name, bool or_longer) {
   while (!pattern.empty() && !name.empty() && pattern[0] != '*') {
     if (pattern[0] != name[0]) return false;
@@ -44,7 +44,7 @@ bool pattern_matches(std::string_view pattern, std::string_view name, bool or_lo
   }
 }
 
-/// A pattern that can match no name is a mistake, and in a deny rule a dangerous one.
+/// Rejects patterns that match no name. They are mistakes, and dangerous in a deny rule.
 bool is_pattern(std::string_view pattern) {
   std::string name(pattern);
   std::ranges::replace(name, '*', 'x');
@@ -97,7 +97,7 @@ std::size_t subject_rights::line_for(action what, bool deny, std::string_view na
 }
 
 // Only stars match '?', so it stands for any text without a slash. A name with more slashes than
-// any pattern stands for all deeper ones, because a `**` must have taken one of them.
+// any pattern stands for all deeper names, because only `**` can match the extra slash.
 std::size_t subject_rights::line_for_all(action what, bool deny, std::string_view prefix) const {
   std::ptrdiff_t slashes = 0;
   for (const policy_rule* const rule : rules_)
@@ -158,7 +158,7 @@ status policy::add_line(std::string_view text, std::size_t line) {
   const auto kind = next();
   if (!(kind == "p" && (fields == 4 || fields == 5)) && !(kind == "g" && fields == 3) &&
       !(kind == "r" && fields == 2)) {
-    // The line is not quoted: this may be a file with a key, given by mistake.
+    // Do not quote the line: the file may be a private key, given by mistake.
     return error{errc::invalid_argument,
                  "expected 'p, SUBJECT, PATTERN, ACTION[, deny]', 'g, SUBJECT, GROUP' or "
                  "'r, TOKEN_ID'"};

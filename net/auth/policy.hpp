@@ -12,7 +12,7 @@
 
 namespace cairn::net {
 
-/// None includes another. The first three are about streams, the others about the cluster.
+/// No action implies another. The first three apply to streams, the others to the cluster.
 enum class action : std::uint8_t { append, read, manage, observe, admin };
 
 [[nodiscard]] constexpr bool is_about_streams(action what) {
@@ -32,7 +32,7 @@ struct policy_rule {
 
 struct policy_verdict {
   bool allowed = false;
-  std::size_t line = 0;  ///< that decided; 0: no line allows it
+  std::size_t line = 0;  ///< the deciding line; 0: no line allows it
 };
 
 /// The rules for one subject and its groups. Points into its policy.

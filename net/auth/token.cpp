@@ -76,7 +76,7 @@ owned<BIGNUM, BN_free> number_of(std::string_view bytes) {
   return owned<BIGNUM, BN_free>(BN_bin2bn(octets(bytes), static_cast<int>(bytes.size()), nullptr));
 }
 
-/// Empty for keys that are not for us.
+/// Empty for keys with another purpose or algorithm.
 std::string_view algorithm_of(dom::object jwk) {
   const auto type = text_at(jwk, "kty");
   const auto curve = text_at(jwk, "crv");

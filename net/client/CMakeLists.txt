@@ -4,8 +4,8 @@ cairn_library(net_client
   DEPS cairn::base cairn::net_http fmt::fmt Boost::headers Boost::json OpenSSL::SSL simdjson::simdjson
     Threads::Threads)
 
-# What others install (docs/client.md): the same objects as a shared library, which keeps Boost, OpenSSL and
-# simdjson to itself.
+# The installed client (docs/client.md): the same objects as a shared library. Its users do not link
+# with Boost, OpenSSL or simdjson.
 add_library(cairn_client SHARED $<TARGET_OBJECTS:cairn_net_client>)
 target_link_libraries(cairn_client PUBLIC fmt::fmt PRIVATE cairn::net_client)
 target_link_options(cairn_client PRIVATE LINKER:--as-needed)

@@ -27,7 +27,7 @@ struct server_problem {
   std::optional<std::uint64_t> lowest_offset;
   std::optional<std::uint64_t> expected_seq;  ///< for producers: the next number
   std::uint32_t retry_after_ms = 0;
-  std::string stream;  ///< that the problem is about, if any
+  std::string stream;  ///< the stream that the problem concerns, if any
   std::string state;   ///< of /readyz: "joining" if the node has never been a member
 
   /// A sentence for users with the reason and relevant facts.

@@ -1,5 +1,5 @@
 #pragma once
-// Where a client finds its cluster, who it is, and how long it tries.
+// Addresses, credentials, timeouts and retries of a client.
 
 #include "storage/base/result.hpp"
 
@@ -11,8 +11,8 @@
 
 namespace cairn::net {
 
-/// All parts are optional. Certificates and keys are PEM files. Files are read again after a
-/// failure, so a client outlives their renewal.
+/// All parts are optional. Certificates and keys are PEM files. The client reads the files again
+/// after a failure, so they can be renewed while it runs.
 struct client_credentials {
   std::string ca_file;     ///< CAs that sign the nodes' certificates; empty: the system's
   std::string cert_file;   ///< this client's certificate
@@ -38,7 +38,8 @@ struct client_options {
   std::chrono::milliseconds retry_for{30'000};
   /// Minimum retry time in a cluster of several nodes, even if `retry_for` is 0.
   std::chrono::milliseconds failover_for{20'000};
-  /// The pause between attempts doubles up to twenty times this. Nodes may ask for longer ones.
+  /// The first pause between attempts. It doubles, up to twenty times this value. Nodes may ask for
+  /// longer pauses.
   std::chrono::milliseconds first_pause{50};
   /// False: reads go to the first of `servers` that answers, not to the followers in turn.
   bool spread_reads = true;

@@ -24,8 +24,8 @@ public:
   static result<client_access> load(const client_credentials& credentials,
                                     const std::vector<server_address>& servers);
 
-  /// Reads the files again. True if they are valid and have changed; only new connections show a
-  /// new certificate.
+  /// Reads the files again. True if they are valid and have changed. Only new connections use a new
+  /// certificate.
   bool renew(const client_credentials& credentials);
 
   /// The header lines that every request needs: Host, Authorization and Cairn-Cluster.
@@ -65,13 +65,13 @@ public:
                          const std::string& alias = {});
 
   /// Return the number of bytes; 0: wait, then repeat the call. The end of the input is an error.
-  /// @pre `into` holds a TLS record (16 KiB), so that nothing stays where poll cannot see it.
+  /// @pre `into` has room for a TLS record (16 KiB), because poll cannot see bytes left in OpenSSL.
   result<std::size_t> read(std::span<char> into);
   result<std::size_t> write(std::string_view bytes);
 
-  /// What to wait for: room to write, or else bytes to read.
+  /// True: wait until the socket is writable. False: wait until it is readable.
   [[nodiscard]] bool wants_to_write() const { return wants_to_write_; }
-  /// True if the node has closed the connection in good order.
+  /// True if the node has closed the connection cleanly.
   [[nodiscard]] bool has_ended() const { return has_ended_; }
   /// Negative when closed.
   [[nodiscard]] int descriptor() const { return descriptor_; }

@@ -38,7 +38,7 @@ error cluster_link::fail(client_failure facts, error why) {
 
 void cluster_link::avoid(node& one) {
   const auto now = clock::now();
-  // Each new try of an address that never works stalls a call, so they become rare.
+  // Back off: each attempt at an address that never works stalls a call.
   if (!one.is_avoided(now))
     one.avoided_for = std::clamp(one.avoided_for * 2, k_avoid_min, k_avoid_max);
   one.failed_at = now;
@@ -51,14 +51,14 @@ void cluster_link::saw_term(std::uint64_t term) {
   term_ = term;
 }
 
-// Best first: nodes that have not failed lately, of those the wanted ones, then in the given order.
+// Best first: nodes without recent failures, then those with the wanted role, then the given order.
 std::vector<cluster_link::node*> cluster_link::candidates(node_choice to) {
   const auto now = clock::now();
   const auto rank = [&](const node* one) {
     const bool leads = !leader_.empty() && one->id == leader_;
     const bool reads = to == node_choice::follower && one->serves && !leads;
     const bool wanted = reads || (to == node_choice::leader && leads);
-    // Staying with the latest node saves waiting for a dead one again.
+    // Prefer the latest node, to avoid waiting for a dead one again.
     return std::tuple(one->is_avoided(now) ? one->failed_at : clock::time_point(), !wanted,
                       reads ? one->read_turn : 0, !one->named, one != latest_);
   };
@@ -223,7 +223,7 @@ result<http_answer> cluster_link::run(cluster_call& call) {
     }
     if (!may_pass() || (failure_.outcome_unknown && !call.repeatable)) return answer;
     if (options_.on_retry && !options_.on_retry(answer.error())) return answer;
-    // Even without time for retries: find out what became of a write, and replace an old
+    // Retry once even if retries are off, to learn the outcome of a write or to replace a stale
     // connection.
     const bool at_once = count == 0 && (failure_.outcome_unknown ||
                                         (reused_ && failure_.phase == client_phase::lost));

@@ -1,6 +1,6 @@
 #pragma once
-// Chooses the node for each request, and repeats requests that fail. Every node takes every
-// request, so an outdated picture of the cluster costs a hop, never correctness.
+// Chooses the node for each request, and retries failed requests. Every node accepts every request,
+// so an outdated member list costs an extra hop but never correctness.
 
 #include "net/client/http_client.hpp"
 
@@ -21,8 +21,8 @@ struct cluster_call {
   bool repeatable = true;           ///< false: not repeated once it may have had an effect
   bool endless = false;             ///< the end of a 200 response is a lost connection
   std::function<void()> prepare{};  ///< updates `request` before each attempt, to resume a read
-  bool finished = false;            ///< set by `on_line`: it has all that it needs
-  bool progressed = false;          ///< set by `on_line`: the time for retries starts again
+  bool finished = false;            ///< set by `on_line`: no more lines are needed
+  bool progressed = false;          ///< set by `on_line`: restarts the retry timeout
   bool was_in_doubt = false;        ///< result: an attempt before the last may have had an effect
 };
 
@@ -35,10 +35,10 @@ public:
   /// Returns a 2xx response, or an error as described for log_client.
   result<http_answer> run(cluster_call& call);
 
-  /// Asks for the members now. Succeeds also if the node refuses to list them.
+  /// Fetches the members now. Succeeds even if the node refuses to list them.
   result<std::size_t> learn();
 
-  /// Takes the term of a receipt: a new one means that the leader may have changed.
+  /// Reports the term of a receipt. A new term means that the leader may have changed.
   void saw_term(std::uint64_t term);
 
   /// Records a failure that the caller has found, and returns `why`.
@@ -62,7 +62,7 @@ private:
 
     http_client http;
     std::string id;       // empty if not known
-    bool named = false;   // by the options; others come and go with the members
+    bool named = false;   // listed in the options; other nodes follow the member list
     bool serves = false;  // alive, and not a learner
     clock::time_point failed_at;
     std::chrono::seconds avoided_for{0};  // zero after a success
@@ -82,7 +82,7 @@ private:
   std::list<node> nodes_;
   node* latest_ = nullptr;  // took the latest request
   std::string latest_server_;
-  bool reused_ = false;  // the latest request went over an older connection
+  bool reused_ = false;  // the latest request reused a connection
   std::string leader_;
   std::uint64_t term_ = 0;
   bool found_cluster_ = false;

@@ -92,7 +92,7 @@ void read_fields(const response_reader& reader, http_answer& answer) {
 }  // namespace
 
 bool http_client::is_connected() {
-  // Between requests, a node sends nothing but the end of the connection.
+  // Between requests, a readable socket means that the node has closed it.
   pollfd idle{socket_.descriptor(), POLLIN, 0};
   if (idle.fd >= 0 && ::poll(&idle, 1, 0) != 0) socket_.close();
   return socket_.descriptor() >= 0;

@@ -20,7 +20,7 @@ struct http_request {
   std::vector<std::pair<std::string, std::string>> fields{};
   std::string_view content_type{};  ///< empty: no body
   std::string_view body{};
-  std::chrono::milliseconds silence{0};  ///< how long the node may say nothing on purpose
+  std::chrono::milliseconds silence{0};  ///< how long the node may wait before it answers
   line_handler on_line{};  ///< if set, receives the body of a 200 response as it arrives
 };
 

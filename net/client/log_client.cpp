@@ -36,7 +36,7 @@ result<http_answer> ask(cluster_link& link, node_choice to, std::string target) 
   return link.run(call);
 }
 
-// Only PUT and PATCH say what shall be, so only they can be repeated.
+// Only PUT and PATCH are idempotent, so only they are retried after an unknown outcome.
 result<http_answer> tell_leader(cluster_link& link, std::string_view method, std::string target,
                                 const boost::json::value& body = {}) {
   const auto text = body.is_null() ? std::string() : boost::json::serialize(body);
@@ -174,7 +174,7 @@ result<receipt> log_client::append(const append_call& call) {
   }
   // The next append starts a new epoch, so that this one can never be stored after it.
   next_places_.erase(next);
-  // The cluster forgets producers that pause. That does no harm while no attempt is in doubt.
+  // The cluster forgets idle producers. Starting again is safe if no attempt may be stored.
   const bool forgotten = continues && stored.code() == errc::sequence_gap && !request.was_in_doubt;
   return forgotten ? append(call) : stored;
 }
@@ -284,7 +284,7 @@ result<read_summary> log_client::read(const read_call& call, const record_handle
 status log_client::follow(std::string_view stream, read_from from, const record_handler& handler) {
   if (const auto known = learn_servers(); !known) return known.error();
   if (from.latest) {
-    // Asking for the latest again after a failure would skip what came meanwhile.
+    // Fix the offset now. Asking for "latest" again after a failure would skip records.
     const auto now = describe(stream);
     if (!now) return now.error();
     from = {now->next_offset};
@@ -292,7 +292,7 @@ status log_client::follow(std::string_view stream, read_from from, const record_
   stored_record record;
   status parsed;
   std::string announced_id;
-  std::string delivered_id;  // OFFSET.N, where N tells this stream from others of its name
+  std::string delivered_id;  // OFFSET.STREAM_ID, to detect a stream that was created again
   bool linearizable = false;
   cluster_call events{
       .request = {.silence = k_event_silence}, .to = reader_of(*link_), .endless = true};

@@ -62,7 +62,7 @@ struct read_call {
 
 struct read_summary {
   std::uint64_t count = 0;                  ///< records passed to the handler
-  std::optional<std::uint64_t> end_offset;  ///< of the stream, if the node told it
+  std::optional<std::uint64_t> end_offset;  ///< of the stream, if the node reported it
 };
 
 struct log_summary {
@@ -112,8 +112,8 @@ public:
   static result<std::unique_ptr<log_client>> open(client_options options);
   ~log_client();
 
-  /// Stores the body once, however often it has to be sent: a call without an identity is numbered
-  /// as an append of producer_id(). Creates the stream if the node allows that.
+  /// Stores the body exactly once, even if it must be sent again. A call without an identity gets a
+  /// sequence number of producer_id(). Creates the stream if the node allows that.
   result<receipt> append(const append_call& call);
 
   /// Stores all parts or none, and returns a receipt for each. Without a key it uses a random one,
@@ -139,13 +139,14 @@ public:
   result<stream_summary> describe(std::string_view stream);
   /// One page, in name order.
   result<listed_streams> list(const list_call& call);
-  /// False: it exists with the same settings. already_exists: with others.
+  /// False: it already exists with the same settings. already_exists: with different settings.
   result<bool> create(std::string_view stream, const setting_values& settings = {});
   /// Changes the named settings and keeps the others.
   status configure(std::string_view stream, const setting_values& settings);
   /// For streams that are created later and whose names start with `prefix`.
   status set_defaults(std::string_view prefix, const setting_values& settings);
-  /// These two are not repeated after an unknown outcome: that could hit a new stream of this name.
+  /// These two are not retried after an unknown outcome, because that could affect a new stream of
+  /// the same name.
   status trim(std::string_view stream, std::uint64_t before_offset);
   status remove(std::string_view stream);
 

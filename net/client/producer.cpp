@@ -122,7 +122,7 @@ result<receipt> producer::store(batch& next) {
   return error{errc::outcome_unknown, stored.error().detail};
 }
 
-// One batch is on its way at a time, which keeps the order without any repair after a failure.
+// Only one batch is in flight at a time, so a failure cannot change the order.
 void producer::run() {
   std::unique_lock lock(mutex_);
   while (true) {

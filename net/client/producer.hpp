@@ -14,8 +14,8 @@ struct producer_options {
   std::string stream = "default";
   std::size_t batch_records = 10'000;               ///< at most 100,000
   std::size_t batch_bytes = std::size_t{1} << 20U;  ///< at most 16,000,000
-  /// How long a batch that is not full waits for more records. It also fills while the batch before
-  /// it is on its way, so zero suits most programs.
+  /// How long a batch that is not full waits for more records. A batch also fills while the
+  /// previous one is in flight, so zero suits most programs.
   std::chrono::milliseconds linger{0};
   /// Memory for records that are not acknowledged yet. A single larger record is accepted.
   std::size_t queue_bytes = std::size_t{16} << 20U;
@@ -23,9 +23,8 @@ struct producer_options {
 
 /// Thread-safe. Owns a thread, which sends the batches and runs the callbacks.
 ///
-/// If a batch fails permanently, the producer stops. This prevents gaps.
-/// Records get outcome_unknown if they may be stored; with any other error they are
-/// not.
+/// If a batch fails permanently, the producer stops, to prevent gaps. Records that may be stored
+/// get outcome_unknown. With any other error they are not stored.
 class producer {
 public:
   /// Receives the record's offset. Must not throw, and may call only try_send() and cancel().
@@ -38,7 +37,7 @@ public:
   /// Sends what is queued first. Call cancel() to skip that.
   ~producer();
 
-  /// Queues a record. Waits while the queue is full, as it soon is when the cluster pushes back.
+  /// Queues a record. Waits while the queue is full, which happens when the cluster is overloaded.
   /// On success, `done` is called exactly once. invalid_argument, too_large: the record is invalid;
   /// unavailable: the producer has ended.
   status send(const client_record& record, callback done = {});
@@ -74,7 +73,7 @@ private:
   std::condition_variable has_settled_;
   // Guarded by mutex_.
   std::deque<batch> queue_;
-  std::size_t queue_bytes_ = 0;  // with the batch on its way
+  std::size_t queue_bytes_ = 0;  // including the batch in flight
   std::uint64_t queued_count_ = 0;
   std::uint64_t settled_count_ = 0;
   std::uint64_t awaited_count_ = 0;  // records below this must not linger

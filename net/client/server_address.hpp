@@ -1,5 +1,5 @@
 #pragma once
-// Addresses of nodes and of what they serve.
+// Addresses of nodes, and URL paths.
 
 #include "storage/base/result.hpp"
 
@@ -26,7 +26,7 @@ struct server_address {
 [[nodiscard]] result<std::vector<server_address>> parse_servers(std::string_view list,
                                                                 bool tls = false);
 
-/// `text` as one part of a path, or as the value of a query parameter.
+/// Percent-encodes `text` for a path segment or a query value.
 [[nodiscard]] std::string url_escaped(std::string_view text);
 
 /// "/v1/streams/a%2Fb" for the stream "a/b".

@@ -73,7 +73,8 @@ void explain_that_one_leads(const situation& seen, const node_view& leader,
   }
 }
 
-/// Nodes follow a leader that does not answer the console. False: there is no such leader.
+/// Explains a leader that has followers but does not answer the console. False: there is no such
+/// leader.
 bool explain_a_silent_leader(const situation& seen, std::vector<finding>& into) {
   std::map<std::string, std::vector<std::string>> followers;
   for (const auto& one : seen.nodes) {
@@ -200,7 +201,7 @@ std::string headline(const situation& seen, const std::vector<finding>& findings
   if (leader == nullptr) {
     std::erase_if(others, [&](const auto& one) { return !voters.contains(one); });
     if (others.size() <= voters.size() / 2) return "Appends fail: there is no leader.";
-    // Only this node may have lost the leader.
+    // This node may be the only one that cannot reach the leader.
     const bool led = std::ranges::any_of(others, [&](const auto& one) {
       const auto& raft = node_in(seen, one)->raft;
       return std::ranges::any_of(raft.peers(), [&](const auto& peer) {

@@ -64,12 +64,12 @@ inline constexpr std::string_view k_topics[] = {k_topic_leader, k_topic_election
 /// wrong. A removed node has only one finding.
 [[nodiscard]] std::vector<finding> explain(const situation& seen);
 
-/// Who leads and what is most wrong, in one line. `findings` are those of explain().
+/// The leader and the most serious problem, in one line. `findings` are those of explain().
 [[nodiscard]] std::string headline(const situation& seen, const std::vector<finding>& findings);
 
 /// The replicas that do not keep up with the leader, for any reason. Empty without a leader.
 [[nodiscard]] std::vector<std::string> lagging_in(const situation& seen);
-/// True if `seen.via` was removed from its cluster, and so cannot know how the cluster is.
+/// True if `seen.via` was removed from its cluster, and so cannot know the cluster's state.
 [[nodiscard]] bool via_was_removed(const situation& seen);
 
 /// The leader of the highest term. Null: none answered.
@@ -79,7 +79,7 @@ inline constexpr std::string_view k_topics[] = {k_topic_leader, k_topic_election
 /// SWIM's record of the node, or null.
 [[nodiscard]] const v1::MemberState* member_in(const situation& seen, std::string_view node);
 
-// Parts of explain(), one file each.
+// The parts of explain().
 void explain_leader(const situation& seen, std::vector<finding>& into);
 void explain_election(const situation& seen, std::vector<finding>& into);
 void explain_replicas(const situation& seen, std::vector<finding>& into);

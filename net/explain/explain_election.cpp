@@ -38,12 +38,12 @@ int rank_of(const told_election& told) {
   const auto& cause = told.what->cause();
   if (is_witness(told)) return is_absence(cause) ? 2 : 1;
   if (is_absence(cause) || cause == "transfer" || cause == "only-voter") return k_rank_stood;
-  // It was the leader and stood again, so it knows the reason best.
+  // The previous leader stood again, so it knows the reason best.
   if (told.what->previous() == told.by->node && told.what->candidate() == told.by->node) {
     return k_rank_stood;
   }
   if (cause == "start") return 3;  // does not know the previous leader
-  // The next candidate was asked to stand.
+  // A stalled leader asked the next candidate to stand, so it knows the reason best.
   if (cause == "commit-stalled") return k_rank_stood + 1;
   return cause == "lost-quorum" || cause == "leader-removed" ? 2 : 1;
 }
@@ -75,7 +75,7 @@ std::string winner_of(const situation& seen, std::uint64_t term) {
   return {};
 }
 
-/// For the latest term: the winner's report if it says why it stood, else the one that says most.
+/// The best report about the latest term: the winner's if it has the highest rank, else the first.
 const told_election& told_best(const std::vector<told_election>& all, const std::string& winner) {
   const auto term = all.front().what->term();
   for (const auto& one : all) {

@@ -13,8 +13,8 @@ namespace {
 /// Under load a few entries are always in flight.
 constexpr std::uint64_t k_near_entries = 512;
 constexpr std::size_t k_troubles_told = 6;
-/// Without an acknowledgement for this long, a connection loses packets; one or two retransmissions
-/// take less.
+/// A connection without an acknowledgement for this long is losing packets. One or two
+/// retransmissions take less time.
 constexpr std::uint64_t k_stuck_ms = 1'500;
 /// A node is reachable if it was heard from within this time.
 constexpr std::uint64_t k_heard_ms = 2'000;

@@ -59,7 +59,7 @@ void produce_arrived(call& c, bool then_finish) {
     const bool first = encoder.record_count() == 0;
     if (!first && encoder.size_bytes() + message->size() > k_merged_bytes) break;
     const status added = add_produced(c, *message, encoder);
-    if (!added && !first) break;  // the records before it get their answers first
+    if (!added && !first) break;  // answer the earlier records first
     if (!c.check(added)) return;
     c.take();
   }
@@ -79,7 +79,8 @@ void produce_arrived(call& c, bool then_finish) {
   }));
 }
 
-/// The fields of an AppendRequest other than its records, and the malformed rest if there is one.
+/// The fields of an AppendRequest without its records. Keeps a malformed tail, so that parsing
+/// fails.
 std::string without_records(std::string_view message) {
   std::string others;
   for (wire_field field; take_field(message, field);) {

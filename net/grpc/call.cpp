@@ -71,7 +71,7 @@ void call::on_header(std::string_view name, std::string_view value) {
     }
     stream = value;
   } else if (name.starts_with("cairn-") || name == "idempotency-key") {
-    // A client that sends HTTP's conditions must not believe that they hold.
+    // Refuse HTTP's conditions and keys, so that the client does not rely on them.
     bad_header_ = bad_argument(fmt::format("unknown metadata key '{}'", name));
   }
 }
@@ -88,7 +88,7 @@ std::optional<problem> call::refusal() const {
   if (method_ == nullptr) {
     return problem_with(errc::unsupported, fmt::format("unknown method '{}'", path_));
   }
-  // Strangers that watch the health must not use up all calls.
+  // Unauthenticated health checks must not use up all calls.
   const std::size_t most = k_grpc_calls_max / context.config.gateway.threads;
   if (context.calls > ((method_->flags & method::anonymous) != 0 ? most / 4 * 3 : most)) {
     return problem_with(errc::overloaded, "too many calls are open on this node");
@@ -127,7 +127,7 @@ void call::on_data(std::string_view bytes) {
   if (in_.empty()) input_since_ = context.now;
   in_ += bytes;
   credit_bytes_ += bytes.size();
-  // The stream is not known yet, but only writers may use the memory that all share.
+  // The stream is not known yet, but only subjects that may append may use the shared memory.
   if (held_bytes_ == 0 && in_.size() > k_accounted_bytes &&
       !check(who.require_some(action::append))) {
     tidy_input();
@@ -172,7 +172,7 @@ std::string_view call::take() {
 }
 
 std::size_t call::take_credit() {
-  // While the method is busy, nobody has checked the size of the next message.
+  // While the method is busy, the size of the next message has not been checked.
   const bool busy = pending_ != 0 || has_output();
   if (!accepted_ || ended() || peek() || (busy && in_.size() > k_accounted_bytes)) return 0;
   return std::exchange(credit_bytes_, 0);

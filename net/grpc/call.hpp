@@ -1,7 +1,7 @@
 #pragma once
 // One gRPC call, without HTTP/2. Its connection passes bytes in and out; its method takes and sends
-// messages. The method runs only when all earlier output has left and the node owes no answer. That
-// is the flow control in both directions.
+// messages. The method runs only when all earlier output has been sent and no backend request is
+// pending. This provides flow control in both directions.
 //
 // Owner: the connection's thread. A call that ends cancels its backend request, so a completion may
 // hold a reference to it.
@@ -26,11 +26,11 @@ struct method {
   enum flag : std::uint8_t {
     many_requests = 1,  ///< `run` is called whenever messages have arrived
     anonymous = 2,      ///< needs neither token nor certificate
-    changes = 4,        ///< is a write, whatever it `needs`
+    changes = 4,        ///< counts as a write, regardless of `needs`
   };
   std::string_view path;
   void (*run)(call&) = nullptr;
-  /// An action on a stream is checked by call::use_stream(). None: any subject may call it.
+  /// call::use_stream() checks actions on a stream. nullopt: any subject may call it.
   std::optional<action> needs{};
   std::uint8_t flags = 0;
 
@@ -83,29 +83,29 @@ public:
   caller who;
   std::string stream;                  ///< from the metadata cairn-stream, until use_stream()
   std::uint64_t max_record_bytes = 0;  ///< set by use_stream()
-  /// If set, runs instead of the method from now on, and also with each tick.
+  /// If set, replaces the method from now on. Also runs on each tick.
   std::function<void(call&)> next;
-  bool waits = false;  ///< for new records: a node that stops ends this call at once
+  bool waits = false;  ///< waits for new records; ends at once when the node stops
 
   /// The next complete message. Valid until the method returns.
   [[nodiscard]] std::optional<std::string_view> peek() const;
   /// Removes that message. @pre peek() has one.
   std::string_view take();
 
-  // These fail the call if they return false.
+  // These fail the call when they return false.
   [[nodiscard]] bool check(const status& done);
   [[nodiscard]] bool check(const std::optional<problem>& wrong);
   /// cairn.v1 refuses unknown fields: they could be conditions of a newer client.
   [[nodiscard]] bool parse(std::string_view bytes, google::protobuf::Message& request);
-  /// Selects the stream: `name`, else the one of the metadata, else "default". Checks the
-  /// permission and sets `max_record_bytes`, so long calls repeat it for each step.
+  /// Selects the stream: `name`, else the one in the metadata, else "default". Checks the
+  /// permission and sets `max_record_bytes`, so long calls must repeat it for each step.
   [[nodiscard]] bool use_stream(std::string_view name = {});
 
-  /// Returns `done`, which also ends a span if this append is sampled.
+  /// Wraps `done` so that it also ends a span, if this append is sampled.
   [[nodiscard]] completion<append_receipt> traced(completion<append_receipt> done);
   /// The deadline for a write that starts now.
   [[nodiscard]] steady_time write_deadline() const;
-  /// Remembers the one open backend request, which must answer by `deadline`.
+  /// Registers the pending backend request, which must complete by `deadline`.
   void await(request_id id, steady_time deadline);
   void await(request_id id) { await(id, context.now + context.limits.read_deadline); }
   /// Call it first in the completion of that request.
@@ -122,7 +122,7 @@ public:
 
   /// How many bytes of records to send at a time: less while many clients do not read.
   [[nodiscard]] std::uint64_t room_bytes() const;
-  /// Sends messages that have their prefixes.
+  /// Sends messages that already have their length prefixes.
   void send_framed(std::string messages);
   void send(const google::protobuf::Message& response);
   /// Sends the only response and ends the call.

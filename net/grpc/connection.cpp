@@ -14,7 +14,7 @@ namespace {
 constexpr std::int32_t k_call_window_bytes = 256 * 1024;
 constexpr std::int32_t k_connection_window_bytes = 4 * 1024 * 1024;
 constexpr std::size_t k_receive_bytes = 64 * k_kib_bytes;
-/// Each tick forgives one strike, and each response all.
+/// Each tick forgives one strike; a response forgives all.
 constexpr std::size_t k_strikes_max = 200;
 
 std::string_view text_of(const std::uint8_t* bytes, std::size_t size) {
@@ -33,7 +33,7 @@ std::vector<nghttp2_nv> fields_of(const metadata& all) {
   return out;
 }
 
-/// The result of send() or recv() in the terms of TLS.
+/// Converts the result of send() or recv() to a tls_step.
 tls_step step_of(ssize_t returned, tls_state if_blocked) {
   if (returned > 0) return {tls_state::done, static_cast<std::size_t>(returned)};
   return {returned < 0 && (errno == EAGAIN || errno == EINTR) ? if_blocked : tls_state::closed};
@@ -44,7 +44,7 @@ void set_options(int descriptor) {
     ::setsockopt(descriptor, level, name, &value, sizeof value);
   };
   set(IPPROTO_TCP, TCP_NODELAY, 1);
-  set(IPPROTO_TCP, TCP_NOTSENT_LOWAT, 128 * 1024);  // the kernel's memory for a stalled client
+  set(IPPROTO_TCP, TCP_NOTSENT_LOWAT, 128 * 1024);  // limits kernel memory for a stalled client
   // Finds clients that have vanished while they wait for records.
   set(SOL_SOCKET, SO_KEEPALIVE, 1);
   set(IPPROTO_TCP, TCP_KEEPIDLE, 60);
@@ -78,7 +78,8 @@ struct connection::callbacks {
     return 0;
   }
 
-  // By default it is dropped. Without its cairn-stream, an append would go to the wrong stream.
+  // By default nghttp2 drops an invalid header. Without its cairn-stream, an append would go to the
+  // wrong stream.
   static int invalid_header(nghttp2_session*, const nghttp2_frame*, const std::uint8_t*,
                             std::size_t, const std::uint8_t*, std::size_t, std::uint8_t,
                             void* self) {
@@ -88,7 +89,7 @@ struct connection::callbacks {
 
   static int data(nghttp2_session* session, std::uint8_t, std::int32_t id,
                   const std::uint8_t* bytes, std::size_t size, void* self) {
-    // Only the windows of calls push back, so that one call cannot block the others.
+    // Only the windows of calls apply backpressure, so that one call cannot block the others.
     nghttp2_session_consume_connection(session, size);
     if (call* const to = of(self).find(id)) to->on_data(text_of(bytes, size));
     return 0;
@@ -330,7 +331,7 @@ void connection::transmit() {
   if (broken_ || nghttp2_session_want_read(session_) == 0) linger();
 }
 
-// Closing a socket with unread input would discard the output that is still on its way.
+// Closing a socket with unread input would discard unsent output.
 void connection::linger() {
   calls_.clear();
   if (tls_) tls_->end_output();
@@ -342,7 +343,7 @@ void connection::linger() {
 
 void connection::pump() {
   is_due_ = false;
-  // A client that does not read is not served either, so that nothing piles up for it.
+  // Do not serve a client that does not read, so that no output piles up.
   if (closed() || awaits_write_ || (shaking_hands_ && !handshake())) return;
   if (!awaits_read_) receive();
   if (!serves()) return;
@@ -358,7 +359,7 @@ void connection::tick() {
   if (now > close_at_ || (!out_.empty() && now > written_at_ + context_.limits.write)) {
     return close();
   }
-  // Anyone may watch the health, but not at the cost of clients that have credentials.
+  // Anyone may check the health, but authenticated clients get priority when connections run short.
   if (now - context_.limits.handshake > stranger_since_ &&
       context_.config.gateway.usage->connections > context_.limits.max_connections / 4 * 3) {
     return close();

@@ -2,7 +2,7 @@
 // One client's connection: socket, TLS, HTTP/2 (nghttp2) and its calls.
 //
 // nghttp2's callbacks only pass bytes and create or destroy calls. Methods run in pump(), outside
-// of them, so a call is never destroyed while it runs.
+// the callbacks, so a call is never destroyed while it runs.
 
 #include "net/grpc/call.hpp"
 #include "net/tls/tls_stream.hpp"
@@ -19,7 +19,7 @@ class connection final : public call_owner, public std::enable_shared_from_this<
 public:
   using queue = std::vector<std::shared_ptr<connection>>;
 
-  /// It adds itself to `due` when it needs pump(), and when it has closed.
+  /// The connection adds itself to `due` when it needs pump(), and when it has closed.
   connection(boost::asio::ip::tcp::socket socket, call_context& context, queue& due);
   ~connection() override;
 
@@ -71,7 +71,7 @@ private:
   steady_time busy_at_;         // when it last had a call
   steady_time written_at_;      // when `out_` was last empty or shrank
   std::size_t strikes_ = 0;     // control and invalid frames since the last response
-  steady_time stranger_since_;  // max() once a call has had a subject, or if none needs one
+  steady_time stranger_since_;  // max() once a call is authenticated, or without authentication
   bool is_due_ = false;
   bool shaking_hands_ = false;
   bool awaits_read_ = false;

@@ -49,7 +49,7 @@ void watch_health(call& c) {
             told = health::UNKNOWN](call& watch) mutable {
     const health now = health_of(watch, service);
     if (std::exchange(told, now.status()) != now.status()) watch.send(now);
-    watch.waits = watch.context.draining;  // ends after it has said NOT_SERVING
+    watch.waits = watch.context.draining;  // ends after sending NOT_SERVING
   };
   c.next(c);
 }

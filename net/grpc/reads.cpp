@@ -50,7 +50,7 @@ struct page_reader {
   }
 
   void on_reply(call& c, const read_reply& reply) {
-    // A time in the future stays the start until a record reaches it.
+    // Keep a start time in the future until a record reaches it.
     if (request.start != read_start::at_time || !reply.frames.empty()) {
       request.start = read_start::at_offset;
     }

@@ -22,7 +22,7 @@ namespace asio = boost::asio;
 using asio::ip::tcp;
 
 constexpr std::chrono::milliseconds k_tick{250};
-constexpr std::chrono::milliseconds k_accept_pause{50};  // after the system had no descriptor left
+constexpr std::chrono::milliseconds k_accept_pause{50};  // after running out of descriptors
 constexpr std::size_t k_handlers_per_round = 256;
 
 /// One thread and its connections. Other threads only post to its io_context.
@@ -86,7 +86,7 @@ private:
     context_.now = std::chrono::steady_clock::now();
     if (woken_.exchange(false)) context_.port->poll();
     pump();
-    context_.port->flush();  // appends that came together travel together
+    context_.port->flush();  // this round's appends go in one batch
   }
 
   void pump() {

@@ -7,7 +7,7 @@
 namespace cairn::net::rpc {
 
 struct server_config {
-  /// Threads, limits and everything else are the HTTP gateway's. Its address is not used.
+  /// The HTTP gateway's threads, limits and other settings apply, except for its address.
   gateway_config gateway;
   bool proglog_codes = false;  ///< log.v1 answers 404 instead of OUT_OF_RANGE
 };
@@ -21,7 +21,7 @@ public:
   [[nodiscard]] virtual std::uint16_t port() const = 0;
   /// Starts the threads. Call it once. `node` outlives the server.
   virtual void serve(server_config config, backend& node) = 0;
-  /// Accepts no more calls and ends those that wait. Returns at once.
+  /// Stops accepting calls and ends waiting ones. Does not block.
   virtual void drain() = 0;
   /// Waits for running calls until `deadline`, then closes all connections and joins the threads.
   virtual void stop(steady_time deadline) = 0;

@@ -129,7 +129,7 @@ status_code code_of(const problem& what) {
 }
 
 metadata trailers_of(status_code code, const problem& what, write_outcome outcome) {
-  // Short, because it is sent three times and clients accept 8 KiB of metadata.
+  // Truncated, because it is sent three times and clients accept only 8 KiB of metadata.
   const std::string detail = clean_text(what.detail, 700);
   const std::string_view said = outcome == write_outcome::not_a_write ? ""
                                 : outcome == write_outcome::unknown   ? "unknown"

@@ -29,7 +29,8 @@ void put_bytes(std::string& out, unsigned number, std::string_view value);
 
 struct wire_field {
   std::string_view whole;  ///< with tag and length
-  /// The content if this is field 1 and has a length. All our messages keep their records there.
+  /// The content, if this is field 1 and length-delimited. All our messages keep their records
+  /// there.
   std::optional<std::string_view> first;
 };
 

@@ -23,7 +23,7 @@ problem unsupported_media(std::string detail) {
   return make_problem(415, "unsupported-media-type", std::move(detail));
 }
 
-/// The Cairn-... headers of an append: known or a mistake. None is ignored.
+/// Checks the Cairn-* headers of an append. Unknown ones are errors.
 std::optional<problem> check_cairn_fields(exchange& x, const request_head& head) {
   bool has_key = false;
   identity_fields identity;
@@ -64,7 +64,7 @@ std::optional<problem> check_encoding(const request_head& head) {
 }
 
 void append_receipt_json(std::string& out, std::string_view stream, const append_receipt& receipt) {
-  // No part of it needs escaping: a stream's name has no special characters.
+  // Stream names never need escaping in JSON.
   out += "{\"stream\":\"";
   out += stream;
   out += "\",\"offset\":";
@@ -136,7 +136,7 @@ void on_appended_many(exchange& x, const std::vector<std::string>& streams,
            receipts[0].replayed ? k_replayed_line : std::string_view{});
 }
 
-/// For the routes that take no other Cairn-... headers than an identity.
+/// For routes whose only Cairn-* headers are those of an identity.
 std::optional<problem> check_plain_append(exchange& x, check_input& in) {
   if (auto wrong = check_encoding(in.head)) return wrong;
   if (auto wrong = check_json_only(x, in)) return wrong;
@@ -197,7 +197,7 @@ void run_append(exchange& x, const request_head& head, std::string_view body) {
 }
 
 std::optional<problem> check_proglog_produce(exchange& x, check_input& in) {
-  // proglog's clients send any content type, curl's default for one.
+  // Accepts any content type, because proglog's clients send all kinds, such as curl's default.
   if (auto wrong = check_plain_append(x, in)) return wrong;
   x.parameters.max_record_bytes = x.context().node->max_record_bytes(x.parameters.stream);
   x.body_limit_bytes = std::min(x.context().limits->body_bytes,

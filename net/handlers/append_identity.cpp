@@ -23,7 +23,7 @@ bool is_visible(char c) {
   return c > ' ' && c < '\x7f';
 }
 
-// What is between the quotes of `text`, which begins with one. Nothing when it is no such string.
+// The content of a quoted string; nullopt if it is malformed. @pre `text` starts with a quote.
 std::optional<std::string> unquoted(std::string_view text) {
   std::string out;
   for (std::size_t i = 1; i < text.size(); ++i) {

@@ -26,14 +26,14 @@ inline constexpr std::size_t k_identity_characters_max = 255;
 [[nodiscard]] std::optional<problem> parse_idempotency_key(std::string_view value,
                                                            std::string& key);
 
-/// Gathers the identity from the fields of a request's head.
+/// Collects the identity from the headers of a request.
 class identity_fields {
 public:
-  /// False when `field` is none of the four. One that is malformed or comes twice is remembered.
+  /// Returns false if `field` is not one of the four headers. finish() reports errors.
   [[nodiscard]] bool take(const header_field& field);
 
-  /// Call after the last field: the identity, or nothing when there was none. 400 for a field that
-  /// was malformed, twice or missing, and for a key together with a producer.
+  /// Call after the last field. Sets `out` if there is an identity. Returns 400 for a malformed,
+  /// duplicate or missing header, and for a key together with a producer.
   [[nodiscard]] std::optional<problem> finish(std::optional<proto::append_identity>& out);
 
 private:

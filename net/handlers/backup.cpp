@@ -1,4 +1,4 @@
-// What `cairn backup` and `cairn restore` need from a node: pages out, and pages in.
+// Exports and imports the pages of `cairn backup` and `cairn restore`.
 #include "net/handlers/handlers.hpp"
 #include "net/handlers/stream_rules.hpp"
 #include "proto/backup_page.hpp"

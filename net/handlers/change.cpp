@@ -55,13 +55,13 @@ void refuse(exchange& x, const error& why) {
   x.fail(failure{.code = why.code, .detail = why.detail});
 }
 
-/// Answers with what `append` makes of a success.
+/// Submits a change. On success, `append` writes the body of the response.
 template <class Append>
 void submit(exchange& x, cluster_change change, Append append) {
   if (auto good = check_cluster_change(change); !good) return refuse(x, good.error());
   worker_context& context = x.context();
   change.deadline = context.now + std::chrono::milliseconds(x.parameters.timeout_ms);
-  // The node knows best what became of it.
+  // The node knows the outcome best. The gateway times out only if the node does not answer.
   x.deadline = change.deadline + context.limits->backend_grace;
   exchange* const waiting = &x;
   auto done = [waiting, append, change](const outcome<cluster_changed>& got) {

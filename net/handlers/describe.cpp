@@ -1,4 +1,4 @@
-// The log, the cluster and actors as the node describes them.
+// Routes that describe the log, the cluster, nodes and actors.
 #include "net/handlers/describe_json.hpp"
 #include "net/handlers/handlers.hpp"
 #include "net/handlers/inspect.hpp"

@@ -13,7 +13,7 @@ namespace cairn::net {
 
 namespace {
 
-/// Without the query, where a client may have put a token.
+/// The path without the query, where a client may have put a token.
 std::string_view path_of(const request_head& head) {
   return head.target.substr(0, head.target.find('?'));
 }
@@ -143,7 +143,7 @@ std::optional<problem> check_request(exchange& x, const request_head& head,
 }
 
 void run_request(exchange& x, const request_head& head, std::string_view body) {
-  // No route knows OPTIONS: it is a preflight request.
+  // OPTIONS has no route, so only preflight requests get here.
   if (head.method == http_method::options) return x.answer(204, {}, {}, preflight_lines(head));
   x.route->run(x, head, body);
 }

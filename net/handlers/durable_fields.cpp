@@ -9,7 +9,7 @@
 namespace cairn::net {
 namespace {
 
-/// Reads headers, and keeps the first mistake.
+/// Reads headers, and keeps the first error.
 struct durable_field_reader {
   const request_head& head;
   std::optional<problem> wrong{};
@@ -123,7 +123,8 @@ std::optional<problem> durable_fields::parse(const request_head& head) {
               "type/subtype, in at most 256 ASCII characters");
   from.expect(iequals(head.content_encoding.value_or("identity"), "identity"), "Content-Encoding",
               "identity");
-  // Ignoring a key or a condition would break what it promises.
+  // Refuse these instead of ignoring them: the client would rely on a key or condition that has no
+  // effect.
   for (const header_field& field : head.cairn_fields) {
     from.refuse(fmt::format("Durable Streams does not support {}: use {}", field.name,
                             iequals(field.name, "Idempotency-Key")

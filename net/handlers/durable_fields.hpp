@@ -1,4 +1,4 @@
-// Offsets and headers of the Durable Streams protocol. docs/durable_streams.md.
+// Offsets and headers of the Durable Streams protocol (docs/durable_streams.md).
 #pragma once
 
 #include "net/server/exchange.hpp"
@@ -12,11 +12,12 @@ struct durable_offset {
   std::uint64_t generation = 0;
   std::uint64_t record = 0;
 
-  /// Also takes "-1" for the start. Nothing: malformed.
+  /// Also accepts "-1" for the start. nullopt: malformed.
   [[nodiscard]] static std::optional<durable_offset> parse(std::string_view text);
   [[nodiscard]] std::string text() const;
-  /// The record that it names in a stream (read_subject::stream). stream_deleted: it is from an
-  /// earlier stream. offset_trimmed. invalid_argument: it is beyond the end.
+  /// Converts it to a record offset, given the reply to a read_subject::stream read.
+  /// stream_deleted: it belongs to an earlier stream. offset_trimmed. invalid_argument: it is
+  /// beyond the end.
   [[nodiscard]] outcome<record_offset> find_in(const read_reply& described) const;
 };
 

@@ -64,7 +64,7 @@ std::optional<failure> fork_copy::take_source(const read_reply& reply) {
 
 std::optional<failure> fork_copy::take_records(const read_reply& reply) {
   for (const record_frame& frame : reply.frames) {
-    // An append is within one frame, and so is what a sub-offset takes.
+    // A sub-offset stays within one append, and therefore within one frame.
     if (complete() || next_.value() > point_.offset) break;
     proto::batch_reader reader(frame.payload.span());
     const record_offset before = next_;

@@ -55,7 +55,7 @@ private:
 
   exchange& x_;
   mode mode_ = mode::catch_up;
-  std::optional<durable_offset> from_;  // nothing: "now"
+  std::optional<durable_offset> from_;  // nullopt: "now"
   std::uint64_t cursor_min_ = 0;
   std::string known_etags_;
 
@@ -69,7 +69,7 @@ private:
   record_offset batch_end_;
   record_offset next_;          // the record to send next; batch_end_ between batches
   std::size_t sent_bytes_ = 0;  // of that record
-  bool in_batch_ = false;       // its first bytes are out
+  bool in_batch_ = false;       // the start of the batch has been sent
   record_cache::text_ptr text_;
   event_data_writer event_;
 };
@@ -91,7 +91,7 @@ std::optional<problem> durable_reader::parse(check_input& in) {
   if (!offset) return bad_argument("query parameter 'live' needs 'offset'");
   mode_ = live == "sse" ? mode::events : mode::long_poll;
   x_.waits = mode_ == mode::events;
-  // A new cursor makes a new URL, so that a cache cannot repeat an empty response for ever.
+  // A new cursor gives a new URL, so that a cache cannot repeat an empty response forever.
   const auto given = parse_exact_u64(in.query.take("cursor").value_or(""));
   if (given >= current_cursor() && given < k_setting_max)
     cursor_min_ = *given + 1 + x_.context().next_span_id() % 180;
@@ -148,7 +148,7 @@ void durable_reader::on_described(const read_reply& reply) {
   } else if (next_ == end_ || stream.bytes <= k_read_bytes_max) {
     begin_page(end_);
   } else {
-    ask();  // the size of the rest is unknown, so the page is what one read brings
+    ask();  // the size of the rest is unknown, so send the result of one read
   }
 }
 
@@ -208,7 +208,7 @@ void durable_reader::on_records(const read_reply& reply) {
 }
 
 void durable_reader::fail(failure what) {
-  // The reader connects again, and gets the error then.
+  // The reader reconnects and then gets the error.
   if (mode_ == mode::events && x_.status != 0 && !in_batch_) return x_.finish_stream();
   if (what.code == errc::stream_deleted && stream_id_ != 0) what.code = errc::not_found;
   x_.fail(durable_problem(std::move(what), x_.parameters.stream));
@@ -225,7 +225,7 @@ void durable_reader::begin_page(record_offset end) {
 }
 
 std::string durable_reader::etag() const {
-  // A 304 cannot take back Stream-Up-To-Date, so the tag depends on it.
+  // A 304 response cannot remove Stream-Up-To-Date, so the tag depends on it.
   return fmt::format(R"("{}:{}:{}{}")", stream_id_, batch_start_.value(), batch_end_.value(),
                      is_final()          ? ":c"
                      : batch_end_ < end_ ? ":m"
@@ -238,7 +238,8 @@ std::string durable_reader::page_lines() const {
   if (batch_end_ == end_) lines += "Stream-Up-To-Date: true\r\n";
   if (polls && !is_final()) lines += fmt::format("Stream-Cursor: {}\r\n", cursor());
   if (!from_ || (polls && batch_start_ == batch_end_)) return lines + "Cache-Control: no-store\r\n";
-  // "-1" may soon mean another stream, and a catch-up read must not get an old end.
+  // Limit caching: "-1" may soon mean another stream, and a catch-up read must not get an outdated
+  // end.
   const bool lasts = from_->generation == stream_id_ && (polls || batch_end_ < end_ || is_final());
   return lines + fmt::format("ETag: {}\r\nCache-Control: {}, {}\r\n", etag(),
                              x_.context().keeper != nullptr ? "private" : "public",
@@ -269,7 +270,7 @@ void durable_reader::resume(exchange&) {
   }
   x_.put(piece);
   if (!in_batch_ && mode_ != mode::events) return x_.finish_stream();
-  if (piece.empty()) ask();  // all records were empty, and only output brings another turn
+  if (piece.empty()) ask();  // all records were empty; without output, resume() is not called
 }
 
 void durable_reader::begin_batch(std::string& piece) {

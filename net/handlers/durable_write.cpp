@@ -43,7 +43,7 @@ public:
       if (fields_.content_type.empty()) fields_.content_type = k_bytes_type;
       return take_body(body);
     }
-    // A fork keeps the name of its source in use, which a mere reader must not be able to do.
+    // A fork keeps the name of its source in use, so `read` alone is not enough.
     for (const action needed : {action::read, action::manage}) {
       if (auto wrong = x_.who.require(needed, fields_.source)) return x_.fail(*wrong);
     }
@@ -90,7 +90,7 @@ private:
                  .expiry = fields_.expiry,
                  .fork = fork_ ? fork_->point() : fork_point{},
                  .first_offset = fork_ ? fork_->first_offset() : 0};
-    x_.outcome = write_outcome::unknown;  // in case the permission ends meanwhile
+    x_.outcome = write_outcome::unknown;  // in case the permission expires meanwhile
     submit_write(x_, {&c, 1}, [this](const outcome<append_receipt>& got) {
       x_.settled();
       if (const auto* failed = std::get_if<failure>(&got)) return on_failure(*failed);

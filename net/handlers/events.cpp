@@ -13,7 +13,7 @@ namespace cairn::net {
 
 namespace {
 
-/// Parameters of the exchange that only this route has.
+/// Parses ?kind=.
 std::optional<problem> take_kinds(query_reader& query, event_filter& filter) {
   const auto text = query.take("kind");
   if (!text) return std::nullopt;
@@ -49,7 +49,7 @@ std::optional<problem> take_after(query_reader& query, const request_head& head,
   return std::nullopt;
 }
 
-/// Whether the answer has no end, by ?follow= and what the client accepts.
+/// Chooses between an event stream and one page, from ?follow= and Accept.
 std::optional<problem> take_follow(const check_input& in, bool& follows) {
   constexpr std::array<std::string_view, 2> offers{"text/event-stream", k_json_type};
   const auto follow = in.query.take("follow");

@@ -10,7 +10,7 @@ namespace cairn::net {
 
 namespace {
 
-/// `said`: facts, replica, log and events.
+/// `said`: the node's answers about its facts, replica, log and events, in this order.
 console::node_view view_of(const std::string& node,
                            const std::vector<outcome<inspect_answer>>& said) {
   const auto error_at = [&](std::size_t i) {

@@ -1,5 +1,5 @@
-// Sends a browser from the address of a node to the console. GET / belongs to proglog's clients,
-// who name an offset and take JSON.
+// Redirects a browser from the address of a node to the console. Other requests for GET / come from
+// proglog's clients, which name an offset and accept JSON.
 #include "net/handlers/handlers.hpp"
 #include "net/http/accept.hpp"
 

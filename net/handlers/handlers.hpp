@@ -1,6 +1,6 @@
 #pragma once
-// The handlers of the routes, a pair of functions each: check_... validates the head and fills in
-// x.parameters, run_... answers. See dispatch.hpp for when they are called.
+// The handlers of the routes. Each has two functions: check_... validates the head and fills in
+// x.parameters, and run_... answers. net/server/dispatch.hpp says when they are called.
 
 #include "net/http/query.hpp"
 #include "net/http/request.hpp"
@@ -115,7 +115,7 @@ std::optional<problem> check_metrics(exchange& x, check_input& in);
 void run_metrics(exchange& x, const request_head& head, std::string_view body);
 void run_openapi(exchange& x, const request_head& head, std::string_view body);
 
-/// 406 unless one of `offers` is acceptable; its position goes to `chosen`.
+/// Sets `chosen` to the index of the best offer. 406 if the client accepts none.
 [[nodiscard]] std::optional<problem> negotiate_or_refuse(const request_head& head,
                                                          std::span<const std::string_view> offers,
                                                          std::size_t& chosen);

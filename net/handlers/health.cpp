@@ -10,11 +10,11 @@ namespace cairn::net {
 
 namespace {
 
-// Probes ask for all kinds of types and want to know only the status.
 constexpr std::string_view k_metrics_type = "text/plain; version=0.0.4; charset=utf-8";
 
 }  // namespace
 
+// Ignores Accept: probes send all kinds of values and need only the status.
 std::optional<problem> check_health(exchange&, check_input&) {
   return std::nullopt;
 }

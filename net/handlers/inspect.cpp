@@ -50,7 +50,7 @@ public:
 
 private:
   void on_members(const outcome<inspect_answer>& got) {
-    if (x_.status != 0) return;  // it has been answered meanwhile: too late, or the gateway ends
+    if (x_.status != 0) return;  // already answered: timed out, or the gateway is stopping
     if (const auto* failed = std::get_if<failure>(&got)) return x_.fail(*failed);
     all_.members = std::get<inspect_answer>(got).what->members();
     for (const auto& one : all_.members.members()) {
@@ -98,7 +98,7 @@ void append_nodes(std::string& out, const cluster_answers& all, const inspect_wr
       member(out, "node", node);
       append_json_key(out, "error");
       out += to_json(problem_of(*failed, {}), write_outcome::not_a_write);
-      out.pop_back();  // its end of line
+      out.pop_back();  // the newline
     } else {
       write(out, *std::get<inspect_answer>(said[0]).what);
     }
@@ -106,7 +106,7 @@ void append_nodes(std::string& out, const cluster_answers& all, const inspect_wr
   });
 }
 
-// The node keeps to its own deadline; this one is for a node that does not.
+// The node enforces its own deadline. This one is a fallback.
 void set_inspect_deadline(exchange& x) {
   x.deadline = x.context().now + 2 * k_inspect_deadline + x.context().limits->backend_grace;
 }

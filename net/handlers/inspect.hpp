@@ -15,11 +15,11 @@ namespace cairn::net {
 /// Timeout for a node's answer. It bounds the delay that a dead node causes.
 inline constexpr std::chrono::milliseconds k_inspect_deadline{3'000};
 
-/// Writes the members of one node's JSON object, `node` among them: `out` ends with its `{`, or
-/// with a member.
+/// Appends the members of one node's JSON object, including `node`. @pre `out` ends with the
+/// object's `{` or with a member.
 using inspect_writer = std::function<void(std::string& out, const v1::InspectAnswer& answer)>;
 
-/// Takes ?node= and ?cluster= into x.parameters. 400: both, or neither a node id nor a boolean.
+/// Parses ?node= and ?cluster= into x.parameters. 400 if one is invalid or both are given.
 [[nodiscard]] std::optional<problem> take_scope(exchange& x, query_reader& query);
 
 /// Queries the nodes in x.parameters and answers the request: `{...}` of one node, or

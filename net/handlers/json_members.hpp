@@ -1,5 +1,5 @@
 #pragma once
-// Members of JSON objects, for the handlers that write them.
+// Writes members of JSON objects.
 
 #include "net/http/json_out.hpp"
 #include "net/records/record_format.hpp"
@@ -59,7 +59,7 @@ inline void time_member(std::string& out, std::string_view name, unix_ms time_ms
   }
 }
 
-/// `"name":[` each, separated by commas `]`.
+/// Appends `"name":[...]`, and calls `append` for each element.
 template <class Range, class Append>
 void list_member(std::string& out, std::string_view name, const Range& range, Append append) {
   append_json_key(out, name);

@@ -11,7 +11,7 @@ namespace cairn::net {
 
 namespace {
 
-/// Events of one answer: about 64 KiB.
+/// Events per answer: about 64 KiB.
 constexpr std::uint32_t k_page_events = 64;
 constexpr std::chrono::milliseconds k_answer_grace{3'000};
 
@@ -120,7 +120,7 @@ void node_event_stream::start() {
   ++*streams_;
   counted_ = true;
   x_.waits = true;
-  // The node keeps to its own deadline; this one is for a node that does not.
+  // The node enforces its own deadline. This one is a fallback.
   x_.deadline = x_.context().now + 2 * k_answer_grace + x_.context().limits->backend_grace;
   const auto& self = x_.context().node->node_id();
   if (x_.parameters.whole_cluster) {
@@ -173,7 +173,7 @@ void node_event_stream::ask(const std::string& node) {
   events.set_samples(from.last_sample == 0 ? filter_.samples : UINT32_MAX);
   events.set_samples_after(from.last_sample);
   const auto wait = x_.context().limits->event_comment;
-  // The first answer says whether there is such a node: at once.
+  // The first request does not wait, so that an unknown node is reported at once.
   events.set_wait_ms(from.met ? static_cast<std::uint32_t>(wait.count()) : 0);
   from.pending = port_->inspect(std::move(question), (from.met ? wait : wait * 0) + k_answer_grace,
                                 [this, node](const outcome<inspect_answer>& got) {
@@ -238,9 +238,9 @@ void node_event_stream::on_page(const std::string& node, const outcome<inspect_a
     last_put_ = x_.context().now;
     x_.put(text_);
   } else {
-    ask(node);  // nothing went out that the client would have to take first
-    // Then nothing resumes us either: others may have what goes out, again and again, just while
-    // this node is being asked.
+    ask(node);  // no output, so there is no need to wait for the client
+    // Retry unreachable nodes here, too. resume() retries them only while no request to this node
+    // is open, which may never happen.
     if (node == x_.context().node->node_id()) ask_who_is_away();
   }
   if (!x_.done) settle();
@@ -297,8 +297,8 @@ void node_event_stream::on_failure(const std::string& node, const failure& why) 
   const auto what = to_json(problem_of(why, {}), write_outcome::not_a_write);
   if (!x_.parameters.whole_cluster || node == x_.context().node->node_id()) {
     if (x_.status == 0) return x_.fail(why);
-    // The status is already sent: the problem comes as an event, and the client asks again.
-    x_.put("event: error\ndata: " + what + "\n");  // the text ends its own line
+    // The status has been sent, so report the problem as an event. The client then reconnects.
+    x_.put("event: error\ndata: " + what + "\n");  // `what` ends with a newline
     return x_.finish_stream();
   }
   auto& from = sources_[node];
@@ -308,7 +308,7 @@ void node_event_stream::on_failure(const std::string& node, const failure& why) 
     member(json, "node", node);
     append_json_key(json, "problem");
     json += what;
-    json.pop_back();  // its end of line
+    json.pop_back();  // the newline
     put_event("unreachable", json + '}');
     last_put_ = x_.context().now;
     x_.put(text_);

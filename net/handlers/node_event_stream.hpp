@@ -26,20 +26,21 @@ struct event_position {
 /// By node id.
 using event_positions = std::map<std::string, event_position>;
 
-/// `n1:1f.7,n2:2a.3`: node, run in hex, id. Nothing if `text` is not such a list, or names more
-/// than k_positions_max nodes.
 inline constexpr std::size_t k_positions_max = 128;
+
+/// Parses `n1:1f.7,n2:2a.3`: node, boot id in hex, event id. nullopt if `text` is malformed or
+/// names more than k_positions_max nodes.
 [[nodiscard]] std::optional<event_positions> parse_positions(std::string_view text);
 [[nodiscard]] std::string to_text(const event_positions& positions);
 
-/// Kinds that ?kind= may name; they are those of actors/events/node_events.hpp.
+/// The values of ?kind=. They must match actors/events/node_events.hpp.
 [[nodiscard]] const std::vector<std::string_view>& event_kinds();
 
-/// What ?kind=, ?after= and Last-Event-ID said.
+/// The values of ?kind=, ?after= and Last-Event-ID.
 struct event_filter {
   std::set<std::string, std::less<>> kinds;  ///< empty: all
   event_positions after;
-  std::uint32_t samples = 0;  ///< not 0: samples too, starting with this many of each node
+  std::uint32_t samples = 0;  ///< if not 0, also send samples, starting with this many per node
 
   [[nodiscard]] bool takes(const v1::Event& event) const {
     return kinds.empty() || kinds.contains(event.kind());
@@ -55,7 +56,7 @@ void append_sample(std::string& out, const std::string& node, const v1::Sample& 
 
 class node_event_stream final : public body_stream {
 public:
-  /// Of the node that x.parameters names, or of all members.
+  /// Follows the node that x.parameters names, or all members.
   node_event_stream(exchange& x, event_filter filter);
   ~node_event_stream() override;
   node_event_stream(const node_event_stream&) = delete;
@@ -70,10 +71,10 @@ public:
 
 private:
   struct source {
-    request_id pending = 0;  // 0: to be asked
+    request_id pending = 0;  // 0: no request is open
     std::uint64_t last_sample = 0;
-    bool met = false;   // has answered once
-    bool away = false;  // did not answer the last time; is asked again with the next round
+    bool met = false;   // has answered at least once
+    bool away = false;  // its last request failed; retried in the next round
   };
 
   void ask_members();
@@ -86,12 +87,12 @@ private:
   void begin();
   void gap(const std::string& node, const v1::EventList& page, bool restarted);
   void put_event(std::string_view kind, std::string_view json);
-  /// x.pending says whether the session must call resume().
+  /// Updates x.pending, which decides whether the session calls resume().
   void settle();
 
   exchange& x_;
   backend_port* port_;
-  std::size_t* streams_;  // of this gateway thread
+  std::size_t* streams_;  // open event streams of this gateway thread
   event_filter filter_;
   event_positions at_;
   std::map<std::string, source> sources_;

@@ -13,7 +13,7 @@ namespace cairn::net {
 
 namespace {
 
-/// `from` or `from_time`, at most one of them.
+/// Parses `from` or `from_time`, which exclude each other.
 std::optional<problem> take_start(exchange& x, query_reader& query) {
   read_request& read = x.parameters.read;
   const auto from = query.take("from");

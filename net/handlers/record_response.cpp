@@ -67,7 +67,7 @@ void record_response::on_reply(outcome<read_reply> got) {
   } else {
     records_left_ = 0;
   }
-  // At once, before other replies can evict the text: every read makes progress.
+  // Send now, before other replies can evict the text, so that every read makes progress.
   resume(x_);
 }
 
@@ -116,7 +116,7 @@ void record_response::resume(exchange&) {
   fill(piece, x_.context().unsent->piece_bytes());
   if (complete()) {
     append_page_end(piece);
-    // NDJSON without a record has no other way to say that it has advanced.
+    // An empty NDJSON page can report its progress only in headers.
     if (x_.status == 0)
       return x_.answer(200, content_type(), piece,
                        of_log()
@@ -173,7 +173,8 @@ void record_response::fail(const failure& what) {
     if (x_.parameters.format == read_format::proglog && told.status == 410) told.status = 404;
     return x_.fail(told);
   }
-  // The status has been sent. Half a record, or NDJSON, cannot say that something is missing.
+  // The status has been sent. After half a record, or in NDJSON, only closing the connection can
+  // signal an error.
   if (sent_bytes_ > 0 || x_.parameters.format == read_format::ndjson) return x_.break_off();
   // A JSON page ends early, and the request for its next_offset gets the error.
   std::string last;

@@ -1,9 +1,10 @@
 #pragma once
-// The response to a read: one record, a page of records, or server-sent events without an end.
+// The response to a read: one record, a page of records, or an endless stream of server-sent
+// events.
 //
-// It is sent in pieces, each when the socket has taken the one before. Between pieces it owns only
-// its position. The text is in the thread's record_cache, so a client that stops reading costs one
-// piece of memory, however much it has asked for.
+// Each piece is sent when the socket has accepted the previous one. Between pieces the response
+// keeps only its position; the text is in the thread's record_cache. So a client that stops reading
+// costs one piece of memory, however much it has asked for.
 
 #include "net/server/exchange.hpp"
 

@@ -1,4 +1,4 @@
-// GET /v1/recorder: the latest inputs of a node's consensus, as bytes for `cairn replay`.
+// GET /v1/recorder: the latest inputs of a node's Raft core, as bytes for `cairn replay`.
 #include "net/handlers/inspect.hpp"
 
 namespace cairn::net {

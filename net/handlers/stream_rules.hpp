@@ -1,4 +1,4 @@
-// The rules for requests about streams, the same for HTTP and gRPC.
+// Rules for requests about streams.
 #pragma once
 
 #include "net/auth/gatekeeper.hpp"
@@ -7,7 +7,7 @@
 
 namespace cairn::net {
 
-/// 400 unless `name` is valid for a stream; cursors follow the same rule. `what` names it.
+/// 400 unless `name` is a valid stream or cursor name. `what` appears in the message.
 [[nodiscard]] std::optional<problem> check_stream_name(std::string_view name,
                                                        std::string_view what = "stream");
 /// 400 unless a valid name can start with `prefix`.
@@ -20,10 +20,10 @@ namespace cairn::net {
 /// Checks the values of any other command, but not the permission for it.
 [[nodiscard]] std::optional<problem> check_command(const proto::command& c);
 
-/// For read_request::shown. `who` must not be used afterwards.
+/// A filter for read_request::shown. Do not use `who` afterwards.
 [[nodiscard]] std::shared_ptr<const read_request::name_filter> readable_by(caller who);
 
-/// The receipt of each part of an append, given the numbers of their records.
+/// Splits the receipt of an append to several streams. `counts`: the records in each part.
 [[nodiscard]] std::vector<append_receipt> receipts_of(append_receipt whole,
                                                       std::span<const std::uint32_t> counts);
 

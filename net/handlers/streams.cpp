@@ -90,7 +90,7 @@ void answer_read(exchange& x, int status) {
           return x.answer(status, k_json_type,
                           reply_json(x.parameters.read, *reply, *x.context().node));
         if (x.outcome == write_outcome::not_a_write) return x.fail(std::get<failure>(got));
-        // The change has happened, whatever came after it.
+        // The change succeeded, even though the stream cannot be described now.
         x.answer(status, k_json_type, fmt::format("{{\"stream\":\"{}\"}}\n", x.parameters.stream));
       });
 }
@@ -162,7 +162,7 @@ void run_describe_streams(exchange& x, const request_head&, std::string_view) {
   answer_read(x, 200);
 }
 
-// Any content type: the body can only be JSON, and `curl -d` says otherwise.
+// Accepts any content type: the body is always JSON, but `curl -d` labels it as a form.
 std::optional<problem> check_change_stream(exchange& x, check_input& in) {
   if (x.method != http_method::del) x.body_limit_bytes = 4 * k_kib_bytes;
   x.parameters.read.name = in.item;

@@ -13,7 +13,7 @@ namespace {
 
 constexpr std::string_view k_ui_page = "index.html";
 
-/// Browsers send no weights. Clients that do get the plain bytes.
+/// Browsers send no q-values. Clients that do get the uncompressed file.
 bool accepts_gzip(const request_head& head) {
   return std::ranges::any_of(head.fields, [](const header_field& field) {
     return iequals(field.name, "accept-encoding") &&

@@ -33,7 +33,7 @@ public:
   [[nodiscard]] std::string_view failure() const { return failure_; }
 
 private:
-  /// The kind of the next byte.
+  /// What the next byte must be.
   enum class place : std::uint8_t {
     size_first,  // first digit of a chunk size
     size,        // next digit, or the end of the size

@@ -13,7 +13,7 @@ namespace {
 bool leaves_open(const failure& what) {
   switch (what.code) {
     case errc::outcome_unknown:
-    case errc::sequence_too_old:  // most likely it was
+    case errc::sequence_too_old:  // probably stored earlier
     case errc::producer_fenced:   // appends of older epochs are forgotten
       return true;
     case errc::sequence_gap:

@@ -29,7 +29,7 @@ struct problem {
 
   problem with_fact(std::string_view name, std::uint64_t value) &&;
   problem with_fact(std::string_view name, std::string_view value) &&;
-  /// @pre `line` contains no CR or LF.
+  /// @pre `name` and `value` contain no CR or LF.
   problem with_header(std::string_view name, std::string_view value) &&;
   problem closing() &&;
 };

@@ -14,7 +14,7 @@ namespace cairn::net {
 
 /// A dense index for counters, below `k_status_count`.
 [[nodiscard]] std::size_t status_slot_of(int status);
-/// The reverse of status_index().
+/// The reverse of status_slot_of().
 [[nodiscard]] int status_in_slot(std::size_t slot);
 
 inline constexpr std::size_t k_status_count = 27;

@@ -1,4 +1,4 @@
-# The peer port: dialling, accepting and the hello. What is done with the connections is others' business.
+# The peer port: dialling, accepting and the hello. apps/peer uses the connections.
 cairn_library(net_peer
   SRCS connection.cpp endpoint.cpp endpoint_accept.cpp endpoint_dial.cpp hello.cpp link_table.cpp
     peer_tls.cpp

@@ -130,7 +130,8 @@ std::string peer_endpoint::impl::objection_to_certificate(const peer_hello& hell
                                                           const peer_connection& c) const {
   if (!tls_) return {};
   if (is_observer(hello)) {
-    // Links are known by id. Nothing of an observer may pass for a node's when that connects.
+    // Links are identified by id, so an observer must never be mistaken for a node that connects
+    // later.
     return hello.node_id.starts_with("console-") ? "" : "an observer's id must begin with console-";
   }
   const certificate_facts shown = c.stream().certificate();
@@ -229,7 +230,7 @@ void peer_endpoint::impl::hand_over(const peer_hello& hello, bool dialled,
 
 void peer_endpoint::impl::refused(peer_refusal why, bool inbound, const std::string& line) {
   if (why == peer_refusal::none) return;
-  // Two of them occur in normal operation and are not logged.
+  // `crossed` and `already_linked` occur in normal operation and are not logged.
   if (why != peer_refusal::crossed && why != peer_refusal::already_linked)
     log_.add(why, inbound, clock::now(), line);
   if (config_.on_refused) config_.on_refused(why, inbound);
@@ -255,7 +256,7 @@ void peer_endpoint::impl::link_lost(const std::string& node, std::uint64_t sessi
   }
 }
 
-// --- the outside ---------------------------------------------------------------------------------
+// --- public interface ----------------------------------------------------------------------------
 
 result<std::unique_ptr<peer_endpoint>> peer_endpoint::open(peer_endpoint_config config) {
   auto state = std::make_unique<impl>(std::move(config));

@@ -18,7 +18,7 @@ namespace cairn::net {
 
 class tls_credentials;
 
-/// What is known about a peer apart from what it says.
+/// What the connection shows about a peer, independently of its hello.
 struct peer_origin {
   std::string host;
   certificate_facts certificate;  ///< empty without TLS

@@ -54,9 +54,9 @@ void peer_endpoint::impl::accepted(peer_socket socket) {
   });
 }
 
-/// With too many unfinished connections, closes one that has sent no hello. A node's TLS handshake
-/// takes round trips, so age alone would let a flood push it out. First go those of the host that
-/// has most, of these the silent ones, of these the oldest.
+/// If there are too many unfinished connections, closes one that has sent no hello. A TLS handshake
+/// takes several round trips, so choosing by age alone would let a flood evict real nodes. Prefers
+/// the host with the most connections, then connections that have sent nothing, then the oldest.
 bool peer_endpoint::impl::make_room() {
   if (half_open_.size() < config_.limits.half_open) return true;
   const auto host_of = [](const connection_ptr& c) {

@@ -93,7 +93,7 @@ void peer_endpoint::impl::dial(const std::string& key) {
     fail(key, a, peer_refusal::unreachable, false,
          fmt::format("cannot connect to {} within {} ms", key, config_.limits.dial.count()));
   });
-  // Names are looked up one after the other. Members have IP addresses, and must not wait for DNS.
+  // Asio looks up names one at a time. Members have IP addresses, and must not wait for DNS.
   boost::system::error_code is_name;
   const auto numeric = resolver_.resolve(host, service, tcp::resolver::numeric_host, is_name);
   if (!is_name) return resolved(key, a, numeric);
@@ -264,7 +264,7 @@ void peer_endpoint::impl::attempt_done(const std::string& key, const attempt_ptr
   hand_over(a->remote, true, a->lanes, a->transports);
 }
 
-/// Ends the attempt and retries later. `why` none: no longer needed.
+/// Ends the attempt and retries later. peer_refusal::none: the attempt is no longer needed.
 void peer_endpoint::impl::fail(const std::string& key, const attempt_ptr& a, peer_refusal why,
                                bool inbound, const std::string& line) {
   end_attempt(a);

@@ -42,7 +42,7 @@ public:
 
   [[nodiscard]] std::uint16_t port() const { return port_; }
   [[nodiscard]] const std::string& address() const { return config_.self.address; }
-  /// Call after run() has returned. Waits briefly for name lookups; true if any is still pending.
+  /// Waits up to `most` for pending name lookups. Call it after run() has returned.
   void finish_lookups(std::chrono::milliseconds most);
   [[nodiscard]] bool looking_up() const { return lookups_ > 0; }
 

@@ -19,7 +19,7 @@ bool has_ended(tls_state state) {
   return state == tls_state::closed || state == tls_state::failed;
 }
 
-/// Calls `next` from the loop: when `socket` is ready for what `state` wants, else soon.
+/// Calls `next` from the event loop, once `socket` is ready for what `state` wants, if anything.
 template <class Socket>
 void continue_after(Socket& socket, tls_state state, std::function<void()> next) {
   if (state != tls_state::wants_read && state != tls_state::wants_write) {
@@ -139,7 +139,7 @@ public:
       ::close(outer);
       return -1;
     }
-    // The owner judges a link's progress by its own socket, so little may wait behind that.
+    // The owner measures progress at its end of the socketpair, so keep the buffer behind it small.
     (void)::setsockopt(outer, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &k_relay_bytes, sizeof k_relay_bytes);
     std::make_shared<tls_relay>(relays_, std::move(tls_))->start(outer, pair[0]);
     return pair[1];

@@ -11,14 +11,14 @@
 
 namespace cairn::net {
 
-/// Relays have their own thread, so that handshakes of strangers do not delay heartbeats. They end
-/// when either side closes, or with this object. The process must ignore SIGPIPE.
+/// Relays have their own thread, so that handshakes of unknown peers do not delay heartbeats. They
+/// end when either side closes, or with this object. The process must ignore SIGPIPE.
 class peer_tls {
 public:
   explicit peer_tls(std::shared_ptr<const tls_credentials> credentials);
   ~peer_tls();
 
-  /// The first read or write makes the handshake. Release the stream while this object lives.
+  /// The first read or write runs the handshake. Release the stream before destroying this object.
   [[nodiscard]] std::unique_ptr<peer_stream> wrap(peer_socket socket, bool dialled);
 
 private:

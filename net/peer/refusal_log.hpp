@@ -1,5 +1,5 @@
 #pragma once
-// Rate-limited log lines about refused connections, so that strangers cannot fill the disk.
+// Rate-limited log lines about refused connections, so that an attacker cannot fill the disk.
 
 #include "net/peer/hello.hpp"
 #include "storage/base/repeat_limiter.hpp"

@@ -101,7 +101,7 @@ result<encoded_batch> encode_single(std::string_view body, proto::value_kind kin
     record.content_type = options.content_type;
   }
   if (auto good = check_record(record, options.max_record_bytes); !good) {
-    if (!detail::check_headers(record.headers)) return good.error();  // they are not in the body
+    if (!detail::check_headers(record.headers)) return good.error();  // headers are not in the body
     return error{good.code(), "body: " + good.error().detail};
   }
   proto::batch_encoder encoder;

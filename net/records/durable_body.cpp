@@ -12,7 +12,7 @@ std::string_view without_json_space(std::string_view text) {
   return trim_json_end(text.substr(std::min(text.find_first_not_of(" \t\r\n"), text.size())));
 }
 
-/// Removes the first of some valid JSON texts with commas between them.
+/// Removes and returns the first value of a comma-separated list. @pre the values are valid JSON.
 std::string_view take_message(std::string_view& rest) {
   std::size_t end = 0;
   for (int depth = 0; end < rest.size() && (depth > 0 || rest[end] != ','); ++end) {
@@ -28,7 +28,7 @@ std::string_view take_message(std::string_view& rest) {
   return message;
 }
 
-/// Removes up to `size` bytes. Text is split between characters of UTF-8.
+/// Removes and returns up to `size` bytes. Never splits a UTF-8 character of text.
 std::string_view take_slice(std::string_view& rest, std::size_t size, bool text) {
   for (int i = 0; text && i < 3 && size > 1 && size < rest.size() && (rest[size] & 0xc0) == 0x80;
        ++i)

@@ -17,7 +17,7 @@ namespace cairn::net {
 [[nodiscard]] status encode_durable_body(std::string_view body, std::string_view content_type,
                                          std::uint64_t max_record_bytes, proto::batch_encoder& to);
 
-/// Writes the data of one server-sent event, which may arrive in any pieces.
+/// Writes the data of one server-sent event. The data may be split at any byte.
 class event_data_writer {
 public:
   void begin(std::string& out, bool base64);
@@ -28,7 +28,7 @@ public:
 private:
   bool base64_ = false;
   char last_ = '\n';
-  std::string carried_;  // up to two bytes that wait for the third
+  std::string carried_;  // up to two bytes left over from a base64 group
 };
 
 }  // namespace cairn::net

@@ -62,7 +62,7 @@ public:
   bool on_comment(text, error_code&) { return true; }
 };
 
-// Checks a text again that simdjson rejected with `first`, because it rejects some valid JSON.
+// simdjson rejects some valid JSON, so this checks again. `first` is simdjson's error.
 status check_slowly(std::string_view text, simdjson::error_code first) {
   boost::json::parse_options options;
   options.max_depth = k_json_depth_max;

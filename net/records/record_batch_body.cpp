@@ -68,7 +68,7 @@ public:
   }
 
 private:
-  /// An object with this one field.
+  /// Reads a body that is an object with the single field `only`.
   status read_body(std::string_view only) {
     ondemand::parser parser;
     ondemand::document document;

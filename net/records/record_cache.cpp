@@ -94,7 +94,7 @@ status format_log(record_text& to, read_format format, const read_reply& reply,
 /// Stops at a malformed frame; that is an error only if there is no record before it.
 status format_reply(record_text& to, read_format format, const read_reply& reply,
                     std::uint64_t records_max) {
-  // Frames are read whole. Use a fair part of a large one, so that it is read only a few times.
+  // Frames are read whole. Format at least a quarter of a large one, to limit how often it is read.
   const std::uint64_t bytes_max =
       std::max<std::uint64_t>(2 * k_read_step_bytes, reply.frames.front().payload.size() / 4);
   to.text.reserve(std::min(bytes_max, estimated_text_bytes(reply, records_max)));

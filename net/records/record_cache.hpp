@@ -1,6 +1,6 @@
 #pragma once
-// The formatted records that responses are sending. Responses with the same records share them. The
-// total size is bounded: a response whose text was evicted reads its records again.
+// Caches the formatted records that responses are sending, so that responses can share them. The
+// size is bounded: a response whose text was evicted reads its records again.
 
 #include "net/backend.hpp"
 #include "storage/base/result.hpp"
@@ -32,7 +32,7 @@ struct record_text {
   std::string text;
   std::string content_type;  ///< of the first record, for read_format::bytes
 
-  // Only of the whole log, where offsets are positions and have gaps.
+  // Only for reads of the whole log. Offsets are then positions, and have gaps.
   std::vector<record_offset> positions;
   record_offset searched_to;
 
@@ -67,8 +67,8 @@ public:
   [[nodiscard]] result<text_ptr> add(read_format format, const read_reply& reply,
                                      std::uint64_t records_max, steady_time now);
 
-  /// False while another text would evict one that has had little time to be sent. A response whose
-  /// text was evicted waits for this; otherwise large records would keep evicting each other.
+  /// False while adding a text could evict one that was added less than a second ago. A response
+  /// whose text was evicted waits for this; otherwise large records would keep evicting each other.
   [[nodiscard]] bool has_room(steady_time now) const;
 
 private:

@@ -14,7 +14,7 @@ error bad_field(std::string_view name, std::string_view what) {
   return {errc::invalid_argument, fmt::format("{}: {}", name.substr(0, 64), what)};
 }
 
-/// In the order of `names`, of which the first `required` must be there.
+/// Returns the fields in the order of `names`. The first `required` of them must be present.
 result<std::vector<body_field>> fields_of(simdjson::dom::element value, std::string_view path,
                                           const std::vector<std::string_view>& names,
                                           std::size_t required) {

@@ -9,7 +9,7 @@
 
 namespace cairn::net {
 
-/// Sets the fields of `c` that the body has for its kind. For set_defaults, the prefix goes to
+/// Fills in `c` from the body, according to `c.kind`. For set_defaults, `c.stream` points into
 /// `prefix`. invalid_argument names the field.
 [[nodiscard]] status parse_command_body(std::string_view body, proto::command& c,
                                         std::string& prefix);

@@ -11,7 +11,7 @@
 namespace cairn::net {
 
 std::uint64_t worker_context::next_span_id() {
-  // splitmix64: spans only need to differ.
+  // splitmix64: span ids need to be unique, not unpredictable.
   for (;;) {
     span_seed += 0x9e3779b97f4a7c15U;
     std::uint64_t z = span_seed;
@@ -99,7 +99,7 @@ void exchange::write_head(int answer_status, std::string_view content_type,
     out += "\r\n";
   }
   if (answer_status == 204 || answer_status == 304) {
-    // RFC 9110, 8.6: it has neither a body nor a length.
+    // These responses have neither a body nor a length (RFC 9110, 8.6).
   } else if (length) {
     out += "Content-Length: ";
     append_number(out, *length);

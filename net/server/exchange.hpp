@@ -1,10 +1,10 @@
 #pragma once
-// One request and its answer. A session keeps the exchanges of its connection in the order of the
-// requests and writes the answers in that order. Handlers see nothing of the connection but this.
+// One request and its response. A session writes responses in the order of the requests. Handlers
+// reach the connection only through their exchange.
 //
-// Owner: the gateway thread of the connection. An exchange has a stable address from the request's
-// head to the end of its answer. Releasing it cancels its pending backend requests, so a completion
-// may hold a plain pointer to it.
+// Owner: the gateway thread of the connection. An exchange has a stable address until its response
+// ends. Releasing it cancels its pending backend request, so a completion may hold a plain pointer
+// to it.
 
 #include "net/auth/gatekeeper.hpp"
 #include "net/backend.hpp"
@@ -48,44 +48,45 @@ struct worker_context {
   record_cache* records = nullptr;
   const unsent_output* unsent = nullptr;
   std::string scratch;       ///< reusable memory; its content is valid within one call only
-  steady_time now{};         ///< once per round of the loop
+  steady_time now{};         ///< updated once per round of the event loop
   std::string common_lines;  ///< Cairn-Node, Cairn-Cluster and Date, each with CRLF
   std::string cluster_id;    ///< empty until the node has joined
   std::uint64_t span_seed = 0;
   bool draining = false;
-  std::size_t node_event_streams = 0;  ///< open ones
+  std::size_t node_event_streams = 0;  ///< currently open
   std::function<void()> flush_metrics;
   bool has_tls = false;
   std::uint64_t fork_bytes = 0;  ///< copied for forks that are being created
-  std::unordered_map<std::uint64_t, steady_time> renewed;  ///< streams with a TTL, by id
+  std::unordered_map<std::uint64_t, steady_time> renewed;  ///< last TTL renewal, by stream id
 
-  /// A number for a new span, not 0.
+  /// A new span id, never 0.
   [[nodiscard]] std::uint64_t next_span_id();
 };
 
-/// An answer that is made piece by piece.
+/// A response that is produced in pieces.
 class body_stream {
 public:
   virtual ~body_stream() = default;
   /// Called when this response is next and the kernel has all earlier output. Write more, or
   /// request more from the node. Not called again until something was written.
   virtual void resume(exchange& x) = 0;
-  /// The gateway stops: answer or end soon instead of waiting.
+  /// The gateway is stopping: answer or end soon instead of waiting.
   virtual void drain(exchange& x) = 0;
   /// The client does not read and is about to be disconnected. If a few more bytes can end the
-  /// response properly and say how to resume, put them out now.
+  /// response properly and say how to resume, write them now.
   virtual void cut_short(exchange&) {}
-  /// `x.deadline` has passed, and what was pending is cancelled. False: the request fails.
+  /// Called when `x.deadline` has passed, after the pending request was cancelled. Return false to
+  /// fail the request.
   virtual bool handle_deadline(exchange&) { return false; }
 };
 
-/// Who writes the output: the session.
+/// The session, as its exchanges see it.
 class exchange_owner {
 public:
   virtual ~exchange_owner() = default;
   /// `x.out` has grown or `x.done` was set.
   virtual void on_output(exchange& x) = 0;
-  /// The answer has begun and cannot be ended properly: close the connection so that the client
+  /// The response has begun but cannot be completed. Closes the connection so that the client
   /// notices.
   virtual void on_broken(exchange& x) = 0;
   /// See exchange::wait_for_cache().
@@ -104,12 +105,12 @@ struct request_parameters {
   std::uint64_t timeout_ms = k_append_timeout_ms_default;
   std::uint64_t max_record_bytes = 0;
   std::uint64_t actor_id = 0;
-  std::string node;                            ///< that is asked; empty: this one
-  bool whole_cluster = false;                  ///< all of them are
+  std::string node;                            ///< the node to ask; empty: this one
+  bool whole_cluster = false;                  ///< ask all nodes
   std::shared_ptr<const event_filter> events;  ///< of /v1/events
-  bool follows = false;                        ///< the answer has no end
+  bool follows = false;                        ///< the response never ends
   bool front_page = false;                     ///< a browser asks for /
-  std::string member;                          ///< node id in the path
+  std::string member;                          ///< node id or log component in the path
 };
 
 /// Empties a buffer, and frees its memory unless it is small.
@@ -119,43 +120,43 @@ class exchange {
 public:
   // --- the request -----------------------------------------------------------------------------
   const net::route* route = nullptr;
-  /// Has the route's permission. For further streams: `who.require()`, `require_all()`, `may()`.
+  /// The sender, who has the route's permission. Check other streams with `who.require()`.
   caller who;
   http_method method = http_method::other;
   unsigned minor_version = 1;
-  bool keep_alive = true;  ///< false: the answer says so and the connection closes after it
-  write_outcome outcome = write_outcome::not_a_write;  ///< for problems answered from now on
+  bool keep_alive = true;  ///< false: close the connection after the response
+  write_outcome outcome = write_outcome::not_a_write;  ///< reported if the request fails now
   request_parameters parameters;
   std::uint64_t body_limit_bytes = 0;  ///< 0: the request must not have a body
   steady_time started{};
-  std::string granted_origin;  ///< of the web page that may read the answer; empty: no other one
+  std::string granted_origin;  ///< origin of a web page that may read the response; empty: none
 
   // --- the answer ------------------------------------------------------------------------------
-  std::string out;    ///< put out but not yet taken by the session
-  bool done = false;  ///< `out` ends the answer
-  int status = 0;     ///< 0 until the answer has begun
-  // Of an answer that is a problem, for the node's log.
+  std::string out;    ///< output that the session has not taken yet
+  bool done = false;  ///< `out` holds the end of the response
+  int status = 0;     ///< 0 until the response has begun
+  // Set for error responses, for the node's log.
   std::string problem_code;
-  std::string problem_detail;  ///< of 429 and 5xx, which are about the node and not the request
+  std::string problem_detail;  ///< only for 429 and 5xx, which describe the node, not the request
   write_outcome answered_outcome = write_outcome::not_a_write;
   std::unique_ptr<body_stream> stream;
 
-  // --- what is waited for ----------------------------------------------------------------------
-  request_id pending = 0;                     ///< of the node, 0 for none
+  // --- waiting ---------------------------------------------------------------------------------
+  request_id pending = 0;                     ///< backend request; 0: none
   steady_time deadline = steady_time::max();  ///< when expire() is due
   bool waits = false;            ///< may wait forever: ends when the client disconnects
   std::uint64_t held_bytes = 0;  ///< body bytes accounted to this request
 
-  /// Makes it ready for a request.
+  /// Prepares the exchange for a request.
   void begin(exchange_owner& owner, worker_context& context);
   /// Cancels pending backend requests and clears the exchange.
   void release();
 
   [[nodiscard]] worker_context& context() const { return *context_; }
 
-  /// Remembers a valid traceparent; others are ignored as the standard says.
+  /// Remembers a valid traceparent. The standard requires ignoring invalid ones.
   void take_traceparent(std::string_view value);
-  /// Returns `appended`, which also ends a span if this append is sampled.
+  /// Wraps `appended` so that it also ends a span, if this append is sampled.
   [[nodiscard]] completion<append_receipt> traced(completion<append_receipt> appended);
 
   /// Identifies the request in log lines and problem documents. It is the trace id of the
@@ -165,29 +166,29 @@ public:
   /// Answers with a body of known length. `header_lines` are complete lines.
   void answer(int answer_status, std::string_view content_type, std::string_view body,
               std::string_view header_lines = {});
-  /// Answers with a problem document; ends `stream`.
+  /// Answers with a problem document. Closes the connection if the response has already begun.
   void fail(const problem& what);
-  /// fail() with an error of the node about the request's log.
+  /// The same for an error of the node. Adds the name of the request's stream.
   void fail(const failure& what) { fail(problem_of(what, parameters.stream)); }
 
-  /// Begins an answer that is put out in pieces. Without a length it is chunked, or ends with the
-  /// connection in HTTP/1.0.
+  /// Begins a response that is written in pieces. Without a length it is chunked; in HTTP/1.0 it
+  /// ends with the connection.
   void begin_stream(int answer_status, std::string_view content_type,
                     std::string_view header_lines = {}, std::optional<std::uint64_t> length = {});
   /// Writes a piece. @pre begin_stream() was called.
   void put(std::string_view piece);
   /// Ends an answer that begin_stream() began.
   void finish_stream();
-  /// Gives up an answer that has begun.
+  /// Aborts a response that has begun, and closes the connection.
   void break_off();
   /// Called from body_stream::resume(): the next call comes when the record cache has room.
   void wait_for_cache() { owner_->on_cache_wanted(); }
 
-  /// The deadline has passed: gives up waiting and says so.
+  /// Handles a passed deadline: cancels the pending request and usually fails the exchange.
   void expire();
-  /// Forgets what the node owes.
+  /// Cancels the pending backend request, if any.
   void cancel_pending();
-  /// The node has answered: nothing is pending and no deadline runs.
+  /// Call when the node has answered. Clears `pending` and `deadline`.
   void settled() {
     pending = 0;
     deadline = steady_time::max();

@@ -1,6 +1,6 @@
 #pragma once
 // The HTTP/1.1 gateway of a node: a few threads, each with its own event loop, its share of the
-// connections and one backend_port. docs and tests speak of limits by the names in limits.hpp.
+// connections and one backend_port.
 
 #include "net/backend.hpp"
 #include "net/http/web_access.hpp"
@@ -24,7 +24,7 @@ class append_tracer;
 class gatekeeper;
 class tls_credentials;
 
-/// What the clients of all threads use, over HTTP and gRPC together.
+/// Resources used by all HTTP and gRPC clients together.
 struct client_usage {
   std::atomic<std::size_t> connections{0};
   std::atomic<std::uint64_t> held_bytes{0};  ///< request bodies in memory
@@ -37,18 +37,18 @@ struct gateway_config {
   gateway_limits limits;
   std::shared_ptr<client_usage> usage = std::make_shared<client_usage>();
   web_access_config web;
-  std::shared_ptr<const tls_credentials> tls;  ///< null: plain HTTP. Else ignore SIGPIPE
-  std::shared_ptr<const gatekeeper> keeper;    ///< null: everybody may do everything
+  std::shared_ptr<const tls_credentials> tls;  ///< null: plain HTTP. TLS needs SIGPIPE ignored
+  std::shared_ptr<const gatekeeper> keeper;    ///< null: no authentication
   append_tracer* tracer = nullptr;             ///< null: no traces. Outlives the gateway
   /// Empty until the node has joined a cluster. Not null.
   std::shared_ptr<const latest<std::string>> cluster_id = std::make_shared<latest<std::string>>();
-  /// Why the node gets no more records, as after its removal; else empty. Not null.
+  /// Why the node receives no more records, such as its removal; usually empty. Not null.
   std::shared_ptr<const latest<std::string>> excluded = std::make_shared<latest<std::string>>();
   /// What GET /metrics shows; the gateway registers its own metrics here. Not null.
   std::shared_ptr<prometheus::Registry> registry;
 };
 
-/// A running gateway. Made and stopped by one thread; the rest happens on its own threads.
+/// A running gateway. One thread starts and stops it; requests run on its own threads.
 class gateway {
 public:
   gateway(const gateway&) = delete;
@@ -61,14 +61,14 @@ public:
   /// detail names address and cause).
   [[nodiscard]] static result<std::unique_ptr<gateway>> start(gateway_config config, backend& node);
 
-  /// The port that is listened on.
+  /// The listening port.
   [[nodiscard]] std::uint16_t port() const;
-  /// Open now. From any thread.
+  /// The number of open connections. Thread-safe.
   [[nodiscard]] std::size_t connections() const;
 
-  /// Drains: accepts no more, closes idle connections, ends event streams and waiting reads, lets
-  /// running requests finish, at most `deadline` long; then closes what is left and joins the
-  /// threads. Later calls do nothing.
+  /// Shuts down gracefully: stops accepting, closes idle connections, ends event streams and
+  /// waiting reads, and gives running requests up to `deadline` to finish. Then closes all
+  /// connections and joins the threads. Idempotent.
   void stop(std::chrono::milliseconds deadline);
 
 private:

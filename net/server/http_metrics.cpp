@@ -19,7 +19,7 @@ const std::vector<double> k_bounds_s{0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.0
 constexpr std::array<std::string_view, k_refusal_count> k_refusal_names{
     "too-many-connections", "bad-request", "timed-out", "not-reading", "tls-handshake"};
 
-// Routes are counted by their place in the table. The place after the last is for no route.
+// Routes are counted by their index in the table. One more index counts requests without a route.
 std::size_t route_places() {
   return all_routes().size() + 1;
 }
@@ -99,7 +99,7 @@ struct http_metrics::families {
   prometheus::Gauge& in_flight_now;
   std::array<prometheus::Counter*, k_refusal_count> refused_by{};
 
-  std::mutex mutex;  // guards the two tables, which fill as combinations come up
+  std::mutex mutex;  // guards the two tables below, which are filled on demand
   std::vector<prometheus::Counter*> request_counters;
   std::vector<prometheus::Histogram*> route_latencies;
 };

@@ -1,6 +1,6 @@
 #pragma once
-// The gateway's metrics. Each thread counts in plain memory and adds what it has counted to the
-// shared registry a few times a second: a request costs a few increments and no atomic operation.
+// The gateway's metrics. Each thread counts locally and adds its counts to the shared registry a
+// few times a second, so a request needs no atomic operation.
 
 #include "net/http/request.hpp"
 #include "net/http/status.hpp"
@@ -19,7 +19,7 @@ class Registry;
 
 namespace cairn::net {
 
-/// Why a connection was turned away.
+/// Why the gateway closed a connection.
 enum class refusal : std::uint8_t {
   too_many_connections,
   bad_request,
@@ -49,7 +49,7 @@ class worker_metrics {
 public:
   explicit worker_metrics(http_metrics& shared);
 
-  /// A request was answered, `took` after its head had come.
+  /// Counts a response. `took`: time since the request head arrived.
   void count_request(http_method method, const route* row, int status,
                      std::chrono::nanoseconds took);
   void count_bytes_in(std::uint64_t bytes) { bytes_in_ += bytes; }
@@ -57,7 +57,7 @@ public:
   void count_connection() { ++connections_; }
   void count_refused(refusal why) { ++refused_[static_cast<std::size_t>(why)]; }
 
-  /// Adds the counts to the registry. `open_connections` and `in_flight` are this thread's now.
+  /// Adds the counts to the registry. The arguments are the current values of this thread.
   void flush(std::size_t open_connections, std::size_t in_flight);
 
 private:
@@ -84,7 +84,7 @@ private:
   std::size_t flushed_in_flight_ = 0;
 };
 
-/// The text of GET /metrics: everything in `registry`, as Prometheus reads it.
+/// The body of GET /metrics: all of `registry` in the Prometheus text format.
 [[nodiscard]] std::string format_metrics(prometheus::Registry& registry);
 
 }  // namespace cairn::net

@@ -1,5 +1,5 @@
 #pragma once
-// A connection's received bytes: one block that grows up to a bound and whose front is given away.
+// A connection's received bytes: one growing block that is consumed from the front.
 
 #include "storage/base/check.hpp"
 
@@ -12,7 +12,7 @@
 
 namespace cairn::net {
 
-/// Views of it stay valid until the next call of room(), consume() or release().
+/// Views stay valid until the next call that changes the buffer.
 class input_buffer {
 public:
   static constexpr std::size_t k_first_bytes = 4096;
@@ -23,7 +23,7 @@ public:
   [[nodiscard]] char* free_space() { return block_.get() + end_; }
   [[nodiscard]] std::size_t free_bytes() const { return capacity_ - end_; }
 
-  /// Makes room for some more bytes, at least `least`. A new block has `block_bytes` or more.
+  /// Makes room for at least `least` more bytes. A new block has at least `block_bytes`.
   void make_room(std::size_t least, std::size_t block_bytes = k_first_bytes) {
     if (free_bytes() >= least) return;
     const std::size_t held = size();
@@ -46,7 +46,7 @@ public:
     end_ += bytes;
   }
 
-  /// Gives away the first `bytes`.
+  /// Discards the first `bytes`.
   void consume(std::size_t bytes) {
     CAIRN_CHECK(bytes <= size(), "{} bytes of {}", bytes, size());
     begin_ += bytes;
@@ -59,9 +59,9 @@ public:
     commit(bytes.size());
   }
 
-  /// Gives the memory back, so that an idle connection costs little. @pre empty().
+  /// Frees the memory, so that an idle connection costs little. @pre empty().
   void release() { *this = input_buffer{}; }
-  /// As release(), but a block of the first size stays.
+  /// As release(), but keeps a block of the initial size.
   void shrink() {
     if (capacity_ > k_first_bytes) release();
   }

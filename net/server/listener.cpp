@@ -14,11 +14,11 @@ namespace cairn::net {
 
 namespace {
 
-constexpr int k_backlog = 4096;  // the kernel cuts it to net.core.somaxconn
+constexpr int k_backlog = 4096;  // the kernel limits it to net.core.somaxconn
 // Accept only a few per round, so that a flood of connections does not delay existing clients.
 constexpr int k_accepted_per_round = 8;
-constexpr std::chrono::milliseconds k_pause{50};  // after the system had no descriptor left
-constexpr std::chrono::milliseconds k_breath{1};  // until a worker has taken what it was given
+constexpr std::chrono::milliseconds k_pause{50};  // after running out of descriptors
+constexpr std::chrono::milliseconds k_breath{1};  // while all workers are busy
 
 constexpr std::string_view k_refusal_text =
     "HTTP/1.1 503 Service Unavailable\r\nContent-Type: application/problem+json\r\n"
@@ -97,7 +97,7 @@ void listener::accept_ready() {
     }
     if (errno == EAGAIN || errno == EWOULDBLOCK) break;
     if (errno == EINTR || errno == ECONNABORTED) continue;
-    // No descriptors or memory: waiting at once again would spin.
+    // Out of descriptors or memory: an immediate retry would spin.
     log_warning(log_component::gateway)
         .sparsely()
         .say(

@@ -9,7 +9,7 @@
 
 namespace cairn::net {
 
-/// Lives on the loop of the first worker.
+/// Runs on the event loop of the first worker.
 class listener {
 public:
   listener(gateway_shared& shared, const std::vector<std::unique_ptr<worker>>& workers);
@@ -18,7 +18,7 @@ public:
   /// before the workers run.
   [[nodiscard]] status open();
   [[nodiscard]] std::uint16_t port() const { return port_; }
-  /// Stops accepting. Any thread; the worker must be running or never run again.
+  /// Stops accepting. Thread-safe. Takes effect when the first worker runs.
   void close();
 
 private:

@@ -15,7 +15,7 @@ bool is_trouble(const exchange& x) {
   return refused && !has_trait(x.route, k_vital);  // 503 is a regular answer of a probe
 }
 
-/// A browser hides this answer from the page, so only the log can tell its developer.
+/// A browser hides this response from the page, so its developer can only find it in the log.
 bool is_refused_page(const exchange& x) {
   return x.problem_code == "origin-not-allowed";
 }

@@ -1,6 +1,6 @@
 #pragma once
-// A row of the table of routes (net/handlers/routes.cpp). Dispatch, permissions, metric labels,
-// `Allow` and the test of openapi.json all read that table.
+// A row of the route table (net/handlers/routes.cpp). Dispatch, permissions, metric labels, `Allow`
+// and the test of openapi.json all read that table.
 
 #include "net/http/problem.hpp"
 #include "net/http/query.hpp"
@@ -15,18 +15,18 @@ namespace cairn::net {
 
 class exchange;
 
-/// What a check_... function looks at.
+/// The input of a check_... function.
 struct check_input {
   const request_head& head;
-  query_reader& query;    ///< parameters that nobody takes are refused afterwards
+  query_reader& query;    ///< parameters that the check does not take are refused
   std::string_view item;  ///< the path's {offset} or {id}
 };
 
 using check_function = std::optional<problem> (*)(exchange&, check_input&);
 using run_function = void (*)(exchange&, const request_head&, std::string_view body);
 
-/// What is required before the handler runs. The first three are about the path's {stream}, or
-/// about `default` if the path has none.
+/// The permission that a route requires. The first three apply to the path's {stream}, or to
+/// `default` if the path has none.
 enum class permission : std::uint8_t {
   append,
   read,
@@ -41,7 +41,7 @@ enum class permission : std::uint8_t {
 enum route_trait : std::uint8_t {
   k_pipelined = 1,  ///< cheap: the connection's next request may start meanwhile
   k_vital = 2,      ///< answered even beyond max_connections
-  k_durable = 16,  ///< of the Durable Streams protocol: has its headers, ignores unknown parameters
+  k_durable = 16,   ///< Durable Streams: adds its headers, ignores unknown parameters
 };
 
 struct route {

@@ -60,7 +60,7 @@ exchange& session::new_exchange() {
 }
 
 bool session::can_take_request() const {
-  // Except for appends and reads, responses may be large and costly. They are built one at a time,
+  // Responses other than appends and reads may be large and costly. They are built one at a time,
   // and only for a client that reads.
   const bool busy =
       write_pending_ || (!exchanges_.empty() && !has_trait(exchanges_.back()->route, k_pipelined));
@@ -83,13 +83,13 @@ void session::check_deadlines(steady_time now) {
     exchange& x = *exchanges_[i];
     if (now >= x.deadline) x.expire();
     if (x.done || !(x.waits || x.stream)) continue;
-    // A long response must not outlast the permission that it began with.
+    // A long response must end when its permission expires or is revoked.
     if (const auto refused = x.who.recheck()) {
       if (x.status != 0) return abort();
       x.fail(*refused);
     }
     if (x.done || !x.waits || x.route->needs == permission::observe) continue;
-    // Readers would wait in vain, so they must move to another node.
+    // This node gets no more records, so waiting readers must move to another one.
     const auto excluded = home_.shared().config.excluded->get();
     if (excluded->empty()) continue;
     if (x.status == 0) {
@@ -117,7 +117,7 @@ void session::check_read_deadline(steady_time now) {
         std::chrono::milliseconds(body_.size() * 1000 / limits.body_min_bytes_per_s);
     if (now - phase_since_ > limits.body + earned) time_out("body");
   } else if (reading_ == reading::head && head_begun_) {
-    if (!can_take_request()) return;  // it is not the client who is late
+    if (!can_take_request()) return;  // the delay is ours, not the client's
     if (now - phase_since_ > (overflow_ ? limits.overflow : limits.header)) time_out("head");
   } else if (exchanges_.empty() && !has_output()) {
     if (now - idle_since_ > (overflow_ ? limits.overflow : limits.idle)) abort();

@@ -1,10 +1,10 @@
 #pragma once
 // A connection: reads requests, lets handlers answer them, writes the answers in order.
 //
-// Reading continues while requests are answered (pipelining, and so that a client that leaves is
-// noticed), until `max_pipelined` of them are unanswered. All output of a round of the loop goes
-// out with one write. Owner: its worker's thread; kept alive by the worker's list, a pending socket
-// operation or the list of dirty sessions.
+// Reading continues while responses are pending, up to `max_pipelined` of them. This allows
+// pipelining and detects clients that leave. All output of one round of the event loop is sent in
+// one write. Owner: its worker's thread. It lives as long as the worker's lists or a socket
+// operation refer to it.
 
 #include "net/http/chunk_decoder.hpp"
 #include "net/http/header_scan.hpp"
@@ -31,11 +31,11 @@ public:
   session(worker& home, bool overflow);
   ~session() override;
 
-  /// Begins with a connected socket.
+  /// Takes over a connected socket.
   void start(int descriptor);
-  /// Writes what has been put out. Called by the worker once a round for dirty sessions.
+  /// Writes pending output. The worker calls it once per round for dirty sessions.
   void flush_output();
-  /// Closes what has waited too long.
+  /// Enforces the timeouts of the connection and its requests.
   void check_deadlines(steady_time now);
   /// Closes now if idle, otherwise after the responses in flight.
   void drain();
@@ -118,28 +118,28 @@ private:
   bool closed_ = false;
   bool broken_ = false;
   bool waits_for_cache_ = false;
-  bool read_pending_ = false;  // the kernel may write into a buffer: neither is touched
+  bool read_pending_ = false;  // the kernel may write into a buffer, so do not touch them
   bool reads_body_ = false;    // into `body_`, else into `input_`
   bool write_pending_ = false;
   bool input_ended_ = false;         // the client has sent its last byte
-  bool close_when_written_ = false;  // no further answers after those that are there
+  bool close_when_written_ = false;  // close after the current output
   bool lingering_ = false;
 
-  // Input. While a body comes in piece by piece, `held_head_` keeps the head that views point into.
+  // Input. While a body arrives, `held_head_` keeps the bytes that `head_` points into.
   input_buffer input_;
   input_buffer held_head_;
   reading reading_ = reading::head;
   header_scanner scanner_;
-  std::optional<chunk_decoder> chunks_;  // of the body that is coming
+  std::optional<chunk_decoder> chunks_;  // of the current body
   request_head head_;
   request_target target_;
   std::string accept_memory_;
-  exchange* receiving_ = nullptr;  // whose body is coming
+  exchange* receiving_ = nullptr;  // the request whose body is arriving
   input_buffer body_;
   std::uint64_t discarded_bytes_ = 0;
   std::uint64_t in_flight_body_bytes_ = 0;
-  steady_time idle_since_{};   // the last answer
-  steady_time phase_since_{};  // the head, the body or the lingering began
+  steady_time idle_since_{};   // end of the last response
+  steady_time phase_since_{};  // start of the head, the body or lingering
   bool head_begun_ = false;
 
   // Output.

@@ -12,7 +12,7 @@ namespace cairn::net {
 
 namespace {
 
-constexpr std::size_t k_received_bytes_max = 64 * 1024;  // at a time, but for bodies
+constexpr std::size_t k_received_bytes_max = 64 * 1024;  // per read, except for bodies
 constexpr std::size_t k_waiting_bytes = 512;
 constexpr std::size_t k_discard_bytes = 16 * 1024;
 constexpr std::size_t k_body_reserved_bytes = 1024 * 1024;
@@ -59,7 +59,7 @@ void session::on_read(const boost::system::error_code& ec, std::size_t count) {
   if (closed_) return;
   home_.metrics().count_bytes_in(count);
   if (ec == boost::asio::error::eof) return on_end_of_input();
-  if (ec) return abort();  // also a reset: nothing of an unfinished request is used
+  if (ec) return abort();  // also a reset; an incomplete request is dropped
   if (!reads_body_) {
     input_.commit(count);
   } else if (reading_ == reading::sized_body) {
@@ -98,7 +98,7 @@ void session::stop_reading() {
 }
 
 void session::advance() {
-  if (read_pending_) return;  // the buffers are not to move; there is nothing new in them
+  if (read_pending_) return;  // the buffers must not move, and hold nothing new
   while (!closed_) {
     switch (reading_) {
       case reading::head:
@@ -128,7 +128,7 @@ bool session::advance_head() {
     phase_since_ = home_.context().now;
     scanner_.reset();
   }
-  // RFC 9112, 2.2: an empty line before a request is passed over.
+  // An empty line before a request is ignored (RFC 9112, 2.2).
   if (input_.view().starts_with("\r\n")) {
     input_.consume(2);
     head_begun_ = false;
@@ -154,7 +154,7 @@ std::optional<problem> session::check(exchange& x) {
   if (overflow_ && !has_trait(x.route, k_vital)) {
     home_.metrics().count_refused(refusal::too_many_connections);
     problem crowded = problem_of({.code = errc::overloaded, .detail = "too many connections"}, {});
-    crowded.status = 503;  // as those get who are turned away without being heard
+    crowded.status = 503;  // the same status as the listener's refusal
     return std::move(crowded).closing();
   }
   if (x.parameters.format == read_format::events) {
@@ -209,7 +209,7 @@ void session::begin_body(exchange& x, std::size_t head_bytes) {
     x.out += "HTTP/1.1 100 Continue\r\n\r\n";
     on_output(x);
   }
-  // The head stays where it is, what has come of the body moves.
+  // Keep the head in place, because views point into it. Move the start of the body.
   held_head_ = std::move(input_);
   const std::string_view rest = held_head_.view().substr(head_bytes);
   if (head_.chunked) {
@@ -240,7 +240,7 @@ bool session::advance_chunks() {
   std::string_view rest = input_.view();
   for (auto piece = chunks_->take(rest); !piece.empty(); piece = chunks_->take(rest)) {
     body_.append(piece);
-    if (!hold_bytes(*receiving_, piece.size())) return true;  // refused for want of room
+    if (!hold_bytes(*receiving_, piece.size())) return true;  // refused: out of memory
   }
   if (chunks_->has_failed()) {
     refuse_body(chunks_->is_too_large() ? body_too_large(receiving_->body_limit_bytes)

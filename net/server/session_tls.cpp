@@ -32,7 +32,7 @@ void session::await_handshake(tls_state wanted) {
 
 void session::continue_handshake() {
   if (closed_) return;
-  if (!tls_) {  // only now, so that a silent connection costs little
+  if (!tls_) {  // created late, so that a silent connection costs little
     const tls_credentials& own = *home_.shared().config.tls;
     tls_ =
         std::make_unique<tls_stream>(*own.current(), socket_.native_handle(), own.config().clients);

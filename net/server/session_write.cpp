@@ -1,4 +1,4 @@
-// session: from answers to bytes.
+// session: from responses to bytes.
 #include "net/server/request_log.hpp"
 #include "net/server/session.hpp"
 #include "storage/base/log_line.hpp"
@@ -11,7 +11,7 @@ namespace cairn::net {
 
 namespace {
 
-constexpr int k_turns_per_round = 4;  // of one stream, before the other connections get theirs
+constexpr int k_turns_per_round = 4;  // per response, so that other connections get a turn
 
 }  // namespace
 
@@ -56,13 +56,13 @@ void session::account_output() {
     slowest->drop_slow_reader();
 }
 
-// Without this, the kernel takes megabytes for each client that does not read.
+// Without this, the kernel buffers megabytes for each client that does not read.
 void session::limit_kernel_buffer(std::size_t unsent_bytes) {
   const int value = static_cast<int>(unsent_bytes);
   (void)::setsockopt(socket_.native_handle(), IPPROTO_TCP, TCP_NOTSENT_LOWAT, &value, sizeof value);
 }
 
-// The end of the response waits in the kernel, in case the client reads again.
+// Leaves the end of the response in the kernel's buffer, in case the client reads again.
 void session::drop_slow_reader() {
   home_.metrics().count_refused(refusal::not_reading);
   log_info(log_component::gateway)
@@ -91,9 +91,9 @@ void session::write_answers() {
   if (has_output() || broken_) return home_.mark_dirty(*this);
   if (!exchanges_.empty() && exchanges_.front()->stream && exchanges_.front()->status != 0 &&
       exchanges_.front()->pending == 0 && !waits_for_cache_) {
-    return home_.mark_dirty(*this);  // its next turn comes with the next round
+    return home_.mark_dirty(*this);  // continue in the next round
   }
-  if (reading_ == reading::head) {  // a request may have waited for a place
+  if (reading_ == reading::head) {  // a request may be waiting for room in the pipeline
     advance();
     read_more();
   }
@@ -176,7 +176,7 @@ void session::on_writable(const boost::system::error_code& ec) {
 
 void session::end_gracefully() {
   if (lingering_) return;
-  // A connection over the limit frees its place at once: the next one may be an operator.
+  // A connection over the limit frees its slot at once, for the next probe or operator.
   if (input_ended_ || (overflow_ && !head_.has_body())) return abort();
   // Closing with bytes unread would reset the connection, and the client might lose the answer.
   lingering_ = true;

@@ -24,7 +24,7 @@ public:
   unsent_output(const gateway_limits& limits, std::uint32_t threads)
       : bytes_max_(limits.unsent_bytes / threads), piece_bytes_(limits.output_chunk_bytes) {}
 
-  /// `owner` now holds `bytes`. `moved`: its client has read something since the last call.
+  /// Records that `owner` now holds `bytes`. `moved`: its client has read since the last call.
   void update(session& owner, account& share, std::uint64_t bytes, bool moved) {
     if (share.bytes == 0 && bytes > 0) {
       share.place = owners_.insert(owners_.end(), &owner);
@@ -56,7 +56,7 @@ private:
   const std::uint64_t bytes_max_;
   const std::size_t piece_bytes_;
   std::uint64_t bytes_ = 0;
-  std::list<session*> owners_;  // the one that has not moved for longest comes first
+  std::list<session*> owners_;  // the longest stalled first
 };
 
 }  // namespace cairn::net

@@ -12,9 +12,9 @@ namespace cairn::net {
 
 namespace {
 
-constexpr std::size_t k_handlers_per_round = 256;  // then the port is flushed and answers go out
+constexpr std::size_t k_handlers_per_round = 256;  // between two flushes
 
-/// Fine enough for the smallest deadline, rare enough to cost nothing.
+/// Short enough for the shortest timeout, long enough to cost little.
 std::chrono::milliseconds tick_period(const gateway_limits& limits) {
   const auto shortest = std::min({limits.header, limits.body, limits.idle, limits.write,
                                   limits.overflow, limits.linger, limits.backend_grace});
@@ -45,12 +45,12 @@ worker::worker(gateway_shared& shared, std::uint64_t seed)
       records_(shared.config.limits.record_cache_bytes / shared.config.threads),
       unsent_(shared.config.limits, shared.config.threads) {
   port_ = shared.node.open_port([this] {
-    // One post for many completions: the flag is cleared before they are run.
+    // One post covers many completions, so clear the flag before running them.
     if (!woken_.exchange(true, std::memory_order_acq_rel)) {
       boost::asio::post(io_, [this] {
         woken_.store(false, std::memory_order_release);
         port_->poll();
-        // The port has more: write these responses first, so that they do not pile up.
+        // More completions are waiting. Write these responses first, so that they do not pile up.
         if (woken_.load(std::memory_order_relaxed)) end_round();
       });
     }
@@ -104,7 +104,7 @@ void worker::run_round() {
   refresh_clock();
   for (std::size_t i = 1; i < k_handlers_per_round && !round_over_ && io_.poll_one() != 0; ++i) {
   }
-  // Requests that came together travel together; so do the answers of one connection.
+  // Submit this round's requests in one batch, and write each connection's responses together.
   port_->flush();
   write_dirty();
   if (handshakes_.empty()) return;
@@ -118,13 +118,13 @@ void worker::queue_handshake(session& s) {
 }
 
 void worker::write_dirty() {
-  // Writing can make streams put out more, which marks their sessions again: those are written in
-  // the next round, so that one fast reader does not hold up the others.
+  // Writing can make a response produce more output, which marks its session again. That output
+  // waits for the next round, so that one fast reader does not delay the others.
   writing_.swap(dirty_);
   for (const auto& s : writing_)
     s->flush_output();
   writing_.clear();
-  // One per round, so that the next one sees how much room is left.
+  // Wake one per round, so that the next one sees how much room is left.
   for (bool woken = false; !woken && !cache_queue_.empty() && records_.has_room(context_.now);) {
     woken = cache_queue_.front()->on_cache_room();
     cache_queue_.pop_front();
@@ -183,7 +183,7 @@ void worker::arm_tick() {
 
 void worker::tick() {
   refresh_clock();
-  // From the back: a session that closes puts the last one in its place.
+  // Backwards, because the last session takes the index of one that closes.
   for (std::size_t i = sessions_.size(); i-- > 0;) {
     const boost::intrusive_ptr<session> s = sessions_[i];
     s->check_deadlines(context_.now);

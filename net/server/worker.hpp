@@ -1,6 +1,6 @@
 #pragma once
-// A gateway thread: an event loop of its own, its connections, its backend_port. Nothing here is
-// locked: everything but adopt(), drain() and stop() belongs to the thread that is in run().
+// A gateway thread with its event loop, connections and backend_port. It has no locks: only the
+// functions under "from any thread" may be called from outside run().
 
 #include "net/backend.hpp"
 #include "net/server/exchange.hpp"
@@ -23,8 +23,8 @@ namespace cairn::net {
 
 class session;
 
-/// Sockets and timers with the one executor there is: any_io_executor, the default, would go
-/// through an indirection with every operation.
+/// A concrete executor for sockets and timers. The default, any_io_executor, adds an indirect call
+/// to every operation.
 using loop_executor = boost::asio::io_context::executor_type;
 using loop_socket = boost::asio::basic_stream_socket<boost::asio::ip::tcp, loop_executor>;
 using loop_acceptor = boost::asio::basic_socket_acceptor<boost::asio::ip::tcp, loop_executor>;
@@ -54,22 +54,21 @@ public:
   worker(const worker&) = delete;
   worker& operator=(const worker&) = delete;
 
-  /// The loop; returns after stop(). Called once, on a thread of its own.
+  /// Runs the event loop until stop(). Call it once, on a dedicated thread.
   void run();
 
   // --- from any thread ---------------------------------------------------------------------------
-  /// Takes over a connected socket. It counts in `shared.connections` already. `overflow`: it is
-  /// one too many, so only probes are answered.
+  /// Takes over a connected socket that is already counted in `shared.connections`. `overflow`: it
+  /// exceeds max_connections, so only probes and metrics are answered.
   void adopt(int descriptor, bool overflow);
   /// False if too many connections are queued for this worker. Check before adopt(), which never
   /// refuses.
   [[nodiscard]] bool takes_more() const {
     return arriving_.load(std::memory_order_relaxed) < k_arriving_max;
   }
-  /// Accepts no more requests; `idle` is called, on this worker's thread, when no connection is
-  /// left.
+  /// Stops accepting requests. Calls `idle` on this worker's thread when no connection is left.
   void drain(std::function<void()> idle);
-  /// Closes what is left and ends run().
+  /// Closes all connections and ends run().
   void stop();
 
   // --- from this thread --------------------------------------------------------------------------
@@ -83,16 +82,16 @@ public:
   [[nodiscard]] exchange* take_exchange();
   void give_back(exchange* used);
 
-  /// Answers go out before anything else is done.
+  /// Ends the current round early, so that responses are written first.
   void end_round() { round_over_ = true; }
-  /// `s` has output: it is written at the end of this round.
+  /// Schedules the output of `s` for the end of this round.
   void mark_dirty(session& s);
-  /// Calls `s.on_cache_room()` when it is its turn.
+  /// Queues a call of `s.on_cache_room()`.
   void wait_for_cache(session& s);
-  /// Calls `s.continue_handshake()` when it is its turn. A handshake costs as much as many
-  /// requests, so each round runs only one.
+  /// Queues a call of `s.continue_handshake()`. A handshake costs as much as many requests, so each
+  /// round runs only one.
   void queue_handshake(session& s);
-  /// `s` has closed.
+  /// Removes a closed session.
   void forget(session& s);
 
 private:
@@ -119,7 +118,7 @@ private:
   worker_metrics metrics_;
   record_cache records_;
   unsent_output unsent_;
-  std::vector<boost::intrusive_ptr<session>> sessions_;  // each knows its place
+  std::vector<boost::intrusive_ptr<session>> sessions_;  // each stores its index
   std::vector<boost::intrusive_ptr<session>> dirty_;
   std::vector<boost::intrusive_ptr<session>> writing_;
   std::deque<boost::intrusive_ptr<session>> cache_queue_;

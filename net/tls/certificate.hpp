@@ -1,5 +1,5 @@
 #pragma once
-// What certificates say, and how a cluster's own CA issues them. Thread-safe.
+// Reads certificates, and issues them with a cluster's own CA. Thread-safe.
 //
 // A node's certificate has the alternative name URI:cairn://CLUSTER/node/NODE_ID. It may have
 // several, if nodes share it. Any other certificate belongs to a client.

@@ -32,8 +32,8 @@ std::shared_ptr<SSL_CTX> new_context() {
   CAIRN_CHECK(c != nullptr && SSL_CTX_set_min_proto_version(c, TLS1_2_VERSION) == 1 &&
                   SSL_CTX_set_cipher_list(c, "ECDHE+AESGCM:ECDHE+CHACHA20") == 1,
               "cannot set up TLS: {}", take_openssl_error());
-  // No resumption, and so no early data: each connection shows a certificate that is valid now.
-  // HTTP and the peer protocol notice a cut message themselves.
+  // No resumption, and so no early data: each connection must show a certificate that is valid now.
+  // HTTP and the peer protocol detect truncated messages themselves.
   SSL_CTX_set_options(c, SSL_OP_NO_TICKET | SSL_OP_NO_RENEGOTIATION | SSL_OP_IGNORE_UNEXPECTED_EOF);
   SSL_CTX_set_session_cache_mode(c, SSL_SESS_CACHE_OFF);
   SSL_CTX_set_num_tickets(c, 0);
@@ -47,7 +47,8 @@ std::shared_ptr<SSL_CTX> new_context() {
   return context;
 }
 
-/// Verifies the context's own certificate as others will. Returns when the first signer expires.
+/// Verifies the context's own certificate as a peer would. Returns the earliest expiry of its
+/// signers.
 result<std::int64_t> verify_own(SSL_CTX* context, int purpose) {
   STACK_OF(X509)* chain = nullptr;
   SSL_CTX_get0_chain_certs(context, &chain);
@@ -104,7 +105,7 @@ status tls_credentials::load(const std::vector<std::string>& contents) {
   }
   if (!ok) return bad_file(config_.cert_file, take_openssl_error());
   next.own = facts_of(*chain[0]);
-  const std::string cluster = current()->own.cluster;  // another one would cut this node off
+  const std::string cluster = current()->own.cluster;  // a change would isolate this node
   if (!node_id_.empty() &&
       (!next.own.names_node(node_id_) || (!cluster.empty() && cluster != next.own.cluster))) {
     return bad_file(config_.cert_file,

@@ -43,8 +43,8 @@ public:
   [[nodiscard]] std::shared_ptr<const tls_material> current() const { return material_.get(); }
   [[nodiscard]] const tls_config& config() const { return config_; }
 
-  /// True if the files have changed and are now in use. Fails like open(); the old ones then stay.
-  /// Call it regularly, from one thread.
+  /// Returns true if the files have changed and are now in use. Fails like open(), and then keeps
+  /// the old ones. Call it regularly, from one thread.
   [[nodiscard]] result<bool> reload();
 
 private:

@@ -9,8 +9,8 @@ namespace cairn::net {
 
 namespace {
 
-/// SSL_get_error() would report errors of other connections of this thread. Looking is much cheaper
-/// than clearing.
+/// SSL_get_error() would report errors of other connections of this thread. Checking first is much
+/// cheaper than always clearing.
 void forget_errors() {
   if (ERR_peek_error() != 0) ERR_clear_error();
 }

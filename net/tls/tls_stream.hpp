@@ -1,6 +1,6 @@
 #pragma once
-// TLS on a non-blocking socket. It never waits: it says what its owner must wait for. Unlike
-// asio::ssl::stream, an idle one holds no buffers.
+// TLS on a non-blocking socket. Calls never block: they return what the owner must wait for. Unlike
+// asio::ssl::stream, an idle stream holds no buffers.
 
 #include "net/tls/credentials.hpp"
 
@@ -46,9 +46,9 @@ public:
   [[nodiscard]] tls_step read(char* to, std::size_t size);
   /// True if read() may return something although the socket is not readable.
   [[nodiscard]] bool has_input() const;
-  /// Writes what the socket takes. The next call must begin with the bytes that are left.
+  /// Writes as much as the socket accepts. The next call must begin with the remaining bytes.
   [[nodiscard]] tls_step write(std::string_view bytes);
-  /// Tells the other side that nothing follows, if the socket has room.
+  /// Sends close_notify, if the socket has room.
   void end_output();
 
   /// True if any byte has been read from the socket.

@@ -21,9 +21,9 @@ public:
   /// An empty path stands for an empty file.
   explicit watched_files(std::vector<std::string> paths) : paths_(std::move(paths)) {}
 
-  /// Calls `load` if the files differ from those that it last accepted, and returns true if it
-  /// accepts them. A change counts once two calls have seen it: half a policy is a valid policy,
-  /// too. The first call loads at once. Errors repeat until the files are right.
+  /// Calls `load` if the files differ from the last accepted version, and returns true if it
+  /// accepts them. Two calls must see the same change first, because a half-written policy is
+  /// valid, too. The first call loads at once. Errors repeat until the files are fixed.
   [[nodiscard]] result<bool> poll(const loader& load);
 
 private:

@@ -67,9 +67,9 @@ private:
     const auto committed = time_of(step::k_committed);
     const auto answered = time_of(step::k_answered);
     if (!proposed || !committed || !answered) return;
-    // The leader gives durations, so its clock does not matter. Time that it cannot explain goes to
-    // the way there and back in equal parts. There is less than none if an earlier append has
-    // opened the entry.
+    // The leader reports durations, so its clock does not matter. The remaining time is split
+    // equally between the way to the leader and back. It is negative if an earlier append opened
+    // the entry.
     const bool forwarded = trace.leader() != node;
     const auto signed_ns = [](std::uint64_t ns) {
       return static_cast<std::int64_t>(std::min(ns, std::uint64_t{1} << 60U));

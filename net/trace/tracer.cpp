@@ -16,7 +16,7 @@ namespace cairn::net {
 
 namespace {
 
-/// From the start of an append to the end of its export.
+/// Limits the traces between the start of their append and the end of their export.
 constexpr std::size_t k_traces_max = 4'096;
 /// A leader answers 16 questions at a time, for all nodes and the console.
 constexpr std::size_t k_questions_max = 3;
@@ -132,7 +132,7 @@ private:
     (asked_.contains(index) ? asked_ : waiting_)[index].push_back(std::move(trace));
   }
 
-  // The newest first: the leader forgets old entries.
+  // Newest first, because the leader forgets old entries.
   void ask_more() {
     const auto too_old = std::chrono::steady_clock::now() - k_question_wait;
     while (!waiting_.empty() && waiting_.begin()->second.front().answered < too_old)
@@ -153,7 +153,8 @@ private:
   }
 
   void ask_leader(const std::string& leader, const append_receipt& entry) {
-    if (entry.index.value() == 0) return finish(asked_, entry.index);  // asking would append
+    // Index 0 would start a trace.
+    if (entry.index.value() == 0) return finish(asked_, entry.index);
     v1::InspectRequest question;
     question.set_node(leader);
     question.mutable_trace()->set_index(entry.index.value());

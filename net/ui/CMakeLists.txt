@@ -1,4 +1,4 @@
-# The committed bundle of the browser console, as part of the program.
+# Embeds the committed bundle of the browser console in the program.
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 file(GLOB bundle CONFIGURE_DEPENDS dist/*)
 add_custom_command(
