@@ -30,7 +30,7 @@ cairn_executable(inspect_bench
 
 cairn_executable(bare_server
   SRCS bare_server.cpp
-  DEPS cairn::net)  # for the compiled part of Asio and Beast alone
+  DEPS cairn::net)  # for the compiled part of Asio
 
 # What bench/compare/run.py loads three-node clusters with.
 cairn_library(bench_wires

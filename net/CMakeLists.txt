@@ -4,7 +4,7 @@ cairn_library(asio
   SRCS asio_impl.cpp
   DEPS Boost::headers Threads::Threads)
 target_compile_definitions(cairn_asio PUBLIC BOOST_ASIO_DISABLE_FENCED_BLOCK
-  BOOST_ASIO_SEPARATE_COMPILATION BOOST_ASIO_NO_DEPRECATED BOOST_BEAST_SEPARATE_COMPILATION)
+  BOOST_ASIO_SEPARATE_COMPILATION BOOST_ASIO_NO_DEPRECATED)
 
 add_subdirectory(auth)
 add_subdirectory(client)
@@ -49,5 +49,5 @@ cairn_library(net
   DEPS cairn::base cairn::proto cairn::net_auth cairn::net_records cairn::net_http cairn::asio fmt::fmt
     cairn::net_explain cairn::net_trace cairn::net_ui Boost::headers prometheus-cpp::core Threads::Threads
   PCH <boost/asio/io_context.hpp> <boost/asio/ip/tcp.hpp> <boost/asio/post.hpp>
-    <boost/asio/steady_timer.hpp> <boost/beast/http/basic_parser.hpp>
+    <boost/asio/steady_timer.hpp>
     <boost/smart_ptr/intrusive_ptr.hpp> <fmt/format.h>)

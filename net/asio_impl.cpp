@@ -1,3 +1,2 @@
 // The compiled part of Asio, built once instead of in every file that includes it.
 #include <boost/asio/impl/src.hpp>
-#include <boost/beast/src.hpp>

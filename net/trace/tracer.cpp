@@ -153,7 +153,7 @@ private:
   }
 
   void ask_leader(const std::string& leader, const append_receipt& entry) {
-    // Index 0 would start a trace.
+    // A question about index 0 would append a record.
     if (entry.index.value() == 0) return finish(asked_, entry.index);
     v1::InspectRequest question;
     question.set_node(leader);
