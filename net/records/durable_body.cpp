@@ -1,6 +1,6 @@
 #include "net/records/durable_body.hpp"
 
-#include "net/records/base64.hpp"
+#include "net/http/base64.hpp"
 #include "net/records/json_text.hpp"
 #include "net/records/record_limits.hpp"
 #include "storage/base/text.hpp"

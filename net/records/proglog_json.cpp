@@ -1,6 +1,6 @@
 #include "net/records/proglog_json.hpp"
 
-#include "net/records/base64.hpp"
+#include "net/http/base64.hpp"
 #include "proto/record_codec.hpp"
 
 #include <fmt/format.h>

@@ -1,6 +1,6 @@
 #include "net/records/record_format.hpp"
 
-#include "net/records/base64.hpp"
+#include "net/http/base64.hpp"
 #include "storage/base/text.hpp"
 
 #include <algorithm>

@@ -1,4 +1,4 @@
-#include "net/records/base64.hpp"
+#include "net/http/base64.hpp"
 
 #include <array>
 #include <doctest/doctest.h>
