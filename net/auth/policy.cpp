@@ -1,5 +1,6 @@
 #include "net/auth/policy.hpp"
 
+#include "net/http/field_line.hpp"
 #include "net/http/router.hpp"
 #include "storage/base/text.hpp"
 
@@ -55,12 +56,6 @@ bool is_pattern(std::string_view pattern) {
 error bad_field(std::string_view field, std::string_view expected) {
   return {errc::invalid_argument,
           fmt::format("'{}': expected {}", clean_text(field, 80), expected)};
-}
-
-std::string_view take_until(std::string_view& text, char separator) {
-  const auto part = text.substr(0, text.find(separator));
-  text.remove_prefix(std::min(part.size() + 1, text.size()));
-  return part;
 }
 
 }  // namespace
@@ -133,7 +128,7 @@ bool subject_rights::allows_some(action what, std::string_view prefix) const {
 result<policy> policy::parse(std::string_view text) {
   policy made;
   for (std::size_t line = 1; !text.empty(); ++line) {
-    auto one = take_until(text, '\n');
+    auto one = take_until(text, "\n");
     if (one.ends_with('\r')) one.remove_suffix(1);
     if (auto added = made.add_line(trimmed(one), line); !added) {
       return error{errc::invalid_argument, fmt::format("line {}: {}", line, added.error().detail)};
@@ -154,7 +149,7 @@ status policy::add_line(std::string_view text, std::size_t line) {
     return error{errc::invalid_argument, "a comment needs a line of its own"};
   }
   const auto fields = std::ranges::count(text, ',') + 1;
-  const auto next = [&] { return trimmed(take_until(text, ',')); };
+  const auto next = [&] { return trimmed(take_until(text, ",")); };
   const auto kind = next();
   if (!(kind == "p" && (fields == 4 || fields == 5)) && !(kind == "g" && fields == 3) &&
       !(kind == "r" && fields == 2)) {

@@ -252,7 +252,7 @@ result<std::string> sign_token(std::string_view private_pem, const token_claims&
   auto payload = fmt::format(R"({{"nbf":{},"exp":{})", claims.not_before_s, claims.expires_s);
   const auto add = [&](const char* name, const std::string& value) {
     append_json_key(payload, name);
-    append_json_lossy(payload, value);
+    append_json_string(payload, value);
   };
   add("sub", claims.subject);
   add("jti", claims.id);

@@ -1,9 +1,10 @@
 #include "net/client/record_json.hpp"
 
+#include "net/http/base64.hpp"
+
 #include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>
 #include <fmt/format.h>
-#include <openssl/evp.h>
 #include <simdjson.h>
 
 namespace cairn::net {
@@ -12,26 +13,12 @@ namespace {
 
 namespace ondemand = simdjson::ondemand;
 
-// OpenSSL's base64, because net/records would make every client link Protobuf.
-std::string recoded(int (*code)(unsigned char*, const unsigned char*, int), std::string_view in) {
-  std::string out(in.size() / 3 * 4 + 5, '\0');
-  const int size =
-      code(reinterpret_cast<unsigned char*>(out.data()),
-           reinterpret_cast<const unsigned char*>(in.data()), static_cast<int>(in.size()));
-  out.resize(static_cast<std::size_t>(std::max(size, 0)));
-  return out;
-}
-
 bool take_string(ondemand::value value, bool is_base64, std::string& into) {
   std::string_view text;
   if (value.get_string().get(text)) return false;
-  if (!is_base64 || text.empty()) {
-    into = text;
-    return true;
-  }
-  into = recoded(EVP_DecodeBlock, text);
-  if (into.empty()) return false;
-  into.resize(into.size() - (text.ends_with("==") ? 2U : text.ends_with('=') ? 1U : 0U));
+  into.clear();
+  if (is_base64) return decode_base64(text, into);
+  into = text;
   return true;
 }
 
@@ -85,7 +72,9 @@ result<std::string> to_record_object(const client_record& record) {
       return error{errc::invalid_argument, "the value is not JSON: " + failure.message()};
     out = "{\"value\":" + record.value;
   } else {
-    out = fmt::format(R"({{"value_base64":"{}")", recoded(EVP_EncodeBlock, record.value));
+    out = R"({"value_base64":")";
+    append_base64(out, as_byte_span(record.value));
+    out += '"';
   }
   if (record.key) out += ",\"key\":" + json_quoted(*record.key);
   const char* before = ",\"headers\":{";

@@ -1,6 +1,7 @@
 #include "net/client/server_address.hpp"
 
-#include <charconv>
+#include "net/http/query.hpp"
+
 #include <fmt/format.h>
 
 namespace cairn::net {
@@ -10,15 +11,6 @@ namespace {
 error bad_server(std::string_view text, std::string_view why) {
   return {errc::invalid_argument,
           fmt::format("server \"{}\": {}; expected http[s]://HOST:PORT", text, why)};
-}
-
-result<std::uint16_t> parse_port(std::string_view text, std::string_view whole) {
-  unsigned port = 0;
-  const auto [end, failure] = std::from_chars(text.data(), text.data() + text.size(), port);
-  if (failure != std::errc() || end != text.data() + text.size() || port == 0 || port > 65535) {
-    return bad_server(whole, fmt::format("invalid port \"{}\"", text));
-  }
-  return static_cast<std::uint16_t>(port);
 }
 
 bool is_host_character(char c) {
@@ -52,9 +44,11 @@ result<server_address> parse_server(std::string_view text, bool tls) {
   rest = host_end == std::string_view::npos ? "" : rest.substr(host_end + (is_ipv6 ? 1 : 0));
   if (rest.empty()) return server;
   if (!rest.starts_with(':')) return bad_server(text, "unexpected text after the host");
-  auto port = parse_port(rest.substr(1), text);
-  if (!port) return port.error();
-  server.port = *port;
+  const auto port = parse_exact_u64(rest.substr(1));
+  if (!port || *port == 0 || *port > 65535) {
+    return bad_server(text, fmt::format("invalid port \"{}\"", rest.substr(1)));
+  }
+  server.port = static_cast<std::uint16_t>(*port);
   return server;
 }
 

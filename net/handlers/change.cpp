@@ -80,17 +80,17 @@ void append_member_changed(std::string& out, const cluster_change& change,
                            const cluster_changed& now) {
   const bool added = change.what == cluster_change::action::add_member;
   out += "{\"member\":";
-  append_json_lossy(out, change.node);
+  append_json_string(out, change.node);
   append_json_key(out, "change");
-  append_json_lossy(out, !now.changed ? "none" : added ? "added" : "removed");
+  append_json_string(out, !now.changed ? "none" : added ? "added" : "removed");
   append_json_key(out, "leader");
-  append_json_lossy(out, now.leader);
+  append_json_string(out, now.leader);
   out += "}\n";
 }
 
 void append_leader_moved(std::string& out, const cluster_change&, const cluster_changed& now) {
   out += "{\"leader\":";
-  append_json_lossy(out, now.leader);
+  append_json_string(out, now.leader);
   append_json_key(out, "term");
   append_number(out, now.term.value());
   out += "}\n";

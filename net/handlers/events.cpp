@@ -3,6 +3,7 @@
 #include "net/handlers/inspect.hpp"
 #include "net/handlers/json_members.hpp"
 #include "net/handlers/node_event_stream.hpp"
+#include "net/http/field_line.hpp"
 
 #include <algorithm>
 #include <array>
@@ -20,9 +21,7 @@ std::optional<problem> take_kinds(query_reader& query, event_filter& filter) {
   const auto& known = event_kinds();
   std::string_view rest = *text;
   do {
-    const auto comma = std::min(rest.find(','), rest.size());
-    const auto kind = rest.substr(0, comma);
-    rest.remove_prefix(std::min(comma + 1, rest.size()));
+    const auto kind = take_until(rest, ",");
     if (std::find(known.begin(), known.end(), kind) == known.end()) {
       return bad_argument(
           fmt::format("invalid 'kind' '{}': expected one of {}", kind, fmt::join(known, ", ")));

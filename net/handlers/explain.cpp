@@ -54,7 +54,7 @@ void append_explanation(std::string& out, const std::string& via, const cluster_
   member(out, "severity", console::weight_name(bad ? console::weight::bad : console::weight::good));
   member(out, "removed", console::via_was_removed(seen));
   list_member(out, "lagging", console::lagging_in(seen),
-              [&](const std::string& node) { append_json_lossy(out, node); });
+              [&](const std::string& node) { append_json_string(out, node); });
   list_member(out, "findings", findings, [&](const console::finding& one) {
     out += '{';
     member(out, "topic", one.topic);

@@ -34,7 +34,7 @@ void run_readyz(exchange& x, const request_head&, std::string_view) {
       facts += ',';
       detail += "; ";
     }
-    append_json_lossy(facts, reason);
+    append_json_string(facts, reason);
     detail += reason;
   }
   facts += ']';

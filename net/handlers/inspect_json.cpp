@@ -109,7 +109,7 @@ void append_actor(std::string& out, const v1::InspectAnswer& answer) {
   append_state(out, actor);
   member(out, "node", answer.node());
   list_member(out, "events", actor.events(),
-              [&](const std::string& event) { append_json_lossy(out, event); });
+              [&](const std::string& event) { append_json_string(out, event); });
 }
 
 void append_node_facts(std::string& out, const v1::InspectAnswer& answer) {
@@ -126,7 +126,7 @@ void append_node_facts(std::string& out, const v1::InspectAnswer& answer) {
   member(out, "data_dir", facts.data_dir());
   member(out, "ready", facts.unready().empty());
   list_member(out, "unready", facts.unready(),
-              [&](const std::string& reason) { append_json_lossy(out, reason); });
+              [&](const std::string& reason) { append_json_string(out, reason); });
   member(out, "disk_bytes", facts.disk_bytes());
   member(out, "disk_free_bytes", facts.disk_free_bytes());
   member(out, "resident_bytes", facts.resident_bytes());

@@ -17,7 +17,7 @@ namespace cairn::net {
 
 inline void member(std::string& out, std::string_view name, std::string_view value) {
   append_json_key(out, name);
-  append_json_lossy(out, value);
+  append_json_string(out, value);
 }
 
 template <class T>
@@ -43,7 +43,7 @@ inline void append_or_null(std::string& out, const std::string& text) {
   if (text.empty()) {
     out += "null";
   } else {
-    append_json_lossy(out, text);
+    append_json_string(out, text);
   }
 }
 

@@ -26,12 +26,12 @@ std::string names(std::size_t count) {
 
 void append_levels(std::string& out, const v1::InspectAnswer& answer) {
   append_json_key(out, "node");
-  append_json_lossy(out, answer.node());
+  append_json_string(out, answer.node());
   append_json_key(out, "levels");
   out += '{';
   for (const auto& one : answer.log_levels().levels()) {
     append_json_key(out, one.component());
-    append_json_lossy(out, one.level());
+    append_json_string(out, one.level());
   }
   out += '}';
 }

@@ -2,9 +2,10 @@
 
 #include "net/handlers/handlers.hpp"
 #include "net/handlers/json_members.hpp"
+#include "net/http/field_line.hpp"
+#include "net/http/query.hpp"
 
 #include <algorithm>
-#include <charconv>
 #include <fmt/format.h>
 
 namespace cairn::net {
@@ -14,12 +15,6 @@ namespace {
 /// Events per answer: about 64 KiB.
 constexpr std::uint32_t k_page_events = 64;
 constexpr std::chrono::milliseconds k_answer_grace{3'000};
-
-template <class T>
-bool read_number(std::string_view text, T& out, int base) {
-  const auto [end, failed] = std::from_chars(text.data(), text.data() + text.size(), out, base);
-  return failed == std::errc{} && end == text.data() + text.size() && !text.empty();
-}
 
 }  // namespace
 
@@ -33,19 +28,14 @@ const std::vector<std::string_view>& event_kinds() {
 std::optional<event_positions> parse_positions(std::string_view text) {
   event_positions out;
   while (!text.empty()) {
-    const auto comma = std::min(text.find(','), text.size());
-    const auto one = text.substr(0, comma);
-    text.remove_prefix(std::min(comma + 1, text.size()));
+    const auto one = take_until(text, ",");
     const auto colon = one.rfind(':');
     if (colon == std::string_view::npos || colon == 0) return std::nullopt;
-    const auto place = one.substr(colon + 1);
-    const auto dot = std::min(place.find('.'), place.size());
-    event_position at;
-    if (dot == place.size() || !read_number(place.substr(0, dot), at.boot, 16) ||
-        !read_number(place.substr(dot + 1), at.id, 10)) {
-      return std::nullopt;
-    }
-    out[std::string(one.substr(0, colon))] = at;
+    auto place = one.substr(colon + 1);
+    const auto boot = parse_exact_u64(take_until(place, "."), 16);
+    const auto id = parse_exact_u64(place);
+    if (!boot || !id) return std::nullopt;
+    out[std::string(one.substr(0, colon))] = {*boot, *id};
     if (out.size() > k_positions_max) return std::nullopt;
   }
   return out;

@@ -55,7 +55,7 @@ std::string reply_json(const read_request& asked, const read_reply& reply, const
     out += '{';
     if (asked.grouped)
       list_member(out, "groups", reply.groups,
-                  [&](const std::string& group) { append_json_lossy(out, group); });
+                  [&](const std::string& group) { append_json_string(out, group); });
     list_member(out, "streams", reply.streams,
                 [&](const stream_info& stream) { append_stream(out, stream, node); });
     if (!reply.resume_after.empty()) member(out, "next", reply.resume_after);

@@ -1,5 +1,6 @@
 #include "net/http/accept.hpp"
 
+#include "net/http/field_line.hpp"
 #include "net/http/request.hpp"
 #include "storage/base/text.hpp"
 
@@ -28,14 +29,6 @@ std::optional<int> parse_quality(std::string_view text) {
   return value <= 1000 ? std::optional(value) : std::nullopt;
 }
 
-/// Removes and returns the text before the next `separator`.
-std::string_view next_part(std::string_view& text, char separator) {
-  const auto end = std::min(text.find(separator), text.size());
-  const std::string_view part = text.substr(0, end);
-  text.remove_prefix(std::min(end + 1, text.size()));
-  return trimmed(part);
-}
-
 /// 3 for the type itself, 2 for `type/*`, 1 for `*/*`, 0 for no match.
 int specificity(std::string_view range, std::string_view offer) {
   if (range == "*/*") return 1;
@@ -60,11 +53,11 @@ std::optional<std::size_t> negotiate(std::string_view accept,
   std::array<mark, k_offers_max> marks{};
   const std::size_t count = std::min(offers.size(), k_offers_max);
   for (std::size_t ranges = 0; !accept.empty() && ranges < k_ranges_max; ++ranges) {
-    std::string_view item = next_part(accept, ',');
-    const std::string_view range = next_part(item, ';');
+    std::string_view item = take_until(accept, ",");
+    const std::string_view range = trimmed(take_until(item, ";"));
     std::optional<int> quality = 1000;
     while (!item.empty()) {
-      const std::string_view parameter = next_part(item, ';');
+      const std::string_view parameter = trimmed(take_until(item, ";"));
       if (parameter.starts_with("q=") || parameter.starts_with("Q=")) {
         quality = parse_quality(parameter.substr(2));
       }

@@ -1,5 +1,7 @@
 #include "net/http/json_out.hpp"
 
+#include "net/http/target.hpp"
+
 #include <array>
 #include <charconv>
 
@@ -9,27 +11,23 @@ namespace {
 
 constexpr std::string_view k_replacement = "\xef\xbf\xbd";
 
-/// Length of the UTF-8 sequence at the start of `text`; 0 if invalid (including overlong forms,
-/// surrogates and values above U+10FFFF).
-std::size_t utf8_length(std::string_view text) {
-  const auto byte = [&](std::size_t i) {
-    return i < text.size() ? static_cast<unsigned char>(text[i]) : 0U;
-  };
-  const auto tail = [&](std::size_t i) { return (byte(i) & 0xc0U) == 0x80U; };
-  const unsigned first = byte(0);
-  if (first < 0x80U) return 1;
-  if (first >= 0xc2U && first <= 0xdfU) return tail(1) ? 2 : 0;
-  if (first >= 0xe0U && first <= 0xefU) {
-    if (!tail(1) || !tail(2)) return 0;
-    if (first == 0xe0U && byte(1) < 0xa0U) return 0;
-    if (first == 0xedU && byte(1) > 0x9fU) return 0;
-    return 3;
+/// True if `text` can be copied into a JSON string. Without branches, so that it is vectorised.
+bool is_plain(std::string_view text) {
+  unsigned special = 0;
+  unsigned bits = 0;
+  for (const char character : text) {
+    const auto c = static_cast<unsigned char>(character);
+    special |= static_cast<unsigned>(c < 0x20) | static_cast<unsigned>(c == '"') |
+               static_cast<unsigned>(c == '\\');
+    bits |= c;
   }
-  if (first >= 0xf0U && first <= 0xf4U) {
-    if (!tail(1) || !tail(2) || !tail(3)) return 0;
-    if (first == 0xf0U && byte(1) < 0x90U) return 0;
-    if (first == 0xf4U && byte(1) > 0x8fU) return 0;
-    return 4;
+  return special == 0 && (bits < 0x80 || is_utf8(text));
+}
+
+/// Length of the UTF-8 character at the start of `text`; 0 if it is invalid.
+std::size_t utf8_length(std::string_view text) {
+  for (std::size_t length = 1; length <= 4; ++length) {
+    if (is_utf8(text.substr(0, length))) return length;
   }
   return 0;
 }
@@ -37,6 +35,12 @@ std::size_t utf8_length(std::string_view text) {
 void append_control(std::string& out, unsigned char c) {
   constexpr std::string_view hex = "0123456789abcdef";
   switch (c) {
+    case '\b':
+      out += "\\b";
+      return;
+    case '\f':
+      out += "\\f";
+      return;
     case '\n':
       out += "\\n";
       return;
@@ -55,13 +59,18 @@ void append_control(std::string& out, unsigned char c) {
 
 }  // namespace
 
-void append_json_lossy(std::string& out, std::string_view text) {
+void append_json_string(std::string& out, std::string_view text) {
   out += '"';
+  if (is_plain(text)) {
+    out.append(text) += '"';
+    return;
+  }
+  const bool valid = is_utf8(text);
   std::size_t plain = 0;  // start of the text to copy unchanged
   std::size_t i = 0;
   while (i < text.size()) {
     const auto c = static_cast<unsigned char>(text[i]);
-    if (c >= 0x20 && c < 0x80 && c != '"' && c != '\\') {
+    if (c >= 0x20 && (c < 0x80 || valid) && c != '"' && c != '\\') {
       ++i;
       continue;
     }
@@ -93,7 +102,7 @@ void append_number(std::string& out, std::uint64_t value) {
 
 void append_json_key(std::string& out, std::string_view name) {
   if (out.empty() || out.back() != '{') out += ',';
-  append_json_lossy(out, name);
+  append_json_string(out, name);
   out += ':';
 }
 

@@ -8,7 +8,7 @@
 namespace cairn::net {
 
 /// Appends `text` as a JSON string in quotes. Invalid UTF-8 becomes U+FFFD.
-void append_json_lossy(std::string& out, std::string_view text);
+void append_json_string(std::string& out, std::string_view text);
 
 /// Appends a decimal number.
 void append_number(std::string& out, std::uint64_t value);

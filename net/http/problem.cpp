@@ -34,7 +34,7 @@ problem problem::with_fact(std::string_view name, std::uint64_t value) && {
 
 problem problem::with_fact(std::string_view name, std::string_view value) && {
   append_json_key(facts, name);
-  append_json_lossy(facts, value);
+  append_json_string(facts, value);
   return std::move(*this);
 }
 
@@ -140,23 +140,23 @@ problem problem_of(const failure& what, std::string_view log) {
 
 std::string to_json(const problem& what, write_outcome outcome, std::string_view trace_id) {
   std::string out = "{\"type\":";
-  append_json_lossy(out, "urn:cairn:problem:" + what.code);
+  append_json_string(out, "urn:cairn:problem:" + what.code);
   append_json_key(out, "title");
-  append_json_lossy(out, reason_of(what.status));
+  append_json_string(out, reason_of(what.status));
   append_json_key(out, "status");
   append_number(out, static_cast<std::uint64_t>(what.status));
   append_json_key(out, "detail");
-  append_json_lossy(out, what.detail);
+  append_json_string(out, what.detail);
   append_json_key(out, "code");
-  append_json_lossy(out, what.code);
+  append_json_string(out, what.code);
   out += what.facts;
   if (outcome != write_outcome::not_a_write) {
     append_json_key(out, "outcome");
-    append_json_lossy(out, outcome == write_outcome::unknown ? "unknown" : "rejected");
+    append_json_string(out, outcome == write_outcome::unknown ? "unknown" : "rejected");
   }
   if (!trace_id.empty()) {
     append_json_key(out, "request_id");
-    append_json_lossy(out, trace_id);
+    append_json_string(out, trace_id);
   }
   out += "}\n";
   return out;

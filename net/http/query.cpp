@@ -1,5 +1,6 @@
 #include "net/http/query.hpp"
 
+#include "net/http/field_line.hpp"
 #include "net/http/target.hpp"
 
 #include <algorithm>
@@ -8,10 +9,10 @@
 
 namespace cairn::net {
 
-std::optional<std::uint64_t> parse_exact_u64(std::string_view text) {
+std::optional<std::uint64_t> parse_exact_u64(std::string_view text, int base) {
   std::uint64_t value = 0;
   const char* const end = text.data() + text.size();
-  const auto [stopped, failed] = std::from_chars(text.data(), end, value);
+  const auto [stopped, failed] = std::from_chars(text.data(), end, value, base);
   if (failed != std::errc{} || stopped != end || text.empty()) return std::nullopt;
   return value;
 }
@@ -30,9 +31,7 @@ std::optional<problem> query_reader::parse(std::string_view query) {
     return plain;
   };
   while (!query.empty()) {
-    const auto end = std::min(query.find('&'), query.size());
-    const std::string_view pair = query.substr(0, end);
-    query.remove_prefix(std::min(end + 1, query.size()));
+    const std::string_view pair = take_until(query, "&");
     if (pair.empty()) continue;
     const auto equals = std::min(pair.find('='), pair.size());
     const auto name = decode(pair.substr(0, equals));

@@ -12,7 +12,7 @@
 namespace cairn::net {
 
 /// Parses an unsigned 64-bit integer: digits only, without sign, fraction or exponent.
-[[nodiscard]] std::optional<std::uint64_t> parse_exact_u64(std::string_view text);
+[[nodiscard]] std::optional<std::uint64_t> parse_exact_u64(std::string_view text, int base = 10);
 
 /// Parameters by name. Handlers take the ones they know; refuse_unknown() rejects the rest.
 class query_reader {

@@ -20,14 +20,6 @@ bool is_host(std::string_view host) {
   });
 }
 
-/// Removes the next line from `rest` and returns it without CRLF.
-std::string_view take_line(std::string_view& rest) {
-  const auto end = std::min(rest.find("\r\n"), rest.size());
-  const auto line = rest.substr(0, end);
-  rest.remove_prefix(std::min(end + 2, rest.size()));
-  return line;
-}
-
 class field_reader {
 public:
   field_reader(request_head& head, std::string& accept_memory)
@@ -101,11 +93,8 @@ void field_reader::take_accept(std::string_view value) {
 }
 
 std::optional<problem> field_reader::take_connection(std::string_view options) {
-  for (bool more = true; more;) {
-    const auto comma = options.find(',');
-    more = comma != std::string_view::npos;
-    const auto option = trimmed(options.substr(0, comma));
-    if (more) options.remove_prefix(comma + 1);
+  while (!options.empty()) {
+    const auto option = trimmed(take_until(options, ","));
     if (option.empty()) continue;  // RFC 9110, section 5.6.1.2
     if (!is_token(option)) return bad_framing("malformed Connection header");
     asks_to_close_ |= iequals(option, "close");
@@ -156,7 +145,7 @@ std::optional<problem> field_reader::finish() {
 std::optional<problem> parse_head(std::string_view bytes, request_head& head,
                                   std::string& accept_memory) {
   head.clear();
-  const std::string_view request_line = take_line(bytes);
+  const std::string_view request_line = take_until(bytes, "\r\n");
   const auto method_end = request_line.find(' ');
   const auto target_end = request_line.rfind(' ');
   if (method_end == target_end) return bad_framing("malformed request line");
@@ -165,7 +154,7 @@ std::optional<problem> parse_head(std::string_view bytes, request_head& head,
   head.target = request_line.substr(method_end + 1, target_end - method_end - 1);
   head.minor_version = request_line.ends_with('0') ? 0 : 1;
   field_reader fields(head, accept_memory);
-  for (auto line = take_line(bytes); !line.empty(); line = take_line(bytes)) {
+  for (auto line = take_until(bytes, "\r\n"); !line.empty(); line = take_until(bytes, "\r\n")) {
     const auto field = parse_field_line(line);
     if (!field) return bad_framing("malformed header line: expected 'name: value'");
     if (auto wrong = fields.take(*field)) return wrong;

@@ -69,14 +69,10 @@ void response_reader::take_head_bytes(std::string_view& input) {
 void response_reader::read_head() {
   fields_.clear();
   std::string_view rest(head_.data(), head_.size() - 2);
-  const auto take_line = [&] {
-    const auto line = rest.substr(0, rest.find("\r\n"));
-    rest.remove_prefix(line.size() + 2);
-    return line;
-  };
-  if (!read_status_line(take_line())) return fail("expected HTTP/1.1");
+
+  if (!read_status_line(take_until(rest, "\r\n"))) return fail("expected HTTP/1.1");
   while (!rest.empty()) {
-    const auto next = parse_field_line(take_line());
+    const auto next = parse_field_line(take_until(rest, "\r\n"));
     if (!next) return fail("malformed header line");
     const bool is_length =
         iequals(next->name, "Content-Length") || iequals(next->name, "Transfer-Encoding");

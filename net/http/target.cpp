@@ -1,5 +1,6 @@
 #include "net/http/target.hpp"
 
+#include "net/http/field_line.hpp"
 #include "net/http/request.hpp"
 #include "storage/base/text.hpp"
 
@@ -11,13 +12,6 @@
 namespace cairn::net {
 
 namespace {
-
-int hex_value(char c) {
-  if (c >= '0' && c <= '9') return c - '0';
-  if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-  if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-  return -1;
-}
 
 std::optional<problem> bad_segment(std::string_view why) {
   return bad_argument(fmt::format("the path {}", why));
@@ -66,8 +60,8 @@ bool percent_decode(std::string_view text, std::string& out) {
       continue;
     }
     if (i + 2 >= text.size()) return false;
-    const int high = hex_value(text[i + 1]);
-    const int low = hex_value(text[i + 2]);
+    const int high = hex_digit(text[i + 1]);
+    const int low = hex_digit(text[i + 2]);
     if (high < 0 || low < 0) return false;
     out += static_cast<char>(high * 16 + low);
     i += 2;

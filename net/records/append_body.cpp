@@ -1,28 +1,17 @@
 #include "net/records/append_body.hpp"
 
+#include "net/http/field_line.hpp"
+#include "net/http/target.hpp"
 #include "net/records/json_text.hpp"
 #include "net/records/record_limits.hpp"
 #include "storage/base/text.hpp"
 
 #include <algorithm>
 #include <cstring>
-#include <simdjson.h>
 
 namespace cairn::net {
 
 namespace detail {
-
-namespace {
-
-bool is_token(std::string_view text) {
-  constexpr std::string_view k_punctuation = "!#$%&'*+-.^_`|~";
-  return !text.empty() && std::all_of(text.begin(), text.end(), [&](char c) {
-    return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') ||
-           k_punctuation.find(c) != std::string_view::npos;
-  });
-}
-
-}  // namespace
 
 status check_headers(std::span<const proto::header_view> headers) {
   if (headers.size() > k_record_headers_max) {
@@ -170,7 +159,7 @@ status check_record(const proto::new_record& record, std::uint64_t max_record_by
   if (record.kind == proto::value_kind::bytes) return {};
   const bool good = *must_be_ascii
                         ? std::ranges::none_of(value, [](char c) { return (c & '\x80') != 0; })
-                        : simdjson::validate_utf8(value.data(), value.size());
+                        : is_utf8(value);
   if (good) return {};
   return error{errc::invalid_argument, *must_be_ascii ? "invalid US-ASCII" : "invalid UTF-8"};
 }

@@ -1,39 +1,15 @@
 #include "net/records/record_format.hpp"
 
 #include "net/http/base64.hpp"
+#include "net/http/target.hpp"
 #include "storage/base/text.hpp"
 
 #include <algorithm>
-#include <boost/json/serialize.hpp>
-#include <charconv>
 #include <cstring>
-#include <simdjson.h>
 
 namespace cairn::net {
 
 namespace {
-
-bool is_utf8(byte_span bytes) {
-  const auto text = as_text(bytes);
-  return simdjson::validate_utf8(text.data(), text.size());
-}
-
-void append_number(std::string& out, std::uint64_t number) {
-  std::array<char, 20> digits;
-  const auto end = std::to_chars(digits.data(), digits.data() + digits.size(), number).ptr;
-  out.append(digits.data(), static_cast<std::size_t>(end - digits.data()));
-}
-
-// True if `text` needs no escapes in a JSON string. Without branches, so that it is vectorised.
-bool is_plain(std::string_view text) {
-  unsigned special = 0;
-  for (const char character : text) {
-    const auto c = static_cast<unsigned char>(character);
-    special |= static_cast<unsigned>(c < 0x20) | static_cast<unsigned>(c == '"') |
-               static_cast<unsigned>(c == '\\') | static_cast<unsigned>(c == 0x7F);
-  }
-  return special == 0;
-}
 
 void append_base64_string(std::string& out, byte_span bytes) {
   out += '"';
@@ -54,7 +30,7 @@ void append_on_one_line(std::string& out, std::string_view json) {
 }
 
 void append_key(std::string& out, byte_span key) {
-  if (is_utf8(key)) {
+  if (is_utf8(as_text(key))) {
     out += ",\"key\":";
     append_json_string(out, as_text(key));
   } else {
@@ -67,7 +43,7 @@ void append_key(std::string& out, byte_span key) {
 void append_headers(std::string& out, const proto::header_range& headers, bool utf8) {
   bool first = true;
   for (auto header = headers.begin(); header != proto::header_range::end(); ++header) {
-    if (is_utf8(header->value) != utf8) continue;
+    if (is_utf8(as_text(header->value)) != utf8) continue;
     if (first) out += utf8 ? ",\"headers\":{" : ",\"headers_base64\":{";
     if (!first) out += ',';
     first = false;
@@ -86,7 +62,7 @@ void append_value(std::string& out, const proto::record_view& record) {
   if (record.kind == proto::value_kind::json) {
     out += ",\"value\":";
     append_on_one_line(out, as_text(record.value));
-  } else if (record.kind == proto::value_kind::text && is_utf8(record.value)) {
+  } else if (record.kind == proto::value_kind::text && is_utf8(as_text(record.value))) {
     out += ",\"value\":";
     append_json_string(out, as_text(record.value));
   } else {
@@ -96,16 +72,6 @@ void append_value(std::string& out, const proto::record_view& record) {
 }
 
 }  // namespace
-
-void append_json_string(std::string& out, std::string_view text) {
-  if (is_plain(text)) {
-    out += '"';
-    out += text;
-    out += '"';
-    return;
-  }
-  out += boost::json::serialize(boost::json::string_view(text.data(), text.size()));
-}
 
 void record_formatter::append_timestamp(std::string& out, unix_ms timestamp_ms) {
   if (timestamp_ms != cached_ms_ || cached_text_.empty()) {

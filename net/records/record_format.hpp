@@ -1,6 +1,7 @@
 #pragma once
 // Formats stored records for the read API.
 
+#include "net/http/json_out.hpp"
 #include "proto/record_codec.hpp"
 #include "storage/base/ids.hpp"
 
@@ -40,8 +41,5 @@ private:
   unix_ms cached_ms_ = -1;
   std::string cached_text_;
 };
-
-/// Appends `text` as a JSON string with its quotes. @pre `text` is UTF-8.
-void append_json_string(std::string& out, std::string_view text);
 
 }  // namespace cairn::net

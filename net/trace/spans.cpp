@@ -20,7 +20,7 @@ using spans_by_node = std::map<std::string, std::vector<std::string>>;
 
 std::string attribute(std::string_view key, std::string_view text) {
   std::string out = fmt::format(R"({{"key":"{}","value":{{"stringValue":)", key);
-  append_json_lossy(out, text);
+  append_json_string(out, text);
   return out + "}}";
 }
 

@@ -96,7 +96,7 @@ TEST_CASE("trace_context: only well-formed parents are continued") {
 
 TEST_CASE("json_out: strings are valid JSON whatever they hold") {
   std::string out;
-  append_json_lossy(out, std::string_view("a\"\\\n\x01\0\xc3\xa9\xff\xed\xa0\x80", 12));
+  append_json_string(out, std::string_view("a\"\\\n\x01\0\xc3\xa9\xff\xed\xa0\x80", 12));
   CHECK(out ==
         "\"a\\\"\\\\\\n\\u0001\\u0000\xc3\xa9\xef\xbf\xbd\xef\xbf\xbd\xef\xbf\xbd\xef\xbf\xbd\"");
 }
