@@ -3,7 +3,7 @@
 
 #include "net/handlers/handlers.hpp"
 #include "net/http/json_out.hpp"
-#include "net/records/string_fields.hpp"
+#include "net/records/stream_bodies.hpp"
 #include "storage/base/text.hpp"
 
 #include <algorithm>
@@ -115,8 +115,7 @@ std::optional<problem> check_add_member(exchange& x, check_input& in) {
 }
 
 void run_add_member(exchange& x, const request_head&, std::string_view body) {
-  constexpr std::array<std::string_view, 2> k_fields{"id", "peer"};
-  auto fields = parse_string_fields(body, k_fields);
+  auto fields = parse_string_fields(body, {"id", "peer"});
   if (!fields) return refuse(x, fields.error());
   auto& id = fields->front();
   auto& peer = fields->back();
@@ -147,8 +146,7 @@ std::optional<problem> check_move_leader(exchange& x, check_input& in) {
 }
 
 void run_move_leader(exchange& x, const request_head&, std::string_view body) {
-  constexpr std::array<std::string_view, 1> k_fields{"node"};
-  auto fields = parse_string_fields(body, k_fields);
+  auto fields = parse_string_fields(body, {"node"});
   if (!fields) return refuse(x, fields.error());
   submit(x,
          {.what = cluster_change::action::move_leader,

@@ -2,7 +2,7 @@
 #include "net/handlers/handlers.hpp"
 #include "net/handlers/inspect.hpp"
 #include "net/http/json_out.hpp"
-#include "net/records/string_fields.hpp"
+#include "net/records/stream_bodies.hpp"
 #include "storage/base/log_line.hpp"
 #include "storage/base/text.hpp"
 
@@ -62,8 +62,7 @@ std::optional<problem> check_set_log_level(exchange& x, check_input& in) {
 }
 
 void run_set_log_level(exchange& x, const request_head&, std::string_view body) {
-  constexpr std::array<std::string_view, 1> k_fields{"level"};
-  auto fields = parse_string_fields(body, k_fields);
+  auto fields = parse_string_fields(body, {"level"});
   if (!fields) return x.fail(bad_argument(fields.error().detail));
   const auto& level = fields->front();
   if (!log_level_of(std::string_view(level))) {

@@ -1,6 +1,7 @@
 #include "net/records/proglog_json.hpp"
 
 #include "net/http/base64.hpp"
+#include "net/records/field_error.hpp"
 #include "proto/record_codec.hpp"
 
 #include <fmt/format.h>
@@ -12,16 +13,8 @@ namespace cairn::net {
 namespace {
 
 namespace ondemand = simdjson::ondemand;
-
-error at(std::string_view path, std::string_view what) {
-  return {errc::invalid_argument, fmt::format("{}: {}", path, what)};
-}
-
-error broken(std::string_view path, simdjson::error_code code) {
-  if (code == simdjson::INCORRECT_TYPE) return at(path, "wrong type");
-  if (code == simdjson::EMPTY) return at(path, "expected JSON, found nothing");
-  return at(path, fmt::format("invalid JSON: {}", simdjson::error_message(code)));
-}
+using detail::at;
+using detail::broken;
 
 error unknown_field(std::string_view path, std::string_view name) {
   return at(fmt::format("{}{}", path, name.substr(0, 64)), "unknown field");

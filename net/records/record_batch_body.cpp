@@ -2,6 +2,7 @@
 // parser reads the structure around the values. Each value is then checked as a separate JSON text,
 // which keeps its bytes unchanged and limits memory to max_record_bytes.
 #include "net/http/base64.hpp"
+#include "net/records/field_error.hpp"
 #include "net/records/json_text.hpp"
 #include "net/records/record_limits.hpp"
 
@@ -15,15 +16,6 @@ namespace cairn::net::detail {
 namespace {
 
 namespace ondemand = simdjson::ondemand;
-
-error at(std::string_view path, std::string_view what) {
-  return {errc::invalid_argument, fmt::format("{}: {}", path, what)};
-}
-
-error broken(std::string_view path, simdjson::error_code code) {
-  if (code == simdjson::INCORRECT_TYPE) return at(path, "wrong type");
-  return at(path, fmt::format("invalid JSON: {}", simdjson::error_message(code)));
-}
 
 std::string child(std::string_view path, std::string_view name) {
   constexpr std::size_t k_shown_bytes = 64;

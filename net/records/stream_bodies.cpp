@@ -87,4 +87,23 @@ status parse_command_body(std::string_view body, proto::command& c, std::string&
   return read_whole_number(*fields->front(), names[0], c.number);
 }
 
+result<std::vector<std::string>> parse_string_fields(std::string_view body,
+                                                     const std::vector<std::string_view>& names) {
+  const simdjson::padded_string text(body);
+  simdjson::dom::parser parser;
+  simdjson::dom::element root;
+  if (parser.parse(text).get(root) != simdjson::SUCCESS)
+    return bad_field("body", "expected a JSON object");
+  const auto fields = fields_of(root, "body", names, names.size());
+  if (!fields) return fields.error();
+  std::vector<std::string> values;
+  for (std::size_t i = 0; i < names.size(); ++i) {
+    std::string_view value;
+    if ((*fields)[i]->get_string().get(value) != simdjson::SUCCESS)
+      return bad_field(names[i], "expected a string");
+    values.emplace_back(value);
+  }
+  return values;
+}
+
 }  // namespace cairn::net

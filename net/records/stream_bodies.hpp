@@ -1,4 +1,4 @@
-// Parses the JSON bodies of requests that manage streams.
+// Parses the JSON bodies of requests that manage streams, members and log levels.
 #pragma once
 
 #include "proto/command.hpp"
@@ -6,6 +6,7 @@
 
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace cairn::net {
 
@@ -13,5 +14,10 @@ namespace cairn::net {
 /// `prefix`. invalid_argument names the field.
 [[nodiscard]] status parse_command_body(std::string_view body, proto::command& c,
                                         std::string& prefix);
+
+/// Parses an object of strings, and returns the values of `names` in order. Each field must occur
+/// exactly once, and no others are allowed. invalid_argument names the field.
+[[nodiscard]] result<std::vector<std::string>> parse_string_fields(
+    std::string_view body, const std::vector<std::string_view>& names);
 
 }  // namespace cairn::net
