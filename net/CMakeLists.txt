@@ -38,9 +38,9 @@ cairn_library(net
     server/request_log.cpp server/session.cpp
     server/session_read.cpp server/session_tls.cpp server/session_write.cpp server/worker.cpp
     handlers/durable_fields.cpp handlers/durable_fork.cpp handlers/durable_read.cpp handlers/durable_write.cpp
-    handlers/append.cpp handlers/append_identity.cpp handlers/change.cpp handlers/describe.cpp
-    handlers/describe_json.cpp handlers/dispatch.cpp
-    handlers/events.cpp handlers/front_page.cpp handlers/health.cpp handlers/inspect.cpp
+    handlers/append.cpp handlers/append_identity.cpp handlers/change.cpp handlers/change_rules.cpp handlers/describe.cpp
+    handlers/dispatch.cpp
+    handlers/events.cpp handlers/health.cpp handlers/inspect.cpp
     handlers/explain.cpp handlers/inspect_json.cpp handlers/log_levels.cpp handlers/ui.cpp
     handlers/node_event_stream.cpp handlers/read.cpp handlers/record_response.cpp handlers/recorder.cpp
     handlers/routes.cpp handlers/backup.cpp

@@ -206,18 +206,18 @@ void append_many(call& c) {
       return c.fail(bad_argument("appends: only the first may have an identity"));
   }
   if (!c.check(check_appends(parts, c.who, c.context.node))) return;
-  submit(c, parts, [&c, streams, counts](const outcome<append_receipt>& got) {
-    c.settled();
-    if (const auto* failed = std::get_if<failure>(&got)) {
-      return c.fail(problem_of(
-          *failed, failed->part && *failed->part < streams.size() ? streams[*failed->part] : ""));
-    }
-    v1::AppendManyResponse out;
-    const auto receipts = receipts_of(std::get<append_receipt>(got), counts);
-    for (std::size_t i = 0; i < receipts.size(); ++i)
-      *out.add_appends() = response_of(streams[i], receipts[i]);
-    c.answer(out);
-  });
+  submit(c, parts,
+         [&c, names = std::vector(streams.begin(), streams.end()),
+          counts](const outcome<append_receipt>& got) {
+           c.settled();
+           if (const auto* failed = std::get_if<failure>(&got))
+             return c.fail(problem_of_appends(*failed, names));
+           v1::AppendManyResponse out;
+           const auto receipts = receipts_of(std::get<append_receipt>(got), counts);
+           for (std::size_t i = 0; i < receipts.size(); ++i)
+             *out.add_appends() = response_of(names[i], receipts[i]);
+           c.answer(out);
+         });
 }
 
 }  // namespace cairn::net::rpc

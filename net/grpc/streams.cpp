@@ -15,7 +15,7 @@ const google::protobuf::FieldDescriptor* field_of(const stream_setting& setting)
   return v1::StreamSettings::descriptor()->FindFieldByName(std::string(setting.name));
 }
 
-v1::Stream stream_of(stream_info info, const backend& node) {
+v1::Stream stream_of(const stream_info& info, const backend& node) {
   v1::Stream out;
   out.set_stream(info.name);
   out.set_lowest_offset(info.bounds.lowest.value());
@@ -23,11 +23,10 @@ v1::Stream stream_of(stream_info info, const backend& node) {
   out.set_bytes(info.bytes);
   out.set_created_ms(info.created_ms);
   out.set_last_append_ms(info.last_append_ms);
-  if (info.settings.max_record_bytes == 0)
-    info.settings.max_record_bytes = node.max_record_bytes(info.name);
+  const stream_settings settings = effective_settings(info, node);
   for (const stream_setting& setting : k_stream_settings)
     v1::StreamSettings::GetReflection()->SetUInt64(out.mutable_settings(), field_of(setting),
-                                                   info.settings.*setting.value);
+                                                   settings.*setting.value);
   return out;
 }
 

@@ -116,16 +116,14 @@ void submit(exchange& x, const encoded_batch& batch) {
                         .record_count = batch.record_count,
                         .expected = x.parameters.expected_offset,
                         .identity = x.parameters.identity};
-  submit_write(x, {&append, 1}, [&x](outcome<append_receipt> got) { on_appended(x, got); });
+  x.submit({&append, 1}, [&x](outcome<append_receipt> got) { on_appended(x, got); });
 }
 
 void on_appended_many(exchange& x, const std::vector<std::string>& streams,
                       std::span<const std::uint32_t> counts, const outcome<append_receipt>& got) {
   x.settled();
-  if (const auto* failed = std::get_if<failure>(&got)) {
-    return x.fail(problem_of(
-        *failed, failed->part && *failed->part < streams.size() ? streams[*failed->part] : ""));
-  }
+  if (const auto* failed = std::get_if<failure>(&got))
+    return x.fail(problem_of_appends(*failed, streams));
   const auto receipts = receipts_of(std::get<append_receipt>(got), counts);
   std::string body = "{\"appends\":[";
   for (std::size_t i = 0; i < receipts.size(); ++i) {
@@ -159,12 +157,8 @@ std::optional<problem> check_append(exchange& x, check_input& in) {
     return unsupported_media(std::move(x.parameters.content.detail));
   }
   if (auto wrong = check_cairn_fields(x, in.head)) return wrong;
-  std::size_t chosen = 0;
-  if (auto wrong = negotiate_or_refuse(in.head, {&k_json_type, 1}, chosen)) return wrong;
-  if (auto wrong =
-          in.query.take_number("timeout_ms", 1, k_append_timeout_ms_max, x.parameters.timeout_ms)) {
-    return wrong;
-  }
+  if (auto wrong = check_json_only(x, in)) return wrong;
+  if (auto wrong = take_timeout(x, in.query)) return wrong;
   x.parameters.max_record_bytes = x.context().node->max_record_bytes(x.parameters.stream);
   x.body_limit_bytes = x.context().limits->body_bytes;
   if (holds_one_record(*x.parameters.content.format)) {
@@ -192,7 +186,7 @@ void run_append(exchange& x, const request_head& head, std::string_view body) {
   }
   options.headers = record_headers;
   auto batch = parse_append_body(body, options);
-  if (!batch) return x.fail(failure{.code = batch.error().code, .detail = batch.error().detail});
+  if (!batch) return x.fail(batch.error());
   submit(x, *batch);
 }
 
@@ -207,7 +201,7 @@ std::optional<problem> check_proglog_produce(exchange& x, check_input& in) {
 
 void run_proglog_produce(exchange& x, const request_head&, std::string_view body) {
   auto batch = parse_proglog_produce(body, x.parameters.max_record_bytes);
-  if (!batch) return x.fail(failure{.code = batch.error().code, .detail = batch.error().detail});
+  if (!batch) return x.fail(batch.error());
   submit(x, *batch);
 }
 
@@ -223,12 +217,12 @@ std::optional<problem> check_append_many(exchange& x, check_input& in) {
   }
   if (auto wrong = check_plain_append(x, in)) return wrong;
   x.body_limit_bytes = x.context().limits->body_bytes;
-  return in.query.take_number("timeout_ms", 1, k_append_timeout_ms_max, x.parameters.timeout_ms);
+  return take_timeout(x, in.query);
 }
 
 void run_append_many(exchange& x, const request_head&, std::string_view body) {
   const auto appends = parse_appends(body);
-  if (!appends) return x.fail(failure{.code = appends.code(), .detail = appends.error().detail});
+  if (!appends) return x.fail(appends.error());
   std::vector<proto::command> parts;
   std::vector<std::string> streams;
   std::vector<std::uint32_t> counts;
@@ -242,19 +236,8 @@ void run_append_many(exchange& x, const request_head&, std::string_view body) {
   }
   if (auto wrong = check_appends(parts, x.who, *x.context().node)) return x.fail(*wrong);
   parts[0].identity = x.parameters.identity;
-  submit_write(x, parts,
-               [&x, streams = std::move(streams), counts = std::move(counts)](
-                   outcome<append_receipt> got) { on_appended_many(x, streams, counts, got); });
-}
-
-void submit_write(exchange& x, std::span<proto::command> parts, completion<append_receipt> done) {
-  worker_context& context = x.context();
-  const steady_time deadline = context.now + std::chrono::milliseconds(x.parameters.timeout_ms);
-  // The node knows the outcome best. The gateway times out only if the node does not answer.
-  x.deadline = deadline + context.limits->backend_grace;
-  if (parts[0].kind == proto::command_kind::append) done = x.traced(std::move(done));
-  scope_identity(parts[0], x.who);
-  x.pending = context.port->write(parts, deadline, std::move(done));
+  x.submit(parts, [&x, streams = std::move(streams), counts = std::move(counts)](
+                      outcome<append_receipt> got) { on_appended_many(x, streams, counts, got); });
 }
 
 }  // namespace cairn::net

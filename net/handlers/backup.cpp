@@ -54,11 +54,9 @@ std::optional<problem> check_backup(exchange& x, check_input& in) {
 
 void run_backup(exchange& x, const request_head&, std::string_view) {
   x.deadline = x.context().now + x.context().limits->read_deadline;
-  x.pending = x.context().port->read(x.parameters.read, [&x](const outcome<read_reply>& got) {
-    x.settled();
-    if (const auto* failed = std::get_if<failure>(&got)) return x.fail(*failed);
-    x.answer(200, k_bytes_type, std::get<read_reply>(got).frames.at(0).payload.text());
-  });
+  x.pending = x.context().port->read(x.parameters.read, x.then<read_reply>([&x](const auto& reply) {
+    x.answer(200, k_bytes_type, reply.frames.at(0).payload.text());
+  }));
 }
 
 std::optional<problem> check_restore(exchange& x, check_input&) {
@@ -74,11 +72,7 @@ void run_restore(exchange& x, const request_head&, std::string_view body) {
   proto::command c{.kind = proto::command_kind::restore,
                    .records = as_byte_span(body),
                    .record_count = static_cast<std::uint32_t>(page->positions())};
-  submit_write(x, {&c, 1}, [&x](const outcome<append_receipt>& got) {
-    x.settled();
-    if (const auto* failed = std::get_if<failure>(&got)) return x.fail(*failed);
-    x.answer(204, {}, {});
-  });
+  x.submit({&c, 1}, x.then<append_receipt>([&x](const auto&) { x.answer(204, {}, {}); }));
 }
 
 }  // namespace cairn::net

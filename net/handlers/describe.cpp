@@ -1,27 +1,63 @@
 // Routes that describe the log, the cluster, nodes and actors.
-#include "net/handlers/describe_json.hpp"
 #include "net/handlers/handlers.hpp"
 #include "net/handlers/inspect.hpp"
 #include "net/handlers/inspect_json.hpp"
+#include "net/handlers/json_members.hpp"
 
 #include <fmt/format.h>
 
 namespace cairn::net {
 
-std::optional<problem> check_json_only(exchange&, check_input& in) {
-  std::size_t chosen = 0;
-  return negotiate_or_refuse(in.head, {&k_json_type, 1}, chosen);
+namespace {
+
+void append_log(std::string& out, const log_description& log) {
+  out += '{';
+  member(out, "streams", log.streams);
+  member(out, "streams_max", log.streams_max);
+  member(out, "first_position", log.bounds.lowest.value());
+  member(out, "next_position", log.bounds.next.value());
+  member(out, "bytes", log.size_bytes);
+  std::uint64_t live_bytes = log.size_bytes;
+  for (const segment_info& segment : log.segments)
+    live_bytes -= segment.dead_bytes;
+  member(out, "live_bytes", live_bytes);
+  member(out, "term", log.term.value());
+  append_json_key(out, "leader");
+  append_or_null(out, log.leader);
+  list_member(out, "segments", log.segments, [&](const segment_info& segment) {
+    out += '{';
+    member(out, "base_position", segment.base_offset.value());
+    member(out, "next_position", segment.next_offset.value());
+    member(out, "bytes", segment.size_bytes);
+    member(out, "live_bytes", segment.size_bytes - segment.dead_bytes);
+    member(out, "sealed", segment.sealed);
+    out += '}';
+  });
+  list_member(out, "replicas", log.replicas, [&](const replica_info& replica) {
+    out += '{';
+    member(out, "node", replica.node);
+    member(out, "role", replica.role);
+    member(out, "state", replica.state);
+    append_json_key(out, "match_position");
+    append_or_null(
+        out, replica.match_offset ? std::optional(replica.match_offset->value()) : std::nullopt);
+    append_json_key(out, "lag");
+    append_or_null(out, replica.lag);
+    member(out, "healthy", replica.healthy);
+    out += '}';
+  });
+  out += '}';
 }
+
+}  // namespace
 
 void run_describe_log(exchange& x, const request_head&, std::string_view) {
   x.deadline = x.context().now + x.context().limits->read_deadline;
-  x.pending = x.context().port->describe_log([&x](const outcome<log_description>& got) {
-    x.settled();
-    if (const auto* failed = std::get_if<failure>(&got)) return x.fail(*failed);
+  x.pending = x.context().port->describe_log(x.then<log_description>([&x](const auto& log) {
     std::string text;
-    append_log(text, std::get<log_description>(got));
+    append_log(text, log);
     x.answer(200, k_json_type, text + '\n');
-  });
+  }));
 }
 
 std::optional<problem> check_inspection(exchange& x, check_input& in) {

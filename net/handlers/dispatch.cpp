@@ -5,6 +5,7 @@
 #include "net/http/accept.hpp"
 #include "net/http/web_access.hpp"
 #include "proto/trace_words.hpp"
+#include "storage/base/text.hpp"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -99,6 +100,26 @@ std::optional<problem> negotiate_or_refuse(const request_head& head,
   }
   chosen = *best;
   return std::nullopt;
+}
+
+std::optional<problem> check_json_only(exchange&, check_input& in) {
+  std::size_t chosen = 0;
+  return negotiate_or_refuse(in.head, {&k_json_type, 1}, chosen);
+}
+
+std::optional<problem> expect_json_body(exchange& x, const request_head& head,
+                                        std::uint64_t limit_bytes) {
+  const std::string_view type = head.content_type.value_or("");
+  if (!iequals(type.substr(0, type.find(';')), k_json_type)) {
+    return make_problem(415, "unsupported-media-type",
+                        fmt::format("the content type is '{}', expected {}", type, k_json_type));
+  }
+  x.body_limit_bytes = limit_bytes;
+  return std::nullopt;
+}
+
+std::optional<problem> take_timeout(exchange& x, query_reader& query) {
+  return query.take_number("timeout_ms", 1, k_append_timeout_ms_max, x.parameters.timeout_ms);
 }
 
 std::optional<problem> check_source(exchange& x, const request_head& head) {

@@ -69,7 +69,7 @@ private:
   void take_body(std::string_view body) {
     const std::uint64_t limit = x_.context().node->max_record_bytes(x_.parameters.stream);
     if (auto good = encode_durable_body(body, fields_.content_type, limit, encoder_); !good)
-      return x_.fail(failure{good.code(), good.error().detail});
+      return x_.fail(good.error());
     records_ = encoder_.finish();
     if (!creates() && records_.record_count == 0 && !(body.empty() && fields_.closes))
       return x_.fail(bad_argument("nothing to append: the body is empty, or an empty array"));
@@ -91,7 +91,7 @@ private:
                  .fork = fork_ ? fork_->point() : fork_point{},
                  .first_offset = fork_ ? fork_->first_offset() : 0};
     x_.outcome = write_outcome::unknown;  // in case the permission expires meanwhile
-    submit_write(x_, {&c, 1}, [this](const outcome<append_receipt>& got) {
+    x_.submit({&c, 1}, [this](const outcome<append_receipt>& got) {
       x_.settled();
       if (const auto* failed = std::get_if<failure>(&got)) return on_failure(*failed);
       answer(std::get<append_receipt>(got));
@@ -166,11 +166,7 @@ void run_durable_delete(exchange& x, const request_head& head, std::string_view)
   proto::command c{.kind = proto::command_kind::remove,
                    .stream = x.parameters.stream,
                    .durable = proto::durable_write{}};
-  submit_write(x, {&c, 1}, [&x](const outcome<append_receipt>& got) {
-    x.settled();
-    if (const auto* failed = std::get_if<failure>(&got)) return x.fail(*failed);
-    x.answer(204, {}, {});
-  });
+  x.submit({&c, 1}, x.then<append_receipt>([&x](const auto&) { x.answer(204, {}, {}); }));
 }
 
 }  // namespace cairn::net

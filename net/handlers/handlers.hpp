@@ -12,14 +12,11 @@
 
 namespace cairn::net {
 
-inline constexpr std::string_view k_json_type = "application/json";
-inline constexpr std::string_view k_bytes_type = "application/octet-stream";
 /// Keeps an idle event stream alive.
 inline constexpr std::string_view k_event_comment = ":\n\n";
 
 // append.cpp
-/// Passes a write to the node, with the timeout of the request.
-void submit_write(exchange& x, std::span<proto::command> parts, completion<append_receipt> done);
+
 std::optional<problem> check_append_many(exchange& x, check_input& in);
 void run_append_many(exchange& x, const request_head& head, std::string_view body);
 std::optional<problem> check_append(exchange& x, check_input& in);
@@ -63,17 +60,17 @@ void run_backup(exchange& x, const request_head& head, std::string_view body);
 std::optional<problem> check_restore(exchange& x, check_input& in);
 void run_restore(exchange& x, const request_head& head, std::string_view body);
 
-// front_page.cpp: what a browser gets at /
-[[nodiscard]] bool wants_front_page(check_input& in);
-void answer_front_page(exchange& x);
-
 // ui.cpp
+/// True if GET / comes from a browser. proglog's clients name an offset and accept JSON.
+[[nodiscard]] bool wants_front_page(check_input& in);
+/// Redirects to the console.
+void answer_front_page(exchange& x);
 std::optional<problem> check_ui(exchange& x, check_input& in);
 void run_ui(exchange& x, const request_head& head, std::string_view body);
 void run_ui_without_slash(exchange& x, const request_head& head, std::string_view body);
 
 // describe.cpp
-std::optional<problem> check_json_only(exchange& x, check_input& in);
+
 void run_describe_log(exchange& x, const request_head& head, std::string_view body);
 std::optional<problem> check_inspection(exchange& x, check_input& in);
 void run_describe_cluster(exchange& x, const request_head& head, std::string_view body);
@@ -100,11 +97,11 @@ std::optional<problem> check_trace(exchange& x, check_input& in);
 void run_trace(exchange& x, const request_head& head, std::string_view body);
 
 // change.cpp
-std::optional<problem> check_add_member(exchange& x, check_input& in);
+std::optional<problem> check_change_with_body(exchange& x, check_input& in);
 void run_add_member(exchange& x, const request_head& head, std::string_view body);
 std::optional<problem> check_remove_member(exchange& x, check_input& in);
 void run_remove_member(exchange& x, const request_head& head, std::string_view body);
-std::optional<problem> check_move_leader(exchange& x, check_input& in);
+
 void run_move_leader(exchange& x, const request_head& head, std::string_view body);
 
 // health.cpp
@@ -115,6 +112,14 @@ std::optional<problem> check_metrics(exchange& x, check_input& in);
 void run_metrics(exchange& x, const request_head& head, std::string_view body);
 void run_openapi(exchange& x, const request_head& head, std::string_view body);
 
+// dispatch.cpp
+/// 406 unless the client accepts JSON.
+std::optional<problem> check_json_only(exchange& x, check_input& in);
+/// 415 unless the body is JSON. Sets the limit of the body.
+[[nodiscard]] std::optional<problem> expect_json_body(exchange& x, const request_head& head,
+                                                      std::uint64_t limit_bytes);
+/// Parses ?timeout_ms= into x.parameters.
+[[nodiscard]] std::optional<problem> take_timeout(exchange& x, query_reader& query);
 /// Sets `chosen` to the index of the best offer. 406 if the client accepts none.
 [[nodiscard]] std::optional<problem> negotiate_or_refuse(const request_head& head,
                                                          std::span<const std::string_view> offers,

@@ -1,6 +1,5 @@
 #include "net/handlers/inspect.hpp"
 
-#include "net/handlers/describe_json.hpp"
 #include "net/handlers/json_members.hpp"
 
 #include <fmt/format.h>
@@ -140,7 +139,6 @@ void answer_from_all(exchange& x, std::vector<v1::InspectRequest> questions, clu
 }
 
 void answer_inspection(exchange& x, v1::InspectRequest question, inspect_writer write) {
-  question.set_log(x.parameters.stream);
   if (x.parameters.whole_cluster) {
     return answer_from_all(
         x, {std::move(question)},
@@ -148,17 +146,12 @@ void answer_inspection(exchange& x, v1::InspectRequest question, inspect_writer 
   }
   set_inspect_deadline(x);
   question.set_node(x.parameters.node);
-  exchange* const waiting = &x;
-  x.pending = x.context().port->inspect(std::move(question), k_inspect_deadline,
-                                        [waiting, write](const outcome<inspect_answer>& got) {
-                                          waiting->settled();
-                                          if (const auto* failed = std::get_if<failure>(&got))
-                                            return waiting->fail(*failed);
-                                          std::string text = "{";
-                                          write(text, *std::get<inspect_answer>(got).what);
-                                          text += "}\n";
-                                          waiting->answer(200, k_json_type, text);
-                                        });
+  auto done = x.then<inspect_answer>([&x, write](const inspect_answer& got) {
+    std::string text = "{";
+    write(text, *got.what);
+    x.answer(200, k_json_type, text += "}\n");
+  });
+  x.pending = x.context().port->inspect(std::move(question), k_inspect_deadline, std::move(done));
 }
 
 }  // namespace cairn::net

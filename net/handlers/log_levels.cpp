@@ -4,7 +4,6 @@
 #include "net/http/json_out.hpp"
 #include "net/records/stream_bodies.hpp"
 #include "storage/base/log_line.hpp"
-#include "storage/base/text.hpp"
 
 #include <array>
 #include <fmt/format.h>
@@ -52,13 +51,7 @@ std::optional<problem> check_set_log_level(exchange& x, check_input& in) {
                                     names<log_component>(k_log_components), k_all));
   }
   x.parameters.member = in.item;
-  const auto type = in.head.content_type.value_or(std::string_view{});
-  if (!iequals(type.substr(0, type.find(';')), k_json_type)) {
-    return make_problem(415, "unsupported-media-type",
-                        fmt::format("the content type is '{}', expected {}", type, k_json_type));
-  }
-  x.body_limit_bytes = k_level_body_bytes;
-  return std::nullopt;
+  return expect_json_body(x, in.head, k_level_body_bytes);
 }
 
 void run_set_log_level(exchange& x, const request_head&, std::string_view body) {

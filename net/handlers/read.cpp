@@ -142,8 +142,7 @@ std::optional<problem> check_proglog_consume(exchange& x, check_input& in) {
   x.parameters.front_page = wants_front_page(in);
   if (x.parameters.front_page) return std::nullopt;
   x.parameters.format = read_format::proglog;
-  std::size_t chosen = 0;
-  if (auto wrong = negotiate_or_refuse(in.head, {&k_json_type, 1}, chosen)) return wrong;
+  if (auto wrong = check_json_only(x, in)) return wrong;
   x.body_limit_bytes = k_body_bytes_max;
   std::uint64_t offset = 0;
   if (auto wrong =

@@ -45,10 +45,10 @@ std::span<const route> all_routes() {
 
       // Every client needs the members to find the cluster.
       {get, "/v1/cluster", subject, check_inspection, run_describe_cluster},
-      {post, "/v1/cluster/members", admin, check_add_member, run_add_member},
+      {post, "/v1/cluster/members", admin, check_change_with_body, run_add_member},
       {del, "/v1/cluster/members/{id}", admin, check_remove_member, run_remove_member},
       {get, "/v1/log", observe, check_json_only, run_describe_log},
-      {post, "/v1/log/leader", admin, check_move_leader, run_move_leader},
+      {post, "/v1/log/leader", admin, check_change_with_body, run_move_leader},
       {get, "/v1/log/raft", observe, check_inspection, run_describe_raft},
 
       {get, "/v1/actors", observe, check_inspection, run_list_actors},

@@ -80,6 +80,17 @@ std::shared_ptr<const read_request::name_filter> readable_by(caller who) {
       [who = std::move(who)](std::string_view name) { return who.may(action::read, name); });
 }
 
+problem problem_of_appends(const failure& what, std::span<const std::string> streams) {
+  return problem_of(what, what.part && *what.part < streams.size() ? streams[*what.part] : "");
+}
+
+stream_settings effective_settings(const stream_info& stream, const backend& node) {
+  stream_settings settings = stream.settings;
+  if (settings.max_record_bytes == 0)
+    settings.max_record_bytes = node.max_record_bytes(stream.name);
+  return settings;
+}
+
 std::vector<append_receipt> receipts_of(append_receipt whole,
                                         std::span<const std::uint32_t> counts) {
   const std::vector<record_offset> offsets = std::exchange(whole.other_offsets, {});

@@ -23,6 +23,12 @@ namespace cairn::net {
 /// A filter for read_request::shown. Do not use `who` afterwards.
 [[nodiscard]] std::shared_ptr<const read_request::name_filter> readable_by(caller who);
 
+/// The error of an append to several streams. It names the stream that caused it, if any.
+[[nodiscard]] problem problem_of_appends(const failure& what, std::span<const std::string> streams);
+
+/// The stream's settings, with the node's record size limit if the stream has none.
+[[nodiscard]] stream_settings effective_settings(const stream_info& stream, const backend& node);
+
 /// Splits the receipt of an append to several streams. `counts`: the records in each part.
 [[nodiscard]] std::vector<append_receipt> receipts_of(append_receipt whole,
                                                       std::span<const std::uint32_t> counts);

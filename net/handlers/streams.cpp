@@ -32,10 +32,7 @@ void append_stream(std::string& out, const stream_info& stream, const backend& n
     if (expiry.ttl_s) member(out, "ttl_ms", *expiry.ttl_s * 1000);
     if (expiry.at_ms != 0) time_member(out, "expires", expiry.at_ms);
   }
-  stream_settings settings = stream.settings;
-  if (settings.max_record_bytes == 0)
-    settings.max_record_bytes = node.max_record_bytes(stream.name);
-  append_settings(out, settings);
+  append_settings(out, effective_settings(stream, node));
   out += '}';
 }
 
@@ -167,7 +164,7 @@ std::optional<problem> check_change_stream(exchange& x, check_input& in) {
   if (x.method != http_method::del) x.body_limit_bytes = 4 * k_kib_bytes;
   x.parameters.read.name = in.item;
   if (auto wrong = check_json_only(x, in)) return wrong;
-  return in.query.take_number("timeout_ms", 1, k_append_timeout_ms_max, x.parameters.timeout_ms);
+  return take_timeout(x, in.query);
 }
 
 void run_command(exchange& x, command_kind kind, std::string_view body) {
@@ -179,7 +176,7 @@ void run_command(exchange& x, command_kind kind, std::string_view body) {
   if (!wrong && kind == command_kind::set_defaults)
     wrong = x.who.require_all(action::manage, prefix);
   if (wrong) return x.fail(*wrong);
-  submit_write(x, {&c, 1}, [&x, kind, body = std::string(body)](outcome<append_receipt> got) {
+  x.submit({&c, 1}, [&x, kind, body = std::string(body)](outcome<append_receipt> got) {
     on_changed(x, kind, body, std::move(got));
   });
 }

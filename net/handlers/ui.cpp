@@ -1,10 +1,12 @@
 // The files of the browser console (docs/ui.md). They hold no data, so they need no permission.
 #include "net/handlers/handlers.hpp"
+#include "net/http/accept.hpp"
 #include "net/http/web_access.hpp"
 #include "net/ui/ui_files.hpp"
 #include "storage/base/text.hpp"
 
 #include <algorithm>
+#include <array>
 #include <fmt/format.h>
 
 namespace cairn::net {
@@ -39,6 +41,17 @@ std::string policy_line(const web_access& access) {
 }
 
 }  // namespace
+
+bool wants_front_page(check_input& in) {
+  constexpr std::array<std::string_view, 2> offers{k_json_type, "text/html"};
+  if (in.head.has_body() || in.query.take("offset")) return false;
+  return negotiate(in.head.accept, offers) == 1;
+}
+
+void answer_front_page(exchange& x) {
+  x.answer(200, "text/html; charset=utf-8", R"(<a href="ui/">Open the Cairn console</a>)",
+           "Refresh: 0; url=ui/\r\n");
+}
 
 std::optional<problem> check_ui(exchange& x, check_input& in) {
   x.parameters.read.name = in.item.empty() ? k_ui_page : in.item;

@@ -1,5 +1,6 @@
 #include "net/server/exchange.hpp"
 
+#include "net/handlers/stream_rules.hpp"
 #include "net/http/json_out.hpp"
 #include "net/http/status.hpp"
 #include "net/http/trace_context.hpp"
@@ -38,14 +39,14 @@ void exchange::release() {
   cancel_pending();
   // Reuse the memory of small strings.
   std::string kept_out = std::move(out);
-  std::string kept_log = std::move(parameters.stream);
+  std::string kept_stream = std::move(parameters.stream);
   std::string kept_trace = std::move(traceparent_);
   recycle(kept_out);
-  kept_log.clear();
+  kept_stream.clear();
   kept_trace.clear();
   *this = exchange{};
   out = std::move(kept_out);
-  parameters.stream = std::move(kept_log);
+  parameters.stream = std::move(kept_stream);
   traceparent_ = std::move(kept_trace);
 }
 
@@ -59,6 +60,15 @@ completion<append_receipt> exchange::traced(completion<append_receipt> appended)
   has_span_ = !span.empty();
   if (has_span_) traceparent_ = std::move(span);
   return appended;
+}
+
+void exchange::submit(std::span<proto::command> parts, completion<append_receipt> completed) {
+  const steady_time due = context_->now + std::chrono::milliseconds(parameters.timeout_ms);
+  // The node knows the outcome best. The gateway times out only if the node does not answer.
+  deadline = due + context_->limits->backend_grace;
+  if (parts[0].kind == proto::command_kind::append) completed = traced(std::move(completed));
+  scope_identity(parts[0], who);
+  pending = context_->port->write(parts, due, std::move(completed));
 }
 
 const std::string& exchange::trace_id() {

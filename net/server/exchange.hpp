@@ -36,6 +36,9 @@ class exchange;
 struct event_filter;
 class web_access;
 
+inline constexpr std::string_view k_json_type = "application/json";
+inline constexpr std::string_view k_bytes_type = "application/octet-stream";
+
 /// What the handlers of one gateway thread share.
 struct worker_context {
   backend* node = nullptr;
@@ -156,12 +159,22 @@ public:
 
   /// Remembers a valid traceparent. The standard requires ignoring invalid ones.
   void take_traceparent(std::string_view value);
-  /// Wraps `appended` so that it also ends a span, if this append is sampled.
-  [[nodiscard]] completion<append_receipt> traced(completion<append_receipt> appended);
 
   /// Identifies the request in log lines and problem documents. It is the trace id of the
   /// traceparent, or is generated on first use.
   [[nodiscard]] const std::string& trace_id();
+
+  /// Passes a write to the node, with the timeout of the request. `completed` must call settled().
+  void submit(std::span<proto::command> parts, completion<append_receipt> completed);
+  /// A completion that calls settled(), then passes the value to `use` or fails the request.
+  template <class T, class Use>
+  [[nodiscard]] completion<T> then(Use use) {
+    return [this, use = std::move(use)](const net::outcome<T>& got) {
+      settled();
+      if (const auto* failed = std::get_if<failure>(&got)) return fail(*failed);
+      use(std::get<T>(got));
+    };
+  }
 
   /// Answers with a body of known length. `header_lines` are complete lines.
   void answer(int answer_status, std::string_view content_type, std::string_view body,
@@ -170,6 +183,7 @@ public:
   void fail(const problem& what);
   /// The same for an error of the node. Adds the name of the request's stream.
   void fail(const failure& what) { fail(problem_of(what, parameters.stream)); }
+  void fail(const error& what) { fail(failure{what.code, what.detail}); }
 
   /// Begins a response that is written in pieces. Without a length it is chunked; in HTTP/1.0 it
   /// ends with the connection.
@@ -195,6 +209,8 @@ public:
   }
 
 private:
+  /// Wraps `appended` so that it also ends a span, if this append is sampled.
+  [[nodiscard]] completion<append_receipt> traced(completion<append_receipt> appended);
   void write_head(int answer_status, std::string_view content_type,
                   std::optional<std::uint64_t> length, std::string_view header_lines);
 
