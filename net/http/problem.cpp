@@ -113,10 +113,10 @@ int status_of(errc code) {
   return 500;
 }
 
-problem problem_of(const failure& what, std::string_view log) {
+problem problem_of(const failure& what, std::string_view stream) {
   const int status = status_of(what.code);
   problem made = make_problem(status, to_string(what.code), what.detail);
-  if (!log.empty()) made = std::move(made).with_fact("stream", log);
+  if (!stream.empty()) made = std::move(made).with_fact("stream", stream);
   if (what.bounds) {
     made = std::move(made)
                .with_fact("lowest_offset", what.bounds->lowest.value())

@@ -47,7 +47,7 @@ struct problem {
 [[nodiscard]] int status_of(errc code);
 
 /// Converts an error of the node with its facts (bounds, leader, Retry-After).
-[[nodiscard]] problem problem_of(const failure& what, std::string_view log);
+[[nodiscard]] problem problem_of(const failure& what, std::string_view stream);
 
 /// Formats the JSON document. `outcome` and `trace_id` add the members `outcome` and `request_id`.
 [[nodiscard]] std::string to_json(const problem& what, write_outcome outcome,

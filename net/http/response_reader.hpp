@@ -28,13 +28,12 @@ public:
   /// incomplete response has failed.
   void end_of_input();
 
-  [[nodiscard]] bool has_head() const { return place_ > place::head && !has_failed(); }
   [[nodiscard]] bool is_complete() const { return place_ == place::complete; }
   [[nodiscard]] bool has_failed() const { return place_ == place::failed; }
   /// Describes the error. @pre has_failed().
   [[nodiscard]] std::string_view failure() const { return failure_; }
 
-  /// @pre has_head() for the following.
+  /// @pre take() has returned a piece, or the response is complete.
   [[nodiscard]] unsigned status() const { return status_; }
   [[nodiscard]] std::optional<std::string_view> field(std::string_view name) const;
   /// True if the connection can be reused.

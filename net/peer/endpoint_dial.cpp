@@ -84,13 +84,13 @@ void peer_endpoint::impl::dial(const std::string& key) {
   t.trying = a;
   const auto [host, service] = split(t.address);
   if (host.empty()) {
-    return fail(key, a, peer_refusal::policy, false,
+    return fail(key, a, peer_refusal::policy,
                 fmt::format("invalid peer address '{}': expected host:port", t.address));
   }
   a->deadline.expires_after(config_.limits.dial);
   a->deadline.async_wait([this, key, a](const boost::system::error_code& ec) {
     if (ec || a->over) return;
-    fail(key, a, peer_refusal::unreachable, false,
+    fail(key, a, peer_refusal::unreachable,
          fmt::format("cannot connect to {} within {} ms", key, config_.limits.dial.count()));
   });
   // Asio looks up names one at a time. Members have IP addresses, and must not wait for DNS.
@@ -104,7 +104,7 @@ void peer_endpoint::impl::dial(const std::string& key) {
         --lookups_;
         if (a->over) return;
         if (ec) {
-          return fail(key, a, peer_refusal::unreachable, false,
+          return fail(key, a, peer_refusal::unreachable,
                       fmt::format("cannot resolve {}: {}", key, ec.message()));
         }
         resolved(key, a, all);
@@ -118,7 +118,7 @@ void peer_endpoint::impl::resolved(const std::string& key, const attempt_ptr& a,
       [this, key, a](const boost::system::error_code& ec, const tcp::endpoint& where) {
         if (a->over) return;
         if (ec) {
-          return fail(key, a, peer_refusal::unreachable, false,
+          return fail(key, a, peer_refusal::unreachable,
                       fmt::format("cannot connect to {}: {}", key, ec.message()));
         }
         a->where = where;
@@ -134,8 +134,7 @@ void peer_endpoint::impl::connected(const std::string& key, const attempt_ptr& a
   a->lanes.at(lane) = c;
   if (lane == 0) {
     // The peer may have started a session while we were connecting.
-    if (!a->node.empty() && table_.busy(a->node))
-      return fail(key, a, peer_refusal::none, false, {});
+    if (!a->node.empty() && table_.busy(a->node)) return fail(key, a, peer_refusal::none, {});
     if (!a->node.empty()) {
       table_.dial_begins(a->node);
       a->in_table = true;
@@ -143,7 +142,7 @@ void peer_endpoint::impl::connected(const std::string& key, const attempt_ptr& a
   }
   c->set_deadline(config_.limits.hello, [this, key, a] {
     if (a->over) return;
-    fail(key, a, peer_refusal::too_slow, false,
+    fail(key, a, peer_refusal::too_slow,
          fmt::format("{} did not answer a hello within {} ms", key, config_.limits.hello.count()));
   });
   c->send(encode_hello(peer_frame_type::hello, own_hello(lane, a->session)),
@@ -162,13 +161,13 @@ void peer_endpoint::impl::dial_next_lane(const std::string& key, const attempt_p
   a->deadline.expires_after(config_.limits.dial);
   a->deadline.async_wait([this, key, a](const boost::system::error_code& ec) {
     if (ec || a->over) return;
-    fail(key, a, peer_refusal::unreachable, false,
+    fail(key, a, peer_refusal::unreachable,
          fmt::format("cannot connect the second lane to {}", key));
   });
   a->socket.async_connect(a->where, [this, key, a, lane](const boost::system::error_code& ec) {
     if (a->over) return;
     if (ec) {
-      return fail(key, a, peer_refusal::unreachable, false,
+      return fail(key, a, peer_refusal::unreachable,
                   fmt::format("cannot connect the second lane to {}: {}", key, ec.message()));
     }
     connected(key, a, lane);
@@ -178,33 +177,32 @@ void peer_endpoint::impl::dial_next_lane(const std::string& key, const attempt_p
 void peer_endpoint::impl::on_answer(const std::string& key, const attempt_ptr& a, std::size_t lane,
                                     result<peer_frame> frame) {
   if (const auto why = a->lanes.at(lane)->stream().tls_failure(); !why.empty()) {
-    return fail(key, a, peer_refusal::tls, false,
-                fmt::format("no link to {}: TLS failed: {}", key, why));
+    return fail(key, a, peer_refusal::tls, fmt::format("no link to {}: TLS failed: {}", key, why));
   }
   if (!frame) {
     const bool foreign = frame.code() == errc::invalid_argument;
-    return fail(key, a, foreign ? peer_refusal::not_a_peer : peer_refusal::unreachable, false,
+    return fail(key, a, foreign ? peer_refusal::not_a_peer : peer_refusal::unreachable,
                 fmt::format("no link to {}: {}{}", key, frame.error().detail,
                             tls_ ? "" : "; if it uses TLS, this side needs certificates too"));
   }
   if (frame->header.type == peer_frame_type::refusal) {
     auto note = decode_refusal(frame->body);
     if (!note) {
-      return fail(key, a, peer_refusal::bad_hello, false,
+      return fail(key, a, peer_refusal::bad_hello,
                   fmt::format("no link to {}: {}", key, note.error().detail));
     }
     return fail(
-        key, a, note->why, false,
+        key, a, note->why,
         fmt::format("{} refused the link ({}): {}", key, to_string(note->why), note->reason));
   }
   if (frame->header.version != k_peer_version || frame->header.type != peer_frame_type::welcome) {
-    return fail(key, a, peer_refusal::version, false,
+    return fail(key, a, peer_refusal::version,
                 fmt::format("no link to {}: it uses peer protocol version {}, this node {}", key,
                             frame->header.version, k_peer_version));
   }
   auto welcome = decode_hello(frame->body);
   if (!welcome || welcome->lane != lane || welcome->session != a->session) {
-    return fail(key, a, peer_refusal::bad_hello, false,
+    return fail(key, a, peer_refusal::bad_hello,
                 fmt::format("no link to {}: {}", key,
                             welcome ? "its answer is for another session"
                                     : welcome.error().detail.c_str()));
@@ -221,7 +219,7 @@ void peer_endpoint::impl::on_welcome(const std::string& key, const attempt_ptr& 
                       welcome.incarnation == a->remote.incarnation &&
                       objection_to_certificate(a->remote, *a->lanes.at(lane)).empty();
     if (same) return attempt_done(key, a);
-    return fail(key, a, peer_refusal::bad_hello, false,
+    return fail(key, a, peer_refusal::bad_hello,
                 fmt::format("no link to {}: its lanes lead to different processes", key));
   }
   auto against = object_to(welcome, *a->lanes.at(lane));
@@ -234,12 +232,11 @@ void peer_endpoint::impl::on_welcome(const std::string& key, const attempt_ptr& 
   }
   if (against.why != peer_refusal::none) {
     a->lanes.at(lane)->send_and_close(encode_refusal({against.why, against.reason}));
-    return fail(key, a, against.why, false, fmt::format("no link to {}: {}", key, against.reason));
+    return fail(key, a, against.why, fmt::format("no link to {}: {}", key, against.reason));
   }
   if (t.node.empty()) {
     t.met = welcome.node_id;
-    if (!table_.dial_goes_first(welcome.node_id))
-      return fail(key, a, peer_refusal::none, false, {});
+    if (!table_.dial_goes_first(welcome.node_id)) return fail(key, a, peer_refusal::none, {});
     a->node = welcome.node_id;
     table_.dial_begins(a->node);
     a->in_table = true;
@@ -266,9 +263,9 @@ void peer_endpoint::impl::attempt_done(const std::string& key, const attempt_ptr
 
 /// Ends the attempt and retries later. peer_refusal::none: the attempt is no longer needed.
 void peer_endpoint::impl::fail(const std::string& key, const attempt_ptr& a, peer_refusal why,
-                               bool inbound, const std::string& line) {
+                               const std::string& line) {
   end_attempt(a);
-  refused(why, inbound, line);
+  refused(why, false, line);
   const bool in_order = why == peer_refusal::none || why == peer_refusal::crossed ||
                         why == peer_refusal::already_linked;
   if (!in_order && config_.on_dial_failed) config_.on_dial_failed(key, why, line);

@@ -121,7 +121,7 @@ private:
   void on_welcome(const std::string& key, const attempt_ptr& a, std::size_t lane,
                   peer_hello welcome);
   void attempt_done(const std::string& key, const attempt_ptr& a);
-  void fail(const std::string& key, const attempt_ptr& a, peer_refusal why, bool inbound,
+  void fail(const std::string& key, const attempt_ptr& a, peer_refusal why,
             const std::string& line);
   void end_attempt(const attempt_ptr& a);
   void give_up_dial(const std::string& node);

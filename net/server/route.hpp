@@ -41,7 +41,7 @@ enum class permission : std::uint8_t {
 enum route_trait : std::uint8_t {
   k_pipelined = 1,  ///< cheap: the connection's next request may start meanwhile
   k_vital = 2,      ///< answered even beyond max_connections
-  k_durable = 16,   ///< Durable Streams: adds its headers, ignores unknown parameters
+  k_durable = 4,    ///< Durable Streams: adds its headers, ignores unknown parameters
 };
 
 struct route {
