@@ -37,15 +37,13 @@ cairn_library(net
   SRCS server/gateway.cpp server/exchange.cpp server/http_metrics.cpp server/listener.cpp
     server/request_log.cpp server/session.cpp
     server/session_read.cpp server/session_tls.cpp server/session_write.cpp server/worker.cpp
-    handlers/durable_fields.cpp handlers/durable_fork.cpp handlers/durable_read.cpp handlers/durable_write.cpp
-    handlers/append.cpp handlers/append_identity.cpp handlers/change.cpp handlers/change_rules.cpp handlers/describe.cpp
-    handlers/dispatch.cpp
-    handlers/events.cpp handlers/health.cpp handlers/inspect.cpp
-    handlers/explain.cpp handlers/inspect_json.cpp handlers/log_levels.cpp handlers/ui.cpp
-    handlers/node_event_stream.cpp handlers/read.cpp handlers/record_response.cpp handlers/recorder.cpp
-    handlers/routes.cpp handlers/backup.cpp
-    handlers/stream_rules.cpp
-    handlers/streams.cpp ${openapi_source}
+    rules/append_identity.cpp rules/change_rules.cpp rules/stream_rules.cpp
+    durable/fields.cpp durable/fork.cpp durable/reader.cpp durable/writer.cpp
+    handlers/append.cpp handlers/backup.cpp handlers/change.cpp handlers/describe.cpp
+    handlers/dispatch.cpp handlers/events.cpp handlers/explain.cpp handlers/health.cpp
+    handlers/inspect.cpp handlers/inspect_json.cpp handlers/log_levels.cpp
+    handlers/node_event_stream.cpp handlers/read.cpp handlers/record_response.cpp
+    handlers/recorder.cpp handlers/routes.cpp handlers/streams.cpp handlers/ui.cpp ${openapi_source}
   DEPS cairn::base cairn::proto cairn::net_auth cairn::net_records cairn::net_http cairn::asio fmt::fmt
     cairn::net_explain cairn::net_trace cairn::net_ui Boost::headers prometheus-cpp::core Threads::Threads
   PCH <boost/asio/io_context.hpp> <boost/asio/ip/tcp.hpp> <boost/asio/post.hpp>

@@ -41,7 +41,7 @@ ROOMS = [
     "actors/peer/", "actors/", "actors/events/", "actors/log/", "actors/cluster/", "actors/inspect/", "actors/node/",
     "net/", "net/http/", "net/records/", "net/tls/", "net/auth/",
     "net/peer/", "net/client/", "net/trace/", "net/explain/", "net/ui/",
-    "net/server/", "net/handlers/", "net/grpc/",
+    "net/rules/", "net/server/", "net/durable/", "net/handlers/", "net/grpc/",
     "apps/backup/",
     "apps/logging/", "apps/config/", "apps/metrics/", "apps/peer/", "apps/node/", "apps/gateway/", "apps/cairnd/",
     "apps/sim/", "apps/cairn/", "apps/console/",

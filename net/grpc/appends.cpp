@@ -1,8 +1,8 @@
 // Produce, ProduceStream and Append.
 #include "net/grpc/methods.hpp"
-#include "net/handlers/append_identity.hpp"
-#include "net/handlers/stream_rules.hpp"
 #include "net/records/append_body.hpp"
+#include "net/rules/append_identity.hpp"
+#include "net/rules/stream_rules.hpp"
 #include "proto/cairn/v1/api.pb.h"
 
 #include <deque>

@@ -1,8 +1,8 @@
 #include "net/grpc/call.hpp"
 
-#include "net/handlers/stream_rules.hpp"
 #include "net/http/router.hpp"
 #include "net/http/trace_context.hpp"
+#include "net/rules/stream_rules.hpp"
 #include "net/trace/tracer.hpp"
 #include "storage/base/log_line.hpp"
 

@@ -1,6 +1,6 @@
 // Methods that describe or change the cluster.
 #include "net/grpc/methods.hpp"
-#include "net/handlers/change.hpp"
+#include "net/rules/change_rules.hpp"
 #include "proto/cairn/v1/api.pb.h"
 #include "proto/cairn/v1/inspect.pb.h"
 #include "proto/log/v1/log.pb.h"

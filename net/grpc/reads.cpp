@@ -1,6 +1,6 @@
 // Consume, ConsumeStream, Read and Tail.
 #include "net/grpc/methods.hpp"
-#include "net/handlers/stream_rules.hpp"
+#include "net/rules/stream_rules.hpp"
 #include "proto/cairn/v1/api.pb.h"
 #include "proto/log/v1/log.pb.h"
 #include "proto/record_codec.hpp"

@@ -1,6 +1,6 @@
 // Methods that describe or change streams and cursors.
 #include "net/grpc/methods.hpp"
-#include "net/handlers/stream_rules.hpp"
+#include "net/rules/stream_rules.hpp"
 #include "proto/cairn/v1/api.pb.h"
 
 #include <fmt/format.h>

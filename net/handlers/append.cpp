@@ -1,11 +1,11 @@
 // Appending: POST /v1/streams/{stream}/records, POST /v1/append and proglog's POST /.
-#include "net/handlers/append_identity.hpp"
 #include "net/handlers/handlers.hpp"
-#include "net/handlers/stream_rules.hpp"
 #include "net/http/json_out.hpp"
 #include "net/records/append_body.hpp"
 #include "net/records/proglog_json.hpp"
 #include "net/records/record_format.hpp"
+#include "net/rules/append_identity.hpp"
+#include "net/rules/stream_rules.hpp"
 #include "storage/base/text.hpp"
 
 #include <algorithm>

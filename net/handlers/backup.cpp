@@ -1,6 +1,6 @@
 // Exports and imports the pages of `cairn backup` and `cairn restore`.
 #include "net/handlers/handlers.hpp"
-#include "net/handlers/stream_rules.hpp"
+#include "net/rules/stream_rules.hpp"
 #include "proto/backup_page.hpp"
 #include "proto/record_codec.hpp"
 #include "storage/base/text.hpp"

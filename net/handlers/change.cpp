@@ -1,9 +1,8 @@
 // Membership changes and leadership transfers.
-#include "net/handlers/change.hpp"
-
 #include "net/handlers/handlers.hpp"
 #include "net/http/json_out.hpp"
 #include "net/records/stream_bodies.hpp"
+#include "net/rules/change_rules.hpp"
 
 namespace cairn::net {
 

@@ -1,9 +1,9 @@
 #include "net/server/dispatch.hpp"
 
 #include "net/handlers/handlers.hpp"
-#include "net/handlers/stream_rules.hpp"
 #include "net/http/accept.hpp"
 #include "net/http/web_access.hpp"
+#include "net/rules/stream_rules.hpp"
 #include "proto/trace_words.hpp"
 #include "storage/base/text.hpp"
 

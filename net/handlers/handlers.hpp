@@ -47,13 +47,6 @@ void run_read_record(exchange& x, const request_head& head, std::string_view bod
 std::optional<problem> check_proglog_consume(exchange& x, check_input& in);
 void run_proglog_consume(exchange& x, const request_head& head, std::string_view body);
 
-// durable_read.cpp, durable_write.cpp
-std::optional<problem> check_durable_read(exchange& x, check_input& in);
-void run_durable_read(exchange& x, const request_head& head, std::string_view body);
-std::optional<problem> check_durable_write(exchange& x, check_input& in);
-void run_durable_write(exchange& x, const request_head& head, std::string_view body);
-void run_durable_delete(exchange& x, const request_head& head, std::string_view body);
-
 // backup.cpp
 std::optional<problem> check_backup(exchange& x, check_input& in);
 void run_backup(exchange& x, const request_head& head, std::string_view body);

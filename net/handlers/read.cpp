@@ -1,9 +1,9 @@
 // Reading: a range, one record, proglog's GET /.
 #include "net/handlers/handlers.hpp"
 #include "net/handlers/record_response.hpp"
-#include "net/handlers/stream_rules.hpp"
 #include "net/http/rfc3339.hpp"
 #include "net/records/proglog_json.hpp"
+#include "net/rules/stream_rules.hpp"
 
 #include <algorithm>
 #include <array>

@@ -1,8 +1,8 @@
 // Lists, describes and manages streams, with their cursors, defaults and limits.
 #include "net/handlers/handlers.hpp"
 #include "net/handlers/json_members.hpp"
-#include "net/handlers/stream_rules.hpp"
 #include "net/records/stream_bodies.hpp"
+#include "net/rules/stream_rules.hpp"
 
 namespace cairn::net {
 namespace {

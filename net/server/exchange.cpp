@@ -1,10 +1,10 @@
 #include "net/server/exchange.hpp"
 
-#include "net/handlers/stream_rules.hpp"
 #include "net/http/json_out.hpp"
 #include "net/http/status.hpp"
 #include "net/http/trace_context.hpp"
 #include "net/http/web_access.hpp"
+#include "net/rules/stream_rules.hpp"
 #include "net/trace/tracer.hpp"
 
 #include <fmt/format.h>

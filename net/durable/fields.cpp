@@ -1,4 +1,4 @@
-#include "net/handlers/durable_fields.hpp"
+#include "net/durable/fields.hpp"
 
 #include "net/http/field_line.hpp"
 #include "net/http/rfc3339.hpp"

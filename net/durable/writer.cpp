@@ -1,6 +1,6 @@
 // Durable Streams: PUT, POST and DELETE.
-#include "net/handlers/durable_fork.hpp"
-#include "net/handlers/handlers.hpp"
+#include "net/durable/durable.hpp"
+#include "net/durable/fork.hpp"
 #include "net/records/durable_body.hpp"
 
 #include <fmt/format.h>

@@ -1,4 +1,4 @@
-#include "net/handlers/stream_rules.hpp"
+#include "net/rules/stream_rules.hpp"
 
 #include "net/http/router.hpp"
 #include "net/limits.hpp"

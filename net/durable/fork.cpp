@@ -1,4 +1,4 @@
-#include "net/handlers/durable_fork.hpp"
+#include "net/durable/fork.hpp"
 
 #include "storage/base/text.hpp"
 

@@ -1,4 +1,4 @@
-#include "net/handlers/change.hpp"
+#include "net/rules/change_rules.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>

@@ -1,4 +1,4 @@
-#include "net/handlers/append_identity.hpp"
+#include "net/rules/append_identity.hpp"
 
 #include "net/http/query.hpp"
 #include "storage/base/text.hpp"

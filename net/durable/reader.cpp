@@ -1,10 +1,11 @@
 // Durable Streams: GET and HEAD.
 //
 // Records are sent in batches: a response is one batch, an event stream has one in each data event.
-// The end of a batch is chosen first, because headers name it. As in record_response.hpp, the
-// records stay in the thread's cache, and a reader that stalls holds only one piece.
-#include "net/handlers/durable_fields.hpp"
-#include "net/handlers/handlers.hpp"
+// The end of a batch is chosen first, because headers name it. As in
+// net/handlers/record_response.hpp, the records stay in the thread's cache, and a reader that
+// stalls holds only one piece.
+#include "net/durable/durable.hpp"
+#include "net/durable/fields.hpp"
 #include "net/records/durable_body.hpp"
 #include "storage/base/text.hpp"
 

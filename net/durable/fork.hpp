@@ -1,7 +1,7 @@
 // Copies the source of a fork, so that one command can create the fork with all its records.
 #pragma once
 
-#include "net/handlers/durable_fields.hpp"
+#include "net/durable/fields.hpp"
 
 namespace cairn::net {
 
