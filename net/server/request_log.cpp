@@ -39,7 +39,7 @@ void add_facts(log_line&& line, exchange& x, const std::string& client,
       .field("request_id", x.trace_id())
       .field("method", to_string(x.method))
       .field("route", label_of(x.route))
-      .field("log", x.parameters.max_record_bytes == 0 ? std::string() : x.parameters.stream)
+      .field("stream", x.parameters.max_record_bytes == 0 ? std::string() : x.parameters.stream)
       .field("status", x.status)
       .field("code", x.problem_code)
       .field("took_us", std::chrono::duration_cast<std::chrono::microseconds>(took).count())

@@ -45,7 +45,7 @@ TEST_CASE("gateway log: a request is told at debug, with its route, answer, time
   CHECK(append.level == log_level::debug);
   CHECK(append.message == "POST /v1/streams/{stream}/records was answered with 201");
   CHECK(field_of(append, "request_id") == k_trace);
-  CHECK(field_of(append, "log") == "default");
+  CHECK(field_of(append, "stream") == "default");
   CHECK(field_of(append, "status") == "201");
   CHECK(field_of(append, "client") == "127.0.0.1");
   CHECK_FALSE(field_of(append, "took_us").empty());
