@@ -38,7 +38,7 @@ std::optional<problem> check_cairn_fields(exchange& x, const request_head& head)
       }
       if (!one_record) {
         return bad_argument(
-            fmt::format("the header {} is for one record, the body is a batch: put it in the body",
+            fmt::format("the header {} applies to a single record; for a batch, put it in the body",
                         field.name));
       }
     } else if (iequals(field.name, "Cairn-Expected-Offset")) {
@@ -142,7 +142,7 @@ std::optional<problem> check_plain_append(exchange& x, check_input& in) {
   for (const header_field& field : in.head.cairn_fields) {
     if (!identity.take(field)) {
       return bad_argument(fmt::format(
-          "the header {} is not for this path, use /v1/streams/{{stream}}/records", field.name));
+          "the header {} is not supported here; use /v1/streams/{{stream}}/records", field.name));
     }
   }
   return identity.finish(x.parameters.identity);

@@ -86,7 +86,7 @@ void run_describe_raft(exchange& x, const request_head&, std::string_view) {
 std::optional<problem> check_actor(exchange& x, check_input& in) {
   const auto id = parse_exact_u64(in.item);
   if (!id || *id == 0)
-    return bad_argument(fmt::format("'{}' in the path is not an actor id", in.item));
+    return bad_argument(fmt::format("invalid actor id '{}' in the path", in.item));
   x.parameters.actor_id = *id;
   return check_inspection(x, in);
 }

@@ -39,7 +39,7 @@ std::optional<problem> find_route(exchange& x, const request_head& head,
   }
   if (method == http_method::other) {
     return make_problem(501, to_string(errc::unsupported),
-                        fmt::format("the method '{}' is not known", head.method_text));
+                        fmt::format("unknown method '{}'", head.method_text));
   }
   if (allowed.empty()) {
     const bool of_stream = head.target.starts_with("/v1/streams/");
@@ -94,9 +94,9 @@ std::optional<problem> negotiate_or_refuse(const request_head& head,
                                            std::size_t& chosen) {
   const auto best = negotiate(head.accept, offers);
   if (!best) {
-    return make_problem(
-        406, "not-acceptable",
-        fmt::format("'{}' accepts none of {}", head.accept, fmt::join(offers, ", ")));
+    return make_problem(406, "not-acceptable",
+                        fmt::format("the header Accept is '{}': expected one of {}", head.accept,
+                                    fmt::join(offers, ", ")));
   }
   chosen = *best;
   return std::nullopt;

@@ -41,7 +41,7 @@ std::optional<problem> take_after(query_reader& query, const request_head& head,
   const auto positions = parse_positions(text);
   if (!positions || positions->empty()) {
     return bad_argument(
-        fmt::format("{} is '{}', not an event's id such as 'n1:1f.7'",
+        fmt::format("{} is '{}': expected an event id such as 'n1:1f.7'",
                     resumes ? "the header Last-Event-ID" : "query parameter 'after'", text));
   }
   filter.after = *positions;
@@ -54,7 +54,7 @@ std::optional<problem> take_follow(const check_input& in, bool& follows) {
   const auto follow = in.query.take("follow");
   if (follow && *follow != "true" && *follow != "false") {
     return bad_argument(
-        fmt::format("query parameter 'follow' is '{}', neither 'true' nor 'false'", *follow));
+        fmt::format("query parameter 'follow' is '{}': expected true or false", *follow));
   }
   std::size_t chosen = 0;
   if (follow && *follow == "false") {
@@ -95,7 +95,7 @@ std::optional<problem> check_events(exchange& x, check_input& in) {
   if (auto wrong = take_kinds(in.query, *filter)) return wrong;
   if (auto wrong = take_after(in.query, in.head, *filter)) return wrong;
   if (!x.parameters.follows && x.parameters.whole_cluster && !filter->after.empty()) {
-    return bad_argument("query parameter 'after' needs one node: not together with 'cluster'");
+    return bad_argument("query parameters 'after' and 'cluster' exclude each other in a JSON page");
   }
   x.parameters.events = std::move(filter);
   return std::nullopt;

@@ -115,7 +115,7 @@ void set_inspect_deadline(exchange& x) {
 std::optional<problem> take_scope(exchange& x, query_reader& query) {
   const auto node = query.take("node");
   if (node && (node->empty() || node->size() > k_node_id_bytes_max)) {
-    return bad_argument(fmt::format("query parameter 'node' has {} bytes, not 1 to {}",
+    return bad_argument(fmt::format("query parameter 'node' has {} bytes: expected 1 to {}",
                                     node->size(), k_node_id_bytes_max));
   }
   if (node) x.parameters.node = *node;
@@ -123,7 +123,7 @@ std::optional<problem> take_scope(exchange& x, query_reader& query) {
   if (!cluster || *cluster == "false") return std::nullopt;
   if (*cluster != "true") {
     return bad_argument(
-        fmt::format("query parameter 'cluster' is '{}', neither 'true' nor 'false'", *cluster));
+        fmt::format("query parameter 'cluster' is '{}': expected true or false", *cluster));
   }
   if (node) return bad_argument("query parameters 'node' and 'cluster' exclude each other");
   x.parameters.whole_cluster = true;

@@ -59,8 +59,8 @@ void run_set_log_level(exchange& x, const request_head&, std::string_view body) 
   if (!fields) return x.fail(bad_argument(fields.error().detail));
   const auto& level = fields->front();
   if (!log_level_of(std::string_view(level))) {
-    return x.fail(bad_argument(fmt::format("field 'level' is '{}', none of {}", level.substr(0, 80),
-                                           names<log_level>(k_log_levels))));
+    return x.fail(bad_argument(fmt::format("field 'level' is '{}': expected one of {}",
+                                           level.substr(0, 80), names<log_level>(k_log_levels))));
   }
   v1::InspectRequest question;
   question.mutable_log_level()->set_component(x.parameters.member);

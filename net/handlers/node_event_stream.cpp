@@ -104,7 +104,7 @@ node_event_stream::~node_event_stream() {
 void node_event_stream::start() {
   if (*streams_ >= x_.context().limits->node_event_streams) {
     return x_.fail(failure{.code = errc::overloaded,
-                           .detail = fmt::format("{} streams of events are open already",
+                           .detail = fmt::format("too many event streams; the limit is {}",
                                                  x_.context().limits->node_event_streams)});
   }
   ++*streams_;

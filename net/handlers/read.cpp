@@ -25,7 +25,7 @@ std::optional<problem> take_start(exchange& x, query_reader& query) {
     const auto time = parse_time(*from_time);
     if (!time) {
       return bad_argument(fmt::format(
-          "query parameter 'from_time' is '{}', neither RFC 3339 nor epoch milliseconds",
+          "query parameter 'from_time' is '{}': expected RFC 3339 or epoch milliseconds",
           *from_time));
     }
     read.start = read_start::at_time;
@@ -58,8 +58,8 @@ std::optional<problem> take_last_event(exchange& x, const request_head& head) {
   const auto stream_id =
       parse_exact_u64(dot == std::string_view::npos ? "0" : head.last_event_id->substr(dot + 1));
   if (!last || !stream_id || *last == std::numeric_limits<std::uint64_t>::max()) {
-    return bad_argument(fmt::format("the header Last-Event-ID is '{}', not the id of an event",
-                                    *head.last_event_id));
+    return bad_argument(
+        fmt::format("the header Last-Event-ID is '{}': expected an event id", *head.last_event_id));
   }
   x.parameters.read.start = read_start::at_offset;
   x.parameters.read.offset = record_offset(*last + 1);
@@ -103,14 +103,14 @@ std::optional<problem> check_read_range(exchange& x, check_input& in) {
   if (auto wrong = take_consistency(x, in.query)) return wrong;
   if (const auto create = x.parameters.stream.empty() ? std::nullopt : in.query.take("create")) {
     if (*create != "wait")
-      return bad_argument(fmt::format("query parameter 'create' is '{}', not 'wait'", *create));
+      return bad_argument(fmt::format("query parameter 'create' is '{}': expected wait", *create));
     x.parameters.read.may_be_missing = true;
   }
   if (x.parameters.format != read_format::events) return take_amounts(x, in.query);
   for (const std::string_view name : {"limit", "max_bytes", "wait_ms"}) {
     if (in.query.take(name)) {
-      return bad_argument(fmt::format(
-          "query parameter '{}' has no meaning for text/event-stream, which has no end", name));
+      return bad_argument(
+          fmt::format("query parameter '{}' is not supported with text/event-stream", name));
     }
   }
   return take_last_event(x, in.head);
@@ -125,7 +125,7 @@ void run_read_range(exchange& x, const request_head&, std::string_view) {
 std::optional<problem> check_read_record(exchange& x, check_input& in) {
   constexpr std::array<std::string_view, 2> offers{k_json_type, k_bytes_type};
   const auto offset = parse_exact_u64(in.item);
-  if (!offset) return bad_argument(fmt::format("'{}' in the path is not an offset", in.item));
+  if (!offset) return bad_argument(fmt::format("invalid offset '{}' in the path", in.item));
   x.parameters.read.offset = record_offset(*offset);
   std::size_t chosen = 0;
   if (auto wrong = negotiate_or_refuse(in.head, offers, chosen)) return wrong;
@@ -151,9 +151,10 @@ std::optional<problem> check_proglog_consume(exchange& x, check_input& in) {
   }
   const bool in_query = in.query.take("offset").has_value();
   if (in_query == in.head.has_body()) {
-    return bad_argument(in_query ? "the offset is given twice, in the query and in the body"
-                                 : "the offset is missing: ?offset=N or a body {\"offset\":N}. See "
-                                   "/openapi.json for the whole API");
+    return bad_argument(
+        in_query ? "the offset is given twice, in the query and in the body"
+                 : "the offset is missing: send ?offset=N or the body {\"offset\":N}. See "
+                   "/openapi.json for the whole API");
   }
   if (in_query) x.parameters.offset = record_offset(offset);
   return std::nullopt;
@@ -175,7 +176,7 @@ std::optional<problem> take_consistency(exchange& x, query_reader& query) {
   if (!text) return std::nullopt;
   if (*text != "linearizable") {
     return bad_argument(
-        fmt::format("query parameter 'consistency' is '{}', not 'linearizable'", *text));
+        fmt::format("query parameter 'consistency' is '{}': expected linearizable", *text));
   }
   x.parameters.read.linearizable = true;
   return std::nullopt;

@@ -74,7 +74,7 @@ std::optional<problem> identity_fields::take_number(const header_field& field,
   if (out) return twice(field.name);
   out = parse_exact_u64(field.value);
   if (!out || *out >= proto::k_sequence_limit) {
-    return bad_argument(fmt::format("the header {} is '{}', not a whole number from 0 to {}",
+    return bad_argument(fmt::format("the header {} is '{}': expected an integer from 0 to {}",
                                     field.name, field.value, proto::k_sequence_limit - 1));
   }
   return std::nullopt;

@@ -45,8 +45,8 @@ gateway::~gateway() {
 
 result<std::unique_ptr<gateway>> gateway::start(gateway_config config, backend& node) {
   if (config.threads == 0 || config.threads > k_threads_max) {
-    return error{errc::invalid_argument,
-                 fmt::format("{} gateway threads, not 1 to {}", config.threads, k_threads_max)};
+    return error{errc::invalid_argument, fmt::format("{} gateway threads: expected 1 to {}",
+                                                     config.threads, k_threads_max)};
   }
   if (config.registry == nullptr) return error{errc::invalid_argument, "the registry is missing"};
   auto parts = std::make_unique<impl>(config, node);

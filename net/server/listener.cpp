@@ -101,9 +101,8 @@ void listener::accept_ready() {
     log_warning(log_component::gateway)
         .sparsely()
         .say(
-            "accepting a connection failed: {}. Clients wait in the kernel's queue; it is tried "
-            "again in {} ms. If files have run out, raise the limit of open files, or lower "
-            "--max-connections.",
+            "cannot accept a connection: {}; retrying in {} ms. If file descriptors have run out, "
+            "raise the limit of open files or lower --max-connections.",
             std::strerror(errno), k_pause.count());
     return pause(k_pause);
   }
@@ -133,8 +132,8 @@ void listener::place(int descriptor, worker& home) {
     log_warning(log_component::gateway)
         .sparsely()
         .say(
-            "{} clients are connected, as many as this node serves at a time: new connections are "
-            "refused with 503 until some close. Probes and /metrics are still answered.",
+            "{} clients are connected (--max-connections): new connections get 503 until some "
+            "close. Probes and /metrics are still answered.",
             limits.max_connections);
   }
   if (before >= limits.max_connections + limits.overflow_connections) {

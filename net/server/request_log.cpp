@@ -25,12 +25,11 @@ std::string_view consequence(const exchange& x) {
     case write_outcome::rejected:
       return "Nothing was stored. The client can retry.";
     case write_outcome::unknown:
-      return "It may or may not be stored; the client finds out by trying again with the same "
-             "idempotency key.";
+      return "It may or may not be stored. The client can retry with the same idempotency key.";
     case write_outcome::not_a_write:
       break;
   }
-  return "The client may try again, here or at another node.";
+  return "The client can retry, on this node or another.";
 }
 
 void add_facts(log_line&& line, exchange& x, const std::string& client,
@@ -79,7 +78,7 @@ void log_refusal(exchange& x, const std::string& client, const problem& what) {
       .field("status", what.status)
       .field("code", what.code)
       .field("client", client)
-      .say("an invalid HTTP request was refused: {}. Its connection is closed.", what.detail);
+      .say("an invalid HTTP request was refused: {}. Closing the connection.", what.detail);
 }
 
 }  // namespace cairn::net

@@ -126,9 +126,9 @@ void session::check_read_deadline(steady_time now) {
 
 void session::time_out(std::string_view what) {
   home_.metrics().count_refused(refusal::timed_out);
-  problem late =
-      make_problem(408, "request-timeout", fmt::format("the request's {} came too slowly", what))
-          .closing();
+  problem late = make_problem(408, "request-timeout",
+                              fmt::format("the request {} did not arrive in time", what))
+                     .closing();
   if (receiving_ != nullptr) {
     refuse_body(std::move(late));
   } else {

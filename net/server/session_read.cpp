@@ -77,7 +77,7 @@ void session::on_end_of_input() {
   input_ended_ = true;
   if (lingering_) return abort();
   if (receiving_ != nullptr) {
-    refuse_body(bad_framing("the connection ended within the body"));
+    refuse_body(bad_framing("the connection closed before the end of the body"));
     return;
   }
   stop_reading();

@@ -63,7 +63,8 @@ TEST_CASE("gateway: a bad log level is refused by name, and nobody is asked") {
     CHECK_MESSAGE(answer.body.find(part) != std::string::npos, answer.body);
   };
   refused("/v1/log-levels/rafts", "{\"level\":\"debug\"}", 404, "'rafts'");
-  refused("/v1/log-levels/raft", "{\"level\":\"loud\"}", 400, "'loud', none of trace, debug");
+  refused("/v1/log-levels/raft", "{\"level\":\"loud\"}", 400,
+          "'loud': expected one of trace, debug");
   refused("/v1/log-levels/raft", "{\"levels\":\"debug\"}", 400, "levels");
   refused("/v1/log-levels/raft", "{}", 400, "level");
   refused("/v1/log-levels/raft", "debug", 400, "");
