@@ -61,5 +61,6 @@ endif()
 
 add_subdirectory(backup)
 add_subdirectory(sim)
-add_subdirectory(console)
 add_subdirectory(cairn)
+add_subdirectory(console)
+add_subdirectory(doctor)

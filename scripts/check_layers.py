@@ -44,7 +44,7 @@ ROOMS = [
     "net/rules/", "net/server/", "net/durable/", "net/handlers/", "net/grpc/",
     "apps/backup/",
     "apps/logging/", "apps/config/", "apps/metrics/", "apps/peer/", "apps/node/", "apps/gateway/", "apps/cairnd/",
-    "apps/sim/", "apps/cairn/", "apps/console/",
+    "apps/sim/", "apps/cairn/", "apps/console/", "apps/doctor/",
 ]
 
 # Libraries from outside, by the beginning of the include.

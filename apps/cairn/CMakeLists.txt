@@ -11,7 +11,7 @@ cairn_library(cli
     simdjson::simdjson CLI11::CLI11
   PCH <fmt/format.h> <memory> <string> <vector>)
 
-# The console stands on this library: its command is the program's.
+# apps/console and apps/doctor depend on the library, and add their commands to the program.
 cairn_executable(cairn
-  SRCS main.cpp security_commands.cpp ../console/console_command.cpp ../console/doctor_command.cpp
-  DEPS cairn::cli cairn::console cairn::console_link cairn::doctor cairn::net_auth)
+  SRCS main.cpp security_commands.cpp
+  DEPS cairn::cli cairn::net_auth)

@@ -14,7 +14,5 @@ cairn_library(console_link
   DEPS cairn::peer_hub cairn::proto
   PCH <caf/event_based_actor.hpp> <fmt/format.h> <functional> <map> <string> <vector>)
 
-# The checks of `cairn doctor`.
-cairn_library(doctor
-  SRCS doctor_cluster.cpp doctor_directory.cpp
-  DEPS cairn::backup cairn::cli cairn::net_explain Boost::json fmt::fmt)
+target_sources(cairn PRIVATE console_command.cpp)
+target_link_libraries(cairn PRIVATE cairn::console cairn::console_link)

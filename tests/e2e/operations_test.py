@@ -43,7 +43,7 @@ class Page(unittest.TestCase):
         self.assertEqual([text for text in states if not any(phrase in text for phrase in PHRASES)], [])
 
     def test_the_quoted_words_are_those_of_the_program(self):
-        doctor = (REPOSITORY / "apps/console").glob("doctor_*.cpp")
+        doctor = (REPOSITORY / "apps/doctor").glob("doctor_*.cpp")
         code = "".join(map(source, [*EXPLAIN, *doctor, REPOSITORY / "apps/cairnd/node_security.cpp"]))
         self.assertEqual([phrase for phrase in PHRASES if phrase not in code], [])
 

@@ -1,6 +1,6 @@
 #include "apps/cairn/commands.hpp"
-#include "apps/console/doctor.hpp"
 #include "apps/console/screen.hpp"
+#include "apps/doctor/doctor.hpp"
 
 #include <boost/json/serialize.hpp>
 #include <fmt/format.h>

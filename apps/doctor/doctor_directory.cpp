@@ -1,4 +1,4 @@
-#include "apps/console/doctor.hpp"
+#include "apps/doctor/doctor.hpp"
 #include "net/explain/human.hpp"
 #include "storage/files/paths.hpp"
 #include "storage/files/posix_env.hpp"

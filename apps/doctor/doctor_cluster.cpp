@@ -1,6 +1,6 @@
 #include "apps/backup/restore.hpp"
 #include "apps/cairn/json_fields.hpp"
-#include "apps/console/doctor.hpp"
+#include "apps/doctor/doctor.hpp"
 #include "net/explain/human.hpp"
 #include "net/http/rfc3339.hpp"
 #include "proto/cluster_version.hpp"
