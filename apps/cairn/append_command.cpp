@@ -54,22 +54,21 @@ private:
 };
 
 void print_summary(const append_options& options, const append_outcome& outcome, double elapsed_s) {
-  std::string text = fmt::format("{} records", with_commas(outcome.stored_count));
+  std::string text = fmt::format("{} records", count_text(outcome.stored_count));
   if (outcome.first_offset && outcome.stored_count > 0) {
     // Other writers may have appended between the batches.
     const bool dense = *outcome.next_offset - *outcome.first_offset == outcome.stored_count;
-    text += fmt::format(" ({}) {} offsets {} to {}",
-                        human_bytes(static_cast<double>(outcome.stored_bytes)),
+    text += fmt::format(" ({}) {} offsets {} to {}", bytes_text(outcome.stored_bytes),
                         dense ? "at" : "within", *outcome.first_offset, *outcome.next_offset - 1);
   }
   if (elapsed_s > 0) {
     text += fmt::format(" in {:.1f} s: {} records/s", elapsed_s,
-                        with_commas(static_cast<std::uint64_t>(
+                        count_text(static_cast<std::uint64_t>(
                             static_cast<double>(outcome.stored_count) / elapsed_s)));
   }
   fmt::print(stderr, "stored in {}: {}\n", options.stream, text);
   if (outcome.found_count > 0) {
-    fmt::print(stderr, "  {} lines were already stored\n", with_commas(outcome.found_count));
+    fmt::print(stderr, "  {} lines were already stored\n", count_text(outcome.found_count));
   }
 }
 

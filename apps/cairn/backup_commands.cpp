@@ -24,14 +24,6 @@ struct backup_flags : backup::restore_options {
   backup::restore_point point;
 };
 
-std::string size_text(std::uint64_t bytes) {
-  return human_bytes(static_cast<double>(bytes));
-}
-
-std::string count_of(std::uint64_t count, std::string_view noun) {
-  return fmt::format("{} {}{}", with_commas(count), noun, count == 1 ? "" : "s");
-}
-
 std::string some_names(const backup::name_set& names) {
   const auto shown = std::min<std::ptrdiff_t>(std::ssize(names), 10);
   return fmt::format(
@@ -106,7 +98,7 @@ public:
     if (!made) return made.error();
     say(fmt::format("wrote backup {} to {}: {} in {}, before position {}; copied {} in {:.1f} s",
                     made->number, target_name_, count_of(made->record_count, "record"),
-                    count_of(made->stream_count, "stream"), made->position, size_text(pace_.bytes),
+                    count_of(made->stream_count, "stream"), made->position, bytes_text(pace_.bytes),
                     bar_.elapsed_s()));
     if (made->stream_count == 0)
       warn(fmt::format("no stream name starts with '{}'", flags_.prefix));
@@ -121,7 +113,7 @@ public:
       const auto m = backup::read_manifest(*target_, number);
       if (!m) return m.error();
       fmt::print(k_row, number, utc_text(m->taken_ms), m->position, m->stream_count,
-                 m->record_count, size_text(total_bytes(m->pieces())), m->prefix);
+                 m->record_count, bytes_text(total_bytes(m->pieces())), m->prefix);
       return {};
     });
   }
@@ -145,7 +137,7 @@ public:
         backup::prune(*target_, flags_.keep, [this](auto& page) { return pace_.pass(page); });
     if (!freed) return freed.error();
     say(fmt::format("removed {} and freed {}", count_of(freed->backups, "old backup"),
-                    size_text(freed->bytes)));
+                    bytes_text(freed->bytes)));
     return {};
   }
 

@@ -118,7 +118,7 @@ void print_table(const bench_options& options, const load_report& report) {
              us(latency.quantile_ns(0.99)), us(latency.quantile_ns(0.999)), us(latency.max_ns()));
   if (report.failed_count() > 0) {
     fmt::print("  FAILED requests: {}; longest time without a successful answer: {} ms\n",
-               with_commas(report.failed_count()), with_commas(gap_ms(report)));
+               count_text(report.failed_count()), count_text(gap_ms(report)));
   }
   for (const auto& [status, count] : report.failed_by_status) {
     fmt::print("  FAILED with {}: {} requests\n", status, count);
@@ -213,7 +213,7 @@ int run_bench(const bench_options& options, const global_options& global) {
       const auto percent = static_cast<int>(part * 100);
       if (percent == shown) return;
       shown = percent;
-      fmt::print(stderr, "\r\x1b[K{:3}%  {} answers", percent, with_commas(answers));
+      fmt::print(stderr, "\r\x1b[K{:3}%  {} answers", percent, count_text(answers));
     };
   }
   const auto report = run_load(load);

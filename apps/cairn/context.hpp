@@ -2,6 +2,7 @@
 // Shared by all subcommands: global options, exit codes, error messages, signals, retries, output.
 
 #include "net/client/log_client.hpp"
+#include "net/explain/human.hpp"
 #include "storage/base/result.hpp"
 
 #include <algorithm>
@@ -16,6 +17,11 @@
 #include <type_traits>
 
 namespace cairn::cli {
+
+using console::bytes_text;
+using console::count_of;
+using console::count_text;
+using console::duration_text;
 
 /// Documented in `cairn --help`; scripts depend on them.
 enum exit_code : int {
@@ -91,10 +97,5 @@ private:
   int descriptor_;
   std::string buffer_;
 };
-
-/// 12345678 -> "12,345,678".
-[[nodiscard]] std::string with_commas(std::uint64_t number);
-/// 1234567 -> "1.2 MB" (powers of 1000).
-[[nodiscard]] std::string human_bytes(double bytes);
 
 }  // namespace cairn::cli

@@ -57,7 +57,7 @@ CLI::Validator whole_number(std::uint64_t lowest, std::uint64_t highest) {
           return {};
         }
         return bounded ? fmt::format("'{}': expected an integer from {} to {}", word, lowest,
-                                     with_commas(highest))
+                                     count_text(highest))
                        : fmt::format("'{}': expected an integer of at least {}", word, lowest);
       },
       bounded ? fmt::format("[{} - {}]", lowest, highest) : "");

@@ -19,10 +19,7 @@ std::size_t terminal_columns() {
 }
 
 std::string duration(double seconds) {
-  const auto whole = static_cast<std::uint64_t>(std::clamp(seconds, 0.0, 359'999.0));
-  if (whole < 60) return fmt::format("{}s", whole);
-  if (whole < 3600) return fmt::format("{}m{:02}s", whole / 60, whole % 60);
-  return fmt::format("{}h{:02}m", whole / 3600, whole / 60 % 60);
+  return duration_text(static_cast<std::uint64_t>(std::clamp(seconds, 0.0, 359'999.0) * 1000));
 }
 
 }  // namespace
@@ -32,9 +29,8 @@ std::string progress_line(const progress& now, double elapsed_s, double still_s,
   constexpr double k_still_s = 2;
   const double rate = elapsed_s > 0 ? static_cast<double>(now.bytes) / elapsed_s : 0;
   const bool waits = still_s >= k_still_s && !now.waits_for.empty();
-  auto facts = fmt::format("{} records  {}", with_commas(now.records),
-                           human_bytes(static_cast<double>(now.bytes)));
-  if (!waits) facts += fmt::format("  {}/s", human_bytes(rate));
+  auto facts = fmt::format("{} records  {}", count_text(now.records), bytes_text(now.bytes));
+  if (!waits) facts += fmt::format("  {}/s", bytes_text(static_cast<std::uint64_t>(rate)));
   std::string line;
   if (now.total_bytes && *now.total_bytes > 0) {
     const double part =

@@ -69,9 +69,9 @@ int run_save(const recorder_options& options, const global_options& global) {
   std::uint64_t steps = 0;
   for (const actors::dump_chunk& chunk : dump->chunks)
     steps += chunk.steps.size();
-  fmt::print("{}: {} steps of node {} since {}, {}\n", options.file, with_commas(steps),
+  fmt::print("{}: {} steps of node {} since {}, {}\n", options.file, count_text(steps),
              dump->head.identity.node, utc_text(dump->chunks.front().began_ms),
-             human_bytes(static_cast<double>(bytes->size())));
+             bytes_text(bytes->size()));
   return exit_ok;
 }
 

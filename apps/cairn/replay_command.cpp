@@ -72,8 +72,8 @@ int run_replay(const replay_options& options) {
     return exit_usage;
   }
   if (options.from > options.until) {
-    print_error(fmt::format("--from {} is greater than --until {}", with_commas(options.from),
-                            with_commas(options.until)));
+    print_error(fmt::format("--from {} is greater than --until {}", count_text(options.from),
+                            count_text(options.until)));
     return exit_usage;
   }
   const auto bytes = read_file(options.file);

@@ -77,7 +77,7 @@ void replay_printer::head(const actors::replay& run) {
                          head.identity.log, head.identity.cluster_id, head.identity.version));
   out_.write(fmt::format("written {}: {}\n", utc_text(head.written_ms), head.reason));
   out_.write(fmt::format("{} steps, starting at {}; a tick is {} ms\n",
-                         with_commas(run.step_count()), utc_text(first.began_ms),
+                         count_text(run.step_count()), utc_text(first.began_ms),
                          head.identity.tick_ns / 1'000'000));
   out_.write(fmt::format("initial state: {}\n\n", state_line(run.core().status(), names_)));
 }
@@ -167,7 +167,7 @@ void replay_printer::print_json(const actors::replay_step& step,
 
 void replay_printer::end(std::uint64_t steps, const std::string& mismatch, bool unfinished) {
   if (as_json_ || !mismatch.empty()) return;
-  out_.write(fmt::format("\nreplayed {} steps; outputs match the recording{}\n", with_commas(steps),
+  out_.write(fmt::format("\nreplayed {} steps; outputs match the recording{}\n", count_text(steps),
                          unfinished ? ", except for the last step, which never finished" : ""));
 }
 
@@ -175,7 +175,7 @@ void replay_printer::nothing_shown(std::uint64_t step_count, std::optional<std::
                                    std::int64_t last_us) {
   const std::string there =
       step_count == 0 ? "the recording is empty"
-                      : fmt::format("the recording has steps 1 to {}", with_commas(step_count));
+                      : fmt::format("the recording has steps 1 to {}", count_text(step_count));
   std::string why = "--from is after the last step";
   if (first_us) {
     const std::string_view what =

@@ -60,7 +60,7 @@ public:
     if (!enabled_ || elapsed_s - last_s_ < 0.1) return;
     last_s_ = elapsed_s;
     fmt::print(stderr, "\r\033[Kseed {}: {} runs, {} failed, {} appends, {:.0f} times real time",
-               seed, with_commas(sum.runs), sum.failed, with_commas(sum.appends),
+               seed, count_text(sum.runs), sum.failed, count_text(sum.appends),
                sum.virtual_s / elapsed_s);
     std::fflush(stderr);
   }
@@ -119,8 +119,8 @@ int run_sim(const sim_options& options, const global_options& global) {
     fmt::print(
         "{} runs, {} failed: {} appends and {} reads answered, {} leaders, {} restarts, {} events, "
         "{:.0f} virtual s in {:.1f} s ({:.0f} times real time)\n",
-        with_commas(sum.runs), sum.failed, with_commas(sum.appends), with_commas(sum.reads),
-        with_commas(sum.leaders), with_commas(sum.restarts), with_commas(sum.events), sum.virtual_s,
+        count_text(sum.runs), sum.failed, count_text(sum.appends), count_text(sum.reads),
+        count_text(sum.leaders), count_text(sum.restarts), count_text(sum.events), sum.virtual_s,
         elapsed_s, sum.virtual_s / elapsed_s);
   }
   if (sum.failed != 0) return exit_failed;

@@ -55,8 +55,7 @@ result<std::string> list_streams(net::log_client& client, const streams_options&
       if (as_json) {
         fmt::print("{}{}", std::exchange(comma, ","), one.json);
       } else {
-        fmt::print(k_row, one.name, one.lowest_offset, one.next_offset,
-                   human_bytes(static_cast<double>(one.bytes)),
+        fmt::print(k_row, one.name, one.lowest_offset, one.next_offset, bytes_text(one.bytes),
                    one.last_append.empty() ? "-" : one.last_append);
       }
     }
@@ -81,8 +80,7 @@ result<std::string> describe_stream(net::log_client& client, const streams_optio
   fmt::print("stream          {}\n", stream->name);
   fmt::print("lowest offset   {}\n", stream->lowest_offset);
   fmt::print("next offset     {}\n", stream->next_offset);
-  fmt::print("bytes           {} ({})\n", stream->bytes,
-             human_bytes(static_cast<double>(stream->bytes)));
+  fmt::print("bytes           {} ({})\n", stream->bytes, bytes_text(stream->bytes));
   if (!stream->created.empty()) fmt::print("created         {}\n", stream->created);
   if (!stream->last_append.empty()) fmt::print("last append     {}\n", stream->last_append);
   if (!stream->settings.empty()) fmt::print("settings\n");

@@ -52,9 +52,8 @@ void print_report(const std::string& directory, const storage::verify_report& re
                finding.position_bytes, finding.what);
   }
   fmt::print("{}: {} to {}, {} positions in {} frames in {} segments, {}: {}\n", directory,
-             report.lowest_offset.value(), report.next_offset.value(), with_commas(report.records),
-             with_commas(report.frames), report.segments,
-             human_bytes(static_cast<double>(report.bytes)),
+             report.lowest_offset.value(), report.next_offset.value(), count_text(report.records),
+             count_text(report.frames), report.segments, bytes_text(report.bytes),
              report.damaged() ? "DAMAGED" : "clean");
 }
 

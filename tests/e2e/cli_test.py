@@ -220,7 +220,7 @@ class Commands(Case):
         self.addCleanup(process.kill)
         os.close(slave)
         shown = self.drain(master, until=b"stalled for 3s")
-        self.assertRegex(shown, r"0% \[ *\] 0 records  0 B  stalled for 3s: no node has answered yet")
+        self.assertRegex(shown, r"0% \[ *\] 0 records  0 B  stalled for 3\.\d s: no node has answered yet")
         self.node.resume()
         shown = self.drain(master)
         self.assertEqual(process.wait(60), OK, shown)

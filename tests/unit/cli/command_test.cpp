@@ -385,7 +385,7 @@ TEST_CASE("cairn replay: says that no step was shown, and what there is") {
   const auto decoded = testing::dump_of(trio.recorder(leader));
   for (const auto& chunk : decoded.chunks)
     steps += chunk.steps.size();
-  const auto count = with_commas(steps);
+  const auto count = count_text(steps);
   REQUIRE(count.find(',') != std::string::npos);
 
   const auto last = run(replay + "--from " + count);

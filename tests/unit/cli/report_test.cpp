@@ -10,21 +10,11 @@
 using namespace cairn;
 using namespace cairn::cli;
 
-TEST_CASE("numbers: are written for people") {
-  CHECK(with_commas(0) == "0");
-  CHECK(with_commas(999) == "999");
-  CHECK(with_commas(1000) == "1,000");
-  CHECK(with_commas(12345678) == "12,345,678");
-  CHECK(human_bytes(999) == "999 B");
-  CHECK(human_bytes(1000) == "1.0 kB");
-  CHECK(human_bytes(80'123'456) == "80.1 MB");
-}
-
 TEST_CASE("progress line: shows part, rate and time left, and fits the terminal") {
   CHECK(progress_line({5000, 50'000'000, 100'000'000}, 2.0, 0, 200) ==
-        " 50% [############            ] 5,000 records  50.0 MB  25.0 MB/s  ETA 2s");
+        " 50% [############            ] 5,000 records  47.7 MiB  23.8 MiB/s  ETA 2.0 s");
   CHECK(progress_line({5000, 50'000'000, std::nullopt}, 2.0, 0, 200) ==
-        "5,000 records  50.0 MB  25.0 MB/s  2s");
+        "5,000 records  47.7 MiB  23.8 MiB/s  2.0 s");
   CHECK(progress_line({5000, 50'000'000, 100'000'000}, 2.0, 0, 20).size() == 20);
   CHECK(progress_line({0, 0, 10}, 0.0, 0, 200) ==
         "  0% [                        ] 0 records  0 B  0 B/s");
@@ -35,11 +25,11 @@ TEST_CASE("progress line: says what it waits for once nothing has moved for a wh
   const progress file{5000, 50'000'000, 100'000'000, "no leader is known"};
   CHECK(progress_line(file, 9.0, 1.9, 200).find("stalled") == std::string::npos);
   CHECK(progress_line(file, 9.0, 7.0, 200) ==
-        " 50% [############            ] 5,000 records  50.0 MB  "
-        "stalled for 7s: no leader is known");
+        " 50% [############            ] 5,000 records  47.7 MiB  "
+        "stalled for 7.0 s: no leader is known");
   const progress pipe{5, 50, std::nullopt, "waiting for input"};
   CHECK(progress_line(pipe, 90.0, 61.0, 200) ==
-        "5 records  50 B  stalled for 1m01s: waiting for input");
+        "5 records  50 B  stalled for 1 min 1 s: waiting for input");
 }
 
 TEST_CASE("latency histogram: quantiles are within 1.6 % of the sorted truth") {
