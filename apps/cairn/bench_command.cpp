@@ -1,4 +1,5 @@
 #include "apps/cairn/bench_load.hpp"
+#include "apps/cairn/choice.hpp"
 #include "apps/cairn/commands.hpp"
 #include "apps/cairn/numbers.hpp"
 #include "net/records/record_format.hpp"
@@ -266,9 +267,7 @@ void add_bench_command(CLI::App& app, const global_options& global, int& code) {
   command->add_option("--warm-up", options->warm_up_s, "Seconds of load before measuring")
       ->check(decimal_number(0.0, 3600.0))
       ->capture_default_str();
-  command->add_option("--output,-o", options->output, "table or json")
-      ->check(CLI::IsMember({"table", "json"}))
-      ->capture_default_str();
+  add_output_option(*command, options->output);
   command->footer(
       "Each connection sends its next request after the answer to the previous one (a closed\n"
       "loop). MB/s includes HTTP headers.\n\n"

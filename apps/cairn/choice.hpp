@@ -1,11 +1,12 @@
 #pragma once
-// An option with a fixed set of values.
+// Options with a fixed set of values.
 
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>
 #include <map>
 #include <string>
 #include <type_traits>
+#include <vector>
 
 namespace cairn::cli {
 
@@ -26,6 +27,13 @@ template <class Enum>
         return fmt::format("'{}': expected one of {}", word, known);
       },
       "");
+}
+
+/// Adds --output, which is "json" or the initial value of `into`.
+inline void add_output_option(CLI::App& command, std::string& into, const std::string& help = {}) {
+  command.add_option("--output,-o", into, help.empty() ? into + " or json" : help)
+      ->check(CLI::IsMember(std::vector<std::string>{into, "json"}))
+      ->capture_default_str();
 }
 
 }  // namespace cairn::cli

@@ -1,10 +1,10 @@
+#include "apps/cairn/choice.hpp"
 #include "apps/cairn/commands.hpp"
 #include "apps/cairn/json_fields.hpp"
 #include "apps/cairn/numbers.hpp"
 #include "net/client/server_address.hpp"
 
 #include <algorithm>
-#include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>
 #include <boost/json/value.hpp>
 #include <fmt/format.h>
@@ -30,35 +30,15 @@ std::string number(const json::object& object, json::string_view name) {
   return found ? count_text(*found) : "-";
 }
 
-std::optional<json::object> parse(const std::string& answer) {
-  json::error_code failure;
-  auto parsed = json::parse(answer, failure);
-  if (!failure && parsed.is_object()) return std::move(parsed.as_object());
-  print_error("invalid response from the node: " + answer.substr(0, 200));
-  return std::nullopt;
-}
-
-/// The replicas listed by `GET /v1/log`, by node; empty if there was no answer.
-std::map<std::string, json::object> replicas_of(const std::string& log_answer) {
+void print_members(const json::object& cluster, const json::object& log) {
   std::map<std::string, json::object> replicas;
-  json::error_code failure;
-  const auto parsed = json::parse(log_answer, failure);
-  if (failure || !parsed.is_object()) return replicas;
-  for (const auto& replica : array_in(parsed.as_object(), "replicas")) {
-    if (replica.is_object()) replicas[text_in(replica.as_object(), "node")] = replica.as_object();
-  }
-  return replicas;
-}
-
-void print_members(const json::object& cluster,
-                   const std::map<std::string, json::object>& replicas) {
+  for (const auto& one : objects_in(log, "replicas"))
+    replicas[text_in(one, "node")] = one;
   struct row {
     std::string node, state, role, lag, http, peer, zone;
   };
   std::vector<row> rows{{"NODE", "STATE", "ROLE", "LAG", "HTTP", "PEER", "ZONE"}};
-  for (const auto& member : array_in(cluster, "members")) {
-    if (!member.is_object()) continue;
-    const auto& one = member.as_object();
+  for (const auto& one : objects_in(cluster, "members")) {
     row line{text_in(one, "id"),   text_in(one, "state"), "-", "-", text_in(one, "http"),
              text_in(one, "peer"), text_in(one, "zone")};
     if (const auto found = replicas.find(line.node); found != replicas.end()) {
@@ -82,72 +62,60 @@ void print_members(const json::object& cluster,
   }
 }
 
-/// The log as described by the leader, which alone knows the progress of the others; if it does not
-/// answer, as described by the node that was asked.
-std::string log_as_leader_tells(net::log_client& client, const json::object& cluster,
-                                const global_options& global) {
+/// GET /v1/log from the leader, because only it knows the progress of all replicas. Falls back to
+/// the node of `client`. Empty if neither answers.
+json::object leaders_log(net::log_client& client, const json::object& cluster,
+                         const global_options& global) {
   const auto log = client.get("/v1/log");
   if (const auto& refused = client.failure().refused; !log && refused && refused->status == 403) {
     print_error("ROLE and LAG need the permission 'observe'");
   }
   if (!log) return {};
-  json::error_code failure;
-  const auto parsed = json::parse(*log, failure);
-  if (failure || !parsed.is_object()) return {};
-  const auto leader = text_in(parsed.as_object(), "leader");
-  if (leader == text_in(cluster, "node")) return *log;
-  for (const auto& member : array_in(cluster, "members")) {
-    if (!member.is_object() || text_in(member.as_object(), "id") != leader) continue;
+  const auto own = parse_object(*log).value_or(json::object());
+  const auto leader = text_in(own, "leader");
+  if (leader == text_in(cluster, "node")) return own;
+  for (const auto& member : objects_in(cluster, "members")) {
+    if (text_in(member, "id") != leader) continue;
     auto options = global;
     options.retry_s = 0;
     options.servers = (global.servers.starts_with("https:")  ? "https://"
                        : global.servers.starts_with("http:") ? "http://"
                                                              : "") +
-                      text_in(member.as_object(), "http");
+                      text_in(member, "http");
     options.timeout_s = std::min(options.timeout_s, 2.0);
     auto same_cluster = client_options_of(options);
     same_cluster.cluster_id = client.cluster_id();
     const auto other = net::log_client::open(std::move(same_cluster));
     if (!other) break;
-    if (const auto told = (*other)->get("/v1/log")) return *told;
+    if (const auto told = (*other)->get("/v1/log"))
+      return parse_object(*told).value_or(json::object());
   }
-  return *log;
+  return own;
 }
 
 int run_members(const cluster_options& options, const global_options& global) {
-  auto client = open_client(global);
-  if (!client) return exit_usage;
-  int code = exit_ok;
-  const auto answer =
-      ask_patiently(*client, global, code, [&] { return client->get("/v1/cluster"); });
-  if (!answer) return code;
-  if (options.output == "json") {
-    fmt::print("{}", *answer);
-    return exit_ok;
-  }
-  const auto cluster = parse(*answer);
-  if (!cluster) return exit_failed;
-  print_members(*cluster, replicas_of(log_as_leader_tells(*client, *cluster, global)));
-  return exit_ok;
+  return with_response(global, "/v1/cluster",
+                       [&](net::log_client& client, const std::string& body) {
+                         if (options.output == "json") {
+                           fmt::print("{}", body);
+                           return exit_ok;
+                         }
+                         const auto cluster = parse_response(body);
+                         if (!cluster) return exit_failed;
+                         print_members(*cluster, leaders_log(client, *cluster, global));
+                         return exit_ok;
+                       });
 }
 
-int run_version(const global_options& global) {
-  auto client = open_client(global);
-  if (!client) return exit_usage;
-  int code = exit_ok;
-  const auto answer =
-      ask_patiently(*client, global, code, [&] { return client->get("/v1/cluster"); });
-  if (!answer) return code;
-  const auto cluster = parse(*answer);
+int print_version(net::log_client&, const std::string& body) {
+  const auto cluster = parse_response(body);
   if (!cluster) return exit_failed;
   // Programs of version 1 do not report it.
   fmt::print("cluster version {}\n",
              cluster->contains("cluster_version") ? number(*cluster, "cluster_version") : "1");
   constexpr const char* k_row = "{:<12}  {:<7}  {:<8}  {}\n";
   fmt::print(k_row, "NODE", "STATE", "RELEASE", "MAX VERSION");
-  for (const auto& member : array_in(*cluster, "members")) {
-    if (!member.is_object()) continue;
-    const auto& one = member.as_object();
+  for (const auto& one : objects_in(*cluster, "members")) {
     fmt::print(k_row, text_in(one, "id"), text_in(one, "state"), text_in(one, "version"),
                number(one, "max_cluster_version"));
   }
@@ -161,17 +129,13 @@ void print_log(const json::object& log) {
              number(log, "next_position"));
   fmt::print("bytes           {} ({} live)\n", number(log, "bytes"), number(log, "live_bytes"));
   fmt::print("replicas\n");
-  for (const auto& replica : array_in(log, "replicas")) {
-    if (!replica.is_object()) continue;
-    const auto& one = replica.as_object();
+  for (const auto& one : objects_in(log, "replicas")) {
     fmt::print("  {:<12} {:<8} {:<10} position {} lag {}\n", text_in(one, "node"),
                text_in(one, "role"), text_in(one, "state"), number(one, "match_position"),
                number(one, "lag"));
   }
   fmt::print("segments\n");
-  for (const auto& segment : array_in(log, "segments")) {
-    if (!segment.is_object()) continue;
-    const auto& one = segment.as_object();
+  for (const auto& one : objects_in(log, "segments")) {
     const auto* sealed = one.if_contains("sealed");
     fmt::print("  from {:>14} to {:>14} {:>14} bytes  {}\n", number(one, "base_position"),
                number(one, "next_position"), number(one, "bytes"),
@@ -180,19 +144,15 @@ void print_log(const json::object& log) {
 }
 
 int run_log(const cluster_options& options, const global_options& global) {
-  auto client = open_client(global);
-  if (!client) return exit_usage;
-  int code = exit_ok;
-  const auto answer = ask_patiently(*client, global, code, [&] { return client->get("/v1/log"); });
-  if (!answer) return code;
-  if (options.output == "json") {
-    fmt::print("{}", *answer);
-    return exit_ok;
-  }
-  const auto log = parse(*answer);
-  if (!log) return exit_failed;
-  print_log(*log);
-  return exit_ok;
+  return with_response(global, "/v1/log", [&](net::log_client&, const std::string& body) {
+    if (options.output == "json") {
+      fmt::print("{}", body);
+      return exit_ok;
+    }
+    const auto log = parse_response(body);
+    if (log) print_log(*log);
+    return log ? exit_ok : exit_failed;
+  });
 }
 
 /// Requests a change and prints `done` on success. Not retried after an unknown outcome.
@@ -241,17 +201,13 @@ int run_leave(cluster_options options, const global_options& global) {
                             servers->size()));
     return exit_usage;
   }
-  auto client = open_client(global);
-  if (!client) return exit_usage;
-  int code = exit_ok;
-  const auto answer =
-      ask_patiently(*client, global, code, [&] { return client->get("/v1/cluster"); });
-  if (!answer) return code;
-  const auto cluster = parse(*answer);
-  if (!cluster) return exit_failed;
-  options.node = text_in(*cluster, "node");
-  client.reset();  // run_remove() opens its own
-  return run_remove(options, global);
+  const int code =
+      with_response(global, "/v1/cluster", [&](net::log_client&, const std::string& body) {
+        const auto cluster = parse_response(body);
+        if (cluster) options.node = text_in(*cluster, "node");
+        return cluster ? exit_ok : exit_failed;
+      });
+  return code == exit_ok ? run_remove(options, global) : code;
 }
 
 int run_add(const cluster_options& options, const global_options& global) {
@@ -268,23 +224,12 @@ int run_transfer(const cluster_options& options, const global_options& global) {
                     fmt::format("{} is now the leader.", options.node));
 }
 
-/// Node ids are used in paths without escaping.
 std::string check_node_id(const std::string& text) {
-  const auto plain = [](unsigned char c) {
-    return std::isalnum(c) != 0 || c == '.' || c == '_' || c == '-';
-  };
-  if (!text.empty() && text.size() <= 64 && std::all_of(text.begin(), text.end(), plain)) return {};
-  return fmt::format("invalid node id '{}'", text);
-}
-
-void add_output(CLI::App& command, cluster_options& options) {
-  command.add_option("--output,-o", options.output, "table or json")
-      ->check(CLI::IsMember({"table", "json"}))
-      ->capture_default_str();
+  return is_plain_name(text) ? "" : fmt::format("invalid node id '{}'", text);
 }
 
 void add_change_options(CLI::App& command, cluster_options& options) {
-  add_output(command, options);
+  add_output_option(command, options.output);
   command.add_option("--wait", options.wait_s, "Seconds to wait for the change")
       ->transform(whole_number(1, 60))
       ->capture_default_str();
@@ -307,12 +252,12 @@ void add_cluster_command(CLI::App& app, const global_options& global, int& code)
   auto options = std::make_shared<cluster_options>();
 
   auto* members = cluster->add_subcommand("members", "List members with their role, state and lag");
-  add_output(*members, *options);
+  add_output_option(*members, options->output);
   members->footer("Example:\n  cairn cluster members -o json | jq -r '.members[].id'\n");
   members->callback([options, &global, &code] { code = run_members(*options, global); });
 
   auto* log = cluster->add_subcommand("log", "Show the log's replicas, segments and size");
-  add_output(*log, *options);
+  add_output_option(*log, options->output);
   log->footer("Example:\n  cairn cluster log -o json | jq .leader\n");
   log->callback([options, &global, &code] { code = run_log(*options, global); });
 
@@ -321,7 +266,8 @@ void add_cluster_command(CLI::App& app, const global_options& global, int& code)
   version->footer(
       "The version rises by itself once all members are running and allow it.\n\nExample:\n  cairn "
       "cluster version\n");
-  version->callback([&global, &code] { code = run_version(global); });
+  version->callback(
+      [&global, &code] { code = with_response(global, "/v1/cluster", print_version); });
 
   auto* add = cluster->add_subcommand("add", "Add a node that was started with --join none");
   add_node(*add, *options, "Its --node-id");

@@ -3,6 +3,7 @@
 #include "storage/files/write_all.hpp"
 
 #include <algorithm>
+#include <cctype>
 #include <cerrno>
 #include <csignal>
 #include <cstdlib>
@@ -96,6 +97,20 @@ int report_failure(const net::log_client& client, const error& why, const global
         options.servers);
   }
   return code;
+}
+
+int with_response(const global_options& global, const std::string& target,
+                  const std::function<int(net::log_client&, const std::string& body)>& use) {
+  const auto client = open_client(global);
+  if (!client) return exit_usage;
+  const auto body = client->get(target);
+  return body ? use(*client, *body) : report_failure(*client, body.error(), global);
+}
+
+bool is_plain_name(std::string_view name) {
+  return !name.empty() && name.size() <= 64 && std::ranges::all_of(name, [](unsigned char c) {
+    return std::isalnum(c) != 0 || c == '.' || c == '_' || c == '-';
+  });
 }
 
 void end_without_reader() {

@@ -10,11 +10,11 @@
 #include <chrono>
 #include <cstdint>
 #include <cstdio>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
-#include <type_traits>
 
 namespace cairn::cli {
 
@@ -68,16 +68,13 @@ void print_error(std::string_view sentence);
 /// Prints why a call failed and what to do; returns the exit code.
 int report_failure(const net::log_client& client, const error& why, const global_options& options);
 
-/// Makes a call of `client`, which repeats it as long as --retry allows. nullopt: the error has
-/// been printed, and `code` is the exit code.
-template <class Ask>
-auto ask_patiently(net::log_client& client, const global_options& global, int& code, const Ask& ask)
-    -> std::optional<std::decay_t<decltype(*ask())>> {
-  auto answer = ask();
-  if (answer) return *std::move(answer);
-  code = report_failure(client, answer.error(), global);
-  return std::nullopt;
-}
+/// Sends a GET request with a new client, and prints any error. Passes a successful response to
+/// `use`. Returns the exit code.
+int with_response(const global_options& global, const std::string& target,
+                  const std::function<int(net::log_client&, const std::string& body)>& use);
+
+/// True if `name` can be a node id. Such names need no escaping in a URL.
+[[nodiscard]] bool is_plain_name(std::string_view name);
 
 /// From now on the process ends as soon as the reader of standard output exits (`cairn tail -f |
 /// head -1`), not only at the next write.

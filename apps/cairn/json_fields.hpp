@@ -5,16 +5,23 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <string_view>
+#include <vector>
 
 namespace cairn::cli {
+
+/// nullopt if `text` is not a JSON object.
+[[nodiscard]] std::optional<boost::json::object> parse_object(std::string_view text);
+/// The same, but prints an error that quotes the response.
+[[nodiscard]] std::optional<boost::json::object> parse_response(const std::string& text);
 
 /// The text of a member; "-" if it is missing, empty or not a string.
 [[nodiscard]] std::string text_in(const boost::json::object& object, boost::json::string_view name);
 /// nullopt if the member is missing or not an integer.
 [[nodiscard]] std::optional<std::uint64_t> number_in(const boost::json::object& object,
                                                      boost::json::string_view name);
-/// An empty array if the member is missing or not an array.
-[[nodiscard]] const boost::json::array& array_in(const boost::json::object& object,
-                                                 boost::json::string_view name);
+/// The objects in an array; none if the member is missing or not an array.
+[[nodiscard]] std::vector<boost::json::object> objects_in(const boost::json::object& object,
+                                                          boost::json::string_view name);
 
 }  // namespace cairn::cli

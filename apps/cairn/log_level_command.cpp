@@ -1,11 +1,10 @@
+#include "apps/cairn/choice.hpp"
 #include "apps/cairn/commands.hpp"
 #include "apps/cairn/json_fields.hpp"
 
 #include <algorithm>
-#include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>
 #include <boost/json/value.hpp>
-#include <cctype>
 #include <fmt/format.h>
 #include <vector>
 
@@ -109,44 +108,33 @@ int run_log_level(const log_level_options& options, const global_options& global
   const std::string scope = options.all_nodes       ? "?cluster=true"
                             : !options.node.empty() ? "?node=" + options.node
                                                     : "";
-  int code = exit_ok;
-  const auto answer = ask_patiently(*client, global, code, [&] {
-    if (options.level.empty()) return client->get("/v1/log-levels" + scope);
-    return client->change("PUT", "/v1/log-levels/" + options.component + scope,
-                          json::serialize(json::object{{"level", options.level}}));
-  });
-  if (!answer) return code;
+  const auto answer = options.level.empty()
+                          ? client->get("/v1/log-levels" + scope)
+                          : client->change("PUT", "/v1/log-levels/" + options.component + scope,
+                                           json::serialize(json::object{{"level", options.level}}));
+  if (!answer) return report_failure(*client, answer.error(), global);
   const bool one_component =
       options.level.empty() && !options.component.empty() && options.component != "all";
   if (options.output == "json" && !one_component) {
     fmt::print("{}", *answer);
     return exit_ok;
   }
-  json::error_code failure;
-  auto parsed = json::parse(*answer, failure);
-  if (failure || !parsed.is_object()) {
-    print_error("invalid response from the node: " + answer->substr(0, 200));
-    return exit_failed;
-  }
-  if (one_component && !keep_component(parsed.as_object(), options.component)) {
+  auto parsed = parse_response(*answer);
+  if (!parsed) return exit_failed;
+  if (one_component && !keep_component(*parsed, options.component)) {
     print_error(
         fmt::format("unknown component '{}'; see 'cairn log-level --help'", options.component));
     return exit_failed;
   }
   if (options.output == "json") {
-    fmt::print("{}\n", json::serialize(parsed));
+    fmt::print("{}\n", json::serialize(*parsed));
     return exit_ok;
   }
-  return print_levels(parsed.as_object(), options, global.quiet) ? exit_ok : exit_failed;
+  return print_levels(*parsed, options, global.quiet) ? exit_ok : exit_failed;
 }
 
-/// The word is used in URLs without escaping.
 std::string check_word(const std::string& word) {
-  const auto plain = [](unsigned char c) {
-    return std::isalnum(c) != 0 || c == '.' || c == '_' || c == '-';
-  };
-  if (!word.empty() && word.size() <= 64 && std::all_of(word.begin(), word.end(), plain)) return {};
-  return fmt::format("invalid name '{}'", word);
+  return is_plain_name(word) ? "" : fmt::format("invalid name '{}'", word);
 }
 
 }  // namespace
@@ -167,9 +155,7 @@ void add_log_level_command(CLI::App& app, const global_options& global, int& cod
                                 "Use this node instead of the one that --server names")
                    ->check(check_word);
   command->add_flag("--all-nodes", options->all_nodes, "Use all members")->excludes(node);
-  command->add_option("--output,-o", options->output, "table or json")
-      ->check(CLI::IsMember({"table", "json"}))
-      ->capture_default_str();
+  add_output_option(*command, options->output);
   command->footer(
       "Changes last until the node restarts. For permanent ones use 'cairnd --log-level'.\n\n"
       "Examples:\n"

@@ -7,12 +7,10 @@ namespace cairn::cli {
 namespace {
 
 int run_ready(const global_options& global) {
-  auto client = open_client(global);
-  if (!client) return exit_usage;
-  int code = exit_ok;
-  const auto answer = ask_patiently(*client, global, code, [&] { return client->get("/readyz"); });
-  if (answer && !global.quiet) fmt::print("{}\n", *answer);
-  return code;
+  return with_response(global, "/readyz", [&](net::log_client&, const std::string& body) {
+    if (!global.quiet) fmt::print("{}\n", body);
+    return exit_ok;
+  });
 }
 
 int run_joining(const global_options& global) {

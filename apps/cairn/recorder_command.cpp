@@ -20,13 +20,6 @@ struct recorder_options {
   bool force = false;
 };
 
-// Node ids (apps/config/config_values) need no escaping in a query; anything else is rejected.
-bool plain(const std::string& node) {
-  return node.find_first_not_of(
-             "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_") ==
-         std::string::npos;
-}
-
 // Returns an error text; empty: success.
 std::string write_file(const std::string& path, const std::string& bytes, bool force) {
   constexpr mode_t k_mode = 0644;
@@ -44,17 +37,16 @@ std::string write_file(const std::string& path, const std::string& bytes, bool f
 }
 
 int run_save(const recorder_options& options, const global_options& global) {
-  if (!plain(options.node)) {
+  if (!options.node.empty() && !is_plain_name(options.node)) {
     print_error(fmt::format("--node: invalid node id '{}'", options.node));
     return exit_usage;
   }
   auto client = open_client(global);
   if (!client) return exit_usage;
-  int code = exit_ok;
   const std::string target =
       options.node.empty() ? "/v1/recorder" : "/v1/recorder?node=" + options.node;
-  const auto bytes = ask_patiently(*client, global, code, [&] { return client->get(target); });
-  if (!bytes) return code;
+  const auto bytes = client->get(target);
+  if (!bytes) return report_failure(*client, bytes.error(), global);
   // Check the dump now, while it can still be fetched again.
   const auto dump = actors::decode_dump(as_byte_span(*bytes));
   if (!dump) {

@@ -1,3 +1,4 @@
+#include "apps/cairn/choice.hpp"
 #include "apps/cairn/commands.hpp"
 #include "apps/cairn/numbers.hpp"
 #include "apps/cairn/replay_printer.hpp"
@@ -144,9 +145,7 @@ void add_replay_command(CLI::App& app, const global_options&, int& code) {
   command->add_option("--from", options->from, "First step to show")->transform(whole_number(1));
   command->add_option("--until", options->until, "Last step to show")->transform(whole_number(1));
   command->add_flag("--step", options->wait, "Wait for Enter after each step");
-  command->add_option("--output,-o", options->output, "text, or json (one object per step)")
-      ->check(CLI::IsMember({"text", "json"}))
-      ->capture_default_str();
+  add_output_option(*command, options->output, "text, or json (one object per step)");
   command->footer(
       "Runs the Raft core with the recorded inputs, without contacting a node. '=>' lines say\n"
       "what changed and why, '->' lines show the core's outputs. The command reports the first\n"

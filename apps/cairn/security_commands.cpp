@@ -6,6 +6,7 @@
 #include "net/tls/certificate.hpp"
 #include "net/tls/watched_files.hpp"
 #include "storage/base/text.hpp"
+#include "storage/files/write_all.hpp"
 
 #include <charconv>
 #include <cstring>
@@ -68,8 +69,8 @@ std::chrono::seconds lifetime_of(std::string_view text) {
 status save_whole_file(const std::string& path, std::string_view text) {
   std::string temporary = path + ".XXXXXX";
   const int file = ::mkstemp(temporary.data());
-  errno = file < 0 ? errno : ENOSPC;  // a short write sets none
-  const bool saved = file >= 0 && ::write(file, text.data(), text.size()) == std::ssize(text) &&
+  if (file >= 0) errno = write_all(file, text);
+  const bool saved = file >= 0 && errno == 0 &&
                      ::fchmod(file, path.ends_with(".key") ? 0600 : 0644) == 0 &&
                      ::fsync(file) == 0 && ::rename(temporary.c_str(), path.c_str()) == 0;
   const std::string cause = std::strerror(errno);

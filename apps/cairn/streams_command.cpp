@@ -1,3 +1,4 @@
+#include "apps/cairn/choice.hpp"
 #include "apps/cairn/commands.hpp"
 #include "apps/cairn/numbers.hpp"
 #include "net/client/server_address.hpp"
@@ -154,12 +155,6 @@ int run_streams(streams_action action, const streams_options& options,
   return exit_ok;
 }
 
-void add_output(CLI::App& command, streams_options& options) {
-  command.add_option("--output,-o", options.output, "table or json")
-      ->check(CLI::IsMember({"table", "json"}))
-      ->capture_default_str();
-}
-
 void add_settings(CLI::App& command, streams_options& options) {
   const auto add = [&](const std::string& name, const char* kind, const unit_table& units,
                        const char* help) {
@@ -244,7 +239,7 @@ void add_streams_command(CLI::App& app, const global_options& global, int& code)
   for (auto* command : {&create, &set, &defaults})
     add_settings(*command, *options);
   for (auto* command : {&list, &describe, &cursors})
-    add_output(*command, *options);
+    add_output_option(*command, options->output);
   trim.add_option("--before-offset,--before", options->before_offset, "The first offset to keep")
       ->transform(whole_number(0))
       ->required();

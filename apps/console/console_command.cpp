@@ -1,4 +1,5 @@
 // `cairn console`: options and the link to a node.
+#include "apps/cairn/choice.hpp"
 #include "apps/cairn/commands.hpp"
 #include "apps/cairn/json_fields.hpp"
 #include "apps/cairn/numbers.hpp"
@@ -6,7 +7,6 @@
 #include "apps/console/observer.hpp"
 
 #include <algorithm>
-#include <boost/json/parse.hpp>
 #include <cstdlib>
 #include <fmt/format.h>
 #include <memory>
@@ -31,14 +31,10 @@ std::vector<std::string> find_peers(const global_options& global) {
   quick.retry_s = 0;
   const auto client = net::log_client::open(client_options_of(quick));
   const auto answer = client ? (*client)->get("/v1/cluster") : result<std::string>(client.error());
-  boost::json::error_code failure;
-  const auto cluster = answer ? boost::json::parse(*answer, failure) : boost::json::value();
-  if (!failure && cluster.is_object()) {
-    for (const auto& member : array_in(cluster.get_object(), "members")) {
-      if (!member.is_object()) continue;
-      const auto peer = text_in(member.get_object(), "peer");
-      const bool asked =
-          text_in(member.get_object(), "id") == text_in(cluster.get_object(), "node");
+  if (const auto cluster = answer ? parse_object(*answer) : std::nullopt) {
+    for (const auto& member : objects_in(*cluster, "members")) {
+      const auto peer = text_in(member, "peer");
+      const bool asked = text_in(member, "id") == text_in(*cluster, "node");
       if (peer != "-") found.insert(asked ? found.begin() : found.end(), peer);
     }
   }
@@ -120,9 +116,7 @@ void add_console_command(CLI::App& app, const global_options& global, int& code)
       ->type_name("COMMAND")
       ->allow_extra_args(false)
       ->take_all();
-  command->add_option("--output,-o", flags->output, "text or json (one document per command)")
-      ->check(CLI::IsMember({"text", "json"}))
-      ->capture_default_str();
+  add_output_option(*command, flags->output, "text or json (one document per command)");
   command->add_option("--timeout", flags->timeout_s, "Seconds to wait for an answer")
       ->check(decimal_number(0.05, 600.0))
       ->capture_default_str();

@@ -6,7 +6,6 @@
 #include "proto/cluster_version.hpp"
 
 #include <algorithm>
-#include <boost/json/parse.hpp>
 #include <charconv>
 #include <cmath>
 #include <fmt/format.h>
@@ -19,6 +18,7 @@ namespace {
 namespace json = boost::json;
 using backup::wall_clock_ms;
 using cli::number_in;
+using cli::objects_in;
 using cli::text_in;
 
 constexpr std::chrono::milliseconds k_member_timeout{5'000};
@@ -38,19 +38,9 @@ constexpr double k_backup_intervals_max = 1.5;
 result<json::object> get_object(net::log_client& client, const std::string& target) {
   const auto body = client.get(target);
   if (!body) return body.error();
-  json::error_code failed;
-  auto value = json::parse(*body, failed);
-  if (value.is_object()) return std::move(value.as_object());
+  if (auto object = cli::parse_object(*body)) return *std::move(object);
   return error{errc::corruption,
                fmt::format("{}{}: expected a JSON object", client.latest_server(), target)};
-}
-
-std::vector<json::object> objects_in(const json::object& parent, json::string_view name) {
-  std::vector<json::object> found;
-  for (const auto& one : cli::array_in(parent, name)) {
-    if (one.is_object()) found.push_back(one.as_object());
-  }
-  return found;
 }
 
 std::string seconds_text(double seconds) {

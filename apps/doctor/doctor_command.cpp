@@ -1,3 +1,4 @@
+#include "apps/cairn/choice.hpp"
 #include "apps/cairn/commands.hpp"
 #include "apps/console/screen.hpp"
 #include "apps/doctor/doctor.hpp"
@@ -84,9 +85,7 @@ void add_doctor_command(CLI::App& app, const global_options& global, int& code) 
       "Check this directory and its disk instead of the cluster");
   command->add_option("--node", options->node, "Run the node checks on this node only")
       ->excludes(directory);
-  command->add_option("--output,-o", options->output, "text or json")
-      ->check(CLI::IsMember({"text", "json"}))
-      ->capture_default_str();
+  add_output_option(*command, options->output);
   command->footer(
       "A cluster: leader, lag, versions, clocks, ports, disks, file limits, certificates and\n"
       "backups. Needs the permission 'observe'. With 'admin' and 'read' on all streams, it also\n"

@@ -185,7 +185,7 @@ void dump_on_failed_check::hook(std::string_view message) {
           : fmt::format("cairnd: could not write a flight recorder dump: {}\n",
                         path.error().detail);
   // Not through the logger, which may have failed itself.
-  (void)!::write(STDERR_FILENO, line.data(), line.size());
+  (void)write_all(STDERR_FILENO, line);
 }
 
 }  // namespace cairn::apps
