@@ -19,24 +19,14 @@ constexpr std::size_t k_siblings_shown_max = 20;
 constexpr std::size_t k_folded_ends = 2;
 constexpr std::size_t k_mailboxes_shown = 20;
 
-result<document> ask_actors(asker& ask, std::string_view name, const std::string& node, bool all) {
-  auto learned = ask.new_document(name);
+v1::InspectRequest actors_question() {
   v1::InspectRequest question;
   question.mutable_actors();
-  if (all) {
-    auto replies = ask.ask_these(node, question);
-    if (!replies) return replies.error();
-    learned.replies = *std::move(replies);
-    return learned;
-  }
-  auto one = ask.ask_one(node, question);
-  if (one.failure) return *one.failure;
-  learned.replies.push_back(std::move(one));
-  return learned;
+  return question;
 }
 
 result<document> ask_tree(asker& ask, const arguments& given) {
-  return ask_actors(ask, "tree", given.word(0), false);
+  return ask.from_one("tree", given.word(0), actors_question());
 }
 
 /// Draws a node's actors as a tree. Tolerates invalid answers: unknown parents are ignored, and no
@@ -133,15 +123,14 @@ std::string print_tree(const document& learned, const arguments& given, const sc
 }
 
 result<document> ask_actor(asker& ask, const arguments& given) {
-  auto learned = ask.new_document("actor");
   v1::InspectRequest question;
   question.mutable_actors()->set_actor(arguments::number(given.word(0), 0));
-  auto one = ask.ask_one(given.word(1), question);
-  if (one.failure) return *one.failure;
+  auto learned = ask.from_one("actor", given.word(1), question);
+  if (!learned) return learned;
+  const auto& one = learned->replies.front();
   if (one.answer.actors().actors().empty()) {
     return error{errc::not_found, fmt::format("{} has no actor {}", one.node, given.word(0))};
   }
-  learned.replies.push_back(std::move(one));
   return learned;
 }
 
@@ -172,7 +161,7 @@ std::string print_actor(const document& learned, const arguments& /*given*/, con
 }
 
 result<document> ask_mailbox(asker& ask, const arguments& given) {
-  return ask_actors(ask, "mailbox", given.word(0), true);
+  return ask.from_all("mailbox", given.word(0), actors_question());
 }
 
 std::string print_mailbox(const document& learned, const arguments& given, const screen& on) {

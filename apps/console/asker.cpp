@@ -86,10 +86,21 @@ std::vector<std::vector<reply>> asker::ask_together(
   return replies;
 }
 
-result<std::vector<reply>> asker::ask_all(const v1::InspectRequest& question) {
+result<document> asker::from_one(std::string_view command, const std::string& node,
+                                 const v1::InspectRequest& question) {
+  auto learned = new_document(command);
+  const auto& one = learned.replies.emplace_back(ask_one(node, question));
+  if (one.failure) return *one.failure;
+  return learned;
+}
+
+result<document> asker::from_all(std::string_view command, const std::string& node,
+                                 const v1::InspectRequest& question) {
+  if (!node.empty()) return from_one(command, node, question);
+  auto learned = new_document(command);
   const auto whom = members();
   if (!whom) return whom.error();
-  std::vector<reply> replies;
+  auto& replies = learned.replies;
   for (auto& of_one : ask_together(*whom, {question}))
     replies.push_back(std::move(of_one.front()));
   if (interrupted()) return error{errc::unavailable, "interrupted"};
@@ -97,15 +108,7 @@ result<std::vector<reply>> asker::ask_all(const v1::InspectRequest& question) {
   if (!replies.empty() && std::all_of(replies.begin(), replies.end(), failed)) {
     return *replies.front().failure;
   }
-  return replies;
-}
-
-result<std::vector<reply>> asker::ask_these(const std::string& node,
-                                            const v1::InspectRequest& question) {
-  if (node.empty()) return ask_all(question);
-  auto one = ask_one(node, question);
-  if (one.failure) return *one.failure;
-  return std::vector<reply>{std::move(one)};
+  return learned;
 }
 
 }  // namespace cairn::console

@@ -59,12 +59,14 @@ public:
                                               const v1::InspectRequest& question);
   /// As a reply. `node` empty: the linked node.
   [[nodiscard]] reply ask_one(const std::string& node, const v1::InspectRequest& question);
-  /// Asks all members known to the linked node in parallel (only the linked node if it has not
-  /// joined a cluster). Ordered by name. Fails if no node can be asked.
-  [[nodiscard]] result<std::vector<reply>> ask_all(const v1::InspectRequest& question);
-  /// Asks `node`, or all members if it is empty.
-  [[nodiscard]] result<std::vector<reply>> ask_these(const std::string& node,
-                                                     const v1::InspectRequest& question);
+  /// The document of `command` with the answer of `node` (empty: the linked one). Fails if there is
+  /// no answer.
+  [[nodiscard]] result<document> from_one(std::string_view command, const std::string& node,
+                                          const v1::InspectRequest& question);
+  /// The same, but an empty `node` asks all members in parallel (only the linked node if it has not
+  /// joined a cluster). Replies are ordered by name. Fails if no node answers.
+  [[nodiscard]] result<document> from_all(std::string_view command, const std::string& node,
+                                          const v1::InspectRequest& question);
 
   struct member {
     std::string id;

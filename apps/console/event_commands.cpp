@@ -86,13 +86,9 @@ std::string print_events(const document& learned, const arguments& given, const 
 // ---- metrics
 
 result<document> ask_metrics(asker& ask, const arguments& given) {
-  auto learned = ask.new_document("metrics");
   v1::InspectRequest question;
   question.mutable_metrics()->set_pattern(given.word(0));
-  auto one = ask.ask_one(given.value("--node"), question);
-  if (one.failure) return *one.failure;
-  learned.replies.push_back(std::move(one));
-  return learned;
+  return ask.from_one("metrics", given.value("--node"), question);
 }
 
 std::string labels_text(const v1::MetricSample& sample, std::string_view without) {

@@ -20,11 +20,7 @@ v1::InspectRequest log_question() {
 }
 
 result<document> ask_log(asker& ask, const arguments& given) {
-  auto learned = ask.new_document("log");
-  auto replies = ask.ask_these(given.value("--node"), log_question());
-  if (!replies) return replies.error();
-  learned.replies = *std::move(replies);
-  return learned;
+  return ask.from_all("log", given.value("--node"), log_question());
 }
 
 std::string print_log(const document& learned, const arguments& /*given*/, const screen& on) {
@@ -67,10 +63,7 @@ result<document> ask_streams(asker& ask, const arguments& given) {
   v1::InspectRequest question;
   question.mutable_streams()->set_prefix(given.word(0));
   question.mutable_streams()->set_after(given.value("--after"));
-  auto learned = ask.new_document("streams");
-  const auto& one = learned.replies.emplace_back(ask.ask_one(given.value("--node"), question));
-  if (one.failure) return *one.failure;
-  return learned;
+  return ask.from_one("streams", given.value("--node"), question);
 }
 
 std::string print_streams(const document& learned, const arguments& /*given*/, const screen& on) {
@@ -114,12 +107,10 @@ boost::json::value holds_json(const reply& from, std::uint64_t offset) {
 
 result<document> holds(asker& ask, const std::string& node, const std::string& offset,
                        std::string_view command) {
-  auto learned = ask.new_document(command);
-  auto replies = ask.ask_these(node, log_question());
-  if (!replies) return replies.error();
-  learned.replies = *std::move(replies);
-  auto& found = learned.extra["holds"].emplace_array();
-  for (const auto& one : learned.replies) {
+  auto learned = ask.from_all(command, node, log_question());
+  if (!learned) return learned;
+  auto& found = learned->extra["holds"].emplace_array();
+  for (const auto& one : learned->replies) {
     if (!one.failure) found.push_back(holds_json(one, arguments::number(offset, 0)));
   }
   return learned;
@@ -158,11 +149,7 @@ result<document> ask_segments(asker& ask, const arguments& given) {
   if (given.has("--holds")) {
     return holds(ask, given.value("--node"), given.value("--holds"), "segments");
   }
-  auto learned = ask.new_document("segments");
-  auto one = ask.ask_one(given.value("--node"), log_question());
-  if (one.failure) return *one.failure;
-  learned.replies.push_back(std::move(one));
-  return learned;
+  return ask.from_one("segments", given.value("--node"), log_question());
 }
 
 std::string print_segments(const document& learned, const arguments& given, const screen& on) {

@@ -18,13 +18,9 @@ std::string up_links(const v1::NodeFacts& facts) {
 }
 
 result<document> ask_nodes(asker& ask, const arguments& given) {
-  auto learned = ask.new_document("nodes");
   v1::InspectRequest question;
   question.mutable_node_facts();
-  auto replies = ask.ask_these(given.word(0), question);
-  if (!replies) return replies.error();
-  learned.replies = *std::move(replies);
-  return learned;
+  return ask.from_all("nodes", given.word(0), question);
 }
 
 std::string one_node(const reply& of, const document& learned, const screen& on) {
@@ -93,13 +89,9 @@ std::string print_nodes(const document& learned, const arguments& given, const s
 }
 
 result<document> ask_members(asker& ask, const arguments& given) {
-  auto learned = ask.new_document("members");
   v1::InspectRequest question;
   question.mutable_members();
-  auto one = ask.ask_one(given.word(0), question);
-  if (one.failure) return *one.failure;
-  learned.replies.push_back(std::move(one));
-  return learned;
+  return ask.from_one("members", given.word(0), question);
 }
 
 tint state_tint(const std::string& state) {

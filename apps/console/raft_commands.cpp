@@ -12,13 +12,9 @@ namespace {
 
 using align = table::align;
 result<document> ask_raft(asker& ask, const arguments& given) {
-  auto learned = ask.new_document("raft");
   v1::InspectRequest question;
   question.mutable_raft();
-  auto replies = ask.ask_these(given.value("--node"), question);
-  if (!replies) return replies.error();
-  learned.replies = *std::move(replies);
-  return learned;
+  return ask.from_all("raft", given.value("--node"), question);
 }
 
 tint tint_of_role(const std::string& role) {

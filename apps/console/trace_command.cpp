@@ -13,13 +13,9 @@ namespace {
 using align = table::align;
 
 result<document> ask_trace(asker& ask, const arguments& given) {
-  auto learned = ask.new_document("trace");
   v1::InspectRequest question;
   question.mutable_trace();
-  auto one = ask.ask_one(given.word(0), question);
-  if (one.failure) return *one.failure;
-  learned.replies.push_back(std::move(one));
-  return learned;
+  return ask.from_one("trace", given.word(0), question);
 }
 
 /// A bar from `begin` to `end` on a scale of `total`.
