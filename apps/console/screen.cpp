@@ -1,6 +1,7 @@
 #include "apps/console/screen.hpp"
 
 #include "storage/base/check.hpp"
+#include "storage/base/utf8.hpp"
 
 #include <algorithm>
 #include <charconv>
@@ -62,26 +63,6 @@ bool set_and_not_empty(const char* variable) {
 }
 
 }  // namespace
-
-std::size_t utf8_sequence_bytes(std::string_view text) {
-  const auto byte = [&](std::size_t at) { return static_cast<unsigned char>(text[at]); };
-  const unsigned char first = byte(0);
-  std::size_t size = 0;
-  if (first < 0x80) return 1;
-  if (first >= 0xc2 && first < 0xe0) size = 2;
-  if (first >= 0xe0 && first < 0xf0) size = 3;
-  if (first >= 0xf0 && first < 0xf5) size = 4;
-  if (size == 0 || text.size() < size) return 0;
-  for (std::size_t i = 1; i < size; ++i) {
-    if ((byte(i) & 0xc0) != 0x80) return 0;
-  }
-  // Rejects overlong forms, surrogates, and values above U+10FFFF.
-  if (first == 0xe0 && byte(1) < 0xa0) return 0;
-  if (first == 0xed && byte(1) >= 0xa0) return 0;
-  if (first == 0xf0 && byte(1) < 0x90) return 0;
-  if (first == 0xf4 && byte(1) >= 0x90) return 0;
-  return size;
-}
 
 std::string screen::paint(tint colour_of, std::string_view text) const {
   if (!colour || colour_of == tint::plain || text.empty()) return std::string(text);

@@ -27,9 +27,6 @@ struct screen {
 /// The screen of a descriptor, from its window size, COLUMNS, NO_COLOR, TERM and the locale.
 [[nodiscard]] screen screen_of(int descriptor);
 
-/// Length in bytes of the UTF-8 sequence at the start of `text`; 0: invalid. @pre not empty
-[[nodiscard]] std::size_t utf8_sequence_bytes(std::string_view text);
-
 /// Makes external text safe for a terminal: replaces control characters and invalid UTF-8 by '?',
 /// and without `utf8` everything but ASCII.
 [[nodiscard]] std::string printable(std::string_view bytes, bool utf8);

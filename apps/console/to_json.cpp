@@ -1,6 +1,6 @@
 #include "apps/console/to_json.hpp"
 
-#include "apps/console/screen.hpp"
+#include "storage/base/utf8.hpp"
 
 #include <algorithm>
 #include <cmath>

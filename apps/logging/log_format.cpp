@@ -1,6 +1,7 @@
 #include "apps/logging/log_format.hpp"
 
 #include "storage/base/text.hpp"
+#include "storage/base/utf8.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>
@@ -12,26 +13,11 @@ namespace cairn::apps {
 
 namespace {
 
-/// Length of the UTF-8 sequence at the start of `text`, 0 if invalid.
-std::size_t utf8_length(std::string_view text) {
-  const auto lead = static_cast<unsigned char>(text[0]);
-  const std::size_t length = lead < 0x80             ? 1
-                             : (lead & 0xe0) == 0xc0 ? 2
-                             : (lead & 0xf0) == 0xe0 ? 3
-                             : (lead & 0xf8) == 0xf0 ? 4
-                                                     : 0;
-  if (length == 0 || length > text.size()) return 0;
-  for (std::size_t i = 1; i < length; ++i) {
-    if ((static_cast<unsigned char>(text[i]) & 0xc0) != 0x80) return 0;
-  }
-  return length;
-}
-
 /// Escapes control characters as JSON does, and with `quotes` also `"` and `\`.
 void append_escaped(std::string& out, std::string_view text, bool quotes) {
   for (std::size_t i = 0; i < text.size();) {
     const auto c = static_cast<unsigned char>(text[i]);
-    const auto length = utf8_length(text.substr(i));
+    const auto length = utf8_sequence_bytes(text.substr(i));
     if (length == 0) {
       out += "\\ufffd";
       ++i;
