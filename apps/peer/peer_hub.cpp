@@ -8,15 +8,18 @@
 #include "net/peer/endpoint.hpp"
 #include "proto/cairn/v1/inspect.pb.h"
 #include "storage/base/log_line.hpp"
+#include "storage/base/repeat_limiter.hpp"
 
 #include <array>
 #include <atomic>
 #include <caf/send.hpp>
+#include <chrono>
 #include <fmt/format.h>
 #include <map>
 #include <mutex>
 #include <shared_mutex>
 #include <unistd.h>
+#include <variant>
 #include <vector>
 
 namespace cairn::apps {
@@ -136,7 +139,8 @@ private:
   void end_link(const link_ptr& which, const std::string& reason);
   void tell(const link& about, bool up, const std::string& reason);
   void note(link& about, frame_event what);
-  void say(few_lines& limit, std::string line);
+  enum class observer_line : std::uint8_t { connected, disconnected, cut };
+  void say(observer_line kind, const std::string& line);
   [[nodiscard]] bool permit(const peer_envelope& question);
   [[nodiscard]] bool take_from_observer(peer_envelope& envelope);
   void deliver(caf::mailbox_element_ptr message);
@@ -152,9 +156,7 @@ private:
   std::vector<caf::actor> watchers_;       // guarded by mutex_
 
   std::mutex lines_mutex_;
-  few_lines observer_came_;  // guarded by lines_mutex_
-  few_lines observer_went_;  // guarded by lines_mutex_
-  few_lines observer_cut_;   // guarded by lines_mutex_
+  repeat_limiter<std::monostate> observer_lines_{1};  // guarded by lines_mutex_
 
   std::shared_mutex routes_mutex_;
   std::map<route_key, caf::actor> routes_;  // guarded by routes_mutex_
@@ -307,16 +309,19 @@ void hub::lane_ready(const link_ptr& which) {
     tell(*which, true, {});
   }
   if (which->role == peer_role::observer)
-    return say(observer_came_, fmt::format("observer {} connected", which->node));
+    return say(observer_line::connected, fmt::format("observer {} connected", which->node));
 }
 
-/// A line about an observer.
-void hub::say(few_lines& limit, std::string line) {
-  {
-    const std::lock_guard lock(lines_mutex_);
-    line = limit.admit(std::move(line));
-  }
-  if (!line.empty()) config_.log(line);
+/// Scripts may connect observers very often, so each kind of line is logged once in ten seconds.
+void hub::say(observer_line kind, const std::string& line) {
+  const auto now = std::chrono::steady_clock::now().time_since_epoch();
+  std::unique_lock lock(lines_mutex_);
+  const auto [pass, suppressed] =
+      observer_lines_.ask(static_cast<std::uint64_t>(kind), now / std::chrono::milliseconds(1));
+  lock.unlock();
+  if (!pass) return;
+  config_.log(suppressed == 0 ? line
+                              : fmt::format("{} ({} similar lines suppressed)", line, suppressed));
 }
 
 void hub::note(link& about, frame_event what) {
@@ -343,9 +348,10 @@ void hub::end_link(const link_ptr& which, const std::string& reason) {
   endpoint_->link_lost(which->node, which->session);
   if (which->role == peer_role::observer) {
     // Observers disconnect all the time; only links that we cut need a reason.
-    return which->cut ? say(observer_cut_,
+    return which->cut ? say(observer_line::cut,
                             fmt::format("disconnected observer {}: {}", which->node, reason))
-                      : say(observer_went_, fmt::format("observer {} disconnected", which->node));
+                      : say(observer_line::disconnected,
+                            fmt::format("observer {} disconnected", which->node));
   }
   if (was_up) return;  // the watchers report it
   config_.log(fmt::format("unfinished link to node {} at {} ended: {}", which->node, which->address,

@@ -1,16 +1,12 @@
 #pragma once
-// Special rules for observers: which envelopes they may receive, how many of theirs may be pending,
-// and how much is logged about them.
+// Rules for observers: which envelopes they may receive, and how many of theirs may be pending.
 
 #include "actors/peer/peer_frame.hpp"
 #include "actors/wire/peer_envelope.hpp"
 
 #include <atomic>
-#include <chrono>
 #include <cstdint>
-#include <fmt/format.h>
 #include <memory>
-#include <string>
 #include <utility>
 
 namespace cairn::apps {
@@ -38,31 +34,6 @@ struct unread_ticket {
 
   std::shared_ptr<std::atomic<std::size_t>> unread;
   shared_bytes kept;
-};
-
-/// Scripts may connect observers very often, so each kind of line is logged once in ten seconds.
-/// Guarded by its owner's lock.
-class few_lines {
-public:
-  /// The line to log; empty: none.
-  std::string admit(std::string line) {
-    const auto now = std::chrono::steady_clock::now();
-    if (said_ && now - last_ < k_every) {
-      ++dropped_;
-      return {};
-    }
-    said_ = true;
-    last_ = now;
-    const auto dropped = std::exchange(dropped_, 0);
-    if (dropped == 0) return line;
-    return fmt::format("{} ({} similar lines suppressed)", line, dropped);
-  }
-
-private:
-  static constexpr std::chrono::seconds k_every{10};
-  bool said_ = false;
-  std::chrono::steady_clock::time_point last_;
-  std::uint64_t dropped_ = 0;
 };
 
 }  // namespace cairn::apps
