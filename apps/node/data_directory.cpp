@@ -20,8 +20,6 @@ constexpr std::int64_t k_meta_format = 3;
 /// Without cluster_version and recovering. Programs of version 1 refuse later formats, so this one
 /// is written as long as they may use the directory.
 constexpr std::int64_t k_meta_format_version_1 = 2;
-/// The format before clusters: no data id, no number.
-constexpr std::int64_t k_meta_format_single = 1;
 
 result<std::unique_ptr<storage::file>> open_or_create(storage::env& env, const std::string& path) {
   auto file = env.open(path, storage::open_mode::read_write);
@@ -49,7 +47,7 @@ result<node_identity> parse_meta(const std::string& path, std::string_view text)
     return damaged(e.description());
   }
   const auto format = table["format"].value<std::int64_t>();
-  if (!format || *format < k_meta_format_single || *format > k_meta_format) {
+  if (!format || *format < k_meta_format_version_1 || *format > k_meta_format) {
     return damaged(fmt::format("expected format {}; written by a newer version?", k_meta_format));
   }
   const auto text_at = [&](std::string_view key) {
@@ -62,11 +60,6 @@ result<node_identity> parse_meta(const std::string& path, std::string_view text)
                          .fresh = true};
   const auto number = table["number"].value<std::int64_t>().value_or(0);
   if (identity.node_id.empty()) return damaged("node_id is missing");
-  if (format == k_meta_format_single) {
-    if (identity.cluster_id.empty()) return damaged("cluster_id is missing");
-    identity.number = 1;
-    return identity;
-  }
   if (identity.data_id.empty()) return damaged("data_id is missing");
   if (number < 0 || (number > 0) == identity.cluster_id.empty()) {
     return damaged("number and cluster_id must be set together");
@@ -124,26 +117,6 @@ result<node_identity> new_identity(storage::env& env, const std::string& path,
       .node_id = node_id, .data_id = random_id(env), .cluster_id = {}, .number = 0, .fresh = true};
 }
 
-struct found_identity {
-  node_identity identity;
-  bool on_disk = false;  // exactly so
-};
-
-result<found_identity> find_identity(storage::env& env, const std::string& path,
-                                     const std::string& node_id) {
-  const auto meta = path + k_meta_name;
-  const auto text = storage::read_whole_file(env, meta, k_meta_bytes_max);
-  if (!text && text.code() != errc::not_found) return text.error();
-  auto identity = text ? parse_meta(meta, text->text()) : new_identity(env, path, node_id);
-  if (!identity) return identity.error();
-  found_identity found{.identity = *std::move(identity), .on_disk = text.ok()};
-  if (found.identity.data_id.empty()) {
-    found.identity.data_id = random_id(env);
-    found.on_disk = false;
-  }
-  return found;
-}
-
 }  // namespace
 
 result<data_directory> data_directory::open(storage::env& env, const std::string& path,
@@ -152,9 +125,13 @@ result<data_directory> data_directory::open(storage::env& env, const std::string
   if (auto made = env.make_directories(path); !made) return made.error();
   auto lock = env.lock_directory(path);
   if (!lock) return lock.error();
-  auto found = find_identity(env, path, node_id);
+  const auto meta = path + k_meta_name;
+  const auto text = storage::read_whole_file(env, meta, k_meta_bytes_max);
+  if (!text && text.code() != errc::not_found) return text.error();
+  bool on_disk = text.ok();
+  auto found = on_disk ? parse_meta(meta, text->text()) : new_identity(env, path, node_id);
   if (!found) return found.error();
-  auto& identity = found->identity;
+  node_identity& identity = *found;
   if (identity.node_id != node_id) {
     return error{errc::invalid_argument,
                  fmt::format("--node-id {}: the data directory {} belongs to node {}", node_id,
@@ -168,14 +145,14 @@ result<data_directory> data_directory::open(storage::env& env, const std::string
                              path, identity.cluster_version, version_max,
                              held ? "remove --max-cluster-version" : "run a newer cairnd")};
   }
-  const bool alone = how == first_start::alone && !found->on_disk;
+  const bool alone = how == first_start::alone && !on_disk;
   if (!identity.is_member() && (how == first_start::bootstrap || alone)) {
     identity.cluster_id = random_id(env);
     identity.number = 1;
     identity.cluster_version = version_max;
-    found->on_disk = false;
+    on_disk = false;
   }
-  if (!found->on_disk) {
+  if (!on_disk) {
     if (auto written = write_meta(env, path, identity); !written) return written.error();
   }
   keep_room_for_ports(env, path);

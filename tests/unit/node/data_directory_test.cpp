@@ -81,24 +81,6 @@ TEST_CASE("data directory: binding that is cut off leaves a joiner or a member")
   }
 }
 
-TEST_CASE("data directory: one of a single node is that of member 1 from now on") {
-  sim_env env;
-  env.put_file("/data/meta.toml",
-               as_byte_span("format = 1\nnode_id = \"n1\"\ncluster_id = \"abc\"\n"));
-  env.put_file("/data/logs/default/x", as_byte_span("records"));
-  node_identity first;
-  {
-    auto data = data_directory::open(env, "/data", "n1", first_start::join);
-    REQUIRE(data.ok());
-    first = data->identity();
-  }
-  CHECK(first.cluster_id == "abc");
-  CHECK(first.number == 1);
-  CHECK(first.data_id.size() == 32);
-  env.crash(testing::crash_keep::none);
-  CHECK(data_directory::open(env, "/data", "n1", first_start::alone)->identity() == first);
-}
-
 TEST_CASE("data directory: the cluster version never falls, and keeps older programs out") {
   sim_env env;
   const auto open = [&](std::uint32_t version_max) {
@@ -171,7 +153,7 @@ TEST_CASE("data directory: a start that is cut off at any write can be repeated"
 TEST_CASE("data directory: an identity that was lost or damaged is not made up") {
   sim_env env;
   REQUIRE(data_directory::open(env, "/data", "n1", first_start::alone).ok());
-  env.put_file("/data/meta.toml", as_byte_span("format = 1\nnode_id = \"n1\"\n"));
+  env.put_file("/data/meta.toml", as_byte_span("format = 2\nnode_id = \"n1\"\n"));
   CHECK(data_directory::open(env, "/data", "n1", first_start::alone).code() == errc::corruption);
   env.put_file("/data/meta.toml", as_byte_span("format = 4\n"));
   CHECK(data_directory::open(env, "/data", "n1", first_start::alone).code() == errc::corruption);
