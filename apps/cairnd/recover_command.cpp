@@ -109,8 +109,7 @@ std::string confirmation_code(const node_identity& node, const remains& found) {
 }
 
 void print_remains(const node_identity& node, const remains& found) {
-  std::string time;
-  append_utc(time, found.last_ms);
+  const std::string time = utc_text(found.last_ms);
   fmt::print("node           {}\ncluster        {}\n", node.node_id, node.cluster_id);
   for (const auto& member : actors::current_members(found.members, found.context)) {
     const bool votes = found.members.is_voter(raft::node_id(member.number));

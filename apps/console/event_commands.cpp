@@ -168,10 +168,10 @@ std::string print_metrics(const document& learned, const arguments& given, const
   const auto& from = learned.replies.front();
   std::string text;
   for (const auto& family : from.answer.metrics().families()) {
-    const auto room = on.columns == 0 ? 0 : on.columns;
     text += on.paint(tint::bold, printable(family.name(), on.utf8)) + "\n";
     text +=
-        on.paint(tint::dim, "  " + wrapped(printable(family.help(), on.utf8), room, 2, 2)) + "\n";
+        on.paint(tint::dim, "  " + wrapped(printable(family.help(), on.utf8), on.columns, 2, 2)) +
+        "\n";
     if (family.type() == "histogram") {
       text += histogram_text(family, on);
       continue;

@@ -127,7 +127,7 @@ status observer::impl::begin() {
     state.dial_failed(address,
                       http ? reason + " (is this the HTTP port? Use the peer port)" : reason);
   };
-  hub.log = config_.log ? config_.log : [](std::string_view) {};
+  hub.log = [](std::string_view) {};
   auto made = apps::make_peer_hub(std::move(hub));
   if (!made) return made.error();
   hub_ = std::move(*made);

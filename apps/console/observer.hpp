@@ -22,7 +22,6 @@ struct observer_config {
   /// Set to true to abort waiting calls (unavailable, "interrupted"). Must outlive the observer;
   /// may be null.
   const std::atomic<bool>* interrupted = nullptr;
-  std::function<void(std::string_view)> log;        ///< log of the link; null: none
   std::shared_ptr<const net::tls_credentials> tls;  ///< null: plain text
 };
 

@@ -65,7 +65,6 @@ public:
   explicit table(std::vector<column> columns) : columns_(std::move(columns)) {}
   /// @pre one cell per column
   void add(std::vector<cell> row);
-  [[nodiscard]] bool empty() const { return rows_.empty(); }
   /// The header and one line per row, each with a newline.
   [[nodiscard]] std::string text(const screen& on) const;
 

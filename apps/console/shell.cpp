@@ -205,18 +205,18 @@ int shell::run_top(const arguments& given) {
   }
   const bool live = io_.has_keys() && !options_.json;
   top_view view;
-  auto failure = view.sample(ask_);
+  auto sampled = view.sample(ask_);
   full_screen picture(io_, live);
   while (true) {
     if (!live) {
       // Rates need two samples.
-      if (failure) io_.wait_key(interval);
-      if (failure) failure = view.sample(ask_);
-      if (!failure) return fail(failure.error(), find_command("top"));
+      if (sampled) io_.wait_key(interval);
+      if (sampled) sampled = view.sample(ask_);
+      if (!sampled) return fail(sampled.error(), find_command("top"));
       if (options_.json) {
         print_json(view.json(ask_));
       } else {
-        io_.out(view.text(ask_, io_.on()));
+        io_.out(view.text(io_.on()));
       }
       return cli::exit_ok;
     }
@@ -226,14 +226,14 @@ int shell::run_top(const arguments& given) {
                                        duration_text(static_cast<std::uint64_t>(interval.count())),
                                        time_text(ask_.now_ms()), ask_.via())) +
             "\n");
-    if (failure) {
-      io_.out(view.text(ask_, io_.on()));
+    if (sampled) {
+      io_.out(view.text(io_.on()));
     } else {
-      io_.out(io_.on().paint(tint::red, printable(failure.error().detail, io_.on().utf8)) + "\n");
+      io_.out(io_.on().paint(tint::red, printable(sampled.error().detail, io_.on().utf8)) + "\n");
     }
     print_notices();
     if (ends(io_.wait_key(interval)) || ask_.interrupted()) return cli::exit_ok;
-    failure = view.sample(ask_);
+    sampled = view.sample(ask_);
   }
 }
 

@@ -63,7 +63,6 @@ private:
   console_io& io_;
   const options options_;
   bool done_ = false;
-  int depth_ = 0;  ///< nesting of watch
 };
 
 /// The exit code for a failed question.

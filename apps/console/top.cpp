@@ -104,7 +104,7 @@ std::vector<top_view::actor_row> top_view::busiest() const {
   return all;
 }
 
-std::string top_view::text(asker& /*ask*/, const screen& on) const {
+std::string top_view::text(const screen& on) const {
   table nodes({{"NODE"},
                {"ROLE"},
                {"TERM", align::right},

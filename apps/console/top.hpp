@@ -16,7 +16,7 @@ public:
   /// Asks every node. Fails if none answers.
   [[nodiscard]] status sample(asker& ask);
   /// Limits the rows to the height of a terminal.
-  [[nodiscard]] std::string text(asker& ask, const screen& on) const;
+  [[nodiscard]] std::string text(const screen& on) const;
   [[nodiscard]] boost::json::object json(asker& ask) const;
 
 private:

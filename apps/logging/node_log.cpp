@@ -171,9 +171,7 @@ void print_failed_check(const char* file, int line, const char* condition,
       file, line, condition, message);
   node_log_settings settings;
   if (const auto* log = present.load()) settings = log->settings;
-  const auto text = formatted(settings.format, told, settings.node_id,
-                              milliseconds_of(std::chrono::system_clock::now())) +
-                    "\n";
+  const auto text = line_of(settings, told);
   const auto deadline = clock::now() + k_crash_patience;
   static_cast<void>(
       write_all(settings.descriptor, text, [deadline] { return clock::now() >= deadline; }));

@@ -130,10 +130,6 @@ public:
   [[nodiscard]] const std::shared_ptr<actors::cluster_view>& cluster_view() const {
     return cluster_view_;
   }
-  /// The members; empty without a hub.
-  [[nodiscard]] const std::shared_ptr<actors::membership_view>& membership_view() const {
-    return membership_view_;
-  }
   [[nodiscard]] const std::shared_ptr<actors::admission_control>& admission() const {
     return admission_;
   }

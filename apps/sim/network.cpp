@@ -18,7 +18,6 @@ network::network(scheduler& time, std::uint64_t seed, std::uint64_t machine_coun
 }
 
 void network::send(packet p) {
-  ++sent_;
   const directed_link& l = link(p.from, p.to);
   if (l.cut || random_.below(100) < config_.loss_percent) return;
   const std::uint64_t bytes = p.head.size() + p.body.size();

@@ -56,7 +56,6 @@ public:
   [[nodiscard]] bool connected(std::uint64_t from, std::uint64_t to) const {
     return !links_[from * machine_count_ + to].cut;
   }
-  [[nodiscard]] std::uint64_t sent() const { return sent_; }
 
 private:
   struct directed_link {
@@ -77,7 +76,6 @@ private:
   network_config config_;
   receiver deliver_;
   std::vector<directed_link> links_;
-  std::uint64_t sent_ = 0;
 };
 
 }  // namespace cairn::sim

@@ -22,7 +22,6 @@ public:
 
   /// Equal for equal runs.
   [[nodiscard]] std::uint64_t hash() const { return hash_; }
-  [[nodiscard]] std::uint64_t count() const { return count_; }
   /// The last 200 events, one a line, oldest first. Node 0 is the world.
   [[nodiscard]] std::string text() const;
 
