@@ -14,7 +14,7 @@
 
 namespace cairn::sim {
 
-/// What an entry is, payload included.
+/// An entry, with a checksum instead of its payload.
 struct entry_facts {
   log_index index;
   term_id term;
@@ -33,18 +33,18 @@ public:
   durable_log(const testing::sim_env& disk, std::string directory)
       : disk_(disk), directory_(std::move(directory)) {}
 
-  /// Reads what has been added. The log was neither cut nor replaced since the last look.
+  /// Reads new entries. @pre the log was neither truncated nor replaced since the last call.
   void follow();
-  /// Reads all of it again.
+  /// Reads the whole log again.
   void reload();
 
-  /// Entries of one contiguous run, ascending.
+  /// In ascending order, without gaps.
   [[nodiscard]] const std::deque<entry_facts>& entries() const { return entries_; }
   [[nodiscard]] const entry_facts* find(log_index index) const;
   /// 0: no entry.
   [[nodiscard]] log_index last() const;
 
-  /// Where reading has come to, for messages.
+  /// The read position, for error messages.
   [[nodiscard]] std::string position_text() const;
 
 private:

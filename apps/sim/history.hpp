@@ -1,8 +1,8 @@
 #pragma once
-// What clients of one log asked for and what they were told: the input of the history checker.
+// The requests of a log's clients and the responses: the input of the history checker.
 //
-// Every record carries a value that no other record ever has. Times are of one clock; a call begins
-// after `invoked` and has ended before `responded`.
+// Every record has a unique value. All times come from one clock. A call begins after `invoked` and
+// ends before `responded`.
 
 #include <cstdint>
 #include <limits>
@@ -15,20 +15,20 @@ namespace cairn::sim {
 /// The end time of a call without a response.
 inline constexpr std::uint64_t k_never = std::numeric_limits<std::uint64_t>::max();
 
-/// What the client knows of its append.
+/// The outcome of an append, as the client knows it.
 enum class append_fate : std::uint8_t {
   ok,       ///< acknowledged at `base`
-  failed,   ///< certainly not done, now or later
-  unknown,  ///< done at any time after `invoked`, or never
+  failed,   ///< not stored, now or later
+  unknown,  ///< stored at any time after `invoked`, or never
 };
 
-/// One append of one record or of several that are stored together or not at all.
+/// An atomic append of one or more records.
 struct append_call {
   std::uint64_t invoked = 0;
-  std::uint64_t responded = k_never;  ///< looked at when the fate is ok
+  std::uint64_t responded = k_never;  ///< used only if the fate is ok
   append_fate fate = append_fate::unknown;
   std::vector<std::uint64_t> values;
-  std::uint64_t base = 0;  ///< offset of the first record; when ok
+  std::uint64_t base = 0;  ///< offset of the first record, if the fate is ok
 };
 
 struct seen_record {
@@ -37,14 +37,14 @@ struct seen_record {
   bool operator==(const seen_record&) const = default;
 };
 
-/// One read that has succeeded. Failed reads say nothing.
+/// A successful read. Failed reads are not recorded.
 struct read_call {
   std::uint64_t invoked = 0;
   std::uint64_t responded = 0;
   std::uint64_t from = 0;
-  std::vector<seen_record> records;  ///< promised to be from, from + 1, ...
-  /// The length of the log that came with the answer: exactly that at some moment between the two
-  /// times (linearizable), or at some moment before `responded` (not).
+  std::vector<seen_record> records;  ///< must have the offsets from, from + 1, ...
+  /// The length of the log in the response. The log had this length at some moment before
+  /// `responded`. For a linearizable read, that moment is also after `invoked`.
   std::optional<std::uint64_t> end;
   bool linearizable = false;
   /// A complete read of one node at the very end, with no other calls in flight.

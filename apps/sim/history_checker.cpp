@@ -8,7 +8,7 @@
 namespace cairn::sim {
 namespace {
 
-// Nothing is known of a time: earlier than every moment.
+// The lower bound of an unknown time.
 constexpr std::uint64_t k_before_all = 0;
 
 struct bound {
@@ -57,7 +57,7 @@ private:
     }
   }
 
-  // S1, S2, S3: one value an offset, one offset a value, and only what somebody has sent.
+  // Each offset has one value, each value has one offset, and a client has sent that value.
   void place(std::uint64_t offset, std::uint64_t value, const std::string& by) {
     if (found_) return;
     const auto source = origins_.find(value);
@@ -67,28 +67,28 @@ private:
     }
     if (source->second.call->fate == append_fate::failed) {
       return fail("origin",
-                  fmt::format("{} shows value {} at offset {}, which was reported as not done", by,
+                  fmt::format("{} shows value {} at offset {}, but its append was rejected", by,
                               value, offset));
     }
     const auto [at, first] = values_.try_emplace(offset, value);
     if (!first && at->second != value) {
-      return fail("agreement", fmt::format("offset {} holds {} and, says {}, {}", offset,
+      return fail("agreement", fmt::format("offset {} holds {}, but {} shows {}", offset,
                                            at->second, by, value));
     }
     const auto [where, once] = offsets_.try_emplace(value, offset);
     if (!once && where->second != offset) {
-      return fail("duplicate", fmt::format("value {} is at offset {} and, says {}, at {}", value,
+      return fail("duplicate", fmt::format("value {} is at offset {}, but {} shows it at {}", value,
                                            where->second, by, offset));
     }
     length_ = std::max(length_, offset + 1);
   }
 
-  // S4, S6.
+  // A read returns consecutive offsets, and none beyond the end that it reports.
   void note_read(const read_call& read) {
     std::uint64_t next = read.from;
     for (const seen_record& record : read.records) {
       if (record.offset != next) {
-        return fail("density", fmt::format("{} returned offset {} where {} belongs", read.where,
+        return fail("density", fmt::format("{} returned offset {}, expected {}", read.where,
                                            record.offset, next));
       }
       place(record.offset, record.value, read.where);
@@ -102,7 +102,7 @@ private:
     length_ = std::max(length_, *read.end);
   }
 
-  // S5: the records of an append are all present and adjacent, or all absent.
+  // The records of an append are all present and adjacent, or all absent.
   void complete_batches() {
     if (found_) return;
     const auto known = offsets_;
@@ -121,15 +121,16 @@ private:
         const bool torn = (at != values_.end() && at->second != other) ||
                           (where != offsets_.end() && where->second != base + i);
         if (torn) {
-          return fail("batch", fmt::format("value {} at offset {} is without its neighbour {}",
-                                           value, offset, other));
+          return fail("batch",
+                      fmt::format("value {} at offset {} is separated from value {} of its append",
+                                  value, offset, other));
         }
         place(base + i, other, "a batch");
       }
     }
   }
 
-  // The append that holds `offset` although it does not begin there.
+  // True if `offset` belongs to an append that begins before it.
   [[nodiscard]] bool inside_batch(std::uint64_t offset) const {
     const auto at = values_.find(offset);
     return at != values_.end() && origins_.at(at->second).position != 0;
@@ -145,7 +146,7 @@ private:
     }
   }
 
-  // S7, given that all reads agree: each node shows everything up to the same end.
+  // Each node must show all records up to the same end. Their values were compared earlier.
   void check_final_reads() {
     for (const read_call& read : history_.reads) {
       if (found_) return;
@@ -229,8 +230,9 @@ private:
     for (std::uint64_t i = 0; i < length_; ++i) {
       if (lo_[i].time > low.time) low = lo_[i];
       if (low.time < hi_[i].time) continue;
-      return fail(name_of(low, hi_[i]), fmt::format("offset {}: not there yet at {}, there at {}",
-                                                    i, low.time, hi_[i].time));
+      return fail(name_of(low, hi_[i]),
+                  fmt::format("offset {}: absent at time {}, but present at time {}", i, low.time,
+                              hi_[i].time));
     }
     check_holes();
   }
@@ -252,9 +254,10 @@ private:
     for (std::uint64_t i = 0; i < length_; ++i) {
       if (values_.contains(i)) continue;
       if (used == sent.size() || sent[used] >= hi_[i].time) {
-        return fail("hole", fmt::format("offset {} must be there at {}, but no append is left that "
-                                        "could have put a record there",
-                                        i, hi_[i].time));
+        return fail(
+            "hole",
+            fmt::format("offset {} must exist at time {}, but no append could have written it", i,
+                        hi_[i].time));
       }
       ++used;
     }
@@ -262,7 +265,7 @@ private:
 
   const history& history_;
   std::optional<violation> found_;
-  std::unordered_map<std::uint64_t, origin> origins_;         // of values
+  std::unordered_map<std::uint64_t, origin> origins_;         // by value
   std::unordered_map<std::uint64_t, std::uint64_t> values_;   // by offset
   std::unordered_map<std::uint64_t, std::uint64_t> offsets_;  // by value
   std::uint64_t length_ = 0;                                  // of the log, as far as known

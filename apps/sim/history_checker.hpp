@@ -1,20 +1,20 @@
 #pragma once
 // Checks that a history is linearizable. In general that is a search over all orders. For a log the
-// offsets give the order of the appends, and what remains are bounds on the moment at which each
-// record appeared:
+// offsets give the order of the appends. That leaves only bounds on the moment when each record
+// appeared:
 //
-//   lo[i]  latest time at which record i was certainly not there yet
-//   hi[i]  earliest time at which it certainly was
+//   lo[i]  latest time at which record i certainly did not exist
+//   hi[i]  earliest time at which it certainly existed
 //
-//   append of record i          lo[i] = its begin, hi[i] = its end if it was acknowledged
+//   append of record i          lo[i] = its start, hi[i] = its end if it was acknowledged
 //   read that saw length L      hi[L-1] = its end at the latest
-//   exact length e at a read    lo[e] = its begin at the earliest
+//   exact length e at a read    lo[e] = its start at the earliest
 //   records of one append       all get the highest lo and the lowest hi
 //
 // The history is linearizable exactly if, for every i, the highest lo of [0, i] is below the lowest
 // hi of [i, end). Two open intervals meet exactly if each begins before the other ends, and reads
-// of one length do not constrain each other, so nothing is lost by looking at bounds alone. A read
-// that is not linearizable shows a state of the past: it gives a hi and no lo.
+// of one length do not constrain each other, so checking the bounds is enough. A read that is not
+// linearizable shows an earlier state: it gives a hi and no lo.
 
 #include "apps/sim/history.hpp"
 

@@ -20,7 +20,7 @@ inline const std::string k_log_directory = "/data/log";
 /// The wall clock's time at the start of a run.
 inline constexpr unix_ms k_epoch_ms = 1'700'000'000'000;
 
-/// A bit on a disk that is not what was written, in a committed entry.
+/// A flipped bit in a committed entry on a disk.
 struct rotten_bit {
   log_index entry;
   std::string path;
@@ -42,32 +42,32 @@ struct machine {
 
   const raft::node_id node;
 
-  // Stays when the power goes.
+  // Survives a power cut.
   testing::sim_env disk;
   durable_log durable;
   raft::hard_state durable_state;
-  log_index sure_to;            // entries up to here must be found by the next start
+  log_index sure_to;            // the next start must find all entries up to here
   log_index durable_start;      // of the last snapshot installed, or of the log when it was opened
-  bool flipped = false;         // a bit of the disk is not what was written
-  bool ruined = false;          // and keeps the node from starting
+  bool flipped = false;         // a bit on the disk was flipped
+  bool ruined = false;          // that bit keeps the node from starting
   std::vector<rotten_bit> rot;  // not repaired yet
   generator random;
 
-  // A life of the process.
-  std::uint64_t life = 0;  // counts starts and ends; what belongs to an earlier life is void
+  // Lost when the process ends.
+  std::uint64_t life = 0;  // counts starts and stops; events of an earlier life are dropped
   std::unique_ptr<actors::log_store> store;
   std::shared_ptr<actors::flight_recorder> recorder;  // usually null
   std::unique_ptr<actors::replica> replica;
   std::unique_ptr<actors::stream_store> streams;
-  std::uint64_t streams_alarm = 0;             // only the latest counts
+  std::uint64_t streams_alarm = 0;             // number of the latest alarm; others are ignored
   std::unique_ptr<actors::log_repair> repair;  // null in runs without rot
   raft::core_status status;                    // after the last drive
   bool drive_due = false;
-  term_id relay_term;  // the term in which its first commit, as leader, cuts it off
+  term_id relay_term;  // as leader of this term, it is cut off at its first commit
   bool paused = false;
   std::vector<bool> links;  // as the process knows them, by machine
   std::vector<std::function<void()>> while_paused;
-  std::uint64_t disk_free_ns = 0;  // when the log's thread has done all it was told to
+  std::uint64_t disk_free_ns = 0;  // when the log's thread finishes its queued work
   std::shared_ptr<const raft::persist_batch> writing;
   // Failed on a full disk; will be retried. Its first steps may be on the disk.
   std::shared_ptr<const raft::persist_batch> unfinished;

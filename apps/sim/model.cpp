@@ -42,7 +42,7 @@ void model::apply(const raft::entry& e) {
   }
 }
 
-// Our clients use identities only in streams that are never deleted, and leave out no number.
+// Our clients use identities only in streams that are never deleted, and never skip a number.
 void model::append(const std::vector<proto::command>& write, std::uint64_t position,
                    unix_ms time_ms) {
   const auto& who = write[0].identity;

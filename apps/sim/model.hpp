@@ -40,13 +40,13 @@ public:
   };
 
   model();
-  /// The next committed entry.
+  /// Applies the next committed entry.
   void apply(const raft::entry& e);
 
   [[nodiscard]] log_index applied() const { return applied_; }
-  /// Also deleted streams. Null: there never was one with this id.
+  /// Also finds deleted streams. Null: no stream ever had this id.
   [[nodiscard]] const stream* find(std::uint64_t id) const;
-  /// Of the streams that exist.
+  /// The ids of the existing streams, by name.
   [[nodiscard]] const std::map<std::string, std::uint64_t>& ids() const { return ids_; }
   /// Null: it was never stored.
   [[nodiscard]] const model_record* find_value(std::uint64_t value) const;

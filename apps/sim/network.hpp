@@ -1,6 +1,6 @@
 #pragma once
-// The simulated network: every directed link has its own delay, loss, replay, cut and clog. What
-// goes in are the bytes that real nodes would send each other.
+// The simulated network: every directed link has its own delay, loss, replay, cut and clog. It
+// carries the same bytes that real nodes would send.
 
 #include "actors/wire/peer_envelope.hpp"
 #include "apps/sim/scheduler.hpp"
@@ -17,12 +17,12 @@ struct network_config {
   std::uint64_t delay_min_ns = 100'000;
   std::uint64_t delay_jitter_ns = 500'000;
   std::uint64_t loss_percent = 0;
-  std::uint64_t replay_percent = 0;  ///< of messages that come once more, later
+  std::uint64_t replay_percent = 0;  ///< of messages are delivered again later
   std::uint64_t replay_delay_ns = 500 * k_ns_per_ms;
 };
 
 struct packet {
-  std::uint64_t from = 0;  ///< positions of machines, from 0
+  std::uint64_t from = 0;  ///< index of a machine, from 0
   std::uint64_t to = 0;
   actors::peer_kind kind = actors::peer_kind::raft;
   shared_bytes head;
@@ -36,21 +36,21 @@ public:
   network(scheduler& time, std::uint64_t seed, std::uint64_t machine_count,
           const network_config& config, receiver deliver);
 
-  /// Lost, late, in another order or twice, as configured.
+  /// May lose, delay, reorder or duplicate the packet, as configured.
   void send(packet p);
 
   void cut(std::uint64_t from, std::uint64_t to) { link(from, to).cut = true; }
-  /// Delays the link's messages until then, and delivers them together.
+  /// Delays the link's messages until `until_ns`, and delivers them together.
   void clog(std::uint64_t from, std::uint64_t to, std::uint64_t until_ns) {
     link(from, to).clogged_until_ns = until_ns;
   }
-  /// Packets from this size on are lost, smaller ones arrive. 0: none is.
+  /// Drops packets of at least `bytes`. 0: drops none.
   void lose_large(std::uint64_t from, std::uint64_t to, std::uint64_t bytes) {
     link(from, to).lost_from_bytes = bytes;
   }
-  /// Only messages between machines of one side pass. `one_way`: those from side 0 pass anyway.
+  /// Cuts the links between machines on different sides. With `one_way`, side 0 can still send.
   void partition(const std::vector<std::uint64_t>& sides, bool one_way);
-  /// All links as at the start; `calm`: without loss and replay, and quick, from now on.
+  /// Ends all cuts and clogs. With `calm`, also ends loss, replay and long delays.
   void heal(bool calm);
 
   [[nodiscard]] bool connected(std::uint64_t from, std::uint64_t to) const {

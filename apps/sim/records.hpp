@@ -1,4 +1,4 @@
-// What the simulated clients write: a number that no other record has, and filler derived from it.
+// The records of simulated clients: a unique number, and filler derived from it.
 #pragma once
 
 #include "proto/record_codec.hpp"

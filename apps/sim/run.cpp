@@ -16,8 +16,8 @@ seed_result run_seed(std::uint64_t seed, std::uint64_t nodes, const swarm_tweak&
 
 std::string failure_text(std::uint64_t seed, std::uint64_t nodes, const seed_result& result) {
   return fmt::format(
-      "{}\n\nWhat was drawn:\n{}\n\nThe last events (time, who, what, numbers):\n{}\n"
-      "seed {} breaks a promise: {}\n"
+      "{}\n\nParameters:\n{}\n\nThe last events (time, who, what, numbers):\n{}\n"
+      "seed {} violates a guarantee: {}\n"
       "repeat it: cairn sim --seed {}{}\n",
       result.report.broken, result.config.text(), result.report.last_events, seed,
       result.report.broken, seed, nodes == 0 ? "" : fmt::format(" --nodes {}", nodes));

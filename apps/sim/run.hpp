@@ -17,7 +17,7 @@ struct seed_result {
   [[nodiscard]] bool ok() const { return report.broken.empty(); }
 };
 
-/// Changes what was drawn; for tests that favour something.
+/// Changes the random parameters, for tests that need a particular fault.
 using swarm_tweak = std::function<void(swarm&)>;
 
 /// `nodes`: 3 to 7, or 0: drawn from the seed.

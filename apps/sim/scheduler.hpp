@@ -1,6 +1,5 @@
 #pragma once
-// Virtual time: one queue of what is to happen, in order of (time, order). Whatever is due at the
-// same moment happens in an order drawn from the seed.
+// Virtual time: a queue of future events. The seed determines the order of simultaneous events.
 
 #include "storage/sim/sim_random.hpp"
 
@@ -36,7 +35,7 @@ public:
     queue_.push({now_ns_ + delay_ns, random_.next() >> 32U, ++last_number_, slot});
   }
 
-  /// Runs what comes next. False: nothing before `end_ns`, where the clock then stands.
+  /// Runs the next event. If none is due before `end_ns`, sets the clock to it and returns false.
   bool run_one(std::uint64_t end_ns) {
     if (queue_.empty() || queue_.top().time_ns >= end_ns) {
       now_ns_ = end_ns;

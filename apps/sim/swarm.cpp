@@ -12,7 +12,7 @@ public:
   std::uint64_t between(std::uint64_t least, std::uint64_t most) {
     return least + random_.below(most - least + 1);
   }
-  /// Nothing in all but one of `n` runs.
+  /// Like between() in one of `n` runs; otherwise 0.
   std::uint64_t sometimes(std::uint64_t n, std::uint64_t least, std::uint64_t most) {
     return random_.one_in(n) ? between(least, most) : 0;
   }
@@ -77,7 +77,7 @@ void draw_work(swarm& s, testing::sim_random& random) {
   s.trim_ms = d.sometimes(3, 500, 4000);
 }
 
-// Leaders that come and go with entries half replicated (paper, figure 8).
+// Leaders change often, while their entries are partly replicated (Raft paper, figure 8).
 void make_coups(swarm& s, testing::sim_random& random) {
   dice d(random);
   s.small_windows = true;
@@ -101,7 +101,7 @@ void draw_identities(swarm& s, testing::sim_random& random) {
   s.give_up_percent = d.between(0, 30);
 }
 
-// Likewise. Members that come and go could leave a majority of wrong clocks.
+// Likewise. Membership changes could leave a majority of wrong clocks.
 void draw_clocks(swarm& s, testing::sim_random& random) {
   dice d(random);
   if (s.member_ms == 0 && random.one_in(3)) {
@@ -156,7 +156,7 @@ std::string swarm::text() const {
       nodes, voters, segment_bytes, small_windows, append_bytes, net.delay_min_ns / 1000,
       (net.delay_min_ns + net.delay_jitter_ns) / 1000, net.loss_percent, net.replay_percent,
       net.replay_delay_ns / k_ns_per_ms, disk_delay_us, mailbox_us);
-  text += "\nevery ms:";
+  text += "\nmean intervals in ms:";
   const auto interval = [&text](const char* name, std::uint64_t value) {
     if (value != 0) text += fmt::format(" {} {}", name, value);
   };

@@ -1,6 +1,6 @@
 #pragma once
-// Which faults exist in a run and how often, all drawn from the seed: a run in which everything
-// happens all the time finds less than many runs with a few things each.
+// The parameters of a run, all drawn from the seed (swarm testing). Many runs with a few kinds of
+// fault each find more bugs than runs with all faults at once.
 
 #include "apps/sim/network.hpp"
 #include "storage/sim/sim_random.hpp"
@@ -13,47 +13,47 @@ namespace cairn::sim {
 /// Intervals are mean times between events, in virtual milliseconds; 0: never.
 struct swarm {
   std::uint64_t nodes = 3;          ///< machines
-  std::uint64_t voters = 3;         ///< the first voters are the first of these
-  std::uint64_t fault_ms = 20'000;  ///< how long things go wrong
+  std::uint64_t voters = 3;         ///< this many machines start as voters
+  std::uint64_t fault_ms = 20'000;  ///< how long faults are injected
 
   network_config net;
   std::uint64_t disk_delay_us = 500;  ///< of a write and its sync, at most
-  std::uint64_t mailbox_us = 50;      ///< until a node looks at what has arrived, at most
+  std::uint64_t mailbox_us = 50;      ///< until a node handles a message, at most
 
-  std::uint64_t power_cut_ms = 0;  ///< what was not synced may be lost, torn, or reordered
-  std::uint64_t kill_ms = 0;       ///< the process alone dies
-  std::uint64_t all_percent = 0;   ///< of these two hit all machines at once
+  std::uint64_t power_cut_ms = 0;  ///< unsynced writes may be lost, torn, or reordered
+  std::uint64_t kill_ms = 0;       ///< the process dies; the disk keeps all writes
+  std::uint64_t all_percent = 0;   ///< of power cuts and kills hit all machines at once
   std::uint64_t down_ms = 2'000;   ///< how long a machine stays down, at most
   std::uint64_t pause_ms = 0;      ///< a process pauses, then resumes
   std::uint64_t partition_ms = 0;
-  std::uint64_t isolate_ms = 0;  ///< the leader alone is cut off, sometimes one way only
+  std::uint64_t isolate_ms = 0;  ///< the leader is cut off, sometimes one way only
   std::uint64_t clog_ms = 0;
   std::uint64_t large_loss_ms = 0;  ///< a machine's large packets are lost, its small ones arrive
-  std::uint64_t coup_percent = 0;   ///< new leaders that are cut off at once or soon
-  /// New leaders that are cut off at once or when they first commit, while the one that was cut off
-  /// before comes back.
+  std::uint64_t coup_percent = 0;   ///< of new leaders are cut off at once or soon
+  /// Share of new leaders that are cut off at once or at their first commit. All other links are
+  /// restored at that moment.
   std::uint64_t relay_percent = 0;
 
   std::uint64_t sync_error_ms = 0;  ///< a sync or a write fails once
   std::uint64_t disk_full_ms = 0;
-  std::uint64_t disk_hang_ms = 0;    ///< a disk stands still for some seconds
+  std::uint64_t disk_hang_ms = 0;    ///< a disk hangs for a few seconds
   std::uint64_t bit_flip_ms = 0;     ///< on the disk of a machine that is down
   std::uint64_t recorder_bytes = 0;  ///< not 0: each core is recorded, and replayed when it stops
-  std::uint64_t rot_ms = 0;          ///< under a running node, while another one has a good copy
+  std::uint64_t rot_ms = 0;          ///< a bit flips on a running node; another has a good copy
   std::uint64_t clock_jump_ms = 0;
   /// The clocks of this many machines, fewer than half of the voters, are wrong by up to a year or
   /// in 1970, from the start or later. 0: any clock jumps by up to an hour.
   std::uint64_t wrong_clocks = 0;
   bool true_time = true;                 ///< the clocks of a majority are always right
-  std::uint64_t clock_skew_percent = 0;  ///< a node's ticks are that much too long or too short
+  std::uint64_t clock_skew_percent = 0;  ///< a node's ticks are up to this much too long or short
 
   std::uint64_t member_ms = 0;
   std::uint64_t transfer_ms = 0;
-  std::uint64_t trim_ms = 0;       ///< retention is looked after
-  std::uint64_t retention_ms = 0;  ///< what is older expires; 0: by size
+  std::uint64_t trim_ms = 0;       ///< retention is checked
+  std::uint64_t retention_ms = 0;  ///< older records expire; 0: retention by size
 
   std::uint64_t streams = 1;
-  std::uint64_t lasting_streams = 1;  ///< the first of them are never deleted
+  std::uint64_t lasting_streams = 1;  ///< this many streams are never deleted
   std::uint64_t manage_ms = 0;        ///< a stream is created, configured, trimmed or deleted
   std::uint64_t durable_ms = 0;       ///< a command of the Durable Streams protocol
 
@@ -64,18 +64,18 @@ struct swarm {
   std::uint64_t record_bytes_max = 200;
   std::uint64_t conditional_percent = 10;   ///< of appends
   std::uint64_t identity_percent = 0;       ///< of appends have a key or a producer's number
-  std::uint64_t give_up_percent = 10;       ///< of these are not tried again when unanswered
+  std::uint64_t give_up_percent = 10;       ///< of these are not retried after a lost response
   std::uint64_t read_percent = 40;          ///< of calls
   std::uint64_t linearizable_percent = 50;  ///< of reads
   std::uint64_t leader_percent = 50;        ///< of calls go to the leader, others anywhere
 
   bool small_windows = false;      ///< messages and windows of a few entries
-  std::uint64_t append_bytes = 0;  ///< of one message, if so
+  std::uint64_t append_bytes = 0;  ///< limit per message, with small_windows
   std::uint64_t segment_bytes = 16 * 1024;
 
-  /// `nodes`: 3 to 7, or 0: drawn too.
+  /// `nodes`: 3 to 7, or 0: drawn from the seed.
   [[nodiscard]] static swarm draw(testing::sim_random& random, std::uint64_t nodes);
-  /// Name and value of everything that is not zero, in a few lines.
+  /// The parameters in a few lines, without the faults that are off.
   [[nodiscard]] std::string text() const;
 };
 

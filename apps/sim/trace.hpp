@@ -1,5 +1,5 @@
 #pragma once
-// What has happened: a hash over all of it, and the last events for people.
+// The events of a run: a hash of all of them, and the latest ones for the report.
 
 #include <array>
 #include <cstdint>
@@ -10,7 +10,7 @@ namespace cairn::sim {
 
 class trace {
 public:
-  /// `what` is static text; the numbers mean what it says.
+  /// `what` is static text that names the event and its numbers.
   void add(std::uint64_t time_ns, std::uint64_t node, std::string_view what, std::uint64_t a = 0,
            std::uint64_t b = 0, std::uint64_t c = 0) {
     for (const std::uint64_t part : {time_ns, node, a, b, c})
@@ -22,7 +22,7 @@ public:
 
   /// Equal for equal runs.
   [[nodiscard]] std::uint64_t hash() const { return hash_; }
-  /// The last 200 events, one a line, oldest first. Node 0 is the world.
+  /// The last 200 events, one per line, oldest first. Node 0 is the world.
   [[nodiscard]] std::string text() const;
 
 private:

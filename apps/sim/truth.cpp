@@ -10,7 +10,7 @@ namespace cairn::sim {
 std::string truth::saw_entries(raft::node_id node, const durable_log& disk, log_index from) {
   if (disk.entries().empty()) return {};
   log_index index = std::max(from, disk.entries().front().index);
-  // What stands before the first entry kept is unknown.
+  // The predecessor of the first entry on the disk is unknown.
   if (index == disk.entries().front().index && index.value() > 1) index = index.next();
   for (; index <= disk.last(); index = index.next()) {
     const entry_facts& entry = *disk.find(index);
@@ -21,8 +21,8 @@ std::string truth::saw_entries(raft::node_id node, const durable_log& disk, log_
     if (first || (known->second.entry == entry && known->second.term_before == term_before)) {
       continue;
     }
-    return fmt::format("log matching: node {} has another entry ({}, {}) than others", node.value(),
-                       index.value(), entry.term.value());
+    return fmt::format("log matching: entry ({}, {}) of node {} differs from other copies",
+                       index.value(), entry.term.value(), node.value());
   }
   return {};
 }
@@ -52,7 +52,7 @@ std::string truth::saw_leader(const raft::core& core) {
   if (!first) return {};
   for (log_index i = core.log().start().index.next(); i <= committed(); i = i.next()) {
     if (core.log().term_of(i) == committed_[i.value() - 1].term) continue;
-    // A candidate that was paused may learn that it had won when a later leader has long committed.
+    // A paused candidate may learn of its victory long after a later leader has committed entries.
     if (committed_in_[i.value() - 1] >= core.term()) continue;
     return fmt::format("leader completeness: {} leads in term {} without committed entry {}",
                        core.leader().value(), core.term().value(), i.value());

@@ -1,6 +1,6 @@
 #pragma once
-// The global view: every entry ever made, every vote, every leader, what is committed. The
-// guarantees of Raft (paper, figure 3) are checked against it and the durable images of the disks.
+// The global view: all entries, votes, leaders and commits of a run. The guarantees of Raft (paper,
+// figure 3) are checked against this view and the durable images of the disks.
 //
 // Every saw_ function returns the violated guarantee, or an empty string.
 
@@ -21,14 +21,14 @@ public:
   /// written).
   [[nodiscard]] std::string saw_entries(raft::node_id node, const durable_log& disk,
                                         log_index from);
-  /// A node's disk has this term and vote. One vote in a term, also over restarts.
+  /// A node's disk has this term and vote. It may vote once per term, even across restarts.
   [[nodiscard]] std::string saw_state(raft::node_id node, const raft::hard_state& state);
-  /// A node leads. Election safety; leader completeness: it has what was committed in earlier terms
-  /// (paper 5.2, 5.4).
+  /// A node is the leader. Checks election safety, and leader completeness: it has all entries
+  /// committed in earlier terms (paper 5.2, 5.4).
   [[nodiscard]] std::string saw_leader(const raft::core& core);
-  /// A node has committed (from, core.commit_index()]. State machine safety (paper 5.4), and
-  /// committed means durable on a quorum, of the configuration in force now or, as both can have
-  /// changed at once, of the one `before`. `disks` by node.
+  /// A node has committed (from, core.commit_index()]. Checks state machine safety (paper 5.4), and
+  /// that the entries are durable on a quorum. The configuration may have changed in the same step,
+  /// so a quorum of the one `before` also counts.
   [[nodiscard]] std::string saw_commit(const raft::core& core, log_index from,
                                        const raft::configuration& before,
                                        const std::map<raft::node_id, const durable_log*>& disks);
@@ -56,7 +56,7 @@ private:
   std::map<std::pair<raft::node_id, term_id>, raft::node_id> votes_;
   std::map<raft::node_id, term_id> terms_;
   std::vector<entry_facts> committed_;  // of index i + 1
-  std::vector<term_id> committed_in_;   // the term in which a leader knew it first
+  std::vector<term_id> committed_in_;   // the term in which each entry was committed
 };
 
 }  // namespace cairn::sim

@@ -8,7 +8,7 @@
 namespace cairn::sim {
 namespace {
 
-/// Once all is well: elect, commit, converge.
+/// After the faults stop, the group must elect a leader, commit and converge within this time.
 constexpr std::uint64_t k_liveness_ns = 60 * k_ns_per_s;
 /// A running node answers every append, read and request within this time.
 constexpr std::uint64_t k_answer_ns = 30 * k_ns_per_s;
@@ -27,7 +27,7 @@ world::world(std::uint64_t seed, const swarm& config)
     machines_.push_back(std::make_unique<machine>(random_.next(), raft::node_id(i + 1)));
     const std::uint64_t skew = random_.below(2 * config.clock_skew_percent + 1);
     machines_.back()->tick_ns =
-        500'000 * (100 + skew - config.clock_skew_percent);  // 50 ms and a little
+        500'000 * (100 + skew - config.clock_skew_percent);  // 50 ms, skewed
   }
   // Membership changes are not combined with permanent damage to a minority.
   flips_max_ = config.member_ms == 0 ? (config.voters - 1) / 2 : 0;
@@ -61,7 +61,7 @@ actors::replica_config world::replica_config(std::uint64_t index) const {
   config.core.self = machines_[index]->node;
   config.tick_ns = 50'000'000;
   if (!swarm_.small_windows) return config;
-  // Down to one entry a message, one message at a time.
+  // Down to one entry per message, and one message in flight.
   config.core.append_bytes_max = swarm_.append_bytes;
   config.core.peer_window_bytes = 3 * swarm_.append_bytes;
   config.core.window_bytes_max = 2000;
@@ -92,7 +92,7 @@ void world::bootstrap() {
     set_clocks(m);
     if (i < swarm_.voters) {
       auto store = open_store(m.disk);
-      if (!store) return fail(i, "cannot make a log: " + store.error().detail);
+      if (!store) return fail(i, "cannot create a log: " + store.error().detail);
       const status done = (*store)->write(batch);
       if (!done) return fail(i, "cannot write the first entry: " + done.error().detail);
       m.durable.reload();
@@ -169,7 +169,7 @@ run_report world::run() {
 }
 
 void world::calm_down() {
-  note(k_world, "all is well from now on");
+  note(k_world, "faults stop");
   faults_ = false;
   swarm_.disk_delay_us = std::min<std::uint64_t>(swarm_.disk_delay_us, 3000);
   swarm_.down_ms = 1;
@@ -236,17 +236,18 @@ void world::check_disks() {
     if (!m->up() || m->writing || m->unfinished) continue;
     const auto copy = m->disk.clone_durable(seed_);
     const auto opened = open_store(*copy);
-    if (!opened) return fail(m->node.value() - 1, "would not start: " + opened.error().detail);
+    if (!opened) return fail(m->node.value() - 1, "could not restart: " + opened.error().detail);
     if (const auto streams = (*opened)->load_streams(); !streams && !m->flipped)
-      return fail(m->node.value() - 1, "would not start: " + streams.error().detail);
+      return fail(m->node.value() - 1, "could not restart: " + streams.error().detail);
     const auto found = (*opened)->boot_state();
-    if (!found) return fail(m->node.value() - 1, "would not start: " + found.error().detail);
+    if (!found) return fail(m->node.value() - 1, "could not restart: " + found.error().detail);
     const raft::boot_state& boot = *found;
     if (boot.last != m->status.durable || boot.next_offset != m->status.next_offset) {
-      return fail(m->node.value() - 1,
-                  fmt::format("would start with entry {}, offset {}; its last is {}, offset {}",
-                              boot.last.value(), boot.next_offset.value(),
-                              m->status.durable.value(), m->status.next_offset.value()));
+      return fail(
+          m->node.value() - 1,
+          fmt::format("would restart at entry {}, position {}, not at entry {}, position {}",
+                      boot.last.value(), boot.next_offset.value(), m->status.durable.value(),
+                      m->status.next_offset.value()));
     }
   }
 }

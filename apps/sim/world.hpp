@@ -1,7 +1,6 @@
 #pragma once
-// A cluster in one thread: the real replica, the real Raft core and the real storage code of each
-// node, on simulated disks, network and clocks, under simulated clients and operators. Everything
-// follows from the seed.
+// A cluster in one thread. Each node runs the real replica, Raft core and storage code. Disks,
+// network, clocks, clients and operators are simulated. The seed determines the whole run.
 //
 // Faults are injected for a while. Then they stop, and the group must elect, commit and converge
 // within bounded time. The guarantees of truth.hpp are checked all the time, those of
@@ -27,20 +26,20 @@ namespace cairn::sim {
 
 /// The result of a run.
 struct run_report {
-  std::string broken;  ///< the first broken promise; empty: none
+  std::string broken;  ///< the first violated guarantee; empty: none
   std::uint64_t trace_hash = 0;
   std::uint64_t event_count = 0;
   std::uint64_t virtual_ns = 0;
   std::uint64_t appends_ok = 0;
-  std::uint64_t replays = 0;  ///< of these: answered with what was stored before
+  std::uint64_t replays = 0;  ///< of these: retries that got the original receipt
   std::uint64_t appends_failed = 0;
   std::uint64_t appends_unknown = 0;
   std::uint64_t cleanings = 0;
   std::uint64_t copies = 0;  ///< of the streams, to a node that was too far behind
   std::uint64_t reads_ok = 0;
-  std::uint64_t leaders = 0;  ///< terms that had one
+  std::uint64_t leaders = 0;  ///< terms that had a leader
   std::uint64_t restarts = 0;
-  std::string last_events;  ///< when something is broken
+  std::string last_events;  ///< only after a violation
 };
 
 class world {
@@ -53,7 +52,7 @@ public:
   run_report run();
 
 private:
-  static constexpr std::uint64_t k_world = ~std::uint64_t{0};  // no machine, in notes
+  static constexpr std::uint64_t k_world = ~std::uint64_t{0};  // in place of a machine's index
   static constexpr actors::client_token k_operator = 1000;
 
   enum class fault_kind : std::uint8_t {
@@ -98,18 +97,18 @@ private:
   struct client {
     std::uint64_t call = 0;                       // 0: none
     std::map<std::uint64_t, std::uint64_t> ends;  // of each stream, as far as this client knows
-    std::optional<sent_append> unanswered;        // has an identity, and is to be tried again
-    bool missed = false;                          // and its last attempt came to another offset
+    std::optional<sent_append> unanswered;        // has an identity, and will be retried
+    bool missed = false;                          // its last attempt missed the expected offset
     std::uint64_t epoch = 0;                      // as a producer
     std::uint64_t next_seq = 0;
   };
-  /// What became of the attempts of one append.
+  /// The attempts of one append, and their outcome.
   struct attempts {
     std::vector<std::pair<std::uint64_t, append_call>>
         parts;  // by stream; the first has the fate and the times
     bool identity = false;
     std::uint64_t made = 0;
-    std::uint64_t failed = 0;  // certainly
+    std::uint64_t failed = 0;  // known to be rejected
   };
 
   // world.cpp
@@ -207,7 +206,7 @@ private:
   void repair_later(std::uint64_t index);
   void drive_repair(std::uint64_t index);
   void deliver_repair(const packet& p, machine& m);
-  /// Puts the rotten bits right, or wrong again.
+  /// Flips all rotten bits: one call undoes the damage, the next restores it.
   void flip_rot(machine& m);
 
   // world_clients.cpp
@@ -245,7 +244,7 @@ private:
   record_offset acknowledged_;
   std::uint64_t cleanings_ = 0;
   std::uint64_t copies_ = 0;
-  std::uint64_t history_time_ = 0;  // counts: what comes first has the lower number
+  std::uint64_t history_time_ = 0;  // logical clock for the histories
   std::uint64_t last_value_ = 0;
   std::uint64_t last_id_ = 0;
   std::uint64_t flips_max_ = 0;

@@ -1,4 +1,4 @@
-// The promises that are checked after every event.
+// The guarantees that are checked after every event.
 
 #include "actors/raft/invariants.hpp"
 #include "apps/sim/world.hpp"
@@ -22,7 +22,7 @@ void world::check_core(std::uint64_t index) {
     broken = truth_.saw_commit(core, m.status.commit, m.status.config, disks);
   }
   if (broken.empty() && m.replica->range().next > truth_.end()) {
-    broken = "readers were shown what is not committed";
+    broken = "uncommitted records are visible to readers";
   }
   if (!broken.empty()) return fail(index, broken);
   follow_commits(index);
@@ -35,26 +35,25 @@ void world::check_core(std::uint64_t index) {
   if (committed && m.relay_term == m.status.term && faults_) relay(index);
 }
 
-// What a message says must be on the sender's disk when it leaves (reliability: terms, votes,
-// acknowledgements).
+// Terms, votes and acknowledged entries must be on the sender's disk before a message reports them.
 void world::check_shown(std::uint64_t index, const raft::message& message) {
   const machine& m = *machines_[index];
   const auto* asks = std::get_if<raft::vote_request>(&message.body);
   const auto* votes = std::get_if<raft::vote_response>(&message.body);
   const bool pre = (asks != nullptr && asks->pre) || (votes != nullptr && votes->pre);
   if (!pre && message.term > m.durable_state.term) {
-    return fail(index, fmt::format("shows term {} when {} is on its disk", message.term.value(),
+    return fail(index, fmt::format("sends term {}, but its disk has term {}", message.term.value(),
                                    m.durable_state.term.value()));
   }
   if (votes != nullptr && votes->granted && !pre &&
       (m.durable_state.term != message.term || m.durable_state.vote != message.to)) {
-    return fail(index, fmt::format("votes for {} in term {} before that is on its disk",
+    return fail(index, fmt::format("votes for {} in term {} before the vote is on its disk",
                                    message.to.value(), message.term.value()));
   }
   const auto* accepts = std::get_if<raft::append_response>(&message.body);
   if (accepts != nullptr && accepts->accepted && accepts->index > m.durable.last() &&
       accepts->index > m.durable_start) {
-    return fail(index, fmt::format("acknowledges entry {} when {} is the last on its disk",
+    return fail(index, fmt::format("acknowledges entry {}, but its disk ends at entry {}",
                                    accepts->index.value(), m.durable.last().value()));
   }
 }
@@ -73,7 +72,7 @@ raft::hard_state world::durable_state_of(const machine& m) const {
   return state;
 }
 
-// Storage says that all of the batch is durable: look at the disk.
+// Storage has reported the batch as durable. Checks this on the disk.
 void world::check_persisted(std::uint64_t index, const raft::persist_batch& batch) {
   machine& m = *machines_[index];
   std::string broken;
@@ -108,7 +107,7 @@ void world::check_persisted(std::uint64_t index, const raft::persist_batch& batc
   if (!broken.empty()) fail(index, broken);
 }
 
-// What was durable before must be there, and what is there must be durable.
+// Recovery must find every entry that was durable, and every entry that it finds must be durable.
 void world::check_recovered(std::uint64_t index, const raft::boot_state& boot) {
   machine& m = *machines_[index];
   const std::deque<entry_facts> before = m.durable.entries();
@@ -127,7 +126,7 @@ void world::check_recovered(std::uint64_t index, const raft::boot_state& boot) {
   }
   const raft::hard_state state = durable_state_of(m);
   std::string broken;
-  if (state != boot.state) broken = "starts with another term or vote than is on its disk";
+  if (state != boot.state) broken = "starts with a term or vote that is not on its disk";
   m.durable_state = state;
   if (broken.empty()) broken = truth_.saw_state(m.node, state);
   if (broken.empty()) broken = truth_.saw_entries(m.node, m.durable, log_index(0));

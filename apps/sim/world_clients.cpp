@@ -23,7 +23,7 @@ void world::client_call(std::uint64_t id) {
   const std::uint64_t index = random_.below(100) < swarm_.leader_percent
                                   ? leader_or_any()
                                   : random_.below(machines_.size());
-  // Nobody there: the next one, after a while.
+  // The node is down, so try again later.
   if (!machines_[index]->up()) return client_soon(id);
   const std::uint64_t call = ++last_id_;
   clients_[id].call = call;
@@ -45,7 +45,7 @@ void world::client_call(std::uint64_t id) {
 void world::call_append(std::uint64_t call, open_call& open) {
   client& c = clients_[open.client];
   if (c.unanswered && (c.missed || random_.below(100) < swarm_.give_up_percent)) {
-    // Nobody knows whether that number is taken: another epoch begins.
+    // The sequence number may have been used, so start a new epoch.
     if (c.unanswered->numbered) ++c.epoch, c.next_seq = 0;
     c.unanswered.reset();
   }
@@ -148,7 +148,7 @@ void world::end_call(std::uint64_t call) {
   client_soon(open.client);
 }
 
-// The connections of its clients break.
+// The machine has stopped, so the connections of its clients break.
 void world::end_calls_of(std::uint64_t index) {
   std::vector<std::uint64_t> gone;
   for (const auto& [call, open] : calls_) {
@@ -188,15 +188,16 @@ void world::append_ended(std::uint64_t index, const open_call& open,
   if (outcome.code == errc::outcome_unknown) return;
   if (outcome.code != errc::none) {
     append_refused(index, open, outcome);
-    // Certainly not stored, whichever attempt: its number is free.
+    // No attempt was stored, so the sequence number can be used again.
     if (append.fate == append_fate::failed && current) unanswered.reset();
-    // The log has a different end: clients that kept retrying would do nothing else.
+    // A retry would miss the expected offset again, and the client would be stuck.
     if (current) clients_[open.client].missed = outcome.code == errc::expected_offset_missed;
     return;
   }
   const std::string broken = truth_.saw_ok(outcome);
   if (!broken.empty()) return fail(index, broken);
-  if (outcome.count != append.values.size()) return fail(index, "acknowledges another append");
+  if (outcome.count != append.values.size())
+    return fail(index, "acknowledges the wrong number of records");
   if (!outcome.replayed && outcome.position < open.acknowledged)
     return fail(index, "an append is in the log before one that was acknowledged earlier");
   acknowledged_ = std::max(acknowledged_, outcome.position.plus(outcome.count));
@@ -207,9 +208,8 @@ void world::append_ended(std::uint64_t index, const open_call& open,
     const model_record* const stored = model_.find_value(part.values[0]);
     if (stored == nullptr || stored->offset != part.base ||
         (i == 0 && stored->position != outcome.position.value())) {
-      return fail(
-          index, fmt::format("acknowledges value {} at offset {}, where the model does not have it",
-                             part.values[0], part.base));
+      return fail(index, fmt::format("acknowledges value {} at offset {}, but the model differs",
+                                     part.values[0], part.base));
     }
   }
   ++appends_ok_;
@@ -223,8 +223,8 @@ void world::append_ended(std::uint64_t index, const open_call& open,
   append.responded = ++history_time_;
 }
 
-// A client of ours never uses a key for another body, and never leaves out a number. Only an
-// attempt that it no longer cares about can come too late.
+// Our clients never reuse a key for another body, and never skip a number. Only an abandoned
+// attempt can arrive too late.
 void world::append_refused(std::uint64_t index, const open_call& open,
                            const append_outcome& outcome) {
   attempts& tried = attempts_[open.position];

@@ -1,4 +1,4 @@
-// What goes wrong, and what operators ask for.
+// Injects faults and requests of operators.
 
 #include "apps/sim/world.hpp"
 #include "storage/files/paths.hpp"
@@ -69,7 +69,7 @@ std::uint64_t world::any_machine() {
   return first;
 }
 
-// The one with the highest term: others may believe that they lead.
+// The leader with the highest term; older leaders may not have stepped down yet.
 std::optional<std::uint64_t> world::leader() const {
   std::optional<std::uint64_t> found;
   for (std::uint64_t i = 0; i < machines_.size(); ++i) {
@@ -99,7 +99,7 @@ void world::pause() {
   const std::uint64_t index = random_.coin() ? leader_or_any() : any_machine();
   machine& m = *machines_[index];
   if (!m.up() || m.paused) return;
-  note(index, "stands still");
+  note(index, "pauses");
   m.paused = true;
   time_.after(k_ns_per_ms * (50 + random_.below(4000)), [this, index, &m, life = m.life] {
     if (m.life == life) resume(index);
@@ -122,7 +122,7 @@ void world::partition() {
   const bool one_way = random_.one_in(3);
   note(k_world, "partition: one way", one_way);
   if (random_.one_in(6)) {
-    // A ring: each sees its neighbours only.
+    // A ring: each machine reaches only its neighbours.
     net_.heal(false);
     for (std::uint64_t i = 0; i < machines_.size(); ++i) {
       for (std::uint64_t j = 0; j < machines_.size(); ++j) {
@@ -151,13 +151,14 @@ void world::heal_later() {
   const std::uint64_t number = ++cut_number_;
   time_.after(k_ns_per_ms * (300 + random_.below(5000)), [this, number] {
     if (number != cut_number_) return;
-    note(k_world, "the network is whole again");
+    note(k_world, "the network heals");
     net_.heal(false);
     links_changed();
   });
 }
 
-// At once: what it writes now stays on its own disk. Later: some of it gets through.
+// May cut off the new leader. If that happens at once, its new entries stay on its own disk; if
+// later, some of them reach other nodes.
 void world::was_elected(std::uint64_t index) {
   machine& m = *machines_[index];
   note(index, "is elected: term", m.status.term.value());
@@ -174,7 +175,8 @@ void world::was_elected(std::uint64_t index) {
   });
 }
 
-// Leaders take turns: each is cut off with what it has, and the last one may keep its own.
+// Cuts off this leader and restores all other links, so that the previous leader can return with
+// its uncommitted entries.
 void world::relay(std::uint64_t index) {
   note(index, "is cut off, others are back");
   machines_[index]->relay_term = {};
@@ -193,8 +195,8 @@ void world::clog() {
   net_.clog(from, to, time_.now_ns() + k_ns_per_ms * (100 + random_.below(3000)));
 }
 
-// As with a wrong MTU on the way: heartbeats and votes arrive, entries do not. Longer than a leader
-// stays that commits nothing.
+// Like a wrong MTU on the path: heartbeats and votes arrive, but entries do not. This can last long
+// enough for the leader to step down because it commits nothing.
 void world::lose_large() {
   const std::uint64_t from = leader_or_any();
   const std::uint64_t bytes = 100 + random_.below(500);
@@ -225,7 +227,7 @@ void world::disk_full() {
   note(index, "its disk is full");
   m.disk.set_capacity_bytes(m.disk.used_bytes() + random_.below(20'000));
   time_.after(k_ns_per_ms * (200 + random_.below(8000)), [this, index, &m] {
-    note(index, "its disk has room again");
+    note(index, "its disk has space again");
     m.disk.set_capacity_bytes(std::nullopt);
   });
 }
@@ -234,12 +236,12 @@ void world::hang_disk() {
   const std::uint64_t index = random_.coin() ? leader_or_any() : any_machine();
   machine& m = *machines_[index];
   const std::uint64_t hang_ns = k_ns_per_ms * (100 + random_.below(5000));
-  note(index, "its disk stands still: ms", hang_ns / k_ns_per_ms);
+  note(index, "its disk hangs: ms", hang_ns / k_ns_per_ms);
   m.disk_free_ns = std::max(m.disk_free_ns, time_.now_ns()) + hang_ns;
 }
 
-// Only below what is committed, and on fewer machines than a quorum can spare: then nothing may be
-// lost, and nothing wrong may ever be shown.
+// Damages only committed entries, and only on a minority of the voters. So no entry may be lost,
+// and readers must never see wrong data.
 void world::flip_bit() {
   const auto down = std::find_if(machines_.begin(), machines_.end(), [](const auto& m) {
     return !m->up() && !m->flipped && m->durable.entries().size() > 2;
@@ -280,7 +282,7 @@ void world::change_members() {
   }
   const std::uint64_t request = ++last_id_;
   on_machine(index, 0, [this, index, request, changes](machine& m) {
-    note(index, "is asked for a change of members: request", request);
+    note(index, "membership change: request", request);
     requests_[request] = index;
     m.replica->change_membership(request, changes, {});
     drive_soon(index);

@@ -64,7 +64,7 @@ void world::carry_out(std::uint64_t index, actors::replica_effects& out) {
   if (out.publish) {
     const auto shown = m.store->publisher().publish(out.publish_last);
     if (!shown) return fail(index, "cannot publish: " + shown.error().detail);
-    if (*shown != *out.publish) return fail(index, "storage and replica differ about an offset");
+    if (*shown != *out.publish) return fail(index, "storage and replica disagree on an offset");
   }
   if (out.persist) {
     for (const raft::entry& e : out.persist->entries)
@@ -182,7 +182,7 @@ void world::deliver(const packet& p) {
   });
 }
 
-// The log's thread does one thing after the other.
+// Disk jobs run one at a time, as on the log's thread.
 void world::disk_job(std::uint64_t index, std::function<void(machine&)> what) {
   machine& m = *machines_[index];
   const std::uint64_t begin_ns = std::max(time_.now_ns(), m.disk_free_ns);
@@ -252,7 +252,7 @@ void world::start(std::uint64_t index) {
       std::make_unique<actors::replica>(config, boot, m.random, std::move(streams->unapplied));
   set_clocks(m);
   m.status = m.replica->core().status();
-  m.status.commit = boot.start.index;  // a lone voter knows at once what is committed: look at it
+  m.status.commit = boot.start.index;  // so that a single voter's commits at start are checked
   m.disk_free_ns = 0;
   m.links.assign(machines_.size(), false);
   tick(index);
@@ -262,7 +262,7 @@ void world::start(std::uint64_t index) {
   links_changed();
 }
 
-// The process ends, or the whole machine: what the disk keeps is `keep`.
+// Kills the process or cuts the power. `keep` says which unsynced writes survive.
 void world::end(std::uint64_t index, testing::crash_keep keep) {
   machine& m = *machines_[index];
   if (!m.up()) return;
@@ -302,7 +302,7 @@ void world::end(std::uint64_t index, testing::crash_keep keep) {
   time_.after(1 + random_.below(swarm_.down_ms * k_ns_per_ms), [this, index] { start(index); });
 }
 
-// Connections notice after a while that the other side is gone, or back.
+// Nodes notice lost and restored links after a delay.
 void world::links_changed() {
   for (std::uint64_t i = 0; i < machines_.size(); ++i) {
     on_machine(i, k_ns_per_ms * (1 + random_.below(faults_ ? 1500 : 100)), [this, i](machine& m) {

@@ -10,9 +10,9 @@ namespace {
 
 constexpr unix_ms k_hour_ms = 3'600'000;
 constexpr unix_ms k_year_ms = 365 * 24 * k_hour_ms;
-/// Of a leader with a wrong clock that others do not contradict (log_clock.hpp).
+/// A leader's clock may be this far ahead without being corrected (log_clock.hpp).
 constexpr unix_ms k_ahead_max_ms = 1'000;
-/// Messages that bring the time may have been late, and disks slow.
+/// Allows for slow disks, and for delays of the messages that carry the time.
 constexpr unix_ms k_behind_max_ms = 20'000;
 
 }  // namespace
@@ -21,7 +21,7 @@ unix_ms world::true_ms() const {
   return k_epoch_ms + static_cast<unix_ms>(time_.now_ns() / k_ns_per_ms);
 }
 
-// Where most clocks may be wrong, nothing is promised of time but its order.
+// If a majority of the clocks may be wrong, the only guarantee is that timestamps never decrease.
 void world::jump_clock() {
   if (swarm_.wrong_clocks == 0) {
     machines_[any_machine()]->wall_offset_ms =
@@ -39,7 +39,7 @@ void world::jump_clock() {
            k_hour_ms);
 }
 
-// Every node looks at its own segments; the leader alone decides.
+// Every node checks its own segments, but only the leader decides.
 void world::trim() {
   for (std::uint64_t index = 0; index < machines_.size(); ++index) {
     if (!machines_[index]->up()) continue;
@@ -82,7 +82,7 @@ void world::check_stamps(std::uint64_t index, const raft::persist_batch& batch) 
 void world::check_control(std::uint64_t index, const actors::log_control& control) {
   if (!swarm_.true_time) return;
   if (control.settled_ms > true_ms() + k_ahead_max_ms)
-    return fail(index, "lets records expire by a time in the future");
+    return fail(index, "expires records based on a time in the future");
   const record_offset begin = control.begin;
   if (swarm_.retention_ms == 0 || begin == record_offset{}) return;
   const auto live = model_.live_records();
@@ -90,11 +90,12 @@ void world::check_control(std::uint64_t index, const actors::log_control& contro
   if (kept == live.begin()) return;
   const unix_ms age_ms = true_ms() - std::prev(kept)->time_ms;
   if (age_ms + k_ahead_max_ms >= static_cast<unix_ms>(swarm_.retention_ms)) return;
-  fail(index, fmt::format("expired early: the record before offset {} is {} ms old, {} are kept",
-                          begin.value(), age_ms, swarm_.retention_ms));
+  fail(index, fmt::format(
+                  "expired early: the record before offset {} is {} ms old; the retention is {} ms",
+                  begin.value(), age_ms, swarm_.retention_ms));
 }
 
-// Nothing more is written, so all but the last segment expires everywhere.
+// Writes have stopped, so all segments but the last must expire on every node.
 void world::wait_for_expiry() {
   if (swarm_.retention_ms == 0 || !swarm_.true_time) return;
   const std::uint64_t end_ns = time_.now_ns() + (3 * swarm_.retention_ms + 10'000) * k_ns_per_ms;
@@ -126,7 +127,8 @@ void world::wait_for_expiry() {
     const unix_ms old_ms = true_ms() - 2 * static_cast<unix_ms>(swarm_.retention_ms) - 5'000;
     if (segments.size() < 2 || segments.front().last_timestamp_ms >= old_ms) continue;
     if (segments.front().next_offset == segments.front().base_offset) continue;
-    if (&m != &first && segments.front().next_offset > lowest) continue;  // it rolled elsewhere
+    if (&m != &first && segments.front().next_offset > lowest)
+      continue;  // its segments end elsewhere
     return fail(node.value() - 1,
                 fmt::format("the segment at offset {} never expires; the log begins at {}",
                             segments.front().base_offset.value(), lowest.value()));

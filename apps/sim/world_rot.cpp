@@ -39,14 +39,14 @@ void world::rot() {
   if (!check) return;
   while (!check->step(k_mib_bytes)) {
   }
-  // With damage in the segment already, entries are not counted one by one.
+  // If the segment is already damaged, the check does not list every entry.
   if (!check->damage().empty()) return;
   const auto& part = *check->where();
   const std::uint64_t number = wanted.since(part.header.base_index);
   if (number >= check->entries().size()) return;
   const auto entries = std::span(check->entries()).subspan(number);
   const std::uint64_t begin = entries[0].position;
-  // In the header or in the payload; never in the padding, which means nothing.
+  // In the header or in the payload; never in the padding, which is not checked.
   const bool payload = entries.size() > 1 && entries[1].position > begin + 80;
   const std::uint64_t size = storage::k_frame_header_bytes + (payload ? 8 : 0);
   m.rot.push_back({wanted, part.store_path, begin + random_.below(size),
@@ -76,7 +76,7 @@ void world::begin_repair(std::uint64_t index) {
 }
 
 void world::repair_later(std::uint64_t index) {
-  // When work is due, like the RepairActor; and now and then for damage that reads have met.
+  // Runs when work is due, like the RepairActor, and periodically for damage found by reads.
   const std::uint64_t now_ns = time_.now_ns();
   const auto due_ns =
       std::clamp(machines_[index]->repair->due_ns(), now_ns + k_ns_per_ms, now_ns + k_look_ns);

@@ -56,7 +56,7 @@ void world::streams_later(std::uint64_t index, std::uint64_t delay_ns) {
              });
 }
 
-// The model knows what each of these must do, so nobody looks at the answer.
+// The model checks the effect of these commands, so their responses are ignored.
 void world::manage_stream() {
   using kind = proto::command_kind;
   const std::uint64_t number = random_.below(swarm_.streams);
@@ -95,11 +95,11 @@ void world::follow_commits(std::uint64_t index) {
     model_.apply(e);
   }
   if (machines_[index]->store->streams()->summary().applied.entry.index > truth_.committed())
-    fail(index, "has applied what is not committed");
+    fail(index, "has applied an uncommitted entry");
   if (swarm_.durable_ms != 0) check_durable_streams(index);
 }
 
-// Nothing if the records have gone, or the disk has failed.
+// Returns nullopt if the records were removed or the disk has failed.
 std::optional<read_call> world::read_stream(machine& m, std::uint64_t stream, std::uint64_t from,
                                             std::uint32_t count_max) {
   const std::uint64_t index = m.node.value() - 1;
@@ -122,7 +122,7 @@ std::optional<read_call> world::read_stream(machine& m, std::uint64_t stream, st
   const model::stream* const expected = model_.find(got.reply.stream_id);
   if (expected == nullptr || got.reply.bounds.lowest.value() > expected->lowest ||
       *read.end > expected->records.size()) {
-    fail(index, read.where + " has other offsets than the model");
+    fail(index, read.where + ": its offsets differ from the model");
     return std::nullopt;
   }
   if (got.code != errc::none) {
@@ -176,7 +176,7 @@ void world::read_everything(machine& m) {
                                    records.size(), live.size()));
   }
   if (m.store->streams()->summary().streams != model_.ids().size())
-    fail(index, "it has other streams than the model");
+    fail(index, "its streams differ from the model");
 }
 
 // Members that have restarted or copied their state must not differ from the others.
