@@ -1,9 +1,9 @@
-# Links to other processes, for nodes and for those that look at them.
+# Peer links, used by nodes and by the console.
 cairn_library(peer_hub
   SRCS peer/peer_hub.cpp
   DEPS cairn::actors cairn::net_auth cairn::net_peer prometheus-cpp::core)
 
-# What makes a node of the parts: configuration, data directory, actors behind the gateway's backend.
+# All of cairnd except main(), as a library so that tests can link it.
 cairn_library(node
   SRCS
     cairnd/end_signal.cpp
@@ -47,7 +47,7 @@ cairn_library(node
       <functional> <map> <string> <unordered_map> <vector>)
 target_compile_definitions(cairn_node PRIVATE CAIRN_VERSION="${PROJECT_VERSION}")
 
-# Memory that is kept for the next that asks.
+# A cache of large freed blocks, for cairnd's operator new.
 cairn_library(large_blocks
   SRCS cairnd/large_block_cache.cpp
   DEPS cairn::base)

@@ -26,7 +26,7 @@ std::uint64_t next_number(std::string_view& name, int base = 10) {
   return number;
 }
 
-// With this seed, a piece of another cluster or prefix never passes as ours.
+// Seeded, so that a piece of another cluster or prefix fails the check.
 std::uint64_t piece_checksum(const manifest& of, std::string_view bytes) {
   return checksum64(as_byte_span(bytes),
                     checksum64(as_byte_span(of.cluster_id + '\n' + of.prefix)));

@@ -10,7 +10,7 @@
 
 namespace cairn::backup {
 
-/// An object with one page.
+/// An object in the target that holds one backup_page.
 struct piece {
   bool has_streams = false;  ///< false: it has runs
   std::uint64_t begin = 0;
@@ -19,21 +19,21 @@ struct piece {
   std::uint64_t size_bytes = 0;
 
   [[nodiscard]] std::string name() const;
-  /// Nothing: the name is not that of a piece.
+  /// Parses a name; nullopt if it does not name a piece.
   [[nodiscard]] static std::optional<piece> named(std::string_view name, std::uint64_t size_bytes);
 };
 
-/// One backup. It exists once this is stored.
+/// Describes one backup. The backup is complete once its manifest is stored.
 struct manifest {
   std::uint64_t number = 0;  ///< from 1
   std::string cluster_id;
   std::string prefix;
-  std::uint64_t position = 0;    ///< it has everything below
-  unix_ms log_ms = 0;            ///< the log's time there
+  std::uint64_t position = 0;    ///< the backup has everything below this position
+  unix_ms log_ms = 0;            ///< the log's time at `position`
   unix_ms taken_ms = 0;          ///< by the clock of the machine that took it
   std::uint64_t cleaned_to = 0;  ///< the highest of its pages
   std::uint64_t stream_count = 0;
-  std::uint64_t record_count = 0;  ///< live ones
+  std::uint64_t record_count = 0;  ///< live records only
   std::uint64_t live_bytes = 0;
   std::vector<piece> streams;
   std::vector<piece> records;  ///< by position, from 0 and without gaps
@@ -53,7 +53,7 @@ result<manifest> read_manifest(target& from, std::uint64_t number);
 result<manifest> newest_manifest(target& from);
 /// corruption: one of its pieces is missing.
 status write_manifest(target& to, const manifest& backup);
-/// corruption: a piece is not among `objects`, or has another size.
+/// corruption: a piece is not among `objects`, or has the wrong size.
 status check_present(const manifest& backup, const object_sizes& objects);
 
 result<piece> write_piece(target& to, const manifest& of, const proto::backup_page& page,

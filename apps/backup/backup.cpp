@@ -12,7 +12,7 @@ namespace {
 
 constexpr int k_rounds_max = 10;
 constexpr std::uint64_t k_piece_bytes = 2 * proto::k_page_bytes;
-/// Fewer dead bytes never cause a full backup.
+/// Dead records cause a full backup only above this size.
 constexpr std::uint64_t k_waste_bytes = 16 * 1024 * 1024;
 
 error other_history() {
@@ -21,7 +21,7 @@ error other_history() {
           "reset to an older copy? Keep this target, and use a new one"};
 }
 
-/// The cleaner may have cut the front of either.
+/// Compares the ends, because the cleaner may have removed the start of either run.
 bool is_same_run(const proto::saved_run& a, const proto::saved_run& b) {
   return a.stream == b.stream && a.time_ms == b.time_ms &&
          a.offset + a.count == b.offset + b.count && a.position + a.count == b.position + b.count &&
@@ -96,8 +96,8 @@ private:
     return check_history(std::span(made_.records).subspan(checked), made_.log_ms);
   }
 
-  // A node that starts from an old copy of its disk uses positions, terms and offsets again. If the
-  // newest live run in the pieces' range is the same, so is all before it.
+  // A node that starts from an old copy of its disk reuses positions, terms and offsets. If the
+  // newest live run in the pieces' range matches the cluster's, all earlier runs match too.
   status check_history(std::span<const piece> pieces, unix_ms end_ms) {
     if (!pieces.empty() && pieces.back().end > made_.position) return other_history();
     for (const auto& [id, bounds] : listed_) {
@@ -245,7 +245,7 @@ private:
   target& to_;
   pacer& pace_;
   manifest made_;
-  std::uint64_t last_position_ = 0;  // of the backup before
+  std::uint64_t last_position_ = 0;  // of the previous backup
   stream_trails trails_;
   std::vector<shared_bytes> lists_;  // encoded, which takes a fifth of the memory
   std::unordered_map<std::uint64_t, log_range> listed_;

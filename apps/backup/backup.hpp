@@ -9,7 +9,7 @@
 
 namespace cairn::backup {
 
-/// The cluster. Both functions block, and are called by one thread at a time.
+/// Access to the cluster. Both functions block, and are called by one thread at a time.
 struct cluster_access {
   std::string id;
   /// Returns the page for read_subject::saved_streams or saved_runs.
@@ -37,12 +37,12 @@ struct pacer {
   status pass(const proto::backup_page& page);
 };
 
-/// The deletion or trim that the run stands for, if any. It points into the run.
+/// The deletion or trim that the run records, if any. The result points into the run.
 [[nodiscard]] std::optional<proto::command> event_of(const proto::saved_run& r);
 
-/// What the runs so far say about a stream.
+/// The state of a stream, derived from the runs seen so far.
 struct stream_trail {
-  /// The newest offsets without a gap.
+  /// [from, to) is the newest range of offsets without a gap.
   std::uint64_t from = 0;
   std::uint64_t to = 0;
   std::uint64_t trimmed_to = 0;
@@ -57,10 +57,10 @@ using stream_trails = std::unordered_map<std::uint64_t, stream_trail>;
 status check_owner(const manifest& newest, const std::string& cluster_id,
                    const std::string& prefix);
 
-/// Adds a backup of the streams with the prefix. Uses the pieces of an interrupted backup, and
-/// unless `full`, those of the newest one. Blocks. invalid_argument: see check_owner(), or
-/// the log no longer has the history that the target has;
-/// unavailable: records were removed faster than they were copied; errors of cluster and target.
+/// Adds a backup of the streams with the prefix. Reuses the pieces of an interrupted backup and,
+/// unless `full`, those of the newest backup. Blocks. invalid_argument: see check_owner(), or the
+/// target has records that the log has lost; unavailable: records were removed faster than they
+/// were copied; errors of cluster and target.
 /// @pre the target is locked.
 result<manifest> take_backup(const cluster_access& cluster, target& to, const std::string& prefix,
                              bool full, pacer& pace);

@@ -1,4 +1,4 @@
-// The cluster itself remembers how far a restore has come: unfinished streams have its mark.
+// A restore keeps its progress in the cluster: it marks each unfinished stream with a cursor.
 #include "apps/backup/restore.hpp"
 
 #include "storage/base/checksum.hpp"
@@ -12,7 +12,7 @@ namespace {
 
 using proto::restore_step;
 
-/// Gathers rows into commands, and sends one while the next is made.
+/// Gathers rows into commands, and sends one while it builds the next.
 class page_sender {
 public:
   page_sender(const cluster_access& cluster, restore_step step) : cluster_(cluster), page_{step} {}
@@ -102,7 +102,7 @@ public:
   }
 
 private:
-  /// A stream of the cluster with a name of the plan.
+  /// A stream in the cluster that has the same name as one in the plan.
   struct existing {
     std::uint64_t id = 0;
     log_range bounds;
@@ -172,7 +172,7 @@ private:
     for (const auto& [id, there] : present_) {
       const proto::saved_stream& s = plan_.streams.at(id);
       const bool is_default = s.name == k_default_stream;
-      // Every cluster has this stream, so it counts only if it has records.
+      // Every cluster has this stream, so it is a conflict only if it has records.
       const bool is_free = is_default && there.bounds.next.value() == 0 &&
                            (s.bounds.next.value() > 0 || !options_.skip_existing);
       if (there.ours || is_free) continue;
@@ -195,7 +195,7 @@ private:
     return {};
   }
 
-  // The list of streams does not show reserved names, but open() has passed over them.
+  // The list of streams does not show reserved names, but open() could not create those streams.
   void leave_out_reserved() {
     std::erase_if(plan_.streams, [this](const auto& row) {
       return !present_.contains(row.first) && summary_.reserved.insert(row.second.name).second;
@@ -216,7 +216,7 @@ private:
     return {};
   }
 
-  // Retention by age shows only later, so fill() looks for that.
+  // Retention by age takes effect later, so fill() checks for that case.
   void note_expiring() {
     for (const auto& [id, s] : plan_.streams) {
       const unix_ms end_ms = s.durable.expiry.at_ms;
@@ -225,7 +225,7 @@ private:
     }
   }
 
-  // Streams that can keep their ids come first, so that the others do not take those.
+  // Streams that can keep their ids are created first, so that no other stream takes those ids.
   status open() {
     proto::backup_page settings = plan_.cluster;
     settings.step = restore_step::cluster;
@@ -301,11 +301,11 @@ private:
   pacer& pace_;
   const std::string prefix_;  // in the cluster
   std::string mark_;
-  // These have the ids of the backup.
+  // These use the stream ids of the backup.
   std::unordered_map<std::string, std::uint64_t> ids_;
   std::unordered_map<std::uint64_t, existing> present_;
   std::unordered_map<std::uint64_t, std::uint64_t> digests_;
-  // Of the cluster, at the latest look.
+  // The state of the cluster at the latest look().
   std::uint64_t end_position_ = 0;
   std::uint64_t last_id_ = 0;
   unix_ms log_ms_ = 0;

@@ -17,18 +17,18 @@ struct restore_point {
   std::optional<unix_ms> time_ms{};  ///< includes that millisecond
 };
 
-/// The streams as they were at a point.
+/// The streams as they were at a restore_point.
 struct restore_plan {
   manifest source;             ///< with the point's position, and the pieces up to it
   proto::backup_page cluster;  ///< defaults and limits
   std::map<std::uint64_t, proto::saved_stream> streams;  ///< by id
-  /// Names of streams that may have been different at the point, by the reason.
+  /// Names of streams that may have been different at the point, grouped by reason.
   std::map<std::string_view, name_set> doubtful;
-  name_set unfinished;  ///< left out: they were being restored themselves
+  name_set unfinished;  ///< left out, because they were being restored at the point
 };
 
-/// Only streams with the prefix. not_found: no backup covers the point; invalid_argument: a wrong
-/// clock makes the time useless.
+/// Plans for the streams with the prefix. not_found: no backup covers the point; invalid_argument:
+/// a wrong clock makes it impossible to find the time.
 result<restore_plan> plan_restore(target& from, const restore_point& point,
                                   const std::string& prefix, pacer& pace);
 
@@ -38,7 +38,7 @@ status read_planned(target& from, const restore_plan& plan, pacer& pace,
 
 struct restore_options {
   std::string prefix;             ///< of the plan
-  std::optional<std::string> as;  ///< replaces it in the names
+  std::optional<std::string> as;  ///< replaces the prefix in the restored names
   bool skip_existing = false;
   bool no_retention = false;  ///< drops the settings that remove records or streams
   bool clamp_times = false;   ///< times in the future become the time of the restore
@@ -48,7 +48,7 @@ struct restore_options {
 struct restore_summary {
   name_set streams;
   std::uint64_t records = 0;
-  name_set skipped;   ///< they exist
+  name_set skipped;   ///< they already exist
   name_set lacking;   ///< those of `skipped` that lack records of the backup
   name_set reserved;  ///< not restored: a fork holds the name
   name_set expiring;  ///< retention removes restored records from them

@@ -1,5 +1,5 @@
-// Finds the streams and records of a point in time: the backup before it, then the runs of the
-// backup after it.
+// Finds the streams and records at a point in time. Starts with the backup before that point, then
+// applies the runs of the backup after it.
 #include "apps/backup/restore.hpp"
 #include "proto/record_codec.hpp"
 #include "storage/base/text.hpp"
@@ -65,7 +65,7 @@ public:
 private:
   void follow(proto::saved_run r) {
     if (point_.time_ms && r.time_ms > *point_.time_ms) end_ = std::min(end_, r.position);
-    // Only a restore adds runs with old times. When it ran shows only in the runs around it.
+    // Only a restore adds runs with old times. Only the runs around them show when it ran.
     const bool restored = r.time_ms < log_ms_;
     log_ms_ = std::max(log_ms_, r.time_ms);
     const auto event = event_of(r);
@@ -83,7 +83,7 @@ private:
     }
     if (restored) restored_later_.insert(r.stream);
     if (!end_ms_) end_ms_ = log_ms_ - 1;
-    // No list has a stream that was created and deleted between two backups.
+    // A stream that was created and deleted between two backups is listed in neither.
     if (!event || plan_.streams.contains(r.stream)) return;
     if (const auto [row, added] = base_.streams.try_emplace(r.stream); added) {
       row->second.id = r.stream;
@@ -119,7 +119,7 @@ private:
       s.bounds = {record_offset(std::max(has.from, has.trimmed_to)), record_offset(next)};
       for (cursor_info& cursor : s.cursors)
         cursor.offset = std::min(cursor.offset, s.bounds.next);
-      plan_.streams.erase(std::exchange(ids[s.name], id));  // the event of its deletion is gone
+      plan_.streams.erase(std::exchange(ids[s.name], id));  // deleted, but the event was cleaned
       plan_.streams.emplace(id, std::move(s));
     }
   }

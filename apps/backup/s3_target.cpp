@@ -66,7 +66,7 @@ public:
   s3_target(bucket_config config, const net::server_address& server)
       : config_(std::move(config)), http_(server, server.host, config_.options, config_.access) {}
 
-  // A signal ends all calls, but the lock gets one quick attempt.
+  // After a signal all calls fail, so make one more short attempt to remove the lock.
   ~s3_target() override {
     if (lock_.empty() || call("DELETE", lock_) || !net::is_interrupted(config_.options)) return;
     config_.options.connect_timeout = config_.options.request_timeout = 500ms;

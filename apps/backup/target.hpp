@@ -18,10 +18,10 @@ class target {
 public:
   virtual ~target() = default;
 
-  /// Keeps other writers out until this is destroyed. Call it before put() and remove(). locked;
-  /// invalid_argument: this process is root, and the directory is not.
+  /// Keeps other writers out until this is destroyed. Call it before put() and remove(). locked:
+  /// another writer has it; invalid_argument: root must not write to another user's directory.
   virtual status lock() = 0;
-  /// The object is whole and durable on return. disk_full, corruption, locked.
+  /// The object is complete and durable on return. disk_full, corruption, locked.
   virtual status put(const std::string& name, std::string_view bytes) = 0;
   /// not_found.
   virtual result<shared_bytes> get(const std::string& name) = 0;

@@ -72,7 +72,7 @@ void print_summary(const append_options& options, const append_outcome& outcome,
   }
 }
 
-// `producer` can take up the numbering of this run; empty if the batches cannot be made again.
+// `producer`: the id with which another run can continue; empty if the input cannot be repeated.
 void print_how_to_continue(const append_options& options, const append_outcome& outcome,
                            std::string_view producer) {
   if (outcome.unknown_count > 0) {
@@ -171,7 +171,7 @@ int run_append(const append_options& options, const global_options& global) {
     return exit_failed;
   }
   if (options.atomic) return append_atomically(source, options, global);
-  // Not while the user types the input.
+  // No progress bar while the user types the input.
   progress_bar bar(!global.quiet && ::isatty(input.descriptor()) != 1);
   progress shown;
   auto patient = client_options_of(global);
@@ -223,9 +223,9 @@ void add_identity_options(CLI::App& command, append_options& options) {
       command
           .add_option(
               "--producer", options.producer,
-              "Number the batches as appends of this producer. Repeated with the same input and "
-              "options, the command continues where it stopped and stores nothing twice. Use a "
-              "different id for each concurrent writer. Input from a pipe is sent line by line "
+              "Number the batches as appends of this producer. If you repeat the command with the "
+              "same input and options, it continues where it stopped and stores nothing twice. Use "
+              "a different id for each concurrent writer. Input from a pipe is sent line by line "
               "unless --batch-records is given")
           ->check(name)
           ->option_text("ID")

@@ -39,7 +39,7 @@ bool append_session::fail_call(const error& why) {
 }
 
 append_outcome append_session::run(const observer& progressed) {
-  // A wrong address shows now, not when the first line comes.
+  // Report a wrong address now, not when the first line arrives.
   progressed(outcome_, "no node has answered yet");
   if (const auto known = client_.learn_servers(); !known) {
     fail_call(known.error());
@@ -54,7 +54,7 @@ append_outcome append_session::run(const observer& progressed) {
       break;
     }
     if (!*batch) break;
-    // Of the known appends only the last one is sent, to check that the input has not changed.
+    // Skip stored batches, but send the last one to check that the input has not changed.
     if (seq_ + 1 < known_below_) {
       count_found(**batch);
       continue;

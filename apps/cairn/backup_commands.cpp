@@ -31,7 +31,7 @@ std::string some_names(const backup::name_set& names) {
       shown < std::ssize(names) ? fmt::format(" and {} more", std::ssize(names) - shown) : "");
 }
 
-/// The target with its absolute path. Refuses what is probably a slip.
+/// The target with its absolute path. Refuses names that are probably mistyped commands.
 result<std::string> full_target_name(const std::string& target, bool creates) {
   if (target == "-") return std::string("standard output");
   if (target.starts_with("s3://")) return target;
@@ -199,7 +199,7 @@ private:
     return {};
   }
 
-  /// Also with --quiet.
+  /// Prints even with --quiet.
   void warn(const std::string& line) {
     bar_.clear();
     fmt::print(stderr, "warning: {}\n", line);
@@ -221,7 +221,7 @@ private:
     if (!global_.quiet) fmt::print(stderr, "{}\n", line);
   }
 
-  /// For the newest backup, or for all. A damaged one does not hide the others.
+  /// Calls `look` for the newest backup, or for all. Continues after a damaged one.
   status for_backups(bool all, const std::function<status(std::uint64_t)>& look) {
     const auto numbers = backup::backup_numbers(*target_);
     if (!numbers) return numbers.error();
@@ -321,16 +321,17 @@ void add_restore_flags(CLI::App& command, backup_flags& flags) {
           "--time", fmt::format("'{}': expected a time such as 2026-12-24T18:00:00Z", word));
   };
   auto* number =
-      command.add_option("--backup", flags.point.backup, "This backup instead of the newest")
-          ->transform(whole_number(1));
-  auto* time =
       command
-          .add_option_function<std::string>(
-              "--time", take_time, "The streams as of this time: RFC 3339, or epoch milliseconds")
-          ->excludes(number);
+          .add_option("--backup", flags.point.backup, "Restore this backup instead of the newest")
+          ->transform(whole_number(1));
+  auto* time = command
+                   .add_option_function<std::string>(
+                       "--time", take_time,
+                       "Restore the streams as of this time: RFC 3339, or epoch milliseconds")
+                   ->excludes(number);
   command
       .add_option("--before-position", flags.point.before_position,
-                  "The streams just before this position of the log")
+                  "Restore the streams as they were just before this position of the log")
       ->transform(whole_number(0))
       ->excludes(number, time);
   command.add_option("--prefix", flags.prefix, "Only streams whose names start with this");
@@ -338,7 +339,7 @@ void add_restore_flags(CLI::App& command, backup_flags& flags) {
       "--as", [&flags](const std::string& word) { flags.as = word; },
       "Replace the prefix with this in the restored names");
   command.add_flag("--skip-existing", flags.skip_existing,
-                   "Leave streams that exist as they are, and restore the others");
+                   "Skip streams that already exist, and restore the others");
   command.add_flag("--no-retention", flags.no_retention,
                    "Drop the streams' retention and expiry, so that old records stay");
   command.add_flag("--accept-gaps", flags.accept_gaps,
@@ -381,7 +382,7 @@ void add_backup_commands(CLI::App& app, const global_options& global, int& code)
       add(*take, "verify", "Read the newest backup and verify its checksums", &backup_job::verify);
   verify->add_flag("--all", verifying->all, "Check all backups");
   const auto [prune, pruning] = add(*take, "prune", "Remove old backups", &backup_job::prune);
-  prune->add_option("--keep", pruning->keep, "How many of the newest backups stay")
+  prune->add_option("--keep", pruning->keep, "Number of recent backups to keep")
       ->transform(whole_number(1))
       ->required();
   const auto [restore, restoring] =

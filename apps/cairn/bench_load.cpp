@@ -271,7 +271,7 @@ private:
     if (report_.sample.empty()) report_.sample = answer.substr(answer.find("\r\n\r\n") + 4);
   }
 
-  // The pending request has failed too.
+  // Counts a broken connection, whose pending request has failed with it.
   void broken(std::uint32_t index, std::string_view why) {
     ++report_.broken_count;
     fail_over(index, fmt::format("connection lost: {}", why));

@@ -84,7 +84,7 @@ int report_failure(const net::log_client& client, const error& why, const global
   } else if (refused && refused->status == 401) {
     const auto& given = options.credentials;
     if (!given.token.empty() || !given.token_file.empty() || !given.cert_file.empty()) return code;
-    fmt::print(stderr, "  Say who you are with --cert and --key, --token-file or CAIRN_TOKEN.\n");
+    fmt::print(stderr, "  Authenticate with --cert and --key, --token-file or CAIRN_TOKEN.\n");
   } else if (refused && refused->code == "https-required") {
     fmt::print(stderr, "  Add --ca FILE, or start the address with https://.\n");
   } else if (!refused && why.detail.find("certificate") != std::string::npos) {

@@ -52,7 +52,8 @@ struct global_options {
 /// The first signal sets the flag, the second one ends the process.
 void install_interrupt_handler();
 
-/// For a client that ends its calls on a signal, and reads from the node that the user named.
+/// Options for a client that ends its calls on a signal, and reads from the node that the user
+/// named.
 [[nodiscard]] net::client_options client_options_of(const global_options& options);
 
 /// Null: the error has been printed, and the caller returns exit_usage.

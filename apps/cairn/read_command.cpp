@@ -185,13 +185,13 @@ result<std::uint64_t> open_cursor(net::log_client& client, const tail_options& o
 }
 
 // Prints a page, then moves the cursor, so a crash repeats at most one page and skips nothing. Each
-// move names the offset it expects. That stops a second reader of this cursor, and keeps an old
-// offset out of a stream that was deleted and created again.
+// move is conditional on the cursor's previous offset. This detects a second reader of the cursor,
+// and a stream that was deleted and created again.
 int tail_cursor(net::log_client& client, const tail_options& options, const net::read_from& start,
                 const global_options& global) {
   const auto opened = open_cursor(client, options, start);
   if (!opened) return report_failure(client, opened.error(), global);
-  // What was printed before a signal is still saved.
+  // This client ignores signals, so that the cursor is saved after Ctrl-C.
   auto patient = client_options_of(global);
   patient.cluster_id = client.cluster_id();
   patient.interrupted = nullptr;

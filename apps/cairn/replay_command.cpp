@@ -29,7 +29,7 @@ struct replay_options {
 std::uint64_t step_in_flight = 0;
 output* output_in_flight = nullptr;
 
-// A failed check that ended the node ends the replay too.
+// If a failed check stopped the recorded node, it fails in the replay too.
 void tell_failed_check(std::string_view) {
   if (output_in_flight != nullptr) output_in_flight->flush();
   fmt::print(stderr, "cairn: a check failed in step {}, as it did on the recorded node\n",

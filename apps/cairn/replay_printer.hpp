@@ -43,8 +43,8 @@ public:
   void end(std::uint64_t steps, const std::string& mismatch, bool unfinished);
   /// Whether any step has been shown.
   [[nodiscard]] bool has_shown() const { return shown_; }
-  /// Explains why no step was shown (with JSON on stderr). `first_us` and `last_us`: times of the
-  /// first and last step considered; nullopt: none.
+  /// Explains why no step was shown (on stderr if the output is JSON). `first_us` and `last_us`:
+  /// times of the first and last step considered; nullopt: none.
   void nothing_shown(std::uint64_t step_count, std::optional<std::int64_t> first_us,
                      std::int64_t last_us);
 

@@ -52,7 +52,7 @@ struct security_flags {
   [[nodiscard]] std::string path(const std::string& file) const { return dir + "/" + file; }
 };
 
-/// "90d"; 0 if it is not a time between a second and 100 years.
+/// Parses a lifetime such as "90d"; 0 if it is not a time between a second and 100 years.
 std::chrono::seconds lifetime_of(std::string_view text) {
   std::uint32_t number = 0;
   const char* const end = text.data() + text.size();
@@ -65,7 +65,7 @@ std::chrono::seconds lifetime_of(std::string_view text) {
   return one * number <= std::chrono::years(100) ? one * number : std::chrono::seconds(0);
 }
 
-/// A running node never sees half a file, and nobody else ever sees a key.
+/// Replaces the file atomically, because running nodes reload it. Only the owner can read a key.
 status save_whole_file(const std::string& path, std::string_view text) {
   std::string temporary = path + ".XXXXXX";
   const int file = ::mkstemp(temporary.data());
@@ -296,8 +296,9 @@ void add_security_commands(CLI::App& app, const global_options&, int& code) {
 
   auto* const auth = app.add_subcommand("auth", "Check a policy file");
   auth->require_subcommand(1)->footer("Example:\n  cairn auth can ci append builds/main\n");
-  const auto [can, of_can] = add_file_command(*auth, "can", "Say yes or no, and which line decided",
-                                              nullptr, run_auth_can, code);
+  const auto [can, of_can] =
+      add_file_command(*auth, "can", "Check a permission, and print the rule that decides it",
+                       nullptr, run_auth_can, code);
   can->add_option("SUBJECT", of_can->name, "Name in a certificate or token")->required();
   can->add_option("ACTION", of_can->action, "append, read, manage, observe or admin")->required();
   can->add_option("STREAM", of_can->stream, "Not needed for observe and admin");

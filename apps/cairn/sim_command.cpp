@@ -133,9 +133,9 @@ void add_sim_command(CLI::App& app, const global_options& global, int& code) {
   auto options = std::make_shared<sim_options>();
   auto* command = app.add_subcommand("sim", "Test simulated clusters with injected faults");
   command
-      ->add_option("--seed", options->seed,
-                   "First seed; a seed determines everything in its run. Without -n or --minutes: "
-                   "the only one")
+      ->add_option(
+          "--seed", options->seed,
+          "First seed, or the only one without -n and --minutes. A seed determines its whole run")
       ->transform(whole_number(1, ~std::uint64_t{0} / 2));
   command->add_option("--seeds,-n", options->seeds, "Number of seeds (default: 100)")
       ->transform(whole_number(1, std::uint64_t{1} << 40U));

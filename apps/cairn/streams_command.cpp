@@ -64,7 +64,7 @@ result<std::string> list_streams(net::log_client& client, const streams_options&
     call.after = page->next;
   }
   if (!as_json)
-    return call.after.empty() ? "" : "There are more: continue with --after " + call.after;
+    return call.after.empty() ? "" : "More streams exist: continue with --after " + call.after;
   auto rest = call.delimiter.empty() ? std::string() : fmt::format(",\"groups\":[{}]", groups);
   if (!call.after.empty()) net::append_json_string(rest += ",\"next\":", call.after);
   fmt::print("]{}}}\n", rest);

@@ -35,7 +35,7 @@ public:
                  done.error().detail);
       }
       if (ready && done.code() != errc::locked) failing_ = !done;
-      // Random, because nodes that lock a bucket at the same time may all give way.
+      // Random, because nodes that lock a bucket at the same time may all back off.
       const auto pause_ms = ready ? std::min<std::uint64_t>(config_.interval_ms / 8, 30'000) : 200;
       wait(*port, pause_ms + random() % pause_ms, [] { return false; });
     }
@@ -129,7 +129,7 @@ private:
     return std::get<read_reply>(*got).frames.at(0).payload;
   }
 
-  // The port is an actor, and must answer operators also between backups.
+  // The port is an actor, so it must answer operators between backups too.
   void wait(net::backend_port& port, std::uint64_t time_ms, const std::function<bool()>& done) {
     const auto until = std::chrono::steady_clock::now() + std::chrono::milliseconds(time_ms);
     for (port.poll(); !stop_ && !done(); port.poll()) {

@@ -1,5 +1,5 @@
-// Takes backups on a schedule. The target says when one is due, so nodes that share a target need
-// no other agreement.
+// Takes backups on a schedule. The newest backup in the target determines when the next is due, so
+// nodes that share a target need no other coordination.
 #pragma once
 
 #include "apps/config/node_config.hpp"

@@ -32,7 +32,7 @@ end_signal::end_signal() {
   failures_ = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
   wakes_ = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
   CAIRN_CHECK(signals_ >= 0 && failures_ >= 0 && wakes_ >= 0,
-              "cannot make a signalfd or eventfd: {}", errno);
+              "cannot create a signalfd or eventfd: {}", errno);
 }
 
 end_signal::~end_signal() {

@@ -51,7 +51,7 @@ constexpr int k_look_ms = 1'000;
 static_assert(k_transfer_ms + k_drain_ms + k_close_ms + node_log::k_end_patience +
                   node_log::k_give_up_patience <
               milliseconds(10'000));
-/// Part of the time for draining.
+/// Time to send the last traces; part of k_drain_ms.
 constexpr milliseconds k_last_traces_ms{1'000};
 /// After a failed write: time for pending responses.
 constexpr milliseconds k_fenced_drain_ms{700};
@@ -129,7 +129,7 @@ status write_ports(const data_directory& data, const node_config& config, std::u
   return told;
 }
 
-/// For when other threads are stuck or in an unknown state: no destructors, no file is touched.
+/// Exits without running destructors, for when other threads are stuck or in an unknown state.
 [[noreturn]] void end_process(node_log& log, int code) {
   log.flush();
   _exit(code);
@@ -366,7 +366,7 @@ std::optional<int> become_member(running_node& node, data_directory& data) {
     failed("cannot join the cluster", {outcome->code, outcome->detail});
     return k_exit_bad_configuration;
   }
-  // Durable before it acts as a member: it must never return under another number.
+  // Store the number before acting as a member: the node must never return with another one.
   if (auto bound = data.bind(outcome->cluster_id, outcome->number); !bound) {
     return failed("cannot write to the data directory", bound.error());
   }

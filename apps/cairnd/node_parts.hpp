@@ -17,7 +17,7 @@ namespace cairn::apps {
 /// This node as announced to its cluster. `http` has port 0 if it does not listen yet.
 [[nodiscard]] proto::cluster_member member_of(const node_config& config, const data_directory& data,
                                               const node_peer_hub& hub, const listen_address& http);
-/// The same for operators.
+/// The same member, as shown to operators.
 [[nodiscard]] v1::MemberState member_state_of(const proto::cluster_member& self);
 
 [[nodiscard]] net::gateway_config gateway_of(const node_config& config,

@@ -15,7 +15,7 @@ namespace cairn::apps {
 /// Every port of the node gets these two pointers.
 struct node_security {
   std::shared_ptr<net::tls_credentials> tls;  ///< null: plain text
-  std::shared_ptr<net::gatekeeper> keeper;    ///< null: everybody may do everything
+  std::shared_ptr<net::gatekeeper> keeper;    ///< null: no authentication
   std::jthread reloader;
 };
 

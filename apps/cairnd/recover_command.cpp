@@ -1,4 +1,4 @@
-// The only decision on disk is one rename of meta.toml, which gives the node a new cluster id. From
+// Recovery takes effect with one rename of meta.toml, which gives the node a new cluster id. From
 // then on no old member can link to it. Its next start appends the new configuration to the log:
 // see node_actors::continue_alone.
 #include "apps/cairnd/recover_command.hpp"
@@ -23,7 +23,7 @@ namespace cairn::apps {
 
 namespace {
 
-/// What a stopped node has.
+/// The state found on a stopped node.
 struct remains {
   raft::configuration members;
   proto::cluster_context context;
@@ -43,7 +43,7 @@ status check_owner(const std::string& path) {
                            path, owner != nullptr ? owner->pw_name : std::to_string(facts.st_uid))};
 }
 
-// Loads all that a start needs, because no other node can repair this one afterwards.
+// Loads everything that the next start needs, because no other node can repair this one afterwards.
 result<remains> read_remains(actors::log_store& store) {
   const error incomplete{
       errc::unavailable,

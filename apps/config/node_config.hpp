@@ -56,7 +56,7 @@ struct node_config {
   std::uint64_t election_ms = 500;
   std::uint32_t max_cluster_version = proto::k_cluster_version_max;
 
-  std::string certs_dir;  ///< has supplied the files of `tls` and `auth` that were not named
+  std::string certs_dir;  ///< source of the default files in `tls` and `auth`
   net::tls_config tls;
   net::auth_config auth;
   bool insecure = false;
@@ -104,7 +104,7 @@ struct config_sources {
   /// The contents of a file.
   std::function<result<std::string>(const std::string& path)> file;
 
-  /// Those of this process.
+  /// The real environment and file system.
   [[nodiscard]] static config_sources of_process();
 };
 

@@ -84,7 +84,7 @@ status set_join(node_config& config, const std::string& text) {
     if (!address) address = error{errc::invalid_argument, "'" + one + "': expected HOST:PORT"};
     if (address && name) address->host = *name;
     if (address && address->port == 0) {
-      address = error{errc::invalid_argument, "'" + one + "': port 0 cannot be dialled"};
+      address = error{errc::invalid_argument, "'" + one + "': cannot connect to port 0"};
     }
     return address;
   };
@@ -157,8 +157,8 @@ std::vector<node_option> cluster_options() {
        parsed(
            time_between(10, 60'000), [](node_config & c) -> auto& { return c.heartbeat_ms; })},
       {"election-ms", "TIME", "500",
-       "election timeout: followers replace a leader after one to two times this without a "
-       "message. At least four heartbeats; use the same value on all nodes",
+       "election timeout: a follower starts an election after one to two times this long without a "
+       "message from the leader. At least four heartbeats; use the same value on all nodes",
        parsed(
            time_between(40, 600'000), [](node_config & c) -> auto& { return c.election_ms; })},
   };
@@ -208,8 +208,7 @@ std::vector<node_option> security_options() {
       {"certs-dir", "DIR", "",
        "turn on TLS and authentication with the files that 'cairn certs' creates: ca.crt, "
        "NODE_ID.crt, NODE_ID.key, jwks.json and policy.csv. --tls-* and --auth-* set individual "
-       "files. All "
-       "are reloaded when they change",
+       "files. All are reloaded when they change",
        parsed(
            any_text, [](node_config & c) -> auto& { return c.certs_dir; })},
       {"tls-ca", "FILE", "", "CA certificates that nodes and clients are checked against (PEM)",
@@ -227,7 +226,7 @@ std::vector<node_option> security_options() {
        "certificates of HTTP and gRPC clients: off, optional or required. Nodes always need one",
        parsed(
            parse_client_certs, [](node_config & c) -> auto& { return c.tls.clients; })},
-      {"auth-policy", "FILE", "", "who may do what (CSV); turns on authentication",
+      {"auth-policy", "FILE", "", "access policy (CSV); turns on authentication",
        parsed(
            any_text, [](node_config & c) -> auto& { return c.auth.policy_file; })},
       {"auth-jwks", "FILE", "", "public keys for bearer tokens (JWKS)",
@@ -240,8 +239,8 @@ std::vector<node_option> security_options() {
        parsed(
            any_text, [](node_config & c) -> auto& { return c.auth.audience; })},
       {"insecure", "", "false",
-       "listen beyond loopback without TLS or authentication. Anyone who reaches a port can then "
-       "read, write and change the cluster",
+       "allow addresses other than loopback without TLS or authentication. Anyone who reaches a "
+       "port can then read, write and change the cluster",
        parsed(
            parse_bool, [](node_config & c) -> auto& { return c.insecure; })},
   };
@@ -371,7 +370,7 @@ result<std::string> checked_log_levels(const std::string& text) {
 
 std::vector<node_option> limit_options() {
   return {
-      {"http-threads", "N", "2", "threads for HTTP; gRPC gets as many",
+      {"http-threads", "N", "2", "threads for HTTP; gRPC gets the same number",
        parsed(
            number(1, 64), [](node_config & c) -> auto& { return c.http_threads; })},
       {"long-poll-ms", "TIME", "20s", "how long a long poll at /v1/stream/ waits, at most 60s",
@@ -383,18 +382,21 @@ std::vector<node_option> limit_options() {
       {"readers", "N", "2", "threads for reads from disk",
        parsed(
            number(1, 64), [](node_config & c) -> auto& { return c.readers; })},
-      {"queued-bytes-max", "SIZE", "64MiB", "appends waiting to be written, in bytes; more get 429",
+      {"queued-bytes-max", "SIZE", "64MiB",
+       "maximum bytes waiting to be written; further appends get 429",
        parsed(
            bytes(k_mib_bytes), [](node_config & c) -> auto& { return c.limits.queued_bytes_max; })},
-      {"queued-appends-max", "N", "32768", "appends waiting to be written; more get 429",
+      {"queued-appends-max", "N", "32768",
+       "maximum appends waiting to be written; further ones get 429",
        parsed(
            number(1, k_most_32),
            [](node_config & c) -> auto& { return c.limits.queued_appends_max; })},
-      {"waiting-readers-max", "N", "20000", "reads waiting for new records; more get 429",
+      {"waiting-readers-max", "N", "20000",
+       "maximum reads waiting for new records; further ones get 429",
        parsed(
            number(0, k_most_32),
            [](node_config & c) -> auto& { return c.limits.waiting_readers_max; })},
-      {"cold-reads-max", "N", "256", "reads waiting for the disk; more get 429",
+      {"cold-reads-max", "N", "256", "maximum reads waiting for the disk; further ones get 429",
        parsed(
            number(1, k_most_32), [](node_config & c) -> auto& { return c.limits.cold_reads_max; })},
       {"recorder-bytes", "SIZE", "4MiB",

@@ -1,4 +1,4 @@
-# What an operator types and sees: commands, tables, sentences, the terminal.
+# The console's commands, output and terminal handling.
 cairn_library(console
   SRCS actor_commands.cpp asker.cpp commands.cpp completion.cpp console.cpp event_commands.cpp
     explain_command.cpp known_words.cpp
@@ -8,7 +8,7 @@ cairn_library(console
   DEPS cairn::cli cairn::net_explain cairn::proto Boost::json fmt::fmt PkgConfig::libedit
   PCH <fmt/format.h> <boost/json/value.hpp> <functional> <map> <string> <vector>)
 
-# The console's way to the nodes: a CAF program of its own, linked to one of them as an observer.
+# The console's link to a node, as an observer with its own actor system.
 cairn_library(console_link
   SRCS observer.cpp observer_addresses.cpp observer_state.cpp
   DEPS cairn::peer_hub cairn::proto

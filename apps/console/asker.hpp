@@ -57,7 +57,7 @@ public:
   /// Errors as inspector::ask().
   [[nodiscard]] result<v1::InspectAnswer> ask(const std::string& node,
                                               const v1::InspectRequest& question);
-  /// As a reply. `node` empty: the linked node.
+  /// Like ask(), but returns a reply. `node` empty: the linked node.
   [[nodiscard]] reply ask_one(const std::string& node, const v1::InspectRequest& question);
   /// The document of `command` with the answer of `node` (empty: the linked one). Fails if there is
   /// no answer.

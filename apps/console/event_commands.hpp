@@ -63,7 +63,7 @@ private:
 /// Applies the options of `events`.
 [[nodiscard]] event_reader reader_of(const arguments& given);
 
-/// "07:01:02.123  n2  leader  n2 leads default in term 3", wrapped. With a date when `dated`.
+/// "07:01:02.123  n2  leader  n2 leads default in term 3", wrapped.
 [[nodiscard]] std::string event_line(const located_event& one, const screen& on);
 [[nodiscard]] boost::json::object event_json(const located_event& one);
 

@@ -1,6 +1,5 @@
 #pragma once
-// Names of nodes, actors, logs and metrics for completion: fetched from the linked node and cached
-// briefly.
+// Names of nodes, actors and metrics for completion, fetched from a node and cached briefly.
 
 #include "apps/console/asker.hpp"
 #include "apps/console/commands.hpp"

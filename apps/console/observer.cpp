@@ -108,7 +108,7 @@ private:
   std::string members_asked_of_;
 };
 
-// --- begin and end -------------------------------------------------------------------------------
+// --- start and stop ------------------------------------------------------------------------------
 
 status observer::impl::begin() {
   std::random_device random;
@@ -238,7 +238,7 @@ void observer::impl::learn_members() {
   v1::InspectRequest question;
   question.set_deadline_ms(static_cast<std::uint32_t>(k_members_deadline.count()));
   question.mutable_members();
-  question.set_id(UINT64_MAX);  // not a waiting question
+  question.set_id(UINT64_MAX);  // no caller waits for this id
   (void)send(via, question);
 }
 
@@ -358,7 +358,7 @@ std::vector<result<v1::InspectAnswer>> observer::impl::ask_each(std::vector<aske
   return answers;
 }
 
-// --- the outside ---------------------------------------------------------------------------------
+// --- interface -----------------------------------------------------------------------------------
 
 observer::observer(std::unique_ptr<impl> state) : impl_(std::move(state)) {}
 observer::~observer() = default;

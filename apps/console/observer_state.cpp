@@ -14,7 +14,7 @@ constexpr int k_members_max = 64;
 
 }  // namespace
 
-// --- what comes in -------------------------------------------------------------------------------
+// --- from the hub --------------------------------------------------------------------------------
 
 std::string observer_state::link(const actors::link_changed& change) {
   const std::lock_guard lock(mutex_);
@@ -78,7 +78,7 @@ bool observer_state::wait(std::unique_lock<std::mutex>& lock, time_point end, Co
   }
 }
 
-// --- what the asker wants ------------------------------------------------------------------------
+// --- for the asking thread -----------------------------------------------------------------------
 
 observer_state::node observer_state::linked() const {
   const std::lock_guard lock(mutex_);

@@ -35,13 +35,13 @@ public:
 
   [[nodiscard]] bool stopped() const { return stop_ != nullptr && stop_->load(); }
 
-  // --- what comes in -----------------------------------------------------------------------------
+  // --- from the hub ------------------------------------------------------------------------------
   /// Returns the id of a node whose link is superfluous, or an empty string.
   [[nodiscard]] std::string link(const actors::link_changed& change);
   void answer(const actors::peer_envelope& envelope);
   void dial_failed(const std::string& address, std::string reason);
 
-  // --- what the asker wants ----------------------------------------------------------------------
+  // --- for the asking thread ---------------------------------------------------------------------
   [[nodiscard]] node linked() const;
   /// The lost node, until another one has replaced it.
   [[nodiscard]] node lost() const;

@@ -96,7 +96,7 @@ std::string troubles_of(const reply& one, const screen& on) {
   return text;
 }
 
-// Impossible at a single point in time, so explain it.
+// Explains why a follower's commit index can appear to be above the leader's.
 std::string ahead_text(const document& learned, const screen& on) {
   const auto* leader = leader_of(learned);
   if (leader == nullptr) return {};

@@ -123,7 +123,7 @@ int shell::run(const command& what, const arguments& given) {
 }
 
 int shell::fail_of(const error& why, const command& what) {
-  // Invalid argument, detected by the command.
+  // An invalid argument is wrong usage, even if only the command could detect it.
   const bool usage = why.code == errc::invalid_argument;
   const int code = fail(why, &what);
   return usage ? static_cast<int>(cli::exit_usage) : code;

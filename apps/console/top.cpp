@@ -84,7 +84,7 @@ std::vector<top_view::actor_row> top_view::busiest() const {
         const auto old = row.before->actors.find(id);
         if (old != row.before->actors.end()) {
           one.messages_per_s = grown(old->second.processed(), actor.processed()) / row.seconds();
-          // Always 0: not measured.
+          // Stays 0 for actors that are not measured.
           if (actor.busy_ns() > 0) {
             one.busy_percent = grown(old->second.busy_ns(), actor.busy_ns()) / 1e7 / row.seconds();
           }

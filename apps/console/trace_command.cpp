@@ -18,7 +18,7 @@ result<document> ask_trace(asker& ask, const arguments& given) {
   return ask.from_one("trace", given.word(0), question);
 }
 
-/// A bar from `begin` to `end` on a scale of `total`.
+/// A bar that starts at `at_ns` and lasts `took_ns`, on a scale of `total_ns`.
 std::string waterfall(std::uint64_t at_ns, std::uint64_t took_ns, std::uint64_t total_ns,
                       std::size_t columns, bool utf8) {
   if (total_ns == 0) return {};
@@ -95,10 +95,9 @@ void add_trace_command(std::vector<command>& to) {
       {"trace",
        "appends a record and shows the time of each step",
        "The record goes to the stream _trace. An append goes from the receiving node to the "
-       "leader's queue, "
-       "then to the leader's disk and to the followers' disks in parallel, and is acknowledged "
-       "once a majority has stored it. AT: microseconds after the first step. TOOK: duration of "
-       "the step. See 'metrics append_stage' for the distribution over all appends.",
+       "leader's queue, then to the leader's disk and to the followers' disks in parallel, and is "
+       "acknowledged once a majority has stored it. AT: microseconds after the first step. TOOK: "
+       "duration of the step. See 'metrics append_stage' for the distribution over all appends.",
        {{"NODE", word_kind::node}},
        {},
        ask_trace,

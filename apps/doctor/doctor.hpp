@@ -1,13 +1,13 @@
 #pragma once
 // The checks of `cairn doctor`. They block, and add findings to `into`. A node that cannot be
-// checked is a problem, because scripts restart nodes when there is none.
+// checked is a problem, because scripts take "no problems" as permission to restart a node.
 
 #include "net/client/log_client.hpp"
 #include "net/explain/explain.hpp"
 
 namespace cairn::console {
 
-/// The limit of the alert CairnDiskSlow. That uses recent syncs; a single look has only the mean.
+/// The limit of the alert CairnDiskSlow. The alert uses recent syncs; the doctor has only the mean.
 inline constexpr std::uint64_t k_slow_sync_ms = 100;
 /// As in the alert CairnDiskFull.
 inline constexpr std::uint64_t k_free_bytes_min = 1'000'000'000;

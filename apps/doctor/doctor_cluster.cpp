@@ -22,11 +22,12 @@ using cli::objects_in;
 using cli::text_in;
 
 constexpr std::chrono::milliseconds k_member_timeout{5'000};
-/// Harmless for the log, but NTP does much better, and tokens expire by each node's own clock.
+/// A larger spread does not harm the log, but it shows that NTP is not working, and tokens expire
+/// by each node's own clock.
 constexpr std::int64_t k_clock_spread_ms_max = 1'000;
 /// Enough for the default of --max-connections.
 constexpr double k_open_files_wanted = 11'000;
-/// Fewer say too little about a disk.
+/// The mean of fewer syncs says too little about a disk.
 constexpr double k_syncs_min = 100;
 constexpr double k_log_ahead_s_max = 60;
 constexpr std::size_t k_stream_names_max = 5;
@@ -90,7 +91,7 @@ void add_explanation(const json::object& explained, std::vector<finding>& into) 
   }
 }
 
-/// Only notes: all of this is normal during an upgrade or a move.
+/// Reports only notes, because all of this is normal during an upgrade or a move.
 void check_members(const json::object& cluster, const std::vector<json::object>& members,
                    std::vector<finding>& into) {
   std::map<std::string, std::vector<std::string>> by_version;
@@ -121,7 +122,7 @@ void check_members(const json::object& cluster, const std::vector<json::object>&
   }
 }
 
-/// How far a node's clock is ahead of this machine's. The round trip leaves a range.
+/// How far a node's clock is ahead of this machine's: a range, because the request takes time.
 struct clock_offset {
   std::string node;
   std::int64_t least_ms = 0;

@@ -169,7 +169,7 @@ finding judge_speed(const result<disk_speed>& speed) {
           slow ? "Every append waits for a sync: use a faster or dedicated disk." : ""};
 }
 
-/// Never good: only a power cut shows what a disk keeps.
+/// Never reports "ok": only a power cut shows what a disk keeps.
 finding judge_syncs(const mount_facts& mount, dev_t device, const result<disk_speed>& speed) {
   if (mount.type == "tmpfs" || mount.type == "ramfs") {
     return {"fdatasync", weight::bad,

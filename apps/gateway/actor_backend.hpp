@@ -1,5 +1,5 @@
 #pragma once
-// The gateway's backend, made of actors. The only place where net/ and actors/ meet.
+// Implements the gateway's backend with actors, so that net/ need not know actors/.
 
 #include "apps/node/node_actors.hpp"
 #include "net/backend.hpp"
@@ -10,7 +10,7 @@
 
 namespace cairn::apps {
 
-/// This node's rules for the appends that it takes.
+/// This node's rules for the appends that it receives.
 struct append_rules {
   std::uint64_t max_record_bytes = k_mib_bytes;  ///< for streams without their own limit
   bool auto_create = true;

@@ -37,14 +37,14 @@ actor_port::actor_port(actor_backend& backend, std::string name, std::function<v
 }
 
 actor_port::~actor_port() {
-  flush();  // appends that were taken happen all the same
+  flush();  // accepted appends must still be submitted
   backend_.actors().admission()->waiting_readers.remove(waiting_.size());
   companion_ptr_->on_enqueue(nullptr);
   inbox_->close();
   caf::anon_send(backend_.actors().node(), actors::actor_stopped{companion_.id()});
 }
 
-// --- answers that need nobody else ---------------------------------------------------------------
+// --- local answers -------------------------------------------------------------------------------
 
 void actor_port::complete_later(request_id id, std::function<void()> completion) {
   ready_.emplace_back(id, std::move(completion));
@@ -89,7 +89,7 @@ std::optional<net::failure> actor_port::refusal(std::uint64_t bytes) const {
   }
   auto& admission = *backend_.actors().admission();
   if (auto closed = admission.closed_reason(); !closed.empty() || writer_down_) {
-    return make_failure(errc::unavailable, closed.empty() ? "the log has ended" : closed);
+    return make_failure(errc::unavailable, closed.empty() ? "the log has stopped" : closed);
   }
   if (!admission.admit_append(bytes)) {
     backend_.actors().observer().append_failed(errc::overloaded, 1);

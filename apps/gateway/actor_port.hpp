@@ -6,8 +6,8 @@
 // to the SegmentActor. A read that waits for new records stays here until its stream changes or the
 // read times out.
 //
-// Every accepted request is completed exactly once: from `ready_` (answers we know ourselves), from
-// the inbox, or, when the writer has died, by the notice of that (writer_down).
+// Every accepted request is completed exactly once: from `ready_` (local answers), from the inbox,
+// or by writer_down() if the writer has stopped.
 
 #include "actors/messages.hpp"
 #include "apps/gateway/actor_backend.hpp"
@@ -48,15 +48,15 @@ private:
   /// A pending read. It holds no records: they are read when they can be delivered.
   struct open_read {
     read_request request;
-    record_offset position;                // where it has met the disk, or damage
-    std::uint32_t repairs = 0;             // that it has waited for
-    std::optional<time_point> wait_until;  // for a record, if there is none
+    record_offset position;                // where it needed the disk or found damage
+    std::uint32_t repairs = 0;             // number of repairs it has waited for
+    std::optional<time_point> wait_until;  // end of the wait for new records
     net::completion<read_reply> done;
   };
   /// Gets the response to a message, or the error that CAF or the actor gave instead.
   using response_handler = std::function<void(caf::message&)>;
 
-  // Answers that need nobody else.
+  // Local answers, which need no actor.
   void complete_later(request_id id, std::function<void()> completion);
   template <class T>
   void answer_later(request_id id, net::completion<T> done, net::outcome<T> outcome);
@@ -95,7 +95,7 @@ private:
   void alarm(std::uint64_t generation);
   void set_alarm();
   void stop_waiting(request_id id);
-  /// Why this node cannot serve streams at all, if so.
+  /// The error for all requests until the log is open; nullopt afterwards.
   [[nodiscard]] std::optional<net::failure> missing_log() const;
 
   actor_backend& backend_;
@@ -120,9 +120,9 @@ private:
   std::deque<request_id> cold_queue_;    // likewise; these wait for the disk
   std::set<request_id> cold_in_flight_;
   std::set<std::pair<time_point, request_id>> waiting_;
-  std::set<std::pair<std::size_t, request_id>> waiting_by_stream_;  // by the hash of its name
+  std::set<std::pair<std::size_t, request_id>> waiting_by_stream_;  // by the hash of the name
   record_offset changes_from_;                    // waiting reads have seen the log up to here
-  std::optional<record_offset> awaiting_beyond_;  // what the writer was asked to tell us
+  std::optional<record_offset> awaiting_beyond_;  // the writer reports a commit beyond this
   std::uint64_t alarm_generation_ = 0;
   std::optional<time_point> alarm_at_;
   std::uint64_t completed_ = 0;

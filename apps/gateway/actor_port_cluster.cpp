@@ -12,8 +12,7 @@ namespace cairn::apps {
 
 namespace {
 
-/// The replicas as this node knows them: a leader knows how far the others are, the others know
-/// only themselves.
+/// The replicas as this node knows them. Only the leader knows the progress of other nodes.
 std::vector<net::replica_info> replicas_of(const actors::raft_report& group,
                                            const actors::cluster_report& cluster,
                                            const std::string& self) {
@@ -36,7 +35,7 @@ std::vector<net::replica_info> replicas_of(const actors::raft_report& group,
     for (const auto& peer : group.peers) {
       if (peer.node != number) continue;
       one.healthy = linked && peer.active;
-      if (peer.match.value() == 0) continue;  // not heard of since this node leads
+      if (peer.match.value() == 0) continue;  // no response in this term yet
       one.match_offset = std::min(peer.match_offset, group.next_offset);
       one.lag = group.next_offset.since(*one.match_offset);
     }
@@ -142,7 +141,7 @@ request_id actor_port::change_cluster(net::cluster_change change,
     const auto peer = parse_address(change.peer);
     if (!peer || peer->port == 0) {
       return refuse(errc::invalid_argument,
-                    peer ? "peer: its port is 0" : "peer: " + peer.error().detail);
+                    peer ? "peer: the port must not be 0" : "peer: " + peer.error().detail);
     }
   }
   const auto left = std::chrono::duration_cast<std::chrono::milliseconds>(

@@ -1,4 +1,5 @@
-// Reads of a port: from the page cache, from the disk by way of a SegmentActor, or later.
+// A port's reads: from the page cache, from disk through a SegmentActor, or after a wait for new
+// records.
 #include "apps/gateway/actor_port.hpp"
 #include "apps/gateway/port_failure.hpp"
 
@@ -13,10 +14,10 @@ constexpr std::uint64_t k_barrier_ns = 10'000'000'000;
 /// A read that still fails after this many repairs gives up.
 constexpr std::uint32_t k_repairs_max = 8;
 constexpr std::size_t k_cold_in_flight_max = 8;
-/// One poll() reads no more than this, so that a crowd of readers does not delay appends.
+/// One poll() reads no more than this, so that many readers do not delay appends.
 constexpr std::size_t k_poll_reads_max = 128;
 constexpr std::uint64_t k_poll_bytes_max = 2 * k_mib_bytes;
-/// In the place of a stream's hash: any change wakes the read.
+/// Used instead of a stream's hash: any change wakes the read.
 constexpr std::size_t k_any_stream = 0;
 
 std::size_t awaited_by(const read_request& request) {
@@ -103,7 +104,7 @@ void actor_port::take_outcome(request_id id, actors::read_outcome outcome) {
   if (code == errc::would_block) return cold_queue_.push_back(id);
   if (code == errc::corruption || code == errc::io_error)
     return read_after_repair(id, {code, std::move(outcome.detail)});
-  // "Not there" is final only once this node has all that the leader has committed.
+  // "Not found" is final only after this node has applied everything the leader has committed.
   if ((code == errc::not_found || code == errc::offset_not_written) && !read.request.linearizable)
     return read_after_barrier(id);
   if (code == errc::offset_not_written || code == errc::offset_trimmed) {
@@ -128,7 +129,7 @@ void actor_port::finish_read(request_id id, net::outcome<read_reply> outcome) {
   reads_.extract(id).mapped().done(std::move(outcome));
 }
 
-// A crowd of readers waits here: a refusal would break off responses that have started.
+// Excess reads wait here, because refusing them would abort responses that have already started.
 void actor_port::run_cold_reads() {
   while (!cold_queue_.empty() && cold_in_flight_.size() < k_cold_in_flight_max) {
     const auto id = cold_queue_.front();
@@ -137,7 +138,7 @@ void actor_port::run_cold_reads() {
   }
 }
 
-// Reads of cleaned segments, and lists, count for the oldest segment of the log.
+// Lists, and reads of cleaned segments, go to the actor of the log's oldest segment.
 void actor_port::read_cold(request_id id) {
   const open_read& read = reads_.at(id);
   const auto take = [this, id](caf::message& message) {
@@ -157,8 +158,8 @@ void actor_port::read_cold(request_id id) {
   });
 }
 
-// First the frames of the log. If that was not the cause, or no member has them, the run table with
-// all its records.
+// Repairs the log's frames first. If they were not the cause, or no member has a good copy, repairs
+// the run table and its records.
 void actor_port::read_after_repair(request_id id, error cause) {
   open_read& read = reads_.at(id);
   if (++read.repairs > k_repairs_max) return fail_read(id, cause.code, std::move(cause.detail));
@@ -175,7 +176,7 @@ void actor_port::read_after_repair(request_id id, error cause) {
               const auto table = outcome_of<actors::repair_result>(response);
               if (frames.code != errc::none && (table.code != errc::none || wanted.again))
                 return fail_read(id, frames.code, frames.detail);
-              // The frames may have been the cause, and the table damaged elsewhere.
+              // Read again even if that failed: the table's damage may not affect this read.
               if (table.code != errc::none && reads_.at(id).repairs > 2)
                 return fail_read(id, table.code, table.detail);
               queue_read(id);
@@ -244,7 +245,7 @@ void actor_port::set_alarm() {
 }
 
 void actor_port::alarm(std::uint64_t generation) {
-  if (generation != alarm_generation_) return;  // an earlier one has been set since
+  if (generation != alarm_generation_) return;  // replaced by an earlier alarm
   alarm_at_.reset();
   const auto now = backend_.actors().system().clock().now();
   while (!waiting_.empty() && waiting_.begin()->first <= now) {

@@ -40,7 +40,7 @@ std::variant<T*, net::failure> response_of(caf::message& message) {
   if (message.match_elements<T>()) return &message.get_mutable_as<T>(0);
   auto why = message.match_elements<caf::error>() ? caf::to_string(message.get_as<caf::error>(0))
                                                   : std::string("an unexpected response");
-  return make_failure(errc::unavailable, "the actor that should answer has ended: " + why);
+  return make_failure(errc::unavailable, "an actor stopped before it answered: " + why);
 }
 
 /// The same for a T that can carry an error in its `code` and `detail`.

@@ -8,9 +8,8 @@
 
 namespace cairn::apps {
 
-/// Many threads put, one takes. Outlives neither side: shared by the port and its companion actor,
-/// whose enqueue callback runs in the sender's thread, so that a message costs one wake-up and no
-/// scheduler.
+/// Many threads put, one takes. Shared by the port and its companion actor. The companion's enqueue
+/// callback runs on the sender's thread, so a message costs one wake-up and bypasses the scheduler.
 class port_inbox {
 public:
   explicit port_inbox(std::function<void()> wake) : wake_(std::move(wake)) {}
@@ -26,7 +25,7 @@ public:
     wake_();
   }
 
-  /// Takes all. Owner's thread.
+  /// Takes all messages. Owner's thread.
   [[nodiscard]] std::vector<caf::mailbox_element_ptr> take() {
     const std::lock_guard lock(mutex_);
     return std::exchange(messages_, {});
@@ -37,10 +36,10 @@ public:
     return messages_.size();
   }
 
-  /// Wakes the owner for something it has left for itself.
+  /// Wakes the owner without a message, for work that it has deferred.
   void wake() const { wake_(); }
 
-  /// Drops what is there and what comes.
+  /// Drops all current and future messages.
   void close() {
     const std::lock_guard lock(mutex_);
     closed_ = true;

@@ -75,9 +75,9 @@ static_assert(static_cast<int>(log_level::off) == SPDLOG_LEVEL_OFF);
 /// Read by a signal handler.
 struct log_counts {
   std::atomic<std::uint64_t> accepted{0};
-  std::atomic<std::uint64_t> written{0};  // or failed to be
+  std::atomic<std::uint64_t> written{0};  // including failed writes
   std::atomic<std::uint64_t> overrun{0};  // as far as the writer has noticed
-  std::atomic<std::uint64_t> broken{0};   // of `written`: the descriptor did not take them
+  std::atomic<std::uint64_t> broken{0};   // failed writes
   std::atomic<bool> give_up{false};
 
   [[nodiscard]] bool drained() const { return written.load() + overrun.load() >= accepted.load(); }
@@ -89,7 +89,7 @@ std::string line_of(const node_log_settings& settings, const log_record& line) {
          "\n";
 }
 
-/// Where spdlog's queue ends. Runs on the single thread of its pool.
+/// Writes the lines from spdlog's queue. Runs on the single thread of its pool.
 class descriptor_sink : public spdlog::sinks::sink {
 public:
   descriptor_sink(const node_log_settings& settings, log_counts& counts)
@@ -246,7 +246,7 @@ node_log::~node_log() {
   if (!flush(k_end_patience)) {
     // Nobody reads: drop the queue so that the thread can finish.
     impl_->counts.give_up = true;
-    // It is stuck in the kernel. Leak everything, so that the process can still exit.
+    // If the thread is stuck in the kernel, leak everything so that the process can still exit.
     if (!flush(k_give_up_patience)) new std::shared_ptr<impl>(impl_);
   }
   present = nullptr;

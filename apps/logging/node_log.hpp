@@ -25,7 +25,7 @@ class node_log {
 public:
   /// How long the destructor waits for a slow reader.
   static constexpr std::chrono::milliseconds k_end_patience{300};
-  /// ... and then for its own thread, which drops the rest.
+  /// How long it then waits for its own thread to drop the remaining lines.
   static constexpr std::chrono::milliseconds k_give_up_patience{150};
 
   explicit node_log(const node_log_settings& settings);

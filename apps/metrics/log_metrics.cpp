@@ -14,7 +14,7 @@ double as_double(std::uint64_t value) {
   return static_cast<double>(value);
 }
 
-/// Families of one sample each, with the same labels.
+/// Adds families that have one sample each, all with the same labels.
 class singles {
 public:
   singles(metric_families& to, metric_labels labels) : to_(to), labels_(std::move(labels)) {}
@@ -110,7 +110,7 @@ void collect_peers(const node_metric_sources& from, const actors::raft_report& r
     const auto behind = [](std::uint64_t all, std::uint64_t there) {
       return as_double(all > there ? all - there : 0);
     };
-    // Until a peer's first answer a new leader does not know what it holds: 0 would look as if the
+    // A new leader knows a peer's progress only after its first response. 0 would look as if the
     // whole log were missing.
     if (peer.replicating() || peer.match.value() > 0) {
       peers.sample(lag, name->second, behind(report.last.value(), peer.match.value()));

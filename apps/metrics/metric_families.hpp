@@ -24,9 +24,9 @@ using metric_families = std::vector<prometheus::MetricFamily>;
 /// Adds a family without samples. `type` is Counter, Gauge or Histogram.
 prometheus::MetricFamily& add_family(metric_families& to, std::string name, std::string help,
                                      prometheus::MetricType type);
-/// To a family of counters or gauges.
+/// Adds a sample to a family of counters or gauges.
 void add_sample(prometheus::MetricFamily& to, const metric_labels& labels, double value);
-/// To a family of histograms of seconds.
+/// Adds a histogram of durations, in seconds.
 void add_times(prometheus::MetricFamily& to, const metric_labels& labels,
                const actors::time_totals& times);
 

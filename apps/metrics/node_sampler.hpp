@@ -1,5 +1,5 @@
 #pragma once
-// Makes the samples of GET /v1/samples from the counters behind the metrics.
+// Computes the samples of GET /v1/samples from the counters behind the metrics.
 
 #include "apps/metrics/node_metrics.hpp"
 #include "storage/base/latest.hpp"

@@ -17,8 +17,8 @@ constexpr const char* k_ports_room_name = "/ports.json.next";
 constexpr std::uint64_t k_ports_bytes_max = 1024;
 constexpr std::uint64_t k_meta_bytes_max = 64 * k_kib_bytes;
 constexpr std::int64_t k_meta_format = 3;
-/// Without cluster_version and recovering. Programs of version 1 refuse later formats, so this one
-/// is written as long as they may use the directory.
+/// Without cluster_version and recovering. Programs of version 1 refuse later formats, so this
+/// format is written until the cluster version rises.
 constexpr std::int64_t k_meta_format_version_1 = 2;
 
 result<std::unique_ptr<storage::file>> open_or_create(storage::env& env, const std::string& path) {
@@ -32,7 +32,7 @@ void keep_room_for_ports(storage::env& env, const std::string& directory) {
   const auto file = open_or_create(env, directory + k_ports_room_name);
   if (!file) return;
   const auto size = (*file)->size_bytes();
-  // write_ports() then needs free space.
+  // If this fails, write_ports() needs free space.
   if (size && *size < k_ports_bytes_max) (void)(*file)->allocate(0, k_ports_bytes_max);
 }
 

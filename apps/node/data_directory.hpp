@@ -16,7 +16,7 @@
 
 namespace cairn::apps {
 
-/// What a data directory belongs to, permanently.
+/// The node and cluster that a data directory belongs to.
 struct node_identity {
   std::string node_id;
   std::string data_id;       ///< 32 random hexadecimal digits, unique to this directory
@@ -41,7 +41,7 @@ enum class first_start : std::uint8_t {
   join,       ///< wait for bind()
 };
 
-/// Where the node listens; empty: not at all.
+/// Where the node listens; empty: it does not listen on that port.
 struct listening_ports {
   std::string http;
   std::string grpc;

@@ -12,7 +12,6 @@
 
 namespace cairn::apps {
 
-/// Sources of the facts.
 struct process_sources {
   std::string data_dir;
   std::string peer;  ///< where other nodes reach it

@@ -27,7 +27,7 @@ namespace cairn::apps {
 namespace {
 
 constexpr std::uint32_t k_heartbeat_ticks = 2;
-/// Entries must fit into a frame between nodes, or neither they nor later ones could be committed.
+/// An entry must fit into one frame between nodes. A larger one would block all further commits.
 constexpr std::uint64_t k_entry_bytes_max = 20 * k_mib_bytes;
 static_assert(k_entry_bytes_max + wire::k_head_bytes_max + 4 * actors::k_peer_name_bytes_max <
               peer_hub_limits{}.frame_bytes);
@@ -93,7 +93,7 @@ void node_actors::join(proto::cluster_member self, std::uint32_t version_max,
   introduce(join_, "join", "join");
 }
 
-// Waits, because the ClusterActor takes over its routes.
+// Waits for the JoinActor to exit, because the ClusterActor takes over its routes.
 void node_actors::end_join() {
   if (!join_) return;
   caf::anon_send_exit(join_, caf::exit_reason::user_shutdown);
@@ -311,7 +311,7 @@ void node_actors::spawn_cluster() {
   introduce(cluster_, "cluster", "cluster");
 }
 
-// For display only: a failed state triggers no action.
+// The failure detector only informs operators: nothing happens when it marks a node as failed.
 void node_actors::spawn_membership() {
   actors::membership_actor_config membership;
   membership.env = &env_;
@@ -393,7 +393,7 @@ status node_actors::stop(std::chrono::milliseconds deadline) {
   status outcome = has_log_ ? close(raft_, deadline) : status();
   if (has_log_ && outcome) outcome = close(streams_actor_, deadline);
   end_join();
-  // The root first, or it would treat the end of the others as a failure.
+  // Stop the root first, or it would treat the exit of the others as a failure.
   for (const auto& actor : {node_, cluster_, membership_, inspect_, tracer_, raft_, log_,
                             maintenance_, repair_, streams_actor_}) {
     if (actor) caf::anon_send_exit(actor, caf::exit_reason::user_shutdown);

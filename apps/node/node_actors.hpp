@@ -1,5 +1,5 @@
 #pragma once
-// Spawns the actors of a node and ends them. The only place that gives actors threads of their own.
+// Starts and stops the actors of a node. The only place that gives actors their own threads.
 
 #include "actors/cluster/cluster_view.hpp"
 #include "actors/cluster/join_actor.hpp"
@@ -48,7 +48,7 @@ struct recorder_settings {
 struct node_membership {
   std::string cluster_id = "c1";
   proto::cluster_member self;  ///< with its number, from 1
-  bool fresh = true;           ///< see node_identity::fresh. An empty log is refused otherwise
+  bool fresh = true;           ///< see node_identity::fresh; if false, an empty log is refused
   actors::version_settings versions{};
   bool recovering = false;  ///< see node_identity::recovering
 };
@@ -99,8 +99,8 @@ public:
   /// and spawns the other actors. Errors as log_store::open; corruption also if the log is empty
   /// but the node is not new.
   [[nodiscard]] status open_log(node_membership member, storage::recovery_report& report);
-  /// Until this is true, use no actor but node() and inspect(), nor recorder(), reader() or
-  /// streams().
+  /// Until this is true, the only actors are node() and inspect(). Do not use recorder(), reader()
+  /// or streams() either.
   [[nodiscard]] bool has_log() const { return has_log_; }
   [[nodiscard]] std::string why_no_log() const { return *why_no_log_->get(); }
 

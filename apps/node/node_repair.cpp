@@ -12,7 +12,7 @@ namespace cairn::apps {
 namespace {
 
 constexpr std::chrono::milliseconds k_repair_pause{100};
-/// For members that may have a good copy. They may be starting, too.
+/// How long to wait for members with a good copy, which may still be starting.
 constexpr std::chrono::seconds k_repair_patience{30};
 
 }  // namespace

@@ -29,7 +29,7 @@ void report_recorder_dump(const std::string& directory,
                           std::shared_ptr<const actors::flight_recorder> recorder,
                           const std::string& reason);
 
-/// The InspectActor's hook for requests of the recording; null if recording is off. Adds an event
+/// The InspectActor's hook that returns the recording; null if recording is off. Adds an event
 /// for each request; `events` may be null. `env` must outlive it.
 [[nodiscard]] actors::inspect_handler recorder_hook(
     std::shared_ptr<const actors::flight_recorder> recorder, storage::env& env,

@@ -360,7 +360,7 @@ void hub::end_link(const link_ptr& which, const std::string& reason) {
 
 /// @pre mutex_ is held, so that watchers see changes in order
 void hub::tell(const link& about, bool up, const std::string& reason) {
-  // Nobody depends on observers.
+  // Watchers are not told about observers.
   if (about.role == peer_role::observer) return metrics_.count_observers(up ? 1 : -1);
   metrics_.count_links(up ? 1 : -1);
   for (const auto& watcher : watchers_)
@@ -377,7 +377,7 @@ bool hub::send(const std::string& node, peer_lane lane, peer_envelope envelope) 
     const std::shared_lock lock(mutex_);
     const auto found = links_.find(node);
     if (found != links_.end() && may_carry(found->second->role, envelope.kind)) {
-      // A working lane is used before the other one is ready, to answer what came over it.
+      // Use a lane even before the other one is ready, to answer messages that arrived on it.
       to = found->second->lanes.at(number_of(lane));
       up = found->second->up;
     }
@@ -530,7 +530,7 @@ result<std::unique_ptr<node_peer_hub>> make_peer_hub(peer_hub_config config) {
        {std::pair{"node id", &config.node_id}, std::pair{"data directory's id", &config.data_id}}) {
     if (id->empty() || id->size() > 128) {
       return error{errc::invalid_argument,
-                   fmt::format("a {} of {} bytes: 1 to 128 are allowed", what, id->size())};
+                   fmt::format("the {} has {} bytes; expected 1 to 128", what, id->size())};
     }
   }
   auto made = std::make_unique<hub>(std::move(config));

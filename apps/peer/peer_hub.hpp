@@ -29,8 +29,8 @@ struct peer_hub_limits {
   /// Queue per peer; when it is full, send() returns false.
   std::size_t control_bytes = std::size_t{4} << 20;
   std::size_t bulk_bytes = std::size_t{64} << 20;
-  /// For observers: their number, their largest frame, the queue per lane, and how many envelopes
-  /// of one may await processing before more are dropped.
+  /// Limits for observers: their number, the largest frame, the queue per lane, and the unprocessed
+  /// envelopes per observer (further ones are dropped).
   std::size_t observers = 8;
   std::size_t observer_frame_bytes = std::size_t{64} << 10;
   std::size_t observer_waiting_bytes = std::size_t{8} << 20;
