@@ -4,7 +4,7 @@ cairn_library(cli
     completion_command.cpp context.cpp json_fields.cpp line_source.cpp
     log_level_command.cpp numbers.cpp progress_bar.cpp read_command.cpp ready_command.cpp
     record_printer.cpp recorder_command.cpp replay_command.cpp replay_printer.cpp sim_command.cpp
-    streams_command.cpp suggestion.cpp verify_command.cpp backup_commands.cpp
+    screen.cpp streams_command.cpp suggestion.cpp verify_command.cpp backup_commands.cpp
   DEPS cairn::base cairn::net_client cairn::net_explain cairn::net_records cairn::proto
     cairn::recorder cairn::sim cairn::backup cairn::storage Boost::json fmt::fmt
     simdjson::simdjson CLI11::CLI11

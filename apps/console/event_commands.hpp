@@ -1,9 +1,9 @@
 #pragma once
 // Shared by `events` and `events --follow`.
 
+#include "apps/cairn/screen.hpp"
 #include "apps/console/asker.hpp"
 #include "apps/console/commands.hpp"
-#include "apps/console/screen.hpp"
 
 #include <array>
 #include <cstdint>

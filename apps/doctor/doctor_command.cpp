@@ -1,6 +1,6 @@
 #include "apps/cairn/choice.hpp"
 #include "apps/cairn/commands.hpp"
-#include "apps/console/screen.hpp"
+#include "apps/cairn/screen.hpp"
 #include "apps/doctor/doctor.hpp"
 
 #include <boost/json/serialize.hpp>

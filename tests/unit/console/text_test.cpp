@@ -1,5 +1,5 @@
 // Numbers for people, texts that fit, JSON from any message.
-#include "apps/console/screen.hpp"
+#include "apps/cairn/screen.hpp"
 #include "apps/console/to_json.hpp"
 #include "net/explain/human.hpp"
 #include "tests/unit/console/fake_inspector.hpp"

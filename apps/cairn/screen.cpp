@@ -1,4 +1,4 @@
-#include "apps/console/screen.hpp"
+#include "apps/cairn/screen.hpp"
 
 #include "storage/base/check.hpp"
 #include "storage/base/utf8.hpp"
