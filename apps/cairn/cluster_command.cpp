@@ -2,6 +2,7 @@
 #include "apps/cairn/commands.hpp"
 #include "apps/cairn/json_fields.hpp"
 #include "apps/cairn/numbers.hpp"
+#include "apps/cairn/screen.hpp"
 #include "net/client/server_address.hpp"
 
 #include <algorithm>
@@ -34,32 +35,21 @@ void print_members(const json::object& cluster, const json::object& log) {
   std::map<std::string, json::object> replicas;
   for (const auto& one : objects_in(log, "replicas"))
     replicas[text_in(one, "node")] = one;
-  struct row {
-    std::string node, state, role, lag, http, peer, zone;
-  };
-  std::vector<row> rows{{"NODE", "STATE", "ROLE", "LAG", "HTTP", "PEER", "ZONE"}};
+  console::table rows({{"NODE"},
+                       {"STATE"},
+                       {"ROLE"},
+                       {"LAG", console::table::align::right},
+                       {"HTTP"},
+                       {"PEER"},
+                       {"ZONE"}});
   for (const auto& one : objects_in(cluster, "members")) {
-    row line{text_in(one, "id"),   text_in(one, "state"), "-", "-", text_in(one, "http"),
-             text_in(one, "peer"), text_in(one, "zone")};
-    if (const auto found = replicas.find(line.node); found != replicas.end()) {
-      const bool leads = text_in(found->second, "state") == "leader";
-      line.role = leads ? "leader" : text_in(found->second, "role");
-      line.lag = number(found->second, "lag");
-    }
-    rows.push_back(std::move(line));
+    const auto& replica = replicas[text_in(one, "id")];
+    const bool leads = text_in(replica, "state") == "leader";
+    rows.add({text_in(one, "id"), text_in(one, "state"),
+              leads ? "leader" : text_in(replica, "role"), number(replica, "lag"),
+              text_in(one, "http"), text_in(one, "peer"), text_in(one, "zone")});
   }
-  std::size_t widths[6] = {};
-  for (const auto& line : rows) {
-    std::size_t i = 0;
-    for (const auto* cell :
-         {&line.node, &line.state, &line.role, &line.lag, &line.http, &line.peer})
-      widths[i] = std::max(widths[i], cell->size()), ++i;
-  }
-  for (const auto& line : rows) {
-    fmt::print("{:<{}}  {:<{}}  {:<{}}  {:>{}}  {:<{}}  {:<{}}  {}\n", line.node, widths[0],
-               line.state, widths[1], line.role, widths[2], line.lag, widths[3], line.http,
-               widths[4], line.peer, widths[5], line.zone);
-  }
+  fmt::print("{}", rows.text({}));
 }
 
 /// GET /v1/log from the leader, because only it knows the progress of all replicas. Falls back to
@@ -76,16 +66,8 @@ json::object leaders_log(net::log_client& client, const json::object& cluster,
   if (leader == text_in(cluster, "node")) return own;
   for (const auto& member : objects_in(cluster, "members")) {
     if (text_in(member, "id") != leader) continue;
-    auto options = global;
-    options.retry_s = 0;
-    options.servers = (global.servers.starts_with("https:")  ? "https://"
-                       : global.servers.starts_with("http:") ? "http://"
-                                                             : "") +
-                      text_in(member, "http");
-    options.timeout_s = std::min(options.timeout_s, 2.0);
-    auto same_cluster = client_options_of(options);
-    same_cluster.cluster_id = client.cluster_id();
-    const auto other = net::log_client::open(std::move(same_cluster));
+    const auto other = open_member(client_options_of(global), client, text_in(member, "http"),
+                                   std::chrono::seconds(2));
     if (!other) break;
     if (const auto told = (*other)->get("/v1/log"))
       return parse_object(*told).value_or(json::object());

@@ -63,6 +63,20 @@ std::unique_ptr<net::log_client> open_client(net::client_options options) {
   return nullptr;
 }
 
+result<std::unique_ptr<net::log_client>> open_member(net::client_options options,
+                                                     const net::log_client& known,
+                                                     const std::string& address,
+                                                     std::chrono::milliseconds timeout) {
+  const auto scheme_end = options.servers.find("://");
+  const bool has_scheme = scheme_end < options.servers.find(',');
+  options.servers.erase(has_scheme ? scheme_end + 3 : 0).append(address);
+  options.cluster_id = known.cluster_id();
+  options.retry_for = {};
+  options.request_timeout = std::min(options.request_timeout, timeout);
+  options.connect_timeout = std::min(options.connect_timeout, timeout);
+  return net::log_client::open(std::move(options));
+}
+
 void print_error(std::string_view sentence) {
   fmt::print(stderr, "cairn: {}\n", sentence);
 }

@@ -60,6 +60,12 @@ void install_interrupt_handler();
 [[nodiscard]] std::unique_ptr<net::log_client> open_client(const global_options& options);
 [[nodiscard]] std::unique_ptr<net::log_client> open_client(net::client_options options);
 
+/// A client for the one member at `address` (HOST:PORT), in the cluster of `known`. It uses the
+/// scheme and credentials of `options`, waits at most `timeout`, and does not retry.
+[[nodiscard]] result<std::unique_ptr<net::log_client>> open_member(
+    net::client_options options, const net::log_client& known, const std::string& address,
+    std::chrono::milliseconds timeout);
+
 /// Prints "cairn: ..." to stderr.
 void print_error(std::string_view sentence);
 

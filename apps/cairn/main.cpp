@@ -1,6 +1,7 @@
 // cairn: the command line client.
 #include "apps/cairn/commands.hpp"
 #include "apps/cairn/numbers.hpp"
+#include "apps/cairn/screen.hpp"
 #include "apps/cairn/suggestion.hpp"
 
 #include <algorithm>
@@ -20,16 +21,7 @@ class wrapping_formatter : public CLI::Formatter {
 public:
   std::string make_option_desc(const CLI::Option* option) const override {
     constexpr std::size_t k_columns = 68;  // after 30 columns for the option's name
-    const std::string whole = CLI::Formatter::make_option_desc(option);
-    std::string wrapped;
-    std::size_t line_begin = 0;
-    while (whole.size() - line_begin > k_columns) {
-      const auto blank = whole.rfind(' ', line_begin + k_columns);
-      if (blank == std::string::npos || blank <= line_begin) break;
-      wrapped.append(whole, line_begin, blank - line_begin).push_back('\n');
-      line_begin = blank + 1;
-    }
-    return wrapped.append(whole, line_begin);
+    return cairn::console::wrapped(CLI::Formatter::make_option_desc(option), k_columns, 0);
   }
 };
 

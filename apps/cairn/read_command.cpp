@@ -4,9 +4,9 @@
 #include "apps/cairn/numbers.hpp"
 #include "apps/cairn/progress_bar.hpp"
 #include "apps/cairn/record_printer.hpp"
+#include "net/http/query.hpp"
 
 #include <algorithm>
-#include <charconv>
 #include <fmt/format.h>
 #include <unistd.h>
 
@@ -46,10 +46,8 @@ std::optional<net::read_from> parse_from(std::string_view from, std::string_view
   } else if (from == "latest") {
     start.latest = true;
   } else if (from != "earliest") {
-    std::uint64_t offset = 0;
-    const auto [end, failure] = std::from_chars(from.data(), from.data() + from.size(), offset);
-    if (failure != std::errc() || end != from.data() + from.size()) return std::nullopt;
-    start.offset = offset;
+    start.offset = net::parse_exact_u64(from);
+    if (!start.offset) return std::nullopt;
   }
   return start;
 }

@@ -1,13 +1,12 @@
 #include "apps/cairn/screen.hpp"
 
+#include "net/http/query.hpp"
 #include "storage/base/check.hpp"
 #include "storage/base/utf8.hpp"
 
 #include <algorithm>
-#include <charconv>
 #include <cmath>
 #include <cstdlib>
-#include <cstring>
 #include <fmt/format.h>
 #include <langinfo.h>
 #include <optional>
@@ -50,11 +49,8 @@ std::string_view escape_of(tint colour) {
 std::optional<std::size_t> number_in(const char* variable) {
   const char* text = std::getenv(variable);
   if (text == nullptr) return std::nullopt;
-  std::size_t number = 0;
-  const char* end = text + std::strlen(text);
-  const auto [rest, failure] = std::from_chars(text, end, number);
-  if (failure != std::errc{} || rest != end || number == 0) return std::nullopt;
-  return number;
+  const auto number = net::parse_exact_u64(text);
+  return number > 0U ? number : std::nullopt;
 }
 
 bool set_and_not_empty(const char* variable) {

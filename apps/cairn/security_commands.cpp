@@ -1,5 +1,6 @@
 // `cairn certs`, `cairn tokens` and `cairn auth`. They work on files and need no node.
 #include "apps/cairn/commands.hpp"
+#include "apps/cairn/numbers.hpp"
 #include "net/auth/policy.hpp"
 #include "net/auth/token.hpp"
 #include "net/http/router.hpp"
@@ -8,7 +9,6 @@
 #include "storage/base/text.hpp"
 #include "storage/files/write_all.hpp"
 
-#include <charconv>
 #include <cstring>
 #include <ctime>
 #include <fmt/format.h>
@@ -54,15 +54,10 @@ struct security_flags {
 
 /// Parses a lifetime such as "90d"; 0 if it is not a time between a second and 100 years.
 std::chrono::seconds lifetime_of(std::string_view text) {
-  std::uint32_t number = 0;
-  const char* const end = text.data() + text.size();
-  const std::string_view unit(std::from_chars(text.data(), end, number).ptr, end);
-  const std::chrono::seconds one{unit == "d"   ? 86'400
-                                 : unit == "h" ? 3'600
-                                 : unit == "m" ? 60
-                                 : unit == "s" ? 1
-                                               : 0};
-  return one * number <= std::chrono::years(100) ? one * number : std::chrono::seconds(0);
+  static const unit_table k_units{{"s", 1}, {"m", 60}, {"h", 3'600}, {"d", 86'400}};
+  constexpr std::uint64_t k_seconds_max = std::chrono::seconds(std::chrono::years(100)).count();
+  const std::uint64_t seconds = parse_amount(text, k_units).value_or(0);
+  return std::chrono::seconds(seconds <= k_seconds_max ? seconds : 0);
 }
 
 /// Replaces the file atomically, because running nodes reload it. Only the owner can read a key.

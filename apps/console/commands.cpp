@@ -2,9 +2,9 @@
 
 #include "apps/cairn/suggestion.hpp"
 #include "apps/console/to_json.hpp"
+#include "net/http/query.hpp"
 
 #include <algorithm>
-#include <charconv>
 #include <fmt/format.h>
 
 namespace cairn::console {
@@ -19,10 +19,7 @@ error wrong(std::string detail) {
 std::optional<std::uint64_t> number_in(std::string text) {
   if (text.empty() || text.front() == ',' || text.back() == ',') return std::nullopt;
   std::erase(text, ',');
-  std::uint64_t number = 0;
-  const auto [rest, failure] = std::from_chars(text.data(), text.data() + text.size(), number);
-  if (failure != std::errc{} || rest != text.data() + text.size()) return std::nullopt;
-  return number;
+  return net::parse_exact_u64(text);
 }
 
 status check_word(word_kind kind, const std::string& what, const std::string& word) {

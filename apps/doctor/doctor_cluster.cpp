@@ -1,4 +1,5 @@
 #include "apps/backup/restore.hpp"
+#include "apps/cairn/context.hpp"
 #include "apps/cairn/json_fields.hpp"
 #include "apps/doctor/doctor.hpp"
 #include "net/explain/human.hpp"
@@ -286,22 +287,12 @@ void check_links(const std::map<std::string, json::object>& facts, std::vector<f
   }
 }
 
-/// Also tests the member's advertised address, and the names in its certificate.
-result<std::string> metrics_of(const json::object& member, net::client_options options) {
-  const auto scheme_end = options.servers.find("://");
-  const bool has_scheme = scheme_end < options.servers.find(',');
-  options.servers.erase(has_scheme ? scheme_end + 3 : 0).append(text_in(member, "http"));
-  options.retry_for = {};
-  options.request_timeout = std::min(options.request_timeout, k_member_timeout);
-  const auto client = net::log_client::open(std::move(options));
-  return client ? (*client)->get("/metrics") : client.error();
-}
-
-void check_member(const json::object& member, net::log_client& client, net::client_options options,
-                  std::vector<finding>& into) {
+void check_member(const json::object& member, net::log_client& client,
+                  const net::client_options& options, std::vector<finding>& into) {
   const auto node = text_in(member, "id");
-  options.cluster_id = client.cluster_id();
-  auto text = metrics_of(member, std::move(options));
+  // Asking it directly also tests its advertised address, and the names in its certificate.
+  const auto direct = cli::open_member(options, client, text_in(member, "http"), k_member_timeout);
+  result<std::string> text = direct ? (*direct)->get("/metrics") : direct.error();
   const bool reached = text.ok();
   if (!reached) {
     into.push_back({"ports", weight::note,
