@@ -1,11 +1,10 @@
-# The compiled part of Asio and Beast, for everything that links with this. Each event loop of ours runs
-# on one thread and what is posted to it goes through a mutex, so Asio's fences around handlers order
-# nothing; ThreadSanitizer does not understand them.
+# The compiled part of Asio. Each event loop runs on one thread, and posts to it go through a mutex.
+# So Asio's fences around handlers are unnecessary, and ThreadSanitizer does not understand them.
 cairn_library(asio
   SRCS asio_impl.cpp
   DEPS Boost::headers Threads::Threads)
 target_compile_definitions(cairn_asio PUBLIC BOOST_ASIO_DISABLE_FENCED_BLOCK
-  BOOST_ASIO_SEPARATE_COMPILATION BOOST_ASIO_NO_DEPRECATED BOOST_BEAST_SEPARATE_COMPILATION)
+  BOOST_ASIO_SEPARATE_COMPILATION BOOST_ASIO_NO_DEPRECATED)
 
 add_subdirectory(auth)
 add_subdirectory(client)
@@ -26,9 +25,9 @@ add_custom_command(
   DEPENDS openapi.json embed_openapi.cmake
   VERBATIM)
 
-# What needs no socket: usable by tests and fuzzers without an event loop.
+# No sockets, so that tests and fuzzers can use it without an event loop.
 cairn_library(net_http
-  SRCS http/accept.cpp http/chunk_decoder.cpp http/field_line.cpp http/header_scan.cpp
+  SRCS http/accept.cpp http/base64.cpp http/chunk_decoder.cpp http/field_line.cpp http/header_scan.cpp
     http/json_out.cpp http/problem.cpp http/query.cpp http/request.cpp http/request_parser.cpp
     http/response_reader.cpp http/rfc3339.cpp http/router.cpp http/status.cpp http/target.cpp
     http/trace_context.cpp http/web_access.cpp
@@ -38,17 +37,15 @@ cairn_library(net
   SRCS server/gateway.cpp server/exchange.cpp server/http_metrics.cpp server/listener.cpp
     server/request_log.cpp server/session.cpp
     server/session_read.cpp server/session_tls.cpp server/session_write.cpp server/worker.cpp
-    handlers/durable_fields.cpp handlers/durable_fork.cpp handlers/durable_read.cpp handlers/durable_write.cpp
-    handlers/append.cpp handlers/append_identity.cpp handlers/change.cpp handlers/describe.cpp
-    handlers/describe_json.cpp handlers/dispatch.cpp
-    handlers/events.cpp handlers/front_page.cpp handlers/health.cpp handlers/inspect.cpp
-    handlers/explain.cpp handlers/inspect_json.cpp handlers/log_levels.cpp handlers/ui.cpp
-    handlers/node_event_stream.cpp handlers/read.cpp handlers/record_response.cpp handlers/recorder.cpp
-    handlers/routes.cpp handlers/backup.cpp
-    handlers/stream_rules.cpp
-    handlers/streams.cpp ${openapi_source}
+    rules/append_identity.cpp rules/change_rules.cpp rules/stream_rules.cpp
+    durable/fields.cpp durable/fork.cpp durable/reader.cpp durable/writer.cpp
+    handlers/append.cpp handlers/backup.cpp handlers/change.cpp handlers/describe.cpp
+    handlers/dispatch.cpp handlers/events.cpp handlers/explain.cpp handlers/health.cpp
+    handlers/inspect.cpp handlers/inspect_json.cpp handlers/log_levels.cpp
+    handlers/node_event_stream.cpp handlers/read.cpp handlers/record_response.cpp
+    handlers/recorder.cpp handlers/routes.cpp handlers/streams.cpp handlers/ui.cpp ${openapi_source}
   DEPS cairn::base cairn::proto cairn::net_auth cairn::net_records cairn::net_http cairn::asio fmt::fmt
     cairn::net_explain cairn::net_trace cairn::net_ui Boost::headers prometheus-cpp::core Threads::Threads
   PCH <boost/asio/io_context.hpp> <boost/asio/ip/tcp.hpp> <boost/asio/post.hpp>
-    <boost/asio/steady_timer.hpp> <boost/beast/http/basic_parser.hpp>
+    <boost/asio/steady_timer.hpp>
     <boost/smart_ptr/intrusive_ptr.hpp> <fmt/format.h>)

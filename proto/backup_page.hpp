@@ -1,5 +1,5 @@
 // A page of streams and records. Nodes export pages, backups store them, and restore commands carry
-// them into the log. docs/formats/backup.md.
+// them into the log. See docs/formats/backup.md.
 #pragma once
 
 #include "storage/base/result.hpp"
@@ -64,7 +64,7 @@ struct backup_page {
 /// format.
 [[nodiscard]] result<backup_page> decode_page(const shared_bytes& bytes);
 
-/// At least the encoded size.
+/// An upper bound of the encoded size.
 [[nodiscard]] std::size_t saved_bytes(const saved_stream& s);
 
 }  // namespace cairn::proto

@@ -16,12 +16,12 @@ void raft_state::tell_clocks() {
   wrong_clocks_ = std::move(now);
 }
 
-// Why an append that came now would be refused; empty: it would not.
+// Why an append would be refused now; empty if it would be accepted.
 std::string raft_state::why_refused() const {
   if (config_.admission->closing()) return config_.admission->closed_reason();
   if (auto why = replica_.why_refused(); !why.empty()) return why;
   if (!config_.admission->full()) return {};
-  return fmt::format("the queue is full: {} appends with {} of {} bytes wait",
+  return fmt::format("the queue is full: {} appends with {} of {} bytes are waiting",
                      config_.admission->queued_appends(), config_.admission->queued_bytes(),
                      config_.admission->queued_bytes_max());
 }
@@ -41,18 +41,9 @@ raft_report raft_state::report() const {
   report.members_index = status.config_index;
   report.fenced = status.fenced;
   for (const auto& [node, peer] : status.peers) {
-    // Of a peer that is far behind only a bound is known.
+    // For a peer that is far behind, only a bound of its offset is known.
     const auto offset = log.offset_after(peer.match).value_or(log.start_offset());
-    auto& one = report.peers.emplace_back();
-    one.node = node;
-    one.match = peer.match;
-    one.match_offset = peer.match < log.start().index ? record_offset{} : offset;
-    one.replicating = peer.state == raft::send_state::replicate;
-    one.active = peer.active;
-    one.state = peer.state;
-    one.next = peer.next;
-    one.in_flight_bytes = peer.window_bytes;
-    one.in_flight_messages = peer.window_messages;
+    report.peers.push_back({peer, node, peer.match < log.start().index ? record_offset{} : offset});
   }
   report.first = status.start.index.next();
   report.applied = replica_.visible_index();

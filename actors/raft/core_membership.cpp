@@ -1,5 +1,5 @@
-// Membership changes by joint consensus (paper section 6; dissertation 4.3) and handing over the
-// lead (dissertation 3.10).
+// Membership changes by joint consensus (paper section 6; dissertation 4.3) and leadership transfer
+// (dissertation 3.10).
 
 #include "actors/raft/core.hpp"
 
@@ -19,7 +19,7 @@ void core::on(change_membership& in) {
     return refused(errc::too_large, "the configuration's context is too large");
   }
   auto next = changed(members(), in.changes);
-  if (!next) return refused(errc::invalid_argument, "no such change is possible here");
+  if (!next) return refused(errc::invalid_argument, "the change is invalid for this configuration");
   next->context = std::move(in.context);
   append_configuration(*next);
   membership_ = membership_proposal{in.id, log_.last_index()};
@@ -59,15 +59,15 @@ void core::config_changed() {
   for (const node_id node : members().members()) {
     if (node == config_.self) continue;
     const auto [peer, added] = peers_.try_emplace(node, log_.last_index().next());
-    if (added) peer->second.active = true;  // time to answer until the next quorum check
+    if (added) peer->second.active = true;  // give it until the next quorum check
   }
   if (transferee_ != k_nobody && !members().is_voter(transferee_)) {
     abort_transfer("the target is no longer a voter");
   }
 }
 
-// Once a joint configuration is committed, the final one follows; once that is, the change is done
-// and a leader that is not part of it retires (paper section 6).
+// Once a joint configuration is committed, the leader appends the final one. Once that is
+// committed, the change is done, and a leader that is not part of it steps down (paper section 6).
 void core::continue_membership_change() {
   const config_history::item& latest = configs_.latest();
   if (role_ != role::leader || latest.index > commit_) return;
@@ -94,7 +94,7 @@ void core::on(const transfer_leadership& in) {
   if (fenced_ || role_ != role::leader) return refuse_transfer("not the leader");
   if (transferee_ != k_nobody)
     return refuse_transfer("a leadership transfer is already in progress");
-  if (in.target == config_.self) return refuse_transfer("the target leads already");
+  if (in.target == config_.self) return refuse_transfer("the target is already the leader");
   if (!members().is_voter(in.target)) return refuse_transfer("the target is not a voter");
   transferee_ = in.target;
   transfer_ticks_ = 0;

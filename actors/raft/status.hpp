@@ -13,10 +13,13 @@ struct peer_status {
   log_index match;
   log_index next;
   send_state state = send_state::probe;
-  std::uint64_t window_bytes = 0;
+  std::uint64_t window_bytes = 0;  ///< sent, but not acknowledged
   std::size_t window_messages = 0;
   bool active = false;  ///< heard from within the last one or two election timeouts
   bool heard = false;   ///< since the last quorum check
+
+  /// True if the logs are known to agree up to `match`, and entries are being sent.
+  [[nodiscard]] bool replicating() const { return state == send_state::replicate; }
 };
 
 struct core_status {
@@ -37,12 +40,10 @@ struct core_status {
   configuration config;
   std::map<node_id, peer_status> peers;  ///< of a leader
   std::uint64_t window_bytes = 0;        ///< entries in memory
-  std::uint64_t uncommitted_bytes = 0;
   std::size_t proposal_count = 0;
   std::size_t read_count = 0;
-  std::size_t waiting_message_count = 0;
   std::uint32_t election_elapsed_ticks = 0;  ///< since the leader, or a candidate, was heard from
-  std::uint32_t election_timeout_ticks = 0;  ///< as drawn for now; a follower's
+  std::uint32_t election_timeout_ticks = 0;  ///< a follower's current randomised timeout
   std::uint32_t stall_ticks = 0;             ///< of the write in flight
   std::map<node_id, bool> votes;             ///< of a candidate
   node_id transferee;                        ///< target of the leadership transfer

@@ -13,7 +13,7 @@ namespace cairn::actors {
 namespace {
 
 constexpr term_id k_first_term{1};
-/// More than the frame of a control entry takes.
+/// Upper bound for the frame size of a control entry.
 constexpr std::uint64_t k_control_room_bytes = 128;
 
 result<raft::configuration> decode(const shared_bytes& payload, log_index index,
@@ -126,13 +126,12 @@ bool log_store::blank() const {
 status log_store::bootstrap(const raft::configuration& config) {
   if (!blank()) {
     return error{errc::already_exists,
-                 fmt::format("{}: this log has a configuration already", config_.directory)};
+                 fmt::format("{}: this log already has a configuration", config_.directory)};
   }
   if (auto s = raft::validate(config); !s) return s;
   if (config.voters.size() != 1 || config.joint()) {
-    return error{
-        errc::invalid_argument,
-        fmt::format("a new group begins with one voter, not with {}", config.voters.size())};
+    return error{errc::invalid_argument,
+                 fmt::format("a new group must have one voter, not {}", config.voters.size())};
   }
   const term_id term = std::max(hard_state_.current().term, k_first_term);
   // No entry may have a higher term than the hard state.
@@ -265,8 +264,8 @@ status log_store::append(const std::vector<raft::entry>& entries, commit_facts& 
   return fence("append", appended.error());
 }
 
-// The cleaner writes a segment before it can remove one, and likewise the state. On a tiny disk it
-// gets what can be spared.
+// The cleaner must write a new segment before it can remove an old one, and the same goes for
+// checkpoints. On a tiny disk it gets less room.
 std::uint64_t log_store::cleaner_room_bytes() const {
   const auto free = env_.free_bytes(config_.directory);
   const auto streams = admission_->stream_counts.get();
@@ -348,7 +347,7 @@ log_range log_store::range() const {
           .next = reader_->end_offset()};
 }
 
-// --- retention and the end -----------------------------------------------------------------------
+// --- retention and closing -----------------------------------------------------------------------
 
 void log_store::report_trim(const char* attempted, const status& outcome) {
   if (outcome.ok()) return;

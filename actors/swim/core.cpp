@@ -3,7 +3,6 @@
 #include "storage/base/check.hpp"
 
 #include <algorithm>
-#include <limits>
 #include <memory>
 #include <utility>
 
@@ -19,7 +18,7 @@ core::core(const config& settings, member_info self, random_source& random, std:
       next_probe_ms_(now_ms + random.below(settings.probe_interval_ms)),
       next_sync_ms_(now_ms + random.below(settings.sync_interval_ms)),
       next_ask_failed_ms_(now_ms + settings.failed_probe_interval_ms),
-      // Random, so that answers to a predecessor of the same name are not taken for ours.
+      // Random, so that answers to an earlier run of this member are not mistaken for ours.
       next_sequence_(random.next()) {
   CAIRN_CHECK(!self_.empty(), "a member without a name");
   CAIRN_CHECK(config_.probe_timeout_ms < config_.probe_interval_ms, "probe timeout of {} ms",
@@ -36,7 +35,7 @@ core::core(const config& settings, member_info self, random_source& random, std:
 // answers. That time does not count toward timeouts (Lifeguard IV, "slow message processing").
 void core::run(std::uint64_t now_ms) {
   const auto now = now_ms < lost_ms_ ? 0 : now_ms - lost_ms_;
-  if (!leaving_ && now > std::max(clock_ms_, wake()) + config_.probe_interval_ms) {
+  if (now > std::max(clock_ms_, wake()) + config_.probe_interval_ms) {
     lost_ms_ += now - clock_ms_;
     ++counters_.stalls;
     health_.change(1);
@@ -47,7 +46,6 @@ void core::run(std::uint64_t now_ms) {
 
 void core::tick(std::uint64_t now_ms) {
   run(now_ms);
-  if (leaving_) return;
   run_relays();
   run_probes();
   run_suspicions();
@@ -58,7 +56,7 @@ void core::tick(std::uint64_t now_ms) {
 
 void core::receive(std::uint64_t now_ms, const std::string& from, const message& m) {
   run(now_ms);
-  if (leaving_ || from == self_) return;
+  if (from == self_) return;
   const bool is_sync = std::holds_alternative<sync>(m.body);
   for (const auto& c : m.claims)
     merge(c, from, is_sync);
@@ -69,7 +67,8 @@ void core::introduce(std::uint64_t now_ms, info_ptr info) {
   run(now_ms);
   retired_.erase(info->node_id);
   if (members_.find(info->node_id) != nullptr) return;
-  add_unknown({info->node_id, member_state::alive, 0, {}, info}, false);  // hearsay
+  // Incarnation 0: not confirmed by the member.
+  add_unknown({info->node_id, member_state::alive, 0, {}, info}, false);
 }
 
 void core::retire(std::uint64_t now_ms, const std::string& node) {
@@ -83,7 +82,7 @@ void core::retire(std::uint64_t now_ms, const std::string& node) {
 
 void core::link_changed(std::uint64_t now_ms, const std::string& node, bool up) {
   run(now_ms);
-  if (leaving_ || node == self_) return;
+  if (node == self_) return;
   if (up) {
     send_all_known(node, true);
     return;
@@ -92,35 +91,12 @@ void core::link_changed(std::uint64_t now_ms, const std::string& node, bool up) 
   if (known != nullptr && known->state == member_state::alive) start_probe(node, true);
 }
 
-void core::set_info(std::uint64_t now_ms, member_info info) {
-  run(now_ms);
-  CAIRN_CHECK(info.node_id == self_, "{} cannot be renamed to {}", self_, info.node_id);
-  if (leaving_ || *self().info == info) return;
-  auto next = std::make_shared<const member_info>(std::move(info));
-  members_.update(self_, [&](member& me) { me.info = std::move(next); });
-  object(self().incarnation);
-}
-
-void core::leave(std::uint64_t now_ms) {
-  run(now_ms);
-  if (leaving_) return;
-  members_.update(self_, [&](member& me) {
-    me.state = member_state::left;
-    me.since_ms = clock_ms_;
-  });
-  news_.add(self().as_claim(true), true);
-  constexpr std::size_t k_told_at_once = 8;
-  for (const auto& node : some_alive(k_told_at_once, self_))
-    send(node, gossip{});
-  leaving_ = true;
-}
-
 outputs core::take() {
   return std::exchange(outputs_, {});
 }
 
 std::uint64_t core::next_wake_ms() const {
-  return leaving_ ? std::numeric_limits<std::uint64_t>::max() : wake() + lost_ms_;
+  return wake() + lost_ms_;
 }
 
 std::uint64_t core::wake() const {
@@ -166,7 +142,7 @@ void core::forget_left() {
   for (const auto& node : gone) {
     members_.remove(node);
     news_.remove(node);
-    // retired_ keeps the name: the driver retires few, and each of them once.
+    // The name stays in retired_, which stays small: the driver retires few members, once each.
   }
 }
 

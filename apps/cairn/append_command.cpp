@@ -54,26 +54,25 @@ private:
 };
 
 void print_summary(const append_options& options, const append_outcome& outcome, double elapsed_s) {
-  std::string text = fmt::format("{} records", with_commas(outcome.stored_count));
+  std::string text = fmt::format("{} records", count_text(outcome.stored_count));
   if (outcome.first_offset && outcome.stored_count > 0) {
     // Other writers may have appended between the batches.
     const bool dense = *outcome.next_offset - *outcome.first_offset == outcome.stored_count;
-    text += fmt::format(" ({}) {} offsets {} to {}",
-                        human_bytes(static_cast<double>(outcome.stored_bytes)),
+    text += fmt::format(" ({}) {} offsets {} to {}", bytes_text(outcome.stored_bytes),
                         dense ? "at" : "within", *outcome.first_offset, *outcome.next_offset - 1);
   }
   if (elapsed_s > 0) {
     text += fmt::format(" in {:.1f} s: {} records/s", elapsed_s,
-                        with_commas(static_cast<std::uint64_t>(
+                        count_text(static_cast<std::uint64_t>(
                             static_cast<double>(outcome.stored_count) / elapsed_s)));
   }
   fmt::print(stderr, "stored in {}: {}\n", options.stream, text);
   if (outcome.found_count > 0) {
-    fmt::print(stderr, "  {} lines were already stored\n", with_commas(outcome.found_count));
+    fmt::print(stderr, "  {} lines were already stored\n", count_text(outcome.found_count));
   }
 }
 
-// `producer` can take up the numbering of this run; empty if the batches cannot be made again.
+// `producer`: the id with which another run can continue; empty if the input cannot be repeated.
 void print_how_to_continue(const append_options& options, const append_outcome& outcome,
                            std::string_view producer) {
   if (outcome.unknown_count > 0) {
@@ -172,7 +171,7 @@ int run_append(const append_options& options, const global_options& global) {
     return exit_failed;
   }
   if (options.atomic) return append_atomically(source, options, global);
-  // Not while the user types the input.
+  // No progress bar while the user types the input.
   progress_bar bar(!global.quiet && ::isatty(input.descriptor()) != 1);
   progress shown;
   auto patient = client_options_of(global);
@@ -224,9 +223,9 @@ void add_identity_options(CLI::App& command, append_options& options) {
       command
           .add_option(
               "--producer", options.producer,
-              "Number the batches as appends of this producer. Repeated with the same input and "
-              "options, the command continues where it stopped and stores nothing twice. Use a "
-              "different id for each concurrent writer. Input from a pipe is sent line by line "
+              "Number the batches as appends of this producer. If you repeat the command with the "
+              "same input and options, it continues where it stopped and stores nothing twice. Use "
+              "a different id for each concurrent writer. Input from a pipe is sent line by line "
               "unless --batch-records is given")
           ->check(name)
           ->option_text("ID")

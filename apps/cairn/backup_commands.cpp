@@ -24,14 +24,6 @@ struct backup_flags : backup::restore_options {
   backup::restore_point point;
 };
 
-std::string size_text(std::uint64_t bytes) {
-  return human_bytes(static_cast<double>(bytes));
-}
-
-std::string count_of(std::uint64_t count, std::string_view noun) {
-  return fmt::format("{} {}{}", with_commas(count), noun, count == 1 ? "" : "s");
-}
-
 std::string some_names(const backup::name_set& names) {
   const auto shown = std::min<std::ptrdiff_t>(std::ssize(names), 10);
   return fmt::format(
@@ -39,7 +31,7 @@ std::string some_names(const backup::name_set& names) {
       shown < std::ssize(names) ? fmt::format(" and {} more", std::ssize(names) - shown) : "");
 }
 
-/// The target with its absolute path. Refuses what is probably a slip.
+/// The target with its absolute path. Refuses names that are probably mistyped commands.
 result<std::string> full_target_name(const std::string& target, bool creates) {
   if (target == "-") return std::string("standard output");
   if (target.starts_with("s3://")) return target;
@@ -106,7 +98,7 @@ public:
     if (!made) return made.error();
     say(fmt::format("wrote backup {} to {}: {} in {}, before position {}; copied {} in {:.1f} s",
                     made->number, target_name_, count_of(made->record_count, "record"),
-                    count_of(made->stream_count, "stream"), made->position, size_text(pace_.bytes),
+                    count_of(made->stream_count, "stream"), made->position, bytes_text(pace_.bytes),
                     bar_.elapsed_s()));
     if (made->stream_count == 0)
       warn(fmt::format("no stream name starts with '{}'", flags_.prefix));
@@ -121,7 +113,7 @@ public:
       const auto m = backup::read_manifest(*target_, number);
       if (!m) return m.error();
       fmt::print(k_row, number, utc_text(m->taken_ms), m->position, m->stream_count,
-                 m->record_count, size_text(total_bytes(m->pieces())), m->prefix);
+                 m->record_count, bytes_text(total_bytes(m->pieces())), m->prefix);
       return {};
     });
   }
@@ -145,7 +137,7 @@ public:
         backup::prune(*target_, flags_.keep, [this](auto& page) { return pace_.pass(page); });
     if (!freed) return freed.error();
     say(fmt::format("removed {} and freed {}", count_of(freed->backups, "old backup"),
-                    size_text(freed->bytes)));
+                    bytes_text(freed->bytes)));
     return {};
   }
 
@@ -207,7 +199,7 @@ private:
     return {};
   }
 
-  /// Also with --quiet.
+  /// Prints even with --quiet.
   void warn(const std::string& line) {
     bar_.clear();
     fmt::print(stderr, "warning: {}\n", line);
@@ -229,7 +221,7 @@ private:
     if (!global_.quiet) fmt::print(stderr, "{}\n", line);
   }
 
-  /// For the newest backup, or for all. A damaged one does not hide the others.
+  /// Calls `look` for the newest backup, or for all. Continues after a damaged one.
   status for_backups(bool all, const std::function<status(std::uint64_t)>& look) {
     const auto numbers = backup::backup_numbers(*target_);
     if (!numbers) return numbers.error();
@@ -329,16 +321,17 @@ void add_restore_flags(CLI::App& command, backup_flags& flags) {
           "--time", fmt::format("'{}': expected a time such as 2026-12-24T18:00:00Z", word));
   };
   auto* number =
-      command.add_option("--backup", flags.point.backup, "This backup instead of the newest")
-          ->transform(whole_number(1));
-  auto* time =
       command
-          .add_option_function<std::string>(
-              "--time", take_time, "The streams as of this time: RFC 3339, or epoch milliseconds")
-          ->excludes(number);
+          .add_option("--backup", flags.point.backup, "Restore this backup instead of the newest")
+          ->transform(whole_number(1));
+  auto* time = command
+                   .add_option_function<std::string>(
+                       "--time", take_time,
+                       "Restore the streams as of this time: RFC 3339, or epoch milliseconds")
+                   ->excludes(number);
   command
       .add_option("--before-position", flags.point.before_position,
-                  "The streams just before this position of the log")
+                  "Restore the streams as they were just before this position of the log")
       ->transform(whole_number(0))
       ->excludes(number, time);
   command.add_option("--prefix", flags.prefix, "Only streams whose names start with this");
@@ -346,7 +339,7 @@ void add_restore_flags(CLI::App& command, backup_flags& flags) {
       "--as", [&flags](const std::string& word) { flags.as = word; },
       "Replace the prefix with this in the restored names");
   command.add_flag("--skip-existing", flags.skip_existing,
-                   "Leave streams that exist as they are, and restore the others");
+                   "Skip streams that already exist, and restore the others");
   command.add_flag("--no-retention", flags.no_retention,
                    "Drop the streams' retention and expiry, so that old records stay");
   command.add_flag("--accept-gaps", flags.accept_gaps,
@@ -389,7 +382,7 @@ void add_backup_commands(CLI::App& app, const global_options& global, int& code)
       add(*take, "verify", "Read the newest backup and verify its checksums", &backup_job::verify);
   verify->add_flag("--all", verifying->all, "Check all backups");
   const auto [prune, pruning] = add(*take, "prune", "Remove old backups", &backup_job::prune);
-  prune->add_option("--keep", pruning->keep, "How many of the newest backups stay")
+  prune->add_option("--keep", pruning->keep, "Number of recent backups to keep")
       ->transform(whole_number(1))
       ->required();
   const auto [restore, restoring] =

@@ -1,4 +1,5 @@
 #include "apps/cairn/bench_load.hpp"
+#include "apps/cairn/choice.hpp"
 #include "apps/cairn/commands.hpp"
 #include "apps/cairn/numbers.hpp"
 #include "net/records/record_format.hpp"
@@ -118,7 +119,7 @@ void print_table(const bench_options& options, const load_report& report) {
              us(latency.quantile_ns(0.99)), us(latency.quantile_ns(0.999)), us(latency.max_ns()));
   if (report.failed_count() > 0) {
     fmt::print("  FAILED requests: {}; longest time without a successful answer: {} ms\n",
-               with_commas(report.failed_count()), with_commas(gap_ms(report)));
+               count_text(report.failed_count()), count_text(gap_ms(report)));
   }
   for (const auto& [status, count] : report.failed_by_status) {
     fmt::print("  FAILED with {}: {} requests\n", status, count);
@@ -213,7 +214,7 @@ int run_bench(const bench_options& options, const global_options& global) {
       const auto percent = static_cast<int>(part * 100);
       if (percent == shown) return;
       shown = percent;
-      fmt::print(stderr, "\r\x1b[K{:3}%  {} answers", percent, with_commas(answers));
+      fmt::print(stderr, "\r\x1b[K{:3}%  {} answers", percent, count_text(answers));
     };
   }
   const auto report = run_load(load);
@@ -266,9 +267,7 @@ void add_bench_command(CLI::App& app, const global_options& global, int& code) {
   command->add_option("--warm-up", options->warm_up_s, "Seconds of load before measuring")
       ->check(decimal_number(0.0, 3600.0))
       ->capture_default_str();
-  command->add_option("--output,-o", options->output, "table or json")
-      ->check(CLI::IsMember({"table", "json"}))
-      ->capture_default_str();
+  add_output_option(*command, options->output);
   command->footer(
       "Each connection sends its next request after the answer to the previous one (a closed\n"
       "loop). MB/s includes HTTP headers.\n\n"

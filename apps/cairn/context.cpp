@@ -3,7 +3,7 @@
 #include "storage/files/write_all.hpp"
 
 #include <algorithm>
-#include <array>
+#include <cctype>
 #include <cerrno>
 #include <csignal>
 #include <cstdlib>
@@ -63,6 +63,20 @@ std::unique_ptr<net::log_client> open_client(net::client_options options) {
   return nullptr;
 }
 
+result<std::unique_ptr<net::log_client>> open_member(net::client_options options,
+                                                     const net::log_client& known,
+                                                     const std::string& address,
+                                                     std::chrono::milliseconds timeout) {
+  const auto scheme_end = options.servers.find("://");
+  const bool has_scheme = scheme_end < options.servers.find(',');
+  options.servers.erase(has_scheme ? scheme_end + 3 : 0).append(address);
+  options.cluster_id = known.cluster_id();
+  options.retry_for = {};
+  options.request_timeout = std::min(options.request_timeout, timeout);
+  options.connect_timeout = std::min(options.connect_timeout, timeout);
+  return net::log_client::open(std::move(options));
+}
+
 void print_error(std::string_view sentence) {
   fmt::print(stderr, "cairn: {}\n", sentence);
 }
@@ -84,7 +98,7 @@ int report_failure(const net::log_client& client, const error& why, const global
   } else if (refused && refused->status == 401) {
     const auto& given = options.credentials;
     if (!given.token.empty() || !given.token_file.empty() || !given.cert_file.empty()) return code;
-    fmt::print(stderr, "  Say who you are with --cert and --key, --token-file or CAIRN_TOKEN.\n");
+    fmt::print(stderr, "  Authenticate with --cert and --key, --token-file or CAIRN_TOKEN.\n");
   } else if (refused && refused->code == "https-required") {
     fmt::print(stderr, "  Add --ca FILE, or start the address with https://.\n");
   } else if (!refused && why.detail.find("certificate") != std::string::npos) {
@@ -97,6 +111,20 @@ int report_failure(const net::log_client& client, const error& why, const global
         options.servers);
   }
   return code;
+}
+
+int with_response(const global_options& global, const std::string& target,
+                  const std::function<int(net::log_client&, const std::string& body)>& use) {
+  const auto client = open_client(global);
+  if (!client) return exit_usage;
+  const auto body = client->get(target);
+  return body ? use(*client, *body) : report_failure(*client, body.error(), global);
+}
+
+bool is_plain_name(std::string_view name) {
+  return !name.empty() && name.size() <= 64 && std::ranges::all_of(name, [](unsigned char c) {
+    return std::isalnum(c) != 0 || c == '.' || c == '_' || c == '-';
+  });
 }
 
 void end_without_reader() {
@@ -123,24 +151,6 @@ void output::flush() {
     std::_Exit(exit_failed);
   }
   buffer_.clear();
-}
-
-std::string with_commas(std::uint64_t number) {
-  auto text = std::to_string(number);
-  for (auto at = static_cast<std::ptrdiff_t>(text.size()) - 3; at > 0; at -= 3) {
-    text.insert(static_cast<std::size_t>(at), ",");
-  }
-  return text;
-}
-
-std::string human_bytes(double bytes) {
-  constexpr std::array k_units{"B", "kB", "MB", "GB", "TB"};
-  std::size_t unit = 0;
-  while (bytes >= 1000 && unit + 1 < k_units.size()) {
-    bytes /= 1000;
-    ++unit;
-  }
-  return fmt::format("{:.{}f} {}", bytes, unit == 0 ? 0 : 1, k_units[unit]);
 }
 
 }  // namespace cairn::cli

@@ -2,6 +2,7 @@
 // Shared by all subcommands: global options, exit codes, error messages, signals, retries, output.
 
 #include "net/client/log_client.hpp"
+#include "net/explain/human.hpp"
 #include "storage/base/result.hpp"
 
 #include <algorithm>
@@ -9,13 +10,18 @@
 #include <chrono>
 #include <cstdint>
 #include <cstdio>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
-#include <type_traits>
 
 namespace cairn::cli {
+
+using console::bytes_text;
+using console::count_of;
+using console::count_text;
+using console::duration_text;
 
 /// Documented in `cairn --help`; scripts depend on them.
 enum exit_code : int {
@@ -46,12 +52,19 @@ struct global_options {
 /// The first signal sets the flag, the second one ends the process.
 void install_interrupt_handler();
 
-/// For a client that ends its calls on a signal, and reads from the node that the user named.
+/// Options for a client that ends its calls on a signal, and reads from the node that the user
+/// named.
 [[nodiscard]] net::client_options client_options_of(const global_options& options);
 
 /// Null: the error has been printed, and the caller returns exit_usage.
 [[nodiscard]] std::unique_ptr<net::log_client> open_client(const global_options& options);
 [[nodiscard]] std::unique_ptr<net::log_client> open_client(net::client_options options);
+
+/// A client for the one member at `address` (HOST:PORT), in the cluster of `known`. It uses the
+/// scheme and credentials of `options`, waits at most `timeout`, and does not retry.
+[[nodiscard]] result<std::unique_ptr<net::log_client>> open_member(
+    net::client_options options, const net::log_client& known, const std::string& address,
+    std::chrono::milliseconds timeout);
 
 /// Prints "cairn: ..." to stderr.
 void print_error(std::string_view sentence);
@@ -62,16 +75,13 @@ void print_error(std::string_view sentence);
 /// Prints why a call failed and what to do; returns the exit code.
 int report_failure(const net::log_client& client, const error& why, const global_options& options);
 
-/// Makes a call of `client`, which repeats it as long as --retry allows. nullopt: the error has
-/// been printed, and `code` is the exit code.
-template <class Ask>
-auto ask_patiently(net::log_client& client, const global_options& global, int& code, const Ask& ask)
-    -> std::optional<std::decay_t<decltype(*ask())>> {
-  auto answer = ask();
-  if (answer) return *std::move(answer);
-  code = report_failure(client, answer.error(), global);
-  return std::nullopt;
-}
+/// Sends a GET request with a new client, and prints any error. Passes a successful response to
+/// `use`. Returns the exit code.
+int with_response(const global_options& global, const std::string& target,
+                  const std::function<int(net::log_client&, const std::string& body)>& use);
+
+/// True if `name` can be a node id. Such names need no escaping in a URL.
+[[nodiscard]] bool is_plain_name(std::string_view name);
 
 /// From now on the process ends as soon as the reader of standard output exits (`cairn tail -f |
 /// head -1`), not only at the next write.
@@ -91,10 +101,5 @@ private:
   int descriptor_;
   std::string buffer_;
 };
-
-/// 12345678 -> "12,345,678".
-[[nodiscard]] std::string with_commas(std::uint64_t number);
-/// 1234567 -> "1.2 MB" (powers of 1000).
-[[nodiscard]] std::string human_bytes(double bytes);
 
 }  // namespace cairn::cli

@@ -4,9 +4,9 @@
 #include "apps/cairn/numbers.hpp"
 #include "apps/cairn/progress_bar.hpp"
 #include "apps/cairn/record_printer.hpp"
+#include "net/http/query.hpp"
 
 #include <algorithm>
-#include <charconv>
 #include <fmt/format.h>
 #include <unistd.h>
 
@@ -46,10 +46,8 @@ std::optional<net::read_from> parse_from(std::string_view from, std::string_view
   } else if (from == "latest") {
     start.latest = true;
   } else if (from != "earliest") {
-    std::uint64_t offset = 0;
-    const auto [end, failure] = std::from_chars(from.data(), from.data() + from.size(), offset);
-    if (failure != std::errc() || end != from.data() + from.size()) return std::nullopt;
-    start.offset = offset;
+    start.offset = net::parse_exact_u64(from);
+    if (!start.offset) return std::nullopt;
   }
   return start;
 }
@@ -185,13 +183,13 @@ result<std::uint64_t> open_cursor(net::log_client& client, const tail_options& o
 }
 
 // Prints a page, then moves the cursor, so a crash repeats at most one page and skips nothing. Each
-// move names the offset it expects. That stops a second reader of this cursor, and keeps an old
-// offset out of a stream that was deleted and created again.
+// move is conditional on the cursor's previous offset. This detects a second reader of the cursor,
+// and a stream that was deleted and created again.
 int tail_cursor(net::log_client& client, const tail_options& options, const net::read_from& start,
                 const global_options& global) {
   const auto opened = open_cursor(client, options, start);
   if (!opened) return report_failure(client, opened.error(), global);
-  // What was printed before a signal is still saved.
+  // This client ignores signals, so that the cursor is saved after Ctrl-C.
   auto patient = client_options_of(global);
   patient.cluster_id = client.cluster_id();
   patient.interrupted = nullptr;

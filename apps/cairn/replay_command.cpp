@@ -1,3 +1,4 @@
+#include "apps/cairn/choice.hpp"
 #include "apps/cairn/commands.hpp"
 #include "apps/cairn/numbers.hpp"
 #include "apps/cairn/replay_printer.hpp"
@@ -28,7 +29,7 @@ struct replay_options {
 std::uint64_t step_in_flight = 0;
 output* output_in_flight = nullptr;
 
-// A failed check that ended the node ends the replay too.
+// If a failed check stopped the recorded node, it fails in the replay too.
 void tell_failed_check(std::string_view) {
   if (output_in_flight != nullptr) output_in_flight->flush();
   fmt::print(stderr, "cairn: a check failed in step {}, as it did on the recorded node\n",
@@ -72,8 +73,8 @@ int run_replay(const replay_options& options) {
     return exit_usage;
   }
   if (options.from > options.until) {
-    print_error(fmt::format("--from {} is greater than --until {}", with_commas(options.from),
-                            with_commas(options.until)));
+    print_error(fmt::format("--from {} is greater than --until {}", count_text(options.from),
+                            count_text(options.until)));
     return exit_usage;
   }
   const auto bytes = read_file(options.file);
@@ -144,9 +145,7 @@ void add_replay_command(CLI::App& app, const global_options&, int& code) {
   command->add_option("--from", options->from, "First step to show")->transform(whole_number(1));
   command->add_option("--until", options->until, "Last step to show")->transform(whole_number(1));
   command->add_flag("--step", options->wait, "Wait for Enter after each step");
-  command->add_option("--output,-o", options->output, "text, or json (one object per step)")
-      ->check(CLI::IsMember({"text", "json"}))
-      ->capture_default_str();
+  add_output_option(*command, options->output, "text, or json (one object per step)");
   command->footer(
       "Runs the Raft core with the recorded inputs, without contacting a node. '=>' lines say\n"
       "what changed and why, '->' lines show the core's outputs. The command reports the first\n"

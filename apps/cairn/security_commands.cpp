@@ -1,13 +1,14 @@
 // `cairn certs`, `cairn tokens` and `cairn auth`. They work on files and need no node.
 #include "apps/cairn/commands.hpp"
+#include "apps/cairn/numbers.hpp"
 #include "net/auth/policy.hpp"
 #include "net/auth/token.hpp"
 #include "net/http/router.hpp"
 #include "net/tls/certificate.hpp"
 #include "net/tls/watched_files.hpp"
 #include "storage/base/text.hpp"
+#include "storage/files/write_all.hpp"
 
-#include <charconv>
 #include <cstring>
 #include <ctime>
 #include <fmt/format.h>
@@ -51,25 +52,20 @@ struct security_flags {
   [[nodiscard]] std::string path(const std::string& file) const { return dir + "/" + file; }
 };
 
-/// "90d"; 0 if it is not a time between a second and 100 years.
+/// Parses a lifetime such as "90d"; 0 if it is not a time between a second and 100 years.
 std::chrono::seconds lifetime_of(std::string_view text) {
-  std::uint32_t number = 0;
-  const char* const end = text.data() + text.size();
-  const std::string_view unit(std::from_chars(text.data(), end, number).ptr, end);
-  const std::chrono::seconds one{unit == "d"   ? 86'400
-                                 : unit == "h" ? 3'600
-                                 : unit == "m" ? 60
-                                 : unit == "s" ? 1
-                                               : 0};
-  return one * number <= std::chrono::years(100) ? one * number : std::chrono::seconds(0);
+  static const unit_table k_units{{"s", 1}, {"m", 60}, {"h", 3'600}, {"d", 86'400}};
+  constexpr std::uint64_t k_seconds_max = std::chrono::seconds(std::chrono::years(100)).count();
+  const std::uint64_t seconds = parse_amount(text, k_units).value_or(0);
+  return std::chrono::seconds(seconds <= k_seconds_max ? seconds : 0);
 }
 
-/// A running node never sees half a file, and nobody else ever sees a key.
+/// Replaces the file atomically, because running nodes reload it. Only the owner can read a key.
 status save_whole_file(const std::string& path, std::string_view text) {
   std::string temporary = path + ".XXXXXX";
   const int file = ::mkstemp(temporary.data());
-  errno = file < 0 ? errno : ENOSPC;  // a short write sets none
-  const bool saved = file >= 0 && ::write(file, text.data(), text.size()) == std::ssize(text) &&
+  if (file >= 0) errno = write_all(file, text);
+  const bool saved = file >= 0 && errno == 0 &&
                      ::fchmod(file, path.ends_with(".key") ? 0600 : 0644) == 0 &&
                      ::fsync(file) == 0 && ::rename(temporary.c_str(), path.c_str()) == 0;
   const std::string cause = std::strerror(errno);
@@ -295,8 +291,9 @@ void add_security_commands(CLI::App& app, const global_options&, int& code) {
 
   auto* const auth = app.add_subcommand("auth", "Check a policy file");
   auth->require_subcommand(1)->footer("Example:\n  cairn auth can ci append builds/main\n");
-  const auto [can, of_can] = add_file_command(*auth, "can", "Say yes or no, and which line decided",
-                                              nullptr, run_auth_can, code);
+  const auto [can, of_can] =
+      add_file_command(*auth, "can", "Check a permission, and print the rule that decides it",
+                       nullptr, run_auth_can, code);
   can->add_option("SUBJECT", of_can->name, "Name in a certificate or token")->required();
   can->add_option("ACTION", of_can->action, "append, read, manage, observe or admin")->required();
   can->add_option("STREAM", of_can->stream, "Not needed for observe and admin");

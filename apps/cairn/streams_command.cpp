@@ -1,3 +1,4 @@
+#include "apps/cairn/choice.hpp"
 #include "apps/cairn/commands.hpp"
 #include "apps/cairn/numbers.hpp"
 #include "net/client/server_address.hpp"
@@ -55,8 +56,7 @@ result<std::string> list_streams(net::log_client& client, const streams_options&
       if (as_json) {
         fmt::print("{}{}", std::exchange(comma, ","), one.json);
       } else {
-        fmt::print(k_row, one.name, one.lowest_offset, one.next_offset,
-                   human_bytes(static_cast<double>(one.bytes)),
+        fmt::print(k_row, one.name, one.lowest_offset, one.next_offset, bytes_text(one.bytes),
                    one.last_append.empty() ? "-" : one.last_append);
       }
     }
@@ -64,7 +64,7 @@ result<std::string> list_streams(net::log_client& client, const streams_options&
     call.after = page->next;
   }
   if (!as_json)
-    return call.after.empty() ? "" : "There are more: continue with --after " + call.after;
+    return call.after.empty() ? "" : "More streams exist: continue with --after " + call.after;
   auto rest = call.delimiter.empty() ? std::string() : fmt::format(",\"groups\":[{}]", groups);
   if (!call.after.empty()) net::append_json_string(rest += ",\"next\":", call.after);
   fmt::print("]{}}}\n", rest);
@@ -81,8 +81,7 @@ result<std::string> describe_stream(net::log_client& client, const streams_optio
   fmt::print("stream          {}\n", stream->name);
   fmt::print("lowest offset   {}\n", stream->lowest_offset);
   fmt::print("next offset     {}\n", stream->next_offset);
-  fmt::print("bytes           {} ({})\n", stream->bytes,
-             human_bytes(static_cast<double>(stream->bytes)));
+  fmt::print("bytes           {} ({})\n", stream->bytes, bytes_text(stream->bytes));
   if (!stream->created.empty()) fmt::print("created         {}\n", stream->created);
   if (!stream->last_append.empty()) fmt::print("last append     {}\n", stream->last_append);
   if (!stream->settings.empty()) fmt::print("settings\n");
@@ -154,12 +153,6 @@ int run_streams(streams_action action, const streams_options& options,
   if (!told) return report_failure(*client, told.error(), global);
   if (!told->empty() && !global.quiet) fmt::print("{}\n", *told);
   return exit_ok;
-}
-
-void add_output(CLI::App& command, streams_options& options) {
-  command.add_option("--output,-o", options.output, "table or json")
-      ->check(CLI::IsMember({"table", "json"}))
-      ->capture_default_str();
 }
 
 void add_settings(CLI::App& command, streams_options& options) {
@@ -246,7 +239,7 @@ void add_streams_command(CLI::App& app, const global_options& global, int& code)
   for (auto* command : {&create, &set, &defaults})
     add_settings(*command, *options);
   for (auto* command : {&list, &describe, &cursors})
-    add_output(*command, *options);
+    add_output_option(*command, options->output);
   trim.add_option("--before-offset,--before", options->before_offset, "The first offset to keep")
       ->transform(whole_number(0))
       ->required();

@@ -1,20 +1,18 @@
-# What an operator types and sees: commands, tables, sentences, the terminal.
+# The console's commands, output and terminal handling.
 cairn_library(console
   SRCS actor_commands.cpp asker.cpp commands.cpp completion.cpp console.cpp event_commands.cpp
     explain_command.cpp known_words.cpp
     line_editor.cpp log_commands.cpp node_commands.cpp
-    raft_commands.cpp screen.cpp shell.cpp terminal_io.cpp
+    raft_commands.cpp shell.cpp terminal_io.cpp
     to_json.cpp top.cpp trace_command.cpp
   DEPS cairn::cli cairn::net_explain cairn::proto Boost::json fmt::fmt PkgConfig::libedit
   PCH <fmt/format.h> <boost/json/value.hpp> <functional> <map> <string> <vector>)
 
-# The console's way to the nodes: a CAF program of its own, linked to one of them as an observer.
+# The console's link to a node, as an observer with its own actor system.
 cairn_library(console_link
   SRCS observer.cpp observer_addresses.cpp observer_state.cpp
   DEPS cairn::peer_hub cairn::proto
   PCH <caf/event_based_actor.hpp> <fmt/format.h> <functional> <map> <string> <vector>)
 
-# The checks of `cairn doctor`.
-cairn_library(doctor
-  SRCS doctor_cluster.cpp doctor_directory.cpp
-  DEPS cairn::backup cairn::cli cairn::net_explain Boost::json fmt::fmt)
+target_sources(cairn PRIVATE console_command.cpp)
+target_link_libraries(cairn PRIVATE cairn::console cairn::console_link)

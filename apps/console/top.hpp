@@ -1,8 +1,8 @@
 #pragma once
 // The table of `top`; rates are computed from two samples.
 
+#include "apps/cairn/screen.hpp"
 #include "apps/console/asker.hpp"
-#include "apps/console/screen.hpp"
 
 #include <cstdint>
 #include <map>
@@ -16,7 +16,7 @@ public:
   /// Asks every node. Fails if none answers.
   [[nodiscard]] status sample(asker& ask);
   /// Limits the rows to the height of a terminal.
-  [[nodiscard]] std::string text(asker& ask, const screen& on) const;
+  [[nodiscard]] std::string text(const screen& on) const;
   [[nodiscard]] boost::json::object json(asker& ask) const;
 
 private:

@@ -1,5 +1,6 @@
 #include "net/auth/policy.hpp"
 
+#include "net/http/field_line.hpp"
 #include "net/http/router.hpp"
 #include "storage/base/text.hpp"
 
@@ -15,8 +16,8 @@ namespace {
 constexpr std::array<std::string_view, 5> k_action_names{"append", "read", "manage", "observe",
                                                          "admin"};
 
-/// `or_longer`: it is enough that the pattern matches some name that begins with `name`. Follows
-/// all ways through the pattern at once, so no name makes it slow.
+/// `or_longer`: also true if the pattern matches some name that begins with `name`. Tracks all
+/// positions in the pattern at once, so no name causes backtracking.
 bool pattern_matches(std::string_view pattern, std::string_view name, bool or_longer) {
   while (!pattern.empty() && !name.empty() && pattern[0] != '*') {
     if (pattern[0] != name[0]) return false;
@@ -44,7 +45,7 @@ bool pattern_matches(std::string_view pattern, std::string_view name, bool or_lo
   }
 }
 
-/// A pattern that can match no name is a mistake, and in a deny rule a dangerous one.
+/// Rejects patterns that match no name. They are mistakes, and dangerous in a deny rule.
 bool is_pattern(std::string_view pattern) {
   std::string name(pattern);
   std::ranges::replace(name, '*', 'x');
@@ -55,12 +56,6 @@ bool is_pattern(std::string_view pattern) {
 error bad_field(std::string_view field, std::string_view expected) {
   return {errc::invalid_argument,
           fmt::format("'{}': expected {}", clean_text(field, 80), expected)};
-}
-
-std::string_view take_until(std::string_view& text, char separator) {
-  const auto part = text.substr(0, text.find(separator));
-  text.remove_prefix(std::min(part.size() + 1, text.size()));
-  return part;
 }
 
 }  // namespace
@@ -97,7 +92,7 @@ std::size_t subject_rights::line_for(action what, bool deny, std::string_view na
 }
 
 // Only stars match '?', so it stands for any text without a slash. A name with more slashes than
-// any pattern stands for all deeper ones, because a `**` must have taken one of them.
+// any pattern stands for all deeper names, because only `**` can match the extra slash.
 std::size_t subject_rights::line_for_all(action what, bool deny, std::string_view prefix) const {
   std::ptrdiff_t slashes = 0;
   for (const policy_rule* const rule : rules_)
@@ -133,7 +128,7 @@ bool subject_rights::allows_some(action what, std::string_view prefix) const {
 result<policy> policy::parse(std::string_view text) {
   policy made;
   for (std::size_t line = 1; !text.empty(); ++line) {
-    auto one = take_until(text, '\n');
+    auto one = take_until(text, "\n");
     if (one.ends_with('\r')) one.remove_suffix(1);
     if (auto added = made.add_line(trimmed(one), line); !added) {
       return error{errc::invalid_argument, fmt::format("line {}: {}", line, added.error().detail)};
@@ -154,11 +149,11 @@ status policy::add_line(std::string_view text, std::size_t line) {
     return error{errc::invalid_argument, "a comment needs a line of its own"};
   }
   const auto fields = std::ranges::count(text, ',') + 1;
-  const auto next = [&] { return trimmed(take_until(text, ',')); };
+  const auto next = [&] { return trimmed(take_until(text, ",")); };
   const auto kind = next();
   if (!(kind == "p" && (fields == 4 || fields == 5)) && !(kind == "g" && fields == 3) &&
       !(kind == "r" && fields == 2)) {
-    // The line is not quoted: this may be a file with a key, given by mistake.
+    // Do not quote the line: the file may be a private key, given by mistake.
     return error{errc::invalid_argument,
                  "expected 'p, SUBJECT, PATTERN, ACTION[, deny]', 'g, SUBJECT, GROUP' or "
                  "'r, TOKEN_ID'"};

@@ -1,8 +1,8 @@
 #include "net/auth/token.hpp"
 
 #include "net/auth/policy.hpp"
+#include "net/http/base64.hpp"
 #include "net/http/json_out.hpp"
-#include "net/records/base64.hpp"
 #include "net/tls/openssl.hpp"
 
 #include <algorithm>
@@ -76,7 +76,7 @@ owned<BIGNUM, BN_free> number_of(std::string_view bytes) {
   return owned<BIGNUM, BN_free>(BN_bin2bn(octets(bytes), static_cast<int>(bytes.size()), nullptr));
 }
 
-/// Empty for keys that are not for us.
+/// Empty for keys with another purpose or algorithm.
 std::string_view algorithm_of(dom::object jwk) {
   const auto type = text_at(jwk, "kty");
   const auto curve = text_at(jwk, "crv");
@@ -252,7 +252,7 @@ result<std::string> sign_token(std::string_view private_pem, const token_claims&
   auto payload = fmt::format(R"({{"nbf":{},"exp":{})", claims.not_before_s, claims.expires_s);
   const auto add = [&](const char* name, const std::string& value) {
     append_json_key(payload, name);
-    append_json_lossy(payload, value);
+    append_json_string(payload, value);
   };
   add("sub", claims.subject);
   add("jti", claims.id);

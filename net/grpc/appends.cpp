@@ -1,8 +1,8 @@
 // Produce, ProduceStream and Append.
 #include "net/grpc/methods.hpp"
-#include "net/handlers/append_identity.hpp"
-#include "net/handlers/stream_rules.hpp"
 #include "net/records/append_body.hpp"
+#include "net/rules/append_identity.hpp"
+#include "net/rules/stream_rules.hpp"
 #include "proto/cairn/v1/api.pb.h"
 
 #include <deque>
@@ -59,7 +59,7 @@ void produce_arrived(call& c, bool then_finish) {
     const bool first = encoder.record_count() == 0;
     if (!first && encoder.size_bytes() + message->size() > k_merged_bytes) break;
     const status added = add_produced(c, *message, encoder);
-    if (!added && !first) break;  // the records before it get their answers first
+    if (!added && !first) break;  // answer the earlier records first
     if (!c.check(added)) return;
     c.take();
   }
@@ -79,7 +79,8 @@ void produce_arrived(call& c, bool then_finish) {
   }));
 }
 
-/// The fields of an AppendRequest other than its records, and the malformed rest if there is one.
+/// The fields of an AppendRequest without its records. Keeps a malformed tail, so that parsing
+/// fails.
 std::string without_records(std::string_view message) {
   std::string others;
   for (wire_field field; take_field(message, field);) {
@@ -205,18 +206,18 @@ void append_many(call& c) {
       return c.fail(bad_argument("appends: only the first may have an identity"));
   }
   if (!c.check(check_appends(parts, c.who, c.context.node))) return;
-  submit(c, parts, [&c, streams, counts](const outcome<append_receipt>& got) {
-    c.settled();
-    if (const auto* failed = std::get_if<failure>(&got)) {
-      return c.fail(problem_of(
-          *failed, failed->part && *failed->part < streams.size() ? streams[*failed->part] : ""));
-    }
-    v1::AppendManyResponse out;
-    const auto receipts = receipts_of(std::get<append_receipt>(got), counts);
-    for (std::size_t i = 0; i < receipts.size(); ++i)
-      *out.add_appends() = response_of(streams[i], receipts[i]);
-    c.answer(out);
-  });
+  submit(c, parts,
+         [&c, names = std::vector(streams.begin(), streams.end()),
+          counts](const outcome<append_receipt>& got) {
+           c.settled();
+           if (const auto* failed = std::get_if<failure>(&got))
+             return c.fail(problem_of_appends(*failed, names));
+           v1::AppendManyResponse out;
+           const auto receipts = receipts_of(std::get<append_receipt>(got), counts);
+           for (std::size_t i = 0; i < receipts.size(); ++i)
+             *out.add_appends() = response_of(names[i], receipts[i]);
+           c.answer(out);
+         });
 }
 
 }  // namespace cairn::net::rpc

@@ -1,6 +1,6 @@
 // Consume, ConsumeStream, Read and Tail.
 #include "net/grpc/methods.hpp"
-#include "net/handlers/stream_rules.hpp"
+#include "net/rules/stream_rules.hpp"
 #include "proto/cairn/v1/api.pb.h"
 #include "proto/log/v1/log.pb.h"
 #include "proto/record_codec.hpp"
@@ -50,7 +50,7 @@ struct page_reader {
   }
 
   void on_reply(call& c, const read_reply& reply) {
-    // A time in the future stays the start until a record reaches it.
+    // Keep a start time in the future until a record reaches it.
     if (request.start != read_start::at_time || !reply.frames.empty()) {
       request.start = read_start::at_offset;
     }

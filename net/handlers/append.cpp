@@ -1,11 +1,11 @@
 // Appending: POST /v1/streams/{stream}/records, POST /v1/append and proglog's POST /.
-#include "net/handlers/append_identity.hpp"
 #include "net/handlers/handlers.hpp"
-#include "net/handlers/stream_rules.hpp"
 #include "net/http/json_out.hpp"
 #include "net/records/append_body.hpp"
 #include "net/records/proglog_json.hpp"
 #include "net/records/record_format.hpp"
+#include "net/rules/append_identity.hpp"
+#include "net/rules/stream_rules.hpp"
 #include "storage/base/text.hpp"
 
 #include <algorithm>
@@ -23,7 +23,7 @@ problem unsupported_media(std::string detail) {
   return make_problem(415, "unsupported-media-type", std::move(detail));
 }
 
-/// The Cairn-... headers of an append: known or a mistake. None is ignored.
+/// Checks the Cairn-* headers of an append. Unknown ones are errors.
 std::optional<problem> check_cairn_fields(exchange& x, const request_head& head) {
   bool has_key = false;
   identity_fields identity;
@@ -38,7 +38,7 @@ std::optional<problem> check_cairn_fields(exchange& x, const request_head& head)
       }
       if (!one_record) {
         return bad_argument(
-            fmt::format("the header {} is for one record, the body is a batch: put it in the body",
+            fmt::format("the header {} applies to a single record; for a batch, put it in the body",
                         field.name));
       }
     } else if (iequals(field.name, "Cairn-Expected-Offset")) {
@@ -64,7 +64,7 @@ std::optional<problem> check_encoding(const request_head& head) {
 }
 
 void append_receipt_json(std::string& out, std::string_view stream, const append_receipt& receipt) {
-  // No part of it needs escaping: a stream's name has no special characters.
+  // Stream names never need escaping in JSON.
   out += "{\"stream\":\"";
   out += stream;
   out += "\",\"offset\":";
@@ -116,16 +116,14 @@ void submit(exchange& x, const encoded_batch& batch) {
                         .record_count = batch.record_count,
                         .expected = x.parameters.expected_offset,
                         .identity = x.parameters.identity};
-  submit_write(x, {&append, 1}, [&x](outcome<append_receipt> got) { on_appended(x, got); });
+  x.submit({&append, 1}, [&x](outcome<append_receipt> got) { on_appended(x, got); });
 }
 
 void on_appended_many(exchange& x, const std::vector<std::string>& streams,
                       std::span<const std::uint32_t> counts, const outcome<append_receipt>& got) {
   x.settled();
-  if (const auto* failed = std::get_if<failure>(&got)) {
-    return x.fail(problem_of(
-        *failed, failed->part && *failed->part < streams.size() ? streams[*failed->part] : ""));
-  }
+  if (const auto* failed = std::get_if<failure>(&got))
+    return x.fail(problem_of_appends(*failed, streams));
   const auto receipts = receipts_of(std::get<append_receipt>(got), counts);
   std::string body = "{\"appends\":[";
   for (std::size_t i = 0; i < receipts.size(); ++i) {
@@ -136,7 +134,7 @@ void on_appended_many(exchange& x, const std::vector<std::string>& streams,
            receipts[0].replayed ? k_replayed_line : std::string_view{});
 }
 
-/// For the routes that take no other Cairn-... headers than an identity.
+/// For routes whose only Cairn-* headers are those of an identity.
 std::optional<problem> check_plain_append(exchange& x, check_input& in) {
   if (auto wrong = check_encoding(in.head)) return wrong;
   if (auto wrong = check_json_only(x, in)) return wrong;
@@ -144,7 +142,7 @@ std::optional<problem> check_plain_append(exchange& x, check_input& in) {
   for (const header_field& field : in.head.cairn_fields) {
     if (!identity.take(field)) {
       return bad_argument(fmt::format(
-          "the header {} is not for this path, use /v1/streams/{{stream}}/records", field.name));
+          "the header {} is not supported here; use /v1/streams/{{stream}}/records", field.name));
     }
   }
   return identity.finish(x.parameters.identity);
@@ -159,12 +157,8 @@ std::optional<problem> check_append(exchange& x, check_input& in) {
     return unsupported_media(std::move(x.parameters.content.detail));
   }
   if (auto wrong = check_cairn_fields(x, in.head)) return wrong;
-  std::size_t chosen = 0;
-  if (auto wrong = negotiate_or_refuse(in.head, {&k_json_type, 1}, chosen)) return wrong;
-  if (auto wrong =
-          in.query.take_number("timeout_ms", 1, k_append_timeout_ms_max, x.parameters.timeout_ms)) {
-    return wrong;
-  }
+  if (auto wrong = check_json_only(x, in)) return wrong;
+  if (auto wrong = take_timeout(x, in.query)) return wrong;
   x.parameters.max_record_bytes = x.context().node->max_record_bytes(x.parameters.stream);
   x.body_limit_bytes = x.context().limits->body_bytes;
   if (holds_one_record(*x.parameters.content.format)) {
@@ -192,12 +186,12 @@ void run_append(exchange& x, const request_head& head, std::string_view body) {
   }
   options.headers = record_headers;
   auto batch = parse_append_body(body, options);
-  if (!batch) return x.fail(failure{.code = batch.error().code, .detail = batch.error().detail});
+  if (!batch) return x.fail(batch.error());
   submit(x, *batch);
 }
 
 std::optional<problem> check_proglog_produce(exchange& x, check_input& in) {
-  // proglog's clients send any content type, curl's default for one.
+  // Accepts any content type, because proglog's clients send all kinds, such as curl's default.
   if (auto wrong = check_plain_append(x, in)) return wrong;
   x.parameters.max_record_bytes = x.context().node->max_record_bytes(x.parameters.stream);
   x.body_limit_bytes = std::min(x.context().limits->body_bytes,
@@ -207,7 +201,7 @@ std::optional<problem> check_proglog_produce(exchange& x, check_input& in) {
 
 void run_proglog_produce(exchange& x, const request_head&, std::string_view body) {
   auto batch = parse_proglog_produce(body, x.parameters.max_record_bytes);
-  if (!batch) return x.fail(failure{.code = batch.error().code, .detail = batch.error().detail});
+  if (!batch) return x.fail(batch.error());
   submit(x, *batch);
 }
 
@@ -223,12 +217,12 @@ std::optional<problem> check_append_many(exchange& x, check_input& in) {
   }
   if (auto wrong = check_plain_append(x, in)) return wrong;
   x.body_limit_bytes = x.context().limits->body_bytes;
-  return in.query.take_number("timeout_ms", 1, k_append_timeout_ms_max, x.parameters.timeout_ms);
+  return take_timeout(x, in.query);
 }
 
 void run_append_many(exchange& x, const request_head&, std::string_view body) {
   const auto appends = parse_appends(body);
-  if (!appends) return x.fail(failure{.code = appends.code(), .detail = appends.error().detail});
+  if (!appends) return x.fail(appends.error());
   std::vector<proto::command> parts;
   std::vector<std::string> streams;
   std::vector<std::uint32_t> counts;
@@ -242,19 +236,8 @@ void run_append_many(exchange& x, const request_head&, std::string_view body) {
   }
   if (auto wrong = check_appends(parts, x.who, *x.context().node)) return x.fail(*wrong);
   parts[0].identity = x.parameters.identity;
-  submit_write(x, parts,
-               [&x, streams = std::move(streams), counts = std::move(counts)](
-                   outcome<append_receipt> got) { on_appended_many(x, streams, counts, got); });
-}
-
-void submit_write(exchange& x, std::span<proto::command> parts, completion<append_receipt> done) {
-  worker_context& context = x.context();
-  const steady_time deadline = context.now + std::chrono::milliseconds(x.parameters.timeout_ms);
-  // The node knows the outcome best. The gateway times out only if the node does not answer.
-  x.deadline = deadline + context.limits->backend_grace;
-  if (parts[0].kind == proto::command_kind::append) done = x.traced(std::move(done));
-  scope_identity(parts[0], x.who);
-  x.pending = context.port->write(parts, deadline, std::move(done));
+  x.submit(parts, [&x, streams = std::move(streams), counts = std::move(counts)](
+                      outcome<append_receipt> got) { on_appended_many(x, streams, counts, got); });
 }
 
 }  // namespace cairn::net

@@ -1,10 +1,11 @@
 #include "net/server/dispatch.hpp"
 
 #include "net/handlers/handlers.hpp"
-#include "net/handlers/stream_rules.hpp"
 #include "net/http/accept.hpp"
 #include "net/http/web_access.hpp"
+#include "net/rules/stream_rules.hpp"
 #include "proto/trace_words.hpp"
+#include "storage/base/text.hpp"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -13,7 +14,7 @@ namespace cairn::net {
 
 namespace {
 
-/// Without the query, where a client may have put a token.
+/// The path without the query, where a client may have put a token.
 std::string_view path_of(const request_head& head) {
   return head.target.substr(0, head.target.find('?'));
 }
@@ -38,7 +39,7 @@ std::optional<problem> find_route(exchange& x, const request_head& head,
   }
   if (method == http_method::other) {
     return make_problem(501, to_string(errc::unsupported),
-                        fmt::format("the method '{}' is not known", head.method_text));
+                        fmt::format("unknown method '{}'", head.method_text));
   }
   if (allowed.empty()) {
     const bool of_stream = head.target.starts_with("/v1/streams/");
@@ -93,12 +94,32 @@ std::optional<problem> negotiate_or_refuse(const request_head& head,
                                            std::size_t& chosen) {
   const auto best = negotiate(head.accept, offers);
   if (!best) {
-    return make_problem(
-        406, "not-acceptable",
-        fmt::format("'{}' accepts none of {}", head.accept, fmt::join(offers, ", ")));
+    return make_problem(406, "not-acceptable",
+                        fmt::format("the header Accept is '{}': expected one of {}", head.accept,
+                                    fmt::join(offers, ", ")));
   }
   chosen = *best;
   return std::nullopt;
+}
+
+std::optional<problem> check_json_only(exchange&, check_input& in) {
+  std::size_t chosen = 0;
+  return negotiate_or_refuse(in.head, {&k_json_type, 1}, chosen);
+}
+
+std::optional<problem> expect_json_body(exchange& x, const request_head& head,
+                                        std::uint64_t limit_bytes) {
+  const std::string_view type = head.content_type.value_or("");
+  if (!iequals(type.substr(0, type.find(';')), k_json_type)) {
+    return make_problem(415, "unsupported-media-type",
+                        fmt::format("the content type is '{}', expected {}", type, k_json_type));
+  }
+  x.body_limit_bytes = limit_bytes;
+  return std::nullopt;
+}
+
+std::optional<problem> take_timeout(exchange& x, query_reader& query) {
+  return query.take_number("timeout_ms", 1, k_append_timeout_ms_max, x.parameters.timeout_ms);
 }
 
 std::optional<problem> check_source(exchange& x, const request_head& head) {
@@ -143,7 +164,7 @@ std::optional<problem> check_request(exchange& x, const request_head& head,
 }
 
 void run_request(exchange& x, const request_head& head, std::string_view body) {
-  // No route knows OPTIONS: it is a preflight request.
+  // OPTIONS has no route, so only preflight requests get here.
   if (head.method == http_method::options) return x.answer(204, {}, {}, preflight_lines(head));
   x.route->run(x, head, body);
 }

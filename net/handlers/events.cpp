@@ -3,6 +3,7 @@
 #include "net/handlers/inspect.hpp"
 #include "net/handlers/json_members.hpp"
 #include "net/handlers/node_event_stream.hpp"
+#include "net/http/field_line.hpp"
 
 #include <algorithm>
 #include <array>
@@ -13,16 +14,14 @@ namespace cairn::net {
 
 namespace {
 
-/// Parameters of the exchange that only this route has.
+/// Parses ?kind=.
 std::optional<problem> take_kinds(query_reader& query, event_filter& filter) {
   const auto text = query.take("kind");
   if (!text) return std::nullopt;
   const auto& known = event_kinds();
   std::string_view rest = *text;
   do {
-    const auto comma = std::min(rest.find(','), rest.size());
-    const auto kind = rest.substr(0, comma);
-    rest.remove_prefix(std::min(comma + 1, rest.size()));
+    const auto kind = take_until(rest, ",");
     if (std::find(known.begin(), known.end(), kind) == known.end()) {
       return bad_argument(
           fmt::format("invalid 'kind' '{}': expected one of {}", kind, fmt::join(known, ", ")));
@@ -42,20 +41,20 @@ std::optional<problem> take_after(query_reader& query, const request_head& head,
   const auto positions = parse_positions(text);
   if (!positions || positions->empty()) {
     return bad_argument(
-        fmt::format("{} is '{}', not an event's id such as 'n1:1f.7'",
+        fmt::format("{} is '{}': expected an event id such as 'n1:1f.7'",
                     resumes ? "the header Last-Event-ID" : "query parameter 'after'", text));
   }
   filter.after = *positions;
   return std::nullopt;
 }
 
-/// Whether the answer has no end, by ?follow= and what the client accepts.
+/// Chooses between an event stream and one page, from ?follow= and Accept.
 std::optional<problem> take_follow(const check_input& in, bool& follows) {
   constexpr std::array<std::string_view, 2> offers{"text/event-stream", k_json_type};
   const auto follow = in.query.take("follow");
   if (follow && *follow != "true" && *follow != "false") {
     return bad_argument(
-        fmt::format("query parameter 'follow' is '{}', neither 'true' nor 'false'", *follow));
+        fmt::format("query parameter 'follow' is '{}': expected true or false", *follow));
   }
   std::size_t chosen = 0;
   if (follow && *follow == "false") {
@@ -96,7 +95,7 @@ std::optional<problem> check_events(exchange& x, check_input& in) {
   if (auto wrong = take_kinds(in.query, *filter)) return wrong;
   if (auto wrong = take_after(in.query, in.head, *filter)) return wrong;
   if (!x.parameters.follows && x.parameters.whole_cluster && !filter->after.empty()) {
-    return bad_argument("query parameter 'after' needs one node: not together with 'cluster'");
+    return bad_argument("query parameters 'after' and 'cluster' exclude each other in a JSON page");
   }
   x.parameters.events = std::move(filter);
   return std::nullopt;

@@ -1,6 +1,5 @@
 #include "net/handlers/inspect.hpp"
 
-#include "net/handlers/describe_json.hpp"
 #include "net/handlers/json_members.hpp"
 
 #include <fmt/format.h>
@@ -50,7 +49,7 @@ public:
 
 private:
   void on_members(const outcome<inspect_answer>& got) {
-    if (x_.status != 0) return;  // it has been answered meanwhile: too late, or the gateway ends
+    if (x_.status != 0) return;  // already answered: timed out, or the gateway is stopping
     if (const auto* failed = std::get_if<failure>(&got)) return x_.fail(*failed);
     all_.members = std::get<inspect_answer>(got).what->members();
     for (const auto& one : all_.members.members()) {
@@ -98,7 +97,7 @@ void append_nodes(std::string& out, const cluster_answers& all, const inspect_wr
       member(out, "node", node);
       append_json_key(out, "error");
       out += to_json(problem_of(*failed, {}), write_outcome::not_a_write);
-      out.pop_back();  // its end of line
+      out.pop_back();  // the newline
     } else {
       write(out, *std::get<inspect_answer>(said[0]).what);
     }
@@ -106,7 +105,7 @@ void append_nodes(std::string& out, const cluster_answers& all, const inspect_wr
   });
 }
 
-// The node keeps to its own deadline; this one is for a node that does not.
+// The node enforces its own deadline. This one is a fallback.
 void set_inspect_deadline(exchange& x) {
   x.deadline = x.context().now + 2 * k_inspect_deadline + x.context().limits->backend_grace;
 }
@@ -116,7 +115,7 @@ void set_inspect_deadline(exchange& x) {
 std::optional<problem> take_scope(exchange& x, query_reader& query) {
   const auto node = query.take("node");
   if (node && (node->empty() || node->size() > k_node_id_bytes_max)) {
-    return bad_argument(fmt::format("query parameter 'node' has {} bytes, not 1 to {}",
+    return bad_argument(fmt::format("query parameter 'node' has {} bytes: expected 1 to {}",
                                     node->size(), k_node_id_bytes_max));
   }
   if (node) x.parameters.node = *node;
@@ -124,7 +123,7 @@ std::optional<problem> take_scope(exchange& x, query_reader& query) {
   if (!cluster || *cluster == "false") return std::nullopt;
   if (*cluster != "true") {
     return bad_argument(
-        fmt::format("query parameter 'cluster' is '{}', neither 'true' nor 'false'", *cluster));
+        fmt::format("query parameter 'cluster' is '{}': expected true or false", *cluster));
   }
   if (node) return bad_argument("query parameters 'node' and 'cluster' exclude each other");
   x.parameters.whole_cluster = true;
@@ -140,7 +139,6 @@ void answer_from_all(exchange& x, std::vector<v1::InspectRequest> questions, clu
 }
 
 void answer_inspection(exchange& x, v1::InspectRequest question, inspect_writer write) {
-  question.set_log(x.parameters.stream);
   if (x.parameters.whole_cluster) {
     return answer_from_all(
         x, {std::move(question)},
@@ -148,17 +146,12 @@ void answer_inspection(exchange& x, v1::InspectRequest question, inspect_writer 
   }
   set_inspect_deadline(x);
   question.set_node(x.parameters.node);
-  exchange* const waiting = &x;
-  x.pending = x.context().port->inspect(std::move(question), k_inspect_deadline,
-                                        [waiting, write](const outcome<inspect_answer>& got) {
-                                          waiting->settled();
-                                          if (const auto* failed = std::get_if<failure>(&got))
-                                            return waiting->fail(*failed);
-                                          std::string text = "{";
-                                          write(text, *std::get<inspect_answer>(got).what);
-                                          text += "}\n";
-                                          waiting->answer(200, k_json_type, text);
-                                        });
+  auto done = x.then<inspect_answer>([&x, write](const inspect_answer& got) {
+    std::string text = "{";
+    write(text, *got.what);
+    x.answer(200, k_json_type, text += "}\n");
+  });
+  x.pending = x.context().port->inspect(std::move(question), k_inspect_deadline, std::move(done));
 }
 
 }  // namespace cairn::net

@@ -1,5 +1,5 @@
 #pragma once
-// Members of JSON objects, for the handlers that write them.
+// Writes members of JSON objects.
 
 #include "net/http/json_out.hpp"
 #include "net/records/record_format.hpp"
@@ -17,7 +17,7 @@ namespace cairn::net {
 
 inline void member(std::string& out, std::string_view name, std::string_view value) {
   append_json_key(out, name);
-  append_json_lossy(out, value);
+  append_json_string(out, value);
 }
 
 template <class T>
@@ -43,7 +43,7 @@ inline void append_or_null(std::string& out, const std::string& text) {
   if (text.empty()) {
     out += "null";
   } else {
-    append_json_lossy(out, text);
+    append_json_string(out, text);
   }
 }
 
@@ -59,7 +59,7 @@ inline void time_member(std::string& out, std::string_view name, unix_ms time_ms
   }
 }
 
-/// `"name":[` each, separated by commas `]`.
+/// Appends `"name":[...]`, and calls `append` for each element.
 template <class Range, class Append>
 void list_member(std::string& out, std::string_view name, const Range& range, Append append) {
   append_json_key(out, name);

@@ -2,9 +2,8 @@
 #include "net/handlers/handlers.hpp"
 #include "net/handlers/inspect.hpp"
 #include "net/http/json_out.hpp"
-#include "net/records/string_fields.hpp"
+#include "net/records/stream_bodies.hpp"
 #include "storage/base/log_line.hpp"
-#include "storage/base/text.hpp"
 
 #include <array>
 #include <fmt/format.h>
@@ -26,12 +25,12 @@ std::string names(std::size_t count) {
 
 void append_levels(std::string& out, const v1::InspectAnswer& answer) {
   append_json_key(out, "node");
-  append_json_lossy(out, answer.node());
+  append_json_string(out, answer.node());
   append_json_key(out, "levels");
   out += '{';
   for (const auto& one : answer.log_levels().levels()) {
     append_json_key(out, one.component());
-    append_json_lossy(out, one.level());
+    append_json_string(out, one.level());
   }
   out += '}';
 }
@@ -52,23 +51,16 @@ std::optional<problem> check_set_log_level(exchange& x, check_input& in) {
                                     names<log_component>(k_log_components), k_all));
   }
   x.parameters.member = in.item;
-  const auto type = in.head.content_type.value_or(std::string_view{});
-  if (!iequals(type.substr(0, type.find(';')), k_json_type)) {
-    return make_problem(415, "unsupported-media-type",
-                        fmt::format("the content type is '{}', expected {}", type, k_json_type));
-  }
-  x.body_limit_bytes = k_level_body_bytes;
-  return std::nullopt;
+  return expect_json_body(x, in.head, k_level_body_bytes);
 }
 
 void run_set_log_level(exchange& x, const request_head&, std::string_view body) {
-  constexpr std::array<std::string_view, 1> k_fields{"level"};
-  auto fields = parse_string_fields(body, k_fields);
+  auto fields = parse_string_fields(body, {"level"});
   if (!fields) return x.fail(bad_argument(fields.error().detail));
   const auto& level = fields->front();
   if (!log_level_of(std::string_view(level))) {
-    return x.fail(bad_argument(fmt::format("field 'level' is '{}', none of {}", level.substr(0, 80),
-                                           names<log_level>(k_log_levels))));
+    return x.fail(bad_argument(fmt::format("field 'level' is '{}': expected one of {}",
+                                           level.substr(0, 80), names<log_level>(k_log_levels))));
   }
   v1::InspectRequest question;
   question.mutable_log_level()->set_component(x.parameters.member);

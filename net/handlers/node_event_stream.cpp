@@ -2,24 +2,19 @@
 
 #include "net/handlers/handlers.hpp"
 #include "net/handlers/json_members.hpp"
+#include "net/http/field_line.hpp"
+#include "net/http/query.hpp"
 
 #include <algorithm>
-#include <charconv>
 #include <fmt/format.h>
 
 namespace cairn::net {
 
 namespace {
 
-/// Events of one answer: about 64 KiB.
+/// Events per answer: about 64 KiB.
 constexpr std::uint32_t k_page_events = 64;
 constexpr std::chrono::milliseconds k_answer_grace{3'000};
-
-template <class T>
-bool read_number(std::string_view text, T& out, int base) {
-  const auto [end, failed] = std::from_chars(text.data(), text.data() + text.size(), out, base);
-  return failed == std::errc{} && end == text.data() + text.size() && !text.empty();
-}
 
 }  // namespace
 
@@ -33,19 +28,14 @@ const std::vector<std::string_view>& event_kinds() {
 std::optional<event_positions> parse_positions(std::string_view text) {
   event_positions out;
   while (!text.empty()) {
-    const auto comma = std::min(text.find(','), text.size());
-    const auto one = text.substr(0, comma);
-    text.remove_prefix(std::min(comma + 1, text.size()));
+    const auto one = take_until(text, ",");
     const auto colon = one.rfind(':');
     if (colon == std::string_view::npos || colon == 0) return std::nullopt;
-    const auto place = one.substr(colon + 1);
-    const auto dot = std::min(place.find('.'), place.size());
-    event_position at;
-    if (dot == place.size() || !read_number(place.substr(0, dot), at.boot, 16) ||
-        !read_number(place.substr(dot + 1), at.id, 10)) {
-      return std::nullopt;
-    }
-    out[std::string(one.substr(0, colon))] = at;
+    auto place = one.substr(colon + 1);
+    const auto boot = parse_exact_u64(take_until(place, "."), 16);
+    const auto id = parse_exact_u64(place);
+    if (!boot || !id) return std::nullopt;
+    out[std::string(one.substr(0, colon))] = {*boot, *id};
     if (out.size() > k_positions_max) return std::nullopt;
   }
   return out;
@@ -114,13 +104,13 @@ node_event_stream::~node_event_stream() {
 void node_event_stream::start() {
   if (*streams_ >= x_.context().limits->node_event_streams) {
     return x_.fail(failure{.code = errc::overloaded,
-                           .detail = fmt::format("{} streams of events are open already",
+                           .detail = fmt::format("too many event streams; the limit is {}",
                                                  x_.context().limits->node_event_streams)});
   }
   ++*streams_;
   counted_ = true;
   x_.waits = true;
-  // The node keeps to its own deadline; this one is for a node that does not.
+  // The node enforces its own deadline. This one is a fallback.
   x_.deadline = x_.context().now + 2 * k_answer_grace + x_.context().limits->backend_grace;
   const auto& self = x_.context().node->node_id();
   if (x_.parameters.whole_cluster) {
@@ -173,7 +163,7 @@ void node_event_stream::ask(const std::string& node) {
   events.set_samples(from.last_sample == 0 ? filter_.samples : UINT32_MAX);
   events.set_samples_after(from.last_sample);
   const auto wait = x_.context().limits->event_comment;
-  // The first answer says whether there is such a node: at once.
+  // The first request does not wait, so that an unknown node is reported at once.
   events.set_wait_ms(from.met ? static_cast<std::uint32_t>(wait.count()) : 0);
   from.pending = port_->inspect(std::move(question), (from.met ? wait : wait * 0) + k_answer_grace,
                                 [this, node](const outcome<inspect_answer>& got) {
@@ -238,9 +228,9 @@ void node_event_stream::on_page(const std::string& node, const outcome<inspect_a
     last_put_ = x_.context().now;
     x_.put(text_);
   } else {
-    ask(node);  // nothing went out that the client would have to take first
-    // Then nothing resumes us either: others may have what goes out, again and again, just while
-    // this node is being asked.
+    ask(node);  // no output, so there is no need to wait for the client
+    // Retry unreachable nodes here, too. resume() retries them only while no request to this node
+    // is open, which may never happen.
     if (node == x_.context().node->node_id()) ask_who_is_away();
   }
   if (!x_.done) settle();
@@ -297,8 +287,8 @@ void node_event_stream::on_failure(const std::string& node, const failure& why) 
   const auto what = to_json(problem_of(why, {}), write_outcome::not_a_write);
   if (!x_.parameters.whole_cluster || node == x_.context().node->node_id()) {
     if (x_.status == 0) return x_.fail(why);
-    // The status is already sent: the problem comes as an event, and the client asks again.
-    x_.put("event: error\ndata: " + what + "\n");  // the text ends its own line
+    // The status has been sent, so report the problem as an event. The client then reconnects.
+    x_.put("event: error\ndata: " + what + "\n");  // `what` ends with a newline
     return x_.finish_stream();
   }
   auto& from = sources_[node];
@@ -308,7 +298,7 @@ void node_event_stream::on_failure(const std::string& node, const failure& why) 
     member(json, "node", node);
     append_json_key(json, "problem");
     json += what;
-    json.pop_back();  // its end of line
+    json.pop_back();  // the newline
     put_event("unreachable", json + '}');
     last_put_ = x_.context().now;
     x_.put(text_);

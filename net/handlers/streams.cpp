@@ -1,8 +1,8 @@
 // Lists, describes and manages streams, with their cursors, defaults and limits.
 #include "net/handlers/handlers.hpp"
 #include "net/handlers/json_members.hpp"
-#include "net/handlers/stream_rules.hpp"
 #include "net/records/stream_bodies.hpp"
+#include "net/rules/stream_rules.hpp"
 
 namespace cairn::net {
 namespace {
@@ -32,10 +32,7 @@ void append_stream(std::string& out, const stream_info& stream, const backend& n
     if (expiry.ttl_s) member(out, "ttl_ms", *expiry.ttl_s * 1000);
     if (expiry.at_ms != 0) time_member(out, "expires", expiry.at_ms);
   }
-  stream_settings settings = stream.settings;
-  if (settings.max_record_bytes == 0)
-    settings.max_record_bytes = node.max_record_bytes(stream.name);
-  append_settings(out, settings);
+  append_settings(out, effective_settings(stream, node));
   out += '}';
 }
 
@@ -55,7 +52,7 @@ std::string reply_json(const read_request& asked, const read_reply& reply, const
     out += '{';
     if (asked.grouped)
       list_member(out, "groups", reply.groups,
-                  [&](const std::string& group) { append_json_lossy(out, group); });
+                  [&](const std::string& group) { append_json_string(out, group); });
     list_member(out, "streams", reply.streams,
                 [&](const stream_info& stream) { append_stream(out, stream, node); });
     if (!reply.resume_after.empty()) member(out, "next", reply.resume_after);
@@ -90,7 +87,7 @@ void answer_read(exchange& x, int status) {
           return x.answer(status, k_json_type,
                           reply_json(x.parameters.read, *reply, *x.context().node));
         if (x.outcome == write_outcome::not_a_write) return x.fail(std::get<failure>(got));
-        // The change has happened, whatever came after it.
+        // The change succeeded, even though the stream cannot be described now.
         x.answer(status, k_json_type, fmt::format("{{\"stream\":\"{}\"}}\n", x.parameters.stream));
       });
 }
@@ -162,12 +159,12 @@ void run_describe_streams(exchange& x, const request_head&, std::string_view) {
   answer_read(x, 200);
 }
 
-// Any content type: the body can only be JSON, and `curl -d` says otherwise.
+// Accepts any content type: the body is always JSON, but `curl -d` labels it as a form.
 std::optional<problem> check_change_stream(exchange& x, check_input& in) {
   if (x.method != http_method::del) x.body_limit_bytes = 4 * k_kib_bytes;
   x.parameters.read.name = in.item;
   if (auto wrong = check_json_only(x, in)) return wrong;
-  return in.query.take_number("timeout_ms", 1, k_append_timeout_ms_max, x.parameters.timeout_ms);
+  return take_timeout(x, in.query);
 }
 
 void run_command(exchange& x, command_kind kind, std::string_view body) {
@@ -179,7 +176,7 @@ void run_command(exchange& x, command_kind kind, std::string_view body) {
   if (!wrong && kind == command_kind::set_defaults)
     wrong = x.who.require_all(action::manage, prefix);
   if (wrong) return x.fail(*wrong);
-  submit_write(x, {&c, 1}, [&x, kind, body = std::string(body)](outcome<append_receipt> got) {
+  x.submit({&c, 1}, [&x, kind, body = std::string(body)](outcome<append_receipt> got) {
     on_changed(x, kind, body, std::move(got));
   });
 }

@@ -42,7 +42,7 @@ public:
 
   [[nodiscard]] std::uint16_t port() const { return port_; }
   [[nodiscard]] const std::string& address() const { return config_.self.address; }
-  /// Call after run() has returned. Waits briefly for name lookups; true if any is still pending.
+  /// Waits up to `most` for pending name lookups. Call it after run() has returned.
   void finish_lookups(std::chrono::milliseconds most);
   [[nodiscard]] bool looking_up() const { return lookups_ > 0; }
 
@@ -121,7 +121,7 @@ private:
   void on_welcome(const std::string& key, const attempt_ptr& a, std::size_t lane,
                   peer_hello welcome);
   void attempt_done(const std::string& key, const attempt_ptr& a);
-  void fail(const std::string& key, const attempt_ptr& a, peer_refusal why, bool inbound,
+  void fail(const std::string& key, const attempt_ptr& a, peer_refusal why,
             const std::string& line);
   void end_attempt(const attempt_ptr& a);
   void give_up_dial(const std::string& node);

@@ -1,7 +1,8 @@
 // Parses application/vnd.cairn.records+json, and the body of POST /v1/append. simdjson's on-demand
 // parser reads the structure around the values. Each value is then checked as a separate JSON text,
 // which keeps its bytes unchanged and limits memory to max_record_bytes.
-#include "net/records/base64.hpp"
+#include "net/http/base64.hpp"
+#include "net/records/field_error.hpp"
 #include "net/records/json_text.hpp"
 #include "net/records/record_limits.hpp"
 
@@ -15,15 +16,6 @@ namespace cairn::net::detail {
 namespace {
 
 namespace ondemand = simdjson::ondemand;
-
-error at(std::string_view path, std::string_view what) {
-  return {errc::invalid_argument, fmt::format("{}: {}", path, what)};
-}
-
-error broken(std::string_view path, simdjson::error_code code) {
-  if (code == simdjson::INCORRECT_TYPE) return at(path, "wrong type");
-  return at(path, fmt::format("invalid JSON: {}", simdjson::error_message(code)));
-}
 
 std::string child(std::string_view path, std::string_view name) {
   constexpr std::size_t k_shown_bytes = 64;
@@ -68,7 +60,7 @@ public:
   }
 
 private:
-  /// An object with this one field.
+  /// Reads a body that is an object with the single field `only`.
   status read_body(std::string_view only) {
     ondemand::parser parser;
     ondemand::document document;

@@ -14,7 +14,7 @@ error bad_field(std::string_view name, std::string_view what) {
   return {errc::invalid_argument, fmt::format("{}: {}", name.substr(0, 64), what)};
 }
 
-/// In the order of `names`, of which the first `required` must be there.
+/// Returns the fields in the order of `names`. The first `required` of them must be present.
 result<std::vector<body_field>> fields_of(simdjson::dom::element value, std::string_view path,
                                           const std::vector<std::string_view>& names,
                                           std::size_t required) {
@@ -85,6 +85,25 @@ status parse_command_body(std::string_view body, proto::command& c, std::string&
     c.expected = record_offset(expected);
   }
   return read_whole_number(*fields->front(), names[0], c.number);
+}
+
+result<std::vector<std::string>> parse_string_fields(std::string_view body,
+                                                     const std::vector<std::string_view>& names) {
+  const simdjson::padded_string text(body);
+  simdjson::dom::parser parser;
+  simdjson::dom::element root;
+  if (parser.parse(text).get(root) != simdjson::SUCCESS)
+    return bad_field("body", "expected a JSON object");
+  const auto fields = fields_of(root, "body", names, names.size());
+  if (!fields) return fields.error();
+  std::vector<std::string> values;
+  for (std::size_t i = 0; i < names.size(); ++i) {
+    std::string_view value;
+    if ((*fields)[i]->get_string().get(value) != simdjson::SUCCESS)
+      return bad_field(names[i], "expected a string");
+    values.emplace_back(value);
+  }
+  return values;
 }
 
 }  // namespace cairn::net

@@ -1,4 +1,4 @@
-// Parses the JSON bodies of requests that manage streams.
+// Parses the JSON bodies of requests that manage streams, members and log levels.
 #pragma once
 
 #include "proto/command.hpp"
@@ -6,12 +6,18 @@
 
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace cairn::net {
 
-/// Sets the fields of `c` that the body has for its kind. For set_defaults, the prefix goes to
+/// Fills in `c` from the body, according to `c.kind`. For set_defaults, `c.stream` points into
 /// `prefix`. invalid_argument names the field.
 [[nodiscard]] status parse_command_body(std::string_view body, proto::command& c,
                                         std::string& prefix);
+
+/// Parses an object of strings, and returns the values of `names` in order. Each field must occur
+/// exactly once, and no others are allowed. invalid_argument names the field.
+[[nodiscard]] result<std::vector<std::string>> parse_string_fields(
+    std::string_view body, const std::vector<std::string_view>& names);
 
 }  // namespace cairn::net

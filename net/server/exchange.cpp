@@ -4,6 +4,7 @@
 #include "net/http/status.hpp"
 #include "net/http/trace_context.hpp"
 #include "net/http/web_access.hpp"
+#include "net/rules/stream_rules.hpp"
 #include "net/trace/tracer.hpp"
 
 #include <fmt/format.h>
@@ -11,7 +12,7 @@
 namespace cairn::net {
 
 std::uint64_t worker_context::next_span_id() {
-  // splitmix64: spans only need to differ.
+  // splitmix64: span ids need to be unique, not unpredictable.
   for (;;) {
     span_seed += 0x9e3779b97f4a7c15U;
     std::uint64_t z = span_seed;
@@ -38,14 +39,14 @@ void exchange::release() {
   cancel_pending();
   // Reuse the memory of small strings.
   std::string kept_out = std::move(out);
-  std::string kept_log = std::move(parameters.stream);
+  std::string kept_stream = std::move(parameters.stream);
   std::string kept_trace = std::move(traceparent_);
   recycle(kept_out);
-  kept_log.clear();
+  kept_stream.clear();
   kept_trace.clear();
   *this = exchange{};
   out = std::move(kept_out);
-  parameters.stream = std::move(kept_log);
+  parameters.stream = std::move(kept_stream);
   traceparent_ = std::move(kept_trace);
 }
 
@@ -59,6 +60,15 @@ completion<append_receipt> exchange::traced(completion<append_receipt> appended)
   has_span_ = !span.empty();
   if (has_span_) traceparent_ = std::move(span);
   return appended;
+}
+
+void exchange::submit(std::span<proto::command> parts, completion<append_receipt> completed) {
+  const steady_time due = context_->now + std::chrono::milliseconds(parameters.timeout_ms);
+  // The node knows the outcome best. The gateway times out only if the node does not answer.
+  deadline = due + context_->limits->backend_grace;
+  if (parts[0].kind == proto::command_kind::append) completed = traced(std::move(completed));
+  scope_identity(parts[0], who);
+  pending = context_->port->write(parts, due, std::move(completed));
 }
 
 const std::string& exchange::trace_id() {
@@ -99,7 +109,7 @@ void exchange::write_head(int answer_status, std::string_view content_type,
     out += "\r\n";
   }
   if (answer_status == 204 || answer_status == 304) {
-    // RFC 9110, 8.6: it has neither a body nor a length.
+    // These responses have neither a body nor a length (RFC 9110, 8.6).
   } else if (length) {
     out += "Content-Length: ";
     append_number(out, *length);

@@ -14,11 +14,11 @@ namespace cairn::net {
 
 namespace {
 
-constexpr int k_backlog = 4096;  // the kernel cuts it to net.core.somaxconn
+constexpr int k_backlog = 4096;  // the kernel limits it to net.core.somaxconn
 // Accept only a few per round, so that a flood of connections does not delay existing clients.
 constexpr int k_accepted_per_round = 8;
-constexpr std::chrono::milliseconds k_pause{50};  // after the system had no descriptor left
-constexpr std::chrono::milliseconds k_breath{1};  // until a worker has taken what it was given
+constexpr std::chrono::milliseconds k_pause{50};  // after running out of descriptors
+constexpr std::chrono::milliseconds k_breath{1};  // while all workers are busy
 
 constexpr std::string_view k_refusal_text =
     "HTTP/1.1 503 Service Unavailable\r\nContent-Type: application/problem+json\r\n"
@@ -97,13 +97,12 @@ void listener::accept_ready() {
     }
     if (errno == EAGAIN || errno == EWOULDBLOCK) break;
     if (errno == EINTR || errno == ECONNABORTED) continue;
-    // No descriptors or memory: waiting at once again would spin.
+    // Out of descriptors or memory: an immediate retry would spin.
     log_warning(log_component::gateway)
         .sparsely()
         .say(
-            "accepting a connection failed: {}. Clients wait in the kernel's queue; it is tried "
-            "again in {} ms. If files have run out, raise the limit of open files, or lower "
-            "--max-connections.",
+            "cannot accept a connection: {}; retrying in {} ms. If file descriptors have run out, "
+            "raise the limit of open files or lower --max-connections.",
             std::strerror(errno), k_pause.count());
     return pause(k_pause);
   }
@@ -133,8 +132,8 @@ void listener::place(int descriptor, worker& home) {
     log_warning(log_component::gateway)
         .sparsely()
         .say(
-            "{} clients are connected, as many as this node serves at a time: new connections are "
-            "refused with 503 until some close. Probes and /metrics are still answered.",
+            "{} clients are connected (--max-connections): new connections get 503 until some "
+            "close. Probes and /metrics are still answered.",
             limits.max_connections);
   }
   if (before >= limits.max_connections + limits.overflow_connections) {

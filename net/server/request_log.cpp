@@ -15,7 +15,7 @@ bool is_trouble(const exchange& x) {
   return refused && !has_trait(x.route, k_vital);  // 503 is a regular answer of a probe
 }
 
-/// A browser hides this answer from the page, so only the log can tell its developer.
+/// A browser hides this response from the page, so its developer can only find it in the log.
 bool is_refused_page(const exchange& x) {
   return x.problem_code == "origin-not-allowed";
 }
@@ -25,12 +25,11 @@ std::string_view consequence(const exchange& x) {
     case write_outcome::rejected:
       return "Nothing was stored. The client can retry.";
     case write_outcome::unknown:
-      return "It may or may not be stored; the client finds out by trying again with the same "
-             "idempotency key.";
+      return "It may or may not be stored. The client can retry with the same idempotency key.";
     case write_outcome::not_a_write:
       break;
   }
-  return "The client may try again, here or at another node.";
+  return "The client can retry, on this node or another.";
 }
 
 void add_facts(log_line&& line, exchange& x, const std::string& client,
@@ -39,7 +38,7 @@ void add_facts(log_line&& line, exchange& x, const std::string& client,
       .field("request_id", x.trace_id())
       .field("method", to_string(x.method))
       .field("route", label_of(x.route))
-      .field("log", x.parameters.max_record_bytes == 0 ? std::string() : x.parameters.stream)
+      .field("stream", x.parameters.max_record_bytes == 0 ? std::string() : x.parameters.stream)
       .field("status", x.status)
       .field("code", x.problem_code)
       .field("took_us", std::chrono::duration_cast<std::chrono::microseconds>(took).count())
@@ -79,7 +78,7 @@ void log_refusal(exchange& x, const std::string& client, const problem& what) {
       .field("status", what.status)
       .field("code", what.code)
       .field("client", client)
-      .say("an invalid HTTP request was refused: {}. Its connection is closed.", what.detail);
+      .say("an invalid HTTP request was refused: {}. Closing the connection.", what.detail);
 }
 
 }  // namespace cairn::net

@@ -18,7 +18,7 @@ namespace {
 
 constexpr std::size_t k_findings_max = 1000;
 
-/// One skip a directory. Opens files for reading only.
+/// Checks one directory. Opens files for reading only.
 class verifier {
 public:
   verifier(env& env, std::string directory,
@@ -64,8 +64,7 @@ private:
     add(verify_finding::severity::damage, std::move(file), position, std::move(what));
   }
 
-  /// The newest intact value of a slot file is what slot_file::open reads; it writes only when the
-  /// file is missing.
+  /// slot_file::open writes only if the file is missing, so it is safe to read the value with it.
   void read_start(bool has_segments) {
     const std::string path = join_path(directory_, k_start_name);
     if (env_.open(path, open_mode::read).code() == errc::not_found) {
@@ -80,7 +79,7 @@ private:
       report_.next_offset = found->first_offset;  // unless there are segments
       start_ = *found;
     } else {
-      damage(std::string(k_start_name), 0, "holds no start of a log");
+      damage(std::string(k_start_name), 0, "unsupported format");
     }
   }
 
@@ -154,10 +153,10 @@ private:
     return {};
   }
 
-  /// Does this segment begin where the one before it ends?
+  /// Checks that this segment begins where the previous one ends.
   void check_joint(const std::string& name, log_index base, const store_header& header) {
     if (header.base_index != base) {
-      damage(name, 0, fmt::format("made for base index {}", header.base_index.value()));
+      damage(name, 0, fmt::format("belongs to base index {}", header.base_index.value()));
     }
     if (!expected_) return;
     if (header.base_offset != expected_->next_offset ||
@@ -180,7 +179,7 @@ private:
     if (durable > end) {
       damage(name, end, fmt::format("bad frame: everything below {} had been synced", durable));
     } else if (tail->frames_end_bytes > end || (scan.stopped_at_data && !header.recycled)) {
-      note(name, end, "a write that was cut short; the next start removes it");
+      note(name, end, "an unfinished write; the next start removes it");
     }
     return {};
   }
@@ -207,7 +206,7 @@ private:
 
   void check_ends(const std::vector<log_index>& bases) {
     if (bases.empty()) {
-      if (mark_) damage(std::string(k_mark_name), 0, "the log has held data, but has no segment");
+      if (mark_) damage(std::string(k_mark_name), 0, "all segment files are missing");
       return;
     }
     if (start_ && bases.front() > start_->index.next()) {
@@ -216,7 +215,7 @@ private:
     }
     if (mark_ && mark_->base_index > bases.back().value()) {
       damage(segment_file_name(log_index(mark_->base_index), k_store_suffix), 0,
-             "missing, although it has held data");
+             "missing, although it held data");
     }
   }
 
@@ -226,8 +225,8 @@ private:
   verify_report report_;
   std::optional<log_start> start_;
   std::optional<durable_mark::mark> mark_;
-  std::optional<store_extent>
-      expected_;  // where the segment before ended; nothing if it has no header
+  // End of the previous segment; nothing if it has no header.
+  std::optional<store_extent> expected_;
   std::string previous_name_;
   std::uint64_t done_bytes_ = 0;
   std::uint64_t total_bytes_ = 0;

@@ -9,7 +9,7 @@ namespace cairn::storage {
 
 result<std::unique_ptr<sealed_index>> sealed_index::open(env& env, const std::string& path,
                                                          std::uint64_t count) {
-  const error unusable{errc::not_found, path + ": has to be built from the store"};
+  const error unusable{errc::not_found, path + ": must be rebuilt from the store"};
   auto opened = env.open(path, open_mode::read);
   if (!opened) return unusable;
   auto made = std::unique_ptr<sealed_index>(new sealed_index(std::move(*opened), path, count));
@@ -40,7 +40,7 @@ result<index_span> sealed_index::read_block(std::uint64_t number, bool cached_on
                  fmt::format("{}: damaged entry at position {}", path_, position)};
   };
   if (!count || *count != bytes.size()) return changed();
-  // Not seen before while the file is being opened.
+  // While the file is being opened, there is nothing to compare with yet.
   if (number < firsts_.size() && entries.front() != firsts_[number]) return changed();
   for (std::size_t i = 1; i < entries.size(); ++i) {
     if (!follows(entries[i - 1], entries[i])) return changed();
@@ -89,7 +89,7 @@ std::uint64_t index_search::count_while(Below below) {
   };
   if (from_ == nullptr) return count_in(entries_);
   if (count_ == from_->size() && below(from_->last())) return count_;
-  // The first block that begins after what is looked for; the answer is in the one before.
+  // Find the first block that begins after the target. The answer is in the block before it.
   const std::uint64_t after = count_in(from_->firsts());
   if (after == 0 || !load(after - 1)) return 0;
   return std::min(first_ + count_in(entries_), count_);

@@ -41,8 +41,6 @@ public:
 
   /// Like kill -9, but the others see no link close.
   void kill(std::size_t i);
-  /// Says goodbye and is gone.
-  void leave(std::size_t i);
   /// Only members on the same side hear each other; no link closes. Empty: no partition.
   void partition(std::vector<int> sides) { sides_ = std::move(sides); }
   /// Pauses the process for `ms`. Its messages wait.

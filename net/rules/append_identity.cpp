@@ -1,4 +1,4 @@
-#include "net/handlers/append_identity.hpp"
+#include "net/rules/append_identity.hpp"
 
 #include "net/http/query.hpp"
 #include "storage/base/text.hpp"
@@ -23,7 +23,7 @@ bool is_visible(char c) {
   return c > ' ' && c < '\x7f';
 }
 
-// What is between the quotes of `text`, which begins with one. Nothing when it is no such string.
+// The content of a quoted string; nullopt if it is malformed. @pre `text` starts with a quote.
 std::optional<std::string> unquoted(std::string_view text) {
   std::string out;
   for (std::size_t i = 1; i < text.size(); ++i) {
@@ -74,7 +74,7 @@ std::optional<problem> identity_fields::take_number(const header_field& field,
   if (out) return twice(field.name);
   out = parse_exact_u64(field.value);
   if (!out || *out >= proto::k_sequence_limit) {
-    return bad_argument(fmt::format("the header {} is '{}', not a whole number from 0 to {}",
+    return bad_argument(fmt::format("the header {} is '{}': expected an integer from 0 to {}",
                                     field.name, field.value, proto::k_sequence_limit - 1));
   }
   return std::nullopt;

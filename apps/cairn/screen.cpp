@@ -1,12 +1,12 @@
-#include "apps/console/screen.hpp"
+#include "apps/cairn/screen.hpp"
 
+#include "net/http/query.hpp"
 #include "storage/base/check.hpp"
+#include "storage/base/utf8.hpp"
 
 #include <algorithm>
-#include <charconv>
 #include <cmath>
 #include <cstdlib>
-#include <cstring>
 #include <fmt/format.h>
 #include <langinfo.h>
 #include <optional>
@@ -49,11 +49,8 @@ std::string_view escape_of(tint colour) {
 std::optional<std::size_t> number_in(const char* variable) {
   const char* text = std::getenv(variable);
   if (text == nullptr) return std::nullopt;
-  std::size_t number = 0;
-  const char* end = text + std::strlen(text);
-  const auto [rest, failure] = std::from_chars(text, end, number);
-  if (failure != std::errc{} || rest != end || number == 0) return std::nullopt;
-  return number;
+  const auto number = net::parse_exact_u64(text);
+  return number > 0U ? number : std::nullopt;
 }
 
 bool set_and_not_empty(const char* variable) {
@@ -62,26 +59,6 @@ bool set_and_not_empty(const char* variable) {
 }
 
 }  // namespace
-
-std::size_t utf8_sequence_bytes(std::string_view text) {
-  const auto byte = [&](std::size_t at) { return static_cast<unsigned char>(text[at]); };
-  const unsigned char first = byte(0);
-  std::size_t size = 0;
-  if (first < 0x80) return 1;
-  if (first >= 0xc2 && first < 0xe0) size = 2;
-  if (first >= 0xe0 && first < 0xf0) size = 3;
-  if (first >= 0xf0 && first < 0xf5) size = 4;
-  if (size == 0 || text.size() < size) return 0;
-  for (std::size_t i = 1; i < size; ++i) {
-    if ((byte(i) & 0xc0) != 0x80) return 0;
-  }
-  // Rejects overlong forms, surrogates, and values above U+10FFFF.
-  if (first == 0xe0 && byte(1) < 0xa0) return 0;
-  if (first == 0xed && byte(1) >= 0xa0) return 0;
-  if (first == 0xf0 && byte(1) < 0x90) return 0;
-  if (first == 0xf4 && byte(1) >= 0x90) return 0;
-  return size;
-}
 
 std::string screen::paint(tint colour_of, std::string_view text) const {
   if (!colour || colour_of == tint::plain || text.empty()) return std::string(text);

@@ -1,12 +1,12 @@
 #include "apps/backup/restore.hpp"
+#include "apps/cairn/context.hpp"
 #include "apps/cairn/json_fields.hpp"
-#include "apps/console/doctor.hpp"
+#include "apps/doctor/doctor.hpp"
 #include "net/explain/human.hpp"
 #include "net/http/rfc3339.hpp"
 #include "proto/cluster_version.hpp"
 
 #include <algorithm>
-#include <boost/json/parse.hpp>
 #include <charconv>
 #include <cmath>
 #include <fmt/format.h>
@@ -19,14 +19,16 @@ namespace {
 namespace json = boost::json;
 using backup::wall_clock_ms;
 using cli::number_in;
+using cli::objects_in;
 using cli::text_in;
 
 constexpr std::chrono::milliseconds k_member_timeout{5'000};
-/// Harmless for the log, but NTP does much better, and tokens expire by each node's own clock.
+/// A larger spread does not harm the log, but it shows that NTP is not working, and tokens expire
+/// by each node's own clock.
 constexpr std::int64_t k_clock_spread_ms_max = 1'000;
 /// Enough for the default of --max-connections.
 constexpr double k_open_files_wanted = 11'000;
-/// Fewer say too little about a disk.
+/// The mean of fewer syncs says too little about a disk.
 constexpr double k_syncs_min = 100;
 constexpr double k_log_ahead_s_max = 60;
 constexpr std::size_t k_stream_names_max = 5;
@@ -38,19 +40,9 @@ constexpr double k_backup_intervals_max = 1.5;
 result<json::object> get_object(net::log_client& client, const std::string& target) {
   const auto body = client.get(target);
   if (!body) return body.error();
-  json::error_code failed;
-  auto value = json::parse(*body, failed);
-  if (value.is_object()) return std::move(value.as_object());
+  if (auto object = cli::parse_object(*body)) return *std::move(object);
   return error{errc::corruption,
                fmt::format("{}{}: expected a JSON object", client.latest_server(), target)};
-}
-
-std::vector<json::object> objects_in(const json::object& parent, json::string_view name) {
-  std::vector<json::object> found;
-  for (const auto& one : cli::array_in(parent, name)) {
-    if (one.is_object()) found.push_back(one.as_object());
-  }
-  return found;
 }
 
 std::string seconds_text(double seconds) {
@@ -100,7 +92,7 @@ void add_explanation(const json::object& explained, std::vector<finding>& into) 
   }
 }
 
-/// Only notes: all of this is normal during an upgrade or a move.
+/// Reports only notes, because all of this is normal during an upgrade or a move.
 void check_members(const json::object& cluster, const std::vector<json::object>& members,
                    std::vector<finding>& into) {
   std::map<std::string, std::vector<std::string>> by_version;
@@ -131,7 +123,7 @@ void check_members(const json::object& cluster, const std::vector<json::object>&
   }
 }
 
-/// How far a node's clock is ahead of this machine's. The round trip leaves a range.
+/// How far a node's clock is ahead of this machine's: a range, because the request takes time.
 struct clock_offset {
   std::string node;
   std::int64_t least_ms = 0;
@@ -295,22 +287,12 @@ void check_links(const std::map<std::string, json::object>& facts, std::vector<f
   }
 }
 
-/// Also tests the member's advertised address, and the names in its certificate.
-result<std::string> metrics_of(const json::object& member, net::client_options options) {
-  const auto scheme_end = options.servers.find("://");
-  const bool has_scheme = scheme_end < options.servers.find(',');
-  options.servers.erase(has_scheme ? scheme_end + 3 : 0).append(text_in(member, "http"));
-  options.retry_for = {};
-  options.request_timeout = std::min(options.request_timeout, k_member_timeout);
-  const auto client = net::log_client::open(std::move(options));
-  return client ? (*client)->get("/metrics") : client.error();
-}
-
-void check_member(const json::object& member, net::log_client& client, net::client_options options,
-                  std::vector<finding>& into) {
+void check_member(const json::object& member, net::log_client& client,
+                  const net::client_options& options, std::vector<finding>& into) {
   const auto node = text_in(member, "id");
-  options.cluster_id = client.cluster_id();
-  auto text = metrics_of(member, std::move(options));
+  // Asking it directly also tests its advertised address, and the names in its certificate.
+  const auto direct = cli::open_member(options, client, text_in(member, "http"), k_member_timeout);
+  result<std::string> text = direct ? (*direct)->get("/metrics") : direct.error();
   const bool reached = text.ok();
   if (!reached) {
     into.push_back({"ports", weight::note,
