@@ -92,7 +92,7 @@ std::optional<problem> parse_target(std::string_view target, request_target& out
   // Views point into `decoded`, so it must not reallocate. It never gets longer than the path.
   if (path.find('%') != std::string_view::npos) out.decoded.reserve(path.size());
   while (!path.empty()) {
-    const auto end = std::min(path.find('/'), path.size());
+    const auto end = static_cast<std::size_t>(std::ranges::find(path, '/') - path.begin());
     if (end == 0) return bad_segment("has an empty segment");
     if (out.segment_count == k_segments_max) {
       out.too_deep = true;
