@@ -149,7 +149,7 @@ void explain_election(const situation& seen, std::vector<finding>& into) {
                    last.what->detail().empty() ? last.what->cause() : last.what->detail())});
   for (const auto& one : all) {
     const bool stood = rank_of(one) >= k_rank_stood && one.by != last.by;
-    if (one.what->term() != last.what->term() || !stood) continue;
+    if (one.what->term() != last.what->term() || !stood || one.by->node == winner) continue;
     into.push_back({k_topic_election, weight::note,
                     one.by->node + " was also a candidate in that term, but was not elected."});
   }
