@@ -46,7 +46,7 @@ class Machines(Case):
 
     def test_install_upgrade_remove_purge(self):
         machine = self.boot(1)
-        readme = re.search(r"```sh\n(.*?)```", (REPOSITORY / "README.md").read_text(), re.S)[1]
+        readme = re.search(r"```sh\n(apt-get install.*?)```", (REPOSITORY / "README.md").read_text(), re.S)[1]
         self.assertIn('"offset":0', self.timed("from the package to the first record", machine, readme))
         self.assertEqual(machine.run(f"stat -c %U /proc/$({PID}) /var/lib/cairn").split(), ["cairn"] * 2)
         machine.run(f"! nsenter --mount --target $({PID}) touch /etc/cairn/x")
