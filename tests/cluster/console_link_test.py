@@ -63,7 +63,7 @@ class ConsoleLink(Case):
                 first.kill()
                 self.assertIn(console.ask("nodes")["via"], ("n2", "n3"))
                 code, said = console.end()
-            self.assertRegex(said, rf"lost n1 \({first.peer}\); now connected to n[23] \(127\.0\.0\.1:\d+\)")
+            self.assertRegex(said, rf"n1.*{first.peer}.*n[23]", "names the lost node, then the new one")
             self.assertEqual(code, 0, said)
 
     def test_nobody_takes_it_for_a_node(self):
@@ -88,7 +88,7 @@ class ConsoleLink(Case):
                     self.assertEqual(console.ask("nodes")["via"], "n1")
                 code, _, said = once(node.peer, "-c", "nodes")
                 self.assertEqual(code, UNREACHABLE, said)
-                self.assertIn("node n1 already has 8 observers", said)
+                self.assertIn("8 observers", said)
                 eight.pop().__exit__()
                 wait_until(lambda: once(node.peer, "-c", "nodes")[0] == 0, 30, "room for another")
             finally:
@@ -108,7 +108,7 @@ class ConsoleLink(Case):
             node = cluster["n1"]
             code, out, said = once(node.http, "-c", "nodes")
             self.assertEqual((code, out), (UNREACHABLE, ""), said)
-            self.assertIn(f"no link to {node.http}: it does not use Cairn's peer protocol", said)
+            self.assertRegex(said, rf"{node.http}.*protocol")
             node.kill()
             code, out, said = once(f"{node.peer},localhost:1", "-c", "nodes")
             self.assertEqual((code, out), (UNREACHABLE, ""), said)

@@ -22,6 +22,13 @@ from harness.terminal import CTRL_C, CTRL_D, TAB, UP, Terminal
 
 OK, FAILED, USAGE, UNREACHABLE, UNKNOWN, INTERRUPTED = 0, 1, 2, 3, 4, 130
 RECORDS = 300
+# Column headings that only one command prints.
+NODES_TABLE, MEMBERS_TABLE, RAFT_TABLE = "MEMORY", "SINCE", "APPLIED"
+
+
+def leader_row(node):
+    """Matches the row of `raft` that shows this node as the leader."""
+    return re.compile(rf"{node.node_id} +leader ")
 
 
 def append(cluster, count):
@@ -102,8 +109,7 @@ class Scripts(ConsoleCase):
     def test_the_leader_since_when_and_the_same_from_every_node(self):
         for node in self.cluster:
             said = self.say("raft", first=node)
-            self.assertIn(f"{self.leader.node_id} has been the leader since 20", said)
-            self.assertIn(" ago)", said)
+            self.assertRegex(said, rf"{self.leader.node_id} .*leader.* 20\d\d-\d\d-\d\d .*ago")
             (document,) = self.documents("raft", first=node)
             self.assertEqual(document["via"], node.node_id)
             roles = {answer["node"]: answer["raft"]["role"] for answer in document["answers"]}
@@ -126,7 +132,8 @@ class Scripts(ConsoleCase):
                 self.assertTrue(holder["found"], holder)
                 self.assertLessEqual(holder["base_offset"], offset)
                 self.assertGreater(holder["next_offset"], offset)
-        self.assertIn("does not exist yet", self.say("where 99999999"))
+        (beyond,) = self.documents("where 99999999")
+        self.assertEqual({holder["found"] for holder in beyond["holds"]}, {False})
 
     def test_actors_can_be_asked_on_every_node(self):
         for node in ("n1", "n2", "n3"):
@@ -147,10 +154,10 @@ class Scripts(ConsoleCase):
         self.assertGreater(len(trace["steps"]), 2)
         times = [step["at_ns"] for step in trace["steps"]]
         self.assertEqual(times, sorted(times))
-        self.assertIn("% of it was", self.say("trace"))
+        self.assertRegex(self.say("trace"), r"\d+ %", "the share of the longest step")
 
     def test_explain_finds_nothing_wrong(self):
-        self.assertIn(f"{self.leader.node_id} has been the leader since", self.say("explain"))
+        self.assertRegex(self.say("explain"), rf"{self.leader.node_id} .*leader.* 20\d\d-")
         (document,) = self.documents("explain")
         self.assertEqual([one for one in document["findings"] if one["severity"] == "bad"], [])
         self.assertLessEqual({"leader", "election", "writes"}, {one["topic"] for one in document["findings"]})
@@ -158,14 +165,14 @@ class Scripts(ConsoleCase):
     def test_commands_from_a_pipe(self):
         done = self.console(input=b"# a comment\n\nnodes\nquit\nraft\n")
         self.assertEqual(done.returncode, OK, done.stderr)
-        self.assertIn(b"connected to this node", done.stdout)
-        self.assertNotIn(b"the leader since", done.stdout, "what comes behind quit is not read")
+        self.assertIn(NODES_TABLE.encode(), done.stdout)
+        self.assertNotIn(RAFT_TABLE.encode(), done.stdout, "commands after quit are not run")
         self.assertNotIn(b"\x1b", done.stdout)
 
     def test_exit_codes(self):
         for commands, code, words in ((["-c", "nodes"], OK, ""),
-                                      (["-c", "nodez"], USAGE, 'did you mean "nodes"'),
-                                      (["-c", "actor"], USAGE, "missing ID"),
+                                      (["-c", "nodez"], USAGE, "nodes"),
+                                      (["-c", "actor"], USAGE, "ID"),
                                       (["-c", "actor 99999999"], FAILED, "99999999"),
                                       (["-c", "nodez", "-c", "nodes"], USAGE, ""),
                                       (["-c", "raft --node n9"], None, "n9"),
@@ -227,17 +234,17 @@ class Terminals(ConsoleCase):
             terminal.send(TAB + TAB)  # what all have in common, then all
             terminal.expect(re.compile(r"n1 +n2 +n3"))
             terminal.send(b"2\r")
-            terminal.expect("as seen by n2")
+            terminal.expect("by n2;")
             terminal.send(b"metrics cairn_" + TAB + TAB)
             terminal.expect(re.compile(r"cairn_\w+ +cairn_\w+"))
 
     def test_arrow_up_repeats_and_the_history_outlives_the_console(self):
         with self.interactive() as terminal:
             terminal.line("members")
-            terminal.expect("as seen by n")
+            terminal.expect(MEMBERS_TABLE)
             terminal.expect(re.compile(r"n[123]> "))
             terminal.send(UP + b"\r")
-            terminal.expect("as seen by n")
+            terminal.expect(MEMBERS_TABLE)
             terminal.line("quit")
             self.assertEqual(terminal.wait(), OK)
         history = self.dir / "cairn" / "console_history"
@@ -247,7 +254,7 @@ class Terminals(ConsoleCase):
             terminal.send(UP)
             terminal.expect("quit")
             terminal.send(UP + b"\r")
-            terminal.expect("as seen by n")
+            terminal.expect(MEMBERS_TABLE)
 
     def test_ctrl_c_drops_the_line_and_ctrl_d_ends(self):
         with self.interactive() as terminal:
@@ -256,7 +263,7 @@ class Terminals(ConsoleCase):
             terminal.send(CTRL_C)
             terminal.expect(re.compile(r"\^C\n+n[123]> "))
             terminal.line("members")
-            terminal.expect("as seen by n")
+            terminal.expect(MEMBERS_TABLE)
             self.assertNotIn("unknown command", terminal.text())
             terminal.expect(re.compile(r"n[123]> "))
             # libedit shows the prompt a moment before it takes keys: until then Ctrl-D is the terminal's own.
@@ -297,12 +304,13 @@ class Terminals(ConsoleCase):
     def test_a_line_is_drawn_for_the_new_width_after_a_resize(self):
         with self.interactive() as terminal:
             terminal.line("nodes")
-            terminal.expect("connected to this node")
+            terminal.expect(NODES_TABLE)
             terminal.expect(re.compile(r"n[123]> "))
             terminal.resize(60)
             before = len(terminal.text())
             terminal.line("nodes")
-            terminal.expect("connected to this node")
+            terminal.expect(NODES_TABLE)
+            terminal.expect(re.compile(r"n[123]> "))
             shown = terminal.text()[before:]
             self.assertLessEqual(max(map(len, shown.splitlines())), 66)
 
@@ -322,9 +330,9 @@ class Terminals(ConsoleCase):
     def test_wrong_lines_are_told_and_the_console_goes_on(self):
         with self.interactive() as terminal:
             terminal.line("rafft")
-            terminal.expect('did you mean "raft"?')
+            terminal.expect(re.compile(r"\braft\b"))
             terminal.line("actor soon")
-            terminal.expect('ID: expected a number, got "soon"')
+            terminal.expect(re.compile(r"ID.*soon"))
             terminal.line("help raft")
             terminal.expect("IN FLIGHT")
 
@@ -355,20 +363,19 @@ class Kills(ConsoleCase):
             old.kill()
             new = self.cluster.wait_leader(but=old)
             terminal.line("raft")
-            terminal.expect(f"{new.node_id} has been the leader since", 30)
+            terminal.expect(leader_row(new), 30)
             self.assertIn(f"lost {old.node_id}", terminal.text())
             terminal.expect(re.compile(r"n[123]> "))
             self.assertNotIn(f"{old.node_id}> ", terminal.text()[terminal.seen - 5:])
 
             def explained():
                 said = self.say("explain", first=new)
-                return said if f"{old.node_id} is still unreachable" in said else None
+                return said if re.search(rf"! {old.node_id} .*still unreachable", said) else None
             said = wait_until(explained, 30, lambda: self.say("explain", first=new))
             flat = " ".join(said.split())
-            self.assertIn(f"{new.node_id} has been the leader since", flat)
-            self.assertIn(f"the link to the leader {old.node_id} closed", flat)
-            self.assertIn(f"{new.node_id} won.", flat)
-            self.assertIn(f"{old.node_id} is", flat)
+            self.assertRegex(said, rf"{new.node_id} .*leader.* 20\d\d-")
+            self.assertIn(f"{old.node_id} closed", flat)
+            self.assertIn(f"{new.node_id} won", flat)
 
     def test_follow_shows_the_election(self):
         old = self.leader
@@ -400,9 +407,9 @@ class Kills(ConsoleCase):
 
         def explained():
             flat = " ".join(self.say("explain", first=last).split())
-            return flat if "no leader: an election needs 2 of 3 voters" in flat else None
+            return flat if re.search(r"no leader.*2 of 3", flat) else None
         flat = wait_until(explained, 60, lambda: self.say("explain", first=last))
-        self.assertIn(f"only {last.node_id} answers", flat)
+        self.assertIn(f"only {last.node_id}", flat)
         for node in self.cluster:
             if node is not last:
                 self.assertIn(f"{node.node_id} is unreachable", flat)

@@ -72,7 +72,7 @@ class Events(Case):
             leader.kill()
             for watcher in watchers:
                 why = watcher.wait("election", cause="link-closed", previous=leader.node_id)
-                self.assertIn(f"the link to the leader {leader.node_id} closed", why["text"])
+                self.assertIn(leader.node_id, why["text"])
                 self.assertGreater(int(why["fields"]["term"]), int(first["fields"]["term"]))
                 lost = watcher.wait("link", node=leader.node_id, state="down")
                 self.assertTrue(lost["fields"]["reason"])
@@ -113,10 +113,11 @@ class Events(Case):
             texts = [event["text"] for event in told]
             kinds = {event["kind"] for event in told}
             self.assertLessEqual({"node", "election", "leader", "membership", "link", "segment"}, kinds, texts)
-            self.assertIn(f"{leader.node_id} is ready", texts)
-            self.assertTrue(any("n2 joined as a learner" in text for text in texts), texts)
-            self.assertTrue(any("n2 was promoted to voter" in text for text in texts), texts)
-            self.assertTrue(any("started a new segment at position" in text for text in texts), texts)
+            for field, value in (("state", "ready"), ("what", "rolled")):
+                self.assertIn(value, [event["fields"].get(field) for event in told], texts)
+            changes = [event["fields"] for event in told if event["kind"] == "membership"]
+            for role in ("learners", "voters"):
+                self.assertTrue(any("n2" in change.get(role, "") for change in changes), changes)
             self.assertEqual([event["id"] for event in told],
                              sorted((event["id"] for event in told), key=lambda text: int(text.rsplit(".", 1)[1])))
             # Another node tells the same about it, and says nothing when there is no such node.

@@ -89,7 +89,8 @@ class Inspect(Case):
         self.assertEqual(kinds_of(self.get(alone, "/v1/actors")), {"node", "join", "inspect", "gateway"})
         self.assertEqual([member["id"] for member in self.get(alone, "/v1/cluster")["members"]], ["w1"])
         refused = self.get(alone, "/v1/log/raft", 503)
-        self.assertIn("not a member", refused["detail"])
+        self.assertEqual(refused["code"], "unavailable")
+        self.assertIn("member", refused["detail"])
 
 
 if __name__ == "__main__":

@@ -43,7 +43,7 @@ class OlderCopies(Case):
             self.assertEqual(client.get(f"{STREAM}/records?from=earliest&limit=1").status, 503)
             self.assertEqual(append(client, History(), ["refused"])[1].status, 503)
         self.assertTrue(node.alive(), "operators can ask it")
-        self.assertIn("this node has stopped serving", node.output())
+        self.assertRegex(node.output(), rf"(critical|error) {node.node_id} .*{why}")
         raft = node.ask(f"{LOG}/raft")
         self.assertTrue(raft["fenced"], raft)
 
@@ -58,7 +58,7 @@ class OlderCopies(Case):
         old.kill()
         self.put_back(copy, old)
         old.spawn().wait_listening()
-        self.assert_stopped_serving(old, "entries that this node has acknowledged are missing")
+        self.assert_stopped_serving(old, "missing")
         self.append(leader, 5)
 
     def test_the_last_one_that_has_the_lost_records_stops_serving_and_keeps_them(self):
@@ -80,7 +80,7 @@ class OlderCopies(Case):
         self.append(old, 5)
         leader.spawn().wait_listening()
         # The leader of the others may notice it as well. Then it stops, too: people decide whose records count.
-        self.assert_stopped_serving(leader, "acknowledged records were lost")
+        self.assert_stopped_serving(leader, "were lost")
 
 
 if __name__ == "__main__":

@@ -264,7 +264,7 @@ class Damage(Case):
                 except NotSent:
                     pass
             self.assertEqual(node.wait(30), -signal.SIGBUS, node.output())
-            self.assertRegex(node.output(), r"critical n1 node: killed by SIGBUS: ")
+            self.assertRegex(node.output(), r"critical n1 node: .*SIGBUS")
             node.start()
             now = read_values(node.http_address)
             self.assertEqual(now[:len(values)], values)

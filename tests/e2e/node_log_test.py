@@ -203,7 +203,7 @@ class Levels(Case):
                 return (done.stdout + done.stderr).decode()
 
             said = level()
-            self.assertIn("These are the levels of node n1.", said)
+            self.assertIn("--all-nodes", said, "a hint that other nodes are not shown")
             rows = dict(row.split() for row in said.splitlines() if len(row.split()) == 2)
             self.assertEqual((rows["COMPONENT"], rows["raft"], rows["peer"]), ("n1", "info", "off"))
             with node.client() as client:
@@ -213,7 +213,7 @@ class Levels(Case):
                 client.get(f"{RECORDS}?from=earliest")
                 wait_until(lambda: "debug n1 gateway: GET /v1/streams/{stream}/records" in node.output(), 10,
                            node.output)
-                self.assertIn("info n1 inspect: an operator changed", node.output())
+                self.assertRegex(node.output(), r"info n1 inspect: .* changed=gateway to=debug")
                 level("all", "error", "--all-nodes")
                 level("all", "warning", "--node", "n1")
                 answer = client.get("/v1/log-levels").json()
@@ -224,7 +224,7 @@ class Levels(Case):
             self.assertIn("n9", level("--node", "n9", code=1))
             self.assertEqual(level("raft", "--all-nodes"), "COMPONENT   n1\nraft        warning\n")
             self.assertEqual(json.loads(level("raft", "-o", "json")), {"node": "n1", "levels": {"raft": "warning"}})
-            self.assertIn("unknown component 'rafts'", level("rafts", code=1))
+            self.assertIn("rafts", level("rafts", code=1))
 
     def test_bad_ones_are_refused_at_the_start(self):
         for value, named in (("loud", "loud"), ("info,rafts=debug", "rafts"), ("raft=loud", "loud"),

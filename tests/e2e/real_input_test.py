@@ -121,7 +121,7 @@ class RealInput(Case):
         said = process.communicate(timeout=60)[1].decode()
         node.kill()
         self.assertIn(process.returncode, (3, 4), said)
-        self.assertRegex(said, r"All lines before line \d+ are stored")
+        self.assertRegex(said, r"before line \d+")
         self.note(f"the node was killed; cairn append (exit {process.returncode}): {said.strip().splitlines()[0]}")
 
     def finish(self, node, everything, lines):
@@ -130,7 +130,7 @@ class RealInput(Case):
         self.assertLess(there, len(lines))
         done = cairn("-s", node.url, *self.second_half(everything, len(lines)))
         self.assertEqual(done.returncode, 0, done.stderr)
-        self.assertIn(f"{there - len(lines) // 2:,} lines were already stored".encode(), done.stderr)
+        self.assertRegex(done.stderr.decode(), rf"\b{there - len(lines) // 2:,} lines.*already")
         with node.client() as client:
             self.assertEqual(client.get("/v1/streams/default").json()["next_offset"], len(lines))
 

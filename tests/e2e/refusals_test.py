@@ -152,8 +152,8 @@ class Refusals(Case):
         obstacle = node.directory / "ports.json.next"
         obstacle.mkdir(parents=True)
         with node.spawn():
-            wait_until(lambda: "serves http://" in node.output(), 15, lambda: f"it serves: {node.output()}")
-            self.assertIn("cannot write ports.json", node.output())
+            wait_until(lambda: "state=listening" in node.output(), 15, lambda: f"it serves: {node.output()}")
+            self.assertRegex(node.output(), r"(warning|error) .*ports\.json")
             self.assertFalse((node.directory / "ports.json").exists())
             obstacle.rmdir()
             node.wait_ready()

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """fdatasync fails or takes its time (a preloaded library of ours): no false acknowledgement, a clear end, no stall."""
 
+import json
 import threading
 import time
 
@@ -38,7 +39,8 @@ class SyncFails(Case):
             lines = cairn("replay", dump, text=True)
             self.assertEqual(lines.returncode, 0, lines.stderr)
             self.assertRegex(lines.stdout, r"written .*Z: .*(sync|Input/output error)", "why it was written")
-            self.assertIn("outputs match the recording", lines.stdout)
+            steps = cairn("replay", dump, "-o", "json", text=True).stdout.splitlines()
+            self.assertEqual({bool(json.loads(step)["mismatch"]) for step in steps}, {False})
             shim.say("ok")
             node.start()
             self.assertEqual(check(history, read_values(node.http_address)), [])

@@ -5,7 +5,6 @@ import os
 import pty
 import re
 import select
-import signal
 import struct
 import subprocess
 import termios
@@ -108,6 +107,3 @@ class Terminal:
         """Of the terminal: whether it echoes and waits for Enter, as a shell would find it."""
         flags = termios.tcgetattr(self.master)[3]
         return bool(flags & termios.ECHO), bool(flags & termios.ICANON)
-
-    def interrupt(self):
-        self.process.send_signal(signal.SIGINT)
