@@ -14,7 +14,6 @@ import shutil
 import signal
 import subprocess
 import sys
-import tempfile
 import threading
 import time
 from pathlib import Path
@@ -24,13 +23,10 @@ sys.path.insert(0, str(HERE / "compare"))
 
 import clusters  # noqa: E402
 import report  # noqa: E402
+from report import say  # noqa: E402
 
 GROWTH_LIMIT_MB, SPEED_LIMIT_MB = 64, 200
 CATCH_UP_DEADLINE_S = 600
-
-
-def say(text):
-    print(text, file=sys.stderr, flush=True)
 
 
 class Watch(threading.Thread):
@@ -100,7 +96,7 @@ def measure(options, cluster):
     watch = Watch(cluster, leader)
     watch.start()
     try:
-        while cluster.describe(follower)["next_offset"] < end["next_offset"]:
+        while cluster.describe(follower)["next_position"] < end["next_position"]:
             if time.monotonic() - begun > CATCH_UP_DEADLINE_S:
                 raise clusters.Trouble(f"n{follower + 1} has not caught up after {CATCH_UP_DEADLINE_S} s")
             time.sleep(0.02)
@@ -128,27 +124,16 @@ def measure(options, cluster):
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    build = HERE.parent / "build" / "release"
-    parser.add_argument("--bin", type=Path, default=build / "bin", help="the folder of cairnd and compare_load")
-    parser.add_argument("--dir", type=Path, help="where the data goes")
+    clusters.add_directory_options(parser)
     parser.add_argument("--seconds", type=float, default=300, help="that the follower is stopped")
     parser.add_argument("--work", default="append", choices=("append", "batch"))
     parser.add_argument("--bytes", type=int, default=1024, help="of a record")
     parser.add_argument("--connections", type=int, default=64)
     parser.add_argument("--keep-loading", action="store_true", help="continue with the load while it catches up")
     options = parser.parse_args()
-    parent = options.dir or options.bin.parent / "bench-data"
-    parent.mkdir(parents=True, exist_ok=True)
-    say(f"room on the disk: {shutil.disk_usage(parent).free / 1e9:.0f} GB")
-    with tempfile.TemporaryDirectory(dir=parent) as work:
-        cluster = clusters.Cairn(str(options.bin / "cairnd"), 3, Path(work) / "cairn")
-        try:
-            cluster.start()
-            lines = measure(options, cluster)
-        except clusters.Trouble as trouble:
-            sys.exit(f"error: {trouble}")
-        finally:
-            cluster.stop()
+    say(f"free disk space: {shutil.disk_usage(clusters.data_parent(options)).free / 1e9:.0f} GB")
+    with clusters.running(options, clusters.Cairn, options.bin / "cairnd", 3) as cluster:
+        lines = measure(options, cluster)
     title = f"A follower stopped for {options.seconds:g} s under {options.work} of {options.bytes} B"
     print(report.table(title, ["", "measured", "target"], lines))
     return 0

@@ -6,7 +6,6 @@ usage: idle.py [--bin DIR] [--dir DIR] [--nodes N] [--seconds S] [--settle S]
 
 import argparse
 import sys
-import tempfile
 import time
 from pathlib import Path
 
@@ -33,35 +32,24 @@ def wake_ups(pid):
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    build = HERE.parent / "build" / "release"
-    parser.add_argument("--bin", type=Path, default=build / "bin", help="the folder of cairnd")
-    parser.add_argument("--dir", type=Path, help="where the data goes")
+    clusters.add_directory_options(parser)
     parser.add_argument("--nodes", type=int, default=3)
     parser.add_argument("--seconds", type=float, default=30)
     parser.add_argument("--settle", type=float, default=5, help="seconds before it is measured")
     options = parser.parse_args()
-    parent = options.dir or options.bin.parent / "bench-data"
-    parent.mkdir(parents=True, exist_ok=True)
-    with tempfile.TemporaryDirectory(dir=parent) as work:
-        cluster = clusters.Cairn(str(options.bin / "cairnd"), options.nodes, Path(work) / "cairn")
-        try:
-            cluster.start()
-            clusters.http_json(cluster.http[0], "POST", "/v1/streams/default/records", {"hello": "idle"})
-            print(f"{options.nodes} nodes, nobody asks; measuring {options.seconds:g} s", file=sys.stderr, flush=True)
-            time.sleep(options.settle)
-            cpu, woken = report.cpu_seconds(cluster.pids()), [wake_ups(pid) for pid in cluster.pids()]
-            time.sleep(options.seconds)
-            lines, leader = [], cluster.leader()
-            for index, pid in enumerate(cluster.pids()):
-                share = (report.cpu_seconds([pid])[0] - cpu[index]) / options.seconds * 100
-                per_s = (wake_ups(pid) - woken[index]) / options.seconds
-                lines.append([f"n{index + 1}" + (" (leader)" if index == leader else ""), f"{share:.2f} %",
-                              f"{per_s:.0f}", f"{cluster.memory_mb(index):.0f}",
-                              "met" if share < LIMIT_PERCENT else "MISSED"])
-        except clusters.Trouble as trouble:
-            sys.exit(f"error: {trouble}")
-        finally:
-            cluster.stop()
+    with clusters.running(options, clusters.Cairn, options.bin / "cairnd", options.nodes) as cluster:
+        clusters.http_json(cluster.http[0], "POST", "/v1/streams/default/records", {"hello": "idle"})
+        report.say(f"measuring {options.nodes} idle nodes for {options.seconds:g} s")
+        time.sleep(options.settle)
+        cpu, woken = cluster.cpu_seconds(), [wake_ups(pid) for pid in cluster.pids()]
+        time.sleep(options.seconds)
+        lines, leader = [], cluster.leader()
+        for index, pid in enumerate(cluster.pids()):
+            share = (cluster.cpu_seconds()[index] - cpu[index]) / options.seconds * 100
+            per_s = (wake_ups(pid) - woken[index]) / options.seconds
+            lines.append([f"n{index + 1}" + (" (leader)" if index == leader else ""), f"{share:.2f} %",
+                          f"{per_s:.0f}", f"{cluster.memory_mb(index):.0f}",
+                          "met" if share < LIMIT_PERCENT else "MISSED"])
     head = ["node", "of a core", "wake-ups/s", "anonymous MB", f"under {LIMIT_PERCENT:g} %"]
     print(report.table("Idle", head, lines))
     return 0

@@ -11,103 +11,41 @@ import argparse
 import json
 import os
 import shutil
-import signal
 import statistics
 import subprocess
 import sys
-import tempfile
 import time
 import urllib.request
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
+sys.path.insert(0, str(HERE / "compare"))
+
+import clusters  # noqa: E402
+from report import say  # noqa: E402
+
 RECORDS = "/v1/streams/default/records"
 RECORD_BYTES = 200
 LINES_A_BODY = 1000
 READ_LIMIT = 10000
-START_DEADLINE_S = 20
-FILL_BYTES = 64 << 20
 
 
-def say(text):
-    print(text, file=sys.stderr, flush=True)
+class Bare(clusters.Cluster):
+    label = "bare_server"
+
+    def command(self, index):
+        return [self.program]
+
+    def ready(self):
+        self.port = int(self.said(0))  # it prints only its port
+        return True
+
+    def client_port(self, index):
+        return self.port
 
 
-class Server:
-    """A process that serves HTTP on a port of its own, ended by SIGTERM."""
-
-    def __init__(self, name, command, log_path, find_port):
-        self.name = name
-        self.log_path = log_path
-        with open(log_path, "wb") as log:
-            self.process = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=log)
-        deadline = time.monotonic() + START_DEADLINE_S
-        self.port = None
-        while self.port is None:
-            if self.process.poll() is not None or time.monotonic() > deadline:
-                self.stop()
-                self.die(f"did not start: {' '.join(map(str, command))}")
-            self.port = find_port(self.process)
-            if self.port is None:
-                time.sleep(0.02)
-
-    def die(self, what):
-        """Ends this program; says what the server said last."""
-        ended = "" if self.process.poll() is None else f" (it ended with {self.process.returncode})"
-        said = self.log_path.read_text(errors="replace").splitlines()[-5:]
-        sys.exit("\n".join([f"error: {self.name}{ended} {what}", *said]))
-
-    def url(self, path):
-        return f"http://127.0.0.1:{self.port}{path}"
-
-    def cpu_seconds(self):
-        fields = Path(f"/proc/{self.process.pid}/stat").read_text().rsplit(")", 1)[1].split()
-        return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
-
-    def resident_mb(self):
-        for line in Path(f"/proc/{self.process.pid}/status").read_text().splitlines():
-            if line.startswith("VmRSS:"):
-                return int(line.split()[1]) * 1024 / 1e6
-        return 0.0
-
-    def stop(self):
-        if self.process.poll() is None:
-            self.process.send_signal(signal.SIGTERM)
-        try:
-            self.process.wait(START_DEADLINE_S)
-        except subprocess.TimeoutExpired:
-            self.process.kill()
-            self.process.wait()
-
-
-def start_bare(bin_dir, work):
-    return Server("bare_server", [bin_dir / "bare_server"], work / "bare_server.log",
-                  lambda process: int(process.stdout.readline() or 0) or None)
-
-
-def start_node(bin_dir, work):
-    data_dir = work / "node"
-    ports = data_dir / "ports.json"
-
-    def find_port(_):
-        try:
-            return int(json.loads(ports.read_text())["http"].rsplit(":", 1)[1])
-        except (OSError, ValueError, KeyError, IndexError):
-            return None
-
-    command = [bin_dir / "cairnd", "--node-id", "n1", "--data-dir", data_dir]
-    for flag in ("--http", "--grpc", "--peer"):
-        command += [flag, "127.0.0.1:0"]
-    server = Server("cairnd", command, work / "cairnd.log", find_port)
-    deadline = time.monotonic() + START_DEADLINE_S
-    while time.monotonic() < deadline:
-        try:
-            urllib.request.urlopen(server.url("/readyz"), timeout=5).read()
-            return server
-        except OSError:
-            time.sleep(0.02)
-    server.stop()
-    server.die("did not become ready")
+def url(server, path):
+    return f"http://{clusters.HOST}:{server.client_port(0)}{path}"
 
 
 def load(server, connections, seconds, arguments):
@@ -116,24 +54,23 @@ def load(server, connections, seconds, arguments):
         metrics = run_wrk(server, connections, seconds * patience, arguments)
         if metrics:
             return metrics
-    server.die(f"answered nothing at {connections} connections")
+    raise clusters.Trouble(f"{server.label} did not answer at {connections} connections\n{server.said(0)}")
 
 
 def run_wrk(server, connections, seconds, arguments):
     command = ["wrk", "-t1", f"-c{connections}", f"-d{max(1, round(seconds))}s", "--timeout", "20s",
-               "-s", HERE / "node_bench.lua",
-               server.url("/"), "--", *map(str, arguments)]
-    before = server.cpu_seconds()
+               "-s", HERE / "node_bench.lua", url(server, "/"), "--", *map(str, arguments)]
+    before = server.cpu_seconds()[0]
     ran = subprocess.run(command, capture_output=True, text=True, check=False)
-    spent = server.cpu_seconds() - before
+    spent = server.cpu_seconds()[0] - before
     line = next((x for x in ran.stdout.splitlines() if x.startswith("RESULTS ")), None)
     if line is None:
-        server.die(f"under wrk gave no metrics:\n{ran.stdout}{ran.stderr}")
+        raise clusters.Trouble(f"wrk printed no results for {server.label}:\n{ran.stdout}{ran.stderr}")
     metrics = json.loads(line[len("RESULTS "):])
     if not metrics["requests"] and not metrics["errors"]:
         return None
     if metrics["errors"]:
-        server.die(f"at {connections} connections: {metrics}")
+        raise clusters.Trouble(f"{server.label} failed at {connections} connections: {metrics}\n{server.said(0)}")
     metrics["per_s"] = metrics["requests"] / metrics["micros"] * 1e6
     metrics["cpu_us"] = spent / metrics["requests"] * 1e6
     return metrics
@@ -201,7 +138,7 @@ def measure_single(bare, node, work, options, results):
         results.add(f"{name}: bare", medians(on_bare, "per_s"), "requests/s")
         results.add(f"{name}: cairnd", medians(on_node, "per_s"), "requests/s")
         results.add(f"{name}: cairnd / bare",
-                        statistics.median(n["per_s"] / b["per_s"] for n, b in zip(on_node, on_bare)),
+                    statistics.median(n["per_s"] / b["per_s"] for n, b in zip(on_node, on_bare)),
                     "", at_least=0.6 if connections == 256 else None)
         results.add(f"{name}: cairnd median", medians(on_node, "p50_us"), "us")
         results.add(f"{name}: cairnd 99 %", medians(on_node, "p99_us"), "us")
@@ -237,15 +174,15 @@ def measure_bulk(node, work, options, results):
         results.add(name + ": processor time", medians(runs, "cpu_us") / LINES_A_BODY, "us/record")
 
 
-def measure_reads(node, work, options, results):
+def measure_reads(node, options, results):
     body = ndjson_lines(LINES_A_BODY).encode()
     for _ in range(2 if options.smoke else 100):
-        request = urllib.request.Request(node.url(RECORDS), data=body, headers={"Content-Type": "application/x-ndjson"})
+        request = urllib.request.Request(url(node, RECORDS), body, {"Content-Type": "application/x-ndjson"})
         receipt = json.load(urllib.request.urlopen(request))
     end = receipt["offset"] + receipt["count"]
     bulk = 2 * LINES_A_BODY if options.smoke else 100 * LINES_A_BODY
     query = f"{RECORDS}?from={end - bulk}&limit={READ_LIMIT}&max_bytes={16 << 20}"
-    request = urllib.request.Request(node.url(query), headers={"Accept": "application/x-ndjson"})
+    request = urllib.request.Request(url(node, query), headers={"Accept": "application/x-ndjson"})
     answer = urllib.request.urlopen(request).read().splitlines()
     if len(answer) != min(bulk, READ_LIMIT):
         sys.exit(f"error: {len(answer)} records in an answer instead of {min(bulk, READ_LIMIT)}")
@@ -269,16 +206,15 @@ def measure_reads(node, work, options, results):
 def measure_idle(node, name, options, results):
     seconds = 1 if options.smoke else 10
     time.sleep(0.2 if options.smoke else 2)
-    before = node.cpu_seconds()
+    before = node.cpu_seconds()[0]
     time.sleep(seconds)
-    results.add(f"idle {name}: of a core", (node.cpu_seconds() - before) / seconds * 100, "%", at_most=1)
+    results.add(f"idle {name}: of a core", (node.cpu_seconds()[0] - before) / seconds * 100, "%", at_most=1)
     results.add(f"idle {name}: resident", node.resident_mb(), "MB", at_most=40 if name == "after start" else None)
 
 
 def parse():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    parser.add_argument("--bin", type=Path, required=True, help="the folder of cairnd and bare_server")
-    parser.add_argument("--dir", type=Path, help="where to make the data; on the disk that is to be measured")
+    clusters.add_directory_options(parser)
     parser.add_argument("--seconds", type=float, default=4, help="of each run of wrk")
     parser.add_argument("--rounds", type=int, default=3, help="alternating rounds; medians are reported")
     parser.add_argument("--connections", default="1,16,64,256")
@@ -298,30 +234,19 @@ def main():
     if shutil.which("wrk") is None:
         say("wrk is not installed: nothing measured")
         return 77
-    parent = options.dir or options.bin.parent / "bench-data"
-    parent.mkdir(parents=True, exist_ok=True)
     results = Results()
-    servers = []
-    with tempfile.TemporaryDirectory(dir=parent) as name:
-        work = Path(name)
-        try:
-            node = start_node(options.bin, work)
-            servers.append(node)
-            bare = start_bare(options.bin, work)
-            servers.append(bare)
-            if "idle" in options.only:
-                measure_idle(node, "after start", options, results)
-            if "single" in options.only:
-                measure_single(bare, node, work, options, results)
-            if "bulk" in options.only:
-                measure_bulk(node, work, options, results)
-            if "read" in options.only:
-                measure_reads(node, work, options, results)
-            if "idle" in options.only:
-                measure_idle(node, "after the load", options, results)
-        finally:
-            for server in servers:
-                server.stop()
+    with (clusters.running(options, clusters.Cairn, options.bin / "cairnd", 1) as node,
+          clusters.running(options, Bare, options.bin / "bare_server", 1) as bare):
+        if "idle" in options.only:
+            measure_idle(node, "after start", options, results)
+        if "single" in options.only:
+            measure_single(bare, node, node.work, options, results)
+        if "bulk" in options.only:
+            measure_bulk(node, node.work, options, results)
+        if "read" in options.only:
+            measure_reads(node, options, results)
+        if "idle" in options.only:
+            measure_idle(node, "after the load", options, results)
     if options.smoke:
         print("smoke run: the metrics mean nothing")
     results.print()

@@ -17,7 +17,6 @@ import pty
 import statistics
 import subprocess
 import sys
-import tempfile
 import threading
 import time
 from pathlib import Path
@@ -27,14 +26,11 @@ sys.path.insert(0, str(HERE / "compare"))
 
 import clusters  # noqa: E402
 import report  # noqa: E402
+from report import say  # noqa: E402
 
 SHARE_LIMIT, ANSWER_LIMIT_MS = 0.97, 100
 PLAIN, OBSERVED, BLIND = "as users start it", "with top and scrapes", "without a flight recorder"
 SCRAPE_EVERY_S = 1.0
-
-
-def say(text):
-    print(text, file=sys.stderr, flush=True)
 
 
 class Observers:
@@ -90,12 +86,12 @@ def load_command(options, cluster, seconds):
 
 def load(options, cluster, seconds):
     """Records a second, and the servers' processor time in us for each."""
-    before = sum(report.cpu_seconds(cluster.pids()))
+    before = sum(cluster.cpu_seconds())
     done = subprocess.run(load_command(options, cluster, seconds), stdout=subprocess.PIPE, text=True)
     if done.returncode != 0:
         raise clusters.Trouble("the load generator failed")
     results = json.loads(done.stdout)
-    spent = sum(report.cpu_seconds(cluster.pids())) - before
+    spent = sum(cluster.cpu_seconds()) - before
     return results["records"] / results["seconds"], spent / results["records"] * 1e6
 
 
@@ -152,30 +148,16 @@ def answers(options, cluster):
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    build = HERE.parent / "build" / "release"
-    parser.add_argument("--bin", type=Path, default=build / "bin", help="the folder of cairnd, cairn and the tools")
-    parser.add_argument("--dir", type=Path, help="where the data goes")
+    clusters.add_directory_options(parser)
     parser.add_argument("--rounds", type=int, default=6)
     parser.add_argument("--seconds", type=float, default=6, help="of each load")
     parser.add_argument("--bytes", type=int, default=100, help="of a record")
     parser.add_argument("--connections", type=int, default=256)
     options = parser.parse_args()
-    parent = options.dir or options.bin.parent / "bench-data"
-    parent.mkdir(parents=True, exist_ok=True)
-    with tempfile.TemporaryDirectory(dir=parent) as work:
-        program = str(options.bin / "cairnd")
-        normal = clusters.Cairn(program, 3, Path(work) / "normal")
-        blind = clusters.Cairn(program, 3, Path(work) / "blind", ["--recorder-bytes", "0"])
-        try:
-            normal.start()
-            blind.start()
-            found = rounds(options, normal, blind)
-            asked = answers(options, normal)
-        except clusters.Trouble as trouble:
-            sys.exit(f"error: {trouble}")
-        finally:
-            normal.stop()
-            blind.stop()
+    three_nodes = (options, clusters.Cairn, options.bin / "cairnd", 3)
+    with clusters.running(*three_nodes) as normal, clusters.running(*three_nodes, ["--recorder-bytes", "0"]) as blind:
+        found = rounds(options, normal, blind)
+        asked = answers(options, normal)
     title = (f"Looked at, {options.connections} connections, {options.bytes} B, "
              f"{options.rounds} rounds of {options.seconds:g} s")
     head = ["", "records/s, median", "us of all servers a record", "of the first, the same round"]

@@ -7,7 +7,6 @@ Takes about ten minutes and 10 GB of disk. docs/performance.md has results.
 import argparse
 import contextlib
 import json
-import os
 import re
 import resource
 import select
@@ -16,13 +15,13 @@ import socket
 import statistics
 import subprocess
 import sys
-import tempfile
 import time
 from pathlib import Path
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(Path(__file__).resolve().parent / "compare"))
 
+import clusters
 import failover
 from clusters import HOST, Cairn, Nats, Trouble, http_json, nats_request
 
@@ -34,15 +33,8 @@ def show(what, value):
     print(f"{what:<58}{value}", flush=True)
 
 
-@contextlib.contextmanager
 def running(kind, program, *more):
-    with tempfile.TemporaryDirectory(dir=options.work) as work:
-        cluster = kind(program, 3, Path(work) / "nodes", *more)
-        try:
-            cluster.start()
-            yield cluster
-        finally:
-            cluster.stop()
+    return clusters.running(options, kind, program, 3, *more)
 
 
 def load(cluster, *arguments, connections=256, seconds=None):
@@ -78,15 +70,11 @@ def fill(cluster):
         append_many(port, [f"user{n % options.streams}" for n in range(first, first + 999)] + ["rare"], "x" * 98)
 
 
-def cpu_s(pid):
-    return sum(map(int, Path(f"/proc/{pid}/stat").read_text().split()[13:15])) / os.sysconf("SC_CLK_TCK")
-
-
 def at_rest(cluster):
     time.sleep(3 * options.seconds)
-    before = list(map(cpu_s, cluster.pids()))
+    before = cluster.cpu_seconds()
     time.sleep(3 * options.seconds)
-    idle = max(cpu_s(pid) - was for pid, was in zip(cluster.pids(), before)) / (3 * options.seconds)
+    idle = max(now - was for now, was in zip(cluster.cpu_seconds(), before)) / (3 * options.seconds)
     show("memory and idle CPU of the busiest node", f"{cluster.resident_mb():.0f} MB, {100 * idle:.1f} %")
     end = http_json(cluster.client_port(cluster.leader()), "GET", "/v1/streams/rare")["next_offset"]
     compare({f"read {end:,} scattered records": lambda: load(cluster, "--work", "read", "--name", "rare", "--end", end,
@@ -204,8 +192,7 @@ def million():
 if __name__ == "__main__":
     parts = {"one": beside_others, "keys": keys, "cleaning": cleaning, "million": million}
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--bin", type=Path, default=Path("build/release/bin"), help="has cairnd and compare_load")
-    parser.add_argument("--work", help="directory for the data, on a real disk")
+    clusters.add_directory_options(parser)
     parser.add_argument("--nats", default=shutil.which("nats-server"), help="nats-server 2.10 or newer")
     parser.add_argument("--baseline", help="another cairnd to compare with")
     parser.add_argument("--streams", type=int, default=1_000_000, help="at least 10,000")

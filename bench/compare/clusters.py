@@ -1,11 +1,13 @@
 """Three-node clusters on loopback of Cairn, etcd and NATS JetStream, all handled alike."""
 
+import contextlib
 import http.client
 import json
 import os
 import signal
 import socket
 import subprocess
+import tempfile
 import time
 from pathlib import Path
 
@@ -176,6 +178,11 @@ class Cluster:
                     allocated += path.stat().st_blocks * 512
         return used, max(0, allocated - used)
 
+    def cpu_seconds(self):
+        """User and system time of each node."""
+        stats = (Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split() for pid in self.pids())
+        return [(int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK") for fields in stats]
+
     def memory_mb(self, index):
         """Of one node, without pages of files. 0 after it has exited."""
         try:
@@ -338,3 +345,30 @@ class NatsLazy(Nats):
 
 
 CLUSTERS = {"cairn": Cairn, "etcd": Etcd, "nats": Nats, "nats-lazy": NatsLazy}
+
+
+def add_directory_options(parser):
+    parser.add_argument("--bin", type=Path, default=Path(__file__).resolve().parents[2] / "build/release/bin",
+                        help="directory of cairnd and the benchmark programs")
+    parser.add_argument("--dir", type=Path, help="directory for the data, on the disk to measure")
+
+
+def data_parent(options):
+    """By default on the disk of the build, because /tmp may be in memory."""
+    parent = options.dir or options.bin.parent / "bench-data"
+    parent.mkdir(parents=True, exist_ok=True)
+    return parent
+
+
+@contextlib.contextmanager
+def running(options, kind, program, nodes, *more):
+    """Starts a cluster in a temporary directory. Trouble ends the program with its message."""
+    with tempfile.TemporaryDirectory(dir=data_parent(options)) as work:
+        cluster = kind(program, nodes, Path(work) / "nodes", *more)
+        try:
+            cluster.start()
+            yield cluster
+        except Trouble as trouble:
+            raise SystemExit(f"error: {trouble}") from None
+        finally:
+            cluster.stop()

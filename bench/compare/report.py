@@ -12,16 +12,12 @@ HERE = Path(__file__).resolve().parent
 LABELS = {"cairn": "Cairn", "etcd": "etcd", "nats": "NATS sync", "nats-lazy": "NATS lazy"}
 
 
+def say(text):
+    print(text, file=sys.stderr, flush=True)
+
+
 def size_text(size):
     return f"{size // 1024} KiB" if size >= 1024 else f"{size} B"
-
-
-def cpu_seconds(pids):
-    seconds = []
-    for pid in pids:
-        fields = Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()
-        seconds.append((int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK"))
-    return seconds
 
 
 def conditions(options, versions):
@@ -112,7 +108,7 @@ def tables(rows, facts, peers):
     return "\n".join(part for part in parts if part)
 
 
-def draw(everything, target, say):
+def draw(everything, target):
     """Through a Python that has matplotlib: this one, or Debian's."""
     for python in dict.fromkeys((sys.executable, "/usr/bin/python3")):
         has = subprocess.run([python, "-c", "import matplotlib"], capture_output=True, check=False)

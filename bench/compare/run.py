@@ -27,14 +27,11 @@ sys.path.insert(0, str(HERE))
 import clusters  # noqa: E402
 import failover  # noqa: E402
 import report  # noqa: E402
+from report import say  # noqa: E402
 
 PARTS = ["single", "batch", "read", "disk", "failover", "idle"]
 BATCH_SIZES = [256, 1024, 16384]
 READ_BYTES = 256
-
-
-def say(text):
-    print(text, file=sys.stderr, flush=True)
 
 
 def cache_dir():
@@ -241,10 +238,10 @@ class Run:
             self.stop_all()
             cluster = self.start(name)
             time.sleep(1 if self.options.quick else 3)
-            before = report.cpu_seconds(cluster.pids())
+            before = cluster.cpu_seconds()
             seconds = 2 if self.options.quick else 15
             time.sleep(seconds)
-            after = report.cpu_seconds(cluster.pids())
+            after = cluster.cpu_seconds()
             shares = [(b - a) / seconds * 100 for a, b in zip(before, after)]
             self.rows.append({"part": "idle", "what": "nobody asks", "peer": name, "most_percent": max(shares),
                               "resident_mb": cluster.resident_mb()})
@@ -254,9 +251,7 @@ class Run:
 
 def parse():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    build = HERE.parents[1] / "build" / "release"
-    parser.add_argument("--bin", type=Path, default=build / "bin", help="the folder of cairnd and compare_load")
-    parser.add_argument("--dir", type=Path, help="where the data goes; on the disk that is to be measured")
+    clusters.add_directory_options(parser)
     parser.add_argument("--peers", default="cairn,etcd,nats,nats-lazy", help="who takes part, of these four")
     parser.add_argument("--only", default=",".join(PARTS), help=f"parts, of {','.join(PARTS)}")
     parser.add_argument("--connections", default="1,16,64,256")
@@ -299,9 +294,7 @@ def main():
     peers, versions = find_peers(options)
     if not peers:
         sys.exit("error: no peer can run here")
-    parent = options.dir or options.bin.parent / "bench-data"
-    parent.mkdir(parents=True, exist_ok=True)
-    with tempfile.TemporaryDirectory(dir=parent) as name:
+    with tempfile.TemporaryDirectory(dir=clusters.data_parent(options)) as name:
         run = Run(options, peers, Path(name))
         try:
             for part in PARTS:
@@ -317,7 +310,7 @@ def main():
     if options.json:
         options.json.write_text(json.dumps(everything, indent=1) + "\n")
     if options.plot:
-        report.draw(everything, options.plot, say)
+        report.draw(everything, options.plot)
     return 0
 
 
