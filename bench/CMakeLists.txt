@@ -1,5 +1,5 @@
-# Benchmarks. The programs report ratios of things measured in one run; docs/performance.md says how
-# to run each and what came out. No test asserts a time: the ones here prove only that they run.
+# Benchmarks. docs/performance.md has their commands and results. The tests here only check that
+# they run; none asserts a time.
 cairn_library(bench_support
   SRCS support/results.cpp support/scratch_dir.cpp
   DEPS cairn::base)
@@ -16,7 +16,7 @@ add_test(NAME checksum_bench_smoke COMMAND checksum_bench --benchmark_min_time=0
 
 set_tests_properties(storage_bench_smoke checksum_bench_smoke PROPERTIES LABELS bench TIMEOUT 300)
 
-# Two processes, a hub each: round trip and bytes a second of the links between nodes.
+# Latency and throughput of a link between two nodes.
 cairn_executable(peer_link_bench
   SRCS peer_link.cpp
   DEPS cairn::node)
@@ -30,9 +30,9 @@ cairn_executable(inspect_bench
 
 cairn_executable(bare_server
   SRCS bare_server.cpp
-  DEPS cairn::net)  # for the compiled part of Asio
+  DEPS cairn::net)  # only for the compiled part of Asio
 
-# What bench/compare/run.py loads three-node clusters with.
+# The load generator of bench/compare/run.py.
 cairn_library(bench_wires
   SRCS compare/http_wire.cpp compare/nats_wire.cpp
   DEPS cairn::base)

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The speed of backup and restore, and what they cost appends. Takes about a minute and 6 GB of disk.
+"""Measures backup and restore, and how much they slow down appends. Takes about a minute and 6 GB of disk.
 
 By default the node, its load and the target share one machine and disk. Records have 1 kB, in 1,000 streams.
 """
@@ -40,7 +40,7 @@ def main(stack):
                                 {"Content-Type": "application/x-ndjson"}, body).status == 201
 
     def timed(work):
-        """Seconds, and appends per second meanwhile."""
+        """Returns the duration of `work`, and the rate of appends during it."""
         before, begun = api.get(path("default"))["next_offset"], time.monotonic()
         work()
         seconds = time.monotonic() - begun

@@ -1,6 +1,5 @@
-// bare_server: a Beast server on one thread that reads a request and answers a constant, as the
-// baseline for node_bench. The answer has the status, headers and size of a receipt for one record;
-// nothing else of cairnd is in here.
+// bare_server: the baseline for node_bench. A Beast server on one thread that answers every request
+// with a constant. The response has the status, headers and size of a receipt for one record.
 
 #include <boost/asio.hpp>
 #include <boost/beast/core.hpp>

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""What browsers cost and get: live and idle Durable Streams readers, the console's start, and appends beside it.
+"""Measures live and idle Durable Streams readers, and the browser console's load time and effect on appends.
 
 Takes about 80 s. Three nodes; all clients use the leader and share its machine. Needs scripts/setup --test.
 """
@@ -33,14 +33,14 @@ IDLE, LIVE, RECORDS, ROUNDS, LENGTH = ((50, 10, 5, 1, ["-n640"]) if options.smok
 JSON = {"Content-Type": "application/json"}
 SO_TIMESTAMPNS = 35
 
-# Opens each line of its input with an empty cache, and prints when headline and nodes were drawn.
+# Opens each URL from its input with an empty cache, and prints the time until the headline and nodes appear.
 BROWSER = """
 import { createInterface } from "node:readline";
 import { setTimeout as pause } from "node:timers/promises";
 import { chromium } from "playwright-core";
 const args = ["--disable-gpu", "--no-proxy-server"];
 const browser = await chromium.launch({ executablePath: "/usr/bin/chromium", args });
-// Use tabs of one window: a new window keeps chromium busy with itself for seconds.
+// Use tabs of one window: a new window keeps chromium busy for seconds.
 const context = await browser.newContext();
 const session = await context.newCDPSession(await context.newPage());
 await pause(4000);
@@ -81,7 +81,7 @@ def idle(stack, node):
 
 
 def live(stack, node):
-    """The kernel notes each arrival, so that the time for one Python thread to read 1,000 sockets does not count."""
+    """Uses the kernel's receive timestamps, to exclude the time that Python needs to read 1,000 sockets."""
     readers = list(open_readers(stack, node, "/v1/stream/live", LIVE))
     for reader in readers:
         reader.setsockopt(socket.SOL_SOCKET, SO_TIMESTAMPNS, 1)
@@ -105,7 +105,7 @@ def live(stack, node):
 
 
 def start_browser(stack):
-    """A function that shows a URL, or nothing, and returns the milliseconds until the page was usable."""
+    """Returns a function that opens a URL (empty: closes the page) and returns its load time in milliseconds."""
     browser = stack.enter_context(subprocess.Popen(["node", "--input-type=module", "-e", BROWSER], cwd=ROOT / "net/ui",
                                                    stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True))
 
@@ -128,7 +128,7 @@ def appends(stack, node):
 
     def rate(url):
         show(url)
-        time.sleep(0.3)  # the page draws its plots, or its process ends
+        time.sleep(0.3)  # lets the page draw its plots, or its process exit
         said = subprocess.run(["h2load", "--h1", "-c64", *LENGTH, "-d", body, "-H", "content-type: text/plain",
                                node.url + "/v1/streams/default/records"],
                               check=True, capture_output=True, text=True, timeout=120).stdout

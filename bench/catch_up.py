@@ -1,10 +1,8 @@
 #!/usr/bin/env python3
 """Pauses a follower under full load. Measures the leader's memory during the pause, and the catch-up speed.
 
-usage: catch_up.py [--seconds S] [--work append|batch] [--bytes B] [--keep-loading] [--bin DIR] [--dir DIR]
-
-The follower gets SIGSTOP: its connection stays, it just takes nothing. Memory is what is not backed by files. The log
-grows by all that is appended: 300 s of batches need room for some 70 GB on each of two nodes, single records a tenth.
+The follower gets SIGSTOP, so its connection stays open but it reads nothing. Only anonymous memory counts. 300 s of
+batches need about 70 GB of disk on each of two nodes; single records need a tenth of that.
 """
 
 import argparse
@@ -30,7 +28,7 @@ CATCH_UP_DEADLINE_S = 600
 
 
 class Watch(threading.Thread):
-    """Largest anonymous memory of a node while it runs."""
+    """Samples the anonymous memory of a node, and keeps the maximum."""
 
     def __init__(self, cluster, index):
         super().__init__(daemon=True)
@@ -69,7 +67,7 @@ def finished_load(process):
 def measure(options, cluster):
     leader = cluster.leader()
     follower = (leader + 1) % cluster.count
-    finished_load(start_load(options, cluster, leader, min(10, options.seconds)))  # queues and caches have their size
+    finished_load(start_load(options, cluster, leader, min(10, options.seconds)))  # warms up queues and caches
     baseline = cluster.memory_mb(leader)
     load = start_load(options, cluster, leader, min(10, options.seconds))
     watch = Watch(cluster, leader)
@@ -88,7 +86,7 @@ def measure(options, cluster):
         os.kill(cluster.pids()[follower], signal.SIGCONT)
     most = watch.end()
     if cluster.leader() != leader:
-        say("the leader has changed: its memory means little")
+        say("the leader has changed, so the memory results are unreliable")
     end = cluster.describe(leader)
     behind = (end["bytes"] - begin_bytes) / 1e6
     load = start_load(options, cluster, leader, CATCH_UP_DEADLINE_S) if options.keep_loading else None
@@ -111,13 +109,13 @@ def measure(options, cluster):
         ["records/s with all nodes", f"{whole_rate:,.0f}", ""],
         ["records/s with the follower stopped", f"{rate:,.0f}", ""],
         ["leader's memory under load, all nodes, MB", f"{with_all:.0f}", ""],
-        ["leader's memory, follower stopped, growth, MB", f"{most - with_all:.0f}",
+        ["growth of the leader's memory during the pause, MB", f"{most - with_all:.0f}",
          f"under {GROWTH_LIMIT_MB}: {'met' if most - with_all < GROWTH_LIMIT_MB else 'MISSED'}"],
-        ["leader's memory while it catches up, growth, MB", f"{catching - with_all:.0f}",
+        ["growth of the leader's memory during the catch-up, MB", f"{catching - with_all:.0f}",
          f"under {GROWTH_LIMIT_MB}: {'met' if catching - with_all < GROWTH_LIMIT_MB else 'MISSED'}"],
-        ["the follower was behind by, MB", f"{behind:,.0f}", ""],
-        ["caught up in, s", f"{took:.2f}", ""],
-        ["caught up at, MB/s", f"{speed:,.0f}",
+        ["lag of the follower, MB", f"{behind:,.0f}", ""],
+        ["catch-up time, s", f"{took:.2f}", ""],
+        ["catch-up speed, MB/s", f"{speed:,.0f}",
          f"at least {SPEED_LIMIT_MB}: {'met' if speed >= SPEED_LIMIT_MB else 'MISSED'}"],
     ]
 
@@ -125,11 +123,11 @@ def measure(options, cluster):
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     clusters.add_directory_options(parser)
-    parser.add_argument("--seconds", type=float, default=300, help="that the follower is stopped")
+    parser.add_argument("--seconds", type=float, default=300, help="how long to pause the follower")
     parser.add_argument("--work", default="append", choices=("append", "batch"))
-    parser.add_argument("--bytes", type=int, default=1024, help="of a record")
+    parser.add_argument("--bytes", type=int, default=1024, help="size of a record")
     parser.add_argument("--connections", type=int, default=64)
-    parser.add_argument("--keep-loading", action="store_true", help="continue with the load while it catches up")
+    parser.add_argument("--keep-loading", action="store_true", help="keep appending while the follower catches up")
     options = parser.parse_args()
     say(f"free disk space: {shutil.disk_usage(clusters.data_parent(options)).free / 1e9:.0f} GB")
     with clusters.running(options, clusters.Cairn, options.bin / "cairnd", 3) as cluster:

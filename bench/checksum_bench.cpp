@@ -1,4 +1,4 @@
-// checksum_bench: what a byte costs before it reaches a system call.
+// checksum_bench: the speed of checksums.
 
 #include "storage/base/checksum.hpp"
 #include "storage/segment/frame.hpp"

@@ -1,8 +1,5 @@
 #!/usr/bin/env python3
-"""Measures an idle cluster: CPU use, wake-ups and memory of each node.
-
-usage: idle.py [--bin DIR] [--dir DIR] [--nodes N] [--seconds S] [--settle S]
-"""
+"""Measures an idle cluster: CPU use, wake-ups and memory of each node."""
 
 import argparse
 import sys
@@ -19,7 +16,7 @@ LIMIT_PERCENT = 1.0
 
 
 def wake_ups(pid):
-    """Times that a thread of the process gave up its core by itself."""
+    """The voluntary context switches of all threads of the process."""
     total = 0
     for status in Path(f"/proc/{pid}/task").glob("*/status"):
         try:
@@ -35,7 +32,7 @@ def main():
     clusters.add_directory_options(parser)
     parser.add_argument("--nodes", type=int, default=3)
     parser.add_argument("--seconds", type=float, default=30)
-    parser.add_argument("--settle", type=float, default=5, help="seconds before it is measured")
+    parser.add_argument("--settle", type=float, default=5, help="seconds to wait before measuring")
     options = parser.parse_args()
     with clusters.running(options, clusters.Cairn, options.bin / "cairnd", options.nodes) as cluster:
         clusters.http_json(cluster.http[0], "POST", "/v1/streams/default/records", {"hello": "idle"})
@@ -50,7 +47,7 @@ def main():
             lines.append([f"n{index + 1}" + (" (leader)" if index == leader else ""), f"{share:.2f} %",
                           f"{per_s:.0f}", f"{cluster.memory_mb(index):.0f}",
                           "met" if share < LIMIT_PERCENT else "MISSED"])
-    head = ["node", "of a core", "wake-ups/s", "anonymous MB", f"under {LIMIT_PERCENT:g} %"]
+    head = ["node", "CPU", "wake-ups/s", "anonymous MB", f"under {LIMIT_PERCENT:g} %"]
     print(report.table("Idle", head, lines))
     return 0
 

@@ -1,6 +1,7 @@
-// How long an operator's questions take: asks the nodes of a cluster, through one of them, for a
-// while, each kind of question about each node in turn. Give the cluster its load beside it
-// (`cairn bench`). `inspect_bench PEER-ADDRESS[,...] [SECONDS]`.
+// Measures the latency of console queries. Sends each kind of query about each node in turn,
+// through one node. Run `cairn bench` at the same time for load.
+//
+// Usage: inspect_bench PEER-ADDRESS[,...] [SECONDS]
 
 #include "apps/console/observer.hpp"
 

@@ -17,12 +17,12 @@ namespace cairn::bench {
 /// Bytes that do not compress or repeat, the same in every run.
 [[nodiscard]] shared_bytes noise(std::size_t size_bytes);
 
-/// A log with what an appender has to keep count of.
+/// A log, with the counters that an appender needs.
 class bench_log {
 public:
   bench_log(storage::env& env, const std::string& directory, const storage::log_config& config);
 
-  /// Appends one frame: `payload` as `records` records, one millisecond after the one before.
+  /// Appends `payload` as one frame of `records` records, 1 ms later than the previous frame.
   void append(const shared_bytes& payload, std::uint32_t records = 1);
   /// Appends `count` such frames in one call.
   void append_many(const shared_bytes& payload, std::size_t count, std::uint32_t records = 1);
@@ -32,7 +32,7 @@ public:
   [[nodiscard]] storage::segmented_log& log() { return *log_; }
   [[nodiscard]] const storage::recovery_report& report() const { return report_; }
 
-  /// Does on this thread what production does in the background, until nothing is left.
+  /// Runs all pending background work on this thread.
   void finish_background_work();
 
 private:
@@ -41,7 +41,7 @@ private:
   unix_ms now_ms_;
 };
 
-/// A thread that does the log's background work as soon as there is any, as in production.
+/// Runs the log's background work on a thread, as in a node.
 class background_thread {
 public:
   explicit background_thread(std::shared_ptr<storage::background_work> work);

@@ -1,4 +1,4 @@
--- A request for wrk and its results as one line that a program can read. Arguments: METHOD PATH TYPE FILE.
+-- Builds the request for wrk, and prints the results as one line of JSON. Arguments: METHOD PATH TYPE FILE.
 -- A path with %d gets a new random number between LOW and HIGH, the fifth and sixth argument, for each request.
 
 local method, path, low, high

@@ -1,10 +1,7 @@
 #!/usr/bin/env python3
-"""Measures a node over HTTP beside a bare server, in one run, with the same load generator (wrk).
+"""Compares one node with a bare HTTP server in one run, with the same load generator (wrk).
 
-usage: node_bench.py --bin DIR [--dir DIR] [--seconds S] [--rounds N] [--only PART[,PART]] [--json FILE] [--smoke]
-
-DIR holds cairnd and bare_server. Only ratios of one run count; docs/performance.md says how to read them. Exits 77
-when wrk is not installed.
+Compare only ratios within a run; see docs/performance.md. Exits with 77 if wrk is not installed.
 """
 
 import argparse
@@ -49,8 +46,8 @@ def url(server, path):
 
 
 def load(server, connections, seconds, arguments):
-    """One run of wrk. Its metrics, and the server's processor time for each request."""
-    for patience in (1, 4, 16):  # a machine so busy that not one answer came in time
+    """Runs wrk, and returns its results with the server's CPU time per request."""
+    for patience in (1, 4, 16):  # on a very busy machine, a short run may get no response at all
         metrics = run_wrk(server, connections, seconds * patience, arguments)
         if metrics:
             return metrics
@@ -77,7 +74,7 @@ def run_wrk(server, connections, seconds, arguments):
 
 
 def fdatasync_samples_us(path, count):
-    """What the disk alone takes for 4 KiB into a file that holds zeros already."""
+    """Times a write and sync of 4 KiB into a file that is already filled with zeros."""
     samples = []
     with open(path, "wb+", buffering=0) as file:
         file.write(bytes(4 << 20))
@@ -152,7 +149,7 @@ def measure_single(bare, node, work, options, results):
 
 
 def ndjson_lines(count):
-    """Lines of RECORD_BYTES bytes each, all different, with the newline not counted."""
+    """Distinct lines of RECORD_BYTES bytes each, plus the newline."""
     lines = []
     for i in range(count):
         head = '{"id":%d,"package":"lib%06d","text":"' % (i, i)
@@ -186,7 +183,7 @@ def measure_reads(node, options, results):
     answer = urllib.request.urlopen(request).read().splitlines()
     if len(answer) != min(bulk, READ_LIMIT):
         sys.exit(f"error: {len(answer)} records in an answer instead of {min(bulk, READ_LIMIT)}")
-    # Anywhere in what the loop above has appended, so that every answer is full.
+    # Start within the records appended above, early enough that every page is full.
     low, high = end - bulk, end - len(answer)
     for connections in (1, 4):
         path = f"{RECORDS}?from=%d&limit={READ_LIMIT}&max_bytes={16 << 20}"
@@ -208,19 +205,19 @@ def measure_idle(node, name, options, results):
     time.sleep(0.2 if options.smoke else 2)
     before = node.cpu_seconds()[0]
     time.sleep(seconds)
-    results.add(f"idle {name}: of a core", (node.cpu_seconds()[0] - before) / seconds * 100, "%", at_most=1)
+    results.add(f"idle {name}: CPU", (node.cpu_seconds()[0] - before) / seconds * 100, "%", at_most=1)
     results.add(f"idle {name}: resident", node.resident_mb(), "MB", at_most=40 if name == "after start" else None)
 
 
 def parse():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     clusters.add_directory_options(parser)
-    parser.add_argument("--seconds", type=float, default=4, help="of each run of wrk")
+    parser.add_argument("--seconds", type=float, default=4, help="duration of each measurement")
     parser.add_argument("--rounds", type=int, default=3, help="alternating rounds; medians are reported")
     parser.add_argument("--connections", default="1,16,64,256")
     parser.add_argument("--only", default="idle,single,bulk,read")
     parser.add_argument("--json", type=Path, help="also write the metrics to this file")
-    parser.add_argument("--smoke", action="store_true", help="a second each: proves that it runs, measures nothing")
+    parser.add_argument("--smoke", action="store_true", help="only check that it runs")
     options = parser.parse_args()
     if options.smoke:
         options.seconds, options.rounds, options.connections = 1, 1, "1,4"

@@ -1,12 +1,10 @@
 #!/usr/bin/env python3
-"""Measures the cost of monitoring: appends with a console's `top` and scrapes of /metrics, and without.
+"""Measures how much monitoring slows down appends.
 
-usage: observed.py [--rounds N] [--seconds S] [--bytes B] [--connections C] [--bin DIR] [--dir DIR]
-
-Two clusters of three nodes stand ready, one as users start them and one without a flight recorder; one load at a time.
-Each round loads the first alone, the first while `cairn console` shows `top` on a terminal and every node's /metrics is
-fetched each second, and the second alone, in another order each time; a ratio is of two loads of the same round. Last,
-questions as the console puts them are timed under load (inspect_bench).
+Starts two clusters of three nodes, one with default settings and one without the flight recorder. Each round measures
+three cases, in changing order: the first cluster alone; the first cluster while `cairn console` shows `top` and each
+node's /metrics is scraped every second; and the second cluster. Ratios compare cases of the same round. Finally
+inspect_bench measures the latency of console queries under load.
 """
 
 import argparse
@@ -29,12 +27,12 @@ import report  # noqa: E402
 from report import say  # noqa: E402
 
 SHARE_LIMIT, ANSWER_LIMIT_MS = 0.97, 100
-PLAIN, OBSERVED, BLIND = "as users start it", "with top and scrapes", "without a flight recorder"
+PLAIN, OBSERVED, BLIND = "default settings", "with top and scrapes", "without a flight recorder"
 SCRAPE_EVERY_S = 1.0
 
 
 class Observers:
-    """`top` in a console on a terminal of its own, and a scrape of each node every second."""
+    """Runs `top` in a console on a pseudo-terminal, and scrapes each node every second."""
 
     def __init__(self, options, cluster):
         self.cluster, self.ending = cluster, threading.Event()
@@ -73,7 +71,7 @@ class Observers:
         os.close(self.master)
         self.threads[1].join()
         if not self.scrapes or self.drawn_bytes < 1000:
-            raise clusters.Trouble(f"nobody looked: {self.scrapes} scrapes, {self.drawn_bytes} bytes on the screen")
+            raise clusters.Trouble(f"monitoring failed: {self.scrapes} scrapes, {self.drawn_bytes} bytes from top")
         return {"scrapes": self.scrapes, "bytes": self.scraped_bytes // self.scrapes, "drawn": self.drawn_bytes}
 
 
@@ -85,7 +83,7 @@ def load_command(options, cluster, seconds):
 
 
 def load(options, cluster, seconds):
-    """Records a second, and the servers' processor time in us for each."""
+    """Returns records per second, and the servers' CPU time per record in microseconds."""
     before = sum(cluster.cpu_seconds())
     done = subprocess.run(load_command(options, cluster, seconds), stdout=subprocess.PIPE, text=True)
     if done.returncode != 0:
@@ -150,19 +148,19 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     clusters.add_directory_options(parser)
     parser.add_argument("--rounds", type=int, default=6)
-    parser.add_argument("--seconds", type=float, default=6, help="of each load")
-    parser.add_argument("--bytes", type=int, default=100, help="of a record")
+    parser.add_argument("--seconds", type=float, default=6, help="duration of each measurement")
+    parser.add_argument("--bytes", type=int, default=100, help="size of a record")
     parser.add_argument("--connections", type=int, default=256)
     options = parser.parse_args()
     three_nodes = (options, clusters.Cairn, options.bin / "cairnd", 3)
     with clusters.running(*three_nodes) as normal, clusters.running(*three_nodes, ["--recorder-bytes", "0"]) as blind:
         found = rounds(options, normal, blind)
         asked = answers(options, normal)
-    title = (f"Looked at, {options.connections} connections, {options.bytes} B, "
+    title = (f"Monitoring overhead, {options.connections} connections, {options.bytes} B, "
              f"{options.rounds} rounds of {options.seconds:g} s")
-    head = ["", "records/s, median", "us of all servers a record", "of the first, the same round"]
+    head = ["", "records/s, median", "CPU us per record, all servers", "ratio to the first row"]
     print(report.table(title, head, lines(found)))
-    print(f"Answers to a console under that load (aim {ANSWER_LIMIT_MS} ms):\n\n{asked}", end="")
+    print(f"Latency of console queries under this load (aim {ANSWER_LIMIT_MS} ms):\n\n{asked}", end="")
     return 0
 
 

@@ -1,5 +1,6 @@
-// Two processes, a hub each, over loopback: how long an envelope and its answer take, and how many
-// bytes a second go one way. `peer_link_bench [round trips] [MiB]`.
+// Measures the round trip time and one-way throughput of a link between two processes on loopback.
+//
+// Usage: peer_link_bench [ROUND_TRIPS] [MIB]
 
 #include "actors/type_ids.hpp"
 #include "apps/node/node_actors.hpp"
@@ -49,14 +50,14 @@ peer_envelope envelope(std::size_t head, std::size_t body) {
   return x;
 }
 
-/// Answers what is small at once, and says when all of the bulk has come. Ends with its parent.
+/// Answers small messages at once, and reports the end of the bulk data. Exits with its parent.
 int run_echo(int to_parent) {
   apps::actor_settings settings;
   caf::actor_system system(settings);
   auto hub = make_hub("n2");
   std::promise<void> over;
   std::uint64_t bulk = 0;
-  // Detached, as a RaftActor is.
+  // Detached, like a RaftActor.
   auto actor = system.spawn<caf::detached>([&](caf::event_based_actor*) -> caf::behavior {
     return {
         [&](const peer_envelope& x) {

@@ -17,8 +17,7 @@ void keep_segments(storage::segmented_log& log, std::size_t count) {
   must(log.trim_prefix(log.segments()[log.segment_count() - count].base_offset));
 }
 
-/// pwrite and fdatasync with nothing around them, over and over a file that was filled with zeros
-/// and synced before.
+/// The baseline: plain pwrite and fdatasync, cycling through a synced, zero-filled file.
 class bare_file {
 public:
   bare_file(env& env, const std::string& path, std::uint64_t size_bytes)
@@ -27,7 +26,7 @@ public:
     must(file_->sync_data());
   }
 
-  /// Writes `piece` `stride_bytes` after the one before, from the front again at the end.
+  /// Writes `piece` at `stride_bytes` after the previous one, and wraps around at the end.
   void write(byte_span piece, std::uint64_t stride_bytes) {
     if (position_ + piece.size() > size_bytes_) position_ = 0;
     must(file_->pwrite({&piece, 1}, position_));
@@ -55,7 +54,7 @@ constexpr append_case k_cases[] = {
     {"1 MiB", 1 * k_mib_bytes, 60, 0.85},
 };
 
-/// What one side took in one round, and each of its operations.
+/// The duration of one round for the log or the baseline, and of each operation in it.
 struct side {
   std::vector<double> rounds_s;
   std::vector<double> samples_us;
@@ -72,7 +71,7 @@ void run_round(side& to, std::size_t count, const Append& append) {
   to.rounds_s.push_back(whole.seconds());
 }
 
-/// How fast `of` was in proportion to `bare`, round by round; the median of that.
+/// The median, over all rounds, of the speed of `of` relative to `bare`.
 double ratio(const side& bare, const side& of) {
   std::vector<double> ratios;
   for (std::size_t i = 0; i < bare.rounds_s.size(); ++i)
@@ -107,15 +106,15 @@ void measure_appends(env& env, const scratch_dir& scratch, const storage_options
     const auto payload = noise(c.batch_bytes);
     bare_file bare(env, scratch.path("bare"), config.segment_bytes);
     bench_log log(env, scratch.path("log"), config);
-    // A frame is its batch and a header, so two frames in a row share a disk block; so do writes
-    // with this stride.
+    // A frame has a header besides its batch, so consecutive frames share a disk block. Writes with
+    // this stride do the same.
     const std::uint64_t stride = c.batch_bytes + k_frame_header_bytes;
     side on_bare, on_bare_unaligned, on_log;
     for (std::size_t i = 0; i < rounds; ++i) {
       must(log.log().roll());
       if (i == 0) log.append(payload), log.commit(), must(log.log().roll());
       log.finish_background_work();
-      log.append(payload);  // the new segment is not what this measures
+      log.append(payload);  // do not measure the new segment
       log.commit();
       log.finish_background_work();
       bare.rewind();
@@ -142,7 +141,7 @@ void measure_sustained_appends(env& env, const scratch_dir& scratch, const stora
     progress("{}", name);
     const std::size_t rounds = options.smoke ? 1 : std::max<std::size_t>(options.rounds / 3, 1);
     log_config config;
-    // At 4 KiB a default segment lasts longer than anybody wants to wait.
+    // With 4 KiB appends, a segment of the default size takes too long to fill.
     if (c.batch_bytes < 64 * k_kib_bytes)
       config.segment_bytes = config.prefill_bytes = 4 * k_mib_bytes;
     if (options.smoke) {
@@ -154,8 +153,8 @@ void measure_sustained_appends(env& env, const scratch_dir& scratch, const stora
     bare_file bare(env, scratch.path("bare"), config.segment_bytes);
     bench_log log(env, scratch.path("log"), config);
     side on_bare, on_log;
-    // The first round, before there is anything to recycle, has the background fill files with
-    // zeros all the time; it is reported on its own.
+    // In the first round there are no files to recycle, so the background thread keeps filling new
+    // ones with zeros. That round is reported separately.
     side first_bare, first_log;
     for (std::size_t i = 0; i <= rounds; ++i) {
       run_round(i == 0 ? first_bare : on_bare, appends,

@@ -1,5 +1,4 @@
-// storage_bench: the storage engine against bare system calls. Results and how to read them:
-// docs/performance.md.
+// storage_bench: compares the storage engine with bare system calls. See docs/performance.md.
 
 #include "bench/storage_bench.hpp"
 
@@ -10,13 +9,13 @@
 int main(int argc, char** argv) {
   using namespace cairn::bench;
   CLI::App app{
-      "Measures storage: appends, reads, opening. Ratios of one run count, the absolute "
-      "results move with the machine's load."};
+      "Measures appends, reads and opening a log. Compare only ratios within a run: absolute "
+      "results vary with the machine's load."};
   std::string dir = default_scratch_parent();
   std::string json;
   std::vector<std::string> only;
   storage_options options;
-  app.add_option("--dir", dir, "where to make the files; on the disk that is to be measured")
+  app.add_option("--dir", dir, "directory for the files, on the disk to measure")
       ->capture_default_str();
   app.add_option("--json", json, "also write the results to this file");
   app.add_option("--rounds", options.rounds, "alternating rounds; the medians are reported")
@@ -25,7 +24,7 @@ int main(int argc, char** argv) {
   app.add_option("--only", only, "parts to run; default all")
       ->check(CLI::IsMember({"append", "sustained", "read", "open"}))
       ->delimiter(',');
-  app.add_flag("--smoke", options.smoke, "tiny sizes: proves that it runs, measures nothing");
+  app.add_flag("--smoke", options.smoke, "only check that it runs");
   CLI11_PARSE(app, argc, argv);
 
   const auto env = cairn::storage::make_posix_env();

@@ -8,17 +8,17 @@
 namespace cairn::bench {
 
 struct storage_options {
-  bool smoke = false;  ///< tiny sizes: proves that it runs, measures nothing
+  bool smoke = false;  ///< use tiny sizes, only to check that it runs
   std::size_t rounds = 9;
 };
 
-/// Appends with a sync each beside a bare pwrite and fdatasync of the same sizes.
+/// Compares synced appends with a bare pwrite and fdatasync of the same size.
 void measure_appends(storage::env& env, const scratch_dir& scratch, const storage_options& options,
                      results& into);
-/// The same, on and on: longer than the space prepared ahead lasts, old segments being trimmed.
+/// The same for longer than the preallocated space lasts, while old segments are trimmed.
 void measure_sustained_appends(storage::env& env, const scratch_dir& scratch,
                                const storage_options& options, results& into);
-/// Ranges, single records and times out of the page cache.
+/// Reads from the page cache.
 void measure_reads(storage::env& env, const scratch_dir& scratch, const storage_options& options,
                    results& into);
 /// Opening a log after a clean close, after SIGKILL and without its indexes.

@@ -38,7 +38,7 @@ void in_killed_child(const std::function<void()>& work) {
   }
   int how = 0;
   if (::waitpid(child, &how, 0) != child || !WIFSIGNALED(how) || WTERMSIG(how) != SIGKILL) {
-    die("the child that fills the log did not get to its end");
+    die("the child that fills the log failed");
   }
 }
 
@@ -51,7 +51,7 @@ void fill(env& env, const std::string& directory, const log_config& config, cons
     if (i % 16 == 15) log.commit();
   }
   log.commit();
-  // Sealed as production does; not close(): the caller says how it ends.
+  // Seals segments as a node does. The caller decides whether the log is closed.
   log.finish_background_work();
 }
 
@@ -75,7 +75,7 @@ struct opening {
   recovery_report report;
 };
 
-/// Opens the log and closes it in order.
+/// Opens the log and closes it cleanly.
 opening open_once(env& env, const std::string& directory, const log_config& config,
                   bool close = true) {
   const stopwatch time;
@@ -107,7 +107,7 @@ void measure_opens(env& env, const scratch_dir& scratch, const storage_options& 
     const std::string directory = scratch.path("log");
     in_killed_child([&] { fill(env, directory, config, c, size_bytes); });
 
-    // Opened and left without close(): the next opening finds the same unclean state again.
+    // No close(), so the next open finds the same unclean state.
     const double killed =
         median_seconds(rounds, [&] { return open_once(env, directory, config, false).seconds; });
     into.add(name + ", after a kill", killed * 1e3, "ms", at_most(1000));

@@ -18,8 +18,7 @@ struct read_case {
   std::uint32_t records_per_frame;
 };
 
-// One record in a frame is what single appends leave, sixteen of 256 B what a group of them does,
-// 256 what a bulk load does.
+// Frames with 1, 16 and 256 records stand for single appends, grouped appends and bulk loads.
 constexpr read_case k_read_cases[] = {
     {"256 B frames", 256, 1},
     {"4 KiB frames", 4 * k_kib_bytes, 16},
@@ -28,7 +27,7 @@ constexpr read_case k_read_cases[] = {
 
 constexpr std::size_t k_frames_a_call = 256;
 
-/// A log of about `size_bytes` with everything sealed in order and in the page cache.
+/// A log of about `size_bytes`, cleanly sealed and in the page cache.
 void fill(bench_log& log, const read_case& c, std::uint64_t size_bytes) {
   const auto payload = noise(c.frame_bytes);
   const std::uint64_t calls = size_bytes / (c.frame_bytes * k_frames_a_call) + 1;
@@ -39,7 +38,7 @@ void fill(bench_log& log, const read_case& c, std::uint64_t size_bytes) {
   log.finish_background_work();
 }
 
-/// Reads the whole log from front to back, one call after the other.
+/// Reads the whole log sequentially.
 double range_bytes_per_s(const log_reader& reader, std::uint64_t bytes_max) {
   const stopwatch time;
   std::uint64_t bytes = 0;
@@ -53,7 +52,7 @@ double range_bytes_per_s(const log_reader& reader, std::uint64_t bytes_max) {
   return static_cast<double>(bytes) / time.seconds();
 }
 
-/// What the kernel alone gives: the same bytes with pread into one buffer.
+/// The baseline: reads the same bytes with pread into one buffer.
 double pread_bytes_per_s(env& env, const std::string& directory, std::uint64_t bytes_max) {
   std::vector<std::byte> buffer(bytes_max);
   std::vector<std::unique_ptr<file>> stores;
@@ -74,7 +73,7 @@ double pread_bytes_per_s(env& env, const std::string& directory, std::uint64_t b
   return static_cast<double>(bytes) / time.seconds();
 }
 
-/// Microseconds of each of `count` calls with random arguments below `bound`.
+/// Times `count` calls with random arguments below `bound`, in microseconds.
 template <class Call>
 std::vector<double> random_calls(std::size_t count, std::uint64_t bound, const Call& call) {
   std::mt19937_64 random(1);

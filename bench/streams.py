@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Measures three nodes with a million streams, beside one stream and NATS JetStream in the same run.
+"""Measures three nodes with a million streams, and compares them with one stream and NATS JetStream.
 
 Takes about ten minutes and 10 GB of disk. docs/performance.md has results.
 """
@@ -94,7 +94,7 @@ def restarts(cluster):
 
 
 def readers(cluster, count):
-    """One record a second for each reader, in a hundred appends. Times count from before the append."""
+    """Each reader gets one record per second, spread over 100 appends. Latency includes the append."""
     leader = cluster.leader()
     port, before_mb, poll, sockets = cluster.client_port(leader), cluster.memory_mb(leader), select.epoll(), {}
     for n in range(count):
@@ -140,7 +140,7 @@ def beside_others():
 
 @contextlib.contextmanager
 def with_retention(records):
-    """Of the streams of MIXED, a third keep everything. The others keep this many records, unless that is 0."""
+    """A third of the MIXED streams keep everything. The others keep `records` records; 0 keeps all."""
     with running(Cairn, options.bin / "cairnd", ["--segment-bytes", str(SEGMENT_BYTES)]) as cluster:
         for digit in "456789":
             http_json(cluster.client_port(cluster.leader()), "PUT", "/v1/defaults",
@@ -149,7 +149,7 @@ def with_retention(records):
 
 
 def disk_use(what, *arguments, connections):
-    """At half the highest rate: full load for half of the time."""
+    """Runs full load for half of the time, which gives half the maximum rate."""
     with with_retention(10) as cluster:
         shares, records = [], 0
         for _ in range(int(10 * options.seconds)):
@@ -196,7 +196,7 @@ if __name__ == "__main__":
     parser.add_argument("--nats", default=shutil.which("nats-server"), help="nats-server 2.10 or newer")
     parser.add_argument("--baseline", help="another cairnd to compare with")
     parser.add_argument("--streams", type=int, default=1_000_000, help="at least 10,000")
-    parser.add_argument("--seconds", type=float, default=3, help="of each measurement")
+    parser.add_argument("--seconds", type=float, default=3, help="duration of each measurement")
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--only", nargs="+", choices=parts, default=parts, help="run only these parts")
     parser.add_argument("--smoke", action="store_true", help="only check that it runs")

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""What TLS costs: appends over HTTP and gRPC with and without it, and the memory of idle connections.
+"""Measures appends over HTTP and gRPC with and without TLS, and the memory of idle TLS connections.
 
 Takes about 90 s. One node, h2load (Debian: nghttp2-client), 64 connections, records of 100 B. The variants take turns;
 rates are medians. The client shares the machine and pays for TLS too, so the CPU time of both is shown.
@@ -33,7 +33,7 @@ LOADS = {"http": (STREAM + "/records", ["--h1", "-H", "content-type: application
 
 
 class Variant(Node):
-    """The variants differ only in their flags for security."""
+    """The variants differ only in their security flags."""
 
     def __init__(self, folder, name, flags=(), tls=None, headers=()):
         super().__init__(folder / name, args=["--max-connections", "11000", *map(str, flags)])

@@ -1,4 +1,4 @@
-"""Three-node clusters on loopback of Cairn, etcd and NATS JetStream, all handled alike."""
+"""Starts and measures clusters of Cairn, etcd and NATS JetStream on loopback, behind one interface."""
 
 import contextlib
 import http.client
@@ -19,11 +19,11 @@ BLOCK_BYTES = 4096
 
 
 class Trouble(Exception):
-    """A sentence for the one who runs this."""
+    """A failure with a message for the user."""
 
 
 def free_ports(count):
-    """Ports that nobody has at the moment; a server takes them a moment later."""
+    """Ports that are free now. Another process could take one before the server does."""
     sockets = [socket.socket() for _ in range(count)]
     for one in sockets:
         one.bind((HOST, 0))
@@ -48,7 +48,7 @@ def http_json(port, method, path, body=None, timeout_s=5):
 
 
 def nats_request(port, subject, body, timeout_s=5):
-    """One request over a connection of its own; the JSON that is answered."""
+    """Sends one request on a new connection, and returns the JSON response."""
     with socket.create_connection((HOST, port), timeout_s) as conn:
         payload = json.dumps(body) if body is not None else ""
         conn.sendall((
@@ -60,12 +60,12 @@ def nats_request(port, subject, body, timeout_s=5):
             if not part:
                 raise Trouble(f"NATS closed the connection: {data[-200:]!r}")
             data += part
-            at = data.find(b"MSG _INBOX.one")  # HMSG has it, too: nobody answers that subject yet
+            at = data.find(b"MSG _INBOX.one")  # also matches HMSG, which means "no responders"
             end = data.find(b"\r\n", at) if at >= 0 else -1
             if end < 0:
                 continue
             if data[at - 1:at] == b"H":
-                raise Trouble(f"NATS: nobody answers {subject}")
+                raise Trouble(f"NATS: no responders for {subject}")
             size = int(data[at:end].split()[-1])
             if len(data) >= end + 2 + size:
                 answer = json.loads(data[end + 2:end + 2 + size])
@@ -75,7 +75,7 @@ def nats_request(port, subject, body, timeout_s=5):
 
 
 def written_bytes(path):
-    """Up to the last byte that is not zero. Logs are often written or allocated ahead of use."""
+    """The size without trailing zeros, because logs are often preallocated."""
     with open(path, "rb") as file:
         end = file.seek(0, os.SEEK_END)
         while end > 0:
@@ -89,7 +89,7 @@ def written_bytes(path):
 
 
 class Cluster:
-    """What the three have in common: processes, waiting, processor time, room on disk."""
+    """The server processes of one system, with their CPU time, memory and disk use."""
 
     label = None
     kind = None  # for compare_load
@@ -106,7 +106,7 @@ class Cluster:
         raise NotImplementedError
 
     def leader(self):
-        """Index of the leader, None when there is none."""
+        """The index of the leader, or None."""
         raise NotImplementedError
 
     def ready(self):
@@ -132,11 +132,12 @@ class Cluster:
         while time.monotonic() < deadline:
             for index, process in enumerate(self.processes):
                 if process.poll() is not None:
-                    raise Trouble(f"{self.label}: node {index + 1} ended with {process.returncode}\n{self.said(index)}")
+                    raise Trouble(f"{self.label}: node {index + 1} exited with {process.returncode}\n"
+                                  f"{self.said(index)}")
             try:
                 if self.ready():
                     return
-                last = "not all nodes are there yet"
+                last = "some nodes are missing"
             except (OSError, Trouble, ValueError, KeyError, http.client.HTTPException) as error:
                 last = error
             time.sleep(0.05)
@@ -154,7 +155,7 @@ class Cluster:
         self.processes[index].wait()
 
     def stop(self):
-        """Gracefully; what does not end is killed."""
+        """Sends SIGTERM, and SIGKILL after a deadline."""
         for process in self.processes:
             if process is not None and process.poll() is None:
                 process.send_signal(signal.SIGTERM)
@@ -169,7 +170,7 @@ class Cluster:
                 process.wait()
 
     def disk_bytes(self):
-        """(used, ahead) of all nodes: what is allocated up to each file's last byte that is not zero, and behind it."""
+        """Returns (used, preallocated) for all nodes together. Trailing zeros count as preallocated."""
         used = allocated = 0
         for index in range(self.count):
             for path in (self.work / f"n{index + 1}").rglob("*"):
@@ -184,7 +185,7 @@ class Cluster:
         return [(int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK") for fields in stats]
 
     def memory_mb(self, index):
-        """Of one node, without pages of files. 0 after it has exited."""
+        """The anonymous memory of one node, or 0 if it has exited."""
         try:
             lines = Path(f"/proc/{self.pids()[index]}/status").read_text().splitlines()
         except FileNotFoundError:
@@ -192,7 +193,7 @@ class Cluster:
         return sum(int(line.split()[1]) for line in lines if line.startswith("RssAnon:")) * 1024 / 1e6
 
     def resident_mb(self):
-        """Of the largest node."""
+        """The resident memory of the largest node."""
         sizes = []
         for pid in self.pids():
             for line in Path(f"/proc/{pid}/status").read_text().splitlines():
@@ -338,7 +339,7 @@ class Nats(Cluster):
 
 
 class NatsLazy(Nats):
-    """As it comes: what was acknowledged is synced some minutes later."""
+    """The default settings, which sync minutes after the acknowledgement."""
 
     label = "NATS lazy"
     sync_interval = None

@@ -1,4 +1,4 @@
-"""How long nobody can append after the leader was killed: writes are tried at all survivors, many at a time."""
+"""Measures how long appends fail after the leader is killed. Sends concurrent writes to all other nodes."""
 
 import base64
 import json
@@ -44,7 +44,7 @@ PROBES = {"cairn": (cairn_probe, http_acknowledged), "etcd": (etcd_probe, http_a
 
 
 def measure(cluster):
-    """Kills the leader; seconds until a write that was sent after that is acknowledged. The node is started again."""
+    """Kills the leader, and returns the seconds until a new write is acknowledged. Then restarts the node."""
     leader = cluster.leader()
     if leader is None:
         raise Trouble(f"{cluster.label} has no leader to kill")
@@ -61,7 +61,7 @@ def measure(cluster):
 def probe_until_acknowledged(how, ports, begin):
     request, acknowledged = how
     selector = selectors.DefaultSelector()
-    number = int(begin * 1e6)  # no key twice
+    number = int(begin * 1e6)  # keeps the keys unique
     next_try = begin
     try:
         while time.monotonic() - begin < DEADLINE_S:
@@ -91,4 +91,4 @@ def probe_until_acknowledged(how, ports, begin):
         for key in list(selector.get_map().values()):
             key.fileobj.close()
         selector.close()
-    raise Trouble(f"no write was acknowledged within {DEADLINE_S} s of the leader's end")
+    raise Trouble(f"no write was acknowledged within {DEADLINE_S} s after the leader was killed")

@@ -1,5 +1,5 @@
 #pragma once
-// One HTTP/1.1 response at a time out of a stream of bytes: just what Cairn and etcd send.
+// Parses HTTP/1.1 responses from a stream of bytes. Supports only what Cairn and etcd send.
 
 #include "storage/base/result.hpp"
 
@@ -12,8 +12,8 @@ namespace cairn::bench {
 
 class http_answer {
 public:
-  /// Takes what it can from the front of `in` and says how many bytes that was. After an answer was
-  /// complete() the next call begins the next one. The body stays valid until then.
+  /// Consumes bytes from the front of `in`, and returns their number. Once a response is
+  /// complete(), its body stays valid until the next call, which starts the next response.
   [[nodiscard]] result<std::size_t> take(std::string_view in) {
     if (complete_) *this = http_answer(std::move(body_));
     std::size_t used = 0;
@@ -38,7 +38,7 @@ public:
   http_answer() = default;
 
 private:
-  /// Keeps the room of the last body.
+  /// Keeps the capacity of the body buffer.
   explicit http_answer(std::string&& room) : body_(std::move(room)) { body_.clear(); }
 
   static bool same_letters(std::string_view text, std::string_view lower_case) {
@@ -82,7 +82,7 @@ private:
   }
 
   std::size_t take_chunked(std::string_view in) {
-    if (left_bytes_ > 0) {  // within a chunk, its line end counted in
+    if (left_bytes_ > 0) {  // inside a chunk or its CRLF
       const auto part = in.substr(0, left_bytes_);
       left_bytes_ -= part.size();
       const auto ends = left_bytes_ < 2 ? 2 - left_bytes_ : 0;

@@ -30,7 +30,7 @@ std::string base64(std::string_view bytes) {
   return text;
 }
 
-/// Keys sort as the numbers do, and are 12 bytes long: 16 characters in base64.
+/// Keys sort in numeric order. They have 12 bytes, or 16 characters in base64.
 std::string key_of(std::uint64_t number) {
   return base64(fmt::format("k{:011}", number));
 }
@@ -41,7 +41,7 @@ std::string post(std::string_view path, std::string_view content_type, std::stri
       path, content_type, body.size(), body);
 }
 
-/// What both HTTP peers have in common: an answer is a whole HTTP response.
+/// Base of the two HTTP protocols. Each answer is one complete HTTP response.
 class http_wire : public wire {
 public:
   void greet(std::string&) override {}
@@ -64,7 +64,7 @@ public:
   }
 
 protected:
-  /// Records that a good answer speaks of.
+  /// The number of records that a successful response stored or returned.
   virtual std::uint64_t records_in(std::string_view body) = 0;
 
 private:
@@ -110,7 +110,7 @@ private:
   shared_state& shared_;
 };
 
-/// Goes through a piece of the log page by page.
+/// Reads a range of the log page by page.
 class pages {
 public:
   pages(const work_plan& plan, std::uint32_t index, std::uint32_t count)
@@ -120,7 +120,7 @@ public:
     return std::min<std::uint64_t>(size_, share_.end - share_.from);
   }
   [[nodiscard]] bool finished() const { return share_.from >= share_.end; }
-  /// A page without a record is the end, too: the log is shorter than was said.
+  /// An empty page also ends the range: the log is shorter than expected.
   void read(std::uint64_t records) {
     share_.from = records == 0 ? share_.end : share_.from + records;
   }
@@ -154,7 +154,7 @@ private:
   pages pages_;
 };
 
-/// One put a record, or transactions of puts. Every record has a key of its own.
+/// One put per record, or transactions of puts. Every record has a unique key.
 class etcd_append : public http_wire {
 public:
   etcd_append(const work_plan& plan, shared_state& shared)
@@ -200,7 +200,7 @@ public:
   etcd_read(const work_plan& plan, std::uint32_t index, std::uint32_t count)
       : pages_(plan, index, count) {}
   void ask(std::string& out) override {
-    // `serializable`: from the node that is asked, as Cairn's reads are.
+    // `serializable` reads from the local node, like Cairn's reads.
     out += post("/v3/kv/range", "application/json",
                 fmt::format(R"({{"key":"{}","range_end":"{}","limit":"{}","serializable":true}})",
                             key_of(pages_.from()), base64("l"), pages_.size()));

@@ -1,4 +1,4 @@
-// compare_load: one thread that loads Cairn, etcd or NATS JetStream and prints what it saw as one
+// compare_load: loads Cairn, etcd or NATS JetStream from one thread, and prints the results as one
 // line of JSON. bench/compare/run.py starts the clusters and runs it.
 
 #include "bench/compare/load_loop.hpp"
@@ -76,25 +76,26 @@ int main(int argc, char** argv) {
       ->transform(CLI::CheckedTransformer(k_peers));
   app.add_option("--work", plan.work.work, "append, batch or read")
       ->transform(CLI::CheckedTransformer(k_works));
-  app.add_option("--address", addresses, "IPv4 address and port; connections are dealt in turn")
+  app.add_option("--address", addresses, "IPv4 address and port; several are used in turn")
       ->required();
-  app.add_option("--name", plan.work.name, "of the stream");
+  app.add_option("--name", plan.work.name, "name of the stream");
   app.add_flag("--keyed", plan.work.keyed,
                "Cairn: send idempotency keys, numbered from --first-key");
   app.add_option("--streams", plan.work.streams,
                  "Cairn: append to NAME0, NAME1 and so on, in a scattered order");
   app.add_option("--connections", plan.connections, "")->check(CLI::Range(1, 10000));
-  app.add_option("--in-flight", plan.in_flight, "requests on a connection; above 1 for NATS alone")
+  app.add_option("--in-flight", plan.in_flight, "requests per connection; above 1 only for NATS")
       ->check(CLI::Range(1, 100000));
-  app.add_option("--bytes", plan.work.record_bytes, "of a record")->check(CLI::Range(2, 1 << 20));
-  app.add_option("--records-a-request", plan.work.records_a_request, "of a batch or a page")
+  app.add_option("--bytes", plan.work.record_bytes, "size of a record")
+      ->check(CLI::Range(2, 1 << 20));
+  app.add_option("--records-a-request", plan.work.records_a_request, "size of a batch or page")
       ->check(CLI::Range(1, 1000000));
-  app.add_option("--warm-up", plan.warm_up_s, "seconds before anything is counted");
+  app.add_option("--warm-up", plan.warm_up_s, "seconds before the measurement starts");
   app.add_option("--seconds", plan.seconds, "at most");
-  app.add_option("--limit", plan.limit, "requests; 0: by time alone");
+  app.add_option("--limit", plan.limit, "stop after this many requests; 0: no limit");
   app.add_option("--first-key", shared.next_key, "number of the first key");
   app.add_option("--end", plan.work.end, "read the records [0, end)");
-  app.add_option("--pid", plan.server_pids, "a server whose processor time is to be counted");
+  app.add_option("--pid", plan.server_pids, "measure the CPU time of this server process");
   CLI11_PARSE(app, argc, argv);
 
   for (const auto& text : addresses) {
@@ -106,7 +107,7 @@ int main(int argc, char** argv) {
     plan.addresses.push_back(*address);
   }
   if (plan.in_flight > 1 && plan.work.peer != peer_kind::nats) {
-    fmt::print(stderr, "compare_load: --in-flight is for NATS alone\n");
+    fmt::print(stderr, "compare_load: --in-flight works only with NATS\n");
     return 2;
   }
   auto metrics = run_load(plan, shared);

@@ -29,7 +29,7 @@ double seconds_between(clock::time_point from, clock::time_point to) {
   return std::chrono::duration<double>(to - from).count();
 }
 
-/// User and system time of a process, from the kernel's clock ticks. 0 when it is gone.
+/// User and system time of a process, or 0 if it has exited.
 double cpu_seconds_of(int pid) {
   std::ifstream file(fmt::format("/proc/{}/stat", pid));
   std::string text((std::istreambuf_iterator<char>(file)), {});
@@ -176,7 +176,7 @@ private:
     if (got == 0) return error{errc::unavailable, "the server closed a connection"};
     now_ = clock::now();
     std::string_view bytes(chunk_.data(), static_cast<std::size_t>(got));
-    if (!one.in.empty()) {  // rare: what came earlier ended within an answer
+    if (!one.in.empty()) {  // rare: the previous read ended inside a response
       one.in += bytes;
       bytes = one.in;
     }

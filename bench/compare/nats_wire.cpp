@@ -1,5 +1,5 @@
-// The NATS text protocol: publishes with a reply inbox of our own, so that JetStream's
-// acknowledgement comes back; reads through a pull consumer of each connection's own.
+// The NATS text protocol. Publishes name a reply inbox, where JetStream sends its acknowledgement.
+// Each reading connection has its own pull consumer.
 
 #include "bench/compare/wire.hpp"
 
@@ -19,7 +19,7 @@ struct nats_message {
   std::size_t word_count = 0;
   std::string_view payload;  ///< after the headers
   std::string_view headers;
-  std::size_t whole_bytes = 0;  ///< 0: not all of it is here yet
+  std::size_t whole_bytes = 0;  ///< 0: incomplete
 };
 
 std::size_t number(std::string_view text) {
@@ -86,7 +86,7 @@ public:
   }
 
 protected:
-  /// What is said besides CONNECT and SUB.
+  /// Commands to send in addition to CONNECT and SUB.
   virtual std::string opening() { return {}; }
   [[nodiscard]] virtual bool waits_for_opening() const { return false; }
   virtual void take(const nats_message& message, heard& all) = 0;
@@ -116,7 +116,7 @@ public:
 
 protected:
   void take(const nats_message& message, heard& all) override {
-    if (!message.headers.empty()) return refuse(message.headers, all);  // 503: nobody there
+    if (!message.headers.empty()) return refuse(message.headers, all);  // 503: no responders
     if (message.payload.find("\"error\"") != std::string_view::npos) {
       return refuse(message.payload, all);
     }
@@ -163,8 +163,8 @@ protected:
       return set_ready();
     }
     if (message.payload.empty() && !message.headers.empty()) {
-      // 404: there is no more. Any other status ends the page alone: 503 is a consumer that has
-      // just been made and has no leader yet, 408 a page that took too long.
+      // 404 means that there are no more records. Any other status ends only this page: 503 comes
+      // from a new consumer without a leader, 408 from a page that timed out.
       if (message.headers.find(" 404") != std::string_view::npos) share_.from = share_.end;
       ++all.answers;
       return;

@@ -51,7 +51,7 @@ def main():
     below = [(part, key, title, scale) for part, key, title, scale in (
         ("batch", "per_s", "batches: thousand records/s", 1e-3),
         ("read", "per_s", "sequential reads: thousand records/s", 1e-3),
-        ("disk", "bytes_a_record", "bytes on disk a record and node", 1),
+        ("disk", "bytes_a_record", "bytes on disk per record and node", 1),
         ("failover", "median_s", "failover, s", 1)) if of(part)]
     columns = max(len(sizes), len(below), 1)
     heights = [1, 1] if sizes else []
@@ -61,7 +61,7 @@ def main():
         for one in row:
             one.set_visible(False)
     for column, size in enumerate(sizes):
-        for line, (key, unit) in enumerate((("per_s", "records/s"), ("cpu_us", "us of all servers a record"))):
+        for line, (key, unit) in enumerate((("per_s", "records/s"), ("cpu_us", "CPU us per record, all servers"))):
             one = axes[line][column]
             one.set_visible(True)
             lines(one, of("single"), key, size, peers)

@@ -1,4 +1,4 @@
-"""What a run of the comparison looks like: tables of text, and a plot through plot.py."""
+"""Prints the results of a benchmark as tables, and plots them with plot.py."""
 
 import json
 import os
@@ -29,7 +29,7 @@ def conditions(options, versions):
 
 
 def table(title, head, lines):
-    """Markdown that is also readable as it is."""
+    """A Markdown table with aligned columns."""
     cells = [head, *lines]
     widths = [max(len(row[i]) for row in cells) for i in range(len(head))]
     out = [f"## {title}", ""]
@@ -50,7 +50,7 @@ def by_what(rows, part):
 
 
 def results(rows, part, peers, show, title, ratio=None):
-    """One line for each thing measured, one column for each peer, then Cairn's ratio to each other one."""
+    """A table with one row per measurement and one column per system, followed by Cairn's ratio to each."""
     found = by_what(rows, part)
     if not found:
         return ""
@@ -93,15 +93,15 @@ def tables(rows, facts, peers):
         f"{', '.join(f'{name} {version}' for name, version in facts['versions'].items())}; "
         f"load average {facts['load_average_at_the_end']} at the end.\n",
         results(rows, "single", peers, speed, "Single appends: records/s (median ms)", rate),
-        results(rows, "single", peers, cpu, "Single appends: processor time of all servers, us a record", cpu_ratio),
+        results(rows, "single", peers, cpu, "Single appends: CPU time of all servers, us per record", cpu_ratio),
         results(rows, "batch", peers, volume, "Batches: records/s (MB/s)", rate),
-        results(rows, "batch", peers, cpu, "Batches: processor time of all servers, us a record", cpu_ratio),
+        results(rows, "batch", peers, cpu, "Batches: CPU time of all servers, us per record", cpu_ratio),
         results(rows, "read", peers, volume, "Sequential reads: records/s (MB/s)", rate),
         results(rows, "disk", peers, lambda row: f"{row['bytes_a_record']:.0f} ({row['ahead_mb']:.0f})",
-                "On disk: bytes a record and node (MB that a node has allocated ahead of use)",
+                "On disk: bytes per record and node (preallocated MB per node)",
                 divided("bytes_a_record")),
         results(rows, "failover", peers, seconds,
-                "SIGKILL of the leader to the next acknowledged write: median s (least-most)", divided("median_s")),
+                "SIGKILL of the leader to the next acknowledged write: median s (min-max)", divided("median_s")),
         results(rows, "idle", peers, lambda row: f"{row['most_percent']:.2f} % ({row['resident_mb']:.0f} MB)",
                 "Idle: the busiest node's share of a core (the largest node's memory)"),
     ]
@@ -109,7 +109,7 @@ def tables(rows, facts, peers):
 
 
 def draw(everything, target):
-    """Through a Python that has matplotlib: this one, or Debian's."""
+    """Runs plot.py with this Python, or with Debian's if only that has matplotlib."""
     for python in dict.fromkeys((sys.executable, "/usr/bin/python3")):
         has = subprocess.run([python, "-c", "import matplotlib"], capture_output=True, check=False)
         if has.returncode == 0:

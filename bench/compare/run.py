@@ -1,12 +1,10 @@
 #!/usr/bin/env python3
-"""Drives Cairn, etcd (JSON gateway) and NATS JetStream through the same work, as clusters on loopback, in one run.
+"""Compares Cairn with etcd (JSON gateway) and NATS JetStream: the same load on clusters on loopback, in one run.
 
-usage: run.py [--quick] [--only PARTS] [--peers NAMES] [--json FILE] [--plot FILE] ...
-
-In every round each peer does the same work in turn, with one load generator (compare_load: one thread, epoll) that is
-sent to the leader. Only ratios of one run count: servers and load share the machine. Records are acknowledged when they
-are synced on a majority, except by `nats-lazy`, which is NATS with defaults. etcd and NATS are those that
-`scripts/setup --bench` fetches, or of PATH; a peer whose program is missing is left out, and a line says so.
+In each round, one load generator (compare_load) loads the leader of each system in turn. The servers and the load share
+the machine, so compare only ratios within a run. All systems sync on a majority before they acknowledge, except
+`nats-lazy`, which is NATS with its defaults. etcd and NATS come from `scripts/setup --bench` or from PATH. A missing
+program is reported and skipped.
 """
 
 import argparse
@@ -40,7 +38,7 @@ def cache_dir():
 
 
 def find_program(named, name):
-    """The program that was named, that of scripts/setup --bench, or that of PATH."""
+    """Looks for the program given by a flag, else for the one from scripts/setup --bench, else in PATH."""
     if named:
         return str(named) if shutil.which(named) else None
     fetched = cache_dir() / "peers" / name
@@ -54,7 +52,7 @@ def version_of(program):
 
 
 def find_peers(options):
-    """{name: (class, program)} of those that can run here, and their versions."""
+    """Returns {name: (class, program)} for the systems that are installed, and their versions."""
     programs = {"cairn": str(options.bin / "cairnd") if (options.bin / "cairnd").exists() else None,
                 "etcd": find_program(options.etcd, "etcd"),
                 "nats": find_program(options.nats, "nats-server")}
@@ -65,11 +63,11 @@ def find_peers(options):
         label = clusters.CLUSTERS[name].label
         if program is None:
             remedy = "scripts/build" if name == "cairn" else "scripts/setup --bench"
-            say(f"{label} is left out: its program is not here ({remedy})")
+            say(f"skipping {label}: program not found; run {remedy}")
             continue
         version = version_of(program)
         if name == "nats" and tuple(map(int, version.split(".")[:2])) < (2, 10):
-            say(f"{label} is left out: nats-server {version} cannot sync on each write, 2.10 and newer can")
+            say(f"skipping {label}: nats-server {version} cannot sync each write; use 2.10 or newer")
             continue
         peers[name], versions[label] = (clusters.CLUSTERS[name], program), version
     return peers, versions
@@ -109,7 +107,7 @@ class Run:
         self.clusters = {}
 
     def load(self, cluster, work, connections, **more):
-        """One run of compare_load against the leader; its results and what follows from them."""
+        """One run of compare_load against the leader. Returns its results, with rates added."""
         leader = cluster.leader()
         if leader is None:
             raise clusters.Trouble(f"{cluster.label} has no leader")
@@ -137,7 +135,7 @@ class Run:
         return results
 
     def alternate(self, part, what, bytes_, connections, one_run):
-        """`rounds` times each peer in turn; the medians of each go into the rows."""
+        """Runs the systems in turn, `rounds` times, and adds a row with the medians for each."""
         runs = {name: [] for name in self.peers}
         for _ in range(self.options.rounds):
             for name in self.peers:
@@ -164,10 +162,10 @@ class Run:
                                lambda cluster: self.load(cluster, "append", connections, bytes=size))
 
     def batch_arguments(self, cluster, size):
-        """(connections, arguments): what suits each; the same in peers' own benchmarks."""
+        """Returns (connections, arguments) that suit the system, as in its own benchmarks."""
         if cluster.kind == "nats":
             return 4, {"work": "append", "in-flight": 1000 if size < 16384 else 250}
-        if cluster.kind == "etcd":  # transactions of 128 at most, 1.5 MB
+        if cluster.kind == "etcd":  # a transaction has at most 128 operations and 1.5 MB
             return 16, {"work": "batch", "records-a-request": 64}
         return 4, {"work": "batch", "records-a-request": min(1000, (1 << 20) // size)}
 
@@ -183,7 +181,7 @@ class Run:
                            lambda cluster: one_run(cluster, size))
 
     def read(self):
-        """Every peer reads what was appended for this alone, in fresh clusters."""
+        """Fills new clusters, then reads them."""
         self.stop_all()
         self.start_all()
         for name, cluster in self.clusters.items():
@@ -199,7 +197,7 @@ class Run:
                                                      seconds=120, **{"warm-up": 0, "records-a-request": 10000}))
 
     def disk(self):
-        """Fresh clusters, records one at a time, counted after a graceful end."""
+        """Appends single records to new clusters, and measures the files after a clean shutdown."""
         for size in (100, 256):
             for name in self.peers:
                 self.stop_all()
@@ -213,8 +211,8 @@ class Run:
                        "bytes": size, "peer": name, "bytes_a_record": used / cluster.count / records,
                        "ahead_mb": ahead / cluster.count / 1e6}
                 self.rows.append(row)
-                self.progress(f"on disk, {size} B: {cluster.label} {row['bytes_a_record']:.0f} B a record and node, "
-                              f"{row['ahead_mb']:.0f} MB ahead of use")
+                self.progress(f"on disk, {size} B: {cluster.label} {row['bytes_a_record']:.0f} B per record and node, "
+                              f"{row['ahead_mb']:.0f} MB preallocated")
         self.stop_all()
 
     def failover(self):
@@ -243,29 +241,29 @@ class Run:
             time.sleep(seconds)
             after = cluster.cpu_seconds()
             shares = [(b - a) / seconds * 100 for a, b in zip(before, after)]
-            self.rows.append({"part": "idle", "what": "nobody asks", "peer": name, "most_percent": max(shares),
+            self.rows.append({"part": "idle", "what": "no clients", "peer": name, "most_percent": max(shares),
                               "resident_mb": cluster.resident_mb()})
-            self.progress(f"idle: {cluster.label} at most {max(shares):.2f} % of a core a node")
+            self.progress(f"idle: {cluster.label} at most {max(shares):.2f} % of a core per node")
         self.stop_all()
 
 
 def parse():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     clusters.add_directory_options(parser)
-    parser.add_argument("--peers", default="cairn,etcd,nats,nats-lazy", help="who takes part, of these four")
-    parser.add_argument("--only", default=",".join(PARTS), help=f"parts, of {','.join(PARTS)}")
+    parser.add_argument("--peers", default="cairn,etcd,nats,nats-lazy", help="systems to measure (default: %(default)s)")
+    parser.add_argument("--only", default=",".join(PARTS), help="parts to run (default: %(default)s)")
     parser.add_argument("--connections", default="1,16,64,256")
-    parser.add_argument("--sizes", default="100,1024,16384", help="of single records, in bytes")
-    parser.add_argument("--seconds", type=float, default=4, help="of each run of the load generator")
+    parser.add_argument("--sizes", default="100,1024,16384", help="sizes of single records, in bytes")
+    parser.add_argument("--seconds", type=float, default=4, help="duration of each measurement")
     parser.add_argument("--rounds", type=int, default=3, help="interleaved rounds; medians are reported")
-    parser.add_argument("--kills", type=int, default=5, help="of the leader, for the failover time")
-    parser.add_argument("--cairn-nodes", type=int, default=3, help="1 shows what replication costs")
-    parser.add_argument("--etcd", help="program")
-    parser.add_argument("--nats", help="program (nats-server)")
+    parser.add_argument("--kills", type=int, default=5, help="how often to kill the leader")
+    parser.add_argument("--cairn-nodes", type=int, default=3, help="size of Cairn's cluster; 1 omits replication")
+    parser.add_argument("--etcd", help="path of etcd")
+    parser.add_argument("--nats", help="path of nats-server")
     parser.add_argument("--json", type=Path, help="write all results to this file")
-    parser.add_argument("--plot", type=Path, help="draw them into this SVG")
-    parser.add_argument("--quick", action="store_true", help="about two minutes: shows that it runs, measures badly")
-    parser.add_argument("--smoke", action="store_true", help="one node of Cairn alone, for a moment: it runs")
+    parser.add_argument("--plot", type=Path, help="plot the results in this SVG file")
+    parser.add_argument("--quick", action="store_true", help="take about two minutes; the results are rough")
+    parser.add_argument("--smoke", action="store_true", help="only check that it runs, with one Cairn node")
     options = parser.parse_args()
     options.warm_up, options.read_records, options.disk_records = 1, 1_000_000, 100_000
     if options.quick:
@@ -281,19 +279,19 @@ def parse():
         setattr(options, key, [int(x) for x in getattr(options, key).split(",")])
     options.only, options.peers = options.only.split(","), options.peers.split(",")
     for wrong in set(options.only) - set(PARTS):
-        parser.error(f"--only: '{wrong}' is none of {', '.join(PARTS)}")
+        parser.error(f"--only: unknown part '{wrong}'; expected {', '.join(PARTS)}")
     for wrong in set(options.peers) - set(clusters.CLUSTERS):
-        parser.error(f"--peers: '{wrong}' is none of {', '.join(clusters.CLUSTERS)}")
+        parser.error(f"--peers: unknown system '{wrong}'; expected {', '.join(clusters.CLUSTERS)}")
     return options
 
 
 def main():
     options = parse()
     if not (options.bin / "compare_load").exists():
-        sys.exit(f"error: there is no {options.bin}/compare_load: scripts/build makes it")
+        sys.exit(f"error: {options.bin}/compare_load not found; run scripts/build")
     peers, versions = find_peers(options)
     if not peers:
-        sys.exit("error: no peer can run here")
+        sys.exit("error: none of the systems is installed")
     with tempfile.TemporaryDirectory(dir=clusters.data_parent(options)) as name:
         run = Run(options, peers, Path(name))
         try:

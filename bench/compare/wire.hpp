@@ -13,42 +13,42 @@ namespace cairn::bench {
 
 enum class peer_kind : std::uint8_t { cairn, etcd, nats };
 enum class work_kind : std::uint8_t {
-  append,  ///< one record a request
-  batch,   ///< `records_a_request` records a request (NATS has no such request: they are pipelined)
+  append,  ///< one record per request
+  batch,   ///< `records_a_request` records per request; NATS pipelines single records instead
   read,    ///< the records [0, end) in order, once, in pages of `records_a_request`
 };
 
-/// What is to be done; the same for all connections.
+/// The workload, which is the same for all connections.
 struct work_plan {
   peer_kind peer = peer_kind::cairn;
   work_kind work = work_kind::append;
-  std::string name = "default";  ///< of the stream
+  std::string name = "default";  ///< stream name
   bool keyed = false;            ///< Cairn: each append has a new idempotency key
-  std::uint64_t streams = 0;     ///< Cairn: single appends go to this many, NAME0, NAME1 and so on
+  std::uint64_t streams = 0;     ///< Cairn: spread single appends over NAME0, NAME1 and so on
   std::uint32_t record_bytes = 100;
   std::uint32_t records_a_request = 1;
-  std::uint64_t end = 0;  ///< of the records to read
+  std::uint64_t end = 0;  ///< read the records [0, end)
 };
 
-/// What the connections share. etcd wants a key for every record: they are numbered.
+/// State that all connections share: the counter for etcd's keys.
 struct shared_state {
   std::uint64_t next_key = 0;
 };
 
 /// The result of parsing the received bytes.
 struct heard {
-  std::size_t used_bytes = 0;  ///< may be thrown away now
+  std::size_t used_bytes = 0;  ///< the caller may discard these
   std::uint32_t answers = 0;   ///< whole answers, in the order of the requests
-  std::uint64_t records = 0;   ///< stored or read, as these answers say
-  std::uint32_t refusals = 0;  ///< of the answers, those that refused
-  std::string_view refusal;    ///< the text of one of them, valid as long as the bytes
+  std::uint64_t records = 0;   ///< stored or read, according to these answers
+  std::uint32_t refusals = 0;  ///< answers that were refusals
+  std::string_view refusal;    ///< text of one refusal; points into the input
 };
 
 class wire {
 public:
   virtual ~wire() = default;
 
-  /// The handshake before the first request; `ready` turns true in hear() once that was answered.
+  /// Starts the handshake. hear() sets `ready` once the server has answered it.
   virtual void greet(std::string& out) = 0;
   [[nodiscard]] virtual bool ready() const = 0;
 
@@ -59,18 +59,17 @@ public:
   /// contains what the server sent.
   virtual result<heard> hear(std::string_view in, std::string& out) = 0;
 
-  /// True once there is nothing left to ask for (readers).
+  /// True once a reader has reached the end of its range.
   [[nodiscard]] virtual bool finished() const { return false; }
 };
 
-/// `index` is the number of the connection and `count` how many there are: readers share the log
-/// among them, a piece each.
+/// This is connection `index` of `count`. Readers split the log into that many ranges.
 [[nodiscard]] std::unique_ptr<wire> make_http_wire(const work_plan& plan, shared_state& shared,
                                                    std::uint32_t index, std::uint32_t count);
 [[nodiscard]] std::unique_ptr<wire> make_nats_wire(const work_plan& plan, std::uint32_t index,
                                                    std::uint32_t count);
 
-/// The piece of the log that one of several readers reads.
+/// The range of the log for one of several readers.
 struct read_share {
   std::uint64_t from;
   std::uint64_t end;
@@ -81,7 +80,7 @@ struct read_share {
   return {piece * index, index + 1 == count ? plan.end : piece * (index + 1)};
 }
 
-/// `bytes` bytes that are one JSON text; the same each time.
+/// A fixed JSON text of `bytes` bytes.
 [[nodiscard]] std::string record_of(std::uint32_t bytes);
 
 }  // namespace cairn::bench

@@ -1,4 +1,4 @@
-// What the load generator of bench/compare understands of its peers' answers.
+// How the load generator parses the responses of each system.
 
 #include "bench/compare/wire.hpp"
 
@@ -20,7 +20,7 @@ work_plan plan_of(peer_kind peer, work_kind work) {
   return plan;
 }
 
-/// Feeds `bytes` in pieces of `step` as the loop does; what was heard in all.
+/// Feeds `bytes` in pieces of `step`, like the event loop, and returns the totals.
 heard feed(wire& talk, std::string_view bytes, std::size_t step, std::string& out) {
   heard all;
   std::string in;
@@ -46,7 +46,7 @@ constexpr std::string_view k_two_answers =
 
 }  // namespace
 
-TEST_CASE("an HTTP answer is whole wherever the bytes are cut") {
+TEST_CASE("an HTTP response is parsed wherever its bytes are split") {
   for (std::size_t step = 1; step <= k_two_answers.size(); ++step) {
     http_answer answer;
     std::string in;
@@ -68,7 +68,7 @@ TEST_CASE("an HTTP answer is whole wherever the bytes are cut") {
   }
 }
 
-TEST_CASE("what is no HTTP answer is an error that shows it") {
+TEST_CASE("an invalid HTTP response is an error that quotes it") {
   http_answer answer;
   const auto used = answer.take("SSH-2.0-x\r\n\r\n");
   REQUIRE(!used.ok());
@@ -87,7 +87,7 @@ TEST_CASE("a refused HTTP append is an answer and a refusal, not a record") {
   CHECK(all.records == 0);
 }
 
-TEST_CASE("etcd gets a key of its own for every record") {
+TEST_CASE("etcd gets a unique key for every record") {
   shared_state shared;
   auto plan = plan_of(peer_kind::etcd, work_kind::batch);
   plan.records_a_request = 3;
@@ -103,7 +103,7 @@ TEST_CASE("etcd gets a key of its own for every record") {
   CHECK(second.find("azAwMDAwMDAwMDAy") == std::string::npos);
 }
 
-TEST_CASE("a NATS acknowledgement counts, an error and nobody there are refusals") {
+TEST_CASE("a NATS acknowledgement counts, an error and no responders are refusals") {
   auto talk = make_nats_wire(plan_of(peer_kind::nats, work_kind::append), 0, 1);
   std::string out;
   talk->greet(out);
@@ -125,7 +125,7 @@ TEST_CASE("a NATS acknowledgement counts, an error and nobody there are refusals
   }
 }
 
-TEST_CASE("readers share the log among them and know when they are at its end") {
+TEST_CASE("readers split the log and detect the end of their range") {
   auto plan = plan_of(peer_kind::cairn, work_kind::read);
   plan.end = 5;
   plan.records_a_request = 2;

@@ -55,7 +55,7 @@ bool results::write_json(const std::string& path) const {
                                                            &std::fclose);
   if (!to) return false;
   fmt::print(to.get(), "[");
-  // Names and units are ours and hold nothing that JSON would want escaped.
+  // Names and units contain nothing that needs escaping in JSON.
   for (const char* comma = ""; const auto& row : rows_) {
     fmt::print(to.get(), "{}\n  {{\"name\": \"{}\", \"value\": {}, \"unit\": \"{}\"",
                std::exchange(comma, ","), row.name, row.value, row.unit);

@@ -1,5 +1,5 @@
 #pragma once
-// What every benchmark here needs: a clock, medians, a table on stdout, JSON in a file.
+// A stopwatch, percentiles, and results as a table or as JSON.
 
 #include "storage/base/result.hpp"
 
@@ -34,7 +34,7 @@ private:
   return quantile(std::move(samples), 0.5);
 }
 
-/// A limit that the project has set itself. Reported, never asserted: the machine may be busy.
+/// A performance target. It is reported but never asserted, because the machine may be busy.
 struct target {
   enum class kind : std::uint8_t { at_least, at_most };
   kind direction;
@@ -55,7 +55,7 @@ public:
 
   /// Prints a table with one result per line.
   void print(std::FILE* to) const;
-  /// An array of objects. Returns false when the file cannot be written.
+  /// Writes an array of objects. Returns false if the file cannot be written.
   [[nodiscard]] bool write_json(const std::string& path) const;
 
 private:
@@ -68,7 +68,7 @@ private:
   std::vector<figure> rows_;
 };
 
-/// One line on stderr, at once.
+/// Prints and flushes one line on stderr.
 template <class... Args>
 void progress(fmt::format_string<Args...> text, Args&&... args) {
   fmt::print(stderr, "{}\n", fmt::format(text, std::forward<Args>(args)...));

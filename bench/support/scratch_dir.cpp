@@ -27,7 +27,7 @@ scratch_dir::~scratch_dir() {
 std::string default_scratch_parent() {
   std::error_code failed;
   const auto self = fs::read_symlink("/proc/self/exe", failed);
-  if (failed) die("cannot find this program's own path; say --dir");
+  if (failed) die("cannot find this program's own path; use --dir");
   return (self.parent_path().parent_path() / "bench-data").string();
 }
 

@@ -5,7 +5,7 @@
 
 namespace cairn::bench {
 
-/// Makes a new directory below `parent`, and removes it with all it holds on destruction.
+/// Creates a directory in `parent`. The destructor removes it with its contents.
 class scratch_dir {
 public:
   explicit scratch_dir(const std::string& parent);
@@ -19,8 +19,8 @@ private:
   std::string path_;
 };
 
-/// Where benchmarks keep their files unless told otherwise: beside the program's folder, that is on
-/// the disk of the build and not in a tmpfs.
+/// The default location for a benchmark's files. It is next to the program's directory, because
+/// /tmp may be a tmpfs.
 [[nodiscard]] std::string default_scratch_parent();
 
 /// Removes a directory or file of a finished step.
