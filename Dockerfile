@@ -1,16 +1,16 @@
-# One image with the Debian package of Cairn. docker-compose.yml makes a cluster of three of it.
+# An image with the Debian package of Cairn. docker-compose.yml runs three nodes from it.
 #
 #   docker build -t cairn:local .                                 everything from source (2 cores: about 20 minutes)
 #   docker build -t cairn:local --build-arg BINARIES=prebuilt .   the package that scripts/package has made
 #
-# The base is Debian 12; its apt sources are used as they are. `BASE` names another image, in another registry perhaps.
-# Both builds fetch packages: with --network host where containers have no way out.
+# `BASE` selects another Debian 12 image; its apt sources are used unchanged. Both builds download packages: add
+# --network host if containers cannot reach the network.
 ARG BASE=debian:bookworm-slim
 ARG BINARIES=from-source
 
 FROM ${BASE} AS from-source
 WORKDIR /src
-# Packages and CAF first: they change with these files alone.
+# Packages and CAF depend only on these files, so their layer is usually cached.
 COPY scripts/setup scripts/
 COPY scripts/lib scripts/lib
 RUN scripts/setup
@@ -31,7 +31,7 @@ RUN useradd --system --uid 10001 --home-dir /var/lib/cairn --shell /usr/sbin/nol
   && apt-get clean \
   && rm -rf /var/lib/apt/lists/* /tmp/*.deb
 USER cairn
-# A read-only root needs nothing but this.
+# The node writes only here, so the root file system can be read-only.
 VOLUME /var/lib/cairn
 WORKDIR /var/lib/cairn
 ENV CAIRN_DATA_DIR=/var/lib/cairn CAIRN_HTTP=0.0.0.0:8080 CAIRN_GRPC=0.0.0.0:9080 CAIRN_PEER=0.0.0.0:7080

@@ -1,7 +1,7 @@
-# Three nodes that are one cluster: `docker compose up --build`, then HTTP on 127.0.0.1:8081-8083, gRPC on 9081-9083.
+# A cluster of three nodes: `docker compose up --build`. HTTP is on 127.0.0.1:8081-8083, gRPC on 9081-9083.
 #
-# Addresses are fixed and nodes know each other by address: the name of a dead container does not resolve, and asking for
-# it would block those that live. CAIRN_SUBNET moves the network (its first three numbers), CAIRN_PORTS_AT the host address.
+# The nodes use fixed IP addresses, because looking up the name of a stopped container would block them. CAIRN_SUBNET
+# sets the first three numbers of the subnet, and CAIRN_PORTS_AT the host address of the ports.
 #
 # --insecure: no TLS and no authentication, so keep the ports on this machine. See docs/security.md.
 name: cairn
@@ -15,7 +15,7 @@ x-node: &node
       BASE: ${CAIRN_BASE:-debian:bookworm-slim}
       BINARIES: ${CAIRN_BINARIES:-from-source}
   restart: unless-stopped
-  # SIGTERM: hand over leadership, finish what is under way, close the files; 10 s at most.
+  # On SIGTERM a node transfers leadership, finishes pending requests and closes its files within 10 s.
   stop_grace_period: 15s
   read_only: true
   cap_drop: [ALL]

@@ -102,5 +102,5 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} refuses its new {{ $labels.files }} and uses the old version"
+          summary: "{{ $labels.instance }} cannot load its new {{ $labels.files }} and uses the old version"
           what_to_do: "The node's log names the mistake. Fix it before the node restarts."

@@ -19,7 +19,7 @@ namespace: {{ quote .Release.Namespace }}
 labels: {{- include "cairn.labels" . | nindent 2 }}
 {{- end }}
 
-{{/* A pod's host name is its name, a dot and this. */}}
+{{/* The domain of the pods' host names. */}}
 {{- define "cairn.podDomain" -}}
 {{ include "cairn.name" . }}-peers.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
 {{- end }}
@@ -28,7 +28,7 @@ labels: {{- include "cairn.labels" . | nindent 2 }}
 {{ include "cairn.name" . }}.{{ .Release.Namespace }}.svc
 {{- end }}
 
-{{/* All names that clients use for the cluster, with commas. */}}
+{{/* All names that clients use for the cluster, separated by commas. */}}
 {{- define "cairn.hosts" -}}
 {{- $service := include "cairn.service" . -}}
 {{- $own := list (include "cairn.name" .) (trimSuffix ".svc" $service) $service (print $service "." .Values.clusterDomain) -}}

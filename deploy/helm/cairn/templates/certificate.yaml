@@ -1,6 +1,6 @@
 {{- if .Values.tls.issuerRef }}
 {{- $name := include "cairn.name" . }}
-# The pods of a StatefulSet share their Secrets, so one certificate names all nine that there can be.
+# The pods of a StatefulSet share their Secrets, so one certificate names all nine possible pods.
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata: {{- include "cairn.metadata" . | nindent 2 }}

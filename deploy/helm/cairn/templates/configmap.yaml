@@ -1,4 +1,4 @@
-# What may change without restarting the pods.
+# Files that can change without restarting the pods.
 apiVersion: v1
 kind: ConfigMap
 metadata: {{- include "cairn.metadata" . | nindent 2 }}

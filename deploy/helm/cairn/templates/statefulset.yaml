@@ -17,9 +17,9 @@ spec:
       annotations: {{ toJson .Values.podAnnotations }}
     spec:
       automountServiceAccountToken: false
-      # They would add CAIRN_... variables, which are settings.
+      # Service links would add CAIRN_... variables, which cairnd reads as settings.
       enableServiceLinks: false
-      # After SIGTERM, cairnd transfers leadership and ends within 10 s.
+      # After SIGTERM, cairnd transfers leadership and exits within 10 s.
       terminationGracePeriodSeconds: {{ add .Values.drainSeconds 20 }}
       imagePullSecrets: {{ toJson .Values.image.pullSecrets }}
       nodeSelector: {{ toJson .Values.nodeSelector }}
