@@ -219,7 +219,7 @@ class Commands(Case):
         process = start_cairn("-s", self.node.url, "append", file, stderr=slave, stdout=slave, stdin=subprocess.DEVNULL)
         self.addCleanup(process.kill)
         os.close(slave)
-        shown = self.drain(master, until=b"stalled for 4")
+        shown = self.drain(master, until=b"stalled for 3.")
         self.assertRegex(shown, r"0% \[ *\] 0 records  0 B  stalled for 3\.\d s")
         self.node.resume()
         shown = self.drain(master)
