@@ -36,13 +36,13 @@ void put_now(char* at) noexcept {
   const sys_seconds time{seconds(now.tv_sec)};
   const auto day = floor<days>(time);
   const year_month_day date(day);
-  const hh_mm_ss clock(time - day);
+  const hh_mm_ss of_day(time - day);
   put(at, 4, static_cast<unsigned>(static_cast<int>(date.year())));
   put(at + 5, 2, static_cast<unsigned>(date.month()));
   put(at + 8, 2, static_cast<unsigned>(date.day()));
-  put(at + 11, 2, static_cast<unsigned>(clock.hours().count()));
-  put(at + 14, 2, static_cast<unsigned>(clock.minutes().count()));
-  put(at + 17, 2, static_cast<unsigned>(clock.seconds().count()));
+  put(at + 11, 2, static_cast<unsigned>(of_day.hours().count()));
+  put(at + 14, 2, static_cast<unsigned>(of_day.minutes().count()));
+  put(at + 17, 2, static_cast<unsigned>(of_day.seconds().count()));
   put(at + 20, 3, static_cast<unsigned>(now.tv_nsec / 1'000'000));
 }
 

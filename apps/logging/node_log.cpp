@@ -51,7 +51,7 @@ private:
 
 /// Writes `text`. False: not all was written, because of `stop()` or an error.
 template <class Stop>
-bool write_all(int descriptor, std::string_view text, Stop stop) {
+bool write_until(int descriptor, std::string_view text, Stop stop) {
   while (!text.empty()) {
     if (stop()) return false;
     pollfd ready{descriptor, POLLOUT, 0};
@@ -124,7 +124,7 @@ private:
   }
 
   bool put(std::string_view text) {
-    return write_all(settings_.descriptor, text, [this] { return counts_.give_up.load(); });
+    return write_until(settings_.descriptor, text, [this] { return counts_.give_up.load(); });
   }
 
   const node_log_settings settings_;
@@ -174,7 +174,7 @@ void print_failed_check(const char* file, int line, const char* condition,
   const auto text = line_of(settings, told);
   const auto deadline = clock::now() + k_crash_patience;
   static_cast<void>(
-      write_all(settings.descriptor, text, [deadline] { return clock::now() >= deadline; }));
+      write_until(settings.descriptor, text, [deadline] { return clock::now() >= deadline; }));
 }
 
 constexpr std::array k_fatal_signals{SIGABRT, SIGSEGV, SIGBUS, SIGFPE, SIGILL};
@@ -198,7 +198,7 @@ void on_fatal_signal(int number, siginfo_t* info, void* /*context*/) {
     int tries = 3;  // each waits briefly while nobody reads
     const auto words = info->si_code > 0 ? log->at_crash.of(number) : "";
     static_cast<void>(
-        write_all(log->settings.descriptor, words, [&tries] { return tries-- == 0; }));
+        write_until(log->settings.descriptor, words, [&tries] { return tries-- == 0; }));
     crash_is_told = false;
   }
   for (std::size_t i = 0; i < k_fatal_signals.size(); ++i) {
