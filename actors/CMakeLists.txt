@@ -2,20 +2,18 @@
 cairn_library(streams
   SRCS
     state/identity_table.cpp
-    state/stream_commands.cpp
     state/stream_durable.cpp
     state/stream_import.cpp
     state/stream_retention.cpp
     state/stream_rows.cpp
-    state/stream_state.cpp
     streams/applied_streams.cpp
     streams/run_search.cpp
     streams/stream_backup.cpp
-    streams/stream_cleaner.cpp
     streams/stream_copy.cpp
     streams/stream_files.cpp
     streams/stream_reader.cpp
     streams/stream_store.cpp
+  PLANTED state/stream_commands.cpp state/stream_state.cpp streams/stream_cleaner.cpp
   DEPS cairn::storage cairn::proto cairn::wire)
 
 # One replica, without actors or threads. The RaftActor and the LogActor are thin adapters around
@@ -32,15 +30,11 @@ cairn_library(replica
     replica/replica.cpp
     replica/replica_answers.cpp
     replica/replica_appends.cpp
-    replica/replica_apply.cpp
     replica/replica_forward.cpp
     replica/replica_reads.cpp
     replica/replica_time.cpp
+  PLANTED replica/replica_apply.cpp
   DEPS cairn::storage cairn::raft cairn::recorder cairn::streams cairn::wire)
-
-# The planted-bug build compiles its own copies of these files.
-set_source_files_properties(replica/replica_apply.cpp state/stream_commands.cpp state/stream_state.cpp
-  streams/stream_cleaner.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 
 cairn_library(actors
   SRCS

@@ -1,4 +1,4 @@
-# Two cores build this: reuse every object that ccache has seen, link with the fastest linker there is.
+# Keeps builds short on two cores: ccache reuses objects, and mold links them.
 if(NOT CMAKE_BUILD_TYPE)
   set(CMAKE_BUILD_TYPE RelWithDebInfo CACHE STRING "" FORCE)
 endif()
@@ -15,8 +15,13 @@ if(CAIRN_CCACHE)
   add_compile_options(-ffile-prefix-map=${PROJECT_SOURCE_DIR}=.)
   if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
     add_compile_options(-fpch-preprocess)
+  else()
+    add_compile_options("SHELL:-Xclang -fno-pch-timestamp")
   endif()
 endif()
+
+# Programs and libraries can only share a precompiled header if they use the same option.
+set(CMAKE_CXX_COMPILE_OPTIONS_PIE ${CMAKE_CXX_COMPILE_OPTIONS_PIC})
 
 find_program(CAIRN_MOLD mold)
 if(CAIRN_MOLD)

@@ -22,9 +22,7 @@ cairn_library(storage
     log/log_reader.cpp
     log/log_scrubber.cpp
     log/log_start.cpp
-    log/recovery.cpp
     log/segment_cache.cpp
-    log/segmented_log.cpp
     log/segmented_log_append.cpp
     log/segmented_log_load.cpp
     log/segmented_log_room.cpp
@@ -42,9 +40,7 @@ cairn_library(storage
     segment/segment.cpp
     segment/segment_check.cpp
     segment/store_header.cpp
+  PLANTED log/recovery.cpp log/segmented_log.cpp
   DEPS cairn::base)
-
-# The planted-bug build compiles its own copies of these files.
-set_source_files_properties(log/recovery.cpp log/segmented_log.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 
 add_subdirectory(sim)

@@ -3,22 +3,16 @@ cairn_library(raft
   SRCS
     archive.cpp
     configuration.cpp
-    core.cpp
     core_append.cpp
     core_election.cpp
     core_image.cpp
     core_membership.cpp
-    core_read.cpp
-    core_replication.cpp
     core_snapshot.cpp
     invariants.cpp
     log_image.cpp
     log_view.cpp
     messages.cpp
-    persist_queue.cpp
     progress.cpp
     quorum.cpp
+  PLANTED core.cpp core_read.cpp core_replication.cpp persist_queue.cpp
   DEPS cairn::base)
-# Each planted-bug build compiles its own copy of one of these files.
-set_source_files_properties(core.cpp core_read.cpp core_replication.cpp persist_queue.cpp
-  PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

@@ -23,5 +23,3 @@ cairn_library(sim
     world_streams.cpp
   DEPS
     cairn::history_checker cairn::proto cairn::raft cairn::replica cairn::sim_env cairn::storage cairn::wire)
-# All its files include the same large headers.
-set_target_properties(cairn_sim PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 6)

@@ -1,14 +1,13 @@
-# cairn_fuzzer(name DEPS ...): name_fuzz.cpp holds LLVMFuzzerTestOneInput. All of them are in one program,
-# tests/fuzzers, whose first argument names one. The preset asan makes it with libFuzzer: every test run goes
-# through the corpus tests/data/corpus/name/ and then tries new inputs for some seconds. Other builds replay
-# the corpus alone.
+# cairn_fuzzer(name DEPS ...): name_fuzz.cpp defines name_fuzz(), which runs one input. All fuzzers are in
+# one program, tests/fuzzers, and its first argument selects one. Every test run replays the corpus in
+# tests/data/corpus/name/. The preset asan adds libFuzzer, and then tries new inputs for a few seconds.
 # To search for longer:
 #   build/asan/tests/fuzzers name -max_total_time=600 build/asan/found/name tests/data/corpus/name
 if(CAIRN_SANITIZE STREQUAL "thread")
   return()  # parsers run in one thread
 endif()
 add_executable(fuzzers fuzzers.cpp)
-target_link_libraries(fuzzers PRIVATE cairn_warnings)
+cairn_target_options(fuzzers test)
 set_target_properties(fuzzers PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests)
 if(CAIRN_LIBFUZZER)
   target_link_options(fuzzers PRIVATE -fsanitize=fuzzer)
@@ -23,8 +22,6 @@ function(cairn_fuzzer name)
   set_property(GLOBAL APPEND PROPERTY cairn_registered_fuzzers ${name}_fuzz.cpp)
   target_sources(fuzzers PRIVATE ${name}_fuzz.cpp)
   target_link_libraries(fuzzers PRIVATE ${arg_DEPS})
-  set_source_files_properties(${name}_fuzz.cpp PROPERTIES
-    COMPILE_DEFINITIONS LLVMFuzzerTestOneInput=${name}_fuzz)
   set(corpus ${PROJECT_SOURCE_DIR}/tests/data/corpus/${name})
   if(CAIRN_LIBFUZZER)
     set(found ${PROJECT_BINARY_DIR}/found/${name})

@@ -13,7 +13,7 @@
 #include <string>
 #include <string_view>
 
-namespace {
+namespace append_body_fuzzer {
 
 using namespace cairn;
 using namespace cairn::net;
@@ -41,9 +41,7 @@ void check_batch(const encoded_batch& batch) {
               batch.record_count);
 }
 
-}  // namespace
-
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+extern "C" int append_body_fuzz(const std::uint8_t* data, std::size_t size) {
   if (size == 0) return 0;
   const std::string_view body(reinterpret_cast<const char*>(data) + 1, size - 1);
   if (const auto several = parse_appends(body)) {
@@ -77,3 +75,5 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   }
   return 0;
 }
+
+}  // namespace append_body_fuzzer

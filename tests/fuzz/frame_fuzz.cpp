@@ -7,10 +7,12 @@
 #include <cstdint>
 #include <vector>
 
+namespace frame_fuzzer {
+
 using namespace cairn;
 using namespace cairn::storage;
 
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+extern "C" int frame_fuzz(const std::uint8_t* data, std::size_t size) {
   const byte_span bytes = std::as_bytes(std::span(data, size));
   // The first eight bytes are the identity, so that a mutator can make a checksum right by luck or
   // by copying from the corpus.
@@ -39,3 +41,5 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   check(fixed);
   return 0;
 }
+
+}  // namespace frame_fuzzer

@@ -1,6 +1,5 @@
-// All fuzz targets in one program, which is compiled and linked once. Its first argument names the
-// target. CMakeLists.txt gives each one's LLVMFuzzerTestOneInput a name of its own and lists them
-// in CAIRN_FUZZERS.
+// One program with all fuzz targets. Its first argument selects the target. CMakeLists.txt lists
+// the targets in CAIRN_FUZZERS.
 #include <algorithm>
 #include <array>
 #include <cstdint>
@@ -23,7 +22,7 @@ struct fuzz_target {
 constexpr std::array k_targets{CAIRN_FUZZERS};
 #undef F
 
-// libFuzzer's child processes (-jobs, -merge) get the other arguments alone.
+// libFuzzer's child processes (-jobs, -merge) do not get the name as an argument.
 constexpr const char* k_variable = "CAIRN_FUZZER";
 
 const fuzz_target* g_target = nullptr;

@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+extern "C" int grpc_wire_fuzz(const std::uint8_t* data, std::size_t size) {
   using namespace cairn::net;
   const std::string_view text(reinterpret_cast<const char*>(data), size);
   if (size >= rpc::k_prefix_bytes) {

@@ -8,17 +8,17 @@
 #include <cstdint>
 #include <vector>
 
+namespace hard_state_fuzzer {
+
 using namespace cairn;
 using namespace cairn::testing;
 
-namespace {
 constexpr std::size_t k_slot_bytes = 512;
 constexpr std::size_t k_slot_distance_bytes = 4096;
 constexpr std::size_t k_file_bytes_max = 16384;
 constexpr const char* k_path = "/hard_state";
-}  // namespace
 
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+extern "C" int hard_state_fuzz(const std::uint8_t* data, std::size_t size) {
   if (size == 0 || size > k_file_bytes_max) return 0;
   const auto input = std::as_bytes(std::span(data, size)).subspan(1);
   std::vector<std::byte> bytes(input.begin(), input.end());
@@ -45,3 +45,5 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   CAIRN_CHECK(again.ok() && again->current() == next, "not what was saved");
   return 0;
 }
+
+}  // namespace hard_state_fuzzer

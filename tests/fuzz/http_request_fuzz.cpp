@@ -16,7 +16,7 @@
 #include <string>
 #include <string_view>
 
-namespace {
+namespace http_request_fuzzer {
 
 using namespace cairn;
 using namespace cairn::net;
@@ -70,9 +70,7 @@ std::optional<std::string> decode_body(std::string_view body, std::size_t packet
   return out;
 }
 
-}  // namespace
-
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+extern "C" int http_request_fuzz(const std::uint8_t* data, std::size_t size) {
   static const gateway_limits limits;
   if (size == 0) return 0;
   // The first byte says where the input is cut.
@@ -103,3 +101,5 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   }
   return 0;
 }
+
+}  // namespace http_request_fuzzer

@@ -8,7 +8,7 @@
 #include <string>
 #include <string_view>
 
-namespace {
+namespace http_response_fuzzer {
 
 using namespace cairn;
 using namespace cairn::net;
@@ -41,11 +41,11 @@ seen_answer read(std::string_view bytes, std::size_t packet_bytes) {
   return seen;
 }
 
-}  // namespace
-
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+extern "C" int http_response_fuzz(const std::uint8_t* data, std::size_t size) {
   const std::string_view bytes(reinterpret_cast<const char*>(data), size);
   CAIRN_CHECK(read(bytes, bytes.size()) == read(bytes, 1),
               "in packets of one byte, the answer differs");
   return 0;
 }
+
+}  // namespace http_response_fuzzer

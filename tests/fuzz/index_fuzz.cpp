@@ -6,10 +6,10 @@
 
 #include <cstdint>
 
+namespace index_fuzzer {
+
 using namespace cairn;
 using namespace cairn::testing;
-
-namespace {
 
 constexpr std::size_t k_index_bytes_max = 1024;
 
@@ -49,9 +49,7 @@ void check_same(const sim_env& seed, const std::string& name, byte_span index) {
   CAIRN_CHECK(expected == 16, "{} entries", expected);
 }
 
-}  // namespace
-
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+extern "C" int index_fuzz(const std::uint8_t* data, std::size_t size) {
   static const auto* const k_closed = fuzz_log(true).release();
   static const auto* const k_killed = fuzz_log(false).release();
   static const auto k_names = [] {
@@ -68,3 +66,5 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   check_same((data[0] & 1U) != 0 ? *k_closed : *k_killed, k_names[data[0] / 2U % 3], bytes);
   return 0;
 }
+
+}  // namespace index_fuzzer

@@ -10,7 +10,7 @@
 
 #include <cstdint>
 
-namespace {
+namespace peer_frame_fuzzer {
 
 using namespace cairn;
 using actors::frame_verdict;
@@ -32,9 +32,7 @@ void check_envelope(peer_role role, byte_span payload) {
   if (role == peer_role::observed) CAIRN_CHECK(at(0) == 8, "an observer is told kind {}", at(0));
 }
 
-}  // namespace
-
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+extern "C" int peer_frame_fuzz(const std::uint8_t* data, std::size_t size) {
   if (size < 2) return 0;
   const auto role = static_cast<peer_role>(data[0] % 3);
   const std::string ours = data[1] % 2 == 0 ? "" : "c1";
@@ -68,3 +66,5 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   }
   return 0;
 }
+
+}  // namespace peer_frame_fuzzer

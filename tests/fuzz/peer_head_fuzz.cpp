@@ -11,7 +11,7 @@
 #include <cstdint>
 #include <google/protobuf/stubs/logging.h>
 
-namespace {
+namespace peer_head_fuzzer {
 
 using namespace cairn;
 
@@ -58,9 +58,7 @@ void swim_message(const shared_bytes& head, const shared_bytes& body) {
   CAIRN_CHECK(same(wire::encode_swim(*again), parts), "changed on the way");
 }
 
-}  // namespace
-
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+extern "C" int peer_head_fuzz(const std::uint8_t* data, std::size_t size) {
   static auto* const k_quiet = google::protobuf::SetLogHandler(nullptr);
   (void)k_quiet;
   constexpr std::size_t k_prefix_bytes = 3;
@@ -86,3 +84,5 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   }
   return 0;
 }
+
+}  // namespace peer_head_fuzzer

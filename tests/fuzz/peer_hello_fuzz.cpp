@@ -8,7 +8,7 @@
 
 #include <cstdint>
 
-namespace {
+namespace peer_hello_fuzzer {
 
 using namespace cairn;
 
@@ -41,9 +41,7 @@ void refusal(std::string_view body) {
               "a refusal changed on the way");
 }
 
-}  // namespace
-
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+extern "C" int peer_hello_fuzz(const std::uint8_t* data, std::size_t size) {
   const std::string input(reinterpret_cast<const char*>(data), size);
   if (!net::decode_header(input).ok()) return 0;
   // A copy of its own, so that a sanitizer sees a read beyond it.
@@ -52,3 +50,5 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   refusal(body);
   return 0;
 }
+
+}  // namespace peer_hello_fuzzer

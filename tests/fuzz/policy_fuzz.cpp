@@ -5,7 +5,7 @@
 
 #include <cstdint>
 
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+extern "C" int policy_fuzz(const std::uint8_t* data, std::size_t size) {
   using namespace cairn::net;
   std::string_view text(reinterpret_cast<const char*>(data), size);
   const auto take_line = [&] {

@@ -8,7 +8,7 @@
 #include <cstdint>
 #include <string_view>
 
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+extern "C" int record_codec_fuzz(const std::uint8_t* data, std::size_t size) {
   using namespace cairn;
   static auto* const k_quiet = google::protobuf::SetLogHandler(nullptr);
   (void)k_quiet;

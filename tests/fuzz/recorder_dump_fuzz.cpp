@@ -7,7 +7,7 @@
 #include <cstdint>
 #include <vector>
 
-namespace {
+namespace recorder_dump_fuzzer {
 
 using namespace cairn;
 
@@ -23,9 +23,7 @@ std::vector<actors::raw_chunk> chunks_of(byte_span data) {
   return chunks;
 }
 
-}  // namespace
-
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+extern "C" int recorder_dump_fuzz(const std::uint8_t* data, std::size_t size) {
   if (size == 0) return 0;
   const byte_span bytes(reinterpret_cast<const std::byte*>(data), size);
   (void)actors::decode_dump(bytes);
@@ -37,3 +35,5 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   CAIRN_CHECK(run.core().status().self == raft::node_id(1), "begun as another node");
   return 0;
 }
+
+}  // namespace recorder_dump_fuzzer

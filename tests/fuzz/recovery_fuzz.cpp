@@ -9,10 +9,10 @@
 
 #include <cstdint>
 
+namespace recovery_fuzzer {
+
 using namespace cairn;
 using namespace cairn::testing;
-
-namespace {
 
 constexpr std::size_t k_change_bytes = 7;
 constexpr std::size_t k_changes_max = 32;
@@ -71,9 +71,7 @@ void check_log(storage::segmented_log& log) {
   }
 }
 
-}  // namespace
-
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+extern "C" int recovery_fuzz(const std::uint8_t* data, std::size_t size) {
   static const auto* const k_closed = fuzz_log(true).release();
   static const auto* const k_killed = fuzz_log(false).release();
   const byte_span bytes = std::as_bytes(std::span(data, size));
@@ -106,3 +104,5 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   check_log(**log);
   return 0;
 }
+
+}  // namespace recovery_fuzzer

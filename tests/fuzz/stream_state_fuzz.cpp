@@ -2,7 +2,7 @@
 // state can be saved and loaded. Also rows and runs as they may come in a copy.
 #include "actors/state/stream_state.hpp"
 
-namespace {
+namespace stream_state_fuzzer {
 
 bool restore_rows(cairn::actors::stream_state& state, std::string_view rows) {
   std::set<std::uint64_t> seen;
@@ -15,9 +15,7 @@ bool restore_rows(cairn::actors::stream_state& state, std::string_view rows) {
   return true;
 }
 
-}  // namespace
-
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+extern "C" int stream_state_fuzz(const std::uint8_t* data, std::size_t size) {
   using namespace cairn;
   constexpr actors::identity_limits k_limits{3, 20, 5, 2, 10};
   byte_span rest{reinterpret_cast<const std::byte*>(data), std::min<std::size_t>(size, 8192)};
@@ -43,3 +41,5 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
               "the state does not load");
   return 0;
 }
+
+}  // namespace stream_state_fuzzer

@@ -5,7 +5,7 @@
 
 #include <cstdint>
 
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+extern "C" int token_fuzz(const std::uint8_t* data, std::size_t size) {
   using namespace cairn::net;
   constexpr std::string_view k_example =
       "eyJhbGciOiJFZERTQSJ9.RXhhbXBsZSBvZiBFZDI1NTE5IHNpZ25pbmc."

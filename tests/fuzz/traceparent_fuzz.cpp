@@ -4,7 +4,7 @@
 
 #include <cstdint>
 
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+extern "C" int traceparent_fuzz(const std::uint8_t* data, std::size_t size) {
   using namespace cairn::net;
   const std::string_view parent(reinterpret_cast<const char*>(data), size);
   if (!is_traceparent(parent)) return 0;

@@ -3,6 +3,7 @@
 // tests/data/seeds.txt. CAIRN_SIM_SEEDS sets how many are tried.
 
 #include "apps/sim/run.hpp"
+#include "tests/support/paths.hpp"
 
 #include <charconv>
 #include <cstdlib>
@@ -26,7 +27,7 @@ std::uint64_t from_environment(const char* name, std::uint64_t otherwise) {
 // The lines "cluster <seed> <what was wrong>" of tests/data/seeds.txt.
 std::vector<std::uint64_t> seeds_that_failed() {
   std::vector<std::uint64_t> seeds;
-  std::ifstream file(CAIRN_SEEDS_FILE);
+  std::ifstream file(cairn::testing::source_path("tests/data/seeds.txt"));
   for (std::string line; std::getline(file, line);) {
     std::istringstream words(line);
     std::string test;

@@ -6,7 +6,3 @@ cairn_test(cli_tests
 add_dependencies(cli_tests cairn)
 
 cairn_require_all_tests_registered()
-
-# On this one file, so that the objects of all others are the same in every checkout (ccache).
-set_source_files_properties(command_test.cpp PROPERTIES
-  COMPILE_DEFINITIONS CAIRN_BIN_DIR="${PROJECT_BINARY_DIR}/bin")

@@ -3,6 +3,7 @@
 #include "storage/files/posix_env.hpp"
 #include "storage/log/segmented_log.hpp"
 #include "tests/support/mentions.hpp"
+#include "tests/support/paths.hpp"
 #include "tests/support/temporary_directory.hpp"
 #include "tests/unit/cli/fake_node.hpp"
 #include "tests/unit/recorder/recorded_trio.hpp"
@@ -30,7 +31,8 @@ struct finished {
 
 // Runs a shell command in which `cairn` is the program under test.
 finished run(const std::string& command) {
-  const auto line = "cairn() { '" CAIRN_BIN_DIR "/cairn' \"$@\"; }; { " + command + " ; } 2>&1";
+  const auto line = "cairn() { '" + cairn::testing::program_path("cairn") + "' \"$@\"; }; { " +
+                    command + " ; } 2>&1";
   FILE* pipe = ::popen(line.c_str(), "r");
   REQUIRE(pipe != nullptr);
   finished done;
@@ -91,8 +93,8 @@ TEST_CASE("cairn: bash completes commands, options and values, and leaves files 
     // `line` is split as bash does; its last word is the one at the cursor.
     const auto done =
         run("bash -c 'source <(\"$0\" completion bash); COMP_WORDS=(\"$@\"); COMP_WORDS[0]=$0; "
-            "COMP_CWORD=$(($# - 1)); _cairn; echo \"${COMPREPLY[*]}\"' '" CAIRN_BIN_DIR "/cairn' " +
-            line);
+            "COMP_CWORD=$(($# - 1)); _cairn; echo \"${COMPREPLY[*]}\"' '" +
+            cairn::testing::program_path("cairn") + "' " + line);
     CHECK(done.code == 0);
     return done.text;
   };

@@ -4,6 +4,3 @@ cairn_test(console_tests
   DEPS cairn::console LABELS unit)
 
 cairn_require_all_tests_registered()
-
-set_source_files_properties(explain_election_test.cpp explain_test.cpp print_test.cpp PROPERTIES
-  COMPILE_DEFINITIONS CAIRN_EXPECTED_DIR="${CMAKE_CURRENT_SOURCE_DIR}/expected")

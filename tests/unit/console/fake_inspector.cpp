@@ -22,6 +22,7 @@ template v1::LogState from_text(const std::string&);
 template v1::Event from_text(const std::string&);
 template v1::Election from_text(const std::string&);
 template v1::ActorList from_text(const std::string&);
+template v1::Trace from_text(const std::string&);
 
 std::vector<result<v1::InspectAnswer>> fake_inspector::ask_each(
     std::vector<console::asked> questions_of_all) {

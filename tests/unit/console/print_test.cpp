@@ -1,6 +1,7 @@
 // Compares the output of each command with a file in tests/unit/console/expected.
 // CAIRN_REWRITE=1 rewrites the files; review the diff before you commit it.
 #include "apps/console/shell.hpp"
+#include "tests/support/paths.hpp"
 #include "tests/unit/console/fake_inspector.hpp"
 #include "tests/unit/console/fake_io.hpp"
 
@@ -38,7 +39,8 @@ std::string file_text(const std::string& path) {
 }
 
 void check_expected(const std::string& name, const std::string& text) {
-  const auto path = fmt::format("{}/{}.txt", CAIRN_EXPECTED_DIR, name);
+  const auto path =
+      cairn::testing::source_path(fmt::format("tests/unit/console/expected/{}.txt", name));
   if (std::getenv("CAIRN_REWRITE") != nullptr) {
     std::ofstream(path) << text;
     return;

@@ -2,6 +2,7 @@
 // Answers of a healthy cluster, and ways to break it, as input for explain().
 
 #include "net/explain/explain.hpp"
+#include "tests/support/paths.hpp"
 #include "tests/support/transcript.hpp"
 #include "tests/unit/console/fake_inspector.hpp"
 
@@ -93,7 +94,7 @@ struct explained {
   }
 
   situation seen = three_nodes();
-  testing::transcript out{CAIRN_EXPECTED_DIR "/situations.txt"};
+  testing::transcript out{testing::source_path("tests/unit/console/expected/situations.txt")};
 };
 
 inline bool anything_bad(const situation& seen) {

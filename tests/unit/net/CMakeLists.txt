@@ -3,8 +3,8 @@ add_library(cairn_net_test_support STATIC
   ${PROJECT_SOURCE_DIR}/tests/support/fake_backend_port.cpp
   ${PROJECT_SOURCE_DIR}/tests/support/fake_backend_state.cpp
   ${PROJECT_SOURCE_DIR}/tests/support/raw_http.cpp)
-target_link_libraries(cairn_net_test_support PUBLIC cairn::net cairn::streams PRIVATE cairn_warnings)
-target_compile_options(cairn_net_test_support PRIVATE -Og)
+target_link_libraries(cairn_net_test_support PUBLIC cairn::net cairn::streams)
+cairn_target_options(cairn_net_test_support test)
 
 cairn_test(gateway_tests
   SRCS gateway_bad_input_test.cpp gateway_basic_test.cpp gateway_change_test.cpp gateway_crowd_test.cpp

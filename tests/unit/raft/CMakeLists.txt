@@ -22,7 +22,5 @@ cairn_test(raft_script_tests
     script_test.cpp
     script_world.cpp
   DEPS cairn::raft LABELS unit)
-target_compile_definitions(raft_script_tests PRIVATE
-  CAIRN_RAFT_SCRIPTS="${PROJECT_SOURCE_DIR}/tests/data/raft")
 
 cairn_require_all_tests_registered()

@@ -1,6 +1,7 @@
 // Scripts: commands in, expected trace out. What they print is reviewed like code, as a diff.
 // CAIRN_REWRITE=1 in the environment writes what they print now into the files.
 
+#include "tests/support/paths.hpp"
 #include "tests/unit/raft/script_file.hpp"
 #include "tests/unit/raft/script_world.hpp"
 
@@ -60,7 +61,8 @@ std::string text_of(const std::filesystem::path& path) {
 
 std::vector<std::filesystem::path> all_scripts() {
   std::vector<std::filesystem::path> paths;
-  for (const auto& item : std::filesystem::directory_iterator(CAIRN_RAFT_SCRIPTS)) {
+  for (const auto& item :
+       std::filesystem::directory_iterator(cairn::testing::source_path("tests/data/raft"))) {
     if (item.path().extension() == ".txt") paths.push_back(item.path());
   }
   std::sort(paths.begin(), paths.end());

@@ -1,4 +1,5 @@
 // The expected sentences are in expected/elections.txt.
+#include "tests/support/paths.hpp"
 #include "tests/support/transcript.hpp"
 #include "tests/unit/recorder/recorded_trio.hpp"
 
@@ -24,7 +25,7 @@ struct explained_trio {
   }
 
   recorded_trio trio;
-  transcript out{CAIRN_EXPECTED_DIR "/elections.txt"};
+  transcript out{cairn::testing::source_path("tests/unit/recorder/expected/elections.txt")};
 };
 
 }  // namespace

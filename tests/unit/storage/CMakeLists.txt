@@ -32,7 +32,3 @@ cairn_test(storage_scale_tests
   DEPS cairn::storage cairn::sim_env LABELS unit slow TIMEOUT 600)
 
 cairn_require_all_tests_registered()
-
-# On this one file, so that the objects of all others are the same in every checkout (ccache).
-set_source_files_properties(log_scale_test.cpp PROPERTIES
-  COMPILE_DEFINITIONS CAIRN_TEST_DATA_DIR="${PROJECT_SOURCE_DIR}/tests/data")

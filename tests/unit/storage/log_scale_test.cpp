@@ -4,6 +4,7 @@
 #include "storage/log/log_reader.hpp"
 #include "storage/log/segmented_log.hpp"
 #include "storage/sim/sim_env.hpp"
+#include "tests/support/paths.hpp"
 #include "tests/support/temporary_directory.hpp"
 
 #include <doctest/doctest.h>
@@ -163,7 +164,8 @@ TEST_CASE("scale: frames are written and found up to the last position of a 4 Gi
 TEST_CASE("scale: a file of each version of the format still opens, clean or killed") {
   for (const std::string name : {"v2_closed", "v2_killed"}) {
     CAPTURE(name);
-    const auto golden = std::filesystem::path(CAIRN_TEST_DATA_DIR) / "golden" / name;
+    const auto golden =
+        std::filesystem::path(cairn::testing::source_path("tests/data/golden")) / name;
     // A copy: opening may repair.
     sim_env env(1);
     REQUIRE(std::filesystem::is_directory(golden));
