@@ -18,7 +18,7 @@ void measure_appends(storage::env& env, const scratch_dir& scratch, const storag
 /// The same for longer than the preallocated space lasts, while old segments are trimmed.
 void measure_sustained_appends(storage::env& env, const scratch_dir& scratch,
                                const storage_options& options, results& into);
-/// Reads from the page cache.
+/// Sequential and random reads from the page cache.
 void measure_reads(storage::env& env, const scratch_dir& scratch, const storage_options& options,
                    results& into);
 /// Opening a log after a clean close, after SIGKILL and without its indexes.

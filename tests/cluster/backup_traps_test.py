@@ -31,7 +31,7 @@ class Targets(BackupCase):
         self.cluster().append("s", 0)
         self.node.stop()
         shutil.copytree(self.node.directory, self.dir / "copy")
-        clocks = Clocks(self.dir)  # so that later timestamps do not give the other history away
+        clocks = Clocks(self.dir)  # so that timestamps alone do not reveal the other history
         clocks.write("n1", "+1h")
         self.node.env |= clocks.environment("n1")
         self.start().append_many({"s": ["old1", "old2"]})
@@ -167,7 +167,7 @@ class Restores(BackupCase):
     def test_a_deletion_by_cluster_version_1_makes_a_point_doubtful(self):
         with tarfile.open(REPOSITORY / "tests/data/golden/cluster_v1.tar.xz") as archive:
             archive.extractall(self.dir)
-        clocks = Clocks(self.dir)  # or the event would have expired
+        clocks = Clocks(self.dir)  # otherwise the event would have expired
         clocks.write("n1", f"{int((self.dir / 'answers.json').stat().st_mtime - time.time()):+}s")
         (self.dir / "data").rename(self.dir / "c1")
         api = self.cluster(**clocks.environment("n1"))

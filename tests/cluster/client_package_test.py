@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The client library as others get it: installed, and used by the example of docs/client.md."""
+"""Installs the client library, and builds and runs the example of docs/client.md with it."""
 
 import os
 import re

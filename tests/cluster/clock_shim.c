@@ -1,14 +1,14 @@
-// Preloaded into cairnd by the cluster tests: its wall clock is what the file named by CAIRN_CLOCK_FILE says.
+// Preloaded into cairnd by the cluster tests. The file named by CAIRN_CLOCK_FILE controls its wall clock.
 //
-// Wall clock alone, as when an administrator or NTP sets it: CLOCK_MONOTONIC and all that waits by it run as they
-// are, whatever the wall clock does. (libfaketime 0.9.10 will not do: with a jumped clock it also moves absolute
-// timers on the monotonic clock, so that one which is due at once never fires, and divides timeouts by the speed.)
+// Only the wall clock changes, as when an administrator or NTP sets it. CLOCK_MONOTONIC and its timers are not
+// affected. (libfaketime 0.9.10 does not work here: it also shifts absolute timers on the monotonic clock, so a timer
+// that is due never fires, and it divides timeouts by the speed.)
 //
-// Code that waits until a time of the wall clock would be early or late by the jump: nothing of a node may do so, and
-// a process that does is ended here, saying so. Not seen: futexes that are asked for by syscall().
+// A jump would break any wait for a wall clock time. A node must not use such waits, so the shim aborts the process if
+// it does. It cannot detect futexes that are called through syscall().
 //
-// The file: four signed 64-bit numbers in the machine's order: offset_ns, speed_ppm, since_ns and the exclusive or of
-// these and k_mark. The clock shows real + offset + (speed - 1) * (real - since). It may be rewritten at any time.
+// The file has four signed 64-bit numbers in native byte order: offset_ns, speed_ppm, since_ns, and the XOR of these
+// and k_mark. The clock shows real + offset + (speed - 1) * (real - since). The file may change at any time.
 
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -55,7 +55,7 @@ static int is_wall_clock(clockid_t clock) {
   return clock == CLOCK_REALTIME || clock == CLOCK_REALTIME_COARSE || clock == CLOCK_REALTIME_ALARM;
 }
 
-// glibc says in one bit of a condition variable which clock it waits by; begin() looks whether that is so here.
+// glibc stores the clock of a condition variable in one bit. begin() checks that this holds here.
 static int waits_by_wall_clock(const pthread_cond_t* cond) {
   return (cond->__data.__wrefs & 2) == 0;
 }
@@ -94,16 +94,16 @@ __attribute__((constructor)) static void begin(void) {
 }
 
 static struct setting present(void) {
-  for (;;) { // until it is not just being written
+  for (;;) { // retry while the file is being written
     const struct setting s = {shared->offset_ns, shared->speed_ppm, shared->since_ns, shared->check};
     if (s.check == (s.offset_ns ^ s.speed_ppm ^ s.since_ns ^ k_mark)) return s;
   }
 }
 
-// --- what the wall clock shows ---------------------------------------------------------------------------------
+// --- reading the wall clock ------------------------------------------------------------------------------------
 
 int clock_gettime(clockid_t clock, struct timespec* out) {
-  // Other libraries may ask before begin().
+  // Other libraries may call this before begin().
   const int done = real_clock_gettime ? real_clock_gettime(clock, out) : (int)syscall(SYS_clock_gettime, clock, out);
   if (done != 0 || shared == NULL || !is_wall_clock(clock)) return done;
   const struct setting s = present();
@@ -137,7 +137,7 @@ int timespec_get(struct timespec* out, int base) {
   return base;
 }
 
-// --- who waits by it -------------------------------------------------------------------------------------------
+// --- waits that use it -----------------------------------------------------------------------------------------
 
 int pthread_cond_clockwait(pthread_cond_t* cond, pthread_mutex_t* mutex, clockid_t clock,
                            const struct timespec* until) {

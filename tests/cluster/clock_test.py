@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""Wall clocks that jump and run fast or slow, on one node at a time; elections, order, retention and idempotency keys
-do not depend on them."""
+"""Wall clocks jump, or run fast or slow, on one node at a time. This must not affect elections, order, retention or
+idempotency keys."""
 
 from datetime import datetime, timezone
 
-import rig  # noqa: F401 (where the package harness is)
+import rig  # noqa: F401 (adds the package harness to the path)
 from harness.history import OK, History
 from harness.identity import append_as, is_replay, key, place_of
 from harness.node import Node
@@ -29,13 +29,13 @@ class ClockJumps(ClusterCase):
         for node, words in zip(self.cluster, ("-1d", "+1d", "-1h")):
             clocks.set(node, words)
         leader = self.cluster.wait_leader()
-        self.kill(leader)  # the next one's clock may be days behind
+        self.kill(leader)  # the next leader's clock may be days behind
         self.load.wait_progress(30, "appends under a leader with another clock")
         self.restart(leader)
         self.conclude()
 
     def judge_history(self, finals):
-        """RFC 3339 in UTC with a fixed number of digits: the order of times is that of their text."""
+        """Timestamps are RFC 3339 in UTC with a fixed length, so they sort as text."""
         super().judge_history(finals)
         times = [record["timestamp"] for record in next(iter(finals.values()))]
         falls = [(a, b) for a, b in zip(times, times[1:]) if b < a]
@@ -44,7 +44,7 @@ class ClockJumps(ClusterCase):
 
 class IdleNode(Case):
     def test_a_record_is_taken_whenever_it_comes(self):
-        """Weeks or years after the log was made, or after the record before."""
+        """Records are accepted weeks or years after the log was created, or after the previous record."""
         clocks = Clocks(self.dir)
         times = ["+51d", "+400d", "-1d", "+900d"]
         with Node(self.dir / "n1", env=clocks.environment("n1")).start() as node:
@@ -75,11 +75,11 @@ class WrongClocks(Case):
         return wait_until(answer, PATIENCE_S, lambda: f"an append; {self.cluster.said()}")
 
     def lowest(self):
-        """Where the log begins, of each node."""
+        """The start of the log on each node."""
         return [(node.ask(STREAM) or {}).get("lowest_offset") for node in self.cluster]
 
     def wait_told(self, node, wrong):
-        """The leader says whose clock is wrong. Retention has been looked after many times by then."""
+        """Waits until the leader reports the wrong clock. By then retention has run many times."""
         def told():
             leader = self.cluster.leader()
             raft = leader and leader.ask(f"{LOG}/raft")
@@ -89,7 +89,7 @@ class WrongClocks(Case):
     def assert_all_is_kept(self, first):
         """Nothing has expired, the first key is known, and a new record has the right time."""
         for _ in range(3):
-            receipt = self.stored("x" * 40_000).json()  # and another segment
+            receipt = self.stored("x" * 40_000).json()  # starts another segment
         age_s = (datetime.now(timezone.utc) - datetime.fromisoformat(receipt["timestamp"].replace("Z", "+00:00")))
         self.assertLess(abs(age_s.total_seconds()), 30, receipt)
         again = self.stored("first", key("k"))
@@ -108,7 +108,7 @@ class WrongClocks(Case):
                 self.stored("one append")
                 self.wait_told(node, True)
                 self.assert_all_is_kept(first)
-                if words.startswith("-"):  # boots in the seventies
+                if words.startswith("-"):  # as if it booted in 1970
                     node.kill()
                     self.cluster.restart(node)
                     node.wait_ready()
@@ -127,7 +127,7 @@ class WrongClocks(Case):
             self.clocks.set(node, words)
             for _ in range(5):
                 offset = self.stored("x" * 40_000).json()["offset"]
-            # Each record has a segment of its own. The last one takes writes and stays.
+            # Each record fills one segment. The active segment is never removed.
             wait_until(lambda: self.lowest() == [offset] * 3, PATIENCE_S,
                        lambda: f"all but record {offset} expire: {self.lowest()}")
             self.clocks.set(node, "+0s")

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The console at a cluster of real processes: it observes, is never counted, and outlives the node it looks through."""
+"""The console's link to a real cluster: it never counts as a member, and survives the loss of its node."""
 
 import json
 import subprocess
@@ -14,7 +14,7 @@ UNREACHABLE = 3
 
 
 class Console:
-    """`cairn console` that reads commands from us, one JSON document an answer. Use as a context manager."""
+    """A `cairn console` that reads commands from a pipe and answers in JSON. Use as a context manager."""
 
     def __init__(self, addresses):
         self.process = subprocess.Popen([bin_dir() / "cairn", "console", "--node", addresses, "-o", "json"],
@@ -35,7 +35,7 @@ class Console:
         return json.loads(line) if line else None
 
     def end(self):
-        """Exit code and what it said on stderr."""
+        """Returns the exit code and stderr."""
         _, said = self.process.communicate(timeout=30)
         return self.process.returncode, said.decode()
 
@@ -58,7 +58,7 @@ class ConsoleLink(Case):
     def test_goes_on_through_another_node_when_its_own_is_killed(self):
         with Cluster(self.dir, 3).start() as cluster:
             first = cluster["n1"]
-            with Console(first.peer) as console:  # told of one node only
+            with Console(first.peer) as console:  # knows only one node
                 self.assertEqual(console.ask("nodes")["via"], "n1")
                 first.kill()
                 self.assertIn(console.ask("nodes")["via"], ("n2", "n3"))

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""`cairn console` as people use it: on a pseudo-terminal, in pipes, from scripts; while nodes are killed."""
+"""`cairn console` on a pseudo-terminal, in pipes and in scripts, also while nodes are killed."""
 
 import json
 import os
@@ -32,14 +32,14 @@ def leader_row(node):
 
 
 def append(cluster, count):
-    """This many records, 20 in a batch."""
+    """Appends `count` records in batches of 20."""
     text = "".join(json.dumps({"n": n, "text": "x" * 100}) + "\n" for n in range(count))
     done = cluster.command("append", "--batch-records", "20", "-", input=text.encode())
     assert done.returncode == 0, done.stderr
 
 
 class ConsoleCase(Case):
-    """Tests of one class share a cluster that nobody hurts, unless the class says otherwise."""
+    """The tests of a class share one cluster. It stays healthy unless the class says otherwise."""
 
     @classmethod
     def setUpClass(cls):
@@ -65,11 +65,11 @@ class ConsoleCase(Case):
         return ",".join(node.peer for node in nodes)
 
     def console(self, *arguments, first=None, **options):
-        """Once, without a terminal."""
+        """Runs the console once, without a terminal."""
         return cairn("console", "--node", self.peers(first), *arguments, env=self.environment(), **options)
 
     def say(self, *commands, first=None):
-        """The text of commands, all of which must go well."""
+        """Runs commands that must succeed, and returns their output."""
         done = self.console(*(word for command in commands for word in ("-c", command)), first=first)
         self.assertEqual(done.returncode, OK, done.stderr.decode())
         return done.stdout.decode()
@@ -88,7 +88,7 @@ class ConsoleCase(Case):
         return made
 
     def interactive(self, first=None, **options):
-        """At its first prompt."""
+        """Starts a console and waits for its first prompt."""
         made = self.terminal(first=first, **options)
         made.expect(re.compile(r"n[123]> "))
         return made
@@ -231,7 +231,7 @@ class Terminals(ConsoleCase):
             terminal.expect(re.compile(r"members +metrics"))
             terminal.send(b"m" + TAB)
             terminal.expect("members ")
-            terminal.send(TAB + TAB)  # what all have in common, then all
+            terminal.send(TAB + TAB)  # completes the common prefix, then lists all choices
             terminal.expect(re.compile(r"n1 +n2 +n3"))
             terminal.send(b"2\r")
             terminal.expect("by n2;")
@@ -266,7 +266,7 @@ class Terminals(ConsoleCase):
             terminal.expect(MEMBERS_TABLE)
             self.assertNotIn("unknown command", terminal.text())
             terminal.expect(re.compile(r"n[123]> "))
-            # libedit shows the prompt a moment before it takes keys: until then Ctrl-D is the terminal's own.
+            # libedit shows the prompt just before it reads keys. Until then the terminal handles Ctrl-D.
             wait_until(lambda: terminal.settings() == (False, False), 20, "it takes keys")
             terminal.send(CTRL_D)
             self.assertEqual(terminal.wait(), OK)
@@ -338,10 +338,10 @@ class Terminals(ConsoleCase):
 
 
 class Kills(ConsoleCase):
-    """The leader is killed with -9 while a console looks through it."""
+    """The leader is killed with -9 while a console is connected to it."""
 
     def setUp(self):
-        # All at once: one of them alone may have no majority to become ready with.
+        # Start them together: one node alone may lack a majority and never become ready.
         away = [node for node in self.cluster if not node.alive()]
         for node in away:
             node.spawn()
@@ -382,7 +382,7 @@ class Kills(ConsoleCase):
         other = self.cluster.followers()[0]
         with self.interactive(first=other) as terminal:
             terminal.line("events --follow --kind leader --limit 1")
-            terminal.expect(f"{old.node_id} is the leader")  # the latest: from here on it follows
+            terminal.expect(f"{old.node_id} is the leader")  # the latest event; new ones follow
             old.kill()
             new = self.cluster.wait_leader(but=old)
             terminal.expect(f"{new.node_id} is the leader", 30)

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Processes die and stand still: kill -9 of the leader, a follower, all; SIGSTOP of the leader; a rolling restart."""
+"""Killed and paused processes: kill -9 of the leader, a follower or all; SIGSTOP of the leader; a rolling restart."""
 
 from rig.case import Case, ClusterCase, main, wait_until
 from rig.cluster import STREAM, Cluster
@@ -50,7 +50,7 @@ class Kills(ClusterCase):
 
 
 class Alone(Case):
-    """No load: a node that hears nobody can say nothing new, and takes nothing back."""
+    """Without load. An isolated node shows no new records, and still shows all old ones."""
 
     def test_a_node_that_comes_back_alone_shows_what_it_has_shown(self):
         with Cluster(self.dir) as cluster:
@@ -84,9 +84,9 @@ class Pauses(ClusterCase):
     least_terms = 2
 
     def test_a_leader_that_stood_still_shows_nothing_old(self):
-        """The checker finds a stale linearizable read of the woken leader; so does its append, taken for good."""
+        """The checker would detect a stale linearizable read or a wrongly acknowledged append on the resumed leader."""
         self.begin()
-        for share in (0.2, 1, 3, 3):  # of the longest election timeout, 1 s
+        for share in (0.2, 1, 3, 3):  # multiples of the longest election timeout, 1 s
             leader = self.cluster.wait_leader()
             leader.pause()
             self.load.wait_a_moment(share)

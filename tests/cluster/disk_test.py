@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Disks that are slow, hang, fail, fill up, lose what was not synced, or rot: on one node, or on all at once."""
+"""Disks that are slow, hang, fail, fill up, lose unsynced data or flip bits, on one node or on all."""
 
 from rig.case import ClusterCase, main, wait_until
 from rig.cluster import Cluster
@@ -15,14 +15,14 @@ HUNG_MS = 600_000
 
 
 class Syncs(ClusterCase):
-    """A preloaded library of ours makes fdatasync slow, hang or fail, on one node at a time."""
+    """The sync shim makes fdatasync slow, hang or fail, on one node at a time."""
 
     def begin_with_shims(self):
         self.shims = Shims(self.dir)
         self.begin(Cluster(self.dir, self.size, self.args, environment=self.shims.environment))
 
     def test_a_slow_disk(self):
-        """Of a follower: the others continue without it. Of the leader: slow, or handed over, but right."""
+        """The cluster continues without a slow follower. A slow leader stays correct, or transfers leadership."""
         self.begin_with_shims()
         for milliseconds in (50, 400, 2000):
             for pick in ("follower", "leader"):
@@ -35,14 +35,14 @@ class Syncs(ClusterCase):
         self.conclude()
 
     def test_a_hung_disk(self):
-        """A sync that never returns: the others continue, also when it was the leader's."""
+        """A sync never returns. The other nodes continue, even if it happens on the leader."""
         self.begin_with_shims()
         for pick in ("follower", "leader"):
             node = self.cluster.wait_leader() if pick == "leader" else self.rng.choice(self.cluster.followers())
             self.shims.say(node, f"slow .store {HUNG_MS}")
             self.load.wait_progress(60, f"appends while a sync of the {pick} hangs")
             self.shims.say(node, "ok")
-            self.kill(node)  # what hangs stays hanging
+            self.kill(node)  # the sync would never return
             self.restart(node)
             self.load.wait_progress(5, "appends through it after a restart", via=node)
         self.assertGreaterEqual(len(self.load.terms), 2, "a leader with a hung disk did not step down")
@@ -72,10 +72,10 @@ class FullDisk(ClusterCase):
         super().setUp()
 
     def test_of_the_leader(self):
-        """Appends are refused or another one leads; nothing acknowledged is lost; it all works again with room."""
+        """Appends are refused or the leader changes. No acknowledged record is lost, and appends resume with space."""
         disks = self.dir / "disks"
         with tmpfs(disks, 96) as disk:
-            full = disk / "n1"  # begins the cluster, so it leads
+            full = disk / "n1"  # creates the cluster, so it is the leader
             place = lambda node_id: full if node_id == "n1" else self.dir / node_id  # noqa: E731
             try:
                 self.begin(Cluster(self.dir, self.size, self.args, place=place))
@@ -99,11 +99,11 @@ class FullDisk(ClusterCase):
                 while file.write(b"x" * 65536):
                     pass
             except OSError:
-                pass  # full, as wanted
+                pass  # the disk is full
 
 
 class PowerCut(ClusterCase):
-    """The disks as they are at one moment, without what the kernel had not written: copies of loop images."""
+    """A power cut is a copy of the loop images, which lacks what the kernel has not written yet."""
 
     def setUp(self):
         skip_unless_root()
@@ -139,7 +139,7 @@ class PowerCut(ClusterCase):
 
 
     def test_disks_that_lie_would_be_caught(self):
-        """Nothing is synced, then the power fails: if the verdict were clean, these tests would prove nothing."""
+        """With syncs disabled, a power cut must lose data. Otherwise these tests would prove nothing."""
         shims = Shims(self.dir)
         self.images = Images(self.dir)
         self.addCleanup(self.images.unmount_all)
@@ -167,7 +167,7 @@ class Rot(ClusterCase):
     args = ("--segment-bytes", "65536", "--scrub-interval", "2s")
 
     def test_a_flipped_bit_in_a_sealed_segment_of_a_follower(self):
-        """It is never served and never spread, and the follower repairs it."""
+        """The damage is never served or replicated, and the follower repairs it."""
         self.begin()
         self.load.wait_progress(400, "enough for several segments")
         follower = self.rng.choice(self.cluster.followers())

@@ -6,7 +6,7 @@ import os
 import resource
 import subprocess
 
-import rig  # noqa: F401 (where the package harness is)
+import rig  # noqa: F401 (adds the package harness to the path)
 from harness import mounts
 from harness.case import bin_dir
 from harness.node import Node, cairn

@@ -25,7 +25,7 @@ def environment(nodes, **more):
 @unittest.skipUnless(NODE.exists(), "run scripts/setup --test")
 class Conformance(Case):
     def run_suite(self, nodes, pattern="."):
-        """How many tests have passed, and the others with their milliseconds and messages."""
+        """Returns the number of passed tests, and the failed ones with their durations and messages."""
         report = self.dir / "report.json"
         report.unlink(missing_ok=True)
         subprocess.run([NODE, "node_modules/vitest/vitest.mjs", "run", "--no-cache", "--testTimeout=60000",
@@ -54,7 +54,7 @@ class Conformance(Case):
 @unittest.skipUnless(NODE.exists(), "run scripts/setup --test")
 class LeaderIsKilled(Case):
     def run_script(self, name):
-        """The script kills the first of NODES, and says so."""
+        """The script kills the first of NODES, and reports that."""
         port, = free_ports("127.0.0.1", 1)
         args = ("--cors-origin", f"http://127.0.0.1:{port}", "--election-ms", "1500")
         cluster = self.enterContext(Cluster(self.dir, 3, args)).start()

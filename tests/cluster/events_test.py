@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""What operators are told while it happens: GET /v1/events of real nodes, one of which is killed with -9."""
+"""GET /v1/events on real nodes, one of which is killed with -9."""
 
 import http.client
 import json
@@ -10,7 +10,7 @@ from rig.cluster import Cluster
 
 
 class Stream:
-    """Reads a stream of events in a thread; what has come so far is in `events` (pairs of kind and data)."""
+    """Reads an event stream in a thread, and collects (kind, data) in `events`."""
 
     def __init__(self, address, target, last_event_id=None):
         host, port = address
@@ -90,7 +90,7 @@ class Events(Case):
             self.assertEqual(again["fields"]["clean"], "false")
             watchers[0].wait("reachability", node=leader.node_id, state="alive")
 
-            # Who connects again, to the same node (ids are its own), continues where it was.
+            # A client that reconnects to the same node resumes after its last event. Ids are per node.
             last_id = watchers[0].last_id
             watchers[0].close()
             seen = {data["id"] for _, data in watchers[0].events}
@@ -120,7 +120,7 @@ class Events(Case):
                 self.assertTrue(any("n2" in change.get(role, "") for change in changes), changes)
             self.assertEqual([event["id"] for event in told],
                              sorted((event["id"] for event in told), key=lambda text: int(text.rsplit(".", 1)[1])))
-            # Another node tells the same about it, and says nothing when there is no such node.
+            # Another node returns the same events for it. An unknown node is an error.
             other = cluster.followers()[0]
             answer = other.ask(f"/v1/events?follow=false&node={leader.node_id}")
             self.assertEqual(answer["node"], leader.node_id)

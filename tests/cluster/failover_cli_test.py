@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""What a stranger tries first: `cairn append` is at work, the leader is killed with -9, every record is there once.
-Likewise `cairn bench`, which counts what was lost."""
+"""The leader is killed with -9 during `cairn append`, and every record is stored once. The same for `cairn bench`,
+which counts lost records."""
 
 import json
 import subprocess
@@ -46,7 +46,7 @@ class AppendSurvives(Case):
                 self.assertEqual(read_values(node.http_address), expected, node.node_id)
 
     def test_told_of_the_leader_alone(self):
-        """It has learnt the others by then."""
+        """The client has discovered the other nodes by then."""
         self.run_append(lambda cluster: cluster.wait_leader(), kills=2)
 
     def test_told_of_a_follower(self):
@@ -57,7 +57,7 @@ class BenchSurvives(Case):
     def test_it_goes_on_at_another_node_and_counts_what_failed(self):
         with Cluster(self.dir, 3).start() as cluster:
             leader = cluster.wait_leader()
-            # The leader first: all connections are its.
+            # The leader comes first, so all connections go to it.
             servers = ",".join([leader.http, *(node.http for node in cluster if node is not leader)])
             command = [bin_dir() / "cairn", "--server", servers, "bench", "append", "-c", "4", "-d", "12",
                        "--warm-up", "0", "-o", "json"]

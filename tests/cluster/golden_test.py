@@ -72,7 +72,7 @@ def answer_to(api, method, target, body, headers):
 
 
 def write_archive():
-    """Each command is there three times: cleaned, in a checkpoint, and only in the log of the killed node."""
+    """Each command occurs three times: cleaned, in a checkpoint, and only in the log of the killed node."""
     with tempfile.TemporaryDirectory() as name, Node(Path(name) / "data", args=ARGS).start() as node:
         folder, api = Path(name), Streams(node)
         requests = write_and_restore(node, "cleaned")
@@ -114,10 +114,10 @@ def known_part(now, then):
 class Golden(Case):
     def check(self, folder):
         recorded = json.loads((folder / "answers.json").read_text())
-        clocks = Clocks(folder)  # or keys, events and records would have expired
+        clocks = Clocks(folder)  # otherwise keys, events and records would have expired
         clocks.write("n1", f"{recorded['time'] + 2 - int(time.time()):+}s")
         with Node(folder / "data", args=ARGS, env=clocks.environment("n1")) as node:
-            for life in range(2):  # the second reads what this build has written on top
+            for life in range(2):  # the second run reads what this build has added
                 verified = cairn("verify", node.directory)
                 self.assertEqual(verified.returncode, 0, verified.stdout + verified.stderr)
                 api = Streams(node.start())

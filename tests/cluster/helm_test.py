@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The Helm chart: valid objects, and the life of its pods rehearsed with real processes (rig/pods.py)."""
+"""The Helm chart renders valid objects, and its pods work when run as real processes (rig/pods.py)."""
 
 import contextlib
 import json
@@ -55,7 +55,7 @@ class Chart(Case):
 class Rehearsal(Case):
     def setUp(self):
         super().setUp()
-        self.addCleanup(os.umask, os.umask(0o022))  # pods are another user
+        self.addCleanup(os.umask, os.umask(0o022))  # pods run as another user
         self.release = self.enterContext(Release(self.dir, self.enterContext(Network(5))))
         self.credentials = []
         self.sent = 0
@@ -85,7 +85,7 @@ class Rehearsal(Case):
 
     @contextlib.contextmanager
     def load(self):
-        """One `cairn append` works all the time. Afterwards each of its lines must be there once, in order."""
+        """Runs one `cairn append` throughout. Afterwards each of its lines must be stored once, in order."""
         writer = subprocess.Popen(self.client("--timeout", "5", "append", "-q"), stdin=subprocess.PIPE, bufsize=0,
                                   env=clean_environment())
         self.addCleanup(writer.kill)

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The same append is sent again and again over kill -9 of leaders, restarts, rolls and trims: one offset."""
+"""An append keeps its offset when it is retried across killed leaders, restarts, new segments and trims."""
 
 import json
 import subprocess
@@ -18,7 +18,7 @@ PATIENCE_S = 60
 
 class SentAgain(Case):
     def until_stored(self, cluster, identity, text):
-        """What any node says in the end."""
+        """Retries on any node until one gives a definite response."""
         found = []
 
         def stored():
@@ -68,7 +68,7 @@ class SentAgain(Case):
                 for node in cluster:
                     node.wait_ready()
                 again()
-            for _ in range(120):  # ten segments, of which the first ones go
+            for _ in range(120):  # ten segments; the first ones are trimmed
                 self.until_stored(cluster, {}, "x" * 5000)
             wait_until(lambda: all(((node.ask(STREAM) or {}).get("lowest_offset") or 0) > number["offset"]
                                    for node in cluster), PATIENCE_S, "the first records are trimmed everywhere")

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""What one node tells of another and of all of them over HTTP, while one is dead."""
+"""A node answers HTTP queries about other nodes, also while one is down."""
 
 import time
 
@@ -7,7 +7,7 @@ from rig.case import Case, main, wait_until
 from rig.cluster import Cluster, Member
 
 NODES = ["n1", "n2", "n3"]
-ASKED_S = 3  # a node that does not answer costs no more; generous below, since the machine may be busy
+ASKED_S = 3  # the timeout for a silent node; the checks allow more, because the machine may be busy
 
 
 def kinds_of(answer):
@@ -58,7 +58,7 @@ class Inspect(Case):
             problem = self.get(n1, "/v1/actors?node=n9", 404)
             self.assertIn("n9", problem["detail"])
 
-            cluster["n3"].pause()  # it holds its links, and says nothing
+            cluster["n3"].pause()  # its links stay open, but it does not answer
             begun = time.monotonic()
             silent = self.get(n1, "/v1/actors?cluster=true")["nodes"]
             took_s = time.monotonic() - begun

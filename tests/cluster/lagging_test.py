@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Followers that are far behind: killed while they get the log's start (known bug 38), or standing still (57)."""
+"""Followers that are far behind: killed while they receive a snapshot (known bug 38), or paused (57)."""
 
 import json
 import random
@@ -15,19 +15,19 @@ from harness.workload import RECORDS
 
 
 def bench(cluster, *arguments):
-    """`cairn bench append`, told of the leader alone."""
+    """`cairn bench append` with only the leader's address."""
     command = [bin_dir() / "cairn", "--server", cluster.wait_leader().http, "bench", "append", "--warm-up", "0",
                "-o", "json", *arguments]
     return subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
                             env=clean_environment())
 
 
-# No election but those that are asked for, on a machine that is busy with anything.
+# A long timeout prevents accidental elections on a busy machine.
 PATIENT = ("--election-ms", "2000")
 
 
 def fact(node, name):
-    """Of the log, by the node's own word; -1 when it says nothing."""
+    """The end of the log as this node reports it, or -1 if it does not answer."""
     return (node.ask(STREAM) or {}).get(name, -1)
 
 
@@ -66,7 +66,7 @@ class Snapshots(Lagging):
                 wait_until(lambda: fact(cluster.wait_leader(), "lowest_offset") > known, 60,
                            "what the follower lacks is trimmed")
                 follower.spawn()
-                threading.Event().wait(rng.uniform(0, 0.5))  # until about when it has all; no verdict depends on it
+                threading.Event().wait(rng.uniform(0, 0.5))  # about as long as the copy takes; no check depends on it
                 follower.kill()
                 verified = cairn("verify", follower.directory)
                 self.assertEqual(verified.returncode, 0, verified.stdout + verified.stderr)
@@ -81,7 +81,7 @@ class Snapshots(Lagging):
 
     @staticmethod
     def same_records(cluster):
-        """From each node what all still have; None while one of them is trimming (each for itself)."""
+        """Reads the records that all nodes still have from each node. Returns None while one is trimming."""
         lowest = max(fact(node, "lowest_offset") for node in cluster)
         pages = []
         for node in cluster:

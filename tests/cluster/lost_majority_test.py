@@ -24,7 +24,7 @@ def append(node, value):
 
 
 def stop_and_damage(node, segment_bytes):
-    """One bit in the middle of an old segment, which a start does not read."""
+    """Flips a bit in the middle of an old segment, which the node does not read at startup."""
     api = Streams(node)
     for number in range(40):
         value = f"<{number}>".ljust(segment_bytes // 13)
@@ -73,7 +73,7 @@ class LostMajority(Case):
         self.assertEqual([record["value"] for record in page["records"]], values)
 
     def assert_outlives(self, survivor, values):
-        """The new members have everything, and work without the node that they came from."""
+        """The new members have all records, and work without the recovered node."""
         self.cluster.wait_voters(self.cluster.nodes)
         append(survivor, "grown")
         for node in self.cluster:

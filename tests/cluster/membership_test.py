@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Nodes come and go under load: added, removed, replaced, killed half-way; a wiped one under its old id is refused."""
+"""Nodes are added, removed, replaced and killed during a join, under load. A wiped node cannot reuse its id."""
 
 import shutil
 
@@ -52,7 +52,7 @@ class Churn(ClusterCase):
         self.conclude()
 
     def test_a_wiped_node_under_its_old_id_is_refused(self):
-        """It may have acknowledged what it no longer has; it must not vote, and it must say what to do."""
+        """A wiped node may have lost acknowledged records. It must not vote, and must tell the operator what to do."""
         self.begin()
         follower = self.cluster.followers()[0]
         self.kill(follower)
@@ -69,7 +69,7 @@ class Churn(ClusterCase):
         self.conclude()
 
     def test_a_node_that_never_starts_does_not_count(self):
-        """Failed is a state, not a removal; a joiner that dies before it has caught up blocks nothing."""
+        """A failed node stays a member. A node that dies before it has caught up blocks nothing."""
         self.begin()
         new = self.cluster.make()
         new.spawn()

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""The metrics of three nodes: promtool has nothing to say against them, Debian's Prometheus scrapes them, and they
-tell where the time of an append goes."""
+"""The metrics of three nodes: promtool accepts them, Prometheus scrapes them, and they show the latency of each stage
+of an append."""
 
 import json
 import os
@@ -24,7 +24,7 @@ SAMPLE = re.compile(r'^([a-z_]+)(?:\{(.*)\})? ([-+.e0-9A-Za-z]+)$')
 
 
 def program(name):
-    """A program of Debian's package prometheus: where scripts/setup --test has put it, or installed."""
+    """Finds a program of Debian's prometheus package, from scripts/setup --test or installed."""
     found = cache_dir() / "prometheus" / name
     if os.access(found, os.X_OK):
         return str(found)
@@ -88,7 +88,7 @@ class Metrics(Case):
             self.judge("# TYPE a_wrong_ms counter\na_wrong_ms 1\n")
 
     def test_stages_of_appends(self):
-        """Every append is in every stage, on the leader; a follower counts what it has sent on."""
+        """The leader counts every append in every stage. A follower counts the appends that it forwards."""
         with Cluster(self.dir, 3).start() as cluster:
             leader = cluster.leader()
             follower = next(node for node in cluster if node is not leader)
@@ -108,7 +108,7 @@ class Metrics(Case):
                 self.assertEqual(of_stage(there, "count", stage), APPENDS, stage)
                 self.assertGreater(of_stage(there, "sum", stage), 0)
             self.assertGreaterEqual(of_stage(there, "sum", "total"), of_stage(there, "sum", "forward"))
-            # What happens within the commit takes no longer than it, and the whole is no less than its parts.
+            # A stage within the commit is no longer than the commit, and the total is at least the sum of its parts.
             self.assertGreaterEqual(grown("sum", "commit"), grown("sum", "replicate"))
             self.assertGreater(grown("sum", "total"), 0)
             self.note("of %d appends at the leader, mean us: %s" % (2 * APPENDS, ", ".join(
@@ -171,7 +171,7 @@ class Metrics(Case):
             self.assertEqual(leads[0]["value"][1], "1")
             self.assertEqual(query('count(process_start_time_seconds{job="cairn"})')[0]["value"][1], "3")
             self.assertEqual(query('ALERTS{severity="critical"}'), [])
-            # Every series of one node, as Prometheus counts them: bounded.
+            # The number of series per node is bounded.
             series = query('max(scrape_samples_scraped{job="cairn"})')
             self.note(f"{series[0]['value'][1]} samples a scrape, "
                       f"{float(query('max(scrape_duration_seconds)')[0]['value'][1]) * 1e3:.1f} ms")
@@ -185,7 +185,7 @@ class Metrics(Case):
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
 
     def test_everything_is_documented(self):
-        """docs/metrics.md names every family that there is, and the alerts use no other."""
+        """docs/metrics.md lists every metric family, and the alerts use only those."""
         said = (REPOSITORY / "docs" / "metrics.md").read_text()
         documented = set(re.findall(r"`((?:cairn|process|caf)_[a-z_]+)", said))
         with Cluster(self.dir, 2).start() as cluster:

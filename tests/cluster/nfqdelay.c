@@ -1,11 +1,10 @@
 // nfqdelay QUEUE DELAY_MS JITTER_MS LOSS_PCT DUPLICATES_PCT SEED
 //
-// Holds every packet of one netfilter queue of this network namespace for DELAY_MS to DELAY_MS + JITTER_MS, then
-// lets it go; packets overtake each other. A given share is lost, or arrives twice. It stands in for the
-// kernel's netem, which many kernels do not have.
+// Delays each packet of a netfilter queue in this network namespace by DELAY_MS to DELAY_MS + JITTER_MS, which also
+// reorders them. Drops or duplicates the given percentages. It replaces netem, which many kernels lack.
 //
-// Use it where packets come in: one that is held on its way out still counts against the sender's socket.
-//   iptables -A INPUT -m mark --mark 7777 -j ACCEPT        (the second copies: they are not queued again)
+// Use it for incoming packets, because a delayed outgoing packet still fills the sender's socket buffer.
+//   iptables -A INPUT -m mark --mark 7777 -j ACCEPT        (duplicates are not queued again)
 //   iptables -A INPUT -s PEER -j NFQUEUE --queue-num QUEUE
 
 #define _GNU_SOURCE
@@ -27,7 +26,7 @@ enum { max_held = 65536, copy_mark = 7777 };
 
 struct held {
   double due_ms;
-  uint32_t id;  // they grow, so they decide between equal times
+  uint32_t id;  // increasing, so it breaks ties
 };
 
 static struct held heap[max_held];
@@ -74,7 +73,7 @@ static uint32_t sum_words(const unsigned char* bytes, size_t size, uint32_t sum)
   return sum;
 }
 
-// Packets between namespaces of one machine often carry a checksum that nobody has finished.
+// Packets between namespaces of one machine often have an incomplete checksum.
 static void finish_tcp_checksum(unsigned char* packet, size_t size) {
   const struct iphdr* ip = (const struct iphdr*)packet;
   const size_t head = (size_t)ip->ihl * 4;
@@ -92,7 +91,7 @@ static void send_again(unsigned char* packet, size_t size) {
   if (size < sizeof(struct iphdr) || raw_socket < 0) return;
   finish_tcp_checksum(packet, size);
   struct sockaddr_in to = {.sin_family = AF_INET, .sin_addr = {((struct iphdr*)packet)->daddr}};
-  // A copy that does not get away is one duplicate less.
+  // If the send fails, there is just one duplicate fewer.
   if (sendto(raw_socket, packet, size, 0, (struct sockaddr*)&to, sizeof to) < 0 && errno == EMSGSIZE) return;
 }
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Somebody puts an older copy of a voter's data directory in its place: nodes that notice stop serving and say why."""
+"""A voter's data directory is replaced by an older copy. Nodes that notice stop serving and say why."""
 
 import shutil
 
@@ -79,7 +79,7 @@ class OlderCopies(Case):
         self.cluster.wait_leader(but=leader)
         self.append(old, 5)
         leader.spawn().wait_listening()
-        # The leader of the others may notice it as well. Then it stops, too: people decide whose records count.
+        # The new leader may notice too, and also stop. An operator must decide whose records count.
         self.assert_stopped_serving(leader, "were lost")
 
 

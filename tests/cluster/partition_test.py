@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-"""Networks that break: each node is a host of its own (network namespaces), the clients reach them all.
+"""Network faults. Each node has its own network namespace, and the clients reach all nodes.
 
-Partitions in both directions and in one, chains and rings of majorities, delay with loss and duplicates. A minority
-must not acknowledge, must not answer a linearizable read, and the checker sees all that it says meanwhile.
+Covers one-way and two-way partitions, chains and rings of majorities, and delay with loss and duplicates. A minority
+must not acknowledge appends or answer linearizable reads. The history checker sees all its responses.
 """
 
 from rig.case import ClusterCase, main, wait_until
@@ -25,7 +25,7 @@ class PartitionCase(ClusterCase):
         return int(node.node_id[1:])
 
     def wait_majority_writes(self, nodes, what):
-        """Each of the nodes takes appends again."""
+        """Waits until each of the nodes accepts appends again."""
         for node in nodes:
             self.load.wait_progress(5, f"{what}: appends through {node.node_id}", via=node)
 
@@ -47,7 +47,7 @@ class Partitions(PartitionCase):
         self.conclude()
 
     def assert_serves_nothing_new(self, node):
-        """A node without a majority says so, and a certain refusal is never stored (the checker looks)."""
+        """A node without a majority refuses requests. The checker verifies that rejected appends are never stored."""
         with node.client(30) as client:
             def refused():
                 entry, response = append(client, self.history, [f"alone/{len(self.history.appends)}"], timeout_ms=2000)
@@ -76,8 +76,8 @@ class Partitions(PartitionCase):
         self.conclude()
 
     def test_one_that_is_removed_while_it_is_cut_off_disturbs_nobody(self):
-        """It never heard of its removal, stands for election when it is back, and is not listened to (known bug 18)."""
-        # No election by chance, on a machine that is busy with anything.
+        """A node that missed its removal stands for election when it returns, and is ignored (known bug 18)."""
+        # A long timeout prevents accidental elections on a busy machine.
         self.args = (*self.args, "--election-ms", "1500")
         self.begin_on_network()
         leader = self.cluster.wait_leader()
@@ -116,7 +116,7 @@ class Partitions(PartitionCase):
 
 class OneWay(PartitionCase):
     def test_hosts_that_hear_but_are_not_heard(self):
-        """Both directions of it, for the leader and for a follower; terms stay bounded."""
+        """Each direction, for the leader and for a follower. The term stays bounded."""
         self.begin_on_network()
         first_term = self.cluster.describe()["term"]
         for deaf in (True, False):
@@ -206,7 +206,7 @@ class LargePackets(PartitionCase):
             cluster.wait_voters([node.node_id for node in cluster])
 
     def test_a_leader_whose_large_packets_are_lost_is_replaced(self):
-        """Its heartbeats arrive, so nobody misses it, and its entries do not."""
+        """The leader's heartbeats arrive but its entries do not, so no follower times out."""
         self.begin_on_network()
         leader = self.cluster.wait_leader()
         others = [node for node in self.cluster if node is not leader]
@@ -227,7 +227,7 @@ class LargePackets(PartitionCase):
 
 
 class Alone(PartitionCase):
-    """The same machinery with one node: what is left when the others are missing."""
+    """The same checks with a single node."""
 
     size = 1
 

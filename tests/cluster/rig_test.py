@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""What the rig does to nodes is what it says, and what it looks for is found."""
+"""Tests the rig itself: its faults take effect, and its checks find planted errors."""
 
 import shutil
 import struct
@@ -7,7 +7,7 @@ import subprocess
 import sys
 import time
 
-import rig  # noqa: F401 (where the package harness is)
+import rig  # noqa: F401 (adds the package harness to the path)
 from harness.history import History
 from harness.node import Node
 from harness.workload import append
@@ -15,7 +15,7 @@ from rig.case import Case, main
 from rig.clocks import Clocks
 from rig.replicas import differences, frames_of
 
-# What a program sees of its clocks, as it runs: one line per question.
+# Prints the clocks of a running process, one line per query.
 WATCH = """
 import ctypes, select, sys, time
 libc = ctypes.CDLL(None, use_errno=True)
@@ -31,7 +31,7 @@ for line in sys.stdin:
     print(eval(line), flush=True)
 """
 
-# Each waits until a time of the wall clock: how far a jump would carry it nobody knows.
+# Each of these waits for a wall clock time, which a jump would break.
 WALL_WAITS = {
     "a condition variable": "libc.pthread_cond_timedwait(b(64), b(64), b(16))",
     "a condition variable that names the clock": "libc.pthread_cond_clockwait(b(64), b(64), 0, b(16))",
@@ -70,7 +70,7 @@ class ClockShim(Case):
         self.addCleanup(self.watched.end)
 
     def wall_ns(self):
-        """How far the wall clock of the process is from this one's: within what the question took."""
+        """The offset of the process's wall clock from this one, within the duration of the query."""
         before = time.time_ns()
         there = self.watched.ask("time.time_ns()")
         return there - time.time_ns(), there - before
@@ -98,7 +98,7 @@ class ClockShim(Case):
             before = time.monotonic_ns()
             there = self.watched.ask("time.monotonic_ns()")
             self.assertTrue(before <= there <= time.monotonic_ns(), words)
-            # One that is due since long ago fires at once, whatever the wall clock has done since.
+            # An overdue timer fires at once, whatever the wall clock does.
             self.assertTrue(self.watched.ask("timer(1, 0, 1)"), f"{words}: an absolute timer does not fire")
             self.assertTrue(self.watched.ask("timer(0, 0, 1000000)"), f"{words}: a timer does not fire")
 
@@ -113,7 +113,7 @@ class ClockShim(Case):
 
 
 def flip(within):
-    """Another bit at this byte of a frame in the middle of the first segment."""
+    """Flips a bit at this byte of a frame in the middle of the first segment."""
     def change(log):
         path = min(log.glob("*.store"))
         data = bytearray(path.read_bytes())
@@ -125,7 +125,7 @@ def flip(within):
     return change
 
 
-# What may not be: one bit, or one file.
+# Differences that the check must find: one bit, or one file.
 HARM = {
     "a byte of a payload": flip(64 + 500),
     "a payload's stated checksum": flip(16),
@@ -139,12 +139,12 @@ HARM = {
     "a codec": flip(61),
     "the last segment is gone": lambda log: max(log.glob("*.store")).unlink(),
 }
-# What belongs to each node alone: the checksum that ties the header to the file, and how much was durable by then.
+# These may differ between nodes: the header checksum, which depends on the file, and the durable position.
 NO_HARM = {"a header's checksum": flip(0), "a durable position": flip(56)}
 
 
 class Replicas(Case):
-    """One log three times stands for three replicas, one of them hurt."""
+    """Three copies of one log stand for three replicas. One is damaged."""
 
     def setUp(self):
         super().setUp()

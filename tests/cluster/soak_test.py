@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
 """soak_test.py [--minutes M] [--seed S] [--nodes N] [--only FAULT,FAULT]
 
-Every fault of rig/faults.py, in an order drawn from a seed that is printed, under a gentle load on every node, with a
-mended cluster between any two. In the end the whole history is judged. A run that acknowledged fewer than 1,000
-appends or saw no change of leader proves nothing, and fails.
+Injects the faults of rig/faults.py in random order, under light load on every node, and prints the seed. The cluster is
+repaired after each fault, and the whole history is checked at the end. A run with fewer than 1,000 acknowledged appends
+or without a change of leader proves nothing, and fails.
 """
 
 import argparse
@@ -40,7 +40,7 @@ class Soak(ClusterCase):
         begun = time.monotonic()
         deck, number = [], 0
         while time.monotonic() - begun < options.minutes * 60:
-            if not deck:  # each once before any comes again
+            if not deck:  # use every fault once before repeating any
                 deck = self.rng.sample(names, len(names))
             name = deck.pop()
             number += 1

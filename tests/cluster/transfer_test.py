@@ -1,18 +1,18 @@
 #!/usr/bin/env python3
-"""Leadership transferred under load, also to those that cannot take it (known bug 56)."""
+"""Leadership transfers under load, also to nodes that cannot accept them (known bug 56)."""
 
 from rig.case import ClusterCase, main, wait_until
 
 
 class Transfers(ClusterCase):
-    # No election but those that are asked for, on a machine that is busy with anything.
+    # A long timeout prevents accidental elections on a busy machine.
     args = (*ClusterCase.args, "--election-ms", "2000")
 
     def transfer(self, target, wait_s=5):
         return self.cluster.command("cluster", "transfer-leader", target, "--wait", str(wait_s), timeout_s=60)
 
     def assert_stays(self, leader, why):
-        """Appends continue, under the same leader; a transfer that was given up costs no term."""
+        """After an abandoned transfer, appends continue with the same leader and term."""
         self.load.wait_progress(20, f"appends after the transfer to {why} was given up")
         self.assertIs(self.cluster.wait_leader(), leader)
 
@@ -30,7 +30,7 @@ class Transfers(ClusterCase):
         self.conclude()
 
     def test_to_one_that_cannot_take_it(self):
-        """Dead, standing still, nobody: it is given up and said, and appends continue."""
+        """A transfer to a dead, paused or unknown node fails with an error, and appends continue."""
         self.begin()
         leader = self.cluster.wait_leader()
         follower = self.rng.choice(self.cluster.followers())

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Rolling upgrades and rollbacks under load, and what is refused once the cluster version has risen.
 
-CAIRN_OLD_BIN_DIR   programs of cluster version OLD. Without it, this build plays them, held at that version.
+CAIRN_OLD_BIN_DIR   programs of cluster version OLD. Without it, this build is used, limited to that version.
 """
 
 import itertools
@@ -144,7 +144,7 @@ class Upgrades(ClusterCase):
         self.assertEqual(n3.spawn().wait(60), 1)
         self.assertIn("version", n3.output())
 
-        # This directory has missed the rise, so only the other members can refuse it.
+        # This directory missed the version change, so only the other members can refuse it.
         n3.directory = self.dir / "before"
         n3.spawn()
         wait_until(lambda: f"version {NEW}" in n3.output(), 60, self.cluster.said)

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-"""docker-compose.yml as it is: three containers lose a node, then a link, and no record that was acknowledged.
+"""Runs docker-compose.yml unchanged. The three containers lose a node, then a link, but no acknowledged record.
 
-CAIRN_COMPOSE is the command line of compose v2 (scripts/test --compose sets it). The project, the subnet and the host
-address of the ports are this test's own, so that a cluster that runs here already is left alone.
+CAIRN_COMPOSE is the command for compose v2 (scripts/test --compose sets it). The test uses its own project, subnet and
+host address, so it does not disturb a running cluster.
 """
 
 import json
@@ -84,7 +84,7 @@ def leader_among(nodes):
 
 
 class Writer(threading.Thread):
-    """Appends records one by one at its node, at the next one when that does not answer; notes what was said."""
+    """Appends single records to one node, moves to the next if it does not answer, and records the responses."""
 
     def __init__(self, number):
         super().__init__(daemon=True)
@@ -171,7 +171,7 @@ def cut_leader_off(load):
 
 
 def check_records(acknowledged):
-    """Every node has the same log, and every acknowledged record where it was said to be, once."""
+    """Every node has the same log, with each acknowledged record once and at its acknowledged offset."""
     end = wait_until(lambda: same_end(), 60, lambda: f"all nodes at the same end: {[described(n) for n in NODES]}")
     logs = {}
     for node in NODES:

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Strangers, subjects with few permissions and thieves of tokens try to get more than the policy gives."""
+"""Anonymous clients, subjects with few permissions and stolen tokens get no more than the policy allows."""
 
 import json
 

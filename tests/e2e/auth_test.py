@@ -50,7 +50,7 @@ class Tokens(SecureCase):
             **{f"changed claims {i}": re.sub(r"\..*\.", f".{claims}.", token) for i, token in enumerate(good)}}
         said = ""
         for name, token in bad.items():
-            answer = node.get(RECORDS, bearer(token), name="admin")  # the certificate does not save it
+            answer = node.get(RECORDS, bearer(token), name="admin")  # a valid certificate does not help
             self.assertEqual((answer.status, answer.json().get("code")), (401, "unauthenticated"), name)
             self.assertIn("invalid_token", answer.headers["www-authenticate"])
             said += answer.body.decode()

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The command line client as people use it: help, exit codes, pipes, terminals, restarts under its feet."""
+"""The command line: help, exit codes, pipes, terminals, and restarts of the node."""
 
 import fcntl
 import json
@@ -32,7 +32,7 @@ def request_waits_at(port):
     """Whether bytes have arrived at this TCP port that its process has not read."""
     with open("/proc/net/tcp") as table:
         rows = [line.split() for line in table][1:]
-    # Address and port in hexadecimal digits; "to be sent:to be read".
+    # Address and port are hexadecimal. The queue sizes are "send:receive".
     return any(int(row[1].split(":")[1], 16) == port and row[3] == ESTABLISHED and int(row[4].split(":")[1], 16) > 0
                for row in rows)
 
@@ -164,7 +164,7 @@ class Commands(Case):
             wait_until(lambda: read_values(self.node.http_address) == list(range(end)), 30, f"{end} records")
         process.kill()
         process.wait()
-        # The same input again, which comes in other pieces.
+        # The same input again, split differently.
         process = run()
         write(process, 0, 12)
         wait_until(lambda: read_values(self.node.http_address) == list(range(12)), 30, "12 records")
@@ -187,8 +187,7 @@ class Commands(Case):
         file.write_text(lines_of(150_000))
         master, slave = pty.openpty()
         fcntl.ioctl(slave, termios.TIOCSWINSZ, struct.pack("HHHH", 40, 100, 0, 0))
-        # Work that is done in a moment shows no bar, and a fast machine would do all of this in one. So the node
-        # holds the first request back until the work has begun longer ago than that moment.
+        # A fast command shows no progress bar. So the node delays the first request until the bar is due.
         self.node.pause()
         process = start_cairn("-s", self.node.url, "append", "--batch-records", "500", file, stderr=slave, stdout=slave,
                               stdin=subprocess.DEVNULL)
@@ -226,7 +225,7 @@ class Commands(Case):
         self.assertEqual(process.wait(60), OK, shown)
 
     def drain(self, descriptor, until=None):
-        """What comes until the other side is closed, or until this has come."""
+        """Reads until the other side closes, or until `until` arrives."""
         pieces = []
         while select.select([descriptor], [], [], 60)[0]:
             if until is not None and until in b"".join(pieces):

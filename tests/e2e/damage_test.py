@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Damaged files: found by `cairn verify` and by the node, never served, never cut away; an index is only a cache."""
+"""`cairn verify` and the node find damaged files. Damage is never served or truncated, and indexes are rebuilt."""
 
 import os
 import random
@@ -17,7 +17,7 @@ SEGMENT_BYTES = 1 << 16
 
 
 def base_offset(store):
-    """Of the first record of a segment, as the header of its store file says."""
+    """The offset of a segment's first record, from the header of its store file."""
     return struct.unpack_from("<Q", store.read_bytes(), 32)[0]
 
 
@@ -47,7 +47,7 @@ class Damage(Case):
         return self.dir / name
 
     def flip(self, path, needle):
-        """One bit inside the given bytes of a file; their position."""
+        """Flips a bit inside the given bytes of a file, and returns their position."""
         content = bytearray(path.read_bytes())
         at = content.index(needle) + len(needle) // 2
         content[at] ^= 0x10
@@ -72,7 +72,7 @@ class Damage(Case):
                 how = "serves the rest"
                 node.kill()
         for file, content in before.items():
-            content = content.rstrip(b"\0")  # a leader writes an entry of its own behind what is there
+            content = content.rstrip(b"\0")  # a new leader appends its own entry after the existing data
             now = file.read_bytes()
             self.assertEqual(now[:len(content)], content, f"{file.name} was changed or cut")
         self.note(f"bit in record {bad_offset}, {path.name} at {at}: verify said so; the node {how}")
@@ -95,7 +95,7 @@ class Damage(Case):
             self.assertEqual((answer.status, answer.json()["code"]), (500, "corruption"), answer)
             answer = client.get(f"{RECORDS}?from={bad_offset}&limit=5")
             self.assertIn(answer.status, (500, 503), answer)
-            # The segment with the damage may be refused as a whole; all others continue.
+            # The damaged segment may be refused as a whole. All others stay readable.
             bases = [base_offset(store) for store in self.stores]
             base = max(base for base in bases if base <= bad_offset)
             behind = min([base for base in bases if base > bad_offset] + [len(self.records)])
@@ -111,7 +111,7 @@ class Damage(Case):
             self.assertEqual(end, len(self.records), "the log was shortened")
 
     def get_settled(self, client, offset):
-        """The answer once it is no longer "try again": the damaged segment's actor may be on its way up again."""
+        """Retries while the response is temporary: the damaged segment's actor may be restarting."""
         def settled():
             answer = client.get(f"{RECORDS}/{offset}")
             return None if answer.status == 503 and "retry-after" in answer.headers else answer
@@ -225,7 +225,7 @@ class Damage(Case):
                             self.assertEqual(answer.json(), self.records[offset])
                         entry, _ = append(client, History(), ["goes on"])
                         self.assertEqual((entry.outcome, entry.base), (OK, len(self.records)))
-                    node.kill()  # and after a crash on top of it
+                    node.kill()  # also after a crash
                     node.start()
                     self.assertEqual(read_values(node.http_address),
                                      [record["value"] for record in self.records] + ["goes on"])
@@ -251,7 +251,7 @@ class Damage(Case):
         self.assertEqual(cairn("verify", directory).returncode, 0)
 
     def test_indexes_cut_under_the_running_node_cost_no_record(self):
-        """The kernel ends a process that writes to a mapping whose file is gone. It says why, and recovers (bug 49)."""
+        """The kernel kills a process that writes to a truncated mapping. The node logs why, and recovers (bug 49)."""
         directory = self.copy("cut")
         values = [record["value"] for record in self.records]
         history = History()

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""A full disk: appends are refused clearly, reads continue, writes resume once there is room,
-no acknowledged one is lost."""
+"""On a full disk, appends are refused and reads continue. Appends resume once there is space, and no acknowledged
+record is lost."""
 
 import os
 import threading
@@ -32,7 +32,7 @@ class DiskFull(Case):
 
     def run_on(self, disk):
         ballast = disk / "ballast"
-        ballast.write_bytes(os.urandom(1 << 20) * 24)  # what frees space later is not the node's own data
+        ballast.write_bytes(os.urandom(1 << 20) * 24)  # deleted later to free space
         history = History()
         log = self.dir / "node.log"
         with Node(disk / "n1", args=["--segment-bytes", str(4 << 20)], log=log).start() as node:
@@ -54,7 +54,7 @@ class DiskFull(Case):
             self.assert_nothing_lost(node, history)
 
     def start_full(self, node):
-        """It serves what it has, ready or not."""
+        """The node serves its records, even if it is not ready."""
         node.spawn()
         node.wait_listening()
 
@@ -65,7 +65,7 @@ class DiskFull(Case):
         wait_until(reads, 30, lambda: f"reads after a restart on a full disk; the node said:\n{node.output()}")
 
     def fill(self, node, history):
-        """Appends until refused; the refusal. Small ones, too: they must not make it through half."""
+        """Appends until the node refuses, and returns the refusal. Small appends must not be stored in part either."""
         with node.client(60) as client:
             for i in range(2000):
                 entry, response = append(client, history, [f"{len(history.appends)}/{VALUE}"])
@@ -92,7 +92,7 @@ class DiskFull(Case):
             self.assertIn("full", ready.body.decode().lower())
 
     def assert_resumes(self, node, history):
-        """Without a restart, soon."""
+        """Appends resume soon, without a restart."""
         with node.client() as client:
             def accepted():
                 entry, response = append(client, history, [f"{len(history.appends)}/again"])

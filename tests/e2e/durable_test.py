@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Durable Streams on one node: what the public conformance suite does not ask."""
+"""Durable Streams on one node: cases that the public conformance suite does not cover."""
 
 import base64
 import json

@@ -68,7 +68,7 @@ class GracefulStop(Case):
             self.assert_no_padding(node)
 
     def assert_no_padding(self, node):
-        """The last entry ends an index file, and its last bytes are not zeros; no file is left half made."""
+        """Each index file ends with its last entry, without padding. No temporary file is left."""
         indexes = sorted(node.directory.rglob("*.index"))
         self.assertTrue(indexes, list(node.directory.rglob("*")))
         for index in indexes:

@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
-"""Hostile clients of many kinds at once, beside one that behaves: it is served without an error and as soon as beside
-as many polite clients, and afterwards memory, descriptors and threads are back where they were.
+"""Many kinds of hostile clients attack a node while a normal client uses it. The normal client gets no errors and
+little extra latency. Afterwards memory, descriptors and threads return to normal.
 
-How soon is measured in the same seconds on a second node, which has as many connections of polite clients: so a
-machine that is slow, or busy with something else, is slow to both."""
+The baseline for latency is a second node with the same number of well-behaved connections. Both are measured at the
+same time, so a slow or busy machine affects both.
+"""
 
 import random
 import socket
@@ -18,8 +19,8 @@ from harness.node import Node
 from harness.workload import RECORDS, append, read_values
 
 SECONDS = 12
-STORMS = 3  # a node that lets itself be held up is held up in each; a disk that stalls once is not
-TIMES_SLOWER_MAX = 5  # than among polite clients: the slowest of all requests of one storm
+STORMS = 3  # a real weakness shows in every attack; a disk stall shows in only one
+TIMES_SLOWER_MAX = 5  # slowest request under attack, relative to the baseline
 
 
 class Abuser(threading.Thread):
@@ -110,7 +111,7 @@ class Abuser(threading.Thread):
 
 
 class PoliteCrowd(threading.Thread):
-    """On a node of its own: for each connection of an abuser one with a request and its answer."""
+    """The baseline: one well-behaved connection to a second node for each hostile connection."""
 
     def __init__(self, address, abusers, stop):
         super().__init__(daemon=True)
@@ -129,17 +130,17 @@ class PoliteCrowd(threading.Thread):
                     while line.recv(65536):
                         pass
             except OSError:
-                pass  # a queue of connections that ran over: no matter of this test
+                pass  # the listen queue overflowed, which is not under test
 
 
 class GoodClient(threading.Thread):
-    """Appends, reads what it has appended, and asks for health, one after the other; it is never refused."""
+    """The normal client: appends, reads the record back, and checks health. It must never be refused."""
 
     def __init__(self, address, history, stop, name):
         super().__init__(daemon=True)
         self.history, self.stop, self.name = history, stop, name
         self.http = Http(address, 30)
-        self.http.connect()  # before anybody can crowd it out
+        self.http.connect()  # before the attackers use up the connections
         self.times = []
         self.error = None
 
@@ -206,7 +207,7 @@ class HostileClients(Case):
                 for i in range(50):
                     append(client, history, [f"warm/{i}/{n}/" + "w" * 2000 for n in range(20)],
                            content_type="application/x-ndjson")
-            self.storm(node, calm, history, 2)  # caches, pools and threads that are made once
+            self.storm(node, calm, history, 2)  # warms up caches, pools and threads
             self.settle(node)
             base = (node.rss_bytes(), len(node.descriptors()), node.threads())
             self.assert_served_as_among_polite_clients(node, calm, history)
@@ -231,7 +232,7 @@ class HostileClients(Case):
         self.fail(f"the slowest answer in each storm: {'; '.join(seen)}")
 
     def storm(self, node, calm, history, seconds):
-        """The slowest answer to the good client of `node`, which is under attack, and to that of `calm`."""
+        """Returns the normal client's highest latency on `node`, which is under attack, and on `calm`."""
         stop = threading.Event()
         good = [GoodClient(node.http_address, history, stop, "good"),
                 GoodClient(calm.http_address, History(), stop, "calm")]
@@ -253,7 +254,7 @@ class HostileClients(Case):
         return [max(one.times) for one in good]
 
     def settle(self, node):
-        """Until the connections of a storm are gone."""
+        """Waits until the connections of an attack are closed."""
         wait_until(lambda: sum("socket:" in name for name in node.descriptors()) < 10, 25,
                    lambda: f"sockets closed: {node.descriptors()}")
 
@@ -263,7 +264,7 @@ class HostileClients(Case):
         return now if good else None
 
     def assert_only_our_records(self, node, history):
-        """`resets` and `huge` never completed a request, so not one record of theirs may be there."""
+        """`resets` and `huge` never complete a request, so none of their records may be stored."""
         self.assertEqual(check(history, read_values(node.http_address)), [])
 
 

@@ -40,7 +40,7 @@ class Identities(Case):
                 node.wait_ready()
                 self.assert_replay(append_as(node, key("k"), "once"), first)
                 self.assert_refused(append_as(node, key("k"), "twice"), 422, "key-reused", "rejected")
-                for number in range(20):  # a segment and more
+                for number in range(20):  # more than one segment
                     self.assertEqual(append_as(node, key(f"{life}/{number}"), "x" * 5000).status, 201)
             values = read_values(node.http_address)
             self.assertEqual(values.count("once"), 1)

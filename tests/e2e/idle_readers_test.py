@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""Crowds of clients that ask and then do not read, or do nothing at all. The node's memory stays bounded, the log keeps
-its descriptors, and clients that do read get every byte and are never refused."""
+"""Many clients send a request and do not read, or send nothing. The node's memory stays bounded, the log has enough
+descriptors, and clients that do read get every byte and are never refused."""
 
 import resource
 import socket
@@ -17,7 +17,7 @@ RECORD_BYTES = 1_000_000
 PAGES = 300  # clients that ask for a page of 16 MiB
 FOLLOWERS = 1500  # clients that follow the log
 MEMORY_MAX = 200 * MIB
-FILES = 256  # descriptors of a node whose clients want more
+FILES = 256  # a descriptor limit that is too low for all clients
 CROWD = 600
 
 
@@ -28,7 +28,7 @@ def more_descriptors():
 
 
 def ask(address, target, accept="application/json"):
-    """A connection with a request on it whose answer nobody reads for now."""
+    """Opens a connection and sends a request, without reading the response."""
     client = Http(address, 30)
     client.socket = socket.socket()
     client.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
@@ -43,7 +43,7 @@ def value_of(number):
 
 
 class Neighbour(threading.Thread):
-    """Appends and reads small things, one after the other, and wants each to succeed."""
+    """Appends and reads small records in a loop. Each request must succeed."""
 
     def __init__(self, node):
         super().__init__(daemon=True)
@@ -119,7 +119,7 @@ class IdleReaders(Case):
                     self.assertEqual(page.json()["next_offset"], number + 1)
             self.report(node, neighbour)
             self.assertLess(self.peak_bytes(node), MEMORY_MAX)
-            # Those who begin to read get all of it, whatever the node has let go of meanwhile.
+            # Clients that start reading now get everything, even if the node has dropped its buffers.
             expected = page.body.split(b'"end_offset"')[0]
             for late in idle[::60]:
                 self.assertEqual(late.read_body(*late.read_head()).split(b'"end_offset"')[0], expected)
@@ -164,7 +164,7 @@ class IdleReaders(Case):
                 refused = sum(line.read_head()[0] == 503 for line in crowd)
                 self.note(f"{refused} of {CROWD} refused, {len(node.descriptors())} descriptors of {FILES}")
                 self.assertGreater(refused, CROWD - FILES)
-                for number in range(60):  # each needs new files before long
+                for number in range(60):  # these soon need new files
                     receipt = client.request("POST", RECORDS, {"Content-Type": "text/plain"}, b"x" * 20000)
                     self.assertEqual(receipt.status, 201, receipt)
                 for target in ("/livez", "/readyz", "/metrics"):  # operators still get in

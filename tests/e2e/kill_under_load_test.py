@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""kill -9 under load, again and again: what was acknowledged is there, once, in order; reads never shrink."""
+"""Repeated kill -9 under load. Acknowledged records are stored once and in order, and no record disappears."""
 
 import random
 import threading
@@ -11,7 +11,7 @@ from harness.node import Node
 from harness.workload import Workload, read_values
 
 CYCLES = 8
-LEAST_ACKNOWLEDGED = 1000  # fewer prove nothing
+LEAST_ACKNOWLEDGED = 1000  # fewer would prove nothing
 
 
 class KillUnderLoad(Case):
@@ -30,7 +30,7 @@ class KillUnderLoad(Case):
             load.start(node.http_address)
             try:
                 for cycle in range(CYCLES):
-                    # Each life lasts until some appends have been acknowledged in it, and then a random moment more.
+                    # Each run lasts until some appends are acknowledged, plus a random delay.
                     before = history.count(OK)
                     goal = before + rng.randint(30, 250)
                     wait_until(lambda: history.count(OK) >= goal or load.errors, 60,
@@ -47,7 +47,7 @@ class KillUnderLoad(Case):
                 load.stop()
             final = read_values(node.http_address)
             self.judge(load, history, final)
-            node.kill()  # and the same after one more crash without load
+            node.kill()  # check again after a crash without load
             node.start()
             self.assertEqual(read_values(node.http_address), final)
 
@@ -59,11 +59,11 @@ class KillUnderLoad(Case):
                   f"{len(history.reads)} reads {load.seen}, answers {load.statuses}")
         expected = {("POST", 201), ("POST", 412), ("GET", 200)}
         odd = {key: load.samples[key] for key in load.statuses if key not in expected}
-        # A node that has only just come up may still refuse; it must say so in the documented way.
+        # A node that has just started may still refuse, but only with a documented response.
         for (method, status), answer in list(odd.items()):
             if status == 503 and (method == "GET" or answer.json().get("outcome") in ("rejected", "unknown")):
                 del odd[(method, status)]
-        # Offsets that were seen before the kill and are gone cannot be asked for: see `shrunk`.
+        # Reads of offsets that were seen before the kill must not fail: see `shrunk`.
         self.assertEqual(odd, {})
         for kind, count in load.seen.items():
             self.assertGreater(count, 100, f"the {kind} readers saw next to nothing")

@@ -14,7 +14,7 @@ from harness.shim import Shim, ShimmedNode
 from harness.workload import RECORDS
 
 SEGMENTS = 10_000
-SEGMENT_BYTES = 4096  # the smallest; a value of 3 KB fills one
+SEGMENT_BYTES = 4096  # the minimum; a value of 3 KB fills one
 OPEN_S_MAX = 15
 DESCRIPTORS_MAX = 300
 METRICS_S_MAX = 0.1
@@ -22,7 +22,7 @@ METRICS_S_MAX = 0.1
 
 class ManySegments(Case):
     def test_ten_thousand_segments(self):
-        # On an image of its own where that is possible: removing 20,000 files from a busy disk takes minutes.
+        # Use a separate image if possible: removing 20,000 files from a busy disk takes minutes.
         image = self.dir / "disk.img"
         Shim(self.dir)  # skips here if it is missing
         try:
@@ -71,8 +71,7 @@ class ManySegments(Case):
         self.assertLess(min(took), METRICS_S_MAX)
 
     def fill(self, directory):
-        """Values of 3 KB, a segment each. Without syncs, which are not what this test is about: 10,000 new segments
-        with all of them take minutes."""
+        """Appends values of 3 KB, one per segment. Syncs are disabled, because they would take minutes."""
         shim = Shim(self.dir)
         shim.say("skip")
         count, begun = SEGMENTS + 10, time.monotonic()
@@ -88,7 +87,7 @@ class ManySegments(Case):
             self.assertEqual(node.stop(), 0, node.output())
             self.note(f"stopped in {time.monotonic() - begun:.1f} s")
         begun = time.monotonic()
-        os.sync()  # what the node would have done on the way; the next start shall not pay for it
+        os.sync()  # so that the next start does not pay for the skipped syncs
         self.note(f"synced in {time.monotonic() - begun:.1f} s")
         return count
 

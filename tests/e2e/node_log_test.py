@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The node's own log: one that nobody reads stops nothing, every line is JSON, no secret is in it, levels change."""
+"""The node's own log never blocks the node, has only JSON lines and no secrets, and its levels can change."""
 
 import fcntl
 import json
@@ -17,7 +17,7 @@ from harness.node import Node, cairn, have
 RECORDS = "/v1/streams/default/records"
 SECRET = "s3cr3tW0rd"
 ROUNDS_WHILE_BLOCKED = 60
-PROBES_A_ROUND = 100  # a line each: all rounds together more than the pipe and the queue hold
+PROBES_A_ROUND = 100  # one line each; all rounds together overflow the pipe and the queue
 
 
 class FullPipe:
@@ -103,7 +103,7 @@ class BlockedStandardError(Case):
 
 
 class JsonLog(Case):
-    """Three nodes with all levels on, killed and started again, asked by the clumsy and the hostile."""
+    """Three nodes log at all levels while they are killed, restarted, and sent invalid and hostile requests."""
 
     def node(self, number, *how):
         node = Node(self.dir / f"n{number}", node_id=f"n{number}",
@@ -122,7 +122,7 @@ class JsonLog(Case):
                 return 0
 
     def settled(self, node):
-        # One report tells both: a change could begin between two.
+        # Read both from one report, because a change could start between two.
         with node.client(timeout_s=5) as client:
             raft = client.get("/v1/log/raft").json()
         return not raft["joint"] and sum(peer["role"] == "voter" for peer in raft["peers"]) == 2

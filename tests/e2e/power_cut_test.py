@@ -1,9 +1,8 @@
 #!/usr/bin/env python3
-"""Power cut: the disk as it is at one moment, without what the kernel had not yet written, must hold all that was
-acknowledged up to then.
+"""After a power cut, the disk must hold every record that was acknowledged before it.
 
-A loop image is copied, unsynced, while the node on it stands still (SIGSTOP) under load; commit=300 keeps ext4 from
-writing by itself. The node is killed, the copy is mounted, and a node starts on it.
+The test pauses a node under load (SIGSTOP) and copies its loop image without a sync; commit=300 stops ext4 from writing
+by itself. Then it kills the node, mounts the copy, and starts a node on it.
 """
 
 import shutil
@@ -31,7 +30,7 @@ class PowerCut(Case):
                 self.judge(disk, number, known)
 
     def test_a_node_that_does_not_sync_would_be_caught(self):
-        """The same with syncs that do nothing: if that passed, this test would prove nothing."""
+        """With syncs disabled, records must be lost. Otherwise this test would prove nothing."""
         shim = Shim(self.dir)
         shim.say("skip")
         (copy, known), = self.cut_power(1, lambda *args, **options: ShimmedNode(args[0], shim, **options))
@@ -46,7 +45,7 @@ class PowerCut(Case):
         self.assertTrue(found, "nothing was lost although nothing was synced")
 
     def cut_power(self, cuts, make_node):
-        """(image, the history up to then) of each cut."""
+        """Returns (image, history so far) for each power cut."""
         image = self.dir / "disk.img"
         make_ext4(image, 192)
         history = History()
@@ -60,7 +59,7 @@ class PowerCut(Case):
                 goal = history.count(OK) + 150
                 wait_until(lambda: history.count(OK) >= goal or load.errors, 60, lambda: f"load: {load.statuses}")
                 node.pause()
-                # Answers that were on their way may still arrive; they had been sent before the node stood still.
+                # Responses that the node sent before it was paused may still arrive.
                 with history.lock:
                     known = [Append(list(a.values), a.inv, a.resp, a.outcome, a.base, a.expected, a.next_offset)
                              for a in history.appends]

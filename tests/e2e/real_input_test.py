@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""This machine's Debian package index, a package a record: appended by `cairn append` and by curl in turn, the node
-killed in the middle, finished, and read back in three ways: identical, in order, dense from offset 0."""
+"""Appends this machine's Debian package index, one record per package, with `cairn append` and curl in turn. The node
+is killed halfway. The records are then read back in three ways, and must be identical and in order."""
 
 import hashlib
 import json
@@ -15,7 +15,7 @@ from harness.http import EventStream, Http
 from harness.node import Node, cairn, clean_environment, have
 from harness.workload import RECORDS
 
-PACKAGES_MIN = 10_000  # fewer are no real index
+PACKAGES_MIN = 10_000  # a real index has more
 PART_LINES = 2000
 
 
@@ -27,7 +27,7 @@ def converter():
 
 
 def synthetic_index(packages=60_000):
-    """What `apt-cache dumpavail` prints, for machines without an index: same shape, same size, same every time."""
+    """A fixed imitation of `apt-cache dumpavail`, with the same shape and size, for machines without an index."""
     rng = random.Random(12)
     words = ["log", "server", "library", "gr\u00f6\u00dfe", "tool", "data", "\u65e5\u672c", "python3", "actor", "index"]
     for number in range(packages):
@@ -46,7 +46,7 @@ def synthetic_index(packages=60_000):
 
 class RealInput(Case):
     def package_index(self):
-        """(text in bytes, where it is from)."""
+        """Returns the index as bytes, and a description of its source."""
         if have("apt-cache"):
             text = subprocess.run(["apt-cache", "dumpavail"], capture_output=True).stdout
             if text.count(b"\nPackage: ") + 1 >= PACKAGES_MIN:
@@ -86,7 +86,7 @@ class RealInput(Case):
         self.assertEqual(verified.returncode, 0, verified.stdout + verified.stderr)
 
     def append_by_turns(self, node, lines, end):
-        """The first half, a part with `cairn append`, the next with curl."""
+        """Appends the first half, alternating between `cairn append` and curl."""
         for turn, start in enumerate(range(0, end, PART_LINES)):
             part = self.dir / "part.ndjson"
             chosen = lines[start:min(start + PART_LINES, end)]
@@ -109,7 +109,7 @@ class RealInput(Case):
         return ["append", "--producer", "p", "--from-line", str(count // 2 + 1), "--batch-records", "50", everything]
 
     def kill_in_the_middle(self, node, everything, count):
-        """kill -9 while `cairn append` is at it, somewhere in the third quarter."""
+        """Kills the node with -9 during `cairn append`, in the third quarter of the input."""
         process = subprocess.Popen(
             [str(bin_dir() / "cairn"), "-s", node.url, *self.second_half(everything, count)],
             stderr=subprocess.PIPE, env=clean_environment())
@@ -135,7 +135,7 @@ class RealInput(Case):
             self.assertEqual(client.get("/v1/streams/default").json()["next_offset"], len(lines))
 
     def compare(self, node, lines, ways):
-        """By range pages, NDJSON, server-sent events: one SHA-256 over all values in order."""
+        """Reads by pages, as NDJSON and as server-sent events, and compares the SHA-256 of all values."""
         expected = hashlib.sha256(b"\n".join(canonical(json.loads(line)) for line in lines)).hexdigest()
         for way in ways:
             digest, count = hashlib.sha256(), 0
@@ -144,7 +144,7 @@ class RealInput(Case):
                 digest.update((b"\n" if count else b"") + canonical(record["value"]))
                 count += 1
             self.assertEqual((count, digest.hexdigest()), (len(lines), expected), way.__name__)
-        # The bytes themselves: what `cairn read --format raw` prints is the input, byte for byte.
+        # `cairn read --format raw` prints the input byte for byte.
         raw = cairn("-s", node.url, "read", "--format", "raw")
         self.assertEqual(raw.returncode, 0, raw.stderr)
         self.assertEqual(hashlib.sha256(raw.stdout).digest(), hashlib.sha256(b"\n".join(lines) + b"\n").digest())

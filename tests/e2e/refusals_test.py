@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""What cairnd must refuse at its start, and how: exit code, and a sentence that names the cause."""
+"""cairnd refuses to start with bad settings: it sets the exit code and names the cause."""
 
 import os
 import socket
@@ -18,7 +18,7 @@ def text_append(node, value):
 
 class Refusals(Case):
     def run_to_end(self, *arguments, env=None, defaults=True):
-        """Runs cairnd, which is expected to end by itself: (exit code, what it said)."""
+        """Runs cairnd, which must exit by itself. Returns the exit code and output."""
         command = [str(bin_dir() / "cairnd")]
         variables = {name[2:].upper().replace("-", "_") for name in arguments}
         for name, value in (("data-dir", str(self.dir / "data")), ("http", "127.0.0.1:0"), ("grpc", "127.0.0.1:0"),
@@ -44,7 +44,7 @@ class Refusals(Case):
             self.assertEqual(text_append(node, "still here").status, 201)
             self.assertEqual(node.stop(), 0)
         with Node(self.dir / "n1").start() as node:
-            node.kill()  # the lock of a dead process is none
+            node.kill()  # a dead process holds no lock
             node.start()
 
     def test_another_node_id_on_existing_data(self):
@@ -111,7 +111,7 @@ class Refusals(Case):
             port = taken.getsockname()[1]
             self.assert_refused(1, rf"127\.0\.0\.1\D+{port}: Address already in use", "--http", f"127.0.0.1:{port}")
         self.assert_refused(1, r"203\.0\.113\.1", "--http", "203.0.113.1:1", "--insecure")
-        # and nothing is left that would stop a good start
+        # Nothing is left that would prevent a later start.
         with Node(self.dir / "data").start() as node:
             self.assertEqual(text_append(node, "x").status, 201)
 

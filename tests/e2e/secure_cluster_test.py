@@ -118,7 +118,7 @@ class SecureCluster(SecureCase):
         self.assertEqual(cairn("console", "--node", node.ports["peer"], "-c", "raft").returncode, 3)
 
     def test_the_commands_of_the_documentation(self):
-        # Its own network for the fixed ports, and its own process ids, so that the nodes end with the script.
+        # A network namespace frees the fixed ports, and a PID namespace ends the nodes with the script.
         alone = ["unshare", "--map-root-user", "--net", "--pid", "--kill-child"]
         if subprocess.run([*alone, "true"], capture_output=True).returncode != 0:
             self.skipTest("needs namespaces")

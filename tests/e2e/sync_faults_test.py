@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""fdatasync fails or takes its time (a preloaded library of ours): no false acknowledgement, a clear end, no stall."""
+"""fdatasync fails or is slow (sync_shim.c). The node never acknowledges wrongly, exits clearly and does not hang."""
 
 import json
 import threading
@@ -69,7 +69,7 @@ class SyncFails(Case):
             self.note(f"{history.count(OK)} acknowledged, {history.count(UNKNOWN)} unknown, answers {load.statuses}")
 
     def test_the_directory_of_a_new_segment_cannot_be_lost_silently(self):
-        """The mark and the hard state are synced, too: failing them must not be taken for success."""
+        """The mark and the hard state are synced too. Their failures must not count as success."""
         for suffix in (".mark", ".store"):
             with self.subTest(suffix=suffix):
                 shim = Shim(self.dir)

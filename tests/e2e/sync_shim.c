@@ -1,12 +1,12 @@
-// Preloaded into cairnd by the end-to-end tests: syncing fails, takes its time or does nothing, as the file
-// named by CAIRN_SHIM_CONTROL says at that moment.
+// Preloaded into cairnd by the end-to-end tests. Makes syncs fail, slow down or do nothing, according to the command in
+// the file named by CAIRN_SHIM_CONTROL:
 //
-//   ok                nothing special (also when the file is missing)
-//   eio SUFFIX N      the N-th fdatasync (from 1) since these words were written, of a file whose name ends
+//   ok                normal syncs (also when the file is missing)
+//   eio SUFFIX N      the N-th fdatasync (from 1) since this command was written, of a file whose name ends
 //                     in SUFFIX, fails with EIO
-//   slow SUFFIX MS    each of them takes MS milliseconds longer
+//   slow SUFFIX MS    each fdatasync of such a file takes MS milliseconds longer
 //   skip              fdatasync and fsync of anything return at once, without doing it: to fill a directory
-//                     quickly, never to judge what a node promises
+//                     quickly, not to test durability
 //
 // Each call that matched is counted in the file CAIRN_SHIM_CONTROL.count (8 bytes, native order).
 
@@ -59,7 +59,7 @@ static int skips(void) {
   return strncmp(words, "skip", 4) == 0;
 }
 
-// 1: fail; else sleeps as told and returns 0.
+// Returns 1 if the call must fail. Otherwise sleeps as configured and returns 0.
 static int interfere(int file) {
   char words[128], mode[16] = "", suffix[64] = "", link[64], name[4096];
   long number = 0;

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""scripts/up as a stranger uses it: start, look, kill one, start again, end; on ports of its own."""
+"""scripts/up as a new user runs it: start, status, kill a node, start again, stop. Uses free ports."""
 
 import os
 import re
@@ -15,7 +15,7 @@ RECORDS = "/v1/streams/default/records"
 
 
 def free_block(count):
-    """The first of `count` ports in a row that nobody has at the moment."""
+    """The first of `count` consecutive free ports."""
     for first in range(21000, 32000, 37):
         sockets = []
         try:

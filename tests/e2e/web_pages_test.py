@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""What web pages may do to a node, with the headers that browsers send; and under which names it can be reached."""
+"""Requests with the headers that browsers send: which origins and host names a node accepts."""
 
 import json
 

@@ -1,4 +1,4 @@
-"""Bare Debian 12 machines with systemd as process 1: containers of systemd-nspawn, on a network without a way out."""
+"""Bare Debian 12 machines with systemd as process 1: systemd-nspawn containers on an isolated network."""
 
 import contextlib
 import os
@@ -54,7 +54,7 @@ def switch():
 
 
 def own_cgroups():
-    """Ours in the hierarchies that systemd manages."""
+    """This process's cgroups in the hierarchies that systemd manages."""
     paths = dict(line.split(":", 2)[1:] for line in Path("/proc/self/cgroup").read_text().splitlines())
     for _, where, kind, options, *_ in map(str.split, Path("/proc/self/mounts").read_text().splitlines()):
         if where.startswith("/sys/fs/cgroup") and (kind == "cgroup2" or "name=systemd" in options):

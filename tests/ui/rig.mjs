@@ -135,7 +135,7 @@ export async function sees(page, selector, hasText) {
     .catch(async () => assert.fail(`no ${selector} with ${hasText} in:\n${await page.innerText("body")}`));
 }
 
-/** Checks a view with axe-core, dark on a phone and light on a desk. For screenshots, in all four ways. */
+/** Checks a view with axe-core, dark on a phone and light on a desk. For screenshots, in both themes and sizes. */
 export async function audit(page, name) {
   if (!(await page.evaluate(() => "axe" in window))) await page.evaluate(require("axe-core").source);
   for (const way of [...(shots ? ["dark-1400", "light-390"] : []), "dark-390", "light-1400"]) {
@@ -143,7 +143,7 @@ export async function audit(page, name) {
     await page.emulateMedia({ colorScheme, reducedMotion: "reduce" });
     await page.setViewportSize({ width: +width, height: 860 });
     if (shots) await page.screenshot({ path: `${shots}/${name}-${way}.png`, caret: "initial" });
-    // A live page can change under axe's hands, but a real finding stays.
+    // A live page can change during the scan, so retry. A real finding persists.
     await until(async () => {
       const found = await page.evaluate(async () => {
         const { violations } = await axe.run({ resultTypes: ["violations"], preload: false });

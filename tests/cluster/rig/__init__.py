@@ -1,4 +1,4 @@
-"""What the cluster tests share, on top of tests/e2e/harness: clusters, networks, clients of many nodes, verdicts."""
+"""Shared code of the cluster tests, on top of tests/e2e/harness: clusters, networks, load and checks."""
 
 import sys
 from pathlib import Path

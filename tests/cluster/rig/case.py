@@ -1,4 +1,4 @@
-"""A test of a cluster under load, and its verdict by the rules of the history, the replicas and the processes."""
+"""The base class for tests of a cluster under load. It checks the history, the replicas and the processes."""
 
 import os
 import random
@@ -13,27 +13,26 @@ from .cluster import HEAL_TIMEOUT_S, LOG, STREAM, Cluster, end_of
 from .load import ClusterLoad
 from .replicas import differences, frames_of
 
-# What api.md lets a node answer to these clients, whatever is broken.
+# The responses that the API allows for these clients under any fault.
 DOCUMENTED = {("POST", 201), ("POST", 412), ("POST", 429), ("POST", 503), ("POST", 504),
               ("GET", 200), ("GET", 404), ("GET", 429), ("GET", 503), ("GET", 504)}
-# What a node may keep after a load: the newest entries (16 MiB), and what malloc does not give back.
+# Memory that a node may keep after a load: the newest entries (16 MiB), and what malloc does not release.
 RSS_KEPT_MB_MAX = 96
-# Of sealed segments that readers asked for: two each, 64 segments (storage/log/segmented_log.hpp); some for the active
-# one.
+# Two descriptors for each of 64 cached segments (storage/log/segmented_log.hpp), plus a few for the active segment.
 SEGMENT_FILES_MAX = 2 * 64 + 6
-# Keep-alive connections of the load come and go.
+# The number of the load's keep-alive connections varies.
 OTHER_FILES_KEPT_MAX = 16
 CRASHES = ("check failed", "Sanitizer", "runtime error", "terminate called", "Assertion")
 
 
 class ClusterCase(Case):
-    """begin() starts a cluster and its load; conclude() heals, judges and ends them."""
+    """begin() starts a cluster and its load. conclude() repairs all faults, runs the checks, and stops both."""
 
     size = 3
     args = ("--segment-bytes", str(1 << 20))
-    least_acknowledged = 1000  # fewer prove nothing
+    least_acknowledged = 1000  # fewer would prove nothing
     least_terms = 1
-    expected_answers = frozenset()  # of this case alone, besides DOCUMENTED
+    expected_answers = frozenset()  # allowed in this test, in addition to DOCUMENTED
 
     def setUp(self):
         super().setUp()
@@ -58,7 +57,7 @@ class ClusterCase(Case):
             door.stop()
         self.load.door.stop()
 
-    # --- what happens to nodes ---------------------------------------------------------------------------------
+    # --- faults ------------------------------------------------------------------------------------------------
 
     def kill(self, node):
         node.kill()
@@ -73,10 +72,10 @@ class ClusterCase(Case):
         self.cluster.restart(node, **environment)
         self.load.open(node)
 
-    # --- the verdict -------------------------------------------------------------------------------------------
+    # --- checks ------------------------------------------------------------------------------------------------
 
     def conclude(self, without=(), final_check=True):
-        """All is healed. `without`: nodes that are broken for good and are not asked."""
+        """Call it once all faults are repaired. It skips the permanently broken nodes in `without`."""
         asked = [node for node in self.cluster if node not in without]
         self.load.wait_progress(20, "appends after all is healed")
         for node in asked:
@@ -134,7 +133,7 @@ class ClusterCase(Case):
                 self.assertNotIn(sign, text, f"{node.node_id} said so; see {node.log}")
 
     def assert_usage_is_back(self, nodes):
-        """No load is left: what it took comes back, but for caches that have a limit."""
+        """Without load, resource use returns to normal, except for bounded caches."""
         for node in nodes:
             base = self.base.get(node.node_id)
             if base is None:
@@ -149,7 +148,7 @@ class ClusterCase(Case):
             wait_until(back, 60, lambda: f"{node.node_id} gives back what it took: {base}, now {usage(node)}")
 
     def end_all(self, nodes, final_check, end):
-        """SIGTERM ends every node well; offline each directory is in order, and all hold the same frames."""
+        """Every node exits cleanly on SIGTERM, passes `cairn verify`, and has the same frames."""
         for node in nodes:
             self.assertEqual(node.stop(), 0, node.output())
         if final_check:

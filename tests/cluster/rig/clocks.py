@@ -1,4 +1,4 @@
-"""Wall clocks of nodes that can be set while they run (clock_shim.c). Their monotonic clocks continue as they are."""
+"""Sets the wall clocks of running nodes (clock_shim.c). Their monotonic clocks are not affected."""
 
 import os
 import re
@@ -32,7 +32,7 @@ class Clocks:
         self.write(node.node_id, words)
 
     def write(self, node_id, words):
-        """Into the same file: the process has it mapped, and looks for words that belong together."""
+        """Writes in place, because the process has mapped the file. A checksum protects against torn reads."""
         count, unit, speed = WORDS.fullmatch(words).groups()
         offset_ns, speed_ppm, since_ns = int(count) * UNITS_NS[unit], int(speed or 1) * 10**6, time.time_ns()
         descriptor = os.open(self.file(node_id), os.O_WRONLY | os.O_CREAT, 0o644)
@@ -44,7 +44,7 @@ class Clocks:
 
 
 def together(*environments):
-    """One environment of several that each preload a library."""
+    """Merges several environments that each preload a library."""
     merged = {}
     for one in environments:
         preloaded = " ".join(filter(None, (merged.get("LD_PRELOAD"), one.get("LD_PRELOAD"))))

@@ -1,4 +1,4 @@
-"""N cairnd processes that are one cluster: start, join, find the leader, hurt, heal."""
+"""Starts a cluster of cairnd processes, finds its leader, and changes its members."""
 
 import json
 import random
@@ -11,21 +11,21 @@ from harness.node import Node, cairn
 STREAM = "/v1/streams/default"
 LOG = "/v1/log"
 JOIN_TIMEOUT_S = 60
-HEAL_TIMEOUT_S = 60  # promised: 5 s; generous, since the machine may be busy with anything
+HEAL_TIMEOUT_S = 60  # the aim is 5 s, but the machine may be busy
 
 
 class Member(Node):
-    """One node. Its addresses stay the same over all its lives, as those of real nodes do."""
+    """One node. It keeps its addresses across restarts, like a real node."""
 
     def __init__(self, directory, node_id, host="127.0.0.1", join=(), prefix=(), **options):
         super().__init__(directory, node_id, **options)
         self.host = host
         self.join = list(join)
-        self.prefix = list(prefix)  # of the command: into a network namespace
-        # In a namespace of its own a node may have any port.
+        self.prefix = list(prefix)  # runs the command in a network namespace
+        # In its own namespace, a node can use the default ports.
         http, grpc, peer = (8080, 9080, 7080) if self.prefix else free_ports(host, 3)
         self.http, self.grpc, self.peer = (f"{host}:{port}" for port in (http, grpc, peer))
-        self.extra_env = {}  # of the next life
+        self.extra_env = {}  # for the next start
         self.away = False  # stopped or killed on purpose
         self.paused = False
 
@@ -49,7 +49,7 @@ class Member(Node):
         super().kill()
 
     def stop(self, timeout_s=30):
-        """SIGTERM. 10 s are promised; how long it takes on a busy machine is not this test's matter."""
+        """Sends SIGTERM. Allows more than the promised 10 s, because the machine may be busy."""
         self.away = True
         return super().stop(timeout_s)
 
@@ -62,7 +62,7 @@ class Member(Node):
         self.paused = False
 
     def ask(self, target, timeout_s=5):
-        """The JSON of a GET; None when there is none."""
+        """Returns the JSON response to a GET, or None on any failure."""
         if not self.alive() or self.paused or self.ports is None:
             return None
         try:
@@ -81,14 +81,14 @@ class Cluster:
         self.args = list(args)
         self.network = network
         self.place = place or (lambda node_id: folder / node_id)  # where a node keeps its data
-        self.environment = environment or (lambda node_id: {})  # what it gets beside ours
+        self.environment = environment or (lambda node_id: {})  # additional variables for a node
         self.nodes = {}
         self.made = 0
         for _ in range(size):
             self.make()
 
     def make(self, make_member=Member, **options):
-        """One more node, not started. The first one ever begins the cluster; later ones join it."""
+        """Adds a node without starting it. The first node creates the cluster, and later ones join it."""
         self.made += 1
         node_id = f"n{self.made}"
         if self.network is not None:
@@ -117,7 +117,7 @@ class Cluster:
         return [node for node in self if node.alive() and not node.paused]
 
     def start(self):
-        """All nodes, one after the other, until each is a voter."""
+        """Starts the nodes one by one, and waits until each is a voter."""
         for count, node in enumerate(self, 1):
             node.start()
             self.wait_voters(list(self.nodes)[:count])
@@ -128,12 +128,12 @@ class Cluster:
         node.start()
 
     def describe(self):
-        """The log as the node says that knows the latest term; None when none answers."""
+        """GET /v1/log from the node with the highest term, or None if no node answers."""
         found = [answer for node in self.live() if (answer := node.ask(LOG))]
         return max(found, key=lambda answer: answer["term"], default=None)
 
     def leader(self):
-        """The node that is the leader by its own word and nobody knows a later term; None."""
+        """The node that claims to be the leader in the highest known term, or None."""
         views = {node.node_id: answer for node in self.live() if (answer := node.ask(LOG))}
         if not views:
             return None
@@ -161,14 +161,14 @@ class Cluster:
                    lambda: f"the voters {sorted(node_ids)} (they are {sorted(self.voters())}); {self.said()}")
 
     def members(self):
-        """What some node says about all of them: {id: member}."""
+        """{id: member}, from the first node that answers."""
         for node in self.live():
             if answer := node.ask("/v1/cluster"):
                 return {member["id"]: member for member in answer["members"]}
         return {}
 
     def remove(self, node_id):
-        """Takes a member out for good; what the node answered."""
+        """Removes a member, and returns the response."""
         leader = self.wait_leader()
         with leader.client(60) as client:
             return client.request("DELETE", f"/v1/cluster/members/{node_id}")
@@ -178,12 +178,12 @@ class Cluster:
         del self.nodes[node.node_id]
 
     def command(self, *arguments, **options):
-        """`cairn`, told of all nodes."""
+        """Runs `cairn` with the addresses of all nodes."""
         servers = ",".join(f"http://{node.http}" for node in self)
         return cairn("--server", servers, *arguments, **options)
 
     def said(self, lines=12):
-        """The last lines of every node, for messages."""
+        """The last log lines of every node, for failure messages."""
         text = []
         for node in self:
             ended = f"ended {node.process and node.process.returncode}"
@@ -194,7 +194,7 @@ class Cluster:
 
 
 def free_ports(host, count):
-    """Ports below those that the kernel hands out by itself, so that a node finds its own again after a restart."""
+    """Free ports below the ephemeral range, so that they are still free when a node restarts."""
     found = []
     chooser = random.SystemRandom()
     for _ in range(1000):
@@ -212,7 +212,7 @@ def free_ports(host, count):
 
 
 def end_of(node, timeout_s=10):
-    """The exact end of the log, asked at `node`; None when it does not know."""
+    """The end of the stream from a linearizable read on `node`, or None if that fails."""
     with Http(node.http_address, timeout_s) as client:
         try:
             response = client.get(f"{STREAM}/records?from=latest&consistency=linearizable",

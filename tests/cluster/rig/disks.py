@@ -1,4 +1,4 @@
-"""Disks of our own for the nodes of a cluster: loop images whose power can be cut, syncs that can be made to fail."""
+"""Disks for the nodes of a cluster: loop images for power cuts, and syncs that fail on demand."""
 
 import os
 import shutil
@@ -7,12 +7,12 @@ from pathlib import Path
 from harness.mounts import loop, make_ext4
 from harness.shim import Shim
 
-OPTIONS = "commit=300"  # the file system writes nothing by itself
+OPTIONS = "commit=300"  # no periodic journal commits
 SIZE_MB = 256
 
 
 def sync_directory(path):
-    """What was made and removed in it outlives a power cut."""
+    """Makes the creation and removal of files in it durable."""
     descriptor = os.open(path, os.O_RDONLY | os.O_DIRECTORY)
     try:
         os.fsync(descriptor)
@@ -21,7 +21,7 @@ def sync_directory(path):
 
 
 class Images:
-    """An ext4 image for each node. A power cut leaves what was on the disk, not what the kernel had not written."""
+    """An ext4 image for each node. A power cut drops everything that the kernel has not written to it."""
 
     def __init__(self, folder):
         self.folder = Path(folder)
@@ -48,7 +48,7 @@ class Images:
             self.unmount(node_id)
 
     def cut_power(self, nodes, gone):
-        """All of them at one moment: they are dead then, and have what their disks held. `gone(node)` kills one."""
+        """Cuts the power of all these nodes at the same moment. `gone(node)` kills one."""
         for node in nodes:
             node.pause()
         for node in nodes:
@@ -61,7 +61,7 @@ class Images:
 
 
 class Shims:
-    """The library that interferes with syncing, told separately for each node. SkipTest when it is not built."""
+    """The sync shim, controlled separately for each node. Raises SkipTest if it is not built."""
 
     def __init__(self, folder):
         self.folder = Path(folder)

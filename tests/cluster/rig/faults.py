@@ -1,7 +1,7 @@
-"""Everything that can happen to a cluster, as one list: the soak draws from it.
+"""All faults that the soak test can inject.
 
-A fault is a method of Faults. It does harm, lets the load run, and mends what it broke; what it needs and this
-machine lacks is left out, and said. How long each lasts is drawn; no verdict depends on it.
+Each fault is a method of Faults: it breaks something, lets the load run, and repairs it. Faults that cannot run on this
+machine are reported and skipped. Their durations are random, and no check depends on them.
 """
 
 import contextlib
@@ -63,7 +63,7 @@ class Faults:
         place = self.images.place if self.images else None
         return Cluster(self.case.dir, size, args, self.network, place, self.environment)
 
-    # --- the draw ----------------------------------------------------------------------------------------------
+    # --- selection ---------------------------------------------------------------------------------------------
 
     def all(self):
         """Names of the faults that are possible here."""
@@ -247,10 +247,10 @@ class Faults:
                 pass
         self.moment(4)
         ballast.unlink()
-        sync_directory(ballast.parent)  # else the next power cut brings it back
+        sync_directory(ballast.parent)  # otherwise the next power cut restores it
 
     def rot(self, killed=()):
-        """Another recent committed frame on each node. Each must repair it, unless it has cleaned the segment."""
+        """Damages a different recent committed frame on each node. Each must repair it, or clean its segment."""
         nodes = list(self.case.cluster)
         end = min(wait_until(lambda: node.ask(LOG), 60, "its log")["next_position"] for node in nodes)
         places = [places_of(node) for node in nodes]
@@ -275,7 +275,7 @@ class Faults:
 
 
 def wait_free_of_faults(case):
-    """All nodes live and take appends."""
+    """Waits until all nodes run and accept appends."""
     for node in case.cluster:
         wait_until(node.alive, 1, f"{node.node_id} lives; {case.cluster.said()}")
     case.load.wait_progress(20, "appends when all is mended")

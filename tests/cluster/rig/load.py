@@ -1,4 +1,4 @@
-"""Clients of a whole cluster: most are true to one node, some go from node to node; everything is noted."""
+"""Clients of a whole cluster. Most stay with one node, and some move between nodes. All responses are recorded."""
 
 import random
 import threading
@@ -13,7 +13,7 @@ ANSWER_TIMEOUT_S = 20
 
 
 class PatientClient(Client):
-    """Waits so long before each request: a load that leaves the machine to the nodes."""
+    """Pauses before each request, to leave CPU time for the nodes."""
 
     def __init__(self, door, pace_s):
         super().__init__(door)
@@ -29,7 +29,7 @@ class PatientClient(Client):
 
 
 class HoppingClient:
-    """A client that does not care which node it talks to, and takes another one now and then."""
+    """A client that switches to another node from time to time."""
 
     def __init__(self, load, rng):
         self.load = load
@@ -87,7 +87,7 @@ class ClusterLoad(Workload):
         self.doors[node.node_id].shut()
 
     def open(self, node):
-        """Clients come back to the node, or to a new one for the first time."""
+        """Lets clients connect to a restarted or new node."""
         self.doors.setdefault(node.node_id, Door()).open(node.http_address)
 
     def stop(self):
@@ -104,7 +104,7 @@ class ClusterLoad(Workload):
                 self.acknowledged_by[node] = self.acknowledged_by.get(node, 0) + 1
 
     def wait_progress(self, appends, what, timeout_s=HEAL_TIMEOUT_S, via=None):
-        """Waits until this many more appends have been acknowledged; by the node `via` if one is named."""
+        """Waits until this many more appends are acknowledged, by the node `via` if given."""
         def count():
             return self.history.count(OK) if via is None else self.acknowledged_by.get(via.node_id, 0)
         goal = count() + appends
@@ -114,7 +114,7 @@ class ClusterLoad(Workload):
             raise self.errors[0]
 
     def wait_a_moment(self, seconds):
-        """Lets the load continue under a fault. No verdict depends on how long."""
+        """Lets the load run during a fault. No check depends on the duration."""
         threading.Event().wait(seconds)
         if self.errors:
             raise self.errors[0]

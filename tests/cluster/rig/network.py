@@ -1,7 +1,7 @@
-"""A host of its own for each node: network namespaces on one bridge, and what can go wrong between them.
+"""A network namespace for each node, all on one bridge, and faults between them.
 
-The machine's own network is left alone. Clients are at the bridge: cutting nodes off from each other does not cut
-off the clients. It needs root, `ip` and `iptables`; where they are missing or forbidden a test is skipped, saying so.
+The machine's own network is not changed. Clients are on the bridge, so partitions do not affect them. Without root,
+`ip` and `iptables`, the test is skipped with a message.
 """
 
 import contextlib
@@ -25,7 +25,7 @@ def run(*command):
 
 
 class Network:
-    """Hosts 1 ... N with addresses 10.77.0.1 ... N; the clients' is 10.77.0.254."""
+    """Hosts 1 to N have the addresses 10.77.0.1 to 10.77.0.N. The clients have 10.77.0.254."""
 
     def __init__(self, size):
         self.size = size
@@ -39,7 +39,7 @@ class Network:
         return f"{self.name}-{number}"
 
     def prefix(self, number):
-        """What a command begins with that runs on a host."""
+        """The prefix that runs a command on a host."""
         return ["nsenter", f"--net=/run/netns/{self.space(number)}", "--"]
 
     def __enter__(self):
@@ -54,7 +54,7 @@ class Network:
             self._remove()
             raise unittest.SkipTest(f"network namespaces are not possible here: {error}") from None
         self._old = os.open("/proc/thread-self/ns/net", os.O_RDONLY)
-        self._enter(f"/run/netns/{self.space('sw')}")  # threads and processes that begin from here on are there, too
+        self._enter(f"/run/netns/{self.space('sw')}")  # new threads and processes inherit it
         return self
 
     def __exit__(self, *_):
@@ -94,14 +94,14 @@ class Network:
         for number in ["sw", *range(1, self.size + 1)]:
             subprocess.run(["ip", "netns", "del", self.space(number)], check=False, capture_output=True)
 
-    # --- what goes wrong ---------------------------------------------------------------------------------------
+    # --- faults ------------------------------------------------------------------------------------------------
 
     def deafen(self, number, to):
-        """Host `number` no longer hears host `to`: one direction."""
+        """Drops packets from host `to` to host `number`, in this direction only."""
         run(*self.prefix(number), "iptables", "-I", "INPUT", "-s", self.address(to), "-j", "DROP")
 
     def lose_large(self, number, least_bytes=600):
-        """The other hosts lose what host `number` sends in large packets; small ones arrive."""
+        """Drops large packets from host `number` to the other hosts. Small ones arrive."""
         for other in range(1, self.size + 1):
             if other != number:
                 run(*self.prefix(other), "iptables", "-I", "INPUT", "-s", self.address(number),
@@ -123,14 +123,14 @@ class Network:
                 self.cut(*pair)
 
     def ring(self):
-        """Each host reaches its two neighbours alone; with three hosts it is a chain, whose ends do not meet."""
+        """Each host reaches only its two neighbours. Three hosts form a chain instead of a ring."""
         for one, other in itertools.combinations(range(1, self.size + 1), 2):
             neighbours = other - one == 1 or (self.size > 3 and other - one == self.size - 1)
             if not neighbours:
                 self.cut(one, other)
 
     def delay(self, number, delay_ms, jitter_ms=0, loss_pct=0, duplicates_pct=0, seed=1):
-        """What host `number` hears from the other hosts is late, is lost, comes twice."""
+        """Delays, drops and duplicates the packets that host `number` receives from other hosts."""
         program = os.environ.get("CAIRN_NFQDELAY")
         if not program or not os.path.exists(program):
             raise unittest.SkipTest("CAIRN_NFQDELAY does not name the built program (target nfqdelay, package "
@@ -160,14 +160,14 @@ class Network:
 
 
 def set_namespace(descriptor):
-    """Of this thread, and of all threads and processes that it begins from now on."""
+    """Sets the network namespace of this thread, and of the threads and processes that it starts later."""
     if ctypes.CDLL(None, use_errno=True).setns(descriptor, CLONE_NEWNET) != 0:
         raise OSError(ctypes.get_errno(), "setns")
 
 
 @contextlib.contextmanager
 def faulty(network):
-    """Heals whatever was broken within."""
+    """Removes all faults at the end of the block."""
     try:
         yield network
     finally:

@@ -1,7 +1,7 @@
-"""Plays Kubernetes for the Helm chart: runs the commands, environment, volumes and probes that helm renders.
+"""Emulates Kubernetes for the Helm chart: runs the commands, environment, volumes and probes that helm renders.
 
-Each pod has a network namespace, a new address in each life, and a read-only root with this machine's /usr. A shared
-/etc/hosts stands in for DNS and for the Service. Scheduling, limits and network policies are not played.
+Each pod has a network namespace, a new address at each start, and a read-only root with this machine's /usr. A shared
+/etc/hosts replaces DNS and the Service. Scheduling, limits and network policies are not emulated.
 """
 
 import http.client
@@ -145,7 +145,7 @@ class Release:
             (self.folder / "new").rename(self.folder / name / file)
 
     def contained(self, mounts, user, words):
-        """A command that runs `words` as in the image. Nobody else sees its mounts."""
+        """A command that runs `words` as in the image, with private mounts."""
         steps = [["mount", "--bind", "-o", "ro", self.root, self.root]]
         image = {"/usr": "/usr", "/usr/local/bin": bin_dir(), "/proc": "/proc", "/dev": "/dev"}
         for path, source in {**image, **mounts}.items():

@@ -1,4 +1,4 @@
-"""What replicas hold on their disks, frame by frame, read without the product's code (docs/formats/segment.md)."""
+"""Reads the frames on a replica's disk without using Cairn's own code (docs/formats/segment.md)."""
 
 import ctypes
 import hashlib
@@ -10,13 +10,13 @@ from pathlib import Path
 XXH3 = ctypes.CFUNCTYPE(ctypes.c_uint64, ctypes.c_char_p, ctypes.c_size_t, ctypes.c_uint64)(
     ("XXH3_64bits_withSeed", ctypes.CDLL("libxxhash.so.0")))
 FILE_HEADER_BYTES = 64
-# Without the header's checksum, which belongs to the file, and the durable position, which is that of each node.
+# Skips the header checksum and the durable position, which differ between nodes.
 FRAME = struct.Struct("<8xIIQQQQQ4xBB2x")
 
 
 @dataclass(frozen=True)
 class Frame:
-    """All that is to be the same on every replica."""
+    """The parts of a frame that must be the same on every replica."""
 
     index: int
     term: int
@@ -36,7 +36,7 @@ class Frame:
 
 
 def frames_of(log_directory):
-    """The frames of a log whose node has ended: a list that is dense in index and offset."""
+    """The frames of a stopped node's log, without gaps in index and offset."""
     frames = []
     for path in sorted(log_directory.glob("*.store")):
         data = path.read_bytes()
@@ -50,7 +50,7 @@ def frames_of(log_directory):
 
 
 def frames_in(data, index, offset):
-    """Until what follows does not continue: zeros, or what the file held in an earlier use."""
+    """Reads frames up to the first zeros, or old data from an earlier use of the file."""
     at = FILE_HEADER_BYTES
     while at + 64 <= len(data):
         size, count, checksum, term, frame_index, base, timestamp, kind, codec = FRAME.unpack_from(data, at)
@@ -72,7 +72,7 @@ class Place:
     offset: int  # of its first record
 
     def content(self):
-        """What is the same on every replica, if the header's checksum is right. None: the segment is gone."""
+        """The bytes that all replicas share, if the header checksum is valid. None if the segment is gone."""
         try:
             data = self.path.read_bytes()
         except FileNotFoundError:
@@ -108,10 +108,10 @@ def places_of(node):
 
 
 def differences(replicas, end):
-    """Sentences on what is not the same in the committed prefix, which ends at offset `end`, of {name: frames}.
+    """Describes the differences between the logs in {name: frames}, up to offset `end`.
 
-    Frames behind the last record below `end` may differ: each node that stops transfers leadership, and the next one
-    begins its term with an entry that nobody has to have.
+    Later frames may differ: each node that stops transfers leadership, and the next leader starts its term with an
+    entry that the others may not receive.
     """
     found = []
     committed = {}
@@ -120,12 +120,12 @@ def differences(replicas, end):
         last = max(with_records, default=0)
         committed[name] = {frame.index: frame for frame in frames if frame.index <= last}
         have = frames[last - frames[0].index].next_offset if with_records else 0
-        if have != end and frames and frames[0].base_offset < end:  # else all of it is in cleaned segments
+        if have != end and frames and frames[0].base_offset < end:  # otherwise it is all in cleaned segments
             found.append(f"{name} holds records up to {have} of {end}")
     first_name, *others = committed
     for name in others:
         here, there = committed[first_name], committed[name]
-        # A log may begin later, never end earlier.
+        # A log may start later than the others, but must not end earlier.
         for index in range(max(min(here, default=0), min(there, default=0)), max([*here, *there], default=0) + 1):
             if here.get(index) != there.get(index):
                 found.append(f"frame {index}: {first_name} holds {here.get(index)}, {name} {there.get(index)}")

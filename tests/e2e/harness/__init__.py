@@ -1,1 +1,1 @@
-"""What the end-to-end tests share: processes, clients, histories, mounts. Python's standard library alone."""
+"""Shared code of the end-to-end tests: processes, clients, histories and mounts. Uses only the standard library."""

@@ -1,4 +1,4 @@
-"""What the tests of backup and restore share."""
+"""Shared code of the backup and restore tests."""
 
 import subprocess
 

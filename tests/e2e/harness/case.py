@@ -1,4 +1,4 @@
-"""The frame of every end-to-end test: where programs and scratch directories are, waiting with deadlines, skipping.
+"""The base of every end-to-end test: finds the programs, makes a scratch directory, and waits with deadlines.
 
 CAIRN_BIN_DIR      where cairnd and cairn are (ctest sets it; else the newest of build/release/bin, build/dev/bin)
 CAIRN_E2E_DIR      where tests put their data, on a real disk (ctest sets it; else the machine's temporary directory)
@@ -38,7 +38,7 @@ def cache_dir():
 def wait_until(condition, timeout_s, what):
     """Returns the first true value of condition(); fails with `what` (text or function) after timeout_s."""
     deadline = time.monotonic() + timeout_s
-    pause = threading.Event()  # never set: it only spaces out the looks
+    pause = threading.Event()  # never set: it only delays the next poll
     while True:
         value = condition()
         if value:
@@ -49,7 +49,7 @@ def wait_until(condition, timeout_s, what):
 
 
 class Case(unittest.TestCase):
-    """A test with a directory of its own (self.dir), kept when the test fails."""
+    """A test with its own directory (self.dir), which is kept if the test fails."""
 
     def setUp(self):
         base = os.environ.get("CAIRN_E2E_DIR")
@@ -70,7 +70,7 @@ class Case(unittest.TestCase):
             shutil.rmtree(self.dir, ignore_errors=True)
 
     def note(self, text):
-        """A line for the reader of the log: what was measured, what was left out and why."""
+        """Prints a line for the test log, such as a measurement or why something was skipped."""
         print(f"  {self.id().split('.')[-1]}: {text}", file=sys.stderr, flush=True)
 
 

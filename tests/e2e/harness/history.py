@@ -1,4 +1,4 @@
-"""What clients did and saw on one stream, and whether a correct stream could have answered like that.
+"""Records the requests and responses on one stream, and checks that a correct stream could have given them.
 
 Every value is sent only once. All clients use one clock. The simulator's checker decides whether the history is
 linearizable (apps/sim/history_checker.hpp). This file adds the rules for conditions and connections.
@@ -25,7 +25,7 @@ class Append:
     outcome: str = UNKNOWN
     base: int = None
     expected: int = None  # of a conditional append
-    next_offset: int = None  # what a 412 said
+    next_offset: int = None  # from a 412 response
 
 
 @dataclass(slots=True)

@@ -1,7 +1,7 @@
-"""A small HTTP/1.1 client over a plain socket that tells what is known about the outcome of a request.
+"""A small HTTP/1.1 client that reports what is known about the outcome of a request.
 
-Unlike http.client it separates "certainly never sent" from "sent, and then who knows", never retries by itself, and
-hands out a stream's bytes as they come.
+Unlike http.client, it distinguishes "never sent" from "outcome unknown", never retries, and returns streamed bytes as
+they arrive.
 """
 
 import itertools
@@ -42,9 +42,9 @@ class Http:
 
     def __init__(self, address, timeout_s=30):
         self.address = address
-        self.host = "%s:%d" % tuple(address)  # as the header names it
+        self.host = "%s:%d" % tuple(address)  # for the Host header
         self.timeout_s = timeout_s
-        self.connection = None  # its number among all that this process has made
+        self.connection = None  # a number that is unique in this process
         self.socket = None
         self.buffer = b""
 
@@ -75,7 +75,7 @@ class Http:
         return self.request("GET", target, headers)
 
     def request(self, method, target, headers=None, body=None):
-        """One request and its whole answer. NotSent, Unknown."""
+        """Sends a request and reads the whole response. Raises NotSent or Unknown."""
         self.connect()
         try:
             self.socket.settimeout(self.timeout_s)
@@ -90,7 +90,7 @@ class Http:
         return Response(status, answer_headers, content)
 
     def stream(self, target, headers=None):
-        """Sends a GET and reads the head of its answer; read the rest with read_some()."""
+        """Sends a GET and reads the head of the response. Read the body with chunks()."""
         self.connect()
         try:
             self.socket.settimeout(self.timeout_s)
@@ -161,7 +161,7 @@ class Http:
         return b"".join(pieces)
 
     def chunks(self):
-        """The data of a chunked body, piece by piece as it comes."""
+        """Yields the chunks of a body as they arrive."""
         while True:
             size = int(self._line().split(b";")[0], 16)
             if size == 0:
@@ -175,7 +175,7 @@ class Http:
 
 
 class EventStream:
-    """Server-sent events of a records target: yields the record objects, with `id` checked against their offset."""
+    """Reads records as server-sent events, and checks each event's `id` against the record's offset."""
 
     def __init__(self, address, target, timeout_s=30, last_event_id=None):
         self.http = Http(address, timeout_s)
@@ -196,7 +196,7 @@ class EventStream:
         self.http.close()
 
     def wake(self):
-        """Ends the stream for a reader that waits for its next record. From any thread."""
+        """Ends the stream to unblock a waiting reader. Thread-safe."""
         try:
             self.http.socket.shutdown(socket.SHUT_RDWR)
         except (OSError, AttributeError):

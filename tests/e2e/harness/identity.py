@@ -1,4 +1,4 @@
-"""Appends that say who they are: under an idempotency key, or of a producer."""
+"""Appends with an idempotency key or a producer id."""
 
 from .http import NotSent, Unknown
 from .workload import RECORDS
@@ -15,7 +15,7 @@ def producer(name, epoch, seq):
 
 
 def append_as(node, identity, text, timeout_s=30, timeout_ms=None, **more):
-    """One append of one text record: its Response, or None when there was no answer."""
+    """Appends one text record. Returns the Response, or None if there was none."""
     target = RECORDS if timeout_ms is None else f"{RECORDS}?timeout_ms={timeout_ms}"
     with node.client(timeout_s) as client:
         try:
@@ -25,7 +25,7 @@ def append_as(node, identity, text, timeout_s=30, timeout_ms=None, **more):
 
 
 def place_of(response):
-    """Where a receipt says the records are."""
+    """The location of the records, from a receipt."""
     receipt = response.json()
     return {name: receipt[name] for name in PLACE}
 

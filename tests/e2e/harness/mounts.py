@@ -1,4 +1,4 @@
-"""Small file systems of our own. They need root; without it, or without loop devices, a test is skipped, saying why."""
+"""Small file systems for tests. Without root or loop devices, the test is skipped with a message."""
 
 import contextlib
 import os

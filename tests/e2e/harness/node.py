@@ -15,9 +15,9 @@ STOP_TIMEOUT_S = 10  # promised: SIGTERM ends the node within 10 s
 
 
 class Node:
-    """Starts, stops and kills cairnd. Its stderr of all lives is in `log`, stdout goes there, too.
+    """Starts, stops and kills cairnd. The file `log` collects stdout and stderr of all its runs.
 
-    Use as a context manager or call kill(): no process outlives its test.
+    Use as a context manager or call kill(), so that no process outlives its test.
     """
 
     def __init__(self, directory, node_id="n1", args=(), env=None, log=None, stderr=None):
@@ -26,7 +26,7 @@ class Node:
         self.args = list(args)
         self.env = dict(env or {})
         self.log = Path(log) if log else self.directory.with_name(self.directory.name + ".log")
-        self.stderr = stderr  # a descriptor that gets what would go to `log`
+        self.stderr = stderr  # if set, this descriptor gets stderr instead of `log`
         self.http = "127.0.0.1:0"
         self.process = None
         self.ports = None
@@ -44,7 +44,7 @@ class Node:
 
     def spawn(self, command=None):
         """Starts the process and returns at once."""
-        assert self.process is None or self.process.poll() is not None, "it runs already"
+        assert self.process is None or self.process.poll() is not None, "the node is already running"
         (self.directory / "ports.json").unlink(missing_ok=True)
         self.ports = None
         self.lives += 1
@@ -95,7 +95,7 @@ class Node:
         return address_of(self.ports, "http")
 
     def keep_address(self):
-        """The next lives listen where this one does, for clients that are told an address once."""
+        """Keeps the HTTP address across restarts, for clients that are given it only once."""
         self.http = "%s:%d" % self.http_address
 
     @property
@@ -106,7 +106,7 @@ class Node:
         return Http(self.http_address, timeout_s)
 
     def output(self):
-        """What the present (or last) life has said."""
+        """The output of the current or latest run."""
         with open(self.log, "rb") as log:
             log.seek(self.life_begins)
             return log.read().decode(errors="replace")
@@ -115,28 +115,28 @@ class Node:
         return self.process is not None and self.process.poll() is None
 
     def kill(self):
-        """SIGKILL, and waits for the end."""
+        """Sends SIGKILL, and waits for the exit."""
         if self.alive():
             self.process.kill()
         if self.process is not None:
             self.process.wait()
 
     def stop(self, timeout_s=STOP_TIMEOUT_S):
-        """SIGTERM; the exit code, which must come in time."""
+        """Sends SIGTERM, and returns the exit code. Fails after the timeout."""
         self.process.send_signal(signal.SIGTERM)
         return self.wait(timeout_s)
 
     def wait(self, timeout_s):
-        """The exit code of a process that is to end by itself."""
+        """Waits for the process to exit, and returns its exit code."""
         try:
             return self.process.wait(timeout_s)
         except subprocess.TimeoutExpired:
             raise AssertionError(f"cairnd did not end within {timeout_s} s; it said:\n{self.output()}") from None
 
     def pause(self):
-        """SIGSTOP, and waits until the kernel says that all of it stands still."""
+        """Sends SIGSTOP, and waits until the kernel reports the process as stopped."""
         self.process.send_signal(signal.SIGSTOP)
-        wait_until(lambda: self.status_field("State").startswith("T"), 10, "the process stands still")
+        wait_until(lambda: self.status_field("State").startswith("T"), 10, "the process is stopped")
 
     def resume(self):
         self.process.send_signal(signal.SIGCONT)
@@ -154,7 +154,7 @@ class Node:
         return int(self.status_field("Threads"))
 
     def descriptors(self):
-        """What each open descriptor is."""
+        """The targets of all open descriptors."""
         folder = f"/proc/{self.process.pid}/fd"
         found = []
         for name in os.listdir(folder):
@@ -166,7 +166,7 @@ class Node:
 
 
 def clean_environment():
-    """Ours without CAIRN_... variables: the node would take them for its configuration."""
+    """The environment without CAIRN_... variables, which the node would read as settings."""
     return {name: value for name, value in os.environ.items() if not name.startswith("CAIRN_")}
 
 

@@ -22,7 +22,7 @@ import hpack
 
 
 def generate(root, *names):
-    """The modules with the messages and with the stubs of the first NAME.proto; the others are its imports."""
+    """Returns the message and stub modules of the first NAME.proto. The other names are its imports."""
     with tempfile.TemporaryDirectory() as out:
         subprocess.run(["protoc", f"-I{root}", f"--python_out={out}", f"--grpc_out={out}",
                         f"--plugin=protoc-gen-grpc={shutil.which('grpc_python_plugin')}",
@@ -72,7 +72,7 @@ class RpcCase(Case):
         return client
 
     def refused(self, code, call, *arguments, **options):
-        """The call must fail with this status. Returns the facts of its details, with `code` and `detail`."""
+        """The call must fail with this status. Returns the error's metadata, with `code` and `detail`."""
         with self.assertRaises(grpc.RpcError) as caught:
             call(*arguments, **options)
         self.assertEqual(caught.exception.code().name, code, caught.exception.details())
@@ -108,7 +108,7 @@ def request(stream, block, body, flags=END_STREAM):
 
 
 class Raw:
-    """An HTTP/2 connection that sends what it is told, and nothing else."""
+    """A raw HTTP/2 connection that sends only the given frames."""
 
     def __init__(self, node, window=65535, tls=None):
         self.socket = socket.create_connection(address_of(node.ports, "grpc"), 30)

@@ -1,4 +1,4 @@
-"""Nodes with TLS and authentication, and what their clients need. Foreign keys and tokens come from openssl(1)."""
+"""Nodes with TLS and authentication, and their clients. Third-party keys and tokens come from openssl(1)."""
 
 import base64
 import json

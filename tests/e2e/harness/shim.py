@@ -1,4 +1,4 @@
-"""cairnd with a preloaded library of ours that makes syncing fail, slow or void: see ../sync_shim.c."""
+"""Runs cairnd with a preloaded library that makes syncs fail, slow down or do nothing: see ../sync_shim.c."""
 
 import os
 import struct
@@ -17,13 +17,13 @@ class Shim:
         self.env = {"LD_PRELOAD": library, "CAIRN_SHIM_CONTROL": str(self.control)}
 
     def say(self, words):
-        """Rewritten in one piece, so that the node never reads half of it."""
+        """Replaces the control file atomically, so that the node never reads a part of it."""
         new = self.control.with_suffix(".new")
         new.write_text(words)
         new.rename(self.control)
 
     def calls(self):
-        """How many calls have matched since the last words."""
+        """The number of matching calls since the last command."""
         try:
             return struct.unpack("Q", Path(f"{self.control}.count").read_bytes())[0]
         except (FileNotFoundError, struct.error):
@@ -31,7 +31,7 @@ class Shim:
 
 
 class ShimmedNode(Node):
-    """A node with the library, and what it is told by."""
+    """A node with the library preloaded, and its control file."""
 
     def __init__(self, directory, shim, **options):
         super().__init__(directory, **options)

@@ -1,4 +1,4 @@
-"""A program on a pseudo-terminal: what is typed, what is shown."""
+"""Runs a program on a pseudo-terminal, sends it keys and reads its output."""
 
 import fcntl
 import os
@@ -31,7 +31,7 @@ class Terminal:
                                         env=environment, preexec_fn=own_terminal, close_fds=True)
         os.close(slave)
         self.raw = b""
-        self.seen = 0  # how much of text() has been waited for already
+        self.seen = 0  # how much of text() expect() has consumed
 
     def __enter__(self):
         return self
@@ -49,7 +49,7 @@ class Terminal:
         fcntl.ioctl(descriptor, termios.TIOCSWINSZ, struct.pack("HHHH", rows, columns, 0, 0))
 
     def resize(self, columns, rows=24):
-        """The kernel tells the program by SIGWINCH."""
+        """The program gets SIGWINCH."""
         self._set_size(self.master, columns, rows)
 
     def send(self, keys):
@@ -70,12 +70,11 @@ class Terminal:
         return bool(piece)
 
     def text(self):
-        """All that has been shown, without escapes."""
+        """All output so far, without escape sequences."""
         return ESCAPES.sub("", self.raw.decode(errors="replace")).replace("\r", "")
 
     def expect(self, wanted, timeout_s=20):
-        """Waits until `wanted` (a text, or a compiled pattern) is shown after what was waited for last; returns what
-        has been shown from there up to its end."""
+        """Waits for `wanted` (text or compiled pattern) after the previous match. Returns the output up to its end."""
         pattern = wanted if isinstance(wanted, re.Pattern) else re.compile(re.escape(wanted))
         deadline = time.monotonic() + timeout_s
         while True:
@@ -93,7 +92,7 @@ class Terminal:
                 raise AssertionError(f"the program has ended; not shown: {pattern.pattern!r}; shown was:\n{shown}")
 
     def wait(self, timeout_s=20):
-        """The exit code; what is still said is read."""
+        """Reads the remaining output, and returns the exit code."""
         deadline = time.monotonic() + timeout_s
         while self.process.poll() is None:
             if time.monotonic() > deadline:
@@ -104,6 +103,6 @@ class Terminal:
         return self.process.returncode
 
     def settings(self):
-        """Of the terminal: whether it echoes and waits for Enter, as a shell would find it."""
+        """Whether the terminal has echo and canonical mode enabled."""
         flags = termios.tcgetattr(self.master)[3]
         return bool(flags & termios.ECHO), bool(flags & termios.ICANON)

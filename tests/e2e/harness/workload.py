@@ -1,4 +1,4 @@
-"""Clients that write and read at once, against a node that comes and goes, and note everything in a History."""
+"""Concurrent writers and readers for a node that may restart. They record everything in a History."""
 
 import json
 import random
@@ -8,12 +8,12 @@ from .history import OK, REJECTED, UNKNOWN, Read, now
 from .http import EventStream, Http, NotSent, Unknown
 
 RECORDS = "/v1/streams/default/records"
-TRIES = 5  # at an append with an idempotency key
+TRIES = 5  # per append with an idempotency key
 CERTAINLY_NOT_DONE = {400, 401, 403, 404, 405, 406, 409, 412, 413, 414, 415, 422, 429, 431}
 
 
 class Door:
-    """Where the node is at present; clients wait here while it is down."""
+    """The node's current address. Clients wait here while it is down."""
 
     def __init__(self):
         self.condition = threading.Condition()
@@ -35,14 +35,14 @@ class Door:
             self.condition.notify_all()
 
     def wait(self):
-        """The node's address, None when the clients shall end."""
+        """The node's address, or None if the clients must stop."""
         with self.condition:
             self.condition.wait_for(lambda: self.stopping or self.address is not None, 120)
             return None if self.stopping else self.address
 
 
 def outcome_of(response):
-    """What an answer to an append says about it: OK, REJECTED or UNKNOWN."""
+    """Classifies the response to an append as OK, REJECTED or UNKNOWN."""
     if response.status in (200, 201):
         return OK
     if response.status in CERTAINLY_NOT_DONE:
@@ -54,8 +54,8 @@ def outcome_of(response):
 
 
 def append(http, history, values, expected=None, content_type="text/plain", timeout_ms=None, key=None, again=None):
-    """One append, noted. Returns (Append, Response or None). `again` is an Append of the same key: this is one more try
-    at it, and a refusal says nothing about the tries before."""
+    """Appends and records it. Returns (Append, Response or None). `again` is an earlier Append with the same key that
+    this call retries; a refusal then says nothing about the earlier attempts."""
     headers = {"Content-Type": content_type}
     if key is not None:
         headers["Idempotency-Key"] = key
@@ -92,14 +92,14 @@ def append(http, history, values, expected=None, content_type="text/plain", time
 
 
 class Client:
-    """A connection to wherever the node is at present."""
+    """A connection that follows the node across restarts."""
 
     def __init__(self, door):
         self.door = door
         self.http = None
 
     def ready(self):
-        """The connection, None when the clients shall end."""
+        """The connection, or None if the clients must stop."""
         address = self.door.wait()
         if address is None:
             return None
@@ -116,7 +116,7 @@ class Client:
 class Workload:
     """Threads of clients. An exception in one of them is kept in `errors`."""
 
-    plain_ends_are_exact = True  # one node alone knows all that is committed
+    plain_ends_are_exact = True  # a single node knows everything that is committed
     timeout_ms = None  # of appends
 
     def __init__(self, history, seed=0, writers=4, ranges=2, streams=2, polls=1, value_bytes=60, batch_max=20):
@@ -126,7 +126,7 @@ class Workload:
         self.statuses = {}  # (method, status) -> count
         self.samples = {}  # (method, status) -> one answer
         self.lock = threading.Lock()
-        self.streams = set()  # those that are open; nothing but their end wakes a client that follows one
+        self.streams = set()  # open event streams; only closing one wakes its client
         self.value_bytes = value_bytes
         self.batch_max = batch_max
         self.known_end = 0
@@ -142,7 +142,7 @@ class Workload:
             thread.start()
 
     def stop(self):
-        """Ends all clients; fails with what went wrong in one of them."""
+        """Stops all clients, and fails if one of them had an error."""
         self.door.stop()
         with self.lock:
             for stream in self.streams:
@@ -194,19 +194,19 @@ class Workload:
                     self.note("POST", response)
                 else:
                     self.lost(client, http.address)
-                # Only what may be stored is sent again: there must be one record of it.
+                # Retry only if the outcome is unknown. The record must be stored once.
                 if entry.outcome != UNKNOWN or (http := client.ready()) is None:
                     break
 
     def lost(self, client, address):
-        """The node is gone: wait for it at the door, not in a tight loop."""
+        """Waits for a node that is down, without spinning."""
         door = client.door
         with door.condition:
             if door.address == address and not door.stopping:
                 door.condition.wait(0.02)
 
     def range_read(self, http, session, target, start):
-        """A read, noted as such: start is what the target says, None for `earliest`."""
+        """Reads and records it. `start` is the offset in the target, or None for `earliest`."""
         inv = now()
         response = http.get(target, {"Accept": "application/json"})
         resp = now()
@@ -216,7 +216,7 @@ class Workload:
 
         def noted(first, values, end):
             self.history.add_read(Read(inv, resp, first, values, end, exact, session))
-        if response.status == 404:  # behind the end, and it says which
+        if response.status == 404:  # past the end, which the response names
             noted(0, [], response.json()["next_offset"])
         if response.status != 200:
             return None
@@ -257,7 +257,7 @@ class Workload:
                 self.seen["poll"] += len(answer["records"])
 
     def follow_stream(self, client, number, rng):
-        """Server-sent events, resumed with Last-Event-ID wherever the connection breaks."""
+        """Follows server-sent events, and resumes with Last-Event-ID after a broken connection."""
         last = None
         while (address := client.door.wait()) is not None:
             try:
@@ -276,7 +276,7 @@ class Workload:
                 self.lost(client, address)
 
     def follow(self, stream, door, address, last, session):
-        """Notes the records of one stream until it ends or the door shuts; the last offset seen."""
+        """Records the events of one stream until it ends or the node goes down. Returns the last offset."""
         begun = now()
         if door.stopping:
             return last
@@ -291,12 +291,12 @@ class Workload:
                 if door.stopping or door.address != address:
                     break
         except (Unknown, OSError):
-            pass  # the connection has ended: what was seen was seen
+            pass  # the connection has ended; the records so far still count
         return last
 
 
 def read_all(address, limit=10000):
-    """Every record from offset 0 on, by range pages: the record objects."""
+    """Reads all record objects from offset 0, page by page."""
     records, position = [], 0
     with Http(address, 60) as http:
         while True:
@@ -314,7 +314,7 @@ def read_all(address, limit=10000):
 
 
 def read_values(address):
-    """All values from offset 0 on; fails unless offsets are dense."""
+    """All values from offset 0. Fails if the offsets have gaps."""
     records = read_all(address)
     for offset, record in enumerate(records):
         if record["offset"] != offset:
