@@ -94,7 +94,7 @@ class Targets(BackupCase):
         self.cairn("backup", self.target, code=1)
         self.assertEqual((os.listdir(self.target), (self.dir / "victim").exists()), (["lock"], False))
 
-    def test_a_slip_does_not_become_a_directory(self):
+    def test_a_mistyped_target_does_not_become_a_directory(self):
         self.cluster()
         self.target.mkdir()
         for slip in ("me@host:/backups", "ls", "status"):

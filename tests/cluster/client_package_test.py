@@ -34,7 +34,7 @@ class Package(Case):
         self.tool("g++", "-std=c++20", "streams.cpp", f"-Wl,-rpath,{prefix}/lib", *flags.split())
         return self.dir / "build/example"
 
-    def test_the_example_outlives_the_only_node_that_it_was_told(self):
+    def test_the_example_survives_the_loss_of_its_only_known_node(self):
         example = self.build_example()
         with Cluster(self.dir, 3).start() as cluster:
             leader = cluster.wait_leader()

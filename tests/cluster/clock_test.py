@@ -43,7 +43,7 @@ class ClockJumps(ClusterCase):
 
 
 class IdleNode(Case):
-    def test_a_record_is_taken_whenever_it_comes(self):
+    def test_a_record_is_accepted_after_any_clock_jump(self):
         """Records are accepted weeks or years after the log was created, or after the previous record."""
         clocks = Clocks(self.dir)
         times = ["+51d", "+400d", "-1d", "+900d"]

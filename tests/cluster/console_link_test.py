@@ -55,7 +55,7 @@ def metric(node, name):
 
 
 class ConsoleLink(Case):
-    def test_goes_on_through_another_node_when_its_own_is_killed(self):
+    def test_it_switches_nodes_when_its_node_is_killed(self):
         with Cluster(self.dir, 3).start() as cluster:
             first = cluster["n1"]
             with Console(first.peer) as console:  # knows only one node
@@ -66,7 +66,7 @@ class ConsoleLink(Case):
             self.assertRegex(said, rf"n1.*{first.peer}.*n[23]", "names the lost node, then the new one")
             self.assertEqual(code, 0, said)
 
-    def test_nobody_takes_it_for_a_node(self):
+    def test_it_is_never_counted_as_a_node(self):
         with Cluster(self.dir, 3).start() as cluster:
             first = cluster["n1"]
             with Console(first.peer) as console:
@@ -79,7 +79,7 @@ class ConsoleLink(Case):
                 console.end()
             wait_until(lambda: metric(first, "cairn_peer_observers") == 0, 20, "n1 noticed that the console has left")
 
-    def test_a_ninth_is_told_why_not(self):
+    def test_a_ninth_console_is_refused(self):
         with Cluster(self.dir, 1).start() as cluster:
             node = cluster["n1"]
             eight = [Console(node.peer) for _ in range(8)]
@@ -95,7 +95,7 @@ class ConsoleLink(Case):
                 for console in eight:
                     console.__exit__()
 
-    def test_a_node_that_waits_to_be_let_in_answers(self):
+    def test_a_node_that_waits_to_join_answers(self):
         node = Member(self.dir / "n1", "n1", join=["127.0.0.1:1"], log=self.dir / "n1.log")
         with node:
             node.spawn().wait_listening()

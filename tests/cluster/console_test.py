@@ -106,7 +106,7 @@ class Scripts(ConsoleCase):
                 self.assertEqual(document["command"], command.split()[0])
                 self.assertNotIn("error", document)
 
-    def test_the_leader_since_when_and_the_same_from_every_node(self):
+    def test_every_node_shows_the_same_leader_and_its_start(self):
         for node in self.cluster:
             said = self.say("raft", first=node)
             self.assertRegex(said, rf"{self.leader.node_id} .*leader.* 20\d\d-\d\d-\d\d .*ago")
@@ -146,7 +146,7 @@ class Scripts(ConsoleCase):
             self.assertIn("mailbox", said)
             self.assertIn(f"on {node}", said)
 
-    def test_trace_shows_an_appends_way(self):
+    def test_trace_shows_the_steps_of_an_append(self):
         (document,) = self.documents("trace")
         trace = document["answers"][0]["trace"]
         self.assertEqual(self.leader.ask("/v1/streams/_trace")["next_offset"], trace["offset"] + 1)
@@ -207,7 +207,7 @@ class Scripts(ConsoleCase):
                 self.assertEqual(done.returncode, OK, done.stderr)
                 self.assertIn(b"n3", done.stdout)
 
-    def test_the_console_is_no_member(self):
+    def test_the_console_is_not_a_member(self):
         with self.interactive() as terminal:
             terminal.line("nodes n1")
             terminal.expect("consoles")
@@ -284,7 +284,7 @@ class Terminals(ConsoleCase):
             self.assertEqual(terminal.wait(), OK)
             self.assertEqual(terminal.settings(), (True, True))
 
-    def test_top_is_drawn_anew_follows_the_window_and_ends_with_q(self):
+    def test_top_redraws_follows_the_window_and_ends_with_q(self):
         with self.interactive(rows=40) as terminal:
             terminal.line("top")
             for _ in range(3):
@@ -327,7 +327,7 @@ class Terminals(ConsoleCase):
             self.assertTrue(terminal.raw.isascii())
             self.assertIn(b"|- ", terminal.raw)
 
-    def test_wrong_lines_are_told_and_the_console_goes_on(self):
+    def test_invalid_commands_are_reported_and_the_console_continues(self):
         with self.interactive() as terminal:
             terminal.line("rafft")
             terminal.expect(re.compile(r"\braft\b"))
@@ -356,7 +356,7 @@ class Kills(ConsoleCase):
         wait_until(all_linked, 60, "three nodes answer")
         self.leader = self.cluster.wait_leader()
 
-    def test_it_goes_on_through_another_node_and_explains_the_election(self):
+    def test_it_switches_nodes_and_explains_the_election(self):
         old = self.leader
         with self.interactive(first=old) as terminal:
             self.assertIn(f"{old.node_id}> ", terminal.text())

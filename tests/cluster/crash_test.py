@@ -91,12 +91,12 @@ class Pauses(ClusterCase):
             leader.pause()
             self.load.wait_a_moment(share)
             if share > 2:
-                self.load.wait_progress(20, "appends while the old leader stands still")
+                self.load.wait_progress(20, "appends while the old leader is paused")
             leader.resume()
             self.load.wait_progress(50, "appends when it is back")
         self.conclude()
 
-    def test_pairs_stand_still_around_a_kill(self):
+    def test_pairs_are_paused_around_a_kill(self):
         self.begin()
         for _ in range(2):
             first, second, third = self.rng.sample(list(self.cluster), 3)
@@ -105,7 +105,7 @@ class Pauses(ClusterCase):
             self.kill(third)
             first.resume()
             second.resume()
-            self.load.wait_progress(20, "appends by two that had stood still")
+            self.load.wait_progress(20, "appends by the two resumed nodes")
             self.restart(third)
             first.pause()
             self.load.wait_progress(20, "appends by the third and the second")

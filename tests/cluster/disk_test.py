@@ -31,7 +31,7 @@ class Syncs(ClusterCase):
                 self.load.wait_progress(60 if pick == "follower" else 8,
                                         f"appends while syncs of the {pick} take {milliseconds} ms more")
                 self.shims.say(node, "ok")
-                self.load.wait_progress(20, "appends when the disk is well")
+                self.load.wait_progress(20, "appends after the disk has recovered")
         self.conclude()
 
     def test_a_hung_disk(self):

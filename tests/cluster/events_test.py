@@ -100,7 +100,7 @@ class Events(Case):
             resumed.wait("link", node=victim.node_id, state="down")
             self.assertEqual(seen & {data["id"] for _, data in resumed.events}, set())
 
-    def test_a_node_tells_its_start_members_and_rolls(self):
+    def test_a_node_reports_its_start_members_and_new_segments(self):
         with Cluster(self.dir, 2, args=("--segment-bytes", str(1 << 20))).start() as cluster:
             leader = cluster.wait_leader()
             with leader.client(30) as client:

@@ -45,7 +45,7 @@ class AppendSurvives(Case):
                 wait_until(lambda: (node.ask(STREAM) or {}).get("next_offset") == end, 60, f"{node.node_id} has it all")
                 self.assertEqual(read_values(node.http_address), expected, node.node_id)
 
-    def test_told_of_the_leader_alone(self):
+    def test_with_only_the_address_of_the_leader(self):
         """The client has discovered the other nodes by then."""
         self.run_append(lambda cluster: cluster.wait_leader(), kills=2)
 
@@ -54,7 +54,7 @@ class AppendSurvives(Case):
 
 
 class BenchSurvives(Case):
-    def test_it_goes_on_at_another_node_and_counts_what_failed(self):
+    def test_it_continues_on_another_node_and_counts_failures(self):
         with Cluster(self.dir, 3).start() as cluster:
             leader = cluster.wait_leader()
             # The leader comes first, so all connections go to it.

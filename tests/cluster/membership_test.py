@@ -43,7 +43,7 @@ class Churn(ClusterCase):
             new.spawn()
             self.load.wait_a_moment(self.rng.uniform(0, 0.6))
             self.kill(leader)
-            self.load.wait_progress(20, "appends without the leader that was to let it in")
+            self.load.wait_progress(20, "appends without the leader that it asked to join")
             self.restart(leader)
             new.wait_ready(90)
             self.cluster.wait_voters([member.node_id for member in self.cluster])
@@ -82,7 +82,7 @@ class Churn(ClusterCase):
         self.load.wait_a_moment(6)  # time to be suspected and declared failed
         self.assertLessEqual(before, self.cluster.members().keys(), "a failed member was removed")
         self.restart(follower)
-        self.load.wait_progress(5, "appends through the one that was failed", via=follower)
+        self.load.wait_progress(5, "appends through the node that had failed", via=follower)
         self.cluster.remove(new.node_id)
         self.cluster.forget(new)
         self.cluster.wait_voters([node.node_id for node in self.cluster])

@@ -70,7 +70,7 @@ class Metrics(Case):
                               timeout=60, check=False)
         self.assertEqual((done.returncode, done.stdout + done.stderr), (0, ""))
 
-    def test_promtool_finds_nothing_to_say(self):
+    def test_promtool_accepts_the_metrics(self):
         program("promtool")
         with Cluster(self.dir, 3).start() as cluster:
             for node in cluster:
@@ -83,7 +83,7 @@ class Metrics(Case):
                 self.assertEqual(families, helped)
                 self.assertTrue(all(name.startswith(("cairn_", "process_", "caf_")) for name in families), families)
 
-    def test_promtool_is_asked_in_earnest(self):
+    def test_promtool_rejects_bad_metrics(self):
         with self.assertRaises(AssertionError):
             self.judge("# TYPE a_wrong_ms counter\na_wrong_ms 1\n")
 

@@ -81,7 +81,7 @@ class ClockShim(Case):
             least_ns, most_ns = self.wall_ns()
             self.assertTrue(least_ns <= offset_s * 10**9 <= most_ns, f"{words}: {least_ns} to {most_ns} ns")
 
-    def test_speed_is_that_of_the_last_words_alone(self):
+    def test_only_the_latest_setting_determines_the_speed(self):
         self.clocks.set(self.watched, "+0s x1000")
         first, second = (self.watched.ask("(timer(0, 0, 1000000), time.monotonic_ns(), time.time_ns(), "
                                           "time.monotonic_ns())")[1:] for _ in range(2))
@@ -92,7 +92,7 @@ class ClockShim(Case):
         least_ns, most_ns = self.wall_ns()
         self.assertTrue(least_ns <= -3600 * 10**9 <= most_ns, f"{least_ns} to {most_ns} ns")
 
-    def test_the_monotonic_clock_and_its_timers_know_nothing_of_it(self):
+    def test_the_monotonic_clock_and_its_timers_are_not_affected(self):
         for words in ("+0s", "+1d", "-1d", "+1h", "-1h x2"):
             self.clocks.set(self.watched, words)
             before = time.monotonic_ns()
@@ -171,7 +171,7 @@ class Replicas(Case):
         for what, change in NO_HARM.items():
             self.assertEqual(self.compare(change), [], what)
 
-    def test_every_harm_is_found_in_every_replica(self):
+    def test_every_kind_of_damage_is_found_in_every_replica(self):
         for what, harm in HARM.items():
             for who in ("a", "b", "c"):
                 with self.subTest(what=what, who=who):

@@ -43,7 +43,7 @@ class Transfers(ClusterCase):
         refused = self.transfer(follower.node_id, wait_s=6)
         self.assertNotEqual(refused.returncode, 0)
         self.note(f"standing still: {refused.stderr.decode().strip()}")
-        self.load.wait_progress(20, "appends after the transfer to one that stands still")
+        self.load.wait_progress(20, "appends after the transfer to a paused node")
         follower.resume()
         self.load.wait_progress(5, "appends through it", via=follower)
 

@@ -127,7 +127,7 @@ class Load:
             merged.update(dict(writer.acknowledged))
         return merged
 
-    def goes_on(self, what, limit_s=30):
+    def wait_progress(self, what, limit_s=30):
         """Waits for more records than can have been in flight."""
         before = len(self.acknowledged())
         wait_until(lambda: len(self.acknowledged()) > before + len(self.writers), limit_s, what)
@@ -150,7 +150,7 @@ def check_hardening():
 def kill_leader(load):
     leader = wait_until(lambda: leader_among(NODES), 30, "there is a leader")
     run("docker", "kill", "-s", "KILL", container(leader))
-    load.goes_on("writes after the kill")
+    load.wait_progress("writes after the kill")
     say(f"killed {leader}, the leader: writes continue")
     run("docker", "start", container(leader))
     wait_until(all_are_voters, READY_S, lambda: f"{leader} is back: {[state(n).get('Health') for n in NODES]}")
@@ -163,7 +163,7 @@ def cut_leader_off(load):
     run("docker", "network", "disconnect", network, container(leader))
     others = [node for node in NODES if node != leader]
     wait_until(lambda: leader_among(others), 30, "the other two have a leader of their own")
-    load.goes_on("writes at the other two")
+    load.wait_progress("writes at the other two")
     say(f"{leader}, the leader, is cut off: writes continue")
     run("docker", "network", "connect", "--ip", f"{SUBNET}.{10 + int(leader[1:])}", network, container(leader))
     wait_until(all_are_voters, READY_S, f"{leader} is part of the cluster again")
@@ -213,7 +213,7 @@ def main():
         say("three healthy containers with a vote each")
         check_hardening()
         load = Load()
-        load.goes_on("the first writes")
+        load.wait_progress("the first writes")
         kill_leader(load)
         cut_leader_off(load)
         acknowledged = load.end()

@@ -107,7 +107,7 @@ class Commands(Case):
         self.assertEqual(self.cairn("read", "--from", "latest").stdout, b"")
         self.assertEqual(self.cairn("append", os.devnull).returncode, OK)
 
-    def test_a_bad_line_is_named_and_nothing_behind_it_is_stored(self):
+    def test_a_bad_line_is_named_and_nothing_after_it_is_stored(self):
         done = self.cairn("append", "-", input=(lines_of(3) + "{nonsense\n" + lines_of(3)).encode())
         self.assertEqual(done.returncode, FAILED)
         self.assertIn(b"line 4", done.stderr)
@@ -130,7 +130,7 @@ class Commands(Case):
                 self.assertIn(address.split("//")[1].encode(), done.stderr)
         self.assertEqual(cairn("verify", self.dir / "nothing").returncode, USAGE)
 
-    def test_a_reader_that_goes_away_is_no_error(self):
+    def test_a_closed_output_pipe_is_not_an_error(self):
         self.append_lines(20000)
         program = bin_dir() / "cairn"
         done = subprocess.run(["bash", "-c", f"set -o pipefail; '{program}' -s {self.node.url} read | head -n 3"],
@@ -208,7 +208,7 @@ class Commands(Case):
         done = self.cairn("append", file)
         self.assertNotIn(b"\x1b", done.stderr)
 
-    def test_a_bar_that_stands_still_says_what_it_waits_for(self):
+    def test_a_stalled_progress_bar_says_so(self):
         file = self.dir / "few.ndjson"
         file.write_text(lines_of(10))
         master, slave = pty.openpty()
@@ -302,7 +302,7 @@ class Commands(Case):
         values = read_values(self.node.http_address)
         self.assertEqual(values, [json.loads(line) for line in text.splitlines()])
 
-    def test_an_interrupted_append_says_how_to_go_on(self):
+    def test_an_interrupted_append_says_how_to_continue(self):
         process = start_cairn("-s", self.node.url, "append", "-", stdin=subprocess.PIPE, stderr=subprocess.PIPE,
                               stdout=subprocess.PIPE)
         process.stdin.write(lines_of(1000).encode())

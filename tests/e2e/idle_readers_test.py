@@ -127,7 +127,7 @@ class IdleReaders(Case):
                 line.close()
             self.assertEqual(node.stop(), 0, node.output())
 
-    def test_followers_that_do_not_read_share_what_they_are_owed(self):
+    def test_stalled_event_streams_share_their_buffers(self):
         with Node(self.dir / "n1").start() as node:
             idle = self.crowd(node, FOLLOWERS, f"{RECORDS}?from=earliest", "text/event-stream")
             seen = []

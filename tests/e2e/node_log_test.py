@@ -63,7 +63,7 @@ class BlockedStandardError(Case):
         self.addCleanup(node.kill)
         return node.start()
 
-    def test_appends_go_on_and_the_loss_is_told(self):
+    def test_appends_continue_and_lost_lines_are_reported(self):
         pipe = FullPipe()
         node = self.start_blocked(pipe)
         begun = time.monotonic()
@@ -91,7 +91,7 @@ class BlockedStandardError(Case):
         for line in pipe.text().splitlines():
             self.assertRegex(line, r"^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z (debug|info|warning) n1 \w+: ")
 
-    def test_the_end_comes_in_time_though_nobody_reads(self):
+    def test_the_node_stops_in_time_when_its_log_is_not_read(self):
         pipe = FullPipe()
         node = self.start_blocked(pipe)
         with node.client() as client:

@@ -133,7 +133,7 @@ class Refusals(Case):
             self.assertEqual(code, 0)
             self.assertRegex(said, pattern)
 
-    def test_port_0_is_told_in_ports_json_and_files_are_private(self):
+    def test_ports_json_has_the_chosen_ports_and_files_are_private(self):
         with Node(self.dir / "n1").start() as node:
             self.assertGreater(node.http_address[1], 0)
             self.assertIn("http", node.ports)
