@@ -250,7 +250,7 @@ class Run:
 def parse():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     clusters.add_directory_options(parser)
-    parser.add_argument("--peers", default="cairn,etcd,nats,nats-lazy", help="systems to measure (default: %(default)s)")
+    parser.add_argument("--peers", default="cairn,etcd,nats,nats-lazy", help="systems to measure")
     parser.add_argument("--only", default=",".join(PARTS), help="parts to run (default: %(default)s)")
     parser.add_argument("--connections", default="1,16,64,256")
     parser.add_argument("--sizes", default="100,1024,16384", help="sizes of single records, in bytes")

@@ -223,12 +223,12 @@ class Damage(Case):
                         for offset in rng.sample(range(len(self.records)), 40):
                             answer = client.get(f"{RECORDS}/{offset}")
                             self.assertEqual(answer.json(), self.records[offset])
-                        entry, _ = append(client, History(), ["goes on"])
+                        entry, _ = append(client, History(), ["after the damage"])
                         self.assertEqual((entry.outcome, entry.base), (OK, len(self.records)))
                     node.kill()  # also after a crash
                     node.start()
                     self.assertEqual(read_values(node.http_address),
-                                     [record["value"] for record in self.records] + ["goes on"])
+                                     [record["value"] for record in self.records] + ["after the damage"])
                     self.assertEqual(node.stop(), 0)
                 self.assertEqual(cairn("verify", directory).returncode, 0)
 

@@ -41,7 +41,7 @@ def frames_of(log_directory):
     for path in sorted(log_directory.glob("*.store")):
         data = path.read_bytes()
         if data[:8] != b"CAIRNSTO":
-            raise AssertionError(f"{path} is no store file")
+            raise AssertionError(f"{path} is not a store file")
         base_index, base_offset = struct.unpack_from("<QQ", data, 24)
         if frames and (base_index, base_offset) != (frames[-1].index + 1, frames[-1].next_offset):
             raise AssertionError(f"{path} begins with frame {base_index} at offset {base_offset} after {frames[-1]}")
