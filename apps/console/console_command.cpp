@@ -5,6 +5,7 @@
 #include "apps/cairn/numbers.hpp"
 #include "apps/console/console.hpp"
 #include "apps/console/observer.hpp"
+#include "apps/console/terminal_io.hpp"
 
 #include <algorithm>
 #include <cstdlib>
@@ -62,6 +63,7 @@ int run(const console_flags& flags, const global_options& global) {
   }
   console::observer_config config;
   config.tls = *tls;
+  config.interrupted = &console::signals().interrupted;
   if (flags.node.empty()) {
     config.addresses = find_peers(global);
   } else {

@@ -389,6 +389,18 @@ class Kills(ConsoleCase):
             terminal.send(CTRL_C)
             terminal.expect(re.compile(r"n[123]> "))
 
+    def test_ctrl_c_ends_a_command_that_waits_for_an_answer(self):
+        with self.terminal("--timeout", "600") as terminal:
+            terminal.expect(re.compile(r"n[123]> "))
+            wait_until(lambda: terminal.settings() == (False, False), 20, "the console reads keys")
+            for node in self.cluster:
+                node.pause()
+                self.addCleanup(node.resume)
+            terminal.line("members")
+            wait_until(lambda: terminal.settings() == (True, True), 20, "the command runs")
+            terminal.send(CTRL_C)
+            wait_until(lambda: terminal.settings() == (False, False), 20, "the console reads keys again")
+
     def test_top_survives_its_node(self):
         old = self.leader
         with self.interactive(first=old) as terminal:
