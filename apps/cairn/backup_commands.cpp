@@ -5,6 +5,7 @@
 #include "apps/cairn/progress_bar.hpp"
 #include "net/client/cluster_link.hpp"
 #include "net/http/rfc3339.hpp"
+#include "storage/base/amount.hpp"
 #include "storage/base/text.hpp"
 
 #include <filesystem>
@@ -300,7 +301,7 @@ private:
 
 void add_rate_flag(CLI::App& command, backup_flags& flags) {
   const auto take = [&flags](const std::string& word) {
-    const auto bytes = parse_amount(word, size_units());
+    const auto bytes = bytes_from_text(word);
     if (!bytes)
       throw CLI::ValidationError("--rate", fmt::format("'{}': expected a size such as 50MB", word));
     flags.rate_bytes = *bytes;

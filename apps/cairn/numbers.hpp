@@ -5,10 +5,6 @@
 #include <CLI/CLI.hpp>
 #include <cstdint>
 #include <limits>
-#include <optional>
-#include <string>
-#include <string_view>
-#include <vector>
 
 namespace cairn::cli {
 
@@ -18,14 +14,5 @@ namespace cairn::cli {
 
 /// For CLI::Option::check(): a number such as 0.25.
 [[nodiscard]] CLI::Validator decimal_number(double lowest, double highest);
-
-/// Names of units with their factors.
-using unit_table = std::vector<std::pair<std::string_view, std::uint64_t>>;
-
-[[nodiscard]] const unit_table& size_units();
-
-/// Reads an integer with one of the units, such as "7d". nullopt: malformed or too large.
-[[nodiscard]] std::optional<std::uint64_t> parse_amount(std::string_view word,
-                                                        const unit_table& units);
 
 }  // namespace cairn::cli

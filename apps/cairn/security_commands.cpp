@@ -6,6 +6,7 @@
 #include "net/http/router.hpp"
 #include "net/tls/certificate.hpp"
 #include "net/tls/watched_files.hpp"
+#include "storage/base/amount.hpp"
 #include "storage/base/text.hpp"
 #include "storage/files/write_all.hpp"
 
@@ -54,9 +55,9 @@ struct security_flags {
 
 /// Parses a lifetime such as "90d"; 0 if it is not a time between a second and 100 years.
 std::chrono::seconds lifetime_of(std::string_view text) {
-  static const unit_table k_units{{"s", 1}, {"m", 60}, {"h", 3'600}, {"d", 86'400}};
+  if (count_from_text(text)) return {};  // a number without a unit is ambiguous
   constexpr std::uint64_t k_seconds_max = std::chrono::seconds(std::chrono::years(100)).count();
-  const std::uint64_t seconds = parse_amount(text, k_units).value_or(0);
+  const std::uint64_t seconds = milliseconds_from_text(text).value_or(0) / 1000;
   return std::chrono::seconds(seconds <= k_seconds_max ? seconds : 0);
 }
 

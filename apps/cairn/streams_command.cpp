@@ -3,6 +3,7 @@
 #include "apps/cairn/numbers.hpp"
 #include "net/client/server_address.hpp"
 #include "net/records/record_format.hpp"
+#include "storage/base/amount.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>
@@ -156,30 +157,35 @@ int run_streams(streams_action action, const streams_options& options,
 }
 
 void add_settings(CLI::App& command, streams_options& options) {
-  const auto add = [&](const std::string& name, const char* kind, const unit_table& units,
-                       const char* help) {
+  struct amount {
+    const char* kind;
+    const char* example;
+    std::optional<std::uint64_t> (*parse)(std::string_view);
+  };
+  const amount duration{"TIME", "30d", milliseconds_from_text};
+  const amount size{"SIZE", "30GiB", bytes_from_text};
+  const amount count{"COUNT", "30", count_from_text};
+  const auto add = [&](const std::string& name, amount type, const char* help) {
     auto flag = "--" + name;
     std::replace(flag.begin(), flag.end(), '_', '-');
-    const auto take = [&options, &units, name](const std::string& word) {
-      options.settings[name] = parse_amount(word, units);
+    const auto take = [&options, type, name](const std::string& word) {
+      options.settings[name] = type.parse(word);
     };
-    const auto check = [&units](const std::string& word) {
-      if (word == "none" || parse_amount(word, units)) return std::string();
-      return fmt::format("'{}': expected 'none' or an amount such as 30{}", word,
-                         units.back().first);
+    const auto check = [type](const std::string& word) {
+      if (word == "none" || type.parse(word)) return std::string();
+      return fmt::format("'{}': expected 'none' or an amount such as {}", word, type.example);
     };
-    command.add_option_function<std::string>(flag, take, help)->check(check)->option_text(kind);
+    command.add_option_function<std::string>(flag, take, help)
+        ->check(check)
+        ->option_text(type.kind);
   };
-  static const unit_table k_counts{{"", 1}};
-  static const unit_table k_times{{"", 1},       {"ms", 1},        {"s", 1000},
-                                  {"m", 60'000}, {"h", 3'600'000}, {"d", 86'400'000}};
-  add("retention_ms", "TIME", k_times,
+  add("retention_ms", duration,
       "Remove records older than this: milliseconds, or 30s, 5m, 12h, 7d");
-  add("retention_bytes", "SIZE", size_units(),
+  add("retention_bytes", size,
       "Remove old records when the stream exceeds this size: bytes, or 64KiB, 5MB, 1GiB");
-  add("retention_records", "COUNT", k_counts, "Keep only the newest COUNT records");
-  add("expire_ms", "TIME", k_times, "Delete the stream after this long without an append");
-  add("max_record_bytes", "SIZE", size_units(), "Refuse records larger than this");
+  add("retention_records", count, "Keep only the newest COUNT records");
+  add("expire_ms", duration, "Delete the stream after this long without an append");
+  add("max_record_bytes", size, "Refuse records larger than this");
 }
 
 void add_list_options(CLI::App& command, net::list_call& list) {

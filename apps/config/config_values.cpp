@@ -1,5 +1,7 @@
 #include "apps/config/config_values.hpp"
 
+#include "storage/base/amount.hpp"
+
 #include <algorithm>
 #include <arpa/inet.h>
 #include <array>
@@ -11,33 +13,8 @@ namespace cairn::apps {
 
 namespace {
 
-struct unit {
-  std::string_view name;
-  std::uint64_t factor;
-};
-
-constexpr std::array k_byte_units{unit{"", 1}, unit{"KiB", k_kib_bytes}, unit{"MiB", k_mib_bytes},
-                                  unit{"GiB", k_gib_bytes}, unit{"TiB", 1024 * k_gib_bytes}};
-constexpr std::array k_time_units{unit{"", 1},       unit{"ms", 1},        unit{"s", 1'000},
-                                  unit{"m", 60'000}, unit{"h", 3'600'000}, unit{"d", 86'400'000}};
-
 error bad(std::string detail) {
   return {errc::invalid_argument, std::move(detail)};
-}
-
-/// `<digits><unit>`; nullopt if malformed or out of range.
-template <class Units>
-std::optional<std::uint64_t> with_unit(std::string_view text, const Units& units) {
-  std::uint64_t number = 0;
-  const auto [end, failure] = std::from_chars(text.data(), text.data() + text.size(), number);
-  if (failure != std::errc{}) return std::nullopt;
-  const std::string_view suffix(end, static_cast<std::size_t>(text.data() + text.size() - end));
-  for (const auto& unit : units) {
-    if (unit.name != suffix) continue;
-    if (number > std::numeric_limits<std::uint64_t>::max() / unit.factor) return std::nullopt;
-    return number * unit.factor;
-  }
-  return std::nullopt;
 }
 
 bool is_letter_or_digit(char c) {
@@ -68,7 +45,7 @@ result<std::uint64_t> parse_number(std::string_view text, std::uint64_t least, s
 }
 
 result<std::uint64_t> parse_bytes(std::string_view text, std::uint64_t least, std::uint64_t most) {
-  const auto bytes = with_unit(text, k_byte_units);
+  const auto bytes = bytes_from_text(text);
   if (!bytes || *bytes < least || *bytes > most) {
     return bad(fmt::format(
         "'{}': expected a size from {} to {} bytes, such as 4096, 64KiB, 512MiB, 2GiB or 1TiB",
@@ -78,7 +55,7 @@ result<std::uint64_t> parse_bytes(std::string_view text, std::uint64_t least, st
 }
 
 result<std::uint64_t> parse_milliseconds(std::string_view text) {
-  const auto ms = with_unit(text, k_time_units);
+  const auto ms = milliseconds_from_text(text);
   constexpr std::uint64_t k_longest_ms = 100ULL * 366 * 86'400'000;
   if (!ms || *ms > k_longest_ms) {
     return bad(fmt::format(

@@ -12,10 +12,10 @@ namespace cairn::apps {
 /// A whole number, `[least, most]`.
 [[nodiscard]] result<std::uint64_t> parse_number(std::string_view text, std::uint64_t least,
                                                  std::uint64_t most);
-/// Bytes: a number, optionally followed by KiB, MiB, GiB or TiB.
+/// Bytes with an optional unit, `[least, most]`.
 [[nodiscard]] result<std::uint64_t> parse_bytes(std::string_view text, std::uint64_t least,
                                                 std::uint64_t most);
-/// Milliseconds: a number, optionally followed by ms, s, m, h or d.
+/// Milliseconds with an optional unit.
 [[nodiscard]] result<std::uint64_t> parse_milliseconds(std::string_view text);
 /// `127.0.0.1:80`, `[::1]:80`. The host is an IP address, not a name.
 [[nodiscard]] result<listen_address> parse_address(std::string_view text);
