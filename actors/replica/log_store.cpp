@@ -248,7 +248,7 @@ status log_store::append(const std::vector<raft::entry>& entries, commit_facts& 
   std::vector<storage::frame_input> frames(entries.size());
   for (std::size_t i = 0; i < entries.size(); ++i) {
     const raft::entry& from = entries[i];
-    if (from.codec != static_cast<std::uint8_t>(storage::frame_codec::none)) {
+    if (!storage::is_known_codec(from.codec)) {
       return fence("append",
                    {errc::invalid_argument, fmt::format("entry {} has the unknown codec {}",
                                                         from.index.value(), from.codec)});

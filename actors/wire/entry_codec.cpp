@@ -24,7 +24,7 @@ result<raft::entry> decode_entry(const v1::RaftEntry& from, body_reader& body) {
     return refused("kind of an entry", from.kind());
   }
   // This node cannot decode it, so refuse it. The leader sees this node lag.
-  if (from.codec() != static_cast<std::uint32_t>(storage::frame_codec::none)) {
+  if (!storage::is_known_codec(from.codec())) {
     return refused("codec of an entry", from.codec());
   }
   if (from.timestamp_ms() < 0) {

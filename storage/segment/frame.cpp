@@ -73,8 +73,7 @@ std::optional<frame_header> decode_frame_header(byte_span bytes, std::uint64_t i
   // A header with a valid checksum may still be invalid: a later version or a buggy writer may have
   // written it.
   if (kind < static_cast<std::uint8_t>(frame_kind::data) ||
-      kind > static_cast<std::uint8_t>(frame_kind::control) ||
-      codec != static_cast<std::uint8_t>(frame_codec::none) ||
+      kind > static_cast<std::uint8_t>(frame_kind::control) || !is_known_codec(codec) ||
       header.payload_bytes > k_frame_payload_bytes_max ||
       load_le<std::uint16_t>(p + k_frame_at_reserved) != 0) {
     return std::nullopt;
@@ -88,7 +87,7 @@ std::string unknown_in_frame(byte_span bytes, std::uint64_t identity) {
   if (!is_intact(bytes, identity) || decode_frame_header(bytes, identity)) return {};
   const auto kind = std::to_integer<unsigned>(bytes[k_frame_at_kind]);
   const auto codec = std::to_integer<unsigned>(bytes[k_frame_at_codec]);
-  if (codec != static_cast<unsigned>(frame_codec::none)) return fmt::format("codec {}", codec);
+  if (!is_known_codec(codec)) return fmt::format("codec {}", codec);
   return fmt::format("kind {}", kind);
 }
 

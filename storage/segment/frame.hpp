@@ -35,6 +35,11 @@ enum class frame_kind : std::uint8_t {
 /// How the payload is encoded. Other values are reserved for later versions.
 enum class frame_codec : std::uint8_t { none = 0 };
 
+/// True if this version can read payloads with that codec number.
+[[nodiscard]] constexpr bool is_known_codec(std::uint32_t number) {
+  return number == static_cast<std::uint32_t>(frame_codec::none);
+}
+
 /// Bytes that a frame with this much payload takes in a store, header and padding included.
 [[nodiscard]] constexpr std::uint64_t frame_stride_bytes(std::uint64_t payload_bytes) {
   const std::uint64_t used = k_frame_header_bytes + payload_bytes;

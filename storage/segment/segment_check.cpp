@@ -129,7 +129,9 @@ result<frame_header> header_for(const damaged_range& range, const frame_input& e
   for (const auto& piece : payload)
     size += piece.size();
   if (size > k_frame_payload_bytes_max) return misfit(range, "the copy is too large for a frame");
-  if (entry.codec != frame_codec::none) return misfit(range, "the copy has an unknown codec");
+  if (!is_known_codec(static_cast<std::uint32_t>(entry.codec))) {
+    return misfit(range, "the copy has an unknown codec");
+  }
   frame_header header;
   header.payload_bytes = static_cast<std::uint32_t>(size);
   header.record_count = entry.record_count;
