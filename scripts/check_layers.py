@@ -61,7 +61,6 @@ LIBRARIES = {
     "cli11": ["CLI/"],
     "libedit": ["histedit.h"],
     "xxhash": ["xxhash.h", "xxh3.h", "xxh_x86dispatch.h"],
-    "zstd": ["zstd"],
     "prometheus": ["prometheus/"],
     "doctest": ["doctest/"],
     "rapidcheck": ["rapidcheck"],
@@ -78,7 +77,7 @@ EVERYTHING = list(LIBRARIES)
 ALLOWED = {
     "storage/base/": ["fmt", "xxhash"],
     "storage/runs/": ["fmt", "boost"],
-    "storage/": ["fmt", "xxhash", "zstd", "posix"],
+    "storage/": ["fmt", "xxhash", "posix"],
     "proto/": ["fmt", "protobuf"],
     "actors/raft/": ["fmt"],
     "actors/swim/": ["fmt"],
@@ -88,9 +87,9 @@ ALLOWED = {
     "actors/streams/": ["fmt", "boost"],
     "actors/wire/": ["fmt", "protobuf"],
     "actors/replica/": ["fmt"],
-    "actors/": ["caf", "fmt", "spdlog", "posix"],
-    "net/": ["boost", "openssl", "simdjson", "fmt", "spdlog", "protobuf", "nghttp2", "prometheus", "posix"],
-    "apps/sim/": ["fmt", "spdlog"],
+    "actors/": ["caf", "fmt", "posix"],
+    "net/": ["boost", "openssl", "simdjson", "fmt", "protobuf", "nghttp2", "prometheus", "posix"],
+    "apps/sim/": ["fmt"],
     "apps/": [x for x in EVERYTHING if x not in ("doctest", "rapidcheck", "benchmark")],
     "tests/": EVERYTHING,
     "bench/": EVERYTHING,
@@ -117,6 +116,12 @@ def room_of(path):
     folder = path.rsplit("/", 1)[0] + "/"
     rooms = [i for i, room in enumerate(ROOMS) if folder == room or (room != "net/" and path.startswith(room))]
     return max(rooms, key=lambda i: len(ROOMS[i]), default=None)
+
+
+def is_unlisted(path):
+    """True for a file in a new folder of the product, whose place in the order nobody has decided."""
+    top, *rest = path.split("/")
+    return top in ("storage", "actors", "net", "apps") and len(rest) > 1 and f"{top}/{rest[0]}/" not in ROOMS
 
 
 def library_of(header):
@@ -173,6 +178,8 @@ def check(root):
                 continue
             path = file.relative_to(root).as_posix()
             layer = layer_of(path)
+            if is_unlisted(path):
+                problems.append(f"{path}: unknown folder: add it to ROOMS in scripts/check_layers.py")
             for number, line in enumerate(file.read_text(errors="replace").splitlines(), 1):
                 found = INCLUDE.match(line)
                 if found:
@@ -212,6 +219,7 @@ SELF_TEST = [
     ("apps/backend.cpp", '#include "net/backend.hpp"\n#include "actors/log/log_actor.hpp"\n', None),
     ("apps/bad_test.cpp", '#include "tests/support/fake.hpp"\n', "apps/ must not include tests/"),
     ("storage/log/bad_room.hpp", '#include "storage/sim/sim_env.hpp"\n', "comes before"),
+    ("storage/zip/bad_folder.cpp", "#include <vector>\n", "unknown folder"),
     ("actors/replica/bad_caf.cpp", "#include <caf/actor.hpp>\n", "must not use caf"),
     ("storage/sim/sim_env.hpp", '#include "storage/files/env.hpp"\n', None),
     ("apps/sim/world.hpp", '#include "storage/sim/sim_env.hpp"\n', None),
