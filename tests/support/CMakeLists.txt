@@ -6,6 +6,10 @@ target_compile_definitions(doctest_main PRIVATE
   CAIRN_SOURCE_DIR="${PROJECT_SOURCE_DIR}" CAIRN_BIN_DIR="${PROJECT_BINARY_DIR}/bin")
 target_compile_options(doctest_main PRIVATE ${cairn_test_options})
 
+cairn_library(fake_backend
+  SRCS fake_backend.cpp fake_backend_port.cpp fake_backend_state.cpp raw_http.cpp
+  DEPS cairn::net cairn::streams)
+
 cairn_library(fake_hub
   SRCS fake_hub.cpp
   DEPS cairn::actors)

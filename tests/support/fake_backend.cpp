@@ -5,7 +5,7 @@
 
 #include <algorithm>
 
-namespace cairn::test {
+namespace cairn::testing {
 
 fake_backend::fake_backend() : state_(std::make_shared<state>()) {
   state_->clock = std::thread([node = state_.get()] { node->run_clock(); });
@@ -207,4 +207,4 @@ read_request fake_backend::last_read() const {
   return state_->last_read;
 }
 
-}  // namespace cairn::test
+}  // namespace cairn::testing

@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-namespace cairn::test {
+namespace cairn::testing {
 
 /// Answers operators' questions; nullopt means no answer.
 using fake_inspector =
@@ -88,4 +88,4 @@ private:
   std::shared_ptr<state> state_;
 };
 
-}  // namespace cairn::test
+}  // namespace cairn::testing

@@ -1,6 +1,6 @@
 #include "tests/support/fake_backend_state.hpp"
 
-namespace cairn::test {
+namespace cairn::testing {
 
 class fake_backend::port final : public net::backend_port {
 public:
@@ -148,4 +148,4 @@ std::unique_ptr<net::backend_port> fake_backend::open_port(std::function<void()>
   return std::make_unique<port>(state_, std::move(wake));
 }
 
-}  // namespace cairn::test
+}  // namespace cairn::testing

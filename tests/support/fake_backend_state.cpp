@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <fmt/format.h>
 
-namespace cairn::test {
+namespace cairn::testing {
 
 namespace {
 
@@ -142,4 +142,4 @@ bool fake_backend::state::wait_until(const std::function<bool()>& reached) {
   return changed.wait_for(lock, k_patience, reached);
 }
 
-}  // namespace cairn::test
+}  // namespace cairn::testing

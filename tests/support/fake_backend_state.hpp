@@ -14,7 +14,7 @@
 #include <thread>
 #include <utility>
 
-namespace cairn::test {
+namespace cairn::testing {
 
 using net::append_receipt;
 using net::completion;
@@ -93,4 +93,4 @@ struct fake_backend::state {
   bool wait_until(const std::function<bool()>& reached);
 };
 
-}  // namespace cairn::test
+}  // namespace cairn::testing

@@ -17,7 +17,7 @@
 #include <unistd.h>
 #include <utility>
 
-namespace cairn::test {
+namespace cairn::testing {
 
 namespace {
 constexpr timeval k_time_limit{20, 0};
@@ -190,4 +190,4 @@ void raw_client::close() {
   socket_ = -1;
 }
 
-}  // namespace cairn::test
+}  // namespace cairn::testing

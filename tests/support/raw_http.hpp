@@ -9,7 +9,7 @@
 #include <string>
 #include <string_view>
 
-namespace cairn::test {
+namespace cairn::testing {
 
 struct raw_response {
   int status = 0;                              ///< 0: the connection ended before an answer
@@ -72,4 +72,4 @@ private:
   int continues_ = 0;
 };
 
-}  // namespace cairn::test
+}  // namespace cairn::testing

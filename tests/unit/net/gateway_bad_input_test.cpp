@@ -7,7 +7,7 @@
 #include <fmt/format.h>
 #include <vector>
 
-namespace cairn::test {
+namespace cairn::testing {
 namespace {
 
 struct bad_case {
@@ -402,4 +402,4 @@ TEST_CASE("gateway: an unexpected body is refused") {
 }
 
 }  // namespace
-}  // namespace cairn::test
+}  // namespace cairn::testing

@@ -5,7 +5,7 @@
 #include <doctest/doctest.h>
 #include <fmt/format.h>
 
-namespace cairn::test {
+namespace cairn::testing {
 namespace {
 
 TEST_CASE("gateway: an appended JSON text is answered with a receipt and read back byte for byte") {
@@ -260,4 +260,4 @@ TEST_CASE("gateway: HEAD is answered as GET without the body") {
 }
 
 }  // namespace
-}  // namespace cairn::test
+}  // namespace cairn::testing

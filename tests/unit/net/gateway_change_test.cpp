@@ -4,7 +4,7 @@
 #include <doctest/doctest.h>
 #include <fmt/format.h>
 
-namespace cairn::test {
+namespace cairn::testing {
 namespace {
 
 constexpr std::string_view k_json = "application/json";
@@ -92,4 +92,4 @@ TEST_CASE("gateway: a change that the node refuses says why, and whether it may 
 }
 
 }  // namespace
-}  // namespace cairn::test
+}  // namespace cairn::testing

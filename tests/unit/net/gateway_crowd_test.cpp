@@ -7,7 +7,7 @@
 #include <mutex>
 #include <vector>
 
-namespace cairn::test {
+namespace cairn::testing {
 namespace {
 
 using std::chrono::milliseconds;
@@ -89,4 +89,4 @@ TEST_CASE("gateway: a thread that is held up gets few new connections, the other
 }
 
 }  // namespace
-}  // namespace cairn::test
+}  // namespace cairn::testing

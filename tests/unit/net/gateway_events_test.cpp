@@ -8,7 +8,7 @@
 #include <map>
 #include <mutex>
 
-namespace cairn::test {
+namespace cairn::testing {
 namespace {
 
 using net::failure;
@@ -349,4 +349,4 @@ TEST_CASE("events: positions are read as they are written") {
     CHECK_MESSAGE(!net::parse_positions(bad), bad);
 }
 
-}  // namespace cairn::test
+}  // namespace cairn::testing

@@ -11,7 +11,7 @@
 #include <string>
 #include <string_view>
 
-namespace cairn::test {
+namespace cairn::testing {
 
 struct gateway_fixture {
   explicit gateway_fixture(net::gateway_limits limits = {}, std::uint32_t threads = 1,
@@ -56,4 +56,4 @@ inline std::string get(std::string_view target, std::string_view lines = {}) {
   return fmt::format("GET {} HTTP/1.1\r\nHost: t\r\n{}\r\n", target, lines);
 }
 
-}  // namespace cairn::test
+}  // namespace cairn::testing

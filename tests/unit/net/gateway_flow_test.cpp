@@ -7,7 +7,7 @@
 #include <future>
 #include <vector>
 
-namespace cairn::test {
+namespace cairn::testing {
 namespace {
 
 using std::chrono::milliseconds;
@@ -367,4 +367,4 @@ TEST_CASE("gateway: a port in use and an invalid address are refused by name") {
 }
 
 }  // namespace
-}  // namespace cairn::test
+}  // namespace cairn::testing

@@ -5,7 +5,7 @@
 #include <doctest/doctest.h>
 #include <fmt/format.h>
 
-namespace cairn::test {
+namespace cairn::testing {
 namespace {
 
 std::string key_line(std::string_view key) {
@@ -174,4 +174,4 @@ TEST_CASE("gateway: an append without an identity has no stamp") {
 }
 
 }  // namespace
-}  // namespace cairn::test
+}  // namespace cairn::testing

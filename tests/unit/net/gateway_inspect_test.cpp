@@ -5,7 +5,7 @@
 #include <fmt/format.h>
 #include <simdjson.h>
 
-namespace cairn::test {
+namespace cairn::testing {
 namespace {
 
 using got = std::optional<net::outcome<net::inspect_answer>>;
@@ -152,4 +152,4 @@ TEST_CASE("gateway: the target is validated before any node is asked") {
   CHECK(f.node.questions().empty());
 }
 
-}  // namespace cairn::test
+}  // namespace cairn::testing

@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-namespace cairn::test {
+namespace cairn::testing {
 namespace {
 
 std::optional<net::outcome<net::inspect_answer>> two_levels(const v1::InspectRequest& question) {
@@ -78,4 +78,4 @@ TEST_CASE("gateway: a bad log level is refused by name, and nobody is asked") {
 }
 
 }  // namespace
-}  // namespace cairn::test
+}  // namespace cairn::testing

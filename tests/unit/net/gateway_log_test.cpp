@@ -7,7 +7,7 @@
 #include <fmt/format.h>
 #include <string>
 
-namespace cairn::test {
+namespace cairn::testing {
 namespace {
 
 using testing::field_of;
@@ -142,4 +142,4 @@ TEST_CASE("gateway log: no line contains text from a client's request") {
 }
 
 }  // namespace
-}  // namespace cairn::test
+}  // namespace cairn::testing

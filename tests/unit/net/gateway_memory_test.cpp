@@ -6,7 +6,7 @@
 #include <thread>
 #include <vector>
 
-namespace cairn::test {
+namespace cairn::testing {
 namespace {
 
 constexpr int k_small_window_bytes = 4096;
@@ -119,4 +119,4 @@ TEST_CASE("gateway: pipelined questions of operators are asked one at a time") {
 }
 
 }  // namespace
-}  // namespace cairn::test
+}  // namespace cairn::testing

@@ -6,7 +6,7 @@
 #include <optional>
 #include <vector>
 
-namespace cairn::test {
+namespace cairn::testing {
 namespace {
 
 std::string chunked(std::string_view body) {
@@ -104,4 +104,4 @@ TEST_CASE("gateway: a chunked body cut at any two bytes is answered as in one pa
 }
 
 }  // namespace
-}  // namespace cairn::test
+}  // namespace cairn::testing

@@ -5,7 +5,7 @@
 #include <fmt/format.h>
 #include <future>
 
-namespace cairn::test {
+namespace cairn::testing {
 namespace {
 
 using std::chrono::milliseconds;
@@ -171,4 +171,4 @@ TEST_CASE("gateway: a read that breaks half-way breaks the connection, not the f
 }
 
 }  // namespace
-}  // namespace cairn::test
+}  // namespace cairn::testing

@@ -4,7 +4,7 @@
 #include <doctest/doctest.h>
 #include <fmt/format.h>
 
-namespace cairn::test {
+namespace cairn::testing {
 namespace {
 
 /// A request as a browser sends it.
@@ -201,4 +201,4 @@ TEST_CASE("web access: a refused request with a body does not disturb the next o
 }
 
 }  // namespace
-}  // namespace cairn::test
+}  // namespace cairn::testing

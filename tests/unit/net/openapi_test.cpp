@@ -8,7 +8,7 @@
 #include <set>
 #include <simdjson.h>
 
-namespace cairn::test {
+namespace cairn::testing {
 namespace {
 
 std::string lower(std::string_view text) {
@@ -92,4 +92,4 @@ TEST_CASE("openapi: every reference has its target") {
 }
 
 }  // namespace
-}  // namespace cairn::test
+}  // namespace cairn::testing

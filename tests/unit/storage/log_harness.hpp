@@ -104,8 +104,6 @@ public:
   [[nodiscard]] record_offset published() const { return published_; }
   [[nodiscard]] record_offset next_offset() const;
   [[nodiscard]] sim_random& random() { return random_; }
-  /// From now on everything in the model must survive: as after a clean close.
-  void expect_all_kept() { acknowledged_ = entries_.size(); }
 
 private:
   log_harness(const log_harness& from, storage::env& env);
