@@ -8,7 +8,6 @@ cairn_test(actor_tests
     cluster_actor_test.cpp
     cluster_limits_test.cpp
     log_actor_test.cpp
-    log_store_test.cpp
     node_test.cpp
     raft_actor_test.cpp
     read_test.cpp

@@ -9,8 +9,8 @@ cairn_test(replica_tests
     time_test.cpp
   DEPS cairn::actors LABELS unit)
 
-cairn_test(repair_tests
-  SRCS repair_test.cpp
+cairn_test(log_store_tests
+  SRCS log_store_test.cpp repair_test.cpp
   DEPS cairn::replica cairn::sim_env LABELS unit)
 
 cairn_require_all_tests_registered()
