@@ -9,7 +9,7 @@ set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)
 
 list(APPEND CMAKE_MODULE_PATH ${PROJECT_SOURCE_DIR}/cmake)
 include(toolchain)      # ccache, linker, optimisation levels
-include(sanitizers)     # CAIRN_SANITIZE, CAIRN_FUZZ
+include(sanitizers)     # CAIRN_SANITIZE
 include(warnings)       # target cairn_warnings
 include(dependencies)   # every find_package, in one place
 include(cairn_library)  # cairn_library(), cairn_executable(), cairn_test()

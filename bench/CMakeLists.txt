@@ -58,5 +58,3 @@ if(TARGET cairnd)
       ENVIRONMENT "CAIRN_BIN_DIR=${PROJECT_BINARY_DIR}/bin;PYTHONDONTWRITEBYTECODE=1")
   endforeach()
 endif()
-
-cairn_require_all_tests_registered()

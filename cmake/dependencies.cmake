@@ -1,4 +1,5 @@
 # Every package from outside, in one place. scripts/setup installs them.
+find_package(Python3 3.11 REQUIRED COMPONENTS Interpreter)
 find_package(Threads REQUIRED)
 find_package(fmt REQUIRED)
 find_package(spdlog REQUIRED)

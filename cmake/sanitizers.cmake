@@ -16,7 +16,3 @@ if(CAIRN_SANITIZE)
   endif()
   add_link_options(-fsanitize=${CAIRN_SANITIZE})
 endif()
-if(CMAKE_UNITY_BUILD AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
-  # It takes what a .cpp file keeps to itself for part of a header.
-  add_compile_options(-Wno-subobject-linkage)
-endif()

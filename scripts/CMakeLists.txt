@@ -1,6 +1,4 @@
 # The style checks run as tests. Each checker first proves that it detects a violation.
-find_package(Python3 REQUIRED COMPONENTS Interpreter)
-
 foreach(checker check_layers check_tidy)
   add_test(NAME house/${checker}
     COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/${checker}.py ${PROJECT_SOURCE_DIR})

@@ -1,6 +1,4 @@
 # The Debian package. scripts/package makes it.
-find_package(Python3 REQUIRED COMPONENTS Interpreter)
-
 set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME node)
 # EXCLUDE_FROM_ALL: a plain `cmake --install` must not overwrite a machine's configuration.
 install(TARGETS cairnd cairn DESTINATION usr/bin EXCLUDE_FROM_ALL)

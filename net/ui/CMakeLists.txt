@@ -1,5 +1,4 @@
 # Embeds the committed bundle of the browser console in the program.
-find_package(Python3 REQUIRED COMPONENTS Interpreter)
 file(GLOB bundle CONFIGURE_DEPENDS dist/*)
 add_custom_command(
   OUTPUT ui_files.cpp

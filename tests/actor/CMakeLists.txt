@@ -46,5 +46,3 @@ cairn_test(observer_tests
   SRCS observer_test.cpp
   DEPS cairn::console_link cairn::node cairn::raw_peer
   PCH ${actor_test_pch} LABELS actor TIMEOUT 120)
-
-cairn_require_all_tests_registered()

@@ -45,15 +45,6 @@ def once(addresses, *arguments):
     return ran.returncode, ran.stdout.decode(), ran.stderr.decode()
 
 
-def metric(node, name):
-    with node.client(5) as client:
-        text = client.get("/metrics").body.decode()
-    for line in text.splitlines():
-        if line.startswith(name + " "):
-            return float(line.split()[1])
-    raise AssertionError(f"no {name} in /metrics")
-
-
 class ConsoleLink(Case):
     def test_it_switches_nodes_when_its_node_is_killed(self):
         with Cluster(self.dir, 3).start() as cluster:
@@ -71,13 +62,13 @@ class ConsoleLink(Case):
             first = cluster["n1"]
             with Console(first.peer) as console:
                 self.assertEqual(console.ask("nodes")["via"], "n1")
-                self.assertEqual(metric(first, "cairn_peer_observers"), 1)
+                self.assertEqual(first.metric("cairn_peer_observers"), 1)
                 for node in cluster:
-                    self.assertEqual(metric(node, "cairn_peer_links"), 2)
+                    self.assertEqual(node.metric("cairn_peer_links"), 2)
                     self.assertEqual({member["id"] for member in node.ask("/v1/cluster")["members"]},
                                      {"n1", "n2", "n3"})
                 console.end()
-            wait_until(lambda: metric(first, "cairn_peer_observers") == 0, 20, "n1 noticed that the console has left")
+            wait_until(lambda: first.metric("cairn_peer_observers") == 0, 20, "n1 noticed that the console has left")
 
     def test_a_ninth_console_is_refused(self):
         with Cluster(self.dir, 1).start() as cluster:

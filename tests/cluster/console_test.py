@@ -17,7 +17,7 @@ from rig.case import Case, main, wait_until
 from rig.cluster import STREAM, Cluster
 
 from harness.case import bin_dir
-from harness.node import cairn, clean_environment
+from harness.node import cairn, clean_environment, start_all
 from harness.terminal import CTRL_C, CTRL_D, TAB, UP, Terminal
 
 OK, FAILED, USAGE, UNREACHABLE, UNKNOWN, INTERRUPTED = 0, 1, 2, 3, 4, 130
@@ -343,10 +343,7 @@ class Kills(ConsoleCase):
     def setUp(self):
         # Start them together: one node alone may lack a majority and never become ready.
         away = [node for node in self.cluster if not node.alive()]
-        for node in away:
-            node.spawn()
-        for node in away:
-            node.wait_ready()
+        start_all(away)
         super().setUp()
         self.cluster.wait_voters(["n1", "n2", "n3"])
 

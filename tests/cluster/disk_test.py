@@ -9,6 +9,7 @@ from rig.replicas import places_in, stores_of
 from harness.history import check
 from harness.http import NotSent, Unknown
 from harness.mounts import skip_unless_root, tmpfs
+from harness.node import start_all
 from harness.workload import RECORDS, read_values
 
 HUNG_MS = 600_000
@@ -116,10 +117,8 @@ class PowerCut(ClusterCase):
 
     def cut_power(self, nodes):
         self.images.cut_power(nodes, self.kill)
+        start_all(nodes)
         for node in nodes:
-            node.spawn()
-        for node in nodes:
-            node.wait_ready()
             self.load.open(node)
 
     def test_of_all_nodes_at_once(self):

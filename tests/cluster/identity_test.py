@@ -10,7 +10,7 @@ from rig.cluster import STREAM, Cluster, end_of
 
 from harness.case import bin_dir
 from harness.identity import append_as, is_replay, key, place_of, producer
-from harness.node import clean_environment
+from harness.node import clean_environment, start_all
 from harness.workload import read_values
 
 PATIENCE_S = 60
@@ -63,10 +63,7 @@ class SentAgain(Case):
             for how in ("kill", "stop"):
                 for node in cluster:
                     getattr(node, how)()
-                for node in cluster:
-                    node.spawn()
-                for node in cluster:
-                    node.wait_ready()
+                start_all(cluster)
                 again()
             for _ in range(120):  # ten segments; the first ones are trimmed
                 self.until_stored(cluster, {}, "x" * 5000)
@@ -75,10 +72,7 @@ class SentAgain(Case):
             again()
             for node in cluster:
                 node.kill()
-            for node in cluster:
-                node.spawn()
-            for node in cluster:
-                node.wait_ready()
+            start_all(cluster)
             again()
 
     def test_an_append_whose_leader_dies_meanwhile(self):

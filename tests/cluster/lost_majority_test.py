@@ -9,7 +9,7 @@ from rig.case import Case, main, wait_until
 from rig.cluster import LOG, Cluster
 
 from harness.case import bin_dir
-from harness.node import cairn
+from harness.node import cairn, start_all
 from harness.streams import Streams, path
 
 
@@ -100,10 +100,7 @@ class LostMajority(Case):
             self.addCleanup(node.kill)
         self.confirm(survivor)
 
-        for node in old:
-            node.spawn()
-        for node in old:
-            node.wait_ready()
+        start_all(old)
         survivor.start()
         append(survivor, "new")
         append(old[0], "old")

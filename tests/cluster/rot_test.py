@@ -7,7 +7,7 @@ from rig.case import Case, main, wait_until
 from rig.cluster import STREAM, Cluster
 from rig.replicas import Place, places_in, places_of, stores_of
 
-from harness.node import cairn
+from harness.node import cairn, start_all
 from harness.workload import RECORDS, read_all
 
 VALUES = [f"{number}/" + "x" * 4000 for number in range(70)]
@@ -33,12 +33,6 @@ class Rot(Case):
     def damage_each_node(self, first_byte=IN_PAYLOAD):
         for node, offset, byte in zip(self.cluster, (5, 25, 45), (first_byte, IN_PAYLOAD, IN_PAYLOAD)):
             places_of(node)[offset].flip(byte)
-
-    def start_again(self, nodes):
-        for node in nodes:
-            node.spawn()
-        for node in nodes:
-            node.wait_ready()
 
     def disk_events(self, node):
         return [event["fields"]["state"] for event in node.ask("/v1/events?follow=false&kind=disk")["events"]]
@@ -66,7 +60,7 @@ class Rot(Case):
         nodes = self.begin()
         for node in nodes:  # so that no entries are in memory
             self.assertEqual(node.stop(), 0)
-        self.start_again(nodes)
+        start_all(nodes)
         self.damage_each_node()
         self.cluster.make().start()
         self.cluster.wait_voters([node.node_id for node in self.cluster])
@@ -76,7 +70,7 @@ class Rot(Case):
     def test_a_missing_segment_is_fetched_again(self):
         node = self.begin()[1]
         self.assertEqual(node.stop(), 0)
-        self.start_again([node])  # so that the file is not open
+        start_all([node])  # so that the file is not open
         stores_of(node)[1].unlink()
         self.assert_intact()
 
@@ -97,7 +91,7 @@ class Rot(Case):
         os.truncate(stores_of(nodes[2])[1], 30000)
         for node, byte in zip(nodes, (3, 20, 50)):
             Place(stores_of(node)[2], 0, 64, 0).flip(byte)  # the file header
-        self.start_again(nodes)
+        start_all(nodes)
         self.assert_intact()
 
     def test_without_a_good_copy_only_the_damaged_record_is_refused(self):

@@ -51,12 +51,6 @@ class FullPipe:
         return bytes(self.said).decode(errors="replace").lstrip("x")
 
 
-def metric(node, name):
-    with node.client() as client:
-        text = client.get("/metrics").body.decode()
-    return float(re.search(rf"^{name} (\S+)$", text, re.M).group(1))
-
-
 class BlockedStandardError(Case):
     def start_blocked(self, pipe, *args):
         node = Node(self.dir / "n1", args=["--log-level", "info,gateway=debug", *args], stderr=pipe.writer)
@@ -76,7 +70,7 @@ class BlockedStandardError(Case):
                 left = PROBES_A_ROUND
                 while left:
                     left -= answers.readline().startswith(b"HTTP/1.1 200")
-        lost = metric(node, "cairn_node_log_lost_lines_total")
+        lost = node.metric("cairn_node_log_lost_lines_total")
         self.assertGreater(lost, 0)
         self.note(f"{ROUNDS_WHILE_BLOCKED} appends and {ROUNDS_WHILE_BLOCKED * PROBES_A_ROUND} probes in "
                   f"{time.monotonic() - begun:.1f} s with nobody reading, {lost:.0f} lines lost")

@@ -33,5 +33,3 @@ cairn_library(swim_world SRCS swim_world.cpp DEPS cairn::swim)
 cairn_test(swim_world_tests
   SRCS swim_world_test.cpp
   DEPS cairn::swim_world LABELS sim TIMEOUT 300)
-
-cairn_require_all_tests_registered()

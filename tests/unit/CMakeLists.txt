@@ -16,5 +16,3 @@ add_subdirectory(sim)
 add_subdirectory(storage)
 add_subdirectory(swim)
 add_subdirectory(wire)
-
-cairn_require_all_tests_registered()

@@ -4,8 +4,9 @@ import os
 import re
 import struct
 import time
-import unittest
 from pathlib import Path
+
+from harness.case import helper_path
 
 UNITS_NS = {"s": 10**9, "m": 60 * 10**9, "h": 3600 * 10**9, "d": 86400 * 10**9}
 WORDS = re.compile(r"([+-]\d+)([smhd])(?: x(\d+))?")
@@ -14,9 +15,7 @@ MARK = 0x636c6f636b  # k_mark of the shim
 
 class Clocks:
     def __init__(self, folder):
-        self.library = os.environ.get("CAIRN_CLOCK_SHIM")
-        if not self.library or not Path(self.library).exists():
-            raise unittest.SkipTest("CAIRN_CLOCK_SHIM does not name the built library (target clock_shim): use ctest")
+        self.library = helper_path("clock_shim.so")
         self.folder = Path(folder)
 
     def file(self, node_id):

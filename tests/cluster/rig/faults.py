@@ -5,12 +5,12 @@ machine are reported and skipped. Their durations are random, and no check depen
 """
 
 import contextlib
-import os
 import shutil
 import socket
 import unittest
 
-from harness.case import wait_until
+from harness.case import helper_path, wait_until
+from harness.node import start_all
 from harness.workload import RECORDS
 
 from .clocks import Clocks, together
@@ -72,7 +72,8 @@ class Faults:
         if self.network:
             names += ["leader_alone", "follower_alone", "nobody_hears", "one_way", "chain", "cut_one_pair",
                       "large_packets_lost"]
-            if os.path.exists(os.environ.get("CAIRN_NFQDELAY", "")):
+            with contextlib.suppress(unittest.SkipTest):
+                helper_path("nfqdelay")
                 names += ["bad_links"]
         if self.shims:
             names += ["slow_disk", "hung_disk", "failed_sync"]
@@ -108,10 +109,8 @@ class Faults:
         self.bring_back(nodes)
 
     def bring_back(self, nodes):
+        start_all(nodes)
         for node in nodes:
-            node.spawn()
-        for node in nodes:
-            node.wait_ready()
             self.case.load.open(node)
 
     # --- processes ---------------------------------------------------------------------------------------------

@@ -12,6 +12,8 @@ import shutil
 import subprocess
 import unittest
 
+from harness.case import helper_path
+
 CLONE_NEWNET = 0x40000000
 QUEUE = 7
 COPY_MARK = "7777"
@@ -131,10 +133,7 @@ class Network:
 
     def delay(self, number, delay_ms, jitter_ms=0, loss_pct=0, duplicates_pct=0, seed=1):
         """Delays, drops and duplicates the packets that host `number` receives from other hosts."""
-        program = os.environ.get("CAIRN_NFQDELAY")
-        if not program or not os.path.exists(program):
-            raise unittest.SkipTest("CAIRN_NFQDELAY does not name the built program (target nfqdelay, package "
-                                    "libnetfilter-queue-dev): use ctest")
+        program = helper_path("nfqdelay")
         process = subprocess.Popen(
             [*self.prefix(number), program, str(QUEUE), str(delay_ms), str(jitter_ms), str(loss_pct),
              str(duplicates_pct), str(seed)], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)

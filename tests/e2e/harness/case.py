@@ -29,6 +29,14 @@ def bin_dir():
     return max(built, key=lambda folder: (folder / "cairnd").stat().st_mtime)
 
 
+def helper_path(name):
+    """The path of a helper that is built with the tests, such as sync_shim.so. Skips the test if it is missing."""
+    path = bin_dir().resolve().parent / "tests" / name
+    if not path.exists():
+        raise unittest.SkipTest(f"{path} is missing: scripts/test builds it")
+    return str(path)
+
+
 def cache_dir():
     """Where scripts/setup keeps what it fetches."""
     caches = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache")

@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -105,6 +106,13 @@ class Node:
     def client(self, timeout_s=30):
         return Http(self.http_address, timeout_s)
 
+    def metric(self, sample):
+        """The value of a sample on /metrics. Fails if there is none."""
+        with self.client() as client:
+            value = sample_value(client.get("/metrics").body.decode(), sample)
+        assert value is not None, f"no {sample} in /metrics"
+        return value
+
     def output(self):
         """The output of the current or latest run."""
         with open(self.log, "rb") as log:
@@ -163,6 +171,20 @@ class Node:
             except FileNotFoundError:
                 pass  # closed meanwhile
         return found
+
+
+def start_all(nodes):
+    """Starts all nodes before it waits for any, because one node alone may not become ready."""
+    for node in nodes:
+        node.spawn()
+    for node in nodes:
+        node.wait_ready()
+
+
+def sample_value(page, sample):
+    """The value of a sample in Prometheus text, or None."""
+    found = re.search(rf"^{re.escape(sample)} (\S+)$", page, re.M)
+    return found and float(found[1])
 
 
 def clean_environment():

@@ -2,14 +2,13 @@
 
 import base64
 import json
-import re
 import ssl
 import subprocess
 import time
 
 from .case import Case, wait_until
 from .http import Http, NotSent
-from .node import Node, cairn
+from .node import Node, cairn, sample_value
 
 
 def openssl(*arguments, data=b""):
@@ -123,8 +122,7 @@ class SecureNode(Node):
             return client.get(target, headers)
 
     def metric(self, sample):
-        found = re.search(rf"^{re.escape(sample)} (\S+)$", self.get("/metrics", name="admin").body.decode(), re.M)
-        return found and float(found[1])
+        return sample_value(self.get("/metrics", name="admin").body.decode(), sample)
 
     def wait_refusing(self, files, refusing=True):
         wait_until(lambda: self.metric(f'cairn_security_reload_failing{{files="{files}"}}') == refusing, 10,

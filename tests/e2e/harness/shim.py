@@ -1,20 +1,16 @@
 """Runs cairnd with a preloaded library that makes syncs fail, slow down or do nothing: see ../sync_shim.c."""
 
-import os
 import struct
-import unittest
 from pathlib import Path
 
+from .case import helper_path
 from .node import Node
 
 
 class Shim:
     def __init__(self, folder):
-        library = os.environ.get("CAIRN_SYNC_SHIM")
-        if not library or not Path(library).exists():
-            raise unittest.SkipTest("CAIRN_SYNC_SHIM does not name the built library (target sync_shim): use ctest")
         self.control = Path(folder) / "shim"
-        self.env = {"LD_PRELOAD": library, "CAIRN_SHIM_CONTROL": str(self.control)}
+        self.env = {"LD_PRELOAD": helper_path("sync_shim.so"), "CAIRN_SHIM_CONTROL": str(self.control)}
 
     def say(self, words):
         """Replaces the control file atomically, so that the node never reads a part of it."""

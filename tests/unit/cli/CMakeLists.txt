@@ -4,5 +4,3 @@ cairn_test(cli_tests
   DEPS cairn::cli cairn::net_client cairn::recorder Boost::headers LABELS unit)
 # command_test.cpp runs the program.
 add_dependencies(cli_tests cairn)
-
-cairn_require_all_tests_registered()

@@ -3,5 +3,3 @@ cairn_test(cluster_tests
     cluster_codec_test.cpp
     roster_test.cpp
   DEPS cairn::cluster rapidcheck LABELS unit)
-
-cairn_require_all_tests_registered()

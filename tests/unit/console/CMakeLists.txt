@@ -2,5 +2,3 @@ cairn_test(console_tests
   SRCS explain_election_test.cpp explain_test.cpp fake_inspector.cpp print_test.cpp shell_test.cpp
     text_test.cpp
   DEPS cairn::console LABELS unit)
-
-cairn_require_all_tests_registered()

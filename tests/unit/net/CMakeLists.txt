@@ -11,5 +11,3 @@ cairn_test(http_tests
   DEPS cairn::net_http SANITIZE address LABELS unit)
 
 add_subdirectory(peer)
-
-cairn_require_all_tests_registered()

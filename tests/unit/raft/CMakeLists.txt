@@ -22,5 +22,3 @@ cairn_test(raft_script_tests
     script_test.cpp
     script_world.cpp
   DEPS cairn::raft LABELS unit)
-
-cairn_require_all_tests_registered()

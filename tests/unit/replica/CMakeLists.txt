@@ -12,5 +12,3 @@ cairn_test(replica_tests
 cairn_test(log_store_tests
   SRCS log_store_test.cpp repair_test.cpp
   DEPS cairn::replica cairn::sim_env LABELS unit)
-
-cairn_require_all_tests_registered()

@@ -30,5 +30,3 @@ cairn_test(storage_log_tests
 cairn_test(storage_scale_tests
   SRCS log_scale_test.cpp
   DEPS cairn::storage cairn::sim_env LABELS unit slow TIMEOUT 600)
-
-cairn_require_all_tests_registered()

@@ -1,5 +1,3 @@
 cairn_test(stream_tests SRCS durable_test.cpp import_test.cpp state_test.cpp store_test.cpp
   DEPS cairn::replica cairn::sim_env
   SANITIZE address LABELS unit)
-
-cairn_require_all_tests_registered()

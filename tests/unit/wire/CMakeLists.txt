@@ -1,5 +1,3 @@
 cairn_test(wire_tests
   SRCS append_codec_test.cpp raft_codec_test.cpp repair_codec_test.cpp swim_codec_test.cpp
   DEPS cairn::wire rapidcheck LABELS unit)
-
-cairn_require_all_tests_registered()

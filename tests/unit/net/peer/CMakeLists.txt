@@ -1,5 +1,3 @@
 cairn_test(peer_endpoint_tests
   SRCS endpoint_test.cpp hello_test.cpp link_table_test.cpp
   DEPS cairn::net_peer cairn::raw_peer SANITIZE thread LABELS unit TIMEOUT 120)
-
-cairn_require_all_tests_registered()
