@@ -48,8 +48,7 @@ std::uint64_t count_ending_by(readable& from, std::uint64_t limit_bytes) {
 error bad_frame(const segment& part, std::uint64_t position, byte_span head = {}) {
   const auto unknown = unknown_in_frame(head, part.header.identity);
   if (!unknown.empty()) return unknown_frame(part.store_path, position, unknown);
-  return {errc::corruption,
-          fmt::format("{}: damaged frame at position {}", part.store_path, position)};
+  return {errc::corruption, fmt::format("{}: damaged frame at byte {}", part.store_path, position)};
 }
 
 /// Reads the slice into one buffer and checks each frame. Index and store must agree on which

@@ -90,8 +90,7 @@ std::optional<index_ends> read_index_ends(env& env, const std::string& path) {
 }
 
 error damage(const std::string& path, std::uint64_t position, const std::string& what) {
-  return {errc::corruption,
-          fmt::format("{}: damaged frame at position {}: {}", path, position, what)};
+  return {errc::corruption, fmt::format("{}: damaged frame at byte {}: {}", path, position, what)};
 }
 
 /// ok unless the scan ended at a frame of a later version, which is neither damaged nor torn.
@@ -140,13 +139,13 @@ result<store_header> read_store_header(env& env, const std::string& directory, l
   if (!header) return header.error();
   if (header->base_index != base) {
     return error{errc::corruption,
-                 fmt::format("{}: file header at position 0: belongs to base index {}", path,
+                 fmt::format("{}: file header at byte 0: belongs to base index {}", path,
                              header->base_index.value())};
   }
   if (header->log_id != log_id) {
     return error{errc::corruption,
-                 fmt::format("{}: file header at position 0: belongs to log {:016x}, not {:016x}",
-                             path, header->log_id, log_id)};
+                 fmt::format("{}: file header at byte 0: belongs to log {:016x}, not {:016x}", path,
+                             header->log_id, log_id)};
   }
   return header;
 }
@@ -289,7 +288,7 @@ result<std::shared_ptr<segment>> load_active_segment(env& env, const std::string
         std::max(tail->durable_bytes, mark_is_ours ? mark->position_bytes : 0);
     if (durable > end && !planted(45)) {
       return damage(loaded->store_path, end,
-                    fmt::format("the file had been synced up to position {}", durable));
+                    fmt::format("the file had been synced up to byte {}", durable));
     }
     std::uint64_t torn_end = tail->frames_end_bytes;
     if (scan->stopped_at_data && !header.recycled) {
@@ -298,9 +297,9 @@ result<std::shared_ptr<segment>> load_active_segment(env& env, const std::string
     if (torn_end > end) {
       if (auto s = erase_frames(*handles->store, end, torn_end); !s) return s.error();
       report.torn_bytes += torn_end - end;
-      report.warnings.push_back(
-          fmt::format("{}: cut {} bytes at position {}: an unfinished write, never acknowledged",
-                      loaded->store_path, torn_end - end, end));
+      report.warnings.push_back(fmt::format(
+          "{}: cut {} bytes, starting at byte {}: an unfinished write, never acknowledged",
+          loaded->store_path, torn_end - end, end));
     }
     // A killed process may leave complete frames that were never synced. Sync them, because they
     // count as durable from now on.

@@ -58,7 +58,7 @@ result<located_header> segment_cache::read_header(const std::shared_ptr<segment>
     }
     const auto unknown = unknown_in_frame(head, target->header.identity);
     if (!unknown.empty()) return unknown_frame(target->store_path, found.position, unknown);
-    return error{errc::corruption, fmt::format("{}: damaged frame at position {}: no entry {}",
+    return error{errc::corruption, fmt::format("{}: damaged frame at byte {}: no entry {}",
                                                target->store_path, found.position, wanted.value())};
   });
   if (!done) return done.error();

@@ -36,8 +36,7 @@ result<index_span> sealed_index::read_block(std::uint64_t number, bool cached_on
       cached_only ? file_->pread_cached(bytes, position) : file_->pread(bytes, position);
   if (count.code() == errc::would_block) return count.error();
   const auto changed = [&] {
-    return error{errc::corruption,
-                 fmt::format("{}: damaged entry at position {}", path_, position)};
+    return error{errc::corruption, fmt::format("{}: damaged entry at byte {}", path_, position)};
   };
   if (!count || *count != bytes.size()) return changed();
   // While the file is being opened, there is nothing to compare with yet.

@@ -58,7 +58,7 @@ bool continues(const store_extent& extent, const frame_header& frame) {
 error unknown_frame(const std::string& store_path, std::uint64_t position,
                     const std::string& unknown) {
   return {errc::unsupported,
-          fmt::format("{}: the frame at position {} has {}, which this version of Cairn does not "
+          fmt::format("{}: the frame at byte {} has {}, which this version of Cairn does not "
                       "know: a later version wrote it",
                       store_path, position, unknown)};
 }

@@ -118,7 +118,7 @@ namespace {
 
 error misfit(const damaged_range& range, std::string_view what) {
   return {errc::invalid_argument,
-          fmt::format("{}: entry {} at position {}: {}", range.where->store_path,
+          fmt::format("{}: entry {} at byte {}: {}", range.where->store_path,
                       range.first_index().value(), range.before.end_bytes, what)};
 }
 

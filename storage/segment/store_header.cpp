@@ -40,7 +40,7 @@ void encode_store_header(const store_header& header,
 
 result<store_header> decode_store_header(byte_span bytes, const std::string& path) {
   const auto bad = [&](std::string_view what) {
-    return error{errc::corruption, fmt::format("{}: file header at position 0: {}", path, what)};
+    return error{errc::corruption, fmt::format("{}: file header at byte 0: {}", path, what)};
   };
   if (bytes.size() < k_store_header_bytes) return bad("truncated");
   const std::byte* p = bytes.data();

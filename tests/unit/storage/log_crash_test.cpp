@@ -271,7 +271,7 @@ TEST_CASE("log: what was acknowledged is never shortened when the file is cut be
         storage::segmented_log::open(*disk, log_harness::k_directory, small_config(), report);
     REQUIRE(opened.code() == errc::corruption);
     CHECK(opened.error().detail.find(store_path(1)) != std::string::npos);
-    CHECK(opened.error().detail.find("position") != std::string::npos);
+    CHECK(opened.error().detail.find("at byte ") != std::string::npos);
   }
 }
 

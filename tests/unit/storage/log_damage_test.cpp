@@ -53,7 +53,7 @@ outcome try_damaged(const written_log& log, sim_env& disk, const std::string& fi
   const auto names_file = [&](const error& refused) {
     REQUIRE_MESSAGE(refused.code == errc::corruption, refused.detail);
     REQUIRE_MESSAGE(refused.detail.find(file) != std::string::npos, refused.detail);
-    REQUIRE_MESSAGE(refused.detail.find("position") != std::string::npos, refused.detail);
+    REQUIRE_MESSAGE(refused.detail.find("at byte ") != std::string::npos, refused.detail);
   };
   storage::recovery_report report;
   auto opened =
