@@ -32,7 +32,7 @@ struct cluster_view : latest<cluster_report> {
     if (version >= needed) return {};
     return error{errc::unsupported,
                  fmt::format("{} needs cluster version {}, but the cluster has version {}; 'cairn "
-                             "cluster version' shows which nodes hold it back",
+                             "cluster version' shows the version that each member allows",
                              feature, needed, version)};
   }
 };

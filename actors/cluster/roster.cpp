@@ -159,12 +159,10 @@ result<admission> admit(const raft::configuration& config, const cluster_member&
   for (const auto& member : context->members) {
     if (member.data_id != node.data_id) continue;
     if (member.node_id != node.node_id) {
-      return refused(
-          errc::already_exists,
-          fmt::format(
-              "the data directory of node {} is a copy of that of node {}; start it with an empty "
-              "one",
-              node.node_id, member.node_id));
+      return refused(errc::already_exists,
+                     fmt::format("the data directory of node {} was copied from node {}; start it "
+                                 "with an empty directory",
+                                 node.node_id, member.node_id));
     }
     if (!has(config, member)) return removed_for_good(node);
     out.known = true;

@@ -283,8 +283,8 @@ void raft_chronicle::clocks(const std::vector<wrong_clock>& before,
         .field("node", one.node)
         .field("clock_ahead_ms", one.ahead_ms)
         .say(
-            "the clock of {} is {} {} those of most nodes. Records still get correct "
-            "timestamps; correct the clock, for example with NTP",
+            "the clock of {} is {} {} the majority. Timestamps of records are not affected. "
+            "Correct the clock, for example with NTP.",
             one.node, span_text(one.ahead_ms), one.ahead_ms > 0 ? "ahead of" : "behind");
   }
   for (const wrong_clock& one : before) {

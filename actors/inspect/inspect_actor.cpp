@@ -249,7 +249,7 @@ void inspect_state::send_answer(const asker& to, const answer& what, shared_byte
   auto instead = refused_answer(
       errc::overloaded,
       fmt::format(
-          "the answer of {} has {} bytes, too many for the link to {}: ask for less, or ask {} "
+          "the answer of {} ({} bytes) is too large for the link to {}: ask for less, or ask {} "
           "directly",
           config_.node_id, unsent, to.node, config_.node_id));
   instead.set_id(what.id());

@@ -280,7 +280,7 @@ void log_repair::receive(raft::node_id from, const wire::repair_answer& answer) 
     const bool one = asked->range.first_index().next() == asked->range.end_index;
     const char* const lost =
         one ? "no member has a good copy"
-            : "no member has a good copy of the first; try other nodes for the rest";
+            : "no member has a good copy of the first entry; other nodes may have the rest";
     ask_another(*asked, answer.later ? k_silent : lost, answer.later);
   } else if (asked != nullptr) {
     take_entries(*asked, from, answer.entries);

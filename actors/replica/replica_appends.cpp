@@ -219,7 +219,7 @@ void replica::propose(std::span<const waiting_item> items, unix_ms timestamp_ms)
   core_.step(std::move(in));
   if (core_.log().last_index() == before) {
     for (const waiting_item& item : items)
-      refuse(item, errc::unavailable, "the leader could not take the append");
+      refuse(item, errc::unavailable, "the leader could not accept the append");
     return;
   }
 

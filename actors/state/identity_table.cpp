@@ -52,7 +52,8 @@ void identity_table::index_key(const receipt& r) {
 
 append_outcome identity_table::replay(const receipt& r, const proto::command& first) {
   if (r.body_hash != first.body_hash)
-    return {.code = errc::key_reused, .detail = "this key or number was used for another body"};
+    return {.code = errc::key_reused,
+            .detail = "this key or sequence number was used with a different body"};
   if (r.term == 0) {
     return {
         .code = errc::expected_offset_missed,
@@ -103,7 +104,7 @@ std::optional<append_outcome> identity_table::judge_producer(const proto::comman
   const auto gap = [](std::uint64_t next) {
     return append_outcome{
         .code = errc::sequence_gap,
-        .detail = fmt::format("the next append of this producer and epoch is number {}", next),
+        .detail = fmt::format("expected sequence number {} for this producer and epoch", next),
         .expected_seq = next};
   };
   const auto found = producers_by_name_.find(name_in_stream(first, 0));
@@ -119,7 +120,7 @@ std::optional<append_outcome> identity_table::judge_producer(const proto::comman
     return gap(known->last_seq + 1);
   } else if (who.seq + known->writes.size() <= known->last_seq) {
     return append_outcome{.code = errc::sequence_too_old,
-                          .detail = "this append was stored, but its receipt has expired",
+                          .detail = "this append was probably stored, but its receipt has expired",
                           .expected_seq = known->last_seq + 1};
   } else if (who.seq <= known->last_seq) {
     const auto& parts = known->writes[known->writes.size() - 1 - (known->last_seq - who.seq)];

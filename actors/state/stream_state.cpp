@@ -173,8 +173,8 @@ append_outcome stream_state::check_append() {
     if (limit != 0 && part.records.size() > limit &&
         proto::largest_record_bytes(part.records) > limit) {
       return {.code = errc::too_large,
-              .detail =
-                  fmt::format("stream '{}' takes records of at most {} bytes", part.stream, limit),
+              .detail = fmt::format("stream '{}' accepts records of at most {} bytes", part.stream,
+                                    limit),
               .part = i};
     }
   }

@@ -154,10 +154,11 @@ private:
         present_[found->second] = {s.id, s.bounds, s.created_ms, mark == mark_};
         resumes_ |= mark == mark_;
         if (!mark.empty() && mark != mark_)
-          return status(error{errc::already_exists,
-                              fmt::format("stream '{}' belongs to an unfinished restore of another "
-                                          "point or prefix; finish that, or delete the stream",
-                                          s.name)});
+          return status(
+              error{errc::already_exists,
+                    fmt::format("stream '{}' belongs to an unfinished restore with another time, "
+                                "position or prefix; finish that restore, or delete the stream",
+                                s.name)});
       }
       return status();
     });

@@ -246,8 +246,8 @@ void add_cluster_command(CLI::App& app, const global_options& global, int& code)
   auto* version = cluster->add_subcommand(
       "version", "Show the cluster version, and the highest that each member allows");
   version->footer(
-      "The version rises by itself once all members are running and allow it.\n\nExample:\n  cairn "
-      "cluster version\n");
+      "The version rises automatically once all members are running and allow it.\n\n"
+      "Example:\n  cairn cluster version\n");
   version->callback(
       [&global, &code] { code = with_response(global, "/v1/cluster", print_version); });
 

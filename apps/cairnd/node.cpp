@@ -258,8 +258,8 @@ void remember_log_begun(data_directory& data) {
       .sparsely()
       .field("code", to_string(begun.code()))
       .say(
-          "cannot write to the data directory: {}. The node retries; until it succeeds, losing "
-          "this node's data would go unnoticed. Check the directory's permissions and free space.",
+          "cannot write to the data directory: {}. The node retries; until it succeeds, it cannot "
+          "detect the loss of its log. Check the directory's permissions and free space.",
           begun.error().detail);
 }
 

@@ -127,7 +127,7 @@ void print_remains(const node_identity& node, const remains& found) {
       "  cluster accepts writes again: keep them stopped.\n",
       found.last.term.value(), found.last.index.value(), time, found.next_position.value());
   if (found.unconfirmed_count > 0) {
-    fmt::print("- Entries that may be uncommitted are kept: the last {}.\n",
+    fmt::print("- Entries that may be uncommitted: {}. They will be kept.\n",
                found.unconfirmed_count);
   }
   if (!found.members.is_voter(raft::node_id(node.number))) {

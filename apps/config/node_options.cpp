@@ -157,8 +157,8 @@ std::vector<node_option> cluster_options() {
        parsed(
            time_between(10, 60'000), [](node_config & c) -> auto& { return c.heartbeat_ms; })},
       {"election-ms", "TIME", "500",
-       "election timeout: a follower starts an election after one to two times this long without a "
-       "message from the leader. At least four heartbeats; use the same value on all nodes",
+       "election timeout: a follower starts an election if the leader is silent for 1 to 2 times "
+       "this value. At least four heartbeats; use the same value on all nodes",
        parsed(
            time_between(40, 600'000), [](node_config & c) -> auto& { return c.election_ms; })},
   };

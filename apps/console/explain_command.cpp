@@ -136,7 +136,7 @@ std::string print_explain(const document& learned, const arguments& given, const
 void add_explain_command(std::vector<command>& to) {
   to.push_back(
       {"explain",
-       "explains the state of the cluster and any problems in sentences",
+       "explains the state of the cluster and any problems",
        "Combines the answers of all nodes. TOPIC selects a part: leader (or why there is none), "
        "election (the cause of the latest one), replicas (which ones are behind, and why), writes "
        "(which nodes refuse appends, and why), nodes (other problems).",

@@ -138,8 +138,8 @@ void check_clocks(const std::vector<clock_offset>& clocks, std::vector<finding>&
   const char* const advice = "Turn on NTP on all machines: see 'timedatectl'.";
   if (const auto apart = ahead.least_ms - behind.most_ms; apart > k_clock_spread_ms_max) {
     into.push_back({"clocks", weight::bad,
-                    fmt::format("The clock of {} is at least {} ahead of that of {}.", ahead.node,
-                                text(apart), behind.node),
+                    fmt::format("The clock of {} is at least {} ahead of the clock of {}.",
+                                ahead.node, text(apart), behind.node),
                     advice});
     return;
   }

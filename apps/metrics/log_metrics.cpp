@@ -69,7 +69,7 @@ void collect_clocks(const node_metric_sources& from, const actors::raft_report& 
   per_peer nodes(to, from.log);
   const auto ahead =
       nodes.add("cairn_wrong_clock_seconds",
-                "How far a node's clock is ahead of (or, if negative, behind) those of most nodes; "
+                "How far a node's clock is ahead of the majority (negative: behind); "
                 "reported by the leader, only for wrong clocks");
   for (const auto& wrong : report.wrong_clocks)
     nodes.sample(ahead, wrong.node, static_cast<double>(wrong.ahead_ms) / 1e3);

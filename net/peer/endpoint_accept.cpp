@@ -34,8 +34,8 @@ void peer_endpoint::impl::accepted(peer_socket socket) {
   if (ec) return;
   if (!make_room()) {
     refused(peer_refusal::busy, true,
-            fmt::format("closed {}: {} unfinished connections already", name_of(remote),
-                        half_open_.size()));
+            fmt::format("closed {}: {} other connections have not finished their handshake",
+                        name_of(remote), half_open_.size()));
     return;
   }
   set_peer_socket_options(socket, config_.limits.silence);

@@ -23,7 +23,7 @@ constexpr std::array k_known_types{
 };
 
 constexpr std::string_view k_understood =
-    "supported are application/json, application/x-ndjson, application/vnd.cairn.records+json, "
+    "supported types: application/json, application/x-ndjson, application/vnd.cairn.records+json, "
     "text/plain and application/octet-stream";
 
 content_class refuse(std::string detail) {

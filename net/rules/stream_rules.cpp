@@ -22,7 +22,7 @@ std::optional<problem> check_stream_name(std::string_view name, std::string_view
 std::optional<problem> check_prefix(std::string_view prefix, std::string_view what) {
   if (is_stream_name(prefix) || is_stream_name(std::string(prefix) + 'a')) return std::nullopt;
   return bad_argument(
-      fmt::format("invalid {} '{}': a name cannot start with this", what, prefix.substr(0, 80)));
+      fmt::format("invalid {} '{}': no valid name starts with it", what, prefix.substr(0, 80)));
 }
 
 std::optional<problem> check_appends(std::span<const proto::command> parts, caller& who,
@@ -46,7 +46,7 @@ std::optional<problem> check_appends(std::span<const proto::command> parts, call
     if (part.records.size() <= limit || proto::largest_record_bytes(part.records) <= limit)
       continue;
     return problem_of({.code = errc::too_large,
-                       .detail = fmt::format("stream '{}' takes records of at most {} bytes",
+                       .detail = fmt::format("stream '{}' accepts records of at most {} bytes",
                                              part.stream, limit)},
                       part.stream);
   }

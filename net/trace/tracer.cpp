@@ -31,7 +31,7 @@ public:
       : sample_(sample),
         counts_(prometheus::BuildCounter()
                     .Name("cairn_traces_total")
-                    .Help("Sampled appends, by what became of their trace")
+                    .Help("Sampled appends, by the outcome of their trace")
                     .Register(registry)),
         dropped_(counts_.Add({{"result", "dropped"}})),
         exporter_(std::move(endpoint), node.node_id(),

@@ -80,8 +80,7 @@ result<std::unique_ptr<slot_file>> slot_file::open(env& env, const std::string& 
     if (found && (!newest || found->sequence > newest->sequence)) newest = std::move(found);
   }
   if (!newest) {
-    return error{errc::corruption,
-                 fmt::format("{}: neither of its two slots is intact; refusing to guess", path)};
+    return error{errc::corruption, fmt::format("{}: both copies of its value are damaged", path)};
   }
   return std::unique_ptr<slot_file>(
       new slot_file(std::move(*opened), newest->sequence, std::move(newest->value)));

@@ -24,10 +24,11 @@ status segmented_log::disk_has(std::uint64_t bytes, const std::string& path) con
       std::max(kept_free_bytes_, std::min(k_left_free_bytes, config_.segment_bytes / 4));
   const auto free = env_.free_bytes(directory_);
   if (!free || *free >= bytes + left) return {};
-  return error{errc::disk_full,
-               fmt::format("{}: no room for {} more bytes; the disk has {} left, and {} must stay "
-                           "free. Delete or trim streams, or add disk space",
-                           path, bytes, *free, left)};
+  return error{
+      errc::disk_full,
+      fmt::format("{}: no room for {} more bytes; the disk has {} left, and {} must stay "
+                  "free. Add disk space. On the leader, deleting or trimming streams also helps",
+                  path, bytes, *free, left)};
 }
 
 bool segmented_log::has_entries_for(std::uint64_t bytes) const {

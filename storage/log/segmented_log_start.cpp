@@ -18,7 +18,7 @@ status segmented_log::load_configs() {
   auto found = read_config_file(env_, path);
   if (found.code() == errc::not_found) {
     return error{errc::corruption,
-                 fmt::format("{}: missing: the log's configurations are not known", path)};
+                 fmt::format("{}: missing, so the members of the cluster are unknown", path)};
   }
   if (!found) return found.error();
   configs_ = std::move(*found);
