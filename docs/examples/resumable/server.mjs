@@ -24,7 +24,7 @@ async function send(method, path, headers, body) {
     }).catch(() => null);
     if (response?.ok) return;
     if (response && response.status < 500 && response.status !== 429) throw new Error(await response.text());
-    if (nodes[0] === node) nodes.push(nodes.shift()); // unless another answer has done so
+    if (nodes[0] === node) nodes.push(nodes.shift()); // unless another request has already switched nodes
     await setTimeout(200);
   }
   throw new Error(`none of ${nodes} takes writes`);
@@ -38,7 +38,7 @@ async function writeAnswer(path, question) {
       await send("POST", path, producer, JSON.stringify(chunk));
     }
   } catch (error) {
-    // Otherwise readers would take half an answer for a whole one.
+    // Otherwise readers would think that the answer is complete.
     await send("POST", path, {}, JSON.stringify({ error: "The answer failed. Ask again." }));
     throw error;
   } finally {
