@@ -7,12 +7,12 @@ foreach(checker check_layers check_tidy)
   set_tests_properties(house/${checker} house/${checker}_self_test PROPERTIES LABELS house TIMEOUT 60)
 endforeach()
 
-# Without its tool a test is shown as skipped, and the tool is looked for again with the next configuration.
+# A test is skipped if its tool is missing. The next CMake run looks for the tool again.
 function(cairn_house_test name tool package)
   if(tool)
     add_test(NAME house/${name} COMMAND ${ARGN} WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
   else()
-    add_test(NAME house/${name} COMMAND sh -c "echo 'no program of package ${package} here'; exit 77")
+    add_test(NAME house/${name} COMMAND sh -c "echo 'package ${package} is not installed'; exit 77")
   endif()
   set_tests_properties(house/${name} PROPERTIES LABELS house TIMEOUT 120 SKIP_RETURN_CODE 77)
 endfunction()

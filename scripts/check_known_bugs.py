@@ -3,8 +3,8 @@
 
 usage: check_known_bugs.py [ROOT]
 
-Every bug from 1 to 65 has a line; each file that a line names is there, with the tests that it names, and so is each
-script. Prints one line per problem and exits 1 when there is any.
+Every bug from 1 to 65 must have a row. All files, tests and scripts that a row names must exist.
+Prints one line per problem, and exits with 1 if there are any.
 """
 
 import re
@@ -27,14 +27,14 @@ def problems(root):
         for part in tests.split("; "):
             yield from problems_of(root / "tests", number, part)
     if numbers != list(range(1, BUGS + 1)):
-        yield f"the lines are not those of bugs 1 to {BUGS}: {numbers}"
+        yield f"expected rows for bugs 1 to {BUGS}, found {numbers}"
 
 
 def problems_of(tests, number, part):
     if part.startswith("script"):
         for name in re.findall(r"`(\w+)`", part):
             if not (tests / "data/raft" / f"{name}.txt").is_file():
-                yield f"bug {number}: there is no script {name}"
+                yield f"bug {number}: script {name} does not exist"
         return
     if part.startswith("planted"):
         if f'"planted bug {number}: ' not in (tests / PLANTED).read_text():
@@ -47,7 +47,7 @@ def problems_of(tests, number, part):
         return
     path = tests / file[1]
     if not path.is_file():
-        yield f"bug {number}: there is no {file[1]}"
+        yield f"bug {number}: {file[1]} does not exist"
         return
     text = path.read_text()
     for name in re.findall(r'"([^"]+)"', part) + re.findall(r"`(test_\w+)`", part):

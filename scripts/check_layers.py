@@ -3,12 +3,12 @@
 
 usage: check_layers.py [--self-test] [ROOT]
 
-The rules are the tables below. OURS and ALLOWED: for each layer, the folders and the libraries that its files may
-include. ROOMS: the folders of the product from the ground up; a file includes only from its own room and from those
-before it, so no two rooms need each other. The link tests (cmake/cairn_library.cmake) prove the same for symbols; this
-script also sees what is header-only, and what compiles only because the machine has the header anyway.
+The rules are the tables in this script. OURS and ALLOWED list the folders and libraries that each layer may include.
+ROOMS lists the product's folders, lowest first. A file may include only from its own folder and earlier ones, so there
+are no cycles. The link tests (cmake/cairn_library.cmake) check the same for symbols. This script also finds
+header-only dependencies, and includes that compile only because the header happens to be installed.
 
-Prints one line per violation and exits 1 when there is any.
+Prints one line per violation, and exits with 1 if there are any.
 """
 
 import re
@@ -16,8 +16,8 @@ import sys
 import tempfile
 from pathlib import Path
 
-# Layers, most specific first. A file belongs to the first one whose prefix its path has.
-# Each: prefix -> folders (or files) of ours that it may include besides itself.
+# Layers, most specific first. A file belongs to the first layer that is a prefix of its path.
+# prefix -> our other folders (or files) that the layer may include.
 OURS = {
     "storage/base/": [],
     "storage/": ["storage/base/"],
@@ -25,7 +25,7 @@ OURS = {
     "actors/raft/": ["storage/base/"],
     "actors/swim/": ["storage/base/"],
     "actors/": ["storage/", "proto/", "actors/raft/", "actors/swim/"],
-    # net talks to actors and storage through net/backend.hpp alone.
+    # net talks to actors and storage only through net/backend.hpp.
     "net/": ["storage/base/", "proto/"],
     "apps/sim/": ["storage/", "proto/", "actors/"],
     "apps/": ["storage/", "proto/", "actors/", "net/", "apps/sim/"],
@@ -47,7 +47,7 @@ ROOMS = [
     "apps/sim/", "apps/cairn/", "apps/console/", "apps/doctor/",
 ]
 
-# Libraries from outside, by the beginning of the include.
+# Third-party libraries, by the prefix of the include path.
 LIBRARIES = {
     "caf": ["caf/"],
     "boost": ["boost/"],
@@ -81,7 +81,7 @@ ALLOWED = {
     "proto/": ["fmt", "protobuf"],
     "actors/raft/": ["fmt"],
     "actors/swim/": ["fmt"],
-    # What the simulator drives knows no CAF.
+    # Code that the simulator runs must not use CAF.
     "actors/recorder/": ["fmt"],
     "actors/state/": ["fmt", "boost"],
     "actors/streams/": ["fmt", "boost"],
@@ -112,7 +112,7 @@ def layer_of(path):
 
 
 def room_of(path):
-    """Its place in ROOMS; the root of a layer (actors/, net/) holds only the files that lie right in it."""
+    """Index of the file's folder in ROOMS. The longest match wins; net/ matches only files directly in it."""
     folder = path.rsplit("/", 1)[0] + "/"
     rooms = [i for i, room in enumerate(ROOMS) if folder == room or (room != "net/" and path.startswith(room))]
     return max(rooms, key=lambda i: len(ROOMS[i]), default=None)
@@ -142,11 +142,11 @@ def check_include(root, path, layer, quote, header):
         target = "proto/"
     if target is not None:
         if quote == "<":
-            return "our own headers are included with quotes"
+            return "include project headers with quotes"
         if not GENERATED.search(header) and not (root / header).is_file():
-            return "no such file from the root of the repository"
+            return "no such file, relative to the repository root"
         if layer in PURE and header in PURE_OURS:
-            return f"{layer} is pure: it gives out notices, and others log"
+            return f"{layer} is pure: return a notice instead of logging"
         same = target == layer
         allowed = OURS[layer]
         if not same and target not in allowed and not any(header.startswith(a) for a in allowed):
@@ -162,8 +162,8 @@ def check_include(root, path, layer, quote, header):
     library = library_of(header)
     if library is None:
         if quote == '"':
-            return "quoted includes are whole paths from the root of the repository"
-        return "unknown library: teach LIBRARIES in scripts/check_layers.py"
+            return "quoted includes must be full paths from the repository root"
+        return "unknown library: add it to LIBRARIES in scripts/check_layers.py"
     allowed = next(libraries for start, libraries in ALLOWED.items() if path.startswith(start))
     if library not in allowed:
         return f"{layer} must not use {library}"
@@ -191,7 +191,7 @@ def check(root):
     return problems
 
 
-# (file, text, part of the expected complaint or None)
+# (file, text, part of the expected message or None)
 SELF_TEST = [
     ("storage/base/ids.hpp", "#include <cstdint>\n#include <fmt/format.h>\n", None),
     ("storage/base/bad.hpp", '#include "storage/files/env.hpp"\n', "storage/base/ must not include storage/"),
@@ -212,7 +212,7 @@ SELF_TEST = [
     ("net/bad_storage.cpp", '#include "storage/files/env.hpp"\n', "net/ must not include storage/"),
     ("net/bad_actor.cpp", '#include "actors/log/log_actor.hpp"\n', "net/ must not include actors/"),
     ("net/bad_caf.cpp", "#include <caf/fwd.hpp>\n", "net/ must not use caf"),
-    ("net/bad_relative.cpp", '#include "backend.hpp"\n', "whole paths"),
+    ("net/bad_relative.cpp", '#include "backend.hpp"\n', "full paths"),
     ("net/bad_missing.cpp", '#include "net/nothing.hpp"\n', "no such file"),
     ("net/bad_angle.cpp", "#include <net/backend.hpp>\n", "with quotes"),
     ("net/bad_unknown.cpp", "#include <curl/curl.h>\n", "unknown library"),
@@ -230,7 +230,7 @@ SELF_TEST = [
 
 
 def self_test():
-    """Each rule is broken once in a small tree, and must be seen; nothing else may be."""
+    """Breaks each rule once in a small tree, and expects exactly these violations."""
     failures = []
     with tempfile.TemporaryDirectory() as name:
         root = Path(name)
@@ -241,7 +241,7 @@ def self_test():
         for path, _, expected in SELF_TEST:
             mine = [p for p in problems if p.startswith(path + ":")]
             if expected is None and mine:
-                failures.append(f"false alarm: {mine[0]}")
+                failures.append(f"false positive: {mine[0]}")
             if expected is not None and not any(expected in p for p in mine):
                 failures.append(f"{path}: expected '{expected}', got {mine or 'nothing'}")
     return failures
@@ -253,7 +253,7 @@ def main(arguments):
         return 0
     if arguments and arguments[0] == "--self-test":
         failures = self_test()
-        print("\n".join(failures) or f"check_layers: {len(SELF_TEST)} planted files, all judged rightly")
+        print("\n".join(failures) or f"check_layers: {len(SELF_TEST)} test files, all results as expected")
         return 1 if failures else 0
     root = Path(arguments[0]) if arguments else Path(__file__).resolve().parent.parent
     problems = check(root)

@@ -1,13 +1,13 @@
 #!/usr/bin/env python3
-"""Checks what clang-format and the compiler do not.
+"""Checks style rules that clang-format and the compiler do not cover.
 
 usage: check_tidy.py [--self-test] [ROOT]
 
-Sizes (files, functions, lines), white space, leftovers, banned calls, absolute paths of one machine, host names of
-package registries, and tests on disk that no CMakeLists.txt names. A line that has a good reason says so at its end
-or in the line before: `tidy-ok: <reason>`.
+Checks the sizes of files, functions and lines, white space, markers of unfinished work, banned calls, machine-specific
+paths, host names of package registries, and tests that no CMakeLists.txt lists. To allow an exception, write
+`tidy-ok: <reason>` at the end of the line or in the line before.
 
-Prints one line per problem and exits 1 when there is any; files over 400 lines are listed as warnings.
+Prints one line per problem, and exits with 1 if there are any. Files over 400 lines get a warning.
 """
 
 import re
@@ -29,13 +29,13 @@ TEXT = CODE | {".py", ".sh", ".cmake", ".txt", ".md", ".json", ".toml", ".yml", 
                ".css", ".ts", ".tsx", ".mjs", ""}
 WAIVER = re.compile(r"tidy-ok: \S+")
 
-# Names that are put together here, so that this file passes its own check.
+# The names are joined from parts, so that this file passes its own check.
 REGISTRIES = [".".join(parts) for parts in (
     ("deb", "debian", "org"), ("snapshot", "debian", "org"), ("security", "debian", "org"), ("pypi", "org"),
     ("files", "pythonhosted", "org"), ("registry", "npmjs", "org"), ("proxy", "golang", "org"), ("crates", "io"),
     ("docker", "io"), ("ghcr", "io"), ("quay", "io"), ("archive", "ubuntu", "com"))]
 REGISTRY = re.compile(r"\b(" + "|".join(re.escape(name) for name in REGISTRIES) + r")\b")
-# A path of one machine; `$HOME`, `~` and URLs of our API are fine.
+# A machine-specific path; `$HOME`, `~` and URLs of our API are fine.
 MACHINE_PATH = re.compile(r"(?<![\w.$}~*-])/(?:" + "|".join(("home", "root", "work", "Users", "mnt")) + r")/[\w.]")
 LEFTOVER = re.compile(r"\b(FIX" + r"ME|XX" + r"X|HA" + r"CK)\b")
 
@@ -47,13 +47,13 @@ BANNED = [
     (EVERYWHERE, r"(?<![\w:.>])(?:std::)?(?:strcpy|strcat|sprintf|strtok|gets|atoi|atol|atoll)\s*\(",
      "unbounded or unchecked C call: use fmt, std::from_chars, std::string_view"),
     (EVERYWHERE, r"(?<![\w:.>])(?:std::)?s?rand\s*\(\s*\)", "rand(): inject a seeded generator"),
-    (PRODUCT, r"\b(?:std::)?stou?(?:i|l|ll|d|f)\s*\(", "std::stoi and friends throw: use std::from_chars"),
+    (PRODUCT, r"\b(?:std::)?stou?(?:i|l|ll|d|f)\s*\(", "std::stoi and similar functions throw: use std::from_chars"),
     (TESTS, r"\bsleep_(?:for|until)\s*\(|(?<![\w:.>])(?:::)?u?sleep\s*\(",
      "a test that sleeps is slow or flaky: wait for the event, or use virtual time"),
     (ASYNC, r"\bsleep_(?:for|until)\s*\(|(?<![\w:.>])(?:::)?u?sleep\s*\(",
      "nothing here may block: use a timed message or an Asio timer"),
     (PRODUCT, r"\bstd::c(?:out|err|log)\b|(?<![\w:.>])(?:std::)?f?printf\s*\(",
-     "only apps/ writes to the terminal; the rest logs or returns an error"),
+     "only apps/ may write to the terminal: log, or return an error"),
 ]
 BANNED = [(where, re.compile(pattern), why) for where, pattern, why in BANNED]
 
@@ -77,7 +77,7 @@ def files_of(root):
 
 
 def blank_out(text):
-    """C++ without comments and literals: same lines, same columns, blanks instead."""
+    """Replaces C++ comments and literals with spaces, and keeps lines and columns."""
     pattern = re.compile(
         r'//[^\n]*|/\*.*?\*/|R"([^()\\ ]{0,16})\(.*?\)\1"|"(?:\\.|[^"\\\n])*"|(?<![0-9a-fA-F])\'(?:\\.|[^\'\\\n])+\'',
         re.DOTALL)
@@ -150,11 +150,11 @@ def check_text(path, suffix, text):
         if columns and len(line) > columns and max(map(len, line.split())) < columns * 3 // 4:
             yield number, f"{len(line)} columns, at most {columns}"
         if LEFTOVER.search(line):
-            yield number, "leftover: do it now, or make an issue of it"
+            yield number, "leftover marker: finish the work, or open an issue"
         if REGISTRY.search(line):
-            yield number, "host name of a package registry: ask the machine's own configuration"
+            yield number, "host name of a package registry: read it from the machine's configuration"
         if MACHINE_PATH.search(line):
-            yield number, "absolute path of one machine"
+            yield number, "machine-specific absolute path"
 
 
 def check_registered(root):
@@ -194,7 +194,7 @@ def check(root):
 
 
 def planted():
-    """(file, text, part of the expected complaint or None)"""
+    """(file, text, part of the expected message or None)"""
     body = "int f(int x) const noexcept {\n" + "  g();\n" * 80 + "}\n"
     slash = "/"
     return [
@@ -229,7 +229,7 @@ def planted():
 
 
 def self_test():
-    """Each rule is broken once in a small tree, and must be seen; nothing else may be."""
+    """Breaks each rule once in a small tree, and expects exactly these problems."""
     failures, cases = [], planted()
     with tempfile.TemporaryDirectory() as name:
         root = Path(name)
@@ -240,7 +240,7 @@ def self_test():
     for path, _, expected in cases:
         mine = [p for p in problems if p.startswith(path + ":")]
         if expected is None and mine:
-            failures.append(f"false alarm: {mine[0]}")
+            failures.append(f"false positive: {mine[0]}")
         if expected is not None and (len(mine) != 1 or expected not in mine[0]):
             failures.append(f"{path}: expected one '{expected}', got {mine or 'nothing'}")
     return failures, len(cases)
@@ -252,7 +252,7 @@ def main(arguments):
         return 0
     if arguments and arguments[0] == "--self-test":
         failures, count = self_test()
-        print("\n".join(failures) or f"check_tidy: {count} planted files, all judged rightly")
+        print("\n".join(failures) or f"check_tidy: {count} test files, all results as expected")
         return 1 if failures else 0
     root = Path(arguments[0]) if arguments else Path(__file__).resolve().parent.parent
     problems, warnings = check(root)

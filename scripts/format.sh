@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # scripts/format.sh [--check] [FILE...]
 #
-# Formats every C++ file of ours (or the given ones) in place with clang-format 14 and .clang-format.
-# With --check nothing is changed: it names the files that are not formatted and exits 1 when there are any.
+# Formats the given files (default: all C++ files of the project) in place with clang-format 14 and .clang-format.
+# --check changes nothing: it lists the files that are not formatted, and exits with 1 if there are any.
 set -euo pipefail
 # shellcheck source=scripts/lib/common.sh
 . "$(dirname "$0")/lib/common.sh"
@@ -18,12 +18,12 @@ for argument in "$@"; do
   esac
 done
 
-# Other versions format differently, and then two people undo each other's work for ever.
+# Other versions format differently, so developers would keep undoing each other's formatting.
 formatter=$(command -v clang-format-14 || command -v clang-format || true)
-[ -n "$formatter" ] || die "no clang-format-14 on this machine: scripts/setup --test installs it"
+[ -n "$formatter" ] || die "clang-format-14 not found: install it with scripts/setup --test"
 case $("$formatter" --version) in
   *"version 14."*) ;;
-  *) die "$formatter is not version 14: scripts/setup --test installs that" ;;
+  *) die "$formatter is not version 14: install clang-format-14 with scripts/setup --test" ;;
 esac
 
 if [ ${#files[@]} -eq 0 ]; then

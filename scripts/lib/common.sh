@@ -1,19 +1,19 @@
 # shellcheck shell=bash
-# Common pieces of all scripts: where we are, how we talk, how we fail.
+# Shared by all scripts: paths, progress messages and errors.
 # Sourced, never run. The sourcing script has set `set -euo pipefail`.
 
 repo_root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd -P)
 readonly repo_root
 readonly script_name=${0##*/}
 
-# A bare root may come without HOME; the per-user cache needs one.
+# HOME may be unset, for example for root in a container. The per-user cache needs it.
 if [ -z "${HOME:-}" ]; then
   HOME=$(getent passwd "$(id -u)" | cut -d: -f6)
   export HOME="${HOME:-/root}"
 fi
 cairn_cache=${CAIRN_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/cairn}
 
-# Plain steps: `[2/5] CAF ...`. The number of steps is set by the script that prints them.
+# Prints progress as `[2/5] CAF ...`. The calling script sets step_count.
 step_now=0
 step_count=${step_count:-0}
 step() {
@@ -31,7 +31,7 @@ usage_error() {
   exit 2
 }
 
-# The comment block at the head of the calling script is its help text.
+# The comment block at the top of the calling script is its help text.
 print_help() { awk 'NR > 1 && !/^#/ { exit } NR > 1 { sub(/^# ?/, ""); print }' "$0"; }
 
 # elapsed SECONDS_START -> "1 min 05 s"
@@ -44,13 +44,13 @@ elapsed() {
   fi
 }
 
-# run_logged LOG COMMAND...: quiet when it works; the end of the log is shown when it does not.
+# run_logged LOG COMMAND...: writes the output to LOG, and shows its end only if the command fails.
 run_logged() {
   local log=$1
   shift
   mkdir -p "$(dirname "$log")"
   if ! "$@" >"$log" 2>&1 </dev/null; then
     tail -n 40 "$log" >&2
-    die "failed: $* (whole output: $log)"
+    die "failed: $* (full output: $log)"
   fi
 }

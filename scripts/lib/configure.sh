@@ -1,10 +1,10 @@
 # shellcheck shell=bash
-# From a preset to a built tree. Needs common.sh, packages.sh and caf.sh.
+# Configures and builds a preset. Needs common.sh, packages.sh and caf.sh.
 
 caf_variant_of_preset() { # PRESET
   case $1 in
     tsan) echo tsan ;;
-    # libstdc++ marks no container bounds for AddressSanitizer, so an uninstrumented CAF raises no false alarm.
+    # libstdc++ does not annotate containers for AddressSanitizer, so an uninstrumented CAF causes no false positives.
     *) echo release ;;
   esac
 }
@@ -22,7 +22,7 @@ require_preset() { # PRESET
     "$repo_root/CMakePresets.json" | tr '\n' ' ')
   case " $known" in
     *" $1 "*) ;;
-    *) usage_error "unknown preset '$1'; there are: $known" ;;
+    *) usage_error "unknown preset '$1'; choose one of: $known" ;;
   esac
 }
 
@@ -30,22 +30,22 @@ configure_preset() { # PRESET, with caf_root set
   local preset=$1 dir=$repo_root/build/$1
   local args=(--preset "$preset" "-DCAF_ROOT=$caf_root")
   if [ -f "$dir/CMakeCache.txt" ]; then
-    # An unchanged tree is configured again by ninja itself, when a CMake file has changed; but not when something is
-    # here by now that tests want and that was missing (scripts/up installs less than scripts/test).
+    # ninja runs CMake again when a CMake file changes, but not when a missing test dependency has been installed
+    # (scripts/up installs less than scripts/test). So run CMake here if anything was not found.
     if grep -qxF "CAF_ROOT:UNINITIALIZED=$caf_root" "$dir/CMakeCache.txt" ||
       grep -qxF "CAF_ROOT:PATH=$caf_root" "$dir/CMakeCache.txt"; then
       if [ -f "$dir/build.ninja" ] && ! grep -qE '^(CAIRN|netfilter)_.*-NOTFOUND$' "$dir/CMakeCache.txt"; then
         return
       fi
     else
-      # find_package remembers where it found CAF before: start afresh.
+      # find_package has cached the old path of CAF, so discard the cache.
       args+=(--fresh)
     fi
   fi
   (cd "$repo_root" && run_logged "$dir/configure.log" cmake "${args[@]}")
 }
 
-# How far the build is, from ninja's own count: "[57/138] 3 min 10 s, about 4 min left".
+# Progress of the build, from ninja's counter: "[57/138] 3 min 10 s, about 4 min left".
 build_progress() { # LOG START
   local counts built steps seconds=$((SECONDS - $2))
   counts=$(grep -ao '^\[[0-9]*/[0-9]*\]' "$1" | tail -n 1)
@@ -56,7 +56,7 @@ build_progress() { # LOG START
   fi
 }
 
-# On a terminal one line that changes, otherwise a line every half a minute.
+# Shows progress: on a terminal it updates one line, otherwise it prints a line every 30 s.
 build_preset() { # PRESET [TARGET...]
   local preset=$1 dir=$repo_root/build/$1 start=$SECONDS shown=$SECONDS every=30 line='      %s\n' ninja_pid
   shift
@@ -74,12 +74,12 @@ build_preset() { # PRESET [TARGET...]
   [ ! -t 2 ] || printf '\r\033[K' >&2
   if ! wait "$ninja_pid"; then
     grep -a -A 25 -m 3 '^FAILED:' "$dir/build.log" >&2 || tail -n 40 "$dir/build.log" >&2
-    die "the build of preset $preset failed (whole output: $dir/build.log)"
+    die "the build of preset $preset failed (full output: $dir/build.log)"
   fi
   note "preset $preset is built ($(elapsed "$start"))"
 }
 
-# From a preset's name to its programs; the packages are there.
+# Builds a preset. The Debian packages must already be installed.
 build() { # PRESET [TARGET...]
   find_caf "$(caf_variant_of_preset "$1")"
   configure_preset "$1"

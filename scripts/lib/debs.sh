@@ -1,10 +1,10 @@
 # shellcheck shell=bash
-# Single programs out of packages of another Debian suite than the machine's, without touching what is installed:
-# the peers of bench/compare (bookworm's nats-server cannot yet sync on each write), the plugin `docker compose`, and
-# Prometheus, whose package would start a service.
+# Extracts single programs from packages of any Debian suite, without installing the packages. Used for etcd and NATS
+# in bench/compare (bookworm's nats-server cannot sync on each write), the plugin `docker compose`, and Prometheus,
+# whose package would start a service.
 # Needs common.sh and caf.sh (debian_archives).
 
-# private_apt WORK_DIR URI KEYRING SUITE -> apt_options: an apt that knows that suite alone, with lists of its own.
+# private_apt WORK_DIR URI KEYRING SUITE -> apt_options: makes apt use only that suite, with separate package lists.
 private_apt() {
   local dir=$1 uri=$2 keyring=$3 suite=$4
   rm -rf "$dir"
@@ -23,8 +23,8 @@ private_apt() {
     -o Acquire::Retries=2 -o Acquire::http::Timeout=20 -o Acquire::https::Timeout=20)
 }
 
-# fetch_programs SUITE TARGET_DIR PACKAGE:PATH...: puts each PATH (without the leading /) out of its PACKAGE into
-# TARGET_DIR, under its own name, and what version it is beside it (PACKAGE.version). False when no archive has them.
+# fetch_programs SUITE TARGET_DIR PACKAGE:PATH...: extracts each PATH (without the leading /) from its PACKAGE into
+# TARGET_DIR, and writes the package's version to PACKAGE.version there. Fails if no archive has the packages.
 fetch_programs() {
   local suite=$1 target=$2 work uri keyring item package path unpacked
   shift 2
@@ -54,7 +54,7 @@ fetch_programs() {
   return 1
 }
 
-# The servers that bench/compare measures Cairn against, newest first: they must sync on each write if asked to.
+# Fetches etcd and NATS for bench/compare. Tries the newest suite first, because both must support a sync on each write.
 fetch_peers() {
   local dir=$cairn_cache/peers suite start=$SECONDS
   if [ -x "$dir/etcd" ] && [ -x "$dir/nats-server" ]; then
@@ -67,10 +67,10 @@ fetch_peers() {
       return
     fi
   done
-  warn "could not fetch etcd-server and nats-server; bench/compare leaves out what is not there"
+  warn "could not fetch etcd-server and nats-server; bench/compare skips missing servers"
 }
 
-# What the tests of the metrics need: promtool judges them, prometheus scrapes them.
+# For the metrics tests: promtool checks the metrics, and prometheus scrapes them.
 fetch_prometheus() {
   local dir=$cairn_cache/prometheus start=$SECONDS
   if [ -x "$dir/prometheus" ] && [ -x "$dir/promtool" ]; then

@@ -1,17 +1,17 @@
 # shellcheck shell=bash
-# A container engine for scripts/test --compose: the one that runs here, or Debian's, started for the test and ended
-# after it; the base image made of Debian's packages when it is not there; compose v2, fetched when there is none.
+# Provides a container engine for scripts/test --compose. If none is running, starts Debian's and stops it after the
+# test. Builds the base image from Debian's packages and fetches compose v2, if they are missing.
 # Needs common.sh, packages.sh, caf.sh and debs.sh.
 
 readonly base_image=${CAIRN_BASE:-debian:bookworm-slim}
 engine_pid=
 
-# False, with a warning, when there is none and none can be started.
+# Warns and fails if no engine is running and none can be started.
 ensure_engine() { # LOG
   local log=$1 waited=0
   command -v docker >/dev/null || install_packages compose
   if docker info >/dev/null 2>&1; then
-    note "the engine of this machine: $(docker version --format '{{.Server.Version}}')"
+    note "using the running container engine: $(docker version --format '{{.Server.Version}}')"
     return
   fi
   if [ "$(id -u)" -ne 0 ]; then
@@ -19,7 +19,7 @@ ensure_engine() { # LOG
     return 1
   fi
   install_packages compose
-  # Left behind by an engine that was killed, which then refuses to start.
+  # A killed engine leaves its pid file behind, and then refuses to start.
   if [ -s /var/run/docker.pid ] && [ "$(cat "/proc/$(cat /var/run/docker.pid)/comm" 2>/dev/null)" != dockerd ]; then
     rm -f /var/run/docker.pid
   fi
@@ -32,14 +32,14 @@ ensure_engine() { # LOG
     waited=$((waited + 1))
     if [ "$waited" -ge 150 ] || ! kill -0 "$engine_pid" 2>/dev/null; then
       tail -n 20 "$log" >&2
-      warn "the container engine did not start (whole output: $log)"
+      warn "the container engine did not start (full output: $log)"
       return 1
     fi
   done
-  note "an engine of our own: $(docker version --format '{{.Server.Version}}') (output: $log)"
+  note "started a container engine: $(docker version --format '{{.Server.Version}}') (output: $log)"
 }
 
-# Ends the engine if it is ours, and takes away what it left in the network.
+# Stops the engine if this script started it, and removes its network bridge.
 end_engine() {
   [ -n "$engine_pid" ] || return 0
   kill "$engine_pid" 2>/dev/null || true
@@ -48,20 +48,20 @@ end_engine() {
   ip link del docker0 2>/dev/null || true
 }
 
-# `FROM debian:bookworm-slim` without a registry: a minimal system out of the archives that this machine uses itself.
+# `FROM debian:bookworm-slim` without a registry: builds a minimal system from this machine's apt sources.
 ensure_base_image() {
   docker image inspect "$base_image" >/dev/null 2>&1 && return
   local sources=/etc/apt/sources.list.d/debian.sources log=$cairn_cache/base-image.log
   if [ "$(id -u)" -ne 0 ] || [ ! -f "$sources" ] || [ "${base_image%%:*}" != debian ]; then
-    note "the base image $base_image is not here; the engine will look for it"
+    note "the base image $base_image is missing; the engine will try to pull it"
     return
   fi
   install_packages compose
-  note "making the base image $base_image out of packages: half a minute"
+  note "building the base image $base_image from packages (about 30 s)"
   if ! mmdebstrap --variant=apt --aptopt='Acquire::Languages "none"' bookworm - "$sources" 2>"$log" |
     docker import --change 'CMD ["bash"]' - "$base_image" >/dev/null; then
     tail -n 20 "$log" >&2
-    die "could not make the base image (whole output: $log)"
+    die "could not build the base image (full output: $log)"
   fi
 }
 

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
-# What the test of the Helm chart needs: helm, and the schemas of Kubernetes from npm. Debian has no helm, so it
-# is the one in PATH, or conda-forge's if micromamba is installed. Needs common.sh and packages.sh.
+# For the Helm chart test: helm, and the Kubernetes schemas from npm. Debian has no helm, so this uses the one in
+# PATH, or conda-forge's if micromamba is installed. Needs common.sh and packages.sh.
 
 readonly helm_package=kubernetes-helm=3.19.0
 readonly helm_schemas=(
@@ -28,7 +28,7 @@ fetch_helm() {
     warn "the test of the Helm chart is skipped; to run it, install helm or micromamba"
     return
   fi
-  # Debian's npm conflicts with a Node.js from elsewhere, which brings its own.
+  # Keep an existing npm: Debian's package conflicts with a Node.js from another source, which includes npm.
   command -v npm >/dev/null || install_packages npm
   mkdir -p "$dir"
   if {

@@ -20,8 +20,8 @@ nodes_with() { # FILE...
   echo "$held"
 }
 
-# The process id of our node, empty when it does not run. A number left by a dead node may belong to
-# somebody else by now, so the process must also be a cairnd that was given this directory.
+# Prints the node's process id, or nothing if it is not running. Another process may have reused the id of a dead
+# node, so the command line must also contain the node's directory.
 node_pid() { # NUMBER
   local pid dir
   dir=$(node_dir "$1")
@@ -39,7 +39,7 @@ all_run() {
   done
 }
 
-# Plain HTTP with what bash has: status line, headers and body of GET PATH, empty when nobody answers.
+# HTTP GET in plain bash. Prints the status line, headers and body, or nothing if the node does not answer.
 http_get() { # NUMBER PATH
   (
     exec 3<>"/dev/tcp/$host/$(http_port "$1")" || exit 0
@@ -55,20 +55,20 @@ start_node() { # NUMBER
   dir=$(node_dir "$number")
   [ -z "$(node_pid "$number")" ] || return 0
   if port_taken "$(http_port "$number")"; then
-    die "port $(http_port "$number") on $host is taken by another program, and node n$number needs it" \
-      "(who it is: ss -ltnp 'sport = :$(http_port "$number")')"
+    die "port $(http_port "$number") on $host is in use by another process, but node n$number needs it" \
+      "(to find the process: ss -ltnp 'sport = :$(http_port "$number")')"
   fi
   for other in $(seq "$nodes"); do
     [ "$other" -eq "$number" ] || others+=("$(peer_address "$other")")
   done
   # The first node bootstraps the cluster and the others join, unless they have data on disk. If the first node has
-  # lost its directory and others have not, it must join too, to avoid a second cluster.
+  # lost its directory but another node has not, it must join too, to avoid a second cluster.
   begin=(--bootstrap)
   if [ "$number" -gt 1 ] || { [ ! -e "$dir/meta.toml" ] && [ "$(nodes_with meta.toml)" -gt 1 ]; }; then
     begin=(--join "$(IFS=, && echo "${others[*]}")")
   fi
   mkdir -p "$dir"
-  # In a session of its own: it outlives this terminal, and Ctrl-C here is not meant for it.
+  # A separate session keeps the node running after Ctrl-C, or after this terminal is closed.
   setsid "$program" --node-id "n$number" --data-dir "$dir" --http "$host:$(http_port "$number")" \
     --grpc "$host:$((grpc_first + number - 1))" --peer "$(peer_address "$number")" "${begin[@]}" \
     >>"$dir/cairnd.log" 2>&1 </dev/null &
@@ -76,7 +76,7 @@ start_node() { # NUMBER
   disown "$!"
 }
 
-# What a node still lacks, in a word; empty when it lacks nothing.
+# Prints why a node is not ready yet, or nothing if it is ready.
 node_lacks() { # NUMBER
   local answer described
   answer=$(http_get "$1" /readyz)
@@ -86,12 +86,12 @@ node_lacks() { # NUMBER
     *) echo "not ready: $(sed -nE '$s/.*"detail":"([^"]*)".*/\1/p' <<<"$answer")" && return ;;
   esac
   [ "$nodes" -gt 1 ] || return 0
-  # Any node knows; the first one to answer is asked, and it must name a leader.
+  # In a cluster, the node must also know a leader and list itself as a voter.
   described=$(http_get "$1" /v1/log)
   if ! grep -q '"leader":"[^"]' <<<"$described"; then
     echo "knows no leader yet"
   elif ! grep -o '{"node":"[^}]*}' <<<"$described" | grep "\"node\":\"n$1\"" | grep -q '"role":"voter"'; then
-    echo "has no vote yet"
+    echo "is not a voter yet"
   fi
 }
 
@@ -101,11 +101,11 @@ wait_for_all() {
     waiting=0
     for number in $(seq "$nodes"); do
       [ "${said[number]:-}" != ready ] || continue
-      # Not by node_pid: a process that we have just made may not be a cairnd yet.
+      # node_pid does not work here: a new process may not have executed cairnd yet.
       if ! kill -0 "$(cat "$(node_dir "$number")/cairnd.pid")" 2>/dev/null; then
         tail -n 20 "$(node_dir "$number")/cairnd.log" >&2
         rm -f "$(node_dir "$number")/cairnd.pid"
-        die "node n$number has ended; the end of its log is above ($(node_dir "$number")/cairnd.log)"
+        die "node n$number has exited; its last log lines are above ($(node_dir "$number")/cairnd.log)"
       fi
       lacks=$(node_lacks "$number")
       if [ "${said[number]:-}" != "${lacks:-ready}" ]; then
@@ -127,7 +127,7 @@ wait_for_all() {
   done
 }
 
-# One line a node; false when one does not run.
+# Prints one line per node. Fails if any node is not running.
 all_status() {
   local number pid all=0
   for number in $(seq "$nodes"); do
@@ -160,7 +160,7 @@ down_all() {
       if kill -0 "${pids[number]}" 2>/dev/null; then
         left+=" n$number (pid ${pids[number]})"
       else
-        echo "node n$number has ended (pid ${pids[number]})"
+        echo "node n$number has stopped (pid ${pids[number]})"
         rm -f "$(node_dir "$number")/cairnd.pid"
         unset "pids[number]"
       fi
@@ -169,7 +169,7 @@ down_all() {
     sleep 0.1
     waited=$((waited + 1))
     if [ "$waited" -ge $((down_timeout_s * 10)) ]; then
-      die "did not end within $down_timeout_s s of SIGTERM:$left; their logs are in $data_dir/nN/cairnd.log"
+      die "still running $down_timeout_s s after SIGTERM:$left; their logs are in $data_dir/nN/cairnd.log"
     fi
   done
 }

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Debian packages. Asked of dpkg, so that a machine that has them all needs neither apt, network nor root.
+# Installs Debian packages. Checks with dpkg first, so that apt, network and root are needed only if one is missing.
 
 # To compile, package and run the node.
 readonly packages_build=(
@@ -10,7 +10,7 @@ readonly packages_build=(
   libxxhash-dev prometheus-cpp-dev libedit-dev
   doctest-dev librapidcheck-dev libbenchmark-dev
 )
-# To run the tests: clients, the loop mount of the full-disk test, broken networks and clocks, the style checks.
+# To run the tests: clients, the loop mount of the full-disk test, network and clock faults, the style checks.
 readonly packages_test=(
   python3-grpcio python3-protobuf protobuf-compiler-grpc python3-hpack chromium nghttp2-client
   curl jq openssl procps e2fsprogs mount clang-format-14 shellcheck
@@ -20,13 +20,13 @@ readonly packages_test=(
 readonly packages_clang=(
   clang-16 libclang-rt-16-dev
 )
-# To measure, and to draw what bench/compare measured; its peers come from fetch_peers (debs.sh).
+# For benchmarks, and the plots of bench/compare. etcd and NATS come from fetch_peers (debs.sh).
 readonly packages_bench=(
   wrk nghttp2-client python3-matplotlib
 )
-# For scripts/test --compose where no container engine is there yet.
+# For scripts/test --compose on a machine without a container engine.
 readonly packages_compose=(
-  # tidy-ok: the name of a package of Debian
+  # tidy-ok: the name of a Debian package
   docker.io iptables iproute2 mmdebstrap debian-archive-keyring
 )
 # For scripts/test --package.
@@ -34,7 +34,7 @@ readonly packages_machines=(
   systemd-container mmdebstrap debian-archive-keyring
 )
 
-packages_of() { # GROUP...: one package a line
+packages_of() { # GROUP...: prints one package per line
   local group
   for group in "$@"; do
     case $group in
@@ -45,12 +45,12 @@ packages_of() { # GROUP...: one package a line
       compose) printf '%s\n' "${packages_compose[@]}" ;;
       machines) printf '%s\n' "${packages_machines[@]}" ;;
       npm) echo npm ;;
-      *) die "no such group of packages: $group" ;;
+      *) die "unknown package group '$group'" ;;
     esac
   done
 }
 
-missing_packages() { # GROUP...: those that are not installed, one a line
+missing_packages() { # GROUP...: prints the packages that are not installed, one per line
   local wanted
   mapfile -t wanted < <(packages_of "$@")
   # shellcheck disable=SC2016 # ${...} are dpkg-query's own
@@ -85,17 +85,17 @@ install_packages() { # GROUP...
   log=$(mktemp "$cairn_cache/apt.XXXXXX.log")
   exec {lock}>"$cairn_cache/apt.lock"
   flock "$lock"
-  apt_as_root update >"$log" 2>&1 </dev/null || note "apt-get update was not happy with every source; going on"
+  apt_as_root update >"$log" 2>&1 </dev/null || note "apt-get update failed for some sources; continuing"
   if ! apt_as_root install --no-install-recommends "${missing[@]}" >>"$log" 2>&1 </dev/null; then
     tail -n 25 "$log" >&2
-    die "apt could not install: ${missing[*]} (whole output: $log)"
+    die "apt could not install: ${missing[*]} (full output: $log)"
   fi
   exec {lock}>&-
   rm -f "$log"
   note "packages installed ($(elapsed "$start"))"
 }
 
-# The test with real input reads the machine's package index; an image may have thrown it away.
+# The test with real input reads the machine's package index; container images often delete it.
 ensure_package_index() {
   [ -n "$(apt-cache dumpavail 2>/dev/null | head -c 1)" ] && return
   if [ "$(id -u)" -eq 0 ] || command -v sudo >/dev/null; then
