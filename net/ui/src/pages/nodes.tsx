@@ -36,7 +36,7 @@ export function JoinCommand() {
     <>
       <p>
         Run this on {local ? "the same machine" : "the new machine, with its address as HOST"}. The node copies the log,
-        and then gets a vote.
+        and then becomes a voter.
       </p>
       <Command text={`cairnd --node-id n${n} --data-dir data/n${n} ${ports.join(" ")} --join ${peers}${security}`} />
       {security === " --insecure" && (

@@ -13,7 +13,7 @@ type Props = { stream: Stream; done: () => void };
 
 const SETTINGS: [name: string, label: string, units: Units, example: string][] = [
   ["retention_ms", "Keep records for", TIMES, "7 d"],
-  ["retention_bytes", "Keep at most this size", SIZES, "10 GiB"],
+  ["retention_bytes", "Keep about this much data", SIZES, "10 GiB"],
   ["retention_records", "Keep at most this many records", { "": 1 }, "1000"],
   ["expire_ms", "Delete the stream if it gets no record for", TIMES, "12 h"],
   ["max_record_bytes", "Maximum record size", SIZES, "64 KiB"],
