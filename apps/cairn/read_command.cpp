@@ -138,7 +138,8 @@ int read_whole_log(net::log_client& client, const read_options& options,
 int run_read(const read_options& options, const global_options& global) {
   const auto start = parse_from(options.from, options.from_time);
   if (!start) {
-    print_error(fmt::format("--from {}: expected an offset, 'earliest' or 'latest'", options.from));
+    print_error(fmt::format("--from {}: expected {}, 'earliest' or 'latest'", options.from,
+                            options.all ? "a position" : "an offset"));
     return exit_usage;
   }
   auto client = open_client(global);
