@@ -9,12 +9,10 @@ import signal
 import socket
 import subprocess
 import tempfile
-import threading
-import unittest
 from pathlib import Path
 
 from rig.case import Case, main, wait_until
-from rig.cluster import STREAM, Cluster
+from rig.cluster import Cluster
 
 from harness.case import bin_dir
 from harness.node import cairn, clean_environment, start_all

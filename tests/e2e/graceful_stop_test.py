@@ -1,13 +1,11 @@
 #!/usr/bin/env python3
 """SIGTERM under load: exit 0 within 10 s, nothing acknowledged is lost, and the next start has nothing to repair."""
 
-import json
-import os
 import time
 
 from harness.case import Case, main, wait_until
 from harness.history import OK, History, check
-from harness.http import EventStream, Http, NotSent, Unknown
+from harness.http import EventStream
 from harness.node import Node, cairn
 from harness.workload import RECORDS, Workload, read_values
 

@@ -3,7 +3,6 @@
 
 import random
 import threading
-import unittest
 
 from harness.case import Case, main, wait_until
 from harness.history import OK, UNKNOWN, History, check
