@@ -17,6 +17,8 @@ target_compile_options(clock_shim PRIVATE -Wall -Wextra -Werror)
 target_link_libraries(clock_shim PRIVATE ${CMAKE_DL_LIBS})
 set_target_properties(clock_shim PROPERTIES PREFIX "" LIBRARY_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests)
 
+# The longest test comes first, so that it does not run alone at the end.
+cairn_script_test(soak_test.py TIMEOUT 600 ARGS --minutes 1)
 cairn_script_test(rig_test.py TIMEOUT 120)
 cairn_script_test(crash_test.py TIMEOUT 600)
 cairn_script_test(partition_test.py TIMEOUT 900)
@@ -46,4 +48,3 @@ cairn_script_test(lagging_test.py TIMEOUT 400)
 cairn_script_test(tracing_test.py TIMEOUT 180)
 cairn_script_test(streams_test.py TIMEOUT 400)
 cairn_script_test(transfer_test.py TIMEOUT 400)
-cairn_script_test(soak_test.py TIMEOUT 600 ARGS --minutes 1)

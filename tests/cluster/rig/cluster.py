@@ -199,13 +199,17 @@ def free_ports(host, count):
     chooser = random.SystemRandom()
     for _ in range(1000):
         port = chooser.randrange(10_000, 32_000)
-        with socket.socket() as probe:
-            try:
+        # While a node is down, another test could pick its port. So tests also claim a name for each port.
+        claim = socket.socket(socket.AF_UNIX)
+        try:
+            claim.bind(f"\0cairn-test-port-{port}")
+            with socket.socket() as probe:
                 probe.bind((host, port))
-            except OSError:
-                continue
-        if port not in found:
-            found.append(port)
+        except OSError:
+            claim.close()
+            continue
+        claim.detach()  # keeps the name until this process exits
+        found.append(port)
         if len(found) == count:
             return found
     raise OSError(f"no free port on {host}")
