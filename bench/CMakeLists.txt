@@ -43,18 +43,20 @@ cairn_executable(compare_load
   SRCS compare/load.cpp compare/load_loop.cpp
   DEPS cairn::bench_wires CLI11::CLI11 Boost::json)
 
-if(TARGET cairnd)
-  add_test(NAME node_bench_smoke
-    COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/node_bench.py --bin ${PROJECT_BINARY_DIR}/bin --smoke)
-  set_tests_properties(node_bench_smoke PROPERTIES LABELS bench TIMEOUT 300 SKIP_RETURN_CODE 77)
-  add_test(NAME compare_smoke
-    COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/compare/run.py --bin ${PROJECT_BINARY_DIR}/bin --smoke)
-  add_test(NAME streams_bench_smoke
-    COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/streams.py --bin ${PROJECT_BINARY_DIR}/bin --smoke)
-  set_tests_properties(compare_smoke streams_bench_smoke PROPERTIES LABELS bench TIMEOUT 300)
-  foreach(name backup browsers grpc_load tls_cost)
-    add_test(NAME ${name}_smoke COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/${name}.py --smoke)
-    set_tests_properties(${name}_smoke PROPERTIES LABELS bench TIMEOUT 300 SKIP_RETURN_CODE 77
-      ENVIRONMENT "CAIRN_BIN_DIR=${PROJECT_BINARY_DIR}/bin;PYTHONDONTWRITEBYTECODE=1")
-  endforeach()
-endif()
+# cairn_bench_script(name script ARG...): runs a benchmark script briefly.
+function(cairn_bench_script name script)
+  add_test(NAME ${name}_smoke COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/${script} ${ARGN})
+  set_tests_properties(${name}_smoke PROPERTIES LABELS bench TIMEOUT 300 SKIP_RETURN_CODE 77
+    ENVIRONMENT "CAIRN_BIN_DIR=${PROJECT_BINARY_DIR}/bin;PYTHONDONTWRITEBYTECODE=1")
+endfunction()
+
+set(bin --bin ${PROJECT_BINARY_DIR}/bin)
+cairn_bench_script(node_bench node_bench.py ${bin} --smoke)
+cairn_bench_script(compare compare/run.py ${bin} --smoke)
+cairn_bench_script(streams_bench streams.py ${bin} --smoke)
+cairn_bench_script(catch_up catch_up.py ${bin} --seconds 1 --connections 4)
+cairn_bench_script(idle idle.py ${bin} --seconds 1 --settle 0)
+cairn_bench_script(observed observed.py ${bin} --rounds 1 --seconds 2 --connections 4)
+foreach(name backup browsers grpc_load tls_cost)
+  cairn_bench_script(${name} ${name}.py --smoke)
+endforeach()

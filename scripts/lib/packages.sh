@@ -12,7 +12,7 @@ readonly packages_build=(
 )
 # To run the tests: clients, the loop mount of the full-disk test, network and clock faults, the style checks.
 readonly packages_test=(
-  python3-grpcio python3-protobuf protobuf-compiler-grpc python3-hpack chromium nghttp2-client
+  python3-grpcio python3-protobuf protobuf-compiler-grpc python3-hpack chromium nghttp2-client wrk
   curl jq openssl procps e2fsprogs mount clang-format-14 shellcheck
   iproute2 iptables util-linux libnetfilter-queue-dev
 )
