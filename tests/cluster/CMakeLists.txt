@@ -1,5 +1,4 @@
-# Clusters of real processes on real disks and real (and broken) networks. Each test runs alone, too:
-# see README.md here.
+# Clusters of real processes, with faults in disks and networks. README.md says how to run a single test.
 
 find_library(netfilter_queue_library netfilter_queue)
 find_path(netfilter_queue_headers libnetfilter_queue/libnetfilter_queue.h)
@@ -17,11 +16,12 @@ target_compile_options(clock_shim PRIVATE -Wall -Wextra -Werror)
 target_link_libraries(clock_shim PRIVATE ${CMAKE_DL_LIBS})
 set_target_properties(clock_shim PROPERTIES PREFIX "" LIBRARY_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests)
 
-# The longest test comes first, so that it does not run alone at the end.
+# The longest tests come first, so that they do not run alone at the end.
+cairn_script_test(durable_test.py TIMEOUT 900)
+cairn_script_test(partition_test.py TIMEOUT 900)
 cairn_script_test(soak_test.py TIMEOUT 600 ARGS --minutes 1)
 cairn_script_test(rig_test.py TIMEOUT 120)
 cairn_script_test(crash_test.py TIMEOUT 600)
-cairn_script_test(partition_test.py TIMEOUT 900)
 cairn_script_test(disk_test.py TIMEOUT 900)
 cairn_script_test(rot_test.py TIMEOUT 300)
 cairn_script_test(older_copy_test.py TIMEOUT 300)
@@ -37,7 +37,6 @@ cairn_script_test(helm_test.py TIMEOUT 600)
 cairn_script_test(client_package_test.py TIMEOUT 400)
 cairn_script_test(console_test.py TIMEOUT 400)
 cairn_script_test(doctor_test.py TIMEOUT 400)
-cairn_script_test(durable_test.py TIMEOUT 900)
 cairn_script_test(events_test.py TIMEOUT 300)
 cairn_script_test(grpc_test.py TIMEOUT 180)
 cairn_script_test(identity_test.py TIMEOUT 600)
