@@ -1,8 +1,8 @@
 # shellcheck shell=bash
 # CAF, from Debian's source package, built once per user and per set of build options.
 #
-# find_caf VARIANT sets caf_root. A CAF_ROOT in the environment names an installation that is there already
-# and always wins. Variants: `release`, and for ThreadSanitizer `tsan`, because it cannot see the locks of an
+# find_caf VARIANT sets caf_root. If the environment sets CAF_ROOT, that installation
+# is used instead. Variants: `release`, and for ThreadSanitizer `tsan`, because it cannot see the locks of an
 # uninstrumented CAF. AddressSanitizer needs no variant: libstdc++ marks no container bounds for it.
 
 readonly caf_version=0.18.7
@@ -15,8 +15,11 @@ caf_cmake_options() { # VARIANT: one option a line
   local flags="-g1 -fno-omit-frame-pointer"
   case $1 in
     release) ;;
-    tsan) flags+=" -fsanitize=thread" ;;
-    *) die "no such CAF variant: $1" ;;
+    tsan)
+      flags+=" -fsanitize=thread"
+      echo "-DCMAKE_CXX_FLAGS_RELEASE=-O1 -DNDEBUG"  # builds faster, and only tests use it
+      ;;
+    *) die "unknown CAF variant '$1'" ;;
   esac
   printf '%s\n' \
     -DCMAKE_BUILD_TYPE=Release \
@@ -34,7 +37,7 @@ caf_cmake_options() { # VARIANT: one option a line
     -DCAF_LOG_LEVEL=QUIET
 }
 
-# Where a variant lives. The name carries a hash of everything that shapes the binary.
+# The directory of a variant. Its name contains a hash of the source, the options and the compiler.
 caf_variant_dir() { # VARIANT
   local hash
   hash=$({
@@ -49,9 +52,8 @@ caf_tarball_ok() { # FILE
   [ -f "$1" ] && echo "$caf_sha256  $1" | sha256sum --check --status 2>/dev/null
 }
 
-# The archives that this machine installs Debian from, as `URI [KEYRING]` lines. apt itself reads its
-# configuration for us, whichever of the two formats that is written in, and needs no package lists for it;
-# only the keyring it does not tell.
+# The archives that this machine installs Debian from, as `URI [KEYRING]` lines. apt prints the URIs for
+# both formats of its configuration, without package lists. It does not print the keyring, so search for that.
 debian_archives() {
   local codename uri file keyring
   codename=$(. /etc/os-release && echo "${VERSION_CODENAME:-}")
@@ -76,7 +78,7 @@ fetch_caf_from() { # URI KEYRING WORK_DIR -> the tarball in WORK_DIR/download
     printf 'Types: deb-src\nURIs: %s\nSuites: %s\nComponents: main\n' "$uri" "$caf_suite"
     case $keyring in /*) printf 'Signed-By: %s\n' "$keyring" ;; esac
   } >"$dir/sources/caf.sources"
-  # An old mirror will do: the package is one fixed version, and its SHA-256 is checked by us.
+  # An outdated mirror is fine: the version is fixed, and fetch_caf checks the SHA-256.
   local apt=(apt-get -qq
     -o Dir::Etc::SourceList=/dev/null
     -o Dir::Etc::SourceParts="$dir/sources"
@@ -105,15 +107,15 @@ fetch_caf() { # -> $cairn_cache/downloads/$caf_tarball, checked
       echo "$uri: SHA-256 is not $caf_sha256" >>"$work/log"
     fi
   done < <(debian_archives)
-  [ -s "$work/log" ] || echo "apt knows no archive with this Debian release's component main" >>"$work/log"
+  [ -s "$work/log" ] || echo "apt has no source for the component main of this Debian release" >>"$work/log"
   tail -n 20 "$work/log" >&2
   rm -rf "$work"
   die "could not fetch CAF's source package $caf_package. Either put $caf_tarball" \
     "(SHA-256 $caf_sha256) into $cairn_cache/downloads, or set CAF_ROOT to an installed CAF $caf_version."
 }
 
-# Joined source files compile in a quarter of the time, because each reads the same large headers. These three define
-# names that others have, too.
+# Joined source files compile in a quarter of the time, because each reads the same large headers. These three files
+# define names that other files define too.
 join_caf_sources() { # SOURCE_DIR
   local skip="PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON"
   echo "set_source_files_properties(src/binary_serializer.cpp src/json_reader.cpp $skip)" \
@@ -139,7 +141,7 @@ build_caf() { # VARIANT DIR
     "-DCMAKE_INSTALL_PREFIX=$work/install" "${options[@]}"
   run_logged "$work/log" cmake --build "$work/build"
   run_logged "$work/log" cmake --install "$work/build"
-  # Only a whole installation ever gets the final name.
+  # Rename last, so that an interrupted build is never used.
   rm -rf "$dir"
   mv -T "$work/install" "$dir"
   rm -rf "$work"
@@ -150,7 +152,7 @@ find_caf() { # VARIANT -> caf_root
   local variant=$1 start=$SECONDS lock
   if [ -n "${CAF_ROOT:-}" ]; then
     [ -f "$CAF_ROOT/lib/cmake/CAF/CAFConfig.cmake" ] ||
-      die "CAF_ROOT=$CAF_ROOT is not a CAF installation: lib/cmake/CAF/CAFConfig.cmake is not in it"
+      die "CAF_ROOT=$CAF_ROOT is not a CAF installation: lib/cmake/CAF/CAFConfig.cmake is missing"
     caf_root=$CAF_ROOT
     return
   fi
@@ -163,7 +165,7 @@ find_caf() { # VARIANT -> caf_root
     flock "$lock"
   }
   if [ ! -f "$caf_root/lib/cmake/CAF/CAFConfig.cmake" ]; then
-    # What an interrupted run left; nobody else is here, we hold the lock.
+    # Remove the files of interrupted runs. The lock keeps other runs out.
     rm -rf "$cairn_cache"/build.?????? "$cairn_cache"/fetch.??????
     note "building CAF $caf_version ($variant) once: about 90 s on 2 cores"
     build_caf "$variant" "$caf_root"
