@@ -20,7 +20,7 @@ namespace {
 constexpr std::uint64_t k_second_ns = 1'000'000'000;
 constexpr std::size_t k_entries = 60;
 
-log_store_config store_config() {
+log_store_config member_store_config() {
   log_store_config config;
   config.directory = "/log";
   config.log.segment_bytes = 4 * k_kib_bytes;
@@ -49,9 +49,9 @@ raft::persist_batch all_entries() {
 struct member {
   explicit member(std::uint64_t number, repair_config config) : env(number) {
     storage::recovery_report report;
-    auto opened =
-        log_store::open(env, store_config(), std::make_shared<admission_control>(log_limits{}),
-                        std::make_shared<log_observer>(), report);
+    auto opened = log_store::open(env, member_store_config(),
+                                  std::make_shared<admission_control>(log_limits{}),
+                                  std::make_shared<log_observer>(), report);
     REQUIRE(opened.ok());
     store = std::move(*opened);
     REQUIRE(store->write(all_entries()).ok());
