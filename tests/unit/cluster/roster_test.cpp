@@ -130,7 +130,7 @@ TEST_CASE("roster: data of another cluster, a copied directory and a false numbe
   CHECK(testing::mentions(other.error().detail, {"another-cluster"}));
   const auto copy = admit(config, node("n9", "data-n2"), "");
   CHECK(copy.code() == errc::already_exists);
-  CHECK(testing::mentions(copy.error().detail, {"copy", "n2"}));
+  CHECK(testing::mentions(copy.error().detail, {"copied", "n2"}));
   auto liar = node("n2");
   liar.number = 3;
   CHECK(admit(config, liar, k_cluster).code() == errc::already_exists);
