@@ -14,3 +14,4 @@ cairn_library(cli
 cairn_executable(cairn
   SRCS main.cpp security_commands.cpp
   DEPS cairn::cli cairn::net_auth)
+target_compile_definitions(cairn PRIVATE CAIRN_VERSION="${PROJECT_VERSION}")

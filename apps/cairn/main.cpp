@@ -3,6 +3,7 @@
 #include "apps/cairn/numbers.hpp"
 #include "apps/cairn/screen.hpp"
 #include "apps/cairn/suggestion.hpp"
+#include "apps/config/version.hpp"
 
 #include <algorithm>
 #include <cstdlib>
@@ -95,6 +96,15 @@ bool told_better(const CLI::App& app, const CLI::ParseError& problem) {
     print_error("use --token-file FILE or CAIRN_TOKEN: other users could see --token");
     return true;
   }
+  if (!rest.empty() && rest.front().size() > 2 && rest.front().starts_with("--")) {
+    const auto word = rest.front().substr(0, rest.front().find('='));
+    const auto meant = similar_option(app, word);
+    if (meant != word) {
+      print_error(fmt::format("unknown option '{}': {}", word,
+                              meant.empty() ? "see --help" : "did you mean '" + meant + "'?"));
+      return true;
+    }
+  }
   if (commands.empty()) {
     if (rest.empty()) {
       print_error(fmt::format("missing command: one of {}", command_names(app)));
@@ -133,6 +143,8 @@ int main(int argc, char** argv) {
   app.require_subcommand(1);
   app.fallthrough();
   app.formatter(std::make_shared<wrapping_formatter>());
+  app.set_version_flag("--version", fmt::format("cairn {}", cairn::apps::k_version),
+                       "Print the version and exit");
   add_global_options(app, global);
   app.footer(std::string(k_exit_codes_help) +
              "\n\nExamples:\n"

@@ -51,6 +51,24 @@ std::string similar_command(const CLI::App& root, const std::string& word) {
   return best.command;
 }
 
+std::string similar_option(const CLI::App& root, const std::string& word) {
+  std::string best;
+  std::size_t least = 3;
+  for (const CLI::App* at = &root; at != nullptr;) {
+    for (const CLI::Option* option : at->get_options()) {
+      for (const std::string& name : option->get_lnames()) {
+        const std::size_t distance = spelling_distance(word, "--" + name);
+        if (distance >= least) continue;
+        least = distance;
+        best = "--" + name;
+      }
+    }
+    const auto given = at->get_subcommands();
+    at = given.empty() ? nullptr : given.front();
+  }
+  return best;
+}
+
 std::string command_names(const CLI::App& group) {
   std::string out;
   for (const CLI::App* one : below(group)) {

@@ -17,6 +17,10 @@ namespace cairn::cli {
 /// members" for "members"), or one with a similar name. Empty: none.
 [[nodiscard]] std::string similar_command(const CLI::App& root, const std::string& word);
 
+/// The option that `word` most likely means, among those of the parsed command and its parents.
+/// Empty: none.
+[[nodiscard]] std::string similar_option(const CLI::App& root, const std::string& word);
+
 /// The names of the commands below `group`, separated by commas.
 [[nodiscard]] std::string command_names(const CLI::App& group);
 

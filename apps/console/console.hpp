@@ -18,7 +18,8 @@ struct console_options {
 /// The list of commands, for `cairn console --help`.
 [[nodiscard]] std::string help_for_usage();
 
-/// Returns the exit code: for -c and pipes that of the first failed command. `through` is linked.
+/// Returns the exit code: for -c and pipes that of the first failed command. Only `help`
+/// works if `through` is not linked.
 [[nodiscard]] int run_console(inspector& through, const console_options& options);
 
 }  // namespace cairn::console

@@ -55,6 +55,10 @@ result<std::shared_ptr<net::tls_credentials>> tls_of(const net::client_credentia
   return net::tls_credentials::open({given.ca_file, given.cert_file, key_file}, {});
 }
 
+bool is_help(const std::string& command) {
+  return command == "help" || command.starts_with("help ");
+}
+
 int run(const console_flags& flags, const global_options& global) {
   const auto tls = tls_of(global.credentials);
   if (!tls) {
@@ -64,8 +68,9 @@ int run(const console_flags& flags, const global_options& global) {
   console::observer_config config;
   config.tls = *tls;
   config.interrupted = &console::signals().interrupted;
+  const bool only_help = !flags.commands.empty() && std::ranges::all_of(flags.commands, is_help);
   if (flags.node.empty()) {
-    config.addresses = find_peers(global);
+    config.addresses = only_help ? console::default_addresses() : find_peers(global);
   } else {
     auto addresses = console::parse_addresses(flags.node);
     if (!addresses) {
@@ -83,6 +88,7 @@ int run(const console_flags& flags, const global_options& global) {
     print_error(link.error().detail);
     return exit_failed;
   }
+  if (only_help) return console::run_console(**link, options);
   if (const auto linked = (*link)->connect(options.timeout); !linked) {
     if (interrupted().load()) return exit_interrupted;
     print_error(linked.error().detail);

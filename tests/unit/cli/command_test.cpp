@@ -57,6 +57,15 @@ bool says(const finished& done, std::string_view text) {
 
 }  // namespace
 
+TEST_CASE("cairn: the version and the console's help need no node") {
+  for (const std::string command :
+       {"--version", "-s 127.0.0.1:1 console -c help -c 'help trace'"}) {
+    const auto done = run("cairn " + command);
+    CHECK_MESSAGE(done.code == exit_ok, done.text);
+    CHECK_FALSE(done.text.empty());
+  }
+}
+
 TEST_CASE("cairn: every command has help with an example and exits with 0") {
   CHECK(says(run("cairn --help"), "Exit codes"));
   for (const std::string command : {"append", "read", "tail", "streams describe", "verify", "bench",
@@ -123,6 +132,8 @@ TEST_CASE("cairn: wrong usage exits with 2 and names what is wrong") {
            row{"cairn members", "'cairn cluster members'"},
            row{"cairn help raed", "'cairn read'"},
            row{"cairn tail orders", "'cairn tail --stream orders'"},
+           row{"cairn read --steam x", "'--stream'"},
+           row{"cairn streams list --prefx=a", "'--prefix'"},
            row{"cairn read --frobnicate", "--frobnicate"},
            row{"cairn read --limit x", "--limit"},
            row{"cairn read --from x", "--from x"},
