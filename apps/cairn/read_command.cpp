@@ -136,6 +136,17 @@ int read_whole_log(net::log_client& client, const read_options& options,
 }
 
 int run_read(const read_options& options, const global_options& global) {
+  if (options.follow && !options.all) {
+    print_error(fmt::format("-f needs --all. To follow one stream: cairn tail -f --stream {}",
+                            options.stream));
+    return exit_usage;
+  }
+  if (options.from.starts_with("cursor:")) {
+    print_error(
+        fmt::format("--from {}: to read from a cursor and advance it, use cairn tail --cursor NAME",
+                    options.from));
+    return exit_usage;
+  }
   const auto start = parse_from(options.from, options.from_time);
   if (!start) {
     print_error(fmt::format("--from {}: expected {}, 'earliest' or 'latest'", options.from,
@@ -148,6 +159,16 @@ int run_read(const read_options& options, const global_options& global) {
   return reading(*client, global, options.format).run(options.stream, *start, options.limit);
 }
 
+int report_tail_failure(const net::log_client& client, const error& why,
+                        const tail_options& options, const global_options& global) {
+  const int code = report_failure(client, why, global);
+  if (options.follow && why.code == errc::not_found) {
+    fmt::print(stderr, "  To follow it before its first append, run: cairn streams create {}\n",
+               options.stream);
+  }
+  return code;
+}
+
 int follow(net::log_client& client, const tail_options& options, const net::read_from& start,
            const global_options& global) {
   output out;
@@ -157,7 +178,8 @@ int follow(net::log_client& client, const tail_options& options, const net::read
     out.flush();
     return true;
   });
-  return interrupted().load() ? exit_interrupted : report_failure(client, ended.error(), global);
+  return interrupted().load() ? exit_interrupted
+                              : report_tail_failure(client, ended.error(), options, global);
 }
 
 // The offset of the first record, by --from or --lines.
@@ -189,7 +211,7 @@ result<std::uint64_t> open_cursor(net::log_client& client, const tail_options& o
 int tail_cursor(net::log_client& client, const tail_options& options, const net::read_from& start,
                 const global_options& global) {
   const auto opened = open_cursor(client, options, start);
-  if (!opened) return report_failure(client, opened.error(), global);
+  if (!opened) return report_tail_failure(client, opened.error(), options, global);
   // This client ignores signals, so that the cursor is saved after Ctrl-C.
   auto patient = client_options_of(global);
   patient.cluster_id = client.cluster_id();
@@ -237,7 +259,7 @@ int run_tail(const tail_options& options, const global_options& global) {
   if (!options.cursor.empty()) return tail_cursor(*client, options, *start, global);
   if (options.from.empty()) {
     const auto first = first_offset(*client, options, *start);
-    if (!first) return report_failure(*client, first.error(), global);
+    if (!first) return report_tail_failure(*client, first.error(), options, global);
     start->offset = *first;
   }
   if (options.follow) return follow(*client, options, *start, global);
@@ -275,7 +297,7 @@ void add_read_command(CLI::App& app, const global_options& global, int& code) {
                                 "Read all streams instead of --stream, in commit order, with "
                                 "deletions and trims. --from is then a position");
   command->add_option("--prefix", options->prefix, "Only streams that start with this")->needs(all);
-  command->add_flag("--follow,-f", options->follow, "Wait for new records")->needs(all);
+  command->add_flag("--follow,-f", options->follow, "Wait for new records; needs --all");
   add_format(*command, options->format);
   command->footer(
       "Examples:\n"

@@ -134,6 +134,8 @@ TEST_CASE("cairn: wrong usage exits with 2 and names what is wrong") {
            row{"cairn tail orders", "'cairn tail --stream orders'"},
            row{"cairn read --steam x", "'--stream'"},
            row{"cairn streams list --prefx=a", "'--prefix'"},
+           row{"cairn read --stream a -f", "cairn tail -f --stream a"},
+           row{"cairn read --from cursor:a", "--cursor"},
            row{"cairn read --frobnicate", "--frobnicate"},
            row{"cairn read --limit x", "--limit"},
            row{"cairn read --from x", "--from x"},
