@@ -49,9 +49,12 @@ std::optional<problem> find_route(exchange& x, const request_head& head,
                                                 "Durable Streams are at /v1/stream/"
                                               : ""));
   }
-  return make_problem(405, "method-not-allowed",
-                      fmt::format("{} is not allowed on {}: use {}", head.method_text,
-                                  x.route->pattern, fmt::join(allowed, ", ")))
+  const bool appends = method == http_method::post && x.route->pattern == "/v1/streams/{stream}";
+  return make_problem(
+             405, "method-not-allowed",
+             fmt::format("{} is not allowed on {}: use {}{}", head.method_text, x.route->pattern,
+                         fmt::join(allowed, ", "),
+                         appends ? ". To append, POST to /v1/streams/{stream}/records" : ""))
       .with_header("Allow", fmt::format("{}", fmt::join(allowed, ", ")));
 }
 

@@ -151,10 +151,10 @@ std::optional<problem> check_proglog_consume(exchange& x, check_input& in) {
   }
   const bool in_query = in.query.take("offset").has_value();
   if (in_query == in.head.has_body()) {
-    return bad_argument(
-        in_query ? "the offset is given twice, in the query and in the body"
-                 : "the offset is missing: send ?offset=N or the body {\"offset\":N}. See "
-                   "/openapi.json for the whole API");
+    return bad_argument(in_query
+                            ? "the offset is given twice, in the query and in the body"
+                            : "this is a Cairn node: see /v1/streams, /ui/ and /openapi.json. To "
+                              "read a record here, send ?offset=N or the body {\"offset\":N}");
   }
   if (in_query) x.parameters.offset = record_offset(offset);
   return std::nullopt;

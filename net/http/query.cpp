@@ -78,7 +78,8 @@ std::optional<problem> query_reader::take_number(std::string_view name, std::uin
 std::optional<problem> query_reader::refuse_unknown() const {
   for (std::size_t i = 0; i < count_; ++i) {
     if (!parameters_[i].taken) {
-      return bad_argument(fmt::format("unknown query parameter '{}'", parameters_[i].name));
+      return bad_argument(
+          fmt::format("unknown query parameter '{}': see /openapi.json", parameters_[i].name));
     }
   }
   return std::nullopt;
