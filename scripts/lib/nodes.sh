@@ -53,7 +53,10 @@ port_taken() { (exec 3<>"/dev/tcp/$host/$1") 2>/dev/null; }
 start_node() { # NUMBER
   local number=$1 dir begin others=() other
   dir=$(node_dir "$number")
-  [ -z "$(node_pid "$number")" ] || return 0
+  if [ -n "$(node_pid "$number")" ]; then
+    note "n$number is already running, and keeps its settings until $again --down"
+    return
+  fi
   if port_taken "$(http_port "$number")"; then
     die "port $(http_port "$number") on $host is in use by another process, but node n$number needs it" \
       "(to find the process: ss -ltnp 'sport = :$(http_port "$number")')"
@@ -108,9 +111,10 @@ wait_for_all() {
         die "node n$number has exited; its last log lines are above ($(node_dir "$number")/cairnd.log)"
       fi
       lacks=$(node_lacks "$number")
-      if [ "${said[number]:-}" != "${lacks:-ready}" ]; then
+      # Nodes are never ready at once, so say why only if it takes long.
+      if [ "${said[number]:-}" != "${lacks:-ready}" ] && { [ -z "$lacks" ] || [ $((SECONDS - begun)) -ge 5 ]; }; then
         said[number]=${lacks:-ready}
-        [ "${said[number]}" = "no answer yet" ] || note "n$number: ${said[number]}"
+        note "n$number: ${said[number]}"
       fi
       [ -z "$lacks" ] || waiting=1
     done
