@@ -35,12 +35,14 @@ std::string progress_line(const progress& now, double elapsed_s, double still_s,
   if (now.total_bytes && *now.total_bytes > 0) {
     const double part =
         std::min(1.0, static_cast<double>(now.bytes) / static_cast<double>(*now.total_bytes));
-    constexpr std::size_t k_bar_columns = 24;
-    const auto filled = static_cast<std::size_t>(part * k_bar_columns);
     const auto left = static_cast<double>(*now.total_bytes - std::min(now.bytes, *now.total_bytes));
     if (rate > 0 && !waits) facts += fmt::format("  ETA {}", duration(left / rate));
+    // The bar shrinks before the numbers are cut.
+    const std::size_t used = std::string_view("100% [] ").size() + facts.size();
+    const auto bar_columns = std::clamp<std::size_t>(columns - std::min(columns, used), 4, 24);
+    const auto filled = static_cast<std::size_t>(part * static_cast<double>(bar_columns));
     line = fmt::format("{:3.0f}% [{}{}] {}", part * 100, std::string(filled, '#'),
-                       std::string(k_bar_columns - filled, ' '), facts);
+                       std::string(bar_columns - filled, ' '), facts);
   } else {
     line = waits ? facts : fmt::format("{}  {}", facts, duration(elapsed_s));
   }

@@ -16,6 +16,7 @@ TEST_CASE("progress line: shows part, rate and time left, and fits the terminal"
   CHECK(progress_line({5000, 50'000'000, std::nullopt}, 2.0, 0, 200) ==
         "5,000 records  47.7 MiB  23.8 MiB/s  2.0 s");
   CHECK(progress_line({5000, 50'000'000, 100'000'000}, 2.0, 0, 20).size() == 20);
+  CHECK(progress_line({500'000, 50'000'000, 100'000'000}, 304.0, 0, 80).ends_with("5 min 4 s"));
   CHECK(progress_line({0, 0, 10}, 0.0, 0, 200) ==
         "  0% [                        ] 0 records  0 B  0 B/s");
   CHECK(progress_line({1, 20, 10}, 1.0, 0, 200).find("100%") == 0);
