@@ -30,7 +30,8 @@ int run_commands(shell& run, const std::vector<std::string>& commands) {
   for (const auto& line : commands) {
     const int one = run.run_line(line);
     if (code == cli::exit_ok) code = one;
-    if (run.done() || signals().interrupted.load()) break;
+    if (signals().interrupted.load()) return cli::exit_interrupted;
+    if (run.done()) break;
   }
   return code;
 }

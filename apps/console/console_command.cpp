@@ -89,8 +89,9 @@ int run(const console_flags& flags, const global_options& global) {
     return exit_failed;
   }
   if (only_help) return console::run_console(**link, options);
-  if (const auto linked = (*link)->connect(options.timeout); !linked) {
-    if (interrupted().load()) return exit_interrupted;
+  const auto linked = (*link)->connect(options.timeout);
+  if (interrupted().load()) return exit_interrupted;
+  if (!linked) {
     print_error(linked.error().detail);
     // The link reports its reasons only as text.
     if (linked.error().detail.find("refused the link (policy)") != std::string::npos)

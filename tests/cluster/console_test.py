@@ -396,6 +396,18 @@ class Kills(ConsoleCase):
             terminal.send(CTRL_C)
             wait_until(lambda: terminal.settings() == (False, False), 20, "the console reads keys again")
 
+    def test_ctrl_c_in_a_script_prints_no_partial_answer(self):
+        paused = self.cluster.followers()[0]
+        paused.pause()
+        self.addCleanup(paused.resume)
+        # The last command never ends by itself, so Ctrl-C cannot come too late.
+        with self.terminal("-c", "help events", "-c", "events --limit 1", "-c", "events --follow",
+                           first=self.leader) as terminal:
+            terminal.expect("--follow")
+            terminal.send(CTRL_C)
+            self.assertEqual(terminal.wait(), INTERRUPTED)
+            self.assertNotIn("interrupted", terminal.text())
+
     def test_top_survives_its_node(self):
         old = self.leader
         with self.interactive(first=old) as terminal:
