@@ -16,7 +16,9 @@ struct unit {
 };
 
 std::optional<std::uint64_t> with_unit(std::string_view text, std::initializer_list<unit> units) {
-  const auto number_size = std::min(text.find_first_not_of("0123456789,"), text.size());
+  if (const auto plain = count_from_text(text)) return plain;
+  // No commas before a unit: "1,500GiB" may mean one and a half.
+  const auto number_size = std::min(text.find_first_not_of("0123456789"), text.size());
   const auto number = count_from_text(text.substr(0, number_size));
   const auto* found = std::ranges::find(units, text.substr(number_size), &unit::name);
   if (!number || found == units.end()) return std::nullopt;
@@ -29,6 +31,7 @@ std::optional<std::uint64_t> with_unit(std::string_view text, std::initializer_l
 std::optional<std::uint64_t> count_from_text(std::string_view text) {
   // Check where the commas are: "1,5" may mean one and a half.
   const bool grouped = text.find(',') != std::string_view::npos;
+  if (grouped && text.starts_with('0')) return std::nullopt;
   std::string digits;
   for (std::size_t at = 0; at < text.size(); ++at) {
     if (!grouped || (text.size() - at) % 4 != 0) {
@@ -45,8 +48,7 @@ std::optional<std::uint64_t> count_from_text(std::string_view text) {
 }
 
 std::optional<std::uint64_t> bytes_from_text(std::string_view text) {
-  return with_unit(text, {{"", 1},
-                          {"kB", 1'000},
+  return with_unit(text, {{"kB", 1'000},
                           {"MB", 1'000'000},
                           {"GB", 1'000'000'000},
                           {"TB", 1'000'000'000'000},
@@ -57,8 +59,8 @@ std::optional<std::uint64_t> bytes_from_text(std::string_view text) {
 }
 
 std::optional<std::uint64_t> milliseconds_from_text(std::string_view text) {
-  return with_unit(
-      text, {{"", 1}, {"ms", 1}, {"s", 1'000}, {"m", 60'000}, {"h", 3'600'000}, {"d", 86'400'000}});
+  return with_unit(text,
+                   {{"ms", 1}, {"s", 1'000}, {"m", 60'000}, {"h", 3'600'000}, {"d", 86'400'000}});
 }
 
 }  // namespace cairn

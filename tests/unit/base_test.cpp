@@ -90,13 +90,13 @@ TEST_CASE("amounts: units multiply, and commas only separate thousands") {
   CHECK(count_from_text("1,234,567") == 1'234'567);
   CHECK(bytes_from_text("5MB") == 5'000'000);
   CHECK(bytes_from_text("1TiB") == 1ULL << 40U);
-  CHECK(bytes_from_text("1,024KiB") == 1U << 20U);
+  CHECK(bytes_from_text("1,048,576") == 1U << 20U);
   CHECK(milliseconds_from_text("250") == 250);
   CHECK(milliseconds_from_text("250ms") == 250);
   CHECK(milliseconds_from_text("7d") == 604'800'000);
   for (const std::string bad :
-       {"", "MB", "1,5MB", ",100", "100,", "1234,567", "1,,234", "-1", "+1", "1.5MB", "5 MB", "5KB",
-        "5s", "16777216TiB", "18446744073709551616"}) {
+       {"", "MB", "1,5MB", "1,500GiB", "0,500", ",100", "100,", "1234,567", "1,,234", "-1", "+1",
+        "1.5MB", "5 MB", "5KB", "5s", "16777216TiB", "18446744073709551616"}) {
     CAPTURE(bad);
     CHECK_FALSE(bytes_from_text(bad));
   }
