@@ -48,7 +48,8 @@ result<node_identity> parse_meta(const std::string& path, std::string_view text)
   }
   const auto format = table["format"].value<std::int64_t>();
   if (!format || *format < k_meta_format_version_1 || *format > k_meta_format) {
-    return damaged(fmt::format("expected format {}; written by a newer version?", k_meta_format));
+    return damaged(fmt::format("expected format {} to {}; written by another version?",
+                               k_meta_format_version_1, k_meta_format));
   }
   const auto text_at = [&](std::string_view key) {
     return table[key].value<std::string>().value_or(std::string());
