@@ -63,16 +63,14 @@ function(cairn_executable name)
 endfunction()
 
 # cairn_test(name SRCS ... DEPS ... [SANITIZE ...] [PCH ...] [LABELS ...] [ARGS ...] [TIMEOUT s]):
-# one doctest program and one ctest entry. SANITIZE names the presets that also run it:
-# `address` for code that handles untrusted bytes or shares buffers, `thread` for code that several threads use.
+# one doctest program and one ctest entry. SANITIZE names the presets that also run it: `address` for code
+# that handles untrusted bytes or shares buffers, `thread` for code that several threads use.
 function(cairn_test name)
   cmake_parse_arguments(PARSE_ARGV 1 arg "" "TIMEOUT" "SRCS;DEPS;SANITIZE;PCH;LABELS;ARGS")
   add_executable(${name} ${arg_SRCS})
   target_link_libraries(${name} PRIVATE ${arg_DEPS} doctest_main)
   cairn_target_options(${name} test ${arg_PCH})
   set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests)
-  list(TRANSFORM arg_SRCS PREPEND ${CMAKE_CURRENT_SOURCE_DIR}/)
-  set_property(GLOBAL APPEND PROPERTY cairn_registered_tests ${arg_SRCS})
   string(REGEX MATCH "address|thread" sanitizer "${CAIRN_SANITIZE}")
   if(sanitizer AND NOT sanitizer IN_LIST arg_SANITIZE)
     set_target_properties(${name} PROPERTIES EXCLUDE_FROM_ALL ON)
@@ -87,11 +85,10 @@ function(cairn_test name)
   endif()
 endfunction()
 
-# cairn_script_test(script TIMEOUT s [ARGS ...]): a Python test with real processes. Its folder gives it a label,
-# and the first part of its name. Exit code 77 means that it cannot run on this machine.
+# cairn_script_test(script TIMEOUT s [ARGS ...]): a Python test with real processes. Its folder gives it
+# a label and the first part of its name. Exit code 77 means that it cannot run on this machine.
 function(cairn_script_test script)
   cmake_parse_arguments(PARSE_ARGV 1 arg "" "TIMEOUT" "ARGS")
-  set_property(GLOBAL APPEND PROPERTY cairn_registered_tests ${CMAKE_CURRENT_SOURCE_DIR}/${script})
   if(CAIRN_SANITIZE)
     return()
   endif()
@@ -99,19 +96,7 @@ function(cairn_script_test script)
   cmake_path(GET script STEM stem)
   add_test(NAME ${folder}_${stem}
     COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/${script} ${arg_ARGS})
-  set_tests_properties(${folder}_${stem} PROPERTIES LABELS ${folder} TIMEOUT ${arg_TIMEOUT} SKIP_RETURN_CODE 77
+  set_tests_properties(${folder}_${stem} PROPERTIES
+    LABELS ${folder} TIMEOUT ${arg_TIMEOUT} SKIP_RETURN_CODE 77
     ENVIRONMENT "CAIRN_BIN_DIR=${PROJECT_BINARY_DIR}/bin;CAIRN_E2E_DIR=${PROJECT_BINARY_DIR}/e2e")
 endfunction()
-
-# A test file that no CMakeLists.txt lists would never run. This check runs after all of them are read.
-function(cairn_require_all_tests_registered)
-  get_property(registered GLOBAL PROPERTY cairn_registered_tests)
-  file(GLOB_RECURSE on_disk CONFIGURE_DEPENDS bench/*_test.cpp tests/*_test.cpp tests/fuzz/*_fuzz.cpp
-    tests/cluster/*_test.py tests/e2e/*_test.py)
-  foreach(file IN LISTS on_disk)
-    if(NOT file IN_LIST registered)
-      message(FATAL_ERROR "${file} is not listed in a CMakeLists.txt")
-    endif()
-  endforeach()
-endfunction()
-cmake_language(DEFER CALL cairn_require_all_tests_registered)

@@ -158,14 +158,16 @@ def check_text(path, suffix, text):
 
 
 def check_registered(root):
-    for file in sorted((root / "tests").rglob("*_test.*")):
+    patterns = ("tests/**/*_test.*", "bench/**/*_test.*", "tests/fuzz/*_fuzz.cpp")
+    for file in sorted(file for pattern in patterns for file in root.glob(pattern)):
         if file.suffix not in (".cpp", ".py", ".sh") or SKIP.search(file.relative_to(root).as_posix()):
             continue
+        name = re.sub(r"(.*)_fuzz\.cpp", r"cairn_fuzzer(\1 ", file.name)
         named = False
         folder = file.parent
         while not named and folder != root.parent:
             cmake = folder / "CMakeLists.txt"
-            named = cmake.is_file() and file.name in cmake.read_text()
+            named = cmake.is_file() and name in cmake.read_text()
             folder = folder.parent
         if not named:
             yield f"{file.relative_to(root).as_posix()}:1: no CMakeLists.txt names this test"

@@ -6,3 +6,6 @@ add_subdirectory(fuzz)
 add_subdirectory(e2e)
 add_subdirectory(ui)
 add_subdirectory(cluster)
+
+# ctest does not run compose/compose_test.py and package/machines_test.py, because they need containers.
+# scripts/test --compose and --package run them.

@@ -3,10 +3,10 @@
 # tests/data/corpus/name/. The preset asan adds libFuzzer, and then tries new inputs for a few seconds.
 # To search for longer:
 #   build/asan/tests/fuzzers name -max_total_time=600 build/asan/found/name tests/data/corpus/name
-add_executable(fuzzers fuzzers.cpp)
 if(CAIRN_SANITIZE STREQUAL "thread")
-  set_target_properties(fuzzers PROPERTIES EXCLUDE_FROM_ALL ON)
+  return()  # parsers run in one thread
 endif()
+add_executable(fuzzers fuzzers.cpp)
 cairn_target_options(fuzzers test)
 set_target_properties(fuzzers PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests)
 if(CAIRN_LIBFUZZER)
@@ -19,10 +19,6 @@ set(fuzzers "")
 function(cairn_fuzzer name)
   cmake_parse_arguments(PARSE_ARGV 1 arg "" "" "DEPS")
   set(fuzzers "${fuzzers} F(${name})" PARENT_SCOPE)
-  set_property(GLOBAL APPEND PROPERTY cairn_registered_tests ${CMAKE_CURRENT_SOURCE_DIR}/${name}_fuzz.cpp)
-  if(CAIRN_SANITIZE STREQUAL "thread")
-    return()  # parsers run in one thread
-  endif()
   target_sources(fuzzers PRIVATE ${name}_fuzz.cpp)
   target_link_libraries(fuzzers PRIVATE ${arg_DEPS})
   set(corpus ${PROJECT_SOURCE_DIR}/tests/data/corpus/${name})

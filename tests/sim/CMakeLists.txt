@@ -22,9 +22,6 @@ if(NOT CAIRN_SANITIZE)
     SRCS planted_bug_test.cpp
     DEPS planted cairn::sim
     LABELS sim TIMEOUT 900)
-else()
-  set_property(GLOBAL APPEND PROPERTY cairn_registered_tests
-    ${CMAKE_CURRENT_SOURCE_DIR}/planted_bug_test.cpp)
 endif()
 
 # Membership cores, up to a thousand of them.
