@@ -3,7 +3,7 @@ cairn_library(base
     base/log_line.cpp base/text.cpp
   DEPS fmt::fmt PkgConfig::xxhash)
 # xxHash's inlined form relies on the optimiser; -Og cannot build it.
-set_source_files_properties(base/checksum.cpp PROPERTIES COMPILE_OPTIONS -O2)
+set_source_files_properties(base/checksum.cpp PROPERTIES COMPILE_OPTIONS -O2 SKIP_PRECOMPILE_HEADERS ON)
 
 cairn_library(storage
   SRCS
