@@ -14,6 +14,8 @@ import time
 import unittest
 from pathlib import Path
 
+from . import mounts
+
 REPOSITORY = Path(__file__).resolve().parents[3]
 SKIPPED = 77  # ctest's SKIP_RETURN_CODE
 
@@ -84,6 +86,7 @@ class Case(unittest.TestCase):
 
 def main():
     """unittest.main, but exit 77 when every test was skipped (ctest then says Skipped)."""
+    mounts.keep_private()
     program = unittest.main(exit=False, verbosity=2)
     result = program.result
     if not result.wasSuccessful():

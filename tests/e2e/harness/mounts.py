@@ -1,10 +1,13 @@
 """Small file systems for tests. Without root or loop devices, the test is skipped with a message."""
 
 import contextlib
+import ctypes
 import os
 import subprocess
 import unittest
 from pathlib import Path
+
+CLONE_NEWNS, MS_REC, MS_PRIVATE = 0x20000, 0x4000, 0x40000
 
 
 def run(*command):
@@ -17,6 +20,17 @@ def unmount(where):
     done = subprocess.run(["umount", str(where)], capture_output=True, text=True)
     if done.returncode != 0:
         subprocess.run(["umount", "--lazy", str(where)], check=False, capture_output=True)
+
+
+def keep_private():
+    """Hides this process's mounts from other tests. Call it before any thread starts. Does nothing without root.
+
+    A test that creates a mount namespace would otherwise copy them. The file system would then stay open after umount,
+    and the next mount of the same image would ignore its options.
+    """
+    libc = ctypes.CDLL(None)
+    if libc.unshare(CLONE_NEWNS) == 0:
+        libc.mount(None, b"/", None, ctypes.c_ulong(MS_REC | MS_PRIVATE), None)
 
 
 def skip_unless_root():
