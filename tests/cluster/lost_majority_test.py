@@ -97,7 +97,7 @@ class LostMajority(Case):
         append(old[0], "lost")
         for node in old:
             self.cluster.forget(node)
-            self.addCleanup(node.kill)
+            self.addCleanup(node.close)
         self.confirm(survivor)
 
         start_all(old)

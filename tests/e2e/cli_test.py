@@ -70,7 +70,7 @@ class Commands(Case):
     def setUp(self):
         super().setUp()
         self.node = Node(self.dir / "n1").start()
-        self.addCleanup(self.node.kill)
+        self.addCleanup(self.node.close)
 
     def cairn(self, *arguments, **options):
         return cairn("--server", self.node.url, *arguments, **options)

@@ -54,7 +54,7 @@ class FullPipe:
 class BlockedStandardError(Case):
     def start_blocked(self, pipe, *args):
         node = Node(self.dir / "n1", args=["--log-level", "info,gateway=debug", *args], stderr=pipe.writer)
-        self.addCleanup(node.kill)
+        self.addCleanup(node.close)
         return node.start()
 
     def test_appends_continue_and_lost_lines_are_reported(self):
@@ -105,7 +105,7 @@ class JsonLog(Case):
                           "--election-ms", "250", *how])
         node.peer = "127.0.0.1:0"
         node.command = lambda: command_of(node)
-        self.addCleanup(node.kill)
+        self.addCleanup(node.close)
         return node
 
     def append(self, node, headers=None, body=SECRET.encode()):

@@ -17,7 +17,7 @@ class Streams(Case):
     def setUp(self):
         super().setUp()
         self.node = Node(self.dir / "n1").start()
-        self.addCleanup(self.node.kill)
+        self.addCleanup(self.node.close)
 
     def cairn(self, *arguments, code=OK, **options):
         done = cairn("--server", self.node.url, *arguments, **options)

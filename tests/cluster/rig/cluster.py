@@ -105,7 +105,7 @@ class Cluster:
 
     def __exit__(self, *_):
         for node in self.nodes.values():
-            node.kill()
+            node.close()
 
     def __iter__(self):
         return iter(list(self.nodes.values()))

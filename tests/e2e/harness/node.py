@@ -1,5 +1,6 @@
 """One cairnd process on one data directory."""
 
+import contextlib
 import json
 import os
 import re
@@ -37,6 +38,14 @@ class Node:
         return self
 
     def __exit__(self, *_):
+        self.close()
+
+    def close(self):
+        """Ends the node after a test. For coverage it tries SIGTERM first: a killed process saves no counters."""
+        if os.environ.get("CAIRN_COVERAGE") and self.alive():
+            self.process.terminate()
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                self.process.wait(STOP_TIMEOUT_S)
         self.kill()
 
     def command(self):
