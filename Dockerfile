@@ -1,6 +1,6 @@
 # An image with the Debian package of Cairn. docker-compose.yml runs three nodes from it.
 #
-#   docker build -t cairn:local .                                 everything from source (2 cores: about 20 minutes)
+#   docker build -t cairn:local .                                 everything from source
 #   docker build -t cairn:local --build-arg BINARIES=prebuilt .   the package that scripts/package has made
 #
 # `BASE` selects another Debian 12 image; its apt sources are used unchanged. Both builds download packages: add
