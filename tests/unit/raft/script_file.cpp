@@ -130,7 +130,7 @@ std::uint64_t script_args::parse_number(std::string_view text) {
   std::uint64_t value = 0;
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
   if (error != std::errc() || end != text.data() + text.size()) {
-    fail(fmt::format("{}: \"{}\" is no number", command_, text));
+    fail(fmt::format("{}: invalid number \"{}\"", command_, text));
     return 0;
   }
   return value;
@@ -144,7 +144,7 @@ std::vector<std::uint64_t> script_args::parse_numbers(std::string_view text) {
     const std::uint64_t last =
         dash == std::string_view::npos ? first : parse_number(part.substr(dash + 1));
     if (last < first || last - first >= k_list_max) {
-      fail(fmt::format("{}: \"{}\" is no range", command_, part));
+      fail(fmt::format("{}: invalid range \"{}\"", command_, part));
       return {};
     }
     for (std::uint64_t n = first; n <= last; ++n)
