@@ -1,6 +1,7 @@
 #include "net/http/json_out.hpp"
 
 #include "net/http/target.hpp"
+#include "storage/base/utf8.hpp"
 
 #include <array>
 #include <charconv>
@@ -22,14 +23,6 @@ bool is_plain(std::string_view text) {
     bits |= c;
   }
   return special == 0 && (bits < 0x80 || is_utf8(text));
-}
-
-/// Length of the UTF-8 character at the start of `text`; 0 if it is invalid.
-std::size_t utf8_length(std::string_view text) {
-  for (std::size_t length = 1; length <= 4; ++length) {
-    if (is_utf8(text.substr(0, length))) return length;
-  }
-  return 0;
 }
 
 void append_control(std::string& out, unsigned char c) {
@@ -74,7 +67,7 @@ void append_json_string(std::string& out, std::string_view text) {
       ++i;
       continue;
     }
-    const std::size_t length = c < 0x80 ? 1 : utf8_length(text.substr(i));
+    const std::size_t length = utf8_sequence_bytes(text.substr(i));
     if (length > 1) {
       i += length;
       continue;
