@@ -41,7 +41,7 @@ cairn_test(bench_wire_tests
   DEPS cairn::bench_wires LABELS bench)
 cairn_executable(compare_load
   SRCS compare/load.cpp compare/load_loop.cpp
-  DEPS cairn::bench_wires CLI11::CLI11 Boost::json)
+  DEPS cairn::bench_wires CLI11::CLI11 cairn::json)
 
 # cairn_bench_script(name script ARG...): runs a benchmark script briefly.
 function(cairn_bench_script name script)

@@ -2,9 +2,12 @@
 # So Asio's fences around handlers are unnecessary, and ThreadSanitizer does not understand them.
 cairn_library(asio
   SRCS asio_impl.cpp
-  DEPS Boost::headers Threads::Threads)
+  DEPS Threads::Threads)
 target_compile_definitions(cairn_asio PUBLIC BOOST_ASIO_DISABLE_FENCED_BLOCK
   BOOST_ASIO_SEPARATE_COMPILATION BOOST_ASIO_NO_DEPRECATED)
+
+# The compiled part of Boost.JSON.
+cairn_library(json SRCS json_impl.cpp)
 
 add_subdirectory(auth)
 add_subdirectory(client)
@@ -45,7 +48,7 @@ cairn_library(net
     handlers/node_event_stream.cpp handlers/read.cpp handlers/record_response.cpp
     handlers/recorder.cpp handlers/routes.cpp handlers/streams.cpp handlers/ui.cpp ${openapi_source}
   DEPS cairn::base cairn::proto cairn::net_auth cairn::net_records cairn::net_http cairn::asio fmt::fmt
-    cairn::net_explain cairn::net_trace cairn::net_ui Boost::headers prometheus-cpp::core Threads::Threads
+    cairn::net_explain cairn::net_trace cairn::net_ui prometheus-cpp::core Threads::Threads
   PCH <boost/asio/io_context.hpp> <boost/asio/ip/tcp.hpp> <boost/asio/post.hpp>
     <boost/asio/steady_timer.hpp>
     <boost/smart_ptr/intrusive_ptr.hpp> <fmt/format.h>)

@@ -6,7 +6,7 @@ cairn_library(cli
     record_printer.cpp recorder_command.cpp replay_command.cpp replay_printer.cpp sim_command.cpp
     screen.cpp streams_command.cpp suggestion.cpp verify_command.cpp backup_commands.cpp
   DEPS cairn::base cairn::net_client cairn::net_explain cairn::net_records cairn::proto
-    cairn::recorder cairn::sim cairn::backup cairn::storage Boost::json fmt::fmt
+    cairn::recorder cairn::sim cairn::backup cairn::storage cairn::json fmt::fmt
     simdjson::simdjson CLI11::CLI11
   PCH <fmt/format.h> <memory> <string> <vector>)
 

@@ -7,7 +7,7 @@
 namespace cairn::cli {
 
 std::optional<boost::json::object> parse_object(std::string_view text) {
-  boost::json::error_code failure;
+  boost::system::error_code failure;
   auto parsed = boost::json::parse(text, failure);
   if (!parsed.is_object()) return std::nullopt;
   return std::move(parsed.as_object());
@@ -29,7 +29,7 @@ std::optional<std::uint64_t> number_in(const boost::json::object& object,
                                        boost::json::string_view name) {
   const auto* value = object.if_contains(name);
   if (value == nullptr) return std::nullopt;
-  boost::json::error_code failure;
+  boost::system::error_code failure;
   const auto found = value->to_number<std::uint64_t>(failure);
   return failure ? std::nullopt : std::optional(found);
 }

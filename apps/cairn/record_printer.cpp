@@ -20,7 +20,7 @@ void record_printer::print(const net::stored_record& record) {
   }
   if (!record.event.empty() && format_ != print_format::ndjson) return;  // it has no value
   if (format_ == print_format::text && record.is_json && record.value.starts_with('"')) {
-    boost::json::error_code failure;
+    boost::system::error_code failure;
     const auto text = boost::json::parse(record.value, failure);
     out_.write(failure ? std::string_view(record.value) : std::string_view(text.get_string()));
   } else {

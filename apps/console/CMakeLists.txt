@@ -5,7 +5,7 @@ cairn_library(console
     line_editor.cpp log_commands.cpp node_commands.cpp
     raft_commands.cpp shell.cpp terminal_io.cpp
     to_json.cpp top.cpp trace_command.cpp
-  DEPS cairn::cli cairn::net_explain cairn::proto Boost::json fmt::fmt PkgConfig::libedit
+  DEPS cairn::cli cairn::net_explain cairn::proto cairn::json fmt::fmt PkgConfig::libedit
   PCH <fmt/format.h> <boost/json/value.hpp> <functional> <map> <string> <vector>)
 
 # The console's link to a node, as an observer with its own actor system.

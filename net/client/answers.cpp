@@ -8,7 +8,7 @@ namespace cairn::net {
 namespace json = boost::json;
 
 json::object answer_object(std::string_view text) {
-  json::error_code failure;
+  boost::system::error_code failure;
   auto value = json::parse(text, failure);
   if (failure || !value.is_object()) return {};
   return std::move(value.as_object());
@@ -23,7 +23,7 @@ std::string text_of(const json::object& object, std::string_view name) {
 std::optional<std::uint64_t> number_of(const json::object& object, std::string_view name) {
   const auto* value = object.if_contains(name);
   if (value == nullptr) return std::nullopt;
-  json::error_code failure;
+  boost::system::error_code failure;
   const auto number = value->to_number<std::uint64_t>(failure);
   if (failure) return std::nullopt;
   return number;

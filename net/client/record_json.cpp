@@ -64,7 +64,7 @@ result<std::string> to_record_object(const client_record& record) {
   std::string out;
   if (record.is_json) {
     // Unchecked text could end this object and add records of its own to the batch.
-    boost::json::error_code failure;
+    boost::system::error_code failure;
     boost::json::parse_options deep;
     deep.max_depth = 1000;
     boost::json::parse(record.value, failure, {}, deep);

@@ -39,7 +39,7 @@ public:
   static constexpr std::size_t max_array_size = static_cast<std::size_t>(-1);
   static constexpr std::size_t max_key_size = static_cast<std::size_t>(-1);
   static constexpr std::size_t max_string_size = static_cast<std::size_t>(-1);
-  using error_code = boost::json::error_code;
+  using error_code = boost::system::error_code;
   using text = boost::json::string_view;
 
   bool on_document_begin(error_code&) { return true; }
@@ -67,7 +67,7 @@ status check_slowly(std::string_view text, simdjson::error_code first) {
   boost::json::parse_options options;
   options.max_depth = k_json_depth_max;
   boost::json::basic_parser<event_handler> parser(options);
-  boost::json::error_code failure;
+  boost::system::error_code failure;
   const auto consumed = parser.write_some(false, text.data(), text.size(), failure);
   const bool whole = !failure && consumed == text.size();
   if (whole && (first == simdjson::NUMBER_ERROR || first == simdjson::DEPTH_ERROR)) return {};

@@ -127,7 +127,7 @@ TEST_CASE("console: each command is one JSON document that names the command and
     CHECK(world.run(line) == 0);
     REQUIRE(!world.io.output.empty());
     CHECK(world.io.output.find('\n') == world.io.output.size() - 1);
-    boost::json::error_code failure;
+    boost::system::error_code failure;
     const auto parsed = boost::json::parse(world.io.output, failure);
     REQUIRE(!failure);
     REQUIRE(parsed.is_object());
