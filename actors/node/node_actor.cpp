@@ -9,10 +9,10 @@ namespace cairn::actors {
 
 namespace {
 
-/// The node cannot work without these actors. Segments are restarted by their log.
+/// The node cannot work without any of its actors, except for these: a segment's is restarted by
+/// its log, a port ends with its thread, and the JoinActor ends once the node is a member.
 bool must_live(const std::string& kind) {
-  return kind == "log" || kind == "raft" || kind == "cluster" || kind == "reader" ||
-         kind == "maintenance" || kind == "repair";
+  return kind != "segment" && kind != "gateway" && kind != "join";
 }
 
 }  // namespace
@@ -56,10 +56,10 @@ void node_state::down(const caf::down_msg& message) {
   if (found == actors_.end()) return;
   const auto facts = std::move(found->second.facts);
   actors_.erase(found);
-  if (!message.reason || message.reason == caf::exit_reason::user_shutdown) return;
-  if (must_live(facts.kind)) {
-    fatal(fmt::format("{} {} ended: {}", facts.kind, facts.name, caf::to_string(message.reason)));
-  }
+  // At shutdown this actor ends first, so no reason is a good one.
+  if (!must_live(facts.kind)) return;
+  fatal(fmt::format("{} {} ended: {}", facts.kind, facts.name,
+                    message.reason ? caf::to_string(message.reason) : "it gave no reason"));
 }
 
 void node_state::fatal(const std::string& reason) {

@@ -373,6 +373,38 @@ TEST_CASE("shutdown: an append that never reached the log completes as unknown w
   CHECK(world.fatal_reasons.size() == 1);  // a log that dies ends the node
 }
 
+TEST_CASE("node: the end of the StreamsActor stops it, and its log says why") {
+  backend_world world;
+  caf::anon_send_exit(world.node->streams_actor(), caf::exit_reason::kill);
+  world.run();
+  REQUIRE(world.fatal_reasons.size() == 1);
+  CHECK(world.fatal_reasons[0].starts_with("streams default ended: "));
+  const auto told = world.node->config().events->latest_of("node n1", 1);
+  REQUIRE(told.size() == 1);
+  CHECK(told[0].text == "the node must stop: " + world.fatal_reasons[0]);
+}
+
+TEST_CASE("node: it survives only the end of a segment's actor, a port or the JoinActor") {
+  const std::map<std::string, bool> needed{{"membership", true}, {"inspect", true},
+                                           {"trace", true},      {"segment", false},
+                                           {"gateway", false},   {"join", false}};
+  for (const auto& row : needed) {
+    for (const auto reason : {caf::exit_reason::kill, caf::exit_reason::user_shutdown}) {
+      CAPTURE(row.first);
+      bool stopped = false;
+      actor_rig rig;
+      const auto node = rig.keep(rig.system.spawn<actors::node_actor>(actors::node_actor_config{
+          .env = &rig.env, .node_id = "n1", .on_fatal = [&](const auto&) { stopped = true; }}));
+      const auto child = rig.system.spawn([] { return caf::behavior{[](int) {}}; });
+      caf::anon_send(node, actors::actor_started{.who = child, .kind = row.first, .name = "x"});
+      rig.run();
+      caf::anon_send_exit(child, reason);
+      rig.run();
+      CHECK(stopped == row.second);
+    }
+  }
+}
+
 TEST_CASE("hung disk: a write that does not return makes the node unready") {
   actors::admission_control admission{{}};
   admission.write_begins(1);
