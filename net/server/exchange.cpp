@@ -7,9 +7,20 @@
 #include "net/rules/stream_rules.hpp"
 #include "net/trace/tracer.hpp"
 
+#include <boost/beast/http/chunk_encode.hpp>
 #include <fmt/format.h>
 
 namespace cairn::net {
+
+namespace {
+
+template <class Buffers>
+void append_buffers(std::string& out, const Buffers& buffers) {
+  for (const boost::asio::const_buffer part : buffers)
+    out.append(static_cast<const char*>(part.data()), part.size());
+}
+
+}  // namespace
 
 std::uint64_t worker_context::next_span_id() {
   // splitmix64: span ids need to be unique, not unpredictable.
@@ -171,9 +182,7 @@ void exchange::put(std::string_view piece) {
   constexpr std::size_t k_framing_bytes = 32;
   out.reserve(out.size() + piece.size() + k_framing_bytes);
   if (chunked_) {
-    fmt::format_to(std::back_inserter(out), "{:x}\r\n", piece.size());
-    out += piece;
-    out += "\r\n";
+    append_buffers(out, boost::beast::http::make_chunk(boost::asio::buffer(piece)));
   } else {
     out += piece;
   }
@@ -182,7 +191,7 @@ void exchange::put(std::string_view piece) {
 
 void exchange::finish_stream() {
   if (done) return;
-  if (chunked_) out += "0\r\n\r\n";
+  if (chunked_) append_buffers(out, boost::beast::http::make_chunk_last());
   waits = false;
   done = true;
   owner_->on_output(*this);

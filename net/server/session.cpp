@@ -6,7 +6,7 @@
 namespace cairn::net {
 
 session::session(worker& home, bool overflow)
-    : home_(home), socket_(home.io()), overflow_(overflow), scanner_(home.limits()) {}
+    : home_(home), socket_(home.io()), overflow_(overflow), parser_(home.limits()) {}
 
 session::~session() {
   CAIRN_CHECK(exchanges_.empty(), "a connection ends with open requests");
@@ -64,7 +64,7 @@ bool session::can_take_request() const {
   // and only for a client that reads.
   const bool busy =
       write_pending_ || (!exchanges_.empty() && !has_trait(exchanges_.back()->route, k_pipelined));
-  if (busy && !input_.empty()) return false;
+  if (busy && input_.size() > 0) return false;
   return exchanges_.size() < home_.limits().max_pipelined &&
          in_flight_body_bytes_ < home_.limits().body_bytes;
 }

@@ -6,17 +6,16 @@
 // one write. Owner: its worker's thread. It lives as long as the worker's lists or a socket
 // operation refer to it.
 
-#include "net/http/chunk_decoder.hpp"
-#include "net/http/header_scan.hpp"
 #include "net/http/request.hpp"
+#include "net/http/request_parser.hpp"
 #include "net/http/target.hpp"
 #include "net/server/dispatch.hpp"
 #include "net/server/exchange.hpp"
-#include "net/server/input_buffer.hpp"
 #include "net/server/worker.hpp"
 #include "net/tls/tls_stream.hpp"
 
 #include <boost/asio/ip/tcp.hpp>
+#include <boost/beast/core/flat_buffer.hpp>
 #include <boost/smart_ptr/intrusive_ref_counter.hpp>
 #include <cstdint>
 #include <deque>
@@ -61,11 +60,13 @@ private:
   };
   // session_read.cpp: bytes to requests
   void read_more();
+  [[nodiscard]] boost::asio::mutable_buffer room_for_input();
   void on_read(const boost::system::error_code& ec, std::size_t count);
   void on_end_of_input();
   void advance();
   [[nodiscard]] bool advance_head();
   [[nodiscard]] bool advance_body();
+  [[nodiscard]] bool take_sized(std::string_view bytes);
   [[nodiscard]] bool advance_chunks();
   void take_head(std::size_t head_bytes);
   [[nodiscard]] std::optional<problem> check(exchange& x);
@@ -126,16 +127,14 @@ private:
   bool lingering_ = false;
 
   // Input. While a body arrives, `held_head_` keeps the bytes that `head_` points into.
-  input_buffer input_;
-  input_buffer held_head_;
+  boost::beast::flat_buffer input_;
+  boost::beast::flat_buffer held_head_;
   reading reading_ = reading::head;
-  header_scanner scanner_;
-  std::optional<chunk_decoder> chunks_;  // of the current body
+  request_parser parser_;
   request_head head_;
   request_target target_;
-  std::string accept_memory_;
   exchange* receiving_ = nullptr;  // the request whose body is arriving
-  input_buffer body_;
+  boost::beast::flat_buffer body_;
   std::uint64_t discarded_bytes_ = 0;
   std::uint64_t in_flight_body_bytes_ = 0;
   steady_time idle_since_{};   // end of the last response

@@ -1,9 +1,9 @@
 // session: from bytes to requests.
-#include "net/http/request_parser.hpp"
 #include "net/server/dispatch.hpp"
 #include "net/server/request_log.hpp"
 #include "net/server/session.hpp"
 
+#include <algorithm>
 #include <boost/asio/buffer.hpp>
 #include <boost/asio/error.hpp>
 #include <fmt/format.h>
@@ -13,15 +13,26 @@ namespace cairn::net {
 namespace {
 
 constexpr std::size_t k_received_bytes_max = 64 * 1024;  // per read, except for bodies
+constexpr std::size_t k_first_bytes = 4096;
 constexpr std::size_t k_waiting_bytes = 512;
 constexpr std::size_t k_discard_bytes = 16 * 1024;
 constexpr std::size_t k_body_reserved_bytes = 1024 * 1024;
 
-problem body_too_large(std::uint64_t limit_bytes) {
-  return make_problem(413, to_string(errc::too_large),
-                      fmt::format("the body has more than {} bytes", limit_bytes))
-      .with_fact("limit_bytes", limit_bytes)
-      .closing();
+using boost::beast::flat_buffer;
+
+std::string_view view_of(const flat_buffer& buffer) {
+  return {static_cast<const char*>(buffer.data().data()), buffer.size()};
+}
+
+void append_to(flat_buffer& buffer, std::string_view bytes) {
+  buffer.commit(boost::asio::buffer_copy(buffer.prepare(bytes.size()), boost::asio::buffer(bytes)));
+}
+
+/// Room for at most `most` bytes. Only a full buffer grows, by its size or by `block_bytes`.
+boost::asio::mutable_buffer room_in(flat_buffer& buffer, std::size_t block_bytes,
+                                    std::size_t most = k_received_bytes_max) {
+  const std::size_t free = buffer.capacity() - buffer.size();
+  return buffer.prepare(std::min(most, free > 0 ? free : std::max(block_bytes, buffer.size())));
 }
 
 }  // namespace
@@ -30,28 +41,29 @@ void session::read_more() {
   if (closed_ || read_pending_ || input_ended_) return;
   // Reading pauses while the pipeline is full, and resumes after a response.
   if (reading_ == reading::head && !can_take_request()) return;
-  input_buffer& into = reading_ == reading::sized_body ? body_ : input_;
-  std::size_t most = k_received_bytes_max;
-  if (reading_ == reading::sized_body) {
-    most = static_cast<std::size_t>(*head_.content_length) - body_.size();
-    into.make_room(std::min(most, std::max<std::size_t>(body_.size(), k_accounted_bytes)));
-  } else if (reading_ == reading::nothing) {
-    into.make_room(k_discard_bytes);
-  } else if (reading_ == reading::head && into.empty() && !exchanges_.empty() &&
-             exchanges_.back()->waits) {
-    // There may be thousands of waiting readers, and they send nothing.
-    into.release();
-    into.make_room(1, k_waiting_bytes);
-  } else {
-    into.make_room(1);
-  }
+  const boost::asio::mutable_buffer room = room_for_input();
   read_pending_ = true;
   reads_body_ = reading_ == reading::sized_body;
-  if (tls_) return read_tls(into.free_space(), std::min(most, into.free_bytes()));
-  socket_.async_read_some(
-      boost::asio::buffer(into.free_space(), std::min(most, into.free_bytes())),
-      [self = boost::intrusive_ptr<session>(this)](
-          const boost::system::error_code& ec, std::size_t count) { self->on_read(ec, count); });
+  if (tls_) return read_tls(static_cast<char*>(room.data()), room.size());
+  socket_.async_read_some(room, [self = boost::intrusive_ptr<session>(this)](
+                                    const boost::system::error_code& ec, std::size_t count) {
+    self->on_read(ec, count);
+  });
+}
+
+boost::asio::mutable_buffer session::room_for_input() {
+  if (reading_ == reading::sized_body) {
+    return room_in(body_, k_accounted_bytes,
+                   static_cast<std::size_t>(*head_.content_length) - body_.size());
+  }
+  if (reading_ == reading::nothing) return room_in(input_, k_discard_bytes);
+  if (reading_ == reading::head && input_.size() == 0 && !exchanges_.empty() &&
+      exchanges_.back()->waits) {
+    // There may be thousands of waiting readers, and they send nothing.
+    input_ = {};
+    return room_in(input_, k_waiting_bytes);
+  }
+  return room_in(input_, k_first_bytes);
 }
 
 void session::on_read(const boost::system::error_code& ec, std::size_t count) {
@@ -64,10 +76,10 @@ void session::on_read(const boost::system::error_code& ec, std::size_t count) {
     input_.commit(count);
   } else if (reading_ == reading::sized_body) {
     body_.commit(count);
-    if (!hold_bytes(*receiving_, count)) return read_more();
+    if (!take_sized(view_of(body_).substr(body_.size() - count))) return read_more();
   } else {  // the body was refused meanwhile
     discarded_bytes_ += count;
-    body_.release();
+    body_ = {};
   }
   advance();
   read_more();
@@ -93,8 +105,8 @@ void session::stop_reading() {
   reading_ = reading::nothing;
   head_begun_ = false;
   receiving_ = nullptr;
-  held_head_.release();
-  if (!read_pending_) body_.release();
+  held_head_ = {};
+  if (!read_pending_) body_ = {};
 }
 
 void session::advance() {
@@ -110,7 +122,7 @@ void session::advance() {
         break;
       case reading::nothing:
         discarded_bytes_ += input_.size();
-        input_.release();
+        input_ = {};
         if (discarded_bytes_ > home_.limits().linger_bytes) abort();
         return;
     }
@@ -118,33 +130,28 @@ void session::advance() {
 }
 
 bool session::advance_head() {
-  if (input_.empty()) {
-    input_.shrink();
+  if (input_.size() == 0) {
+    if (input_.capacity() > k_first_bytes) input_ = {};  // an idle connection costs little
     return false;
   }
   if (!can_take_request()) return false;
   if (!head_begun_) {
     head_begun_ = true;
     phase_since_ = home_.context().now;
-    scanner_.reset();
+    parser_.reset();
   }
   // An empty line before a request is ignored (RFC 9112, 2.2).
-  if (input_.view().starts_with("\r\n")) {
+  if (view_of(input_).starts_with("\r\n")) {
     input_.consume(2);
     head_begun_ = false;
     return true;
   }
-  switch (scanner_.scan(input_.view())) {
-    case header_scanner::state::need_more:
-      return false;
-    case header_scanner::state::failed:
-      refuse(scanner_.take_failure());
-      return true;
-    case header_scanner::state::complete:
-      take_head(scanner_.head_bytes());
-      return true;
+  if (parser_.read_head(view_of(input_), head_)) {
+    take_head(parser_.head_bytes());
+    return true;
   }
-  return false;
+  if (parser_.has_failed()) refuse(parser_.failure());
+  return parser_.has_failed();
 }
 
 std::optional<problem> session::check(exchange& x) {
@@ -173,9 +180,6 @@ std::optional<problem> session::check(exchange& x) {
 }
 
 void session::take_head(std::size_t head_bytes) {
-  if (auto wrong = parse_head(input_.view().substr(0, head_bytes), head_, accept_memory_)) {
-    return refuse(std::move(*wrong));
-  }
   exchange& x = new_exchange();
   x.method = head_.method;
   x.minor_version = head_.minor_version;
@@ -191,7 +195,8 @@ void session::take_head(std::size_t head_bytes) {
 
 void session::run_in_place(exchange& x, std::size_t head_bytes, std::size_t body_bytes) {
   if (body_bytes >= k_accounted_bytes && !hold_bytes(x, body_bytes)) return;
-  run_request(x, head_, input_.view().substr(head_bytes, body_bytes));
+  std::string_view rest = view_of(input_).substr(head_bytes);
+  run_request(x, head_, parser_.take_body(rest));
   input_.consume(head_bytes + body_bytes);
   end_request();
 }
@@ -211,25 +216,28 @@ void session::begin_body(exchange& x, std::size_t head_bytes) {
   }
   // Keep the head in place, because views point into it. Move the start of the body.
   held_head_ = std::move(input_);
-  const std::string_view rest = held_head_.view().substr(head_bytes);
+  const std::string_view rest = view_of(held_head_).substr(head_bytes);
   if (head_.chunked) {
     reading_ = reading::chunked_body;
-    chunks_.emplace(chunk_limits{.body_bytes = x.body_limit_bytes,
-                                 .line_bytes = home_.limits().chunk_line_bytes,
-                                 .trailer_bytes = home_.limits().trailer_bytes});
-    input_.append(rest);
+    parser_.limit_chunks(x.body_limit_bytes);
+    append_to(input_, rest);
     return;
   }
   reading_ = reading::sized_body;
-  body_.make_room(static_cast<std::size_t>(
+  body_.reserve(static_cast<std::size_t>(
       std::min<std::uint64_t>(*head_.content_length, k_body_reserved_bytes)));
-  body_.append(rest);
-  static_cast<void>(hold_bytes(x, rest.size()));
+  append_to(body_, rest);
+  static_cast<void>(take_sized(rest));
+}
+
+// The bytes are in `body_` already, so Beast only counts them. False: the body was refused.
+bool session::take_sized(std::string_view bytes) {
+  return hold_bytes(*receiving_, parser_.take_body(bytes).size());
 }
 
 bool session::advance_body() {
   if (reading_ == reading::sized_body) {
-    if (body_.size() < *head_.content_length) return false;
+    if (!parser_.is_complete()) return false;
     finish_body();
     return true;
   }
@@ -237,18 +245,17 @@ bool session::advance_body() {
 }
 
 bool session::advance_chunks() {
-  std::string_view rest = input_.view();
-  for (auto piece = chunks_->take(rest); !piece.empty(); piece = chunks_->take(rest)) {
-    body_.append(piece);
+  std::string_view rest = view_of(input_);
+  for (auto piece = parser_.take_body(rest); !piece.empty(); piece = parser_.take_body(rest)) {
+    append_to(body_, piece);
     if (!hold_bytes(*receiving_, piece.size())) return true;  // refused: out of memory
   }
-  if (chunks_->has_failed()) {
-    refuse_body(chunks_->is_too_large() ? body_too_large(receiving_->body_limit_bytes)
-                                        : bad_framing(std::string(chunks_->failure())));
+  if (parser_.has_failed()) {
+    refuse_body(parser_.failure());
     return true;
   }
   input_.consume(input_.size() - rest.size());
-  if (!chunks_->is_complete()) return false;
+  if (!parser_.is_complete()) return false;
   finish_body();
   return true;
 }
@@ -256,9 +263,9 @@ bool session::advance_chunks() {
 void session::finish_body() {
   // The token may have expired or been revoked while the body arrived.
   if (auto refused = receiving_->who.recheck()) return refuse_body(*std::move(refused));
-  run_request(*receiving_, head_, body_.view());
-  body_.release();
-  held_head_.release();
+  run_request(*receiving_, head_, view_of(body_));
+  body_ = {};
+  held_head_ = {};
   end_request();
 }
 

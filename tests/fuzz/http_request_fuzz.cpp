@@ -1,20 +1,21 @@
-// What a client sends: a head, and a body in chunks if it says so. Cutting the bytes anywhere must
+// What a client sends: a head, and a body if it says so. Cutting the bytes anywhere must
 // not change the result; a head that passes has no line ends and no control characters
 // left in it; a path that matches is in the table of routes.
 #include "net/http/accept.hpp"
-#include "net/http/chunk_decoder.hpp"
-#include "net/http/header_scan.hpp"
 #include "net/http/query.hpp"
-#include "net/http/request_parser.hpp"
 #include "net/http/router.hpp"
 #include "net/http/target.hpp"
 #include "storage/base/check.hpp"
+#include "storage/base/text.hpp"
+#include "tests/support/parsed_request.hpp"
 
-#include <algorithm>
 #include <array>
 #include <cstdint>
+#include <fmt/format.h>
+#include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace http_request_fuzzer {
 
@@ -22,12 +23,6 @@ using namespace cairn;
 using namespace cairn::net;
 
 constexpr std::uint64_t k_body_bytes = 4096;
-
-/// Scans `bytes` in two pieces.
-header_scanner::state scan_cut(header_scanner& scanner, std::string_view bytes, std::size_t cut) {
-  const auto first = scanner.scan(bytes.substr(0, cut));
-  return first == header_scanner::state::need_more ? scanner.scan(bytes) : first;
-}
 
 void check_text(std::string_view text) {
   for (const char c : text) {
@@ -55,50 +50,61 @@ void check_routing(const request_head& head) {
   CAIRN_CHECK(!chosen || *chosen < offers.size(), "an offer that nobody made");
 }
 
-/// Decodes a chunked body that comes in packets of this many bytes. Nothing if it is not complete.
-std::optional<std::string> decode_body(std::string_view body, std::size_t packet_bytes) {
-  chunk_decoder decoder(chunk_limits{.body_bytes = k_body_bytes});
-  std::string out;
-  for (; !body.empty(); body.remove_prefix(std::min(packet_bytes, body.size()))) {
-    std::string_view rest = body.substr(0, packet_bytes);
-    for (auto piece = decoder.take(rest); !piece.empty(); piece = decoder.take(rest))
-      out += piece;
-    CAIRN_CHECK(rest.empty() || decoder.is_complete() || decoder.has_failed(), "bytes are left");
+/// All that the gateway would act on.
+std::string outcome_of(const testing::parsed_request& got) {
+  if (got.parser.has_failed()) return to_json(got.parser.failure(), write_outcome::not_a_write);
+  if (!got.has_head) return "more";
+  std::string seen = fmt::format("{} {} {} {}\n", got.head.method_text, got.head.target,
+                                 got.parser.head_bytes(), got.parser.is_complete());
+  for (const header_field& field : got.head.fields)
+    seen += fmt::format("{}: {}\n", field.name, field.value);
+  return fmt::format("{}{} {}", seen, got.unread.size(), got.body);
+}
+
+void check_request(std::string_view bytes, std::size_t cut, const gateway_limits& limits) {
+  const testing::parsed_request whole({bytes}, limits, k_body_bytes);
+  const std::string expected = outcome_of(whole);
+  const testing::parsed_request halves({bytes.substr(0, cut), bytes.substr(cut)}, limits,
+                                       k_body_bytes);
+  CAIRN_CHECK(outcome_of(halves) == expected, "cut at {}, the request is another", cut);
+  std::vector<std::string_view> single_bytes;
+  for (std::size_t i = 0; i < bytes.size(); ++i)
+    single_bytes.push_back(bytes.substr(i, 1));
+  CAIRN_CHECK(outcome_of(testing::parsed_request(single_bytes, limits, k_body_bytes)) == expected,
+              "in packets of one byte, the request is another");
+  if (!whole.has_head) return;
+
+  const request_head& head = whole.head;
+  check_text(head.target);
+  std::optional<std::uint64_t> length;
+  bool has_coding = false;
+  for (const header_field& field : head.fields) {
+    check_text(field.name);
+    check_text(field.value);
+    if (iequals(field.name, "Content-Length")) length = parse_exact_u64(field.value);
+    has_coding |= iequals(field.name, "Transfer-Encoding");
   }
-  CAIRN_CHECK(out.size() <= k_body_bytes, "a body of {} bytes has passed", out.size());
-  if (!decoder.is_complete()) return std::nullopt;
-  return out;
+  CAIRN_CHECK(!(head.chunked && head.content_length), "two lengths have passed");
+  CAIRN_CHECK(head.chunked == has_coding && head.content_length == length,
+              "the framing is not what the fields say");
+  CAIRN_CHECK(whole.body.size() <= head.content_length.value_or(head.chunked ? k_body_bytes : 0),
+              "a body of {} bytes has passed", whole.body.size());
+  check_routing(head);
 }
 
 extern "C" int http_request_fuzz(const std::uint8_t* data, std::size_t size) {
-  static const gateway_limits limits;
+  static const gateway_limits usual;
+  static const gateway_limits tight{.target_bytes = 40,
+                                    .header_bytes = 120,
+                                    .header_fields = 5,
+                                    .chunk_line_bytes = 12,
+                                    .trailer_bytes = 20};
   if (size == 0) return 0;
   // The first byte says where the input is cut.
   const std::string_view bytes(reinterpret_cast<const char*>(data) + 1, size - 1);
   const std::size_t cut = bytes.size() * data[0] / 255;
-  header_scanner whole(limits);
-  header_scanner pieces(limits);
-  const auto state = whole.scan(bytes);
-  CAIRN_CHECK(scan_cut(pieces, bytes, cut) == state, "cut at {}, the head is another", cut);
-  if (state != header_scanner::state::complete) return 0;
-  CAIRN_CHECK(whole.head_bytes() == pieces.head_bytes(), "cut at {}, the head ends elsewhere", cut);
-
-  const std::string_view head_bytes = bytes.substr(0, whole.head_bytes());
-  request_head head;
-  std::string accept;
-  if (parse_head(head_bytes, head, accept)) return 0;
-  check_text(head.target);
-  for (const header_field& field : head.fields) {
-    check_text(field.name);
-    check_text(field.value);
-  }
-  CAIRN_CHECK(!(head.chunked && head.content_length), "two lengths have passed");
-  check_routing(head);
-  if (head.chunked) {
-    const std::string_view body = bytes.substr(head_bytes.size());
-    CAIRN_CHECK(decode_body(body, body.size()) == decode_body(body, 1),
-                "in packets of one byte, the body differs");
-  }
+  check_request(bytes, cut, usual);
+  check_request(bytes, cut, tight);
   return 0;
 }
 

@@ -1,6 +1,5 @@
 // The parts of net/http that need no socket.
 #include "net/http/accept.hpp"
-#include "net/http/header_scan.hpp"
 #include "net/http/json_out.hpp"
 #include "net/http/problem.hpp"
 #include "net/http/query.hpp"
@@ -32,17 +31,6 @@ TEST_CASE("accept: the most specific range decides, then quality, then the order
   CHECK(negotiate("application/json;q=2", offers) == std::nullopt);
   CHECK(negotiate("application/json;q=0.0001", offers) == std::nullopt);
   CHECK(negotiate(",,;,", offers) == std::nullopt);
-}
-
-TEST_CASE("header_scan: finds the end of a head at every way of cutting it") {
-  const gateway_limits limits;
-  const std::string head = "GET / HTTP/1.1\r\nHost: t\r\nA: b\r\n\r\n";
-  for (std::size_t cut = 0; cut < head.size(); ++cut) {
-    header_scanner scanner(limits);
-    CHECK(scanner.scan(std::string_view(head).substr(0, cut)) == header_scanner::state::need_more);
-    CHECK(scanner.scan(head + "next") == header_scanner::state::complete);
-    CHECK(scanner.head_bytes() == head.size());
-  }
 }
 
 TEST_CASE("query: numbers are exact") {

@@ -1,0 +1,146 @@
+#include "net/http/request_fields.hpp"
+
+#include "net/http/field_line.hpp"
+#include "net/http/query.hpp"
+#include "storage/base/text.hpp"
+
+#include <algorithm>
+#include <array>
+#include <fmt/format.h>
+
+namespace cairn::net {
+
+namespace {
+
+/// Checks `host[:port]` loosely: no spaces, separators or escapes.
+bool is_host(std::string_view host) {
+  return std::all_of(host.begin(), host.end(), [](char c) {
+    return (c >= '0' && c <= '9') || (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') ||
+           std::string_view(".-_~:[]%!$&'()*+;=").find(c) != std::string_view::npos;
+  });
+}
+
+class field_reader {
+public:
+  field_reader(request_head& head, std::string& accept_memory)
+      : head_(head), accept_memory_(accept_memory) {}
+
+  [[nodiscard]] std::optional<problem> take(const header_field& field);
+  /// Checks that need all fields.
+  [[nodiscard]] std::optional<problem> finish();
+
+private:
+  struct single_field {
+    std::string_view name;
+    std::optional<std::string_view>* value;
+  };
+
+  void take_accept(std::string_view value);
+  void take_connection(std::string_view options);
+  [[nodiscard]] std::optional<problem> check_length();
+
+  request_head& head_;
+  std::string& accept_memory_;
+  std::optional<std::string_view> host_;
+  std::optional<std::string_view> length_;
+  std::optional<std::string_view> encoding_;
+  std::optional<std::string_view> expect_;
+  bool asks_to_close_ = false;
+  bool asks_to_keep_ = false;
+  /// Fields that may occur only once.
+  const std::array<single_field, 10> single_fields_{{
+      {"Host", &host_},
+      {"Content-Type", &head_.content_type},
+      {"Content-Length", &length_},
+      {"Transfer-Encoding", &encoding_},
+      {"Content-Encoding", &head_.content_encoding},
+      {"Authorization", &head_.authorization},
+      {"Expect", &expect_},
+      {"traceparent", &head_.traceparent},
+      {"Last-Event-ID", &head_.last_event_id},
+      {"Cairn-Cluster", &head_.cluster_id},
+  }};
+};
+
+std::optional<problem> field_reader::take(const header_field& field) {
+  for (const single_field& single : single_fields_) {
+    if (!iequals(single.name, field.name)) continue;
+    if (*single.value) {
+      return bad_framing(fmt::format("duplicate header {}", single.name));
+    }
+    *single.value = field.value;
+    return std::nullopt;
+  }
+  if (iequals(field.name, "Accept")) {
+    take_accept(field.value);
+  } else if (iequals(field.name, "Connection")) {
+    take_connection(field.value);
+  } else if (iequals(field.name, "Idempotency-Key") ||
+             (field.name.size() > 6 && iequals(field.name.substr(0, 6), "Cairn-"))) {
+    head_.cairn_fields.push_back(field);
+  }
+  return std::nullopt;
+}
+
+void field_reader::take_accept(std::string_view value) {
+  if (head_.accept.empty()) {
+    head_.accept = value;
+    return;
+  }
+  accept_memory_.assign(head_.accept).append(",").append(value);
+  head_.accept = accept_memory_;
+}
+
+// Beast has checked the list. Its keep_alive() would also obey Proxy-Connection and trailers.
+void field_reader::take_connection(std::string_view options) {
+  while (!options.empty()) {
+    const auto option = trimmed(take_until(options, ","));
+    asks_to_close_ |= iequals(option, "close");
+    asks_to_keep_ |= iequals(option, "keep-alive");
+  }
+}
+
+std::optional<problem> field_reader::check_length() {
+  if (length_ && encoding_) {
+    return bad_framing("Content-Length and Transfer-Encoding are both given");
+  }
+  if (length_ && !parse_exact_u64(*length_)) return bad_framing("invalid Content-Length");
+  if (!encoding_) return std::nullopt;
+  if (head_.minor_version == 0) {
+    return bad_framing("Transfer-Encoding is not allowed in HTTP/1.0");
+  }
+  if (!iequals(*encoding_, "chunked")) {
+    return make_problem(501, "unsupported", "unsupported Transfer-Encoding: use 'chunked'")
+        .closing();
+  }
+  return std::nullopt;
+}
+
+std::optional<problem> field_reader::finish() {
+  const bool http_11 = head_.minor_version == 1;
+  if (!host_ && http_11) return bad_framing("missing Host header");
+  if (host_ && !is_host(*host_)) return bad_framing("malformed Host header");
+  if (auto wrong = check_length()) return wrong;
+  if (expect_ && http_11) {  // RFC 9110, 10.1.1: ignored from HTTP/1.0
+    if (!iequals(*expect_, "100-continue")) {
+      return make_problem(417, "expectation-failed",
+                          "unsupported Expect header: use '100-continue'")
+          .closing();
+    }
+    head_.expects_continue = head_.has_body();
+  }
+  head_.keep_alive = !asks_to_close_ && (http_11 || asks_to_keep_);
+  return std::nullopt;
+}
+
+}  // namespace
+
+std::optional<problem> read_fields(request_head& head, std::string& accept_memory) {
+  field_reader fields(head, accept_memory);
+  for (const header_field& field : head.fields) {
+    if (auto wrong = fields.take(field)) return wrong;
+  }
+  return fields.finish();
+}
+
+}  // namespace cairn::net
