@@ -21,8 +21,13 @@ add_test(NAME house/known_bugs
   COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/check_known_bugs.py ${PROJECT_SOURCE_DIR})
 set_tests_properties(house/known_bugs PROPERTIES LABELS house TIMEOUT 60)
 
+add_test(NAME house/lint_self_test
+  COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/linters/lint_test.py)
+set_tests_properties(house/lint_self_test PROPERTIES LABELS house TIMEOUT 300)
+
 find_program(CAIRN_CLANG_FORMAT NAMES clang-format-14)
 cairn_house_test(format "${CAIRN_CLANG_FORMAT}" clang-format-14 scripts/format.sh --check)
+# The scripts that scripts/lint leaves out.
 find_program(CAIRN_SHELLCHECK shellcheck)
 cairn_house_test(shellcheck "${CAIRN_SHELLCHECK}" shellcheck
   ${CAIRN_SHELLCHECK} -x scripts/setup scripts/build scripts/up scripts/test scripts/format.sh

@@ -31,6 +31,15 @@ usage_error() {
   exit 2
 }
 
+# lacking PROBLEM WHAT_IS_SKIPPED: a tool of the tests is missing. That is an error if the script has set no_skips.
+no_skips=
+skipped=()
+lacking() {
+  [ -z "$no_skips" ] || die "$1, and this run may skip nothing"
+  warn "$1; $2"
+  skipped+=("$1; $2")
+}
+
 # The comment block at the top of the calling script is its help text.
 print_help() { awk 'NR > 1 && !/^#/ { exit } NR > 1 { sub(/^# ?/, ""); print }' "$0"; }
 

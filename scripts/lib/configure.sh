@@ -12,6 +12,7 @@ caf_variant_of_preset() { # PRESET
 package_groups_of_preset() { # PRESET
   case $1 in
     asan) echo build clang ;;
+    lint) echo build lint ;;
     *) echo build ;;
   esac
 }

@@ -80,6 +80,6 @@ fetch_prometheus() {
   if fetch_programs bookworm "$dir" prometheus:usr/bin/prometheus prometheus:usr/bin/promtool; then
     note "prometheus $(cat "$dir/prometheus.version") is in $dir ($(elapsed "$start"))"
   else
-    warn "could not fetch prometheus; the tests that need it are skipped"
+    lacking "could not fetch prometheus" "the tests that need it are skipped"
   fi
 }

@@ -25,7 +25,7 @@ fetch_helm() {
   fi
   rm -rf "$dir"
   if ! command -v helm >/dev/null && ! command -v micromamba >/dev/null; then
-    warn "the test of the Helm chart is skipped; to run it, install helm or micromamba"
+    lacking "neither helm nor micromamba is installed" "the test of the Helm chart is skipped"
     return
   fi
   # Keep an existing npm: Debian's package conflicts with a Node.js from another source, which includes npm.
@@ -38,6 +38,6 @@ fetch_helm() {
     echo "$wanted" >"$dir/fetched"
     note "helm is in $dir ($(elapsed "$start"))"
   else
-    warn "could not fetch helm (see $dir/log); the test of the chart is skipped"
+    lacking "could not fetch helm (see $dir/log)" "the test of the chart is skipped"
   fi
 }

@@ -10,6 +10,6 @@ fetch_npm_packages() { # FOLDER of the repository, with a package-lock.json
     note "the packages of $1 are in $dir/node_modules"
   else
     rm -rf "$dir/node_modules"
-    warn "could not fetch the packages of $1; its tests are skipped"
+    lacking "could not fetch the packages of $1" "the checks that need them are skipped"
   fi
 }

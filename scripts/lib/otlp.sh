@@ -12,7 +12,7 @@ fetch_otlp() {
     mv "$work/package/build/protos" "$dir"
     note "the definitions of OTLP are in $dir"
   else
-    warn "could not fetch the definitions of OTLP; the test that needs them is skipped"
+    lacking "could not fetch the definitions of OTLP" "the test that needs them is skipped"
   fi
   rm -rf "$work"
 }

@@ -13,8 +13,12 @@ readonly packages_build=(
 # To run the tests: clients, the loop mount of the full-disk test, network and clock faults, the style checks.
 readonly packages_test=(
   python3-grpcio python3-protobuf protobuf-compiler-grpc python3-hpack chromium nghttp2-client wrk
-  curl jq openssl procps e2fsprogs mount clang-format-14 shellcheck
+  curl jq openssl procps e2fsprogs mount clang-format-14 git
   iproute2 iptables util-linux libnetfilter-queue-dev
+)
+# For scripts/lint. The other linters come from fetch_linters (linters.sh).
+readonly packages_lint=(
+  clang-tidy-16 mypy shellcheck
 )
 # For the preset asan. 16 is the first clang with std::source_location.
 readonly packages_clang=(
@@ -40,6 +44,7 @@ packages_of() { # GROUP...: prints one package per line
     case $group in
       build) printf '%s\n' "${packages_build[@]}" ;;
       test) printf '%s\n' "${packages_test[@]}" ;;
+      lint) printf '%s\n' "${packages_lint[@]}" ;;
       clang) printf '%s\n' "${packages_clang[@]}" ;;
       bench) printf '%s\n' "${packages_bench[@]}" ;;
       compose) printf '%s\n' "${packages_compose[@]}" ;;

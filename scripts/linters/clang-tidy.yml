@@ -1,0 +1,51 @@
+# Checks that find bugs, and none about style. Why some are off:
+#   assignment-in-if-condition, easily-swappable-parameters, reserved-identifier   style
+#   implicit-widening-of-multiplication-result   reports constants like 64 * 1024
+#   narrowing-conversions       the build has -Wconversion
+#   exception-escape            any allocation in main or a noexcept function counts, and it is slow
+#   suspicious-include          lint.py includes sources on purpose
+#   unchecked-optional-access   may never finish in version 16
+#   unnecessary-value-param     CAF's handlers, and Asio's, take their arguments by value
+Checks: >
+  -*,
+  bugprone-*,
+  -bugprone-assignment-in-if-condition,
+  -bugprone-easily-swappable-parameters,
+  -bugprone-exception-escape,
+  -bugprone-implicit-widening-of-multiplication-result,
+  -bugprone-narrowing-conversions,
+  -bugprone-reserved-identifier,
+  -bugprone-suspicious-include,
+  -bugprone-unchecked-optional-access,
+  cert-env33-c,
+  cert-err34-c,
+  cert-err60-cpp,
+  cert-flp30-c,
+  cert-mem57-cpp,
+  cert-oop57-cpp,
+  cert-oop58-cpp,
+  clang-analyzer-core.*,
+  clang-analyzer-cplusplus.*,
+  clang-analyzer-deadcode.*,
+  clang-analyzer-unix.*,
+  clang-diagnostic-dangling*,
+  clang-diagnostic-infinite-recursion,
+  clang-diagnostic-return-stack-address,
+  clang-diagnostic-self-*,
+  clang-diagnostic-tautological-*,
+  clang-diagnostic-*uninitialized,
+  clang-diagnostic-unsequenced,
+  concurrency-*,
+  cppcoreguidelines-slicing,
+  misc-redundant-expression,
+  performance-*,
+  -performance-unnecessary-value-param
+# lint.py drops the findings in exempt files.
+HeaderFilterRegex: '.*'
+CheckOptions:
+  # Do not report std::move of a type that happens to be trivial.
+  performance-move-const-arg.CheckTriviallyCopyableMove: false
+  concurrency-mt-unsafe.FunctionSet: glibc
+  bugprone-dangling-handle.HandleClasses: std::basic_string_view;std::span
+# With the default of 225,000 steps, the analyzer spends seconds on each test case.
+ExtraArgs: [-Wno-error, -Xclang, -analyzer-config, -Xclang, max-nodes=20000]
