@@ -30,7 +30,7 @@ add_custom_command(
 
 # No sockets, so that tests and fuzzers can use it without an event loop.
 cairn_library(net_http
-  SRCS http/accept.cpp http/base64.cpp http/chunk_decoder.cpp http/field_line.cpp
+  SRCS http/accept.cpp http/base64.cpp http/field_line.cpp
     http/json_out.cpp http/problem.cpp http/query.cpp http/request.cpp http/request_fields.cpp
     http/request_parser.cpp
     http/response_reader.cpp http/rfc3339.cpp http/router.cpp http/status.cpp http/target.cpp

@@ -51,7 +51,10 @@ public:
         rest += record;
     }
     for (const auto& server : load.servers) {
-      ends_.push_back(" HTTP/1.1\r\n" + load.access.fields_for(server) + rest);
+      ends_.emplace_back(" HTTP/1.1\r\n");
+      for (const auto& [name, value] : load.access.fields_for(server))
+        ends_.back() += fmt::format("{}: {}\r\n", name, value);
+      ends_.back() += rest;
       if (is_constant()) ends_.back().insert(0, fmt::format("POST {}/records", path_));
     }
   }

@@ -1,15 +1,14 @@
 #include "apps/cairn/bench_load.hpp"
 
+#include "net/http/response_reader.hpp"
 #include "storage/base/units.hpp"
 
 #include <algorithm>
 #include <array>
 #include <cerrno>
-#include <charconv>
 #include <cstring>
 #include <fmt/format.h>
 #include <memory>
-#include <optional>
 #include <poll.h>
 #include <string_view>
 #include <sys/epoll.h>
@@ -46,36 +45,11 @@ struct connection {
   const std::string* request = nullptr;
   std::size_t sent = 0;
   bool waits_to_send = false;
-  std::string received;
+  net::response_reader answer;
+  std::size_t received_bytes = 0;
+  std::string refusal;  ///< the body, unless the status is 2xx
   clock::time_point started;
 };
-
-// Size of the first complete answer in `bytes`; nullopt: incomplete; 0: not HTTP.
-std::optional<std::size_t> whole_answer(std::string_view bytes) {
-  const auto head_end = bytes.find("\r\n\r\n");
-  if (head_end == std::string_view::npos) return std::nullopt;
-  if (!bytes.starts_with("HTTP/1.1 ")) return 0;
-  std::string head(bytes.substr(0, head_end + 2));
-  std::transform(head.begin(), head.end(), head.begin(), [](char c) {
-    return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-  });
-  constexpr std::string_view k_length = "\r\ncontent-length:";
-  const auto length_at = head.find(k_length);
-  if (length_at != std::string::npos) {
-    auto first = length_at + k_length.size();
-    while (first < head.size() && head[first] == ' ')
-      ++first;
-    std::size_t size = 0;
-    const auto parsed = std::from_chars(head.data() + first, head.data() + head.size(), size);
-    if (parsed.ec != std::errc() || size > k_answer_bytes_max) return 0;
-    const auto whole = head_end + 4 + size;
-    return bytes.size() >= whole ? std::optional(whole) : std::nullopt;
-  }
-  if (head.find("\r\ntransfer-encoding: chunked") == std::string::npos) return 0;
-  // No data follows an answer before our next request, so a last chunk can only be at the end.
-  if (bytes.substr(head_end + 4) == "0\r\n\r\n") return bytes.size();
-  return bytes.ends_with("\r\n0\r\n\r\n") ? std::optional(bytes.size()) : std::nullopt;
-}
 
 class load {
 public:
@@ -154,7 +128,6 @@ private:
       address = found->front();
     }
     if (auto good = one.socket.open(address); !good) return fail_over(index, good.error().detail);
-    one.received.clear();
     one.state = link_state::connects;
     one.until = clock::now() + options_.connect_timeout;
     one.waits_to_send = true;
@@ -181,7 +154,9 @@ private:
   void begin_request(std::uint32_t index) {
     auto& one = connections_[index];
     one.request = &options_.next_request(index, one.server);
-    one.sent = 0;
+    one.sent = one.received_bytes = 0;
+    one.answer.reset();
+    one.refusal.clear();
     one.started = clock::now();
     one.until = one.started + options_.request_timeout;
     send_more(index);
@@ -227,20 +202,18 @@ private:
 
   void on_bytes(std::uint32_t index, std::string_view bytes) {
     auto& one = connections_[index];
-    // Usually the whole answer arrives at once and needs no copy.
-    const bool at_once = one.received.empty();
-    if (!at_once) one.received += bytes;
-    const std::string_view all = at_once ? bytes : std::string_view(one.received);
-    const auto size = whole_answer(all);
-    if (!size) {
-      if (at_once) one.received = bytes;
+    one.received_bytes += bytes.size();
+    for (auto piece = one.answer.take(bytes); !piece.empty(); piece = one.answer.take(bytes)) {
+      if (one.answer.status() / 100 != 2) one.refusal += piece;
+    }
+    // No data follows an answer before our next request.
+    if (one.answer.has_failed() || !bytes.empty()) return broken(index, "invalid HTTP response");
+    if (!one.answer.is_complete()) {
       one.until = clock::now() + options_.request_timeout;
-      if (one.received.size() > k_answer_bytes_max) broken(index, "the answer is too large");
+      if (one.received_bytes > k_answer_bytes_max) broken(index, "the answer is too large");
       return;
     }
-    if (*size == 0 || *size != all.size()) return broken(index, "invalid HTTP response");
-    count_answer(one, all);
-    one.received.clear();
+    count_answer(one);
     if (one.failing) {
       one.failing = false;
       one.pause = {};
@@ -249,10 +222,9 @@ private:
     begin_request(index);
   }
 
-  void count_answer(const connection& one, std::string_view answer) {
+  void count_answer(const connection& one) {
     const auto now = clock::now();
-    unsigned status = 0;
-    std::from_chars(answer.data() + 9, answer.data() + 12, status);
+    const unsigned status = one.answer.status();
     const bool good = status / 100 == 2;
     if (good) {
       report_.longest_gap =
@@ -261,14 +233,14 @@ private:
     }
     if (one.started < counting_from_) return;
     report_.sent_bytes += one.request->size();
-    report_.received_bytes += answer.size();
+    report_.received_bytes += one.received_bytes;
     if (good) {
       report_.latencies.add(static_cast<std::uint64_t>(
           std::chrono::duration_cast<std::chrono::nanoseconds>(now - one.started).count()));
       return;
     }
     ++report_.failed_by_status[status];
-    if (report_.sample.empty()) report_.sample = answer.substr(answer.find("\r\n\r\n") + 4);
+    if (report_.sample.empty()) report_.sample = one.refusal;
   }
 
   // Counts a broken connection, whose pending request has failed with it.
@@ -283,7 +255,6 @@ private:
     const auto now = clock::now();
     why_ = fmt::format("{}: {}", options_.servers[one.server].authority(), why);
     one.socket.close();
-    one.received.clear();
     if (!one.failing) {
       one.failing = true;
       if (++failing_count_ == connections_.size()) all_failing_since_ = now;

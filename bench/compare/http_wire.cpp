@@ -1,7 +1,7 @@
 // HTTP/1.1 with keep-alive, one request at a time: Cairn's API and etcd's JSON gateway.
 
-#include "bench/compare/http_answer.hpp"
 #include "bench/compare/wire.hpp"
+#include "net/http/response_reader.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>
@@ -49,16 +49,24 @@ public:
 
   result<heard> hear(std::string_view in, std::string&) override {
     heard all;
-    auto used = answer_.take(in);
-    if (!used) return used.error();
-    all.used_bytes = *used;
-    if (!answer_.complete()) return all;
+    if (answer_.is_complete()) {
+      answer_.reset();
+      body_.clear();
+    }
+    std::string_view rest = in;
+    for (auto piece = answer_.take(rest); !piece.empty(); piece = answer_.take(rest))
+      body_ += piece;
+    if (answer_.has_failed()) {
+      return error{errc::invalid_argument, fmt::format("no HTTP answer: {}", in.substr(0, 200))};
+    }
+    all.used_bytes = in.size() - rest.size();
+    if (!answer_.is_complete()) return all;
     all.answers = 1;
-    if (answer_.code() / 100 == 2) {
-      all.records = records_in(answer_.body());
+    if (answer_.status() / 100 == 2) {
+      all.records = records_in(body_);
     } else {
       all.refusals = 1;
-      all.refusal = answer_.body();
+      all.refusal = body_;
     }
     return all;
   }
@@ -68,7 +76,8 @@ protected:
   virtual std::uint64_t records_in(std::string_view body) = 0;
 
 private:
-  http_answer answer_;
+  net::response_reader answer_;
+  std::string body_;
 };
 
 class cairn_append : public http_wire {

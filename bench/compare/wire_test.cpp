@@ -2,8 +2,6 @@
 
 #include "bench/compare/wire.hpp"
 
-#include "bench/compare/http_answer.hpp"
-
 #include <doctest/doctest.h>
 #include <vector>
 
@@ -40,25 +38,29 @@ heard feed(wire& talk, std::string_view bytes, std::size_t step, std::string& ou
   return all;
 }
 
+// Refusals, because their bodies are passed on.
 constexpr std::string_view k_two_answers =
-    "HTTP/1.1 201 Created\r\nContent-Length: 5\r\n\r\nabcde"
-    "HTTP/1.1 200 OK\r\ntransfer-ENCODING: chunked\r\n\r\n3\r\nabc\r\nA\r\n0123456789\r\n0\r\n\r\n";
+    "HTTP/1.1 409 Conflict\r\nContent-Length: 5\r\n\r\nabcde"
+    "HTTP/1.1 410 Gone\r\ntransfer-ENCODING: "
+    "chunked\r\n\r\n3\r\nabc\r\nA\r\n0123456789\r\n0\r\n\r\n";
 
 }  // namespace
 
 TEST_CASE("an HTTP response is parsed wherever its bytes are split") {
   for (std::size_t step = 1; step <= k_two_answers.size(); ++step) {
-    http_answer answer;
+    shared_state shared;
+    auto talk = make_http_wire(plan_of(peer_kind::cairn, work_kind::append), shared, 0, 1);
+    std::string out;
     std::string in;
     std::vector<std::string> bodies;
     for (std::size_t at = 0; at < k_two_answers.size(); at += step) {
       in += k_two_answers.substr(at, step);
       for (bool more = true; more;) {
-        auto used = answer.take(in);
-        REQUIRE(used.ok());
-        in.erase(0, *used);
-        if (answer.complete() && *used > 0) bodies.emplace_back(answer.body());
-        more = *used > 0 && !in.empty();
+        const auto got = talk->hear(in, out);
+        REQUIRE(got.ok());
+        in.erase(0, got->used_bytes);
+        if (got->answers > 0) bodies.emplace_back(got->refusal);
+        more = got->used_bytes > 0 && !in.empty();
       }
     }
     CAPTURE(step);
@@ -69,8 +71,10 @@ TEST_CASE("an HTTP response is parsed wherever its bytes are split") {
 }
 
 TEST_CASE("an invalid HTTP response is an error that quotes it") {
-  http_answer answer;
-  const auto used = answer.take("SSH-2.0-x\r\n\r\n");
+  shared_state shared;
+  auto talk = make_http_wire(plan_of(peer_kind::cairn, work_kind::append), shared, 0, 1);
+  std::string out;
+  const auto used = talk->hear("SSH-2.0-x\r\n\r\n", out);
   REQUIRE(!used.ok());
   CHECK(used.error().detail.find("SSH-2.0") != std::string::npos);
 }

@@ -166,10 +166,10 @@ bool client_access::renew(const client_credentials& credentials) {
   return (tls_ && versions_of(credentials) != tls_versions_ && load_tls(credentials)) || new_token;
 }
 
-std::string client_access::fields_for(const server_address& server) const {
-  auto fields = fmt::format("Host: {}\r\n", server.authority());
-  if (!token_.empty()) fields += fmt::format("Authorization: Bearer {}\r\n", token_);
-  if (!cluster_id.empty()) fields += fmt::format("Cairn-Cluster: {}\r\n", url_escaped(cluster_id));
+field_list client_access::fields_for(const server_address& server) const {
+  field_list fields{{"Host", server.authority()}};
+  if (!token_.empty()) fields.emplace_back("Authorization", "Bearer " + token_);
+  if (!cluster_id.empty()) fields.emplace_back("Cairn-Cluster", url_escaped(cluster_id));
   return fields;
 }
 

@@ -13,6 +13,9 @@ struct ssl_ctx_st;
 
 namespace cairn::net {
 
+/// Names and values of HTTP fields.
+using field_list = std::vector<std::pair<std::string, std::string>>;
+
 [[nodiscard]] inline bool is_interrupted(const client_options& options) {
   return options.interrupted != nullptr && options.interrupted->load();
 }
@@ -28,8 +31,8 @@ public:
   /// certificate.
   bool renew(const client_credentials& credentials);
 
-  /// The header lines that every request needs: Host, Authorization and Cairn-Cluster.
-  [[nodiscard]] std::string fields_for(const server_address& server) const;
+  /// The fields that every request needs: Host, Authorization and Cairn-Cluster.
+  [[nodiscard]] field_list fields_for(const server_address& server) const;
 
   std::string cluster_id;  ///< if set, nodes of other clusters refuse the requests
 

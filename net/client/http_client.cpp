@@ -5,6 +5,8 @@
 #include "storage/base/units.hpp"
 
 #include <algorithm>
+#include <boost/beast/core/buffers_to_string.hpp>
+#include <boost/beast/http/message.hpp>
 #include <cstring>
 #include <fmt/format.h>
 #include <poll.h>
@@ -19,18 +21,25 @@ constexpr std::size_t k_read_bytes = 64 * k_kib_bytes;
 constexpr milliseconds k_interrupt_poll{100};
 constexpr std::uint64_t k_wait_s_max = 24 * 60 * 60;
 
-std::string head_of(const http_request& request, std::string_view common_fields) {
-  std::string head = fmt::format("{} {} HTTP/1.1\r\n{}User-Agent: cairn\r\n", request.method,
-                                 request.target, common_fields);
-  for (const auto& [name, value] : request.fields) {
-    fmt::format_to(std::back_inserter(head), "{}: {}\r\n", name, value);
-  }
+// nullopt: a field has more than the 64 KiB that Beast can hold.
+std::optional<std::string> head_of(const http_request& request, field_list fields) {
+  namespace http = boost::beast::http;
+  fields.emplace_back("User-Agent", "cairn");
+  fields.insert(fields.end(), request.fields.begin(), request.fields.end());
   if (!request.content_type.empty()) {
-    fmt::format_to(std::back_inserter(head), "Content-Type: {}\r\nContent-Length: {}\r\n",
-                   request.content_type, request.body.size());
+    fields.emplace_back("Content-Type", request.content_type);
+    fields.emplace_back("Content-Length", std::to_string(request.body.size()));
   }
-  head += "\r\n";
-  return head;
+  http::request_header<> head;
+  head.method_string(request.method);
+  head.target(request.target);
+  for (const auto& [name, value] : fields) {
+    boost::system::error_code too_large;
+    head.insert(http::string_to_field(name), name, value, too_large);
+    if (too_large) return std::nullopt;
+  }
+  const http::fields::writer writer(head, head.version(), head.method());
+  return boost::beast::buffers_to_string(writer.get());
 }
 
 // Splits a stream of bytes into lines for a handler.
@@ -203,9 +212,15 @@ result<http_answer> http_client::receive(const http_request& request) {
 
 result<http_answer> http_client::exchange(const http_request& request) {
   auto first = head_of(request, access_.fields_for(server_));
+  if (!first) {  // a node would refuse it, so it must not look like a lost connection
+    http_answer refusal;
+    refusal.status = 431;
+    refusal.body = R"({"code":"headers-too-large","detail":"a header has more than 64 KiB"})";
+    return refusal;
+  }
   // A small request travels in one packet, and a large body is not copied.
   const auto start = request.body.substr(0, k_read_bytes);
-  auto sent = send(first += start);
+  auto sent = send(*first += start);
   if (sent) sent = send(request.body.substr(start.size()));
   if (!sent) return close_after(sent.error());
   auto answer = receive(request);

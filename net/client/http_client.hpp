@@ -17,7 +17,7 @@ using line_handler = std::function<bool(std::string_view)>;
 struct http_request {
   std::string_view method = "GET";
   std::string target{};
-  std::vector<std::pair<std::string, std::string>> fields{};
+  field_list fields{};
   std::string_view content_type{};  ///< empty: no body
   std::string_view body{};
   std::chrono::milliseconds silence{0};  ///< how long the node may wait before it answers

@@ -1,7 +1,5 @@
 #include "net/http/field_line.hpp"
 
-#include "storage/base/text.hpp"
-
 #include <algorithm>
 #include <array>
 
@@ -20,11 +18,11 @@ constexpr std::array<bool, 256> k_token_chars = [] {
   return table;
 }();
 
-}  // namespace
-
 bool is_token_char(char c) {
   return k_token_chars[static_cast<unsigned char>(c)];
 }
+
+}  // namespace
 
 bool is_token(std::string_view text) {
   return !text.empty() && std::all_of(text.begin(), text.end(), is_token_char);
@@ -41,12 +39,6 @@ std::string_view take_until(std::string_view& rest, std::string_view separator) 
   const auto part = rest.substr(0, rest.find(separator));
   rest.remove_prefix(std::min(part.size() + separator.size(), rest.size()));
   return part;
-}
-
-std::optional<header_field> parse_field_line(std::string_view line) {
-  const auto colon = line.find(':');
-  if (colon == std::string_view::npos || !is_token(line.substr(0, colon))) return std::nullopt;
-  return header_field{line.substr(0, colon), trimmed(line.substr(colon + 1))};
 }
 
 }  // namespace cairn::net

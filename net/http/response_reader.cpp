@@ -5,122 +5,106 @@
 #include "storage/base/text.hpp"
 
 #include <algorithm>
+#include <utility>
 
 namespace cairn::net {
 
 namespace {
 
-constexpr std::size_t k_head_bytes_max = std::size_t{64} * 1024;
-constexpr std::string_view k_head_end = "\r\n\r\n";
+namespace http = boost::beast::http;
+
+constexpr std::size_t k_head_bytes_max = std::size_t{64} * 1024;  // also of a chunk's size line
+constexpr std::string_view k_bare_status = "HTTP/1.1 200";
 
 }  // namespace
 
+response_reader::response_reader() {
+  header_limit(k_head_bytes_max);
+  body_limit(boost::none);
+}
+
+void response_reader::reset() {
+  auto kept_fields = std::move(fields_);
+  kept_fields.clear();
+  *this = response_reader();
+  fields_ = std::move(kept_fields);
+}
+
 std::string_view response_reader::take(std::string_view& input) {
-  if (place_ == place::head) take_head_bytes(input);
-  if (input.empty()) return {};
-  if (place_ == place::chunked_body) {
-    const auto piece = chunks_.take(input);
-    if (chunks_.has_failed()) fail(chunks_.failure());
-    if (chunks_.is_complete()) place_ = place::complete;
-    return piece;
+  piece_ = {};
+  while (piece_.empty() && !input.empty() && !is_done() && !has_failed()) {
+    error_code ec;
+    if (line_.empty()) input.remove_prefix(feed(input.substr(0, k_head_bytes_max), ec));
+    if (!has_failed() && (ec || !line_.empty())) continue_line(input);
+    if (is_complete() && code_ / 100 == 1) reset();
   }
-  if (place_ != place::sized_body && place_ != place::endless_body) return {};
-  const auto piece =
-      input.substr(0, static_cast<std::size_t>(std::min<std::uint64_t>(left_bytes_, input.size())));
-  input.remove_prefix(piece.size());
-  if (place_ == place::endless_body) return piece;
-  left_bytes_ -= piece.size();
-  if (left_bytes_ == 0) place_ = place::complete;
-  return piece;
+  return piece_;
+}
+
+// Copies no further than to the end of a line, because the body may start there.
+void response_reader::continue_line(std::string_view& input) {
+  const auto allowed = input.substr(0, k_head_bytes_max - line_.size());
+  const auto more = allowed.substr(0, std::min(allowed.find('\n'), allowed.size()) + 1);
+  line_ += more;
+  input.remove_prefix(more.size());
+  if (more.ends_with('\n')) {
+    // Some servers omit the space before an empty reason, and Beast needs it.
+    if (code_ == 0 && line_.size() == k_bare_status.size() + 2) {
+      line_.insert(k_bare_status.size(), " ");
+    }
+    error_code ec;
+    line_.erase(0, feed(line_, ec));
+  }
+  if (line_.size() == k_head_bytes_max) failure_ = "a line is too long";
+}
+
+std::size_t response_reader::feed(std::string_view bytes, error_code& ec) {
+  const std::size_t used = put(boost::asio::const_buffer(bytes.data(), bytes.size()), ec);
+  const bool may_lack_space = ec == http::error::bad_status && line_.empty();
+  if (ec && ec != http::error::need_more && !may_lack_space) failure_ = ec.message();
+  return used;
 }
 
 void response_reader::end_of_input() {
-  if (place_ == place::endless_body) {
-    place_ = place::complete;
-  } else if (place_ != place::complete && place_ != place::failed) {
-    fail("the connection closed before the end of the response");
-  }
+  if (is_done() || has_failed()) return;
+  error_code ec = http::error::partial_message;
+  if (is_header_done()) put_eof(ec);
+  if (ec) failure_ = "the connection closed before the end of the response";
 }
 
 std::optional<std::string_view> response_reader::field(std::string_view name) const {
-  const auto found = std::find_if(fields_.begin(), fields_.end(),
-                                  [&](const header_field& one) { return iequals(one.name, name); });
-  if (found == fields_.end()) return std::nullopt;
-  return found->value;
-}
-
-void response_reader::take_head_bytes(std::string_view& input) {
-  // 1xx responses are followed by the final one.
-  while (place_ == place::head && !input.empty()) {
-    const auto known = head_.size();
-    head_ += input.substr(0, k_head_bytes_max - known);
-    const auto end = head_.find(k_head_end, known < 3 ? 0 : known - 3);
-    if (end == std::string::npos) {
-      input.remove_prefix(head_.size() - known);
-      if (head_.size() == k_head_bytes_max) fail("response head too large");
-      return;
-    }
-    head_.resize(end + k_head_end.size());
-    input.remove_prefix(head_.size() - known);
-    read_head();
+  for (std::string_view rest = fields_; !rest.empty();) {
+    auto line = take_until(rest, "\n");
+    if (iequals(take_until(line, ":"), name)) return line;
   }
+  return std::nullopt;
 }
 
-void response_reader::read_head() {
-  fields_.clear();
-  std::string_view rest(head_.data(), head_.size() - 2);
+void response_reader::on_response_impl(int code, text, int, error_code& ec) {
+  if (code < 100) ec = http::error::bad_value;
+  code_ = static_cast<unsigned>(code);
+}
 
-  if (!read_status_line(take_until(rest, "\r\n"))) return fail("expected HTTP/1.1");
-  while (!rest.empty()) {
-    const auto next = parse_field_line(take_until(rest, "\r\n"));
-    if (!next) return fail("malformed header line");
-    const bool is_length =
-        iequals(next->name, "Content-Length") || iequals(next->name, "Transfer-Encoding");
-    if (is_length && field(next->name)) return fail("duplicate length");
-    fields_.push_back(*next);
+void response_reader::on_field_impl(http::field known, text name, text value, error_code& ec) {
+  if (is_header_done()) return;  // trailers are ignored
+  // Beast accepts equal lengths, and codings that we cannot decode.
+  if (known == http::field::content_length) {
+    if (has_framing_ || !parse_exact_u64(value)) ec = http::error::bad_content_length;
+    has_framing_ = true;
+  } else if (known == http::field::transfer_encoding) {
+    if (has_framing_ || !cairn::iequals(value, "chunked")) ec = http::error::bad_transfer_encoding;
+    has_framing_ = true;
   }
-  if (status_ / 100 != 1) return choose_body();
-  head_.clear();
+  fields_.append(name).append(1, ':').append(value).append(1, '\n');
 }
 
-bool response_reader::read_status_line(std::string_view line) {
-  // HTTP/1.1 200 OK: the reason may be empty, and some servers also omit the space before it.
-  if (!line.starts_with("HTTP/1.") || line.size() < 12 || line[8] != ' ') return false;
-  if (line.size() > 12 && line[12] != ' ') return false;
-  const auto status = parse_exact_u64(line.substr(9, 3));
-  if (!status || *status < 100) return false;
-  status_ = static_cast<unsigned>(*status);
-  keeps_alive_ = line[7] != '0';
-  return true;
+std::size_t response_reader::on_body_impl(text piece, error_code&) {
+  piece_ = piece;
+  return piece.size();
 }
 
-void response_reader::choose_body() {
-  if (const auto connection = field("Connection")) {
-    keeps_alive_ =
-        keeps_alive_ ? !iequals(*connection, "close") : iequals(*connection, "keep-alive");
-  }
-  const auto length = field("Content-Length");
-  const auto coding = field("Transfer-Encoding");
-  if (status_ == 204 || status_ == 304) {
-    place_ = place::complete;
-  } else if (coding) {
-    if (length || !iequals(*coding, "chunked")) return fail("ambiguous length");
-    place_ = place::chunked_body;
-  } else if (length) {
-    const auto bytes = parse_exact_u64(*length);
-    if (!bytes) return fail("invalid Content-Length");
-    left_bytes_ = *bytes;
-    place_ = left_bytes_ == 0 ? place::complete : place::sized_body;
-  } else {
-    left_bytes_ = std::numeric_limits<std::uint64_t>::max();
-    keeps_alive_ = false;
-    place_ = place::endless_body;
-  }
-}
-
-void response_reader::fail(std::string_view why) {
-  failure_ = why;
-  place_ = place::failed;
+std::size_t response_reader::on_chunk_body_impl(std::uint64_t, text piece, error_code& ec) {
+  return on_body_impl(piece, ec);
 }
 
 }  // namespace cairn::net

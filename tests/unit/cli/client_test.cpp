@@ -78,6 +78,18 @@ TEST_CASE("servers: a list of URLs, with or without scheme and port") {
   }
 }
 
+TEST_CASE("client: a header too large to be written is a refusal, not a lost connection") {
+  fake_node node;
+  const std::string key(70'000, 'k');
+  auto call = call_for("1\n");
+  call.idempotency_key = key;
+  const auto client = client_of(node.url());
+  const auto refused = client->append(call);
+  REQUIRE_FALSE(refused.ok());
+  CHECK(testing::mentions(refused.error().detail, {"431", "headers-too-large"}));
+  CHECK(client->append(call_for("1\n")).ok());
+}
+
 TEST_CASE("client: from one address, appends find the leader and follow an election") {
   fake_cluster cluster;
   cluster.elect(1, 1);

@@ -151,11 +151,34 @@ TEST_CASE("answers: packets may end at any byte") {
            row{"HTTP/1.0 200 OK\r\n\r\nuntil the end", "200 close  until the end|"},
            row{"HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\nab", "failed"},
            row{"HTTP/1.1 200 OK\r\nContent-Length: 3\r\nContent-Length: 3\r\n\r\nabc", "failed"},
+           row{"HTTP/1.1 200\r\nContent-Length: 1\r\n\r\na", "200 keep  a|"},
+           row{"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n0\r\nConnection: close\r\n"
+               "Content-Type: a/b\r\n\r\n",
+               "200 keep  |"},
+           row{"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n1\r\na\r\n0\r\n", "failed"},
+           row{"HTTP/1.1 200 OK\r\nTransfer-Encoding: gzip\r\n\r\nabc", "failed"},
+           row{"HTTP/1.1 200 OK\r\nContent-Length: 1, 1\r\n\r\na", "failed"},
+           row{"HTTP/1.1 099 Odd\r\n\r\n", "failed"},
+           row{"HTTP/1.1 100 Continue\r\n\r\n", "failed"},
            row{"HTTP/2 200 OK\r\n\r\n", "failed"},
            row{"HTTP/1.1 200 OK\r\nno colon\r\n\r\n", "failed"},
        }) {
     CHECK_MESSAGE(outcome(read_answer({test.bytes})) == test.meaning, test.bytes);
     check_all_cuts(test.bytes, read_answer);
+  }
+}
+
+TEST_CASE("answers: a line without an end fails before the connection closes") {
+  const std::string endless(70'000, 'x');
+  for (std::string_view start : {"HTTP/1.1 200 ", "HTTP/1.1 200 OK\r\nA: ",
+                                 "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n1;",
+                                 "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n0\r\nA: "}) {
+    response_reader reader;
+    std::string_view rest = endless;
+    CHECK(reader.take(start).empty());
+    CHECK_FALSE(reader.has_failed());
+    CHECK(reader.take(rest).empty());
+    CHECK(reader.has_failed());
   }
 }
 
