@@ -27,7 +27,7 @@ struct cluster_options {
 
 /// "12,345", or "-" if missing.
 std::string number(const json::object& object, json::string_view name) {
-  const auto found = number_in(object, name);
+  const auto found = net::number_of(object, name);
   return found ? count_text(*found) : "-";
 }
 

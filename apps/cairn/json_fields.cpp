@@ -20,26 +20,14 @@ std::optional<boost::json::object> parse_response(const std::string& text) {
 }
 
 std::string text_in(const boost::json::object& object, boost::json::string_view name) {
-  const auto* value = object.if_contains(name);
-  if (value == nullptr || !value->is_string() || value->as_string().empty()) return "-";
-  return std::string(value->as_string().data(), value->as_string().size());
-}
-
-std::optional<std::uint64_t> number_in(const boost::json::object& object,
-                                       boost::json::string_view name) {
-  const auto* value = object.if_contains(name);
-  if (value == nullptr) return std::nullopt;
-  boost::system::error_code failure;
-  const auto found = value->to_number<std::uint64_t>(failure);
-  return failure ? std::nullopt : std::optional(found);
+  const auto text = net::text_of(object, name);
+  return text.empty() ? "-" : text;
 }
 
 std::vector<boost::json::object> objects_in(const boost::json::object& object,
                                             boost::json::string_view name) {
   std::vector<boost::json::object> found;
-  const auto* value = object.if_contains(name);
-  if (value == nullptr || !value->is_array()) return found;
-  for (const auto& one : value->as_array()) {
+  for (const auto& one : net::array_of(object, name)) {
     if (one.is_object()) found.push_back(one.as_object());
   }
   return found;

@@ -1,8 +1,9 @@
 #pragma once
 // Reads members of JSON objects from nodes, for commands that print them.
 
+#include "net/client/answers.hpp"
+
 #include <boost/json/value.hpp>
-#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -17,9 +18,6 @@ namespace cairn::cli {
 
 /// The text of a member; "-" if it is missing, empty or not a string.
 [[nodiscard]] std::string text_in(const boost::json::object& object, boost::json::string_view name);
-/// nullopt if the member is missing or not an integer.
-[[nodiscard]] std::optional<std::uint64_t> number_in(const boost::json::object& object,
-                                                     boost::json::string_view name);
 /// The objects in an array; none if the member is missing or not an array.
 [[nodiscard]] std::vector<boost::json::object> objects_in(const boost::json::object& object,
                                                           boost::json::string_view name);

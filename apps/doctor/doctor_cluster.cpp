@@ -18,9 +18,9 @@ namespace {
 
 namespace json = boost::json;
 using backup::wall_clock_ms;
-using cli::number_in;
 using cli::objects_in;
 using cli::text_in;
+using net::number_of;
 
 constexpr std::chrono::milliseconds k_member_timeout{5'000};
 /// A larger spread does not harm the log, but it shows that NTP is not working, and tokens expire
@@ -99,13 +99,13 @@ void check_members(const json::object& cluster, const std::vector<json::object>&
   std::size_t voters = 0;
   // Release 0.1 does not report it.
   const auto active =
-      number_in(cluster, "cluster_version").value_or(proto::k_cluster_version_first);
+      number_of(cluster, "cluster_version").value_or(proto::k_cluster_version_first);
   bool held = active < proto::k_cluster_version_max;
   for (const auto& one : members) {
     const auto version = text_in(one, "version");
     by_version[version == "-" ? "unknown" : version].push_back(text_in(one, "id"));
     if (text_in(one, "role") == "voter") ++voters;
-    held = held || number_in(one, "max_cluster_version") > active;
+    held = held || number_of(one, "max_cluster_version") > active;
   }
   std::vector<std::string> groups;
   for (const auto& [version, nodes] : by_version)
@@ -352,7 +352,7 @@ status check_cluster(net::log_client& client, const net::client_options& options
   if (no_leader != into.end()) {
     if (!no_leader->advice.empty()) no_leader->advice += ' ';
     no_leader->advice += "If a majority is lost permanently, see 'cairnd recover --help'.";
-  } else if (number_in(*cluster, "cluster_version") > proto::k_cluster_version_first) {
+  } else if (number_of(*cluster, "cluster_version") > proto::k_cluster_version_first) {
     check_restores(client, into);
   }
   check_links(facts, into);
