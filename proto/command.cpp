@@ -1,6 +1,7 @@
 #include "proto/command.hpp"
 
 #include "proto/record_codec.hpp"
+#include "storage/base/check.hpp"
 #include "storage/base/varint.hpp"
 
 #include <algorithm>
@@ -18,21 +19,56 @@ constexpr unsigned k_has_producer = 16;
 constexpr unsigned k_has_durable = 32;
 constexpr unsigned k_flags_end = 64;
 
-bool has_body(const command& c) {
-  return c.kind == command_kind::append || c.kind == command_kind::restore;
+constexpr std::uint64_t k_append_kind = operation(op::append{}).index();
+constexpr std::uint64_t k_restore_kind = operation(op::restore{}).index();
+
+/// On disk, all kinds without a body have these fields. A kind ignores those that it does not use,
+/// and they are not always empty.
+struct arguments {
+  std::string_view cursor{};
+  std::uint64_t number = 0;
+  settings_change settings{};
+};
+
+arguments arguments_of(const command& c) {
+  if (const auto* o = c.as<op::create>()) return {{}, o->node_record_bytes, o->settings};
+  if (const auto* o = c.as<op::configure>()) return {.settings = o->settings};
+  if (const auto* o = c.as<op::expire>()) return {.number = o->time_ms};
+  if (const auto* o = c.as<op::trim>()) return {.number = o->before_offset};
+  if (const auto* o = c.as<op::set_cursor>()) return {.cursor = o->name, .number = o->offset};
+  if (const auto* o = c.as<op::remove_cursor>()) return {.cursor = o->name};
+  if (const auto* o = c.as<op::set_defaults>()) return {.settings = o->settings};
+  if (const auto* o = c.as<op::set_streams_max>()) return {.number = o->streams_max};
+  return {};
+}
+
+operation operation_of(std::uint64_t kind, const arguments& a) {
+  const operation candidates[] = {op::create{a.settings, a.number},
+                                  op::configure{a.settings},
+                                  op::remove{},
+                                  op::expire{a.number},
+                                  op::trim{a.number},
+                                  op::set_cursor{a.cursor, a.number},
+                                  op::remove_cursor{a.cursor},
+                                  op::set_defaults{a.settings},
+                                  op::set_streams_max{a.number},
+                                  op::renew{}};
+  const auto* const found = std::ranges::find(candidates, kind, &operation::index);
+  CAIRN_CHECK(found != std::end(candidates), "commands of kind {} have no arguments", kind);
+  return *found;
 }
 
 std::uint64_t body_hash_of(std::span<const command> parts) {
   if (std::ranges::any_of(parts, &command::stripped)) return parts.front().body_hash;
   std::uint64_t hash = 0;
   for (const command& part : parts)
-    hash = checksum64(part.records, checksum64(as_byte_span(part.stream), hash));
+    hash = checksum64(part.body().records, checksum64(as_byte_span(part.stream), hash));
   return hash;
 }
 
 void put_command(std::string& to, const command& c, bool more, std::uint64_t body_hash) {
   const bool producer = c.identity && c.identity->producer;
-  put_numbers(to, c.kind,
+  put_numbers(to, c.what.index(),
               (more ? k_has_more : 0) | (c.may_create ? k_may_create : 0) |
                   (c.expected ? k_has_expected : 0) | (c.identity ? k_has_identity : 0) |
                   (producer ? k_has_producer : 0) | (c.durable ? k_has_durable : 0));
@@ -44,10 +80,12 @@ void put_command(std::string& to, const command& c, bool more, std::uint64_t bod
     if (producer) put_numbers(to, c.identity->epoch, c.identity->seq);
   }
   if (c.durable) put_durable_write(to, *c.durable);
-  if (has_body(c)) return put_numbers(to, c.record_count, c.records.size());
-  put_text(to, c.cursor);
-  put_numbers(to, c.number);
-  for (const auto& value : c.settings)
+  if (c.is<op::append>() || c.is<op::restore>())
+    return put_numbers(to, c.body().count, c.body().records.size());
+  const arguments given = arguments_of(c);
+  put_text(to, given.cursor);
+  put_numbers(to, given.number);
+  for (const auto& value : given.settings)
     put_numbers(to, value ? *value + 1 : 0);
 }
 
@@ -56,8 +94,7 @@ bool take_command(varint_reader& from, command& c, bool& more) {
   varint_reader header(from.text());
   const std::uint64_t kind = header.number();
   const std::uint64_t flags = header.number();
-  if (kind > static_cast<unsigned>(command_kind::restore) || flags >= k_flags_end) return false;
-  c.kind = static_cast<command_kind>(kind);
+  if (kind >= std::variant_size_v<operation> || flags >= k_flags_end) return false;
   more = (flags & k_has_more) != 0;
   c.may_create = (flags & k_may_create) != 0;
   c.stream = header.text();
@@ -69,23 +106,28 @@ bool take_command(varint_reader& from, command& c, bool& more) {
     if (std::max(c.identity->epoch, c.identity->seq) >= k_sequence_limit) return false;
   }
   if ((flags & k_has_durable) != 0) c.durable = take_durable_write(header);
-  if (has_body(c)) {
-    header.numbers(c.record_count);
-    c.records = as_byte_span(from.bytes(header.number()));
-    if (!c.records.empty() && (c.record_count == 0 || c.record_count > c.records.size()))
-      return false;
+  if (kind == k_append_kind || kind == k_restore_kind) {
+    const auto count = static_cast<std::uint32_t>(header.number());
+    const byte_span body = as_byte_span(from.bytes(header.number()));
+    if (!body.empty() && (count == 0 || count > body.size())) return false;
+    c.what = op::append{body, count};
+    if (kind == k_restore_kind) c.what = op::restore{body, count};
   } else {
-    c.cursor = header.text();
-    c.number = header.number();
-    for (auto& value : c.settings) {
+    arguments given{header.text(), header.number()};
+    for (auto& value : given.settings) {
       if (const std::uint64_t number = header.number(); number != 0) value = number - 1;
       if (value > k_setting_max) return false;
     }
+    c.what = operation_of(kind, given);
   }
   return from.ok() && header.ok() && header.empty();
 }
 
 }  // namespace
+
+settings_change command::settings() const {
+  return arguments_of(*this).settings;
+}
 
 void put_durable_write(std::string& to, const durable_write& write) {
   put_numbers(to, write.creates, write.closes, write.forks_at_end);
@@ -125,7 +167,7 @@ append_item encode_write(std::span<const command> parts) {
   constexpr std::size_t k_header_bytes = 80;  // enough for an append, without its stream's name
   std::size_t size = 0;
   for (const command& part : parts)
-    size += k_header_bytes + part.stream.size() + part.records.size();
+    size += k_header_bytes + part.stream.size() + part.body().records.size();
   std::string bytes;
   bytes.reserve(size);
   append_item item;
@@ -135,7 +177,7 @@ append_item encode_write(std::span<const command> parts) {
     put_command(header, part, &part != &parts.back(), part.identity ? body_hash_of(parts) : 0);
     put_numbers(bytes, k_command_tag);
     put_text(bytes, header);
-    bytes += as_text(part.records);
+    bytes += as_text(part.body().records);
     item.record_count += part.positions();
   }
   item.payload = shared_bytes::from(std::move(bytes));
@@ -148,8 +190,7 @@ bool next_write(byte_span& rest, std::vector<command>& parts) {
   for (bool more = true; more;) {
     if (parts.size() == k_parts_max || !take_command(from, parts.emplace_back(), more))
       return false;
-    if ((more || parts.size() > 1) &&
-        (parts.back().kind != command_kind::append || parts.back().durable))
+    if ((more || parts.size() > 1) && (!parts.back().is<op::append>() || parts.back().durable))
       return false;
   }
   rest = as_byte_span(from.rest());

@@ -11,6 +11,7 @@
 
 #include <optional>
 #include <span>
+#include <variant>
 #include <vector>
 
 namespace cairn::proto {
@@ -35,21 +36,53 @@ struct append_identity {
 [[nodiscard]] append_identity identity_of_producer(std::string_view id, std::uint64_t epoch,
                                                    std::uint64_t seq);
 
-/// The numbers are those on disk.
-enum class command_kind : std::uint8_t {
-  append = 0,     ///< `records`, if the next offset is `expected`
-  create = 1,     ///< `number` is the record limit of the receiving node
-  configure = 2,  ///< changes `settings`
-  remove = 3,
-  expire = 4,      ///< removes the stream if its `expire_ms` had passed at the time `number`
-  trim = 5,        ///< below the offset `number`
-  set_cursor = 6,  ///< `cursor` to `number`, if it is at `expected`
-  remove_cursor = 7,
-  set_defaults = 8,     ///< `settings` for new streams with the prefix `stream`
-  set_streams_max = 9,  ///< to `number`
-  renew = 10,           ///< the stream was read: its TTL starts again
-  restore = 11,         ///< `records` is a page of a backup, and `record_count` its positions
+/// What a command does.
+namespace op {
+struct append {
+  byte_span records{};  ///< cairn.v1.RecordBatch
+  std::uint32_t count = 0;
 };
+struct create {
+  settings_change settings{};
+  std::uint64_t node_record_bytes = 0;  ///< the record limit of the node that took the request
+};
+struct configure {
+  settings_change settings{};
+};
+struct remove {};
+/// Removes the stream if it had expired at this time.
+struct expire {
+  std::uint64_t time_ms = 0;
+};
+struct trim {
+  std::uint64_t before_offset = 0;
+};
+struct set_cursor {
+  std::string_view name{};
+  std::uint64_t offset = 0;
+};
+struct remove_cursor {
+  std::string_view name{};
+};
+/// For new streams whose name starts with `command::stream`.
+struct set_defaults {
+  settings_change settings{};
+};
+struct set_streams_max {
+  std::uint64_t streams_max = 0;
+};
+/// The stream was read: its TTL starts again.
+struct renew {};
+struct restore {
+  byte_span page{};  ///< proto/backup_page.hpp
+  std::uint32_t positions = 0;
+};
+}  // namespace op
+
+/// The index is the kind's number on disk.
+using operation = std::variant<op::append, op::create, op::configure, op::remove, op::expire,
+                               op::trim, op::set_cursor, op::remove_cursor, op::set_defaults,
+                               op::set_streams_max, op::renew, op::restore>;
 
 /// What a request of the Durable Streams protocol adds to its command.
 struct durable_write {
@@ -68,25 +101,40 @@ void put_durable_write(std::string& to, const durable_write& write);
 /// Fails the reader if the bytes are malformed. The result points into them.
 [[nodiscard]] durable_write take_durable_write(varint_reader& from);
 
-/// Does not own its strings and bytes.
+/// An operation, and the fields that the header of every kind can carry. Does not own its strings
+/// and bytes.
 struct command {
-  command_kind kind = command_kind::append;
   std::string_view stream{};
-  byte_span records{};  ///< cairn.v1.RecordBatch
-  std::uint32_t record_count = 0;
-  std::optional<record_offset> expected{};
+  operation what{};
+  std::optional<record_offset> expected{};    ///< the stream's next offset, or the cursor's offset
   std::optional<append_identity> identity{};  ///< only in the first command of a write
   std::uint64_t body_hash = 0;                ///< of the whole write; set by encode_write()
   bool may_create = true;                     ///< an append creates a missing stream
-  std::string_view cursor{};
-  std::uint64_t number = 0;
-  settings_change settings{};
-  std::optional<durable_write> durable{};  ///< only in a write of one command
+  std::optional<durable_write> durable{};     ///< only in a write of one command
 
+  template <class Op>
+  [[nodiscard]] bool is() const {
+    return std::holds_alternative<Op>(what);
+  }
+  /// Null: it is of another kind.
+  template <class Op>
+  [[nodiscard]] const Op* as() const {
+    return std::get_if<Op>(&what);
+  }
+  /// What follows the header: the records of an append, the page of a restore, or nothing.
+  [[nodiscard]] op::append body() const {
+    if (const auto* append = as<op::append>()) return *append;
+    const auto* restore = as<op::restore>();
+    return restore != nullptr ? op::append{restore->page, restore->positions} : op::append{};
+  }
+  /// The settings that it names; none for a kind without settings.
+  [[nodiscard]] settings_change settings() const;
   /// The leader expected a refusal or a duplicate, and left the records out.
-  [[nodiscard]] bool stripped() const { return record_count > 0 && records.empty(); }
+  [[nodiscard]] bool stripped() const { return body().count > 0 && body().records.empty(); }
   /// How many positions it takes in the log.
-  [[nodiscard]] std::uint32_t positions() const { return records.empty() ? 1 : record_count; }
+  [[nodiscard]] std::uint32_t positions() const {
+    return body().records.empty() ? 1 : body().count;
+  }
 };
 
 /// Encodes a write: one command, or up to k_parts_max appends to different streams that are applied

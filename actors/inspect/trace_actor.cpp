@@ -23,8 +23,8 @@ shared_bytes record_of(std::uint64_t id) {
   proto::batch_encoder encoder;
   encoder.append(as_byte_span(value), proto::value_kind::json);
   const shared_bytes records = encoder.finish().payload;
-  const proto::command append{
-      .stream = proto::k_trace_stream, .records = records.span(), .record_count = 1};
+  const proto::command append{.stream = proto::k_trace_stream,
+                              .what = proto::op::append{records.span(), 1}};
   return proto::encode_write({&append, 1}).payload;
 }
 

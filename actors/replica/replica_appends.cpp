@@ -44,10 +44,10 @@ void replica::wait(waiting_item item) {
     positions += part.positions();
   if (!whole || positions != item.item.record_count)
     return refuse(item, errc::invalid_argument, "malformed append");
-  using kind = proto::command_kind;
-  const kind what = write_[0].kind;
+  namespace op = proto::op;
+  const proto::command& c = write_[0];
   item.frees_space =
-      what == kind::remove || what == kind::trim || what == kind::expire || what == kind::configure;
+      c.is<op::remove>() || c.is<op::trim>() || c.is<op::expire>() || c.is<op::configure>();
   waiting_.push_back(std::move(item));
 }
 
@@ -194,11 +194,13 @@ void replica::yield_leadership() {
 append_item replica::without_futile_records(const append_item& item) {
   byte_span rest = item.payload.span();
   CAIRN_CHECK(proto::next_write(rest, write_), "a malformed append was admitted");
+  const auto* const first = write_[0].as<proto::op::append>();
+  if (first == nullptr) return item;
   const bool plain = write_.size() == 1 &&
-                     (write_[0].records.empty() || (!write_[0].identity && !write_[0].expected));
+                     (first->records.empty() || (!write_[0].identity && !write_[0].expected));
   if (plain || !streams_->is_futile(write_)) return item;
   for (proto::command& part : write_)
-    part.records = {};
+    std::get<proto::op::append>(part.what).records = {};
   return proto::encode_write(write_);
 }
 

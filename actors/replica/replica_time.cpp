@@ -80,9 +80,8 @@ void replica::watch_expiry() {
   if (now_ns < no_expiry_until_ns_) return;
   const unix_ms settled_ms = settled_time();
   for (const std::string& stream : streams_->take_expired(settled_ms)) {
-    const proto::command expire{.kind = proto::command_kind::expire,
-                                .stream = stream,
-                                .number = static_cast<std::uint64_t>(settled_ms)};
+    const proto::command expire{.stream = stream,
+                                .what = proto::op::expire{static_cast<std::uint64_t>(settled_ms)}};
     append_item item = proto::encode_write({&expire, 1});
     item.deadline_ns = now_.monotonic_ns + hold_ns();
     wait({{}, std::move(item)});

@@ -65,7 +65,7 @@ append_outcome identity_table::replay(const receipt& r, const proto::command& fi
         .part = static_cast<std::uint32_t>(r.position)};
   }
   return {.offset = record_offset(r.offset),
-          .count = first.record_count,
+          .count = first.body().count,
           .timestamp_ms = r.timestamp_ms,
           .term = term_id(r.term),
           .index = log_index(r.index),

@@ -7,21 +7,21 @@
 namespace cairn::actors {
 namespace {
 
-using proto::command_kind;
+namespace op = proto::op;
 
-stream_settings changed_by(const proto::command& c, stream_settings settings) {
-  for (std::size_t i = 0; i < c.settings.size(); ++i) {
-    if (c.settings[i]) settings.*k_stream_settings[i].value = *c.settings[i];
+stream_settings changed_by(const settings_change& change, stream_settings settings) {
+  for (std::size_t i = 0; i < change.size(); ++i) {
+    if (change[i]) settings.*k_stream_settings[i].value = *change[i];
   }
   return settings;
 }
 
 /// True if `create` asks for these settings. A stream without a record limit is described with the
 /// node's limit, so both count as the same.
-bool asks_for(const proto::command& create, const stream_settings& defaults,
+bool asks_for(const op::create& create, const stream_settings& defaults,
               const stream_settings& existing) {
-  stream_settings wanted = changed_by(create, defaults);
-  if (existing.max_record_bytes == 0 && wanted.max_record_bytes == create.number)
+  stream_settings wanted = changed_by(create.settings, defaults);
+  if (existing.max_record_bytes == 0 && wanted.max_record_bytes == create.node_record_bytes)
     wanted.max_record_bytes = 0;
   return wanted == existing;
 }
@@ -46,72 +46,71 @@ stream_settings stream_state::defaults_for(std::string_view name) const {
 }
 
 append_outcome stream_state::manage(const proto::command& c, const context& at) {
-  if (c.kind == command_kind::restore) return import_page(at);
-  if (c.kind == command_kind::set_streams_max) {
-    streams_max_ = c.number;
+  if (c.is<op::restore>()) return import_page(at);
+  if (const auto* limit = c.as<op::set_streams_max>()) {
+    streams_max_ = limit->streams_max;
     return {};
   }
-  if (c.kind == command_kind::set_defaults) {
+  if (const auto* defaults = c.as<op::set_defaults>()) {
     defaults_.erase(std::string(c.stream));
-    if (c.settings == settings_change{}) return {};
+    if (defaults->settings == settings_change{}) return {};
     if (defaults_.size() >= k_defaults_max)
       return {
           .code = errc::limit_reached,
           .detail = fmt::format("{} prefixes already have defaults; remove some", k_defaults_max)};
-    defaults_.emplace(c.stream, changed_by(c, {}));
+    defaults_.emplace(c.stream, changed_by(defaults->settings, {}));
     return {};
   }
-  if (c.cursor.empty() && c.kind != command_kind::renew)
+  if (!c.is<op::set_cursor>() && !c.is<op::remove_cursor>() && !c.is<op::renew>())
     at.out.changed.push_back(std::hash<std::string_view>{}(c.stream));
   if (stream* const s = lookup(c.stream)) return manage_stream(*s, c, at);
   if (c.durable) return missing_durable(c.stream);
-  if (c.kind != command_kind::create)
+  if (!c.is<op::create>())
     return {.code = errc::not_found, .detail = fmt::format("stream '{}' does not exist", c.stream)};
   if (by_id_.size() >= streams_max_) return too_many_streams();
-  create(c.stream, changed_by(c, defaults_for(c.stream)));
+  create(c.stream, changed_by(c.settings(), defaults_for(c.stream)));
   return {};
 }
 
 append_outcome stream_state::manage_stream(stream& s, const proto::command& c, const context& at) {
-  const bool removes = c.kind == command_kind::remove ||
-                       (c.kind == command_kind::configure && changed_by(c, {}).expire_ms != 0);
+  if (const auto* to = c.as<op::set_cursor>()) return set_cursor(s, *to, c.expected);
+  if (const auto* to = c.as<op::remove_cursor>()) return remove_cursor(s, to->name);
+  const bool removes =
+      c.is<op::remove>() || (c.is<op::configure>() && changed_by(c.settings(), {}).expire_ms != 0);
   if (removes && s.name == k_default_stream)
     return {.code = errc::invalid_argument,
             .detail = "the stream 'default' cannot be deleted or expire; trim it instead"};
-  switch (c.kind) {
-    case command_kind::create:
-      if (asks_for(c, defaults_for(s.name), s.settings()) || asks_for(c, {}, s.settings()))
-        return {.replayed = true};
-      return {.code = errc::already_exists,
-              .detail = fmt::format("stream '{}' already exists with other settings", s.name)};
-    case command_kind::configure:
-      if (changed_by(c, s.settings()) == s.settings()) return {};
-      configure(s, changed_by(c, s.settings()));
-      break;
-    case command_kind::renew:
-      if (s.durable) s.durable->used_ms = at.entry.timestamp_ms;
-      touch(s);
-      return {};
-    case command_kind::expire:
-      if (expiry_of(s) == 0 || static_cast<std::uint64_t>(expiry_of(s)) > c.number)
-        return {.replayed = true};
-      [[fallthrough]];
-    case command_kind::remove:
-      add_event(s, at);
-      remove(s);
-      break;
-    case command_kind::trim:
-      if (c.number > s.next_offset) return beyond_end(s, c.number);
-      // This abandons its restore, as deleting does for other streams.
-      if (s.importing && s.name == k_default_stream) remove_import_mark(s);
-      if (c.number <= floor_of(s).offset) return {.replayed = true};
-      if (!s.limited) s.limited = std::make_unique<stream::limits>();
-      s.limited->floor.offset = c.number;
-      touch(s);
-      add_event(s, at);
-      break;
-    default:
-      return change_cursor(s, c);
+  if (const auto* wanted = c.as<op::create>()) {
+    if (asks_for(*wanted, defaults_for(s.name), s.settings()) ||
+        asks_for(*wanted, {}, s.settings()))
+      return {.replayed = true};
+    return {.code = errc::already_exists,
+            .detail = fmt::format("stream '{}' already exists with other settings", s.name)};
+  }
+  if (c.is<op::renew>()) {
+    if (s.durable) s.durable->used_ms = at.entry.timestamp_ms;
+    touch(s);
+    return {};
+  }
+  if (const auto* change = c.as<op::configure>()) {
+    if (changed_by(change->settings, s.settings()) == s.settings()) return {};
+    configure(s, changed_by(change->settings, s.settings()));
+  } else if (const auto* trim = c.as<op::trim>()) {
+    if (trim->before_offset > s.next_offset) return beyond_end(s, trim->before_offset);
+    // This abandons its restore, as deleting does for other streams.
+    if (s.importing && s.name == k_default_stream) remove_import_mark(s);
+    if (trim->before_offset <= floor_of(s).offset) return {.replayed = true};
+    if (!s.limited) s.limited = std::make_unique<stream::limits>();
+    s.limited->floor.offset = trim->before_offset;
+    touch(s);
+    add_event(s, at);
+  } else {
+    const auto* const expire = c.as<op::expire>();
+    CAIRN_CHECK(expire != nullptr || removes, "no rule for commands of kind {}", c.what.index());
+    const auto due_ms = static_cast<std::uint64_t>(expiry_of(s));
+    if (expire != nullptr && (due_ms == 0 || due_ms > expire->time_ms)) return {.replayed = true};
+    add_event(s, at);
+    remove(s);
   }
   ++removals_;
   return {};
@@ -148,36 +147,38 @@ void stream_state::remove(stream& s) {
   by_id_.erase(id);
 }
 
-append_outcome stream_state::change_cursor(stream& s, const proto::command& c) {
-  cursor_map::key_type key(s.id, c.cursor);
-  auto found = cursors_.find(key);
+append_outcome stream_state::remove_cursor(stream& s, std::string_view name) {
+  const auto found = cursors_.find({s.id, std::string(name)});
+  if (found == cursors_.end())
+    return {.code = errc::not_found,
+            .detail = fmt::format("stream '{}' has no cursor '{}'", s.name, name)};
+  changed_cursors_[found->second.row] = nullptr;
+  cursors_.erase(found);
+  --s.cursor_count;
+  return {};
+}
+
+append_outcome stream_state::set_cursor(stream& s, const op::set_cursor& to,
+                                        std::optional<record_offset> expected) {
+  const auto found = cursors_.find({s.id, std::string(to.name)});
   const bool exists = found != cursors_.end();
-  if (c.kind == command_kind::remove_cursor) {
-    if (!exists)
-      return {.code = errc::not_found,
-              .detail = fmt::format("stream '{}' has no cursor '{}'", s.name, c.cursor)};
-    changed_cursors_[found->second.row] = nullptr;
-    cursors_.erase(found);
-    --s.cursor_count;
-    return {};
-  }
   const record_offset now = exists ? found->second.offset : record_offset{};
   // A consumer of a deleted stream must not move a cursor in its successor.
-  if (c.expected && (!exists || *c.expected != now)) {
+  if (expected && (!exists || *expected != now)) {
     return {.code = errc::expected_offset_missed,
-            .detail = fmt::format("expected cursor '{}' at offset {}, but it {}", c.cursor,
-                                  c.expected->value(),
+            .detail = fmt::format("expected cursor '{}' at offset {}, but it {}", to.name,
+                                  expected->value(),
                                   exists ? fmt::format("is at {}", now.value()) : "does not exist"),
             .offset = now};
   }
-  if (c.number > s.next_offset) return beyond_end(s, c.number);
+  if (to.offset > s.next_offset) return beyond_end(s, to.offset);
   if (!exists && (s.cursor_count >= k_stream_cursors_max || cursors_.size() >= k_cursors_max)) {
     return {.code = errc::limit_reached,
             .detail = fmt::format("too many cursors: the limit is {} per stream and {} in total",
                                   k_stream_cursors_max, k_cursors_max)};
   }
-  put_cursor(s, c.cursor, record_offset(c.number));
-  return {.offset = record_offset(c.number)};
+  put_cursor(s, to.name, record_offset(to.offset));
+  return {.offset = record_offset(to.offset)};
 }
 
 void stream_state::put_cursor(stream& s, std::string_view name, record_offset offset) {

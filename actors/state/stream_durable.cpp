@@ -40,9 +40,9 @@ std::string difference_from(const stream_state::stream& s, const proto::durable_
 }  // namespace
 
 std::optional<append_outcome> stream_state::check_native(const stream& s, const proto::command& c) {
-  if (c.durable || c.record_count == 0) return std::nullopt;
+  if (c.durable || c.body().count == 0) return std::nullopt;
   if (s.durable->closed) return already_closed(s);
-  proto::batch_reader reader(c.records);
+  proto::batch_reader reader(c.body().records);
   for (proto::record_view record; reader.next(record);) {
     if (!has_type(s, content_type_of(record))) return wrong_type(s, content_type_of(record));
   }
@@ -120,10 +120,10 @@ std::optional<append_outcome> stream_state::judge_durable_append() const {
     if (identities_.knows_key(c)) return missing_durable(c.stream);
   }
   if (s->durable && s->durable->closed) {
-    const bool repeats = producer ? c.identity == s->durable->closed_by : c.record_count == 0;
+    const bool repeats = producer ? c.identity == s->durable->closed_by : c.body().count == 0;
     return repeats ? append_outcome{.replayed = true} : already_closed(*s);
   }
-  if (!s->durable || (c.record_count > 0 && !has_type(*s, c.durable->content_type)))
+  if (!s->durable || (c.body().count > 0 && !has_type(*s, c.durable->content_type)))
     return wrong_type(*s, c.durable->content_type);
   if (auto known = producer ? judge_durable_producer(*s) : std::nullopt) return known;
   if (c.durable->seq.empty() || c.durable->seq > s->durable->last_seq) return std::nullopt;
@@ -160,7 +160,7 @@ append_outcome stream_state::store_durable(const context& at) {
   outcome.term = at.entry.term;
   outcome.index = at.entry.index;
   outcome.position = record_offset(at.position);
-  if (c.record_count > 0) {
+  if (c.body().count > 0) {
     store(s, c, at.position, at);
   } else {
     at.out.changed.push_back(std::hash<std::string_view>{}(s.name));

@@ -17,8 +17,9 @@ append_outcome cannot_restore(std::string_view name, std::string_view why,
 // A refusal keeps what the command has done so far: every step can be repeated.
 append_outcome stream_state::import_page(const context& at) {
   using step = proto::restore_step;
-  const auto page = proto::decode_page({nullptr, write_[0].records});
-  if (!page || page->positions() != write_[0].record_count)
+  const auto& restore = std::get<proto::op::restore>(write_[0].what);
+  const auto page = proto::decode_page({nullptr, restore.page});
+  if (!page || page->positions() != restore.positions)
     return {.code = errc::invalid_argument, .detail = "malformed restore command"};
   if (page->step == step::fill) return import_runs(*page, at);
   if (page->step == step::cluster) {

@@ -76,13 +76,12 @@ status stream_state::apply(const raft::entry& e, applied_entry& out) {
     at.bytes = rest;
     if (!proto::next_write(rest, write_)) return unreadable();
     at.bytes = at.bytes.first(at.bytes.size() - rest.size());
-    const bool appends = write_[0].kind == proto::command_kind::append;
+    const bool appends = write_[0].is<proto::op::append>();
     const std::size_t runs_before = out.runs.size();
     append_outcome& outcome =
         out.outcomes.emplace_back(appends ? append(at) : manage(write_[0], at));
     if (outcome.index == log_index{}) outcome.index = e.index;
-    const bool imported =
-        write_[0].kind == proto::command_kind::restore && out.runs.size() > runs_before;
+    const bool imported = write_[0].is<proto::op::restore>() && out.runs.size() > runs_before;
     if (!imported && (!appends || outcome.code != errc::none || outcome.replayed))
       out.void_bytes += at.bytes.size();
     for (const proto::command& part : write_)
@@ -123,10 +122,10 @@ append_outcome stream_state::append(const context& at) {
     const proto::command& part = write_[i];
     stream*& s = targets_[i];
     if (s == nullptr && i > 0) s = lookup(part.stream);  // never create a name twice
-    if (s == nullptr && part.record_count > 0) s = &create(part.stream, defaults_for(part.stream));
+    if (s == nullptr && part.body().count > 0) s = &create(part.stream, defaults_for(part.stream));
     (i == 0 ? outcome.offset : outcome.other_offsets.emplace_back()) =
         record_offset(s == nullptr ? 0 : s->next_offset);
-    if (part.record_count > 0) store(*s, part, position, at);
+    if (part.body().count > 0) store(*s, part, position, at);
     position += part.positions();
   }
   if (write_[0].identity &&
@@ -144,7 +143,7 @@ append_outcome stream_state::check_append() {
   for (std::uint32_t i = 0; i < write_.size(); ++i) {
     const proto::command& part = write_[i];
     const stream* const s = targets_[i];
-    if (s == nullptr && part.record_count > 0) {
+    if (s == nullptr && part.body().count > 0) {
       if (!part.may_create)
         return {.code = errc::not_found,
                 .detail = fmt::format("stream '{}' does not exist; create it first", part.stream),
@@ -170,8 +169,8 @@ append_outcome stream_state::check_append() {
     }
     const std::uint64_t limit =
         (s == nullptr ? defaults_for(part.stream) : s->settings()).max_record_bytes;
-    if (limit != 0 && part.records.size() > limit &&
-        proto::largest_record_bytes(part.records) > limit) {
+    if (limit != 0 && part.body().records.size() > limit &&
+        proto::largest_record_bytes(part.body().records) > limit) {
       return {.code = errc::too_large,
               .detail = fmt::format("stream '{}' accepts records of at most {} bytes", part.stream,
                                     limit),
@@ -182,7 +181,7 @@ append_outcome stream_state::check_append() {
   if (std::ranges::any_of(write_, &proto::command::stripped)) {
     return {.code = errc::unavailable, .detail = "the stream changed during the append; try again"};
   }
-  return {.count = write_[0].record_count};
+  return {.count = write_[0].body().count};
 }
 
 bool stream_state::is_futile(std::span<const proto::command> write) const {
@@ -211,19 +210,19 @@ void stream_state::store(stream& s, const proto::command& part, std::uint64_t po
                          const context& at) {
   storage::run* last = at.out.runs.empty() ? nullptr : &at.out.runs.back();
   if (last != nullptr && last->stream == s.id && last->position + last->count == position) {
-    last->count += part.record_count;
-    last->size = static_cast<std::uint64_t>(part.records.data() - at.entry.payload.data()) +
-                 part.records.size() - last->at;
+    last->count += part.body().count;
+    last->size = static_cast<std::uint64_t>(part.body().records.data() - at.entry.payload.data()) +
+                 part.body().records.size() - last->at;
   } else {
-    last = &add_run(part.records, position, at);
+    last = &add_run(part.body().records, position, at);
     last->stream = s.id;
     last->offset = s.next_offset + (planted(64) && s.next_offset % 50 == 7 ? 1 : 0);
-    last->count = part.record_count;
+    last->count = part.body().count;
     last->previous = std::exchange(s.last_position, position);
     last->bytes_before = s.total_bytes;
     at.out.changed.push_back(std::hash<std::string_view>{}(s.name));
   }
-  s.next_offset += part.record_count;
+  s.next_offset += part.body().count;
   s.total_bytes = last->bytes_before + last->size;
   s.last_append_ms = at.entry.timestamp_ms;
   watch_age(s);

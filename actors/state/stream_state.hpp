@@ -168,7 +168,9 @@ private:
   // stream_commands.cpp
   [[nodiscard]] append_outcome manage(const proto::command& c, const context& at);
   [[nodiscard]] append_outcome manage_stream(stream& s, const proto::command& c, const context& at);
-  [[nodiscard]] append_outcome change_cursor(stream& s, const proto::command& c);
+  [[nodiscard]] append_outcome set_cursor(stream& s, const proto::op::set_cursor& to,
+                                          std::optional<record_offset> expected);
+  [[nodiscard]] append_outcome remove_cursor(stream& s, std::string_view name);
   void configure(stream& s, const stream_settings& settings);
   void remove(stream& s);
   void put_cursor(stream& s, std::string_view name, record_offset offset);

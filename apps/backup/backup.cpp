@@ -317,8 +317,9 @@ void stream_trail::follow(const proto::saved_run& r) {
     to = r.offset + r.count;
     last_ms = r.time_ms;
   } else if (const auto event = event_of(r)) {
-    deleted = event->kind != proto::command_kind::trim;
-    if (!deleted) trimmed_to = event->number;
+    const auto* const trim = event->as<proto::op::trim>();
+    deleted = trim == nullptr;
+    if (!deleted) trimmed_to = trim->before_offset;
   }
 }
 

@@ -70,7 +70,7 @@ private:
     log_ms_ = std::max(log_ms_, r.time_ms);
     const auto event = event_of(r);
     if (event && r.stream == 0) {  // cluster version 1 stored no id
-      if (r.position < end_ || event->kind != proto::command_kind::trim)
+      if (r.position < end_ || !event->is<proto::op::trim>())
         plan_.doubtful[k_no_id].emplace(event->stream);
       return;
     }

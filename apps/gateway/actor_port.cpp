@@ -105,10 +105,10 @@ request_id actor_port::write(std::span<proto::command> parts, net::steady_time d
   const auto id = next_id_++;
   for (proto::command& part : parts)
     part.may_create = backend_.settings().auto_create;
-  if (parts[0].kind == proto::command_kind::create)
-    parts[0].number = backend_.settings().max_record_bytes;
+  if (auto* const create = std::get_if<proto::op::create>(&parts[0].what))
+    create->node_record_bytes = backend_.settings().max_record_bytes;
   append_item item = proto::encode_write(parts);
-  const status allowed = parts[0].kind != proto::command_kind::restore
+  const status allowed = !parts[0].is<proto::op::restore>()
                              ? status()
                              : backend_.actors().cluster_view()->require_version(
                                    proto::k_cluster_version_restore, "restoring a backup");

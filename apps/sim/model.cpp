@@ -32,7 +32,7 @@ void model::apply(const raft::entry& e) {
   for (byte_span rest = e.payload.span(); e.record_count > 0 && proto::next_write(rest, write);) {
     if (std::ranges::count(k_durable_names, write[0].stream) > 0) {
       apply_durable(write[0], position, e.timestamp_ms);
-    } else if (write[0].kind == proto::command_kind::append) {
+    } else if (write[0].is<proto::op::append>()) {
       append(write, position, e.timestamp_ms);
     } else {
       manage(write[0], e.timestamp_ms);
@@ -60,8 +60,8 @@ void model::append(const std::vector<proto::command>& write, std::uint64_t posit
   if (missed) return;
   if (who && who->producer) producers_[who->hash] = {who->epoch, who->seq};
   for (const proto::command& part : write) {
-    if (part.records.empty()) ++position;
-    for (const std::uint64_t value : decode_records(part.records)) {
+    if (part.body().records.empty()) ++position;
+    for (const std::uint64_t value : decode_records(part.body().records)) {
       stream& s = open(part.stream, time_ms);
       s.records.push_back(by_value_[value] = {std::string(part.stream), s.records.size(),
                                               position++, value, time_ms});
@@ -72,17 +72,19 @@ void model::append(const std::vector<proto::command>& write, std::uint64_t posit
 }
 
 void model::manage(const proto::command& c, unix_ms time_ms) {
-  using kind = proto::command_kind;
-  if (ids_.contains(std::string(c.stream)) == (c.kind == kind::create)) return;
+  if (ids_.contains(std::string(c.stream)) == c.is<proto::op::create>()) return;
   stream& s = open(c.stream, time_ms);
-  for (std::size_t i = 0; i < c.settings.size(); ++i) {
-    if (c.settings[i]) s.settings.*k_stream_settings[i].value = *c.settings[i];
+  const settings_change change = c.settings();
+  for (std::size_t i = 0; i < change.size(); ++i) {
+    if (change[i]) s.settings.*k_stream_settings[i].value = *change[i];
   }
-  if (c.kind == kind::trim && c.number <= s.records.size()) s.lowest = std::max(s.lowest, c.number);
+  if (const auto* trim = c.as<proto::op::trim>(); trim && trim->before_offset <= s.records.size())
+    s.lowest = std::max(s.lowest, trim->before_offset);
   expire(s);
-  const bool idle = s.settings.expire_ms != 0 &&
-                    static_cast<std::uint64_t>(s.active_ms) + s.settings.expire_ms <= c.number;
-  if (c.kind != kind::remove && !(c.kind == kind::expire && idle)) return;
+  const auto* const due = c.as<proto::op::expire>();
+  const bool idle = due != nullptr && s.settings.expire_ms != 0 &&
+                    static_cast<std::uint64_t>(s.active_ms) + s.settings.expire_ms <= due->time_ms;
+  if (!c.is<proto::op::remove>() && !idle) return;
   s.lowest = s.records.size();
   ids_.erase(std::string(c.stream));
 }

@@ -27,7 +27,7 @@ bool model::may_append(const stream& s, const proto::command& c) const {
   const auto asked =
       c.durable.value_or(proto::durable_write{.content_type = "application/octet-stream"});
   if (asked.creates || s.durable.closed) return false;
-  if (c.record_count > 0 && asked.content_type != s.durable.content_type) return false;
+  if (c.body().count > 0 && asked.content_type != s.durable.content_type) return false;
   if (!asked.seq.empty() && asked.seq <= s.last_seq) return false;
   const auto& who = c.identity;
   if (!who) return true;
@@ -45,7 +45,7 @@ bool model::has_expired(const stream& s, unix_ms at_ms) const {
 }
 
 void model::apply_durable(const proto::command& c, std::uint64_t position, unix_ms time_ms) {
-  using kind = proto::command_kind;
+  const auto* const due = c.as<proto::op::expire>();
   const std::string name(c.stream);
   const bool creates = !ids_.contains(name);
   if (c.stripped() || (creates && !may_create(c))) return;
@@ -54,14 +54,14 @@ void model::apply_durable(const proto::command& c, std::uint64_t position, unix_
     s.name = name;
     s.durable = {std::string(c.durable->content_type), c.durable->expiry, c.durable->fork};
   }
-  if (c.kind == kind::renew) s.active_ms = time_ms;
-  if (c.kind == kind::remove ||
-      (c.kind == kind::expire && has_expired(s, static_cast<unix_ms>(c.number)))) {
+  if (c.is<proto::op::renew>()) s.active_ms = time_ms;
+  if (c.is<proto::op::remove>() ||
+      (due != nullptr && has_expired(s, static_cast<unix_ms>(due->time_ms)))) {
     s.lowest = s.records.size();
     ids_.erase(name);
   }
-  if (c.kind != kind::append || (!creates && !may_append(s, c))) return;
-  for (const std::uint64_t value : decode_records(c.records))
+  if (!c.is<proto::op::append>() || (!creates && !may_append(s, c))) return;
+  for (const std::uint64_t value : decode_records(c.body().records))
     s.records.push_back({name, s.records.size(), position++, value, time_ms});
   s.active_ms = time_ms;
   if (!c.durable) return;

@@ -86,8 +86,8 @@ world::sent_append world::new_append(std::uint64_t id) {
         stream_name(stream),
         encode_records(part.values, k_record_bytes_min + random_.below(swarm_.record_bytes_max)));
     write[i].stream = owned.back().first;
-    write[i].records = owned.back().second.span();
-    write[i].record_count = static_cast<std::uint32_t>(part.values.size());
+    write[i].what = proto::op::append{owned.back().second.span(),
+                                      static_cast<std::uint32_t>(part.values.size())};
   }
   if (tried.identity) {
     write[0].identity =

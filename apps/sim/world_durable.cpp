@@ -24,13 +24,12 @@ proto::append_identity producer_for(const model::stream& s, testing::sim_random&
 }  // namespace
 
 void world::use_durable_stream() {
-  using kind = proto::command_kind;
   const auto any_name = [this] { return k_durable_names[random_.below(k_durable_names.size())]; };
   proto::command c{.stream = any_name()};
   const model::stream* const known = model_.find(id_in(model_, c.stream));
   if (random_.one_in(5)) {
-    c.kind = random_.coin() ? kind::renew : kind::remove;
-    if (c.kind == kind::remove && random_.coin()) c.durable.emplace();
+    c.what = random_.coin() ? proto::operation(proto::op::renew{}) : proto::op::remove{};
+    if (c.is<proto::op::remove>() && random_.coin()) c.durable.emplace();
     return send_as_operator(c);
   }
   const shared_bytes records = encode_records({++last_value_}, k_record_bytes_min);
@@ -39,10 +38,8 @@ void world::use_durable_stream() {
   write.creates = (known == nullptr) != random_.one_in(10);
   write.closes = random_.one_in(15);
   write.content_type = random_.one_in(10) ? "image/png" : "application/octet-stream";
-  if (!(write.creates || write.closes) || random_.coin()) {
-    c.records = records.span();
-    c.record_count = 1;
-  }
+  if (!(write.creates || write.closes) || random_.coin())
+    c.what = proto::op::append{records.span(), 1};
   if (write.creates) {
     if (random_.coin()) write.fork.source_id = id_in(model_, any_name());
     if (random_.coin()) {
@@ -50,7 +47,7 @@ void world::use_durable_stream() {
     } else if (random_.coin()) {
       write.expiry.at_ms = model_.find(1)->active_ms + 2000;
     }
-  } else if (c.record_count > 0 && random_.one_in(6)) {
+  } else if (c.body().count > 0 && random_.one_in(6)) {
     c.durable.reset();  // through Cairn's own API
     c.may_create = false;
   } else {

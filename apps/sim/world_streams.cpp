@@ -58,23 +58,25 @@ void world::streams_later(std::uint64_t index, std::uint64_t delay_ns) {
 
 // The model checks the effect of these commands, so their responses are ignored.
 void world::manage_stream() {
-  using kind = proto::command_kind;
+  namespace op = proto::op;
   const std::uint64_t number = random_.below(swarm_.streams);
   const bool lasts = number < swarm_.lasting_streams;
   const std::string name = stream_name(number);
   const auto known = model_.ids().find(name);
-  proto::command c{.kind = std::array{kind::create, kind::configure, kind::trim, kind::set_cursor,
-                                      lasts ? kind::trim : kind::remove}[random_.below(5)],
-                   .stream = name};
-  c.number = known == model_.ids().end() ? 0 : model_.find(known->second)->records.size() + 1;
-  c.number -= random_.below(std::min<std::uint64_t>(c.number, 20) + 1);
-  if (c.kind == kind::set_cursor) c.cursor = "c";
-  if (c.kind == kind::create || c.kind == kind::configure) {
-    if (swarm_.true_time && random_.coin()) c.settings[0] = 1000 * random_.below(5);
-    if (random_.coin()) c.settings[2] = 5 * random_.below(5);
-    if (!lasts && random_.one_in(3)) c.settings[3] = 500 * random_.below(5);
+  const std::uint64_t choice = random_.below(5);
+  std::uint64_t offset =
+      known == model_.ids().end() ? 0 : model_.find(known->second)->records.size() + 1;
+  offset -= random_.below(std::min<std::uint64_t>(offset, 20) + 1);
+  settings_change settings;
+  if (choice < 2) {
+    if (swarm_.true_time && random_.coin()) settings[0] = 1000 * random_.below(5);
+    if (random_.coin()) settings[2] = 5 * random_.below(5);
+    if (!lasts && random_.one_in(3)) settings[3] = 500 * random_.below(5);
   }
-  send_as_operator(c);
+  const proto::operation trim = op::trim{offset};
+  const proto::operation choices[] = {op::create{settings}, op::configure{settings}, trim,
+                                      op::set_cursor{"c", offset}, lasts ? trim : op::remove{}};
+  send_as_operator({.stream = name, .what = choices[choice]});
 }
 
 void world::send_as_operator(const proto::command& c) {

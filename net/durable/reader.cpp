@@ -162,7 +162,7 @@ void durable_reader::renew() {
   if (!added && context.now - last->second < std::chrono::milliseconds(info_.expiry.grace_ms() / 2))
     return;
   last->second = context.now;
-  proto::command c{.kind = proto::command_kind::renew, .stream = x_.parameters.stream};
+  proto::command c{.stream = x_.parameters.stream, .what = proto::op::renew{}};
   context.port->write({&c, 1}, context.now + context.limits->read_deadline,
                       [&context, id = stream_id_](const outcome<append_receipt>& got) {
                         if (std::holds_alternative<failure>(got)) context.renewed.erase(id);

@@ -79,8 +79,7 @@ private:
 
   void attempt() {
     proto::command c{.stream = x_.parameters.stream,
-                     .records = records_.payload.span(),
-                     .record_count = records_.record_count,
+                     .what = proto::op::append{records_.payload.span(), records_.record_count},
                      .identity = x_.parameters.identity};
     c.durable = {.creates = creates(),
                  .closes = fields_.closes,
@@ -163,8 +162,8 @@ void run_durable_write(exchange& x, const request_head& head, std::string_view b
 
 void run_durable_delete(exchange& x, const request_head& head, std::string_view) {
   if (auto wrong = durable_fields().parse(head)) return x.fail(*wrong);
-  proto::command c{.kind = proto::command_kind::remove,
-                   .stream = x.parameters.stream,
+  proto::command c{.stream = x.parameters.stream,
+                   .what = proto::op::remove{},
                    .durable = proto::durable_write{}};
   x.submit({&c, 1}, x.then<append_receipt>([&x](const auto&) { x.answer(204, {}, {}); }));
 }

@@ -64,8 +64,8 @@ void produce_arrived(call& c, bool then_finish) {
     c.take();
   }
   auto records = encoder.finish();
-  proto::command part{
-      .stream = c.stream, .records = records.payload.span(), .record_count = records.record_count};
+  proto::command part{.stream = c.stream,
+                      .what = proto::op::append{records.payload.span(), records.record_count}};
   submit(c, {&part, 1}, c.then<append_receipt>([&c, then_finish](const auto& receipt) {
     std::string out;
     for (std::uint32_t i = 0; i < receipt.count; ++i) {
@@ -170,8 +170,8 @@ void append(call& c) {
   if (!c.check(add_records(c, message, encoder))) return;
   auto records = encoder.finish();
   if (records.record_count == 0) return c.fail(bad_argument("records: must not be empty"));
-  proto::command part{
-      .stream = c.stream, .records = records.payload.span(), .record_count = records.record_count};
+  proto::command part{.stream = c.stream,
+                      .what = proto::op::append{records.payload.span(), records.record_count}};
   if (!c.check(take_conditions(asked, part))) return;
   submit(c, {&part, 1}, c.then<append_receipt>([&c](const append_receipt& receipt) {
     c.answer(response_of(c.stream, receipt));
@@ -199,8 +199,8 @@ void append_many(call& c) {
       return c.fail(
           failure{errc::too_large, fmt::format("records: more than {}", k_batch_records_max)});
     parts.push_back({.stream = streams.emplace_back(asked.stream()),
-                     .records = records.emplace_back(encoder.finish().payload).span(),
-                     .record_count = counts.back()});
+                     .what = proto::op::append{
+                         records.emplace_back(encoder.finish().payload).span(), counts.back()}});
     if (!c.check(take_conditions(asked, parts.back()))) return;
     if (parts.size() > 1 && parts.back().identity)
       return c.fail(bad_argument("appends: only the first may have an identity"));

@@ -8,7 +8,7 @@
 namespace cairn::net::rpc {
 namespace {
 
-using proto::command_kind;
+namespace op = proto::op;
 
 // The fields have the names of the settings.
 const google::protobuf::FieldDescriptor* field_of(const stream_setting& setting) {
@@ -41,29 +41,30 @@ void submit_command(call& c, proto::command command) {
   c.await(c.context.port->write({&command, 1}, deadline, std::move(done)), deadline);
 }
 
-void submit_settings(call& c, command_kind kind) {
+template <class Op>
+void submit_settings(call& c) {
   v1::SettingsRequest asked;
   if (!c.parse(c.take(), asked)) return;
-  const bool of_prefix = kind == command_kind::set_defaults;
+  const bool of_prefix = std::is_same_v<Op, op::set_defaults>;
   if (!(of_prefix ? c.check(check_prefix(asked.stream())) &&
                         c.check(c.who.require_all(action::manage, asked.stream()))
                   : c.use_stream(asked.stream())))
     return;
-  proto::command command{.kind = kind, .stream = of_prefix ? asked.stream() : c.stream};
+  Op change;
   const auto& fields = *v1::StreamSettings::GetReflection();
   for (std::size_t i = 0; i < k_stream_settings.size(); ++i) {
     const auto* const field = field_of(k_stream_settings[i]);
     if (fields.HasField(asked.settings(), field))
-      command.settings[i] = fields.GetUInt64(asked.settings(), field);
+      change.settings[i] = fields.GetUInt64(asked.settings(), field);
   }
-  submit_command(c, command);
+  submit_command(c, {.stream = of_prefix ? asked.stream() : c.stream, .what = change});
 }
 
-void submit_cursor(call& c, command_kind kind) {
+void submit_cursor(call& c, bool removes) {
   v1::Cursor asked;
   if (!c.parse(c.take(), asked) || !c.use_stream(asked.stream())) return;
-  proto::command command{
-      .kind = kind, .stream = c.stream, .cursor = asked.name(), .number = asked.offset()};
+  proto::command command{.stream = c.stream, .what = op::set_cursor{asked.name(), asked.offset()}};
+  if (removes) command.what = op::remove_cursor{asked.name()};
   if (asked.has_expected()) command.expected = record_offset(asked.expected());
   submit_command(c, command);
 }
@@ -123,34 +124,33 @@ void get_cursors(call& c) {
 void trim_stream(call& c) {
   v1::TrimStreamRequest asked;
   if (!c.parse(c.take(), asked) || !c.use_stream(asked.stream())) return;
-  submit_command(c,
-                 {.kind = command_kind::trim, .stream = c.stream, .number = asked.before_offset()});
+  submit_command(c, {.stream = c.stream, .what = op::trim{asked.before_offset()}});
 }
 
 void delete_stream(call& c) {
   v1::GetStreamRequest asked;
   if (!c.parse(c.take(), asked) || !c.use_stream(asked.stream())) return;
-  submit_command(c, {.kind = command_kind::remove, .stream = c.stream});
+  submit_command(c, {.stream = c.stream, .what = op::remove{}});
 }
 
 void create_stream(call& c) {
-  submit_settings(c, command_kind::create);
+  submit_settings<op::create>(c);
 }
 
 void update_stream(call& c) {
-  submit_settings(c, command_kind::configure);
+  submit_settings<op::configure>(c);
 }
 
 void set_defaults(call& c) {
-  submit_settings(c, command_kind::set_defaults);
+  submit_settings<op::set_defaults>(c);
 }
 
 void set_cursor(call& c) {
-  submit_cursor(c, command_kind::set_cursor);
+  submit_cursor(c, false);
 }
 
 void delete_cursor(call& c) {
-  submit_cursor(c, command_kind::remove_cursor);
+  submit_cursor(c, true);
 }
 
 }  // namespace cairn::net::rpc

@@ -112,8 +112,7 @@ void on_appended(exchange& x, const outcome<append_receipt>& got) {
 
 void submit(exchange& x, const encoded_batch& batch) {
   proto::command append{.stream = x.parameters.stream,
-                        .records = batch.payload.span(),
-                        .record_count = batch.record_count,
+                        .what = proto::op::append{batch.payload.span(), batch.record_count},
                         .expected = x.parameters.expected_offset,
                         .identity = x.parameters.identity};
   x.submit({&append, 1}, [&x](outcome<append_receipt> got) { on_appended(x, got); });
@@ -228,8 +227,7 @@ void run_append_many(exchange& x, const request_head&, std::string_view body) {
   std::vector<std::uint32_t> counts;
   for (const stream_append& one : *appends) {
     parts.push_back({.stream = one.stream,
-                     .records = one.batch.payload.span(),
-                     .record_count = one.batch.record_count,
+                     .what = proto::op::append{one.batch.payload.span(), one.batch.record_count},
                      .expected = one.expected});
     streams.push_back(one.stream);
     counts.push_back(one.batch.record_count);

@@ -69,9 +69,8 @@ void run_restore(exchange& x, const request_head&, std::string_view body) {
   const auto page = proto::decode_page({nullptr, as_byte_span(body)});
   if (!page) return x.fail(bad_argument(page.error().detail));
   if (auto wrong = check_page(*page)) return x.fail(*wrong);
-  proto::command c{.kind = proto::command_kind::restore,
-                   .records = as_byte_span(body),
-                   .record_count = static_cast<std::uint32_t>(page->positions())};
+  proto::command c{.what = proto::op::restore{as_byte_span(body),
+                                              static_cast<std::uint32_t>(page->positions())}};
   x.submit({&c, 1}, x.then<append_receipt>([&x](const auto&) { x.answer(204, {}, {}); }));
 }
 

@@ -31,10 +31,10 @@ std::optional<problem> check_list_streams(exchange& x, check_input& in);
 std::optional<problem> check_list_defaults(exchange& x, check_input& in);
 void run_describe_streams(exchange& x, const request_head& head, std::string_view body);
 std::optional<problem> check_change_stream(exchange& x, check_input& in);
-void run_command(exchange& x, proto::command_kind kind, std::string_view body);
-template <proto::command_kind Kind>
+void run_command(exchange& x, const proto::operation& kind, std::string_view body);
+template <class Op>
 void run_change(exchange& x, const request_head&, std::string_view body) {
-  run_command(x, Kind, body);
+  run_command(x, Op{}, body);
 }
 
 // read.cpp

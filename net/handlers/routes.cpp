@@ -9,7 +9,7 @@ namespace cairn::net {
 std::span<const route> all_routes() {
   using enum http_method;
   using enum permission;
-  using kind = proto::command_kind;
+  namespace op = proto::op;
   static constexpr auto k_routes = std::to_array<route>({
       {get, "/v1/streams/{stream}/records", read, check_read_range, run_read_range, k_pipelined},
       {post, "/v1/streams/{stream}/records", append, check_append, run_append, k_pipelined},
@@ -27,19 +27,19 @@ std::span<const route> all_routes() {
 
       {get, "/v1/streams", subject, check_list_streams, run_describe_streams},
       {get, "/v1/streams/{stream}", read, check_stream, run_describe_streams},
-      {put, "/v1/streams/{stream}", manage, check_change_stream, run_change<kind::create>},
-      {patch, "/v1/streams/{stream}", manage, check_change_stream, run_change<kind::configure>},
-      {del, "/v1/streams/{stream}", manage, check_change_stream, run_change<kind::remove>},
-      {post, "/v1/streams/{stream}/trim", manage, check_change_stream, run_change<kind::trim>},
+      {put, "/v1/streams/{stream}", manage, check_change_stream, run_change<op::create>},
+      {patch, "/v1/streams/{stream}", manage, check_change_stream, run_change<op::configure>},
+      {del, "/v1/streams/{stream}", manage, check_change_stream, run_change<op::remove>},
+      {post, "/v1/streams/{stream}/trim", manage, check_change_stream, run_change<op::trim>},
       {get, "/v1/streams/{stream}/cursors", read, check_cursors, run_describe_streams},
       {get, "/v1/streams/{stream}/cursors/{name}", read, check_cursors, run_describe_streams},
       {put, "/v1/streams/{stream}/cursors/{name}", read, check_change_stream,
-       run_change<kind::set_cursor>},
+       run_change<op::set_cursor>},
       {del, "/v1/streams/{stream}/cursors/{name}", read, check_change_stream,
-       run_change<kind::remove_cursor>},
+       run_change<op::remove_cursor>},
       {get, "/v1/defaults", subject, check_list_defaults, run_describe_streams},
-      {put, "/v1/defaults", subject, check_change_stream, run_change<kind::set_defaults>},
-      {put, "/v1/limits", admin, check_change_stream, run_change<kind::set_streams_max>},
+      {put, "/v1/defaults", subject, check_change_stream, run_change<op::set_defaults>},
+      {put, "/v1/limits", admin, check_change_stream, run_change<op::set_streams_max>},
       {get, "/v1/backup/streams", admin, check_backup, run_backup},
       {get, "/v1/backup/records", admin, check_backup, run_backup},
       {post, "/v1/restore", admin, check_restore, run_restore},

@@ -7,7 +7,7 @@
 namespace cairn::net {
 namespace {
 
-using proto::command_kind;
+namespace op = proto::op;
 
 void append_settings(std::string& out, const stream_settings& settings) {
   append_json_key(out, "settings");
@@ -92,7 +92,7 @@ void answer_read(exchange& x, int status) {
       });
 }
 
-void on_changed(exchange& x, command_kind kind, const std::string& body,
+void on_changed(exchange& x, const proto::operation& kind, const std::string& body,
                 outcome<append_receipt> got) {
   x.settled();
   if (auto* failed = std::get_if<failure>(&got)) {
@@ -101,16 +101,16 @@ void on_changed(exchange& x, command_kind kind, const std::string& body,
     return x.fail(cursor_at ? std::move(told).with_fact("offset", cursor_at->value()) : told);
   }
   const auto& receipt = std::get<append_receipt>(got);
-  if (kind == command_kind::remove || kind == command_kind::remove_cursor)
+  if (std::holds_alternative<op::remove>(kind) || std::holds_alternative<op::remove_cursor>(kind))
     return x.answer(204, {}, {});
   if (x.parameters.stream.empty()) return x.answer(200, k_json_type, body + '\n');
-  if (kind == command_kind::set_cursor) {
+  if (std::holds_alternative<op::set_cursor>(kind)) {
     std::string out;
-    append_cursor(out, x.parameters.stream, {x.parameters.read.name, receipt.offset});
+    append_cursor(out, x.parameters.stream, {x.parameters.item, receipt.offset});
     return x.answer(200, k_json_type, out + '\n');
   }
   x.parameters.read = {.subject = read_subject::stream, .stream = x.parameters.stream};
-  answer_read(x, kind == command_kind::create && !receipt.replayed ? 201 : 200);
+  answer_read(x, std::holds_alternative<op::create>(kind) && !receipt.replayed ? 201 : 200);
 }
 
 }  // namespace
@@ -162,19 +162,20 @@ void run_describe_streams(exchange& x, const request_head&, std::string_view) {
 // Accepts any content type: the body is always JSON, but `curl -d` labels it as a form.
 std::optional<problem> check_change_stream(exchange& x, check_input& in) {
   if (x.method != http_method::del) x.body_limit_bytes = 4 * k_kib_bytes;
-  x.parameters.read.name = in.item;
+  x.parameters.item = in.item;
   if (auto wrong = check_json_only(x, in)) return wrong;
   return take_timeout(x, in.query);
 }
 
-void run_command(exchange& x, command_kind kind, std::string_view body) {
-  proto::command c{.kind = kind, .stream = x.parameters.stream, .cursor = x.parameters.read.name};
+void run_command(exchange& x, const proto::operation& kind, std::string_view body) {
+  proto::command c{.stream = x.parameters.stream, .what = kind};
+  if (c.is<op::set_cursor>()) c.what = op::set_cursor{x.parameters.item};
+  if (c.is<op::remove_cursor>()) c.what = op::remove_cursor{x.parameters.item};
   std::string prefix;
   if (auto good = parse_command_body(body, c, prefix); !good)
     return x.fail(bad_argument(good.error().detail));
   auto wrong = check_command(c);
-  if (!wrong && kind == command_kind::set_defaults)
-    wrong = x.who.require_all(action::manage, prefix);
+  if (!wrong && c.is<op::set_defaults>()) wrong = x.who.require_all(action::manage, prefix);
   if (wrong) return x.fail(*wrong);
   x.submit({&c, 1}, [&x, kind, body = std::string(body)](outcome<append_receipt> got) {
     on_changed(x, kind, body, std::move(got));

@@ -54,12 +54,12 @@ void answer_front_page(exchange& x) {
 }
 
 std::optional<problem> check_ui(exchange& x, check_input& in) {
-  x.parameters.read.name = in.item.empty() ? k_ui_page : in.item;
+  x.parameters.item = in.item.empty() ? k_ui_page : in.item;
   return std::nullopt;
 }
 
 void run_ui(exchange& x, const request_head& head, std::string_view) {
-  const std::string_view name = x.parameters.read.name;
+  const std::string_view name = x.parameters.item;
   const auto files = ui_files();
   const auto file = std::ranges::find(files, name, &ui_file::name);
   if (file == files.end()) {

@@ -54,9 +54,9 @@ void append_record(record_text& to, read_format format, record_formatter& format
 void append_stream_event(std::string& out, const record_frame& frame) {
   std::vector<proto::command> event;
   byte_span bytes = frame.payload.span();
-  const bool trims = proto::next_write(bytes, event) && event[0].kind == proto::command_kind::trim;
-  out += trims ? fmt::format(R"(,"event":"trimmed","before_offset":{})", event[0].number)
-               : R"(,"event":"deleted")";
+  const auto* trim = proto::next_write(bytes, event) ? event[0].as<proto::op::trim>() : nullptr;
+  out += trim ? fmt::format(R"(,"event":"trimmed","before_offset":{})", trim->before_offset)
+              : R"(,"event":"deleted")";
   out += fmt::format(R"(,"timestamp":"{}"}})", utc_text(frame.timestamp_ms));
 }
 

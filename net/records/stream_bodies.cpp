@@ -58,25 +58,26 @@ status read_settings(simdjson::dom::element value, std::string_view path, settin
 }  // namespace
 
 status parse_command_body(std::string_view body, proto::command& c, std::string& prefix) {
-  using kind = proto::command_kind;
-  if (c.kind == kind::remove || c.kind == kind::remove_cursor) return {};
+  namespace op = proto::op;
+  if (c.is<op::remove>() || c.is<op::remove_cursor>()) return {};
   const simdjson::padded_string text(body.empty() ? std::string_view("{}") : body);
   simdjson::dom::parser parser;
   simdjson::dom::element root;
   if (parser.parse(text).get(root) != simdjson::SUCCESS) return bad_field("body", "invalid JSON");
-  if (c.kind == kind::create || c.kind == kind::configure)
-    return read_settings(root, "body", c.settings);
-  if (c.kind == kind::set_defaults) {
+  if (auto* to = std::get_if<op::create>(&c.what)) return read_settings(root, "body", to->settings);
+  if (auto* to = std::get_if<op::configure>(&c.what))
+    return read_settings(root, "body", to->settings);
+  if (auto* to = std::get_if<op::set_defaults>(&c.what)) {
     const auto fields = fields_of(root, "body", {"prefix", "settings"}, 2);
     if (!fields) return fields.error();
     std::string_view given;
     if (fields->front()->get_string().get(given) != simdjson::SUCCESS)
       return bad_field("prefix", "expected a string");
     c.stream = prefix = given;
-    return read_settings(*fields->back(), "settings", c.settings);
+    return read_settings(*fields->back(), "settings", to->settings);
   }
-  std::vector<std::string_view> names{c.kind == kind::trim ? "before_offset" : "streams_max"};
-  if (c.kind == kind::set_cursor) names = {"offset", "expected"};
+  std::vector<std::string_view> names{c.is<op::trim>() ? "before_offset" : "streams_max"};
+  if (c.is<op::set_cursor>()) names = {"offset", "expected"};
   const auto fields = fields_of(root, "body", names, 1);
   if (!fields) return fields.error();
   if (names.size() > 1 && fields->back()) {
@@ -84,7 +85,12 @@ status parse_command_body(std::string_view body, proto::command& c, std::string&
     if (auto good = read_whole_number(*fields->back(), names[1], expected); !good) return good;
     c.expected = record_offset(expected);
   }
-  return read_whole_number(*fields->front(), names[0], c.number);
+  std::uint64_t number = 0;
+  if (auto good = read_whole_number(*fields->front(), names[0], number); !good) return good;
+  if (auto* to = std::get_if<op::trim>(&c.what)) to->before_offset = number;
+  if (auto* to = std::get_if<op::set_cursor>(&c.what)) to->offset = number;
+  if (auto* to = std::get_if<op::set_streams_max>(&c.what)) to->streams_max = number;
+  return {};
 }
 
 result<std::vector<std::string>> parse_string_fields(std::string_view body,

@@ -10,7 +10,7 @@
 
 namespace cairn::net {
 
-/// Fills in `c` from the body, according to `c.kind`. For set_defaults, `c.stream` points into
+/// Fills in `c` from the body, according to its kind. For set_defaults, `c.stream` points into
 /// `prefix`. invalid_argument names the field.
 [[nodiscard]] status parse_command_body(std::string_view body, proto::command& c,
                                         std::string& prefix);

@@ -34,16 +34,17 @@ std::optional<problem> check_appends(std::span<const proto::command> parts, call
     if (auto wrong = check_stream_name(part.stream)) return wrong;
     if (!names.insert(part.stream).second)
       return bad_argument(fmt::format("appends: stream '{}' is named twice", part.stream));
-    if (part.record_count == 0 && !part.expected)
+    if (part.body().count == 0 && !part.expected)
       return bad_argument(
           fmt::format("appends: stream '{}' needs records or an expected_offset", part.stream));
     if (auto wrong =
-            who.require(part.record_count == 0 ? action::read : action::append, part.stream))
+            who.require(part.body().count == 0 ? action::read : action::append, part.stream))
       return wrong;
   }
   for (const proto::command& part : parts) {
     const std::uint64_t limit = node.max_record_bytes(part.stream);
-    if (part.records.size() <= limit || proto::largest_record_bytes(part.records) <= limit)
+    if (part.body().records.size() <= limit ||
+        proto::largest_record_bytes(part.body().records) <= limit)
       continue;
     return problem_of({.code = errc::too_large,
                        .detail = fmt::format("stream '{}' accepts records of at most {} bytes",
@@ -60,18 +61,20 @@ void scope_identity(proto::command& write, const caller& who) {
 }
 
 std::optional<problem> check_command(const proto::command& c) {
-  using kind = proto::command_kind;
-  for (std::size_t i = 0; i < c.settings.size(); ++i) {
+  namespace op = proto::op;
+  const settings_change settings = c.settings();
+  for (std::size_t i = 0; i < settings.size(); ++i) {
     const bool of_record = k_stream_settings[i].value == &stream_settings::max_record_bytes;
     const std::uint64_t limit = of_record ? gateway_limits{}.body_bytes : k_setting_max;
-    if (c.settings[i] > limit)
+    if (settings[i] > limit)
       return bad_argument(fmt::format("{}: must be at most {}", k_stream_settings[i].name, limit));
   }
-  if (c.kind == kind::set_streams_max && c.number == 0)
+  if (const auto* limit = c.as<op::set_streams_max>(); limit && limit->streams_max == 0)
     return bad_argument("streams_max: must be at least 1");
-  if (c.kind == kind::set_cursor || c.kind == kind::remove_cursor)
-    return check_stream_name(c.cursor, "cursor");
-  if (c.kind == kind::trim && c.stream == proto::k_trace_stream) return std::nullopt;
+  if (const auto* cursor = c.as<op::set_cursor>()) return check_stream_name(cursor->name, "cursor");
+  if (const auto* cursor = c.as<op::remove_cursor>())
+    return check_stream_name(cursor->name, "cursor");
+  if (c.is<op::trim>() && c.stream == proto::k_trace_stream) return std::nullopt;
   return check_prefix(c.stream);
 }
 

@@ -77,7 +77,7 @@ void exchange::submit(std::span<proto::command> parts, completion<append_receipt
   const steady_time due = context_->now + std::chrono::milliseconds(parameters.timeout_ms);
   // The node knows the outcome best. The gateway times out only if the node does not answer.
   deadline = due + context_->limits->backend_grace;
-  if (parts[0].kind == proto::command_kind::append) completed = traced(std::move(completed));
+  if (parts[0].is<proto::op::append>()) completed = traced(std::move(completed));
   scope_identity(parts[0], who);
   pending = context_->port->write(parts, due, std::move(completed));
 }

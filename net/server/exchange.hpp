@@ -99,6 +99,7 @@ public:
 /// Parameters parsed from the request head, for the handler.
 struct request_parameters {
   std::string stream;  ///< empty: the request is not about one stream
+  std::string item;    ///< the name of a cursor, or of a file of the browser console
   std::optional<record_offset> offset;
   read_request read;
   read_format format = read_format::json;

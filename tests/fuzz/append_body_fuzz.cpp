@@ -53,7 +53,12 @@ extern "C" int append_body_fuzz(const std::uint8_t* data, std::size_t size) {
     const proto::encoded_records records = to.finish();
     check_batch({records.payload, records.record_count});
   }
-  proto::command c{.kind = static_cast<proto::command_kind>(data[0] % 10)};
+  namespace op = proto::op;
+  const proto::operation kinds[] = {op::append{},         op::create{},        op::configure{},
+                                    op::remove{},         op::expire{},        op::trim{},
+                                    op::set_cursor{},     op::remove_cursor{}, op::set_defaults{},
+                                    op::set_streams_max{}};
+  proto::command c{.what = kinds[data[0] % std::size(kinds)]};
   std::string prefix;
   (void)parse_command_body(body, c, prefix);
   const auto type = data[0] % (k_types.size() + 3);

@@ -19,7 +19,7 @@ public:
                    completion<append_receipt> done) override {
     const proto::command& c = parts[0];
     append_request request{std::string(c.stream),
-                           {shared_bytes::copy_of(c.records), c.record_count},
+                           {shared_bytes::copy_of(c.body().records), c.body().count},
                            c.expected,
                            c.identity,
                            deadline};

@@ -10,7 +10,7 @@ namespace cairn::testing {
 [[nodiscard]] inline proto::command append_of(std::string_view bytes,
                                               std::string_view stream = k_default_stream,
                                               std::uint32_t count = 1) {
-  return {.stream = stream, .records = as_byte_span(bytes), .record_count = count};
+  return {.stream = stream, .what = proto::op::append{as_byte_span(bytes), count}};
 }
 
 [[nodiscard]] inline append_item write_of(const proto::command& c) {

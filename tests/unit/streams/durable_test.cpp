@@ -20,7 +20,7 @@ proto::command post_of(std::optional<proto::append_identity> who = {}, std::stri
 }
 
 proto::command delete_of(std::string_view stream) {
-  return {.kind = proto::command_kind::remove, .stream = stream, .durable = proto::durable_write{}};
+  return {.stream = stream, .what = proto::op::remove{}, .durable = proto::durable_write{}};
 }
 
 proto::append_identity writer_at(std::uint64_t epoch, std::uint64_t seq) {
@@ -28,9 +28,7 @@ proto::append_identity writer_at(std::uint64_t epoch, std::uint64_t seq) {
 }
 
 bool expires_at(checked_state& s, unix_ms time_ms) {
-  s({.kind = proto::command_kind::expire,
-     .stream = "s",
-     .number = static_cast<std::uint64_t>(time_ms)});
+  s({.stream = "s", .what = proto::op::expire{static_cast<std::uint64_t>(time_ms)}});
   return s.loaded->find("s") == nullptr;
 }
 
@@ -116,7 +114,7 @@ TEST_CASE("durable: a TTL starts again with each use and each leader") {
   s(put_of("s", {.ttl_s = 10}));
   s.now_ms += 9000;
   SUBCASE("read") {
-    s({.kind = proto::command_kind::renew, .stream = "s"});
+    s({.stream = "s", .what = proto::op::renew{}});
   }
   SUBCASE("write") {
     s(post_of());

@@ -23,10 +23,7 @@ proto::backup_page page_for(restore_step step) {
 }
 
 errc import_bytes(checked_state& s, std::string_view bytes) {
-  return s({.kind = proto::command_kind::restore,
-            .records = as_byte_span(bytes),
-            .record_count = 1})
-      .code;
+  return s({.what = proto::op::restore{as_byte_span(bytes), 1}}).code;
 }
 
 TEST_CASE("import: each step can be repeated, and resets the idle time") {
@@ -71,7 +68,7 @@ TEST_CASE("import: a trim abandons the restore of the default stream") {
   page.streams[0].name = k_default_stream;
   import_bytes(s, encode_page(page));
   CHECK(s(append_of("x", k_default_stream)).code == errc::unavailable);
-  s({.kind = proto::command_kind::trim, .stream = k_default_stream});
+  s({.stream = k_default_stream, .what = proto::op::trim{}});
   CHECK(s(append_of("x", k_default_stream)).code == errc::none);
 }
 

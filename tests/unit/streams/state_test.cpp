@@ -5,7 +5,6 @@ namespace cairn::testing {
 namespace {
 
 using proto::command;
-using proto::command_kind;
 
 command keyed(std::string_view key, std::string_view body = "x", std::string_view stream = "s") {
   command c = append_of(body, stream);
@@ -86,9 +85,9 @@ TEST_CASE("state: a stream that is created again is another stream") {
   checked_state s;
   s(keyed("k"));
   s(numbered(0, 0));
-  s({.kind = command_kind::set_cursor, .stream = "s", .cursor = "c", .number = 1});
+  s({.stream = "s", .what = proto::op::set_cursor{"c", 1}});
   const std::uint64_t old_id = s.plain.find("s")->id;
-  s({.kind = command_kind::remove, .stream = "s"});
+  s({.stream = "s", .what = proto::op::remove{}});
   CHECK(s(at(2, append_of("x", "s"))).code == errc::expected_offset_missed);
   CHECK(s.plain.find("s") == nullptr);
   CHECK(s(numbered(0, 0)).offset == record_offset(0));
@@ -103,7 +102,7 @@ TEST_CASE("state: an append to several streams is stored whole or not at all") {
   const append_outcome missed = s.write({append_of("x", "s"), at(0, append_of("", "b", 0))});
   CHECK(missed.code == errc::expected_offset_missed);
   CHECK(missed.part == 1);
-  s({.kind = command_kind::set_streams_max, .number = 3});
+  s({.what = proto::op::set_streams_max{3}});
   CHECK(s.write({append_of("x", "s"), append_of("x", "c")}).code == errc::too_many_streams);
   CHECK(s.plain.find("s") == nullptr);
   for (int i = 0; i < 2; ++i) {
@@ -123,7 +122,7 @@ TEST_CASE("state: the defaults of the longest prefix apply to new streams") {
   checked_state s;
   std::uint64_t ms = 0;
   for (const char* prefix : {"", "a/", "a/b", "a/bb"})
-    s({.kind = command_kind::set_defaults, .stream = prefix, .settings = {++ms}});
+    s({.stream = prefix, .what = proto::op::set_defaults{{++ms}}});
   ms = 0;
   for (const char* name : {"b", "a/c", "a/bc", "a/bb"})
     CHECK(s.loaded->defaults_for(name).retention_ms == ++ms);
@@ -133,12 +132,12 @@ TEST_CASE("state: a longer retention brings no record back") {
   for (const settings_change& limit :
        {settings_change{2500}, {std::nullopt, 8}, {std::nullopt, std::nullopt, 2}}) {
     checked_state s;
-    s({.kind = command_kind::create, .stream = "s", .settings = limit});
+    s({.stream = "s", .what = proto::op::create{limit}});
     for (int i = 0; i < 5; ++i, s.now_ms += 1000)
       s(append_of("four", "s"));
     s.tick(s.now_ms);
     CHECK(s.live("s") == 2);
-    s({.kind = command_kind::configure, .stream = "s", .settings = {0, 0, 0}});
+    s({.stream = "s", .what = proto::op::configure{{0, 0, 0}}});
     CHECK(s.live("s") == 2);
   }
 }
@@ -146,7 +145,7 @@ TEST_CASE("state: a longer retention brings no record back") {
 TEST_CASE("state: timestamps in the future expire no record early, and keep none for ever") {
   checked_state s;
   const unix_ms true_ms = s.now_ms;
-  s({.kind = command_kind::create, .stream = "s", .settings = {10'000}});
+  s({.stream = "s", .what = proto::op::create{{10'000}}});
   s(append_of("x", "s"));
   s.now_ms += 86'400'000;
   s(append_of("x", "s"));
@@ -162,13 +161,13 @@ TEST_CASE("state: timestamps in the future expire no record early, and keep none
 
 TEST_CASE("state: the time is wanted only while records can expire") {
   checked_state s;
-  s({.kind = command_kind::create, .stream = "s", .settings = {1000}});
+  s({.stream = "s", .what = proto::op::create{{1000}}});
   CHECK_FALSE(s.loaded->wants_time(s.now_ms));
   s(append_of("x", "s"));
   CHECK(s.loaded->wants_time(s.now_ms));
   s.tick(s.now_ms += 1001);
   CHECK_FALSE(s.loaded->wants_time(s.now_ms + 600'000));
-  s({.kind = command_kind::create, .stream = "slow", .settings = {86'400'000}});
+  s({.stream = "slow", .what = proto::op::create{{86'400'000}}});
   s.write({append_of("x", "s"), append_of("x", "slow")});
   s.tick(s.now_ms += 1001);
   CHECK_FALSE(s.loaded->wants_time(s.now_ms + 59'000));
@@ -177,15 +176,13 @@ TEST_CASE("state: the time is wanted only while records can expire") {
 
 TEST_CASE("state: an append saves a stream that was about to expire") {
   checked_state s;
-  s({.kind = command_kind::create, .stream = "s", .settings = {0, 0, 0, 1000}});
+  s({.stream = "s", .what = proto::op::create{{0, 0, 0, 1000}}});
   CHECK(s.loaded->take_expired(s.now_ms + 999).empty());
   CHECK(s.loaded->take_expired(s.now_ms += 1000).size() == 1);
   s(append_of("x", "s"));
   for (const unix_ms later_ms : {0, 1000}) {
     CHECK(s.plain.find("s") != nullptr);
-    s({.kind = command_kind::expire,
-       .stream = "s",
-       .number = static_cast<std::uint64_t>(s.now_ms + later_ms)});
+    s({.stream = "s", .what = proto::op::expire{static_cast<std::uint64_t>(s.now_ms + later_ms)}});
   }
   CHECK(s.plain.find("s") == nullptr);
 }

@@ -52,7 +52,7 @@ struct stored_streams {
       if (i % step == 0) kept += text;
     }
   }
-  void delete_junk() { write({.kind = proto::command_kind::remove, .stream = "junk"}); }
+  void delete_junk() { write({.stream = "junk", .what = proto::op::remove{}}); }
 
   /// Background work; `peers` are the nodes 2 and following.
   void work(int rounds = 60, stored_streams* peers = nullptr) {
@@ -125,7 +125,7 @@ TEST_CASE("store: space comes back from behind and between live records") {
   s.work();
   CHECK(s.has(s.kept));
   CHECK(s.env.used_bytes() < s.kept.size() * 3 / 2 + 4 * k_segment);
-  s.write({.kind = proto::command_kind::trim, .stream = "kept", .number = 290});
+  s.write({.stream = "kept", .what = proto::op::trim{290}});
   s.work();
   CHECK(s.env.used_bytes() < 5 * k_segment);
   CHECK(s.read(289).code == errc::offset_trimmed);
