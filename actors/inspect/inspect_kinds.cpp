@@ -211,10 +211,8 @@ void inspect_state::log_state(std::uint64_t ticket) {
 void inspect_state::streams(std::uint64_t ticket) {
   if (needs_log(ticket)) return;
   const v1::AskStreams& asked = open_.at(ticket).what.streams();
-  const read_request list{.subject = read_subject::streams,
-                          .stream = asked.prefix(),
-                          .max_records = 50,
-                          .name = asked.after()};
+  const read_request list{
+      list_query{.prefix = asked.prefix(), .after = asked.after(), .max_names = 50}};
   ask_actor<read_outcome>(ticket, config_.reader, "the reader", cold_read{list, {}},
                           [](const read_outcome& got) {
                             if (got.code != errc::none) return refused_answer(got.code, got.detail);

@@ -56,7 +56,7 @@ protected:
   std::vector<storage::run> runs_;
 };
 
-/// Answers read_subject::saved_streams and saved_runs (stream_backup.cpp). Waits for the disk.
+/// Answers saved_streams_query and saved_runs_query (stream_backup.cpp). Waits for the disk.
 [[nodiscard]] status read_backup_page(const applied_streams& streams,
                                       const storage::log_reader& log, const read_request& request,
                                       read_outcome& out);

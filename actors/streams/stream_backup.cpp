@@ -9,13 +9,12 @@ using storage::run;
 
 class page_reader : run_search {
 public:
-  page_reader(const applied_streams& streams, const storage::log_reader& log,
-              const read_request& request, read_outcome& out)
-      : run_search(false, out), streams_(streams), log_(log), request_(request) {}
+  page_reader(const applied_streams& streams, const storage::log_reader& log, read_outcome& out)
+      : run_search(false, out), streams_(streams), log_(log) {}
 
   // Lists streams by id, so that those created during the backup come at the end.
-  status save_streams(proto::backup_page& page) {
-    std::uint64_t id = request_.offset.value();
+  status save(const saved_streams_query& query, proto::backup_page& page) {
+    std::uint64_t id = query.from;
     std::vector<stream_view> views;
     const auto has_room = [&] {
       return bytes_ < proto::k_page_bytes && views.size() < proto::k_page_rows;
@@ -30,7 +29,7 @@ public:
         if (id == 0) page.defaults.assign(state.defaults().begin(), state.defaults().end());
         for (const auto end = id + k_look_rows; id < end && has_room(); ++id) {
           const auto* const s = state.find(id);
-          if (s == nullptr || !is_saved(*s)) continue;
+          if (s == nullptr || !is_saved(*s, query.prefix)) continue;
           views.push_back(view_of(state, *s, tables));
           page.streams.push_back({views.back().info, id, s->durable ? s->durable->last_seq : "",
                                   state.cursors(*s, {})});
@@ -47,11 +46,11 @@ public:
   }
 
   // Includes dead runs that are still on disk, because a restore to an earlier time needs them.
-  status save_runs(proto::backup_page& page) {
+  status save(const saved_runs_query& query, proto::backup_page& page) {
     const auto [applied, tables] = streams_.with_state(
         [](const stream_state& state, const auto& now) { return std::pair(state.applied(), now); });
-    page.begin = request_.offset.value();
-    page.end = std::min(request_.end, applied.next_position).value();
+    page.begin = query.from;
+    page.end = std::min(query.to, applied.next_position.value());
     const std::uint64_t from = std::max(page.begin, applied.first_position.value());
     const std::size_t table = tables->find(from);
     if (table + 1 < tables->size()) page.end = std::min(page.end, (*tables)[table + 1].begin);
@@ -65,7 +64,8 @@ public:
         for (const auto end = std::min(i + k_look_rows, runs_.size()); i < end; ++i) {
           if (bytes_ >= proto::k_page_bytes) page.end = std::min(page.end, runs_[i].position);
           if (runs_[i].position >= page.end) return;
-          if (const auto* const s = state.find(runs_[i].stream); s == nullptr || is_saved(*s))
+          if (const auto* const s = state.find(runs_[i].stream);
+              s == nullptr || is_saved(*s, query.prefix))
             bytes_ += chosen.emplace_back(runs_[i]).size;
         }
       });
@@ -86,13 +86,12 @@ public:
   }
 
 private:
-  [[nodiscard]] bool is_saved(const stream_state::stream& s) const {
-    return s.name.starts_with(request_.stream) && !s.name.starts_with('_');
+  [[nodiscard]] static bool is_saved(const stream_state::stream& s, std::string_view prefix) {
+    return s.name.starts_with(prefix) && !s.name.starts_with('_');
   }
 
   const applied_streams& streams_;
   const storage::log_reader& log_;
-  const read_request& request_;
   std::uint64_t bytes_ = 0;
 };
 
@@ -100,10 +99,12 @@ private:
 
 status read_backup_page(const applied_streams& streams, const storage::log_reader& log,
                         const read_request& request, read_outcome& out) {
-  page_reader reader(streams, log, request, out);
+  page_reader reader(streams, log, out);
   proto::backup_page page;
-  const status saved = request.subject == read_subject::saved_runs ? reader.save_runs(page)
-                                                                   : reader.save_streams(page);
+  const auto* const runs = request.as<saved_runs_query>();
+  const status saved = runs != nullptr
+                           ? reader.save(*runs, page)
+                           : reader.save(std::get<saved_streams_query>(request.what), page);
   if (saved) out.reply.frames.emplace_back().payload = shared_bytes::from(proto::encode_page(page));
   return saved;
 }

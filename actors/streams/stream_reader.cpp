@@ -25,120 +25,134 @@ void cut_front(run& r, shared_bytes& bytes, std::uint64_t records) {
 /// One read.
 class reading : run_search {
 public:
-  reading(const applied_streams& streams, const storage::log_reader& log,
-          const read_request& request, bool cached_only, read_outcome& out)
-      : run_search(cached_only, out),
-        streams_(streams),
-        log_(log),
-        request_(request),
-        reply_(out.reply) {}
+  reading(const applied_streams& streams, const storage::log_reader& log, bool cached_only,
+          read_outcome& out)
+      : run_search(cached_only, out), streams_(streams), log_(log), reply_(out.reply) {}
 
-  status run_all() {
-    if (request_.subject == read_subject::log) return read_log();
-    if (request_.subject == read_subject::streams) return list_streams();
-    if (request_.subject == read_subject::defaults) return list_defaults();
-    if (request_.subject == read_subject::saved_streams ||
-        request_.subject == read_subject::saved_runs) {
-      if (cached_only_) return error{errc::would_block, "reading a backup page may be slow"};
-      return read_backup_page(streams_, log_, request_, out_);
+  status answer(const read_request& request) {
+    if (const auto* query = request.as<records_query>()) return read_records(*query);
+    if (const auto* query = request.as<log_query>()) return read_log(*query);
+    if (const auto* query = request.as<stream_query>()) return describe(*query);
+    if (const auto* query = request.as<list_query>()) return list_streams(*query);
+    if (const auto* query = request.as<defaults_query>()) return list_defaults(*query);
+    if (const auto* query = request.as<cursors_query>()) {
+      stream_view s;
+      return open_stream({.name = query->stream, .cursor = &query->name}, s);
     }
+    if (cached_only_) return error{errc::would_block, "reading a backup page may be slow"};
+    return read_backup_page(streams_, log_, request, out_);
+  }
+
+private:
+  /// The fields of the queries that name one stream.
+  struct wanted_stream {
+    std::string_view name;
+    std::uint64_t id = 0;
+    std::uint64_t generation = 0;
+    const std::string* cursor = nullptr;  ///< null: none; empty: all
+    bool durable = false;
+    bool may_be_missing = false;
+  };
+
+  status describe(const stream_query& query) {
     stream_view s;
-    if (auto found = open_stream(s); !found || s.id == 0) return found;
-    if (request_.subject == read_subject::cursors) return {};
-    if (request_.subject == read_subject::records) return read_records(s);
+    const wanted_stream wanted{
+        .name = query.stream, .generation = query.generation, .durable = query.durable};
+    if (auto found = open_stream(wanted, s); !found) return found;
     const status described = find_lowest(s);
     reply_.streams.push_back(std::move(s.info));
     return described;
   }
 
-private:
-  status open_stream(stream_view& s) {
-    const bool wants_cursor =
-        request_.subject == read_subject::cursors || request_.start == read_start::at_cursor;
+  status open_stream(wanted_stream wanted, stream_view& s) {
     bool held = false;
-    // Durable Streams asks for a description with the id from a client's offset. That may be the id
-    // of a fork's source, or made up; only an earlier, unrelated stream is an error here.
-    const bool of_offset = request_.durable && request_.subject == read_subject::stream;
-    std::uint64_t wanted_id = of_offset ? 0 : request_.stream_id;
     const bool id_known = streams_.with_state([&](const stream_state& state, const auto& tables) {
       out_.applied_to = state.applied().next_position;
-      if (const auto* const found = state.find(request_.stream)) {
+      if (const auto* const found = state.find(wanted.name)) {
         s = view_of(state, *found, tables);
-        if (wants_cursor) reply_.cursors = state.cursors(*found, request_.name);
-        if (const auto id = request_.stream_id;
-            of_offset && id != 0 && id < s.id && !state.descends_from(*found, id))
-          wanted_id = id;
+        if (wanted.cursor != nullptr) reply_.cursors = state.cursors(*found, *wanted.cursor);
+        if (const auto id = wanted.generation;
+            id != 0 && id < s.id && !state.descends_from(*found, id))
+          wanted.id = id;
       }
-      held = request_.durable && s.id == 0 && state.is_held(request_.stream);
-      return wanted_id <= state.last_stream_id();
+      held = wanted.durable && s.id == 0 && state.is_held(wanted.name);
+      return wanted.id <= state.last_stream_id();
     });
     // This node may be behind the one that the reader has used before.
     if (!id_known)
-      return error{errc::not_found, fmt::format("stream '{}' with id {} does not exist",
-                                                request_.stream, request_.stream_id)};
+      return error{errc::not_found,
+                   fmt::format("stream '{}' with id {} does not exist", wanted.name, wanted.id)};
     reply_.stream_id = s.id;
     reply_.bounds = s.info.bounds;
     reply_.closed = s.info.durable.closed;
-    if (held || (wanted_id != 0 && wanted_id != s.id)) {
-      return error{errc::stream_deleted, fmt::format("stream '{}' was deleted{}", request_.stream,
+    if (held || (wanted.id != 0 && wanted.id != s.id)) {
+      return error{errc::stream_deleted, fmt::format("stream '{}' was deleted{}", wanted.name,
                                                      s.id == 0 ? "" : " and created again")};
     }
-    if (s.id == 0 && request_.may_be_missing) {
-      if (request_.start == read_start::at_offset) reply_.start = request_.offset;
-      return {};
-    }
+    if (s.id == 0 && wanted.may_be_missing) return {};
     if (s.id == 0)
-      return error{errc::not_found, fmt::format("stream '{}' does not exist", request_.stream)};
-    if (wants_cursor && !request_.name.empty() && reply_.cursors.empty()) {
+      return error{errc::not_found, fmt::format("stream '{}' does not exist", wanted.name)};
+    if (wanted.cursor != nullptr && !wanted.cursor->empty() && reply_.cursors.empty()) {
       return error{errc::not_found,
-                   fmt::format("stream '{}' has no cursor '{}'", request_.stream, request_.name)};
+                   fmt::format("stream '{}' has no cursor '{}'", wanted.name, *wanted.cursor)};
     }
     return {};
   }
 
-  status find_start(stream_view& s) {
+  status find_start(const records_query& query, stream_view& s) {
     if (s.floor != run_floor{.offset = s.floor.offset}) {
       if (auto found = find_lowest(s); !found) return found;
     }
-    if (request_.start != read_start::at_time) return set_start("offset");
+    if (!std::holds_alternative<start_at_time>(query.page.start))
+      return set_start(query.page, "offset", query.needs_record);
     run_floor from = s.floor;
-    from.time_ms = std::max(from.time_ms, wanted_ms());
+    from.time_ms = std::max(from.time_ms, wanted_ms(query.page));
     const auto first = find_first(s, from);
     if (!first) return first.error();
     reply_.start = *first;
     return {};
   }
 
-  status set_start(std::string_view unit) {
+  status set_start(const read_page& page, std::string_view unit, bool needs_record) {
     const auto [lowest, next] = reply_.bounds;
     record_offset& start = reply_.start = lowest;
-    if (request_.start == read_start::at_offset) start = request_.offset;
-    if (request_.start == read_start::at_cursor && !reply_.cursors.empty())
-      start = reply_.cursors[0].offset;
-    if (request_.start == read_start::latest)
-      start = record_offset(next.value() - std::min(request_.offset.value(), next.since(lowest)));
-    if (start < next || (start == next && !request_.needs_record)) return {};
+    if (const auto* offset = std::get_if<record_offset>(&page.start)) start = *offset;
+    if (!reply_.cursors.empty()) start = reply_.cursors[0].offset;
+    if (const auto* before = std::get_if<start_before_end>(&page.start))
+      start = record_offset(next.value() - std::min(before->records, next.since(lowest)));
+    if (start < next || (start == next && !needs_record)) return {};
     return error{errc::offset_not_written, fmt::format("{} {} is not written yet; the end is {}",
                                                        unit, start.value(), next.value())};
   }
 
-  [[nodiscard]] std::uint64_t wanted_ms() const {
-    return request_.start == read_start::at_time
-               ? static_cast<std::uint64_t>(std::max<unix_ms>(request_.time_ms, 0))
-               : 0;
+  [[nodiscard]] static std::uint64_t wanted_ms(const read_page& page) {
+    const auto* const at = std::get_if<start_at_time>(&page.start);
+    return at == nullptr ? 0 : static_cast<std::uint64_t>(std::max<unix_ms>(at->time_ms, 0));
   }
 
   /// Counts a run against the limits. False: the reply is full without it.
-  bool take(const run& r, std::uint64_t records) {
-    if (records_ > 0 && (records_ >= request_.max_records || bytes_ + r.size > request_.max_bytes))
+  bool take(const read_page& page, const run& r, std::uint64_t records) {
+    if (records_ > 0 && (records_ >= page.max_records || bytes_ + r.size > page.max_bytes))
       return false;
     records_ += records;
     bytes_ += r.size;
     return true;
   }
 
-  status read_records(stream_view& s) {
-    if (auto found = find_start(s); !found) return found;
+  status read_records(const records_query& query) {
+    const auto* const cursor = std::get_if<start_at_cursor>(&query.page.start);
+    const wanted_stream named{.name = query.stream,
+                              .id = query.stream_id,
+                              .cursor = cursor == nullptr ? nullptr : &cursor->name,
+                              .durable = query.durable,
+                              .may_be_missing = query.may_be_missing};
+    stream_view s;
+    if (auto found = open_stream(named, s); !found) return found;
+    if (s.id == 0) {
+      if (const auto* at = std::get_if<record_offset>(&query.page.start)) reply_.start = *at;
+      return {};
+    }
+    if (auto found = find_start(query, s); !found) return found;
     if (reply_.start < reply_.bounds.lowest) {
       return error{errc::offset_trimmed,
                    fmt::format("offset {} is below the lowest offset {}", reply_.start.value(),
@@ -150,11 +164,11 @@ private:
     if (!chain) return chain.error();
     for (const std::size_t table : *chain) {
       const std::size_t wanted =
-          std::clamp<std::uint64_t>(request_.max_records - records_, 1, k_look_rows);
+          std::clamp<std::uint64_t>(query.page.max_records - records_, 1, k_look_rows);
       if (auto found = find(s, table, {.offset = next}, wanted); !found) return found;
       std::size_t count = 0;
       for (const run& r : runs_) {
-        if (r.offset + r.cut > next || !take(r, r.offset + r.count - next)) break;
+        if (r.offset + r.cut > next || !take(query.page, r, r.offset + r.count - next)) break;
         next = r.offset + r.count;
         ++count;
       }
@@ -167,7 +181,7 @@ private:
         out_.last_position = record_offset(runs_[bytes.size()].position);
         return read;
       }
-      if (count < runs_.size() || count == wanted || records_ >= request_.max_records) break;
+      if (count < runs_.size() || count == wanted || records_ >= query.page.max_records) break;
     }
     if (!reply_.frames.empty()) return {};
     // The records were removed by a cleaner that had applied later entries: this node's, or that of
@@ -177,13 +191,13 @@ private:
         fmt::format("offset {} is being removed, and this node is still catching up", next)};
   }
 
-  status read_log() {
+  status read_log(const log_query& query) {
     const auto tables = streams_.with_state([&](const stream_state& state, const auto& now) {
       reply_.bounds = {state.applied().first_position, state.applied().next_position};
       return now;
     });
     const record_offset end = out_.applied_to = reply_.bounds.next;
-    if (auto found = set_start("position"); !found) return found;
+    if (auto found = set_start(query.page, "position", false); !found) return found;
     record_offset& next = reply_.searched_to = std::max(reply_.start, reply_.bounds.lowest);
     for (std::uint64_t searched = 0, rows = 0;
          next < end && reply_.frames.empty() && searched < k_search_bytes_max;) {
@@ -192,8 +206,8 @@ private:
       out_.last_position = next;
       const std::size_t table = tables->find(next.value());
       runs_.clear();
-      if (auto found =
-              (*tables)[table].scan(next.value(), wanted_ms(), k_look_rows, cached_only_, runs_);
+      if (auto found = (*tables)[table].scan(next.value(), wanted_ms(query.page), k_look_rows,
+                                             cached_only_, runs_);
           !found)
         return found;
       std::erase_if(runs_, [&](const run& r) { return r.position >= end.value(); });
@@ -206,24 +220,25 @@ private:
           std::exchange(next, runs_.size() < k_look_rows
                                   ? table_end
                                   : record_offset(runs_.back().position + runs_.back().count));
-      if (auto read = read_matching(*tables, table, from.value()); !read) return read;
+      if (auto read = read_matching(query, *tables, table, from.value()); !read) return read;
     }
     return {};
   }
 
   /// Adds the live runs in runs_ whose stream has the prefix.
-  status read_matching(const run_tables& tables, std::size_t table, std::uint64_t from) {
+  status read_matching(const log_query& query, const run_tables& tables, std::size_t table,
+                       std::uint64_t from) {
     std::vector<run> chosen;
     std::vector<std::pair<std::string, std::uint64_t>> facts;  // name, records to skip
     streams_.with_state([&](const stream_state& state, const auto&) {
       for (const run& r : runs_) {
         const auto* const s = state.find(r.stream);
-        if (s != nullptr && !s->name.starts_with(request_.stream)) continue;
+        if (s != nullptr && !s->name.starts_with(query.prefix)) continue;
         const auto floor = state.floor_if_live(r);
         if (!floor) continue;
         const std::uint64_t skipped = records_below(
             r, std::max(floor->offset, r.offset + std::max(from, r.position) - r.position));
-        if (!take(r, r.count - r.cut - skipped)) {
+        if (!take(query.page, r, r.count - r.cut - skipped)) {
           reply_.searched_to = record_offset(r.position);
           break;
         }
@@ -236,16 +251,17 @@ private:
     if (!read)
       out_.last_position = reply_.searched_to = record_offset(chosen[bytes.size()].position);
     for (std::size_t i = 0; i < bytes.size(); ++i)
-      add_log_frame(chosen[i], bytes[i], std::move(facts[i].first), facts[i].second);
+      add_log_frame(query, chosen[i], bytes[i], std::move(facts[i].first), facts[i].second);
     if (reply_.frames.empty()) records_ = bytes_ = 0;  // all were events of other streams
     return read;
   }
 
-  void add_log_frame(run r, shared_bytes bytes, std::string stream, std::uint64_t skipped) {
+  void add_log_frame(const log_query& query, run r, shared_bytes bytes, std::string stream,
+                     std::uint64_t skipped) {
     if (r.stream == storage::k_event_stream) {
       std::vector<proto::command> event;
       if (byte_span all = bytes.span();
-          !proto::next_write(all, event) || !event[0].stream.starts_with(request_.stream))
+          !proto::next_write(all, event) || !event[0].stream.starts_with(query.prefix))
         return;
       stream = event[0].stream;
     }
@@ -255,10 +271,10 @@ private:
     frame.stream = std::move(stream);
   }
 
-  status list_defaults() {
+  status list_defaults(const defaults_query& query) {
     streams_.with_state([&](const stream_state& state, const auto&) {
       for (const auto& [prefix, settings] : state.defaults()) {
-        if (!prefix.starts_with(request_.stream)) continue;
+        if (!prefix.starts_with(query.prefix)) continue;
         reply_.streams.emplace_back().name = prefix;
         reply_.streams.back().settings = settings;
       }
@@ -267,26 +283,26 @@ private:
   }
 
   /// The group that a name belongs to in a list; empty: none.
-  [[nodiscard]] std::string_view group_of(std::string_view name) const {
-    const bool groups = request_.grouped && name.starts_with(request_.stream);
-    return groups ? name.substr(0, name.find('/', request_.stream.size()) + 1) : std::string_view();
+  [[nodiscard]] static std::string_view group_of(const list_query& query, std::string_view name) {
+    const bool groups = query.grouped && name.starts_with(query.prefix);
+    return groups ? name.substr(0, name.find('/', query.prefix.size()) + 1) : std::string_view();
   }
 
-  status list_streams() {
+  status list_streams(const list_query& query) {
     if (cached_only_) return error{errc::would_block, "listing streams may be slow"};
     // Stream names never contain 0x01 or 0x7f.
-    const auto after = [this](std::string_view name) {
-      return group_of(name).empty() ? std::string(name) + '\x01'
-                                    : std::string(group_of(name)) + '\x7f';
+    const auto after = [&query](std::string_view name) {
+      return group_of(query, name).empty() ? std::string(name) + '\x01'
+                                           : std::string(group_of(query, name)) + '\x7f';
     };
-    std::string from = std::max(request_.stream, after(request_.name));
+    std::string from = std::max(query.prefix, after(query.after));
     std::string last;
     for (;;) {
       std::vector<stream_view> views;
       streams_.with_state([&](const stream_state& state, const auto& tables) {
         for (auto it = state.streams().lower_bound(std::string_view(from));
              it != state.streams().end(); ++it) {
-          if (!(*it)->name.starts_with(request_.stream) || views.size() == 32) break;
+          if (!(*it)->name.starts_with(query.prefix) || views.size() == 32) break;
           views.push_back(view_of(state, **it, tables));
         }
       });
@@ -294,13 +310,13 @@ private:
       for (stream_view& s : views) {
         if (s.info.name < from) continue;
         from = s.info.name + '\x01';
-        if (request_.shown && !(*request_.shown)(s.info.name)) continue;
-        if (reply_.streams.size() + reply_.groups.size() >= request_.max_records) {
+        if (query.shown && !(*query.shown)(s.info.name)) continue;
+        if (reply_.streams.size() + reply_.groups.size() >= query.max_names) {
           reply_.resume_after = std::move(last);
           return {};
         }
         from = after(s.info.name);
-        if (const auto group = group_of(s.info.name); !group.empty()) {
+        if (const auto group = group_of(query, s.info.name); !group.empty()) {
           last = reply_.groups.emplace_back(group);
           continue;
         }
@@ -312,7 +328,6 @@ private:
 
   const applied_streams& streams_;
   const storage::log_reader& log_;
-  const read_request& request_;
   read_reply& reply_;
   std::uint64_t records_ = 0;
   std::uint64_t bytes_ = 0;
@@ -323,7 +338,7 @@ private:
 read_outcome stream_reader::read(const read_request& request, bool cached_only) const {
   for (bool again = false;; again = true) {
     read_outcome out;
-    const status done = reading(*streams_, *log_, request, cached_only, out).run_all();
+    const status done = reading(*streams_, *log_, cached_only, out).answer(request);
     if (done || !out.reply.frames.empty()) return out;
     if (done.code() == errc::unavailable && !again) continue;  // the cleaner has just moved them
     out.code = done.code();

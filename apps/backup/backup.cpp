@@ -252,40 +252,34 @@ private:
   std::uint64_t listed_from_ = 0;  // the position when the list began
 };
 
-/// Reads pages until `take` fails, or `next` of a page is `request.end`.
-status read_pages(const cluster_access& cluster, read_request request,
+/// Reads pages until `take` fails, or `next` of a page is `end`.
+template <class Query>
+status read_pages(const cluster_access& cluster, Query query, std::uint64_t end,
                   std::uint64_t proto::backup_page::*next, const page_handler& take) {
-  request.linearizable = true;
   do {
-    const auto bytes = cluster.read(request);
+    const auto bytes = cluster.read({.what = query, .linearizable = true});
     if (!bytes) return bytes.error();
     auto page = proto::decode_page(*bytes);
     if (!page) return page.error();
-    const record_offset from = std::exchange(request.offset, record_offset((*page).*next));
-    if (request.offset <= from && request.offset != request.end)
+    const std::uint64_t from = std::exchange(query.from, (*page).*next);
+    if (query.from <= from && query.from != end)
       return error{errc::corruption,
-                   fmt::format("unexpected empty response at {}; try another node", from.value())};
+                   fmt::format("unexpected empty response at {}; try another node", from)};
     if (auto taken = take(*page); !taken) return taken;
-  } while (request.offset != request.end);
+  } while (query.from != end);
   return {};
 }
 
 }  // namespace
 
 status cluster_access::list_streams(const std::string& prefix, const page_handler& take) const {
-  return read_pages(*this, {.subject = read_subject::saved_streams, .stream = prefix},
-                    &proto::backup_page::next_id, take);
+  return read_pages(*this, saved_streams_query{prefix}, 0, &proto::backup_page::next_id, take);
 }
 
 status cluster_access::read_runs(const std::string& prefix, std::uint64_t from, std::uint64_t to,
                                  const page_handler& take) const {
   if (from >= to) return {};
-  return read_pages(*this,
-                    {.subject = read_subject::saved_runs,
-                     .stream = prefix,
-                     .offset = record_offset(from),
-                     .end = record_offset(to)},
-                    &proto::backup_page::end, take);
+  return read_pages(*this, saved_runs_query{prefix, from, to}, to, &proto::backup_page::end, take);
 }
 
 status pacer::pass(const proto::backup_page& page) {

@@ -12,7 +12,7 @@ namespace cairn::backup {
 /// Access to the cluster. Both functions block, and are called by one thread at a time.
 struct cluster_access {
   std::string id;
-  /// Returns the page for read_subject::saved_streams or saved_runs.
+  /// Returns the page for saved_streams_query or saved_runs_query.
   std::function<result<shared_bytes>(const read_request&)> read;
   /// Commits a page as a restore command.
   std::function<status(std::string_view)> write{};

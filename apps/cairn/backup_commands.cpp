@@ -265,12 +265,15 @@ private:
     if (cluster_.id.empty())
       return error{errc::unavailable, link_->latest_server() + " is not a member of a cluster"};
     cluster_.read = [this](const read_request& request) -> result<shared_bytes> {
-      const std::string what = request.subject == read_subject::saved_streams
-                                   ? "streams?"
-                                   : fmt::format("records?to={}&", request.end.value());
+      const auto target = [](std::string_view what, const auto& query) {
+        return fmt::format("/v1/backup/{}from={}&prefix={}", what, query.from,
+                           net::url_escaped(query.prefix));
+      };
+      const auto* const runs = request.as<saved_runs_query>();
       net::cluster_call call{
-          {.target = fmt::format("/v1/backup/{}from={}&prefix={}", what, request.offset.value(),
-                                 net::url_escaped(request.stream))},
+          {.target = runs != nullptr
+                         ? target(fmt::format("records?to={}&", runs->to), *runs)
+                         : target("streams?", std::get<saved_streams_query>(request.what))},
           net::node_choice::follower};
       auto answer = ask(call);
       if (!answer) return answer.error();

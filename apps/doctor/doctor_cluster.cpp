@@ -234,7 +234,8 @@ void check_backup(const scrape& of, std::vector<finding>& into) {
 
 void check_restores(net::log_client& client, std::vector<finding>& into) {
   const auto read = [&](const read_request& request) -> result<shared_bytes> {
-    auto page = client.get(fmt::format("/v1/backup/streams?from={}", request.offset.value()));
+    const std::uint64_t from = std::get<saved_streams_query>(request.what).from;
+    auto page = client.get(fmt::format("/v1/backup/streams?from={}", from));
     if (!page) return page.error();
     return shared_bytes::from(*std::move(page));
   };

@@ -21,14 +21,15 @@ constexpr std::uint64_t k_poll_bytes_max = 2 * k_mib_bytes;
 constexpr std::size_t k_any_stream = 0;
 
 std::size_t awaited_by(const read_request& request) {
-  return request.subject == read_subject::log ? k_any_stream
-                                              : std::hash<std::string_view>{}(request.stream);
+  const auto* const query = request.as<records_query>();
+  return query == nullptr ? k_any_stream : std::hash<std::string_view>{}(query->stream);
 }
 
 bool is_at_end(const read_request& request, const read_reply& reply) {
-  if (request.durable && reply.closed) return false;
-  if (!reply.frames.empty() || (request.waits_for_stream && reply.stream_id != 0)) return false;
-  return request.subject != read_subject::log || reply.searched_to >= reply.bounds.next;
+  if (!reply.frames.empty()) return false;
+  const auto* const query = request.as<records_query>();
+  if (query == nullptr) return reply.searched_to >= reply.bounds.next;
+  return !(query->durable && reply.closed) && !(query->waits_for_stream && reply.stream_id != 0);
 }
 
 }  // namespace
@@ -42,8 +43,8 @@ request_id actor_port::read(read_request request, net::completion<read_reply> do
   open_read& read = reads_[id];
   read.done = std::move(done);
   read.request = std::move(request);
-  if (read.request.wait.count() > 0)
-    read.wait_until = backend_.actors().system().clock().now() + read.request.wait;
+  if (const auto* page = read.request.page(); page != nullptr && page->wait.count() > 0)
+    read.wait_until = backend_.actors().system().clock().now() + page->wait;
   if (read.request.linearizable && !backend_.actors().admission()->reads_fenced()) {
     read_after_barrier(id);
   } else {
@@ -193,12 +194,12 @@ void actor_port::wait_for_records(request_id id, const actors::read_outcome& see
   }
   open_read& read = reads_.at(id);
   read_request& request = read.request;
-  if (request.start != read_start::at_time &&
-      (request.start != read_start::earliest || request.subject == read_subject::log)) {
-    request.start = read_start::at_offset;
-    request.offset = std::max(seen.reply.start, seen.reply.searched_to);
-  }
-  request.stream_id = seen.reply.stream_id;
+  auto* const of_stream = std::get_if<records_query>(&request.what);
+  read_start& start = request.page()->start;
+  if (!std::holds_alternative<start_at_time>(start) &&
+      (!std::holds_alternative<start_earliest>(start) || of_stream == nullptr))
+    start = std::max(seen.reply.start, seen.reply.searched_to);
+  if (of_stream != nullptr) of_stream->stream_id = seen.reply.stream_id;
   changes_from_ = waiting_.empty() ? seen.applied_to : std::min(changes_from_, seen.applied_to);
   waiting_.emplace(*read.wait_until, id);
   waiting_by_stream_.emplace(awaited_by(request), id);

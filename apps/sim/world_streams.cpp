@@ -106,17 +106,15 @@ std::optional<read_call> world::read_stream(machine& m, std::uint64_t stream, st
                                             std::uint32_t count_max) {
   const std::uint64_t index = m.node.value() - 1;
   const actors::stream_reader reader(m.store->streams(), m.store->reader());
-  read_request request{.stream = stream_name(stream),
-                       .start = read_start::at_offset,
-                       .offset = record_offset(from),
-                       .max_records = count_max};
-  actors::read_outcome got = reader.read(request, false);
+  records_query query{.stream = stream_name(stream), .page = {record_offset(from), count_max}};
+  actors::read_outcome got = reader.read({query}, false);
   if (got.code == errc::offset_trimmed || got.code == errc::offset_not_written) {
-    request.offset = std::clamp(request.offset, got.reply.bounds.lowest, got.reply.bounds.next);
-    got = reader.read(request, false);
+    query.page.start =
+        std::clamp(record_offset(from), got.reply.bounds.lowest, got.reply.bounds.next);
+    got = reader.read({query}, false);
   }
   read_call read;
-  read.where = fmt::format("node {}, stream {}", m.node.value(), request.stream);
+  read.where = fmt::format("node {}, stream {}", m.node.value(), query.stream);
   read.from = got.reply.start.value();
   read.end = got.reply.bounds.next.value();
   if (got.code == errc::not_found) return read;
@@ -136,7 +134,7 @@ std::optional<read_call> world::read_stream(machine& m, std::uint64_t stream, st
   }
   std::vector<model_record> records;
   for (const record_frame& frame : got.reply.frames)
-    add_records(records, frame, request.stream);
+    add_records(records, frame, query.stream);
   for (const model_record& record : records) {
     if (record.offset >= *read.end || record != expected->records[record.offset])
       fail(index, fmt::format("{} has a wrong record at offset {}", read.where, record.offset));
@@ -165,8 +163,7 @@ void world::read_everything(machine& m) {
   const actors::stream_reader reader(m.store->streams(), m.store->reader());
   std::vector<model_record> records;
   for (record_offset next; next < truth_.end();) {
-    const auto got = reader.read(
-        {.subject = read_subject::log, .start = read_start::at_offset, .offset = next}, false);
+    const auto got = reader.read({log_query{.page = {next}}}, false);
     if (got.code != errc::none || got.reply.searched_to <= next)
       return fail(index, "cannot read the whole log: " + got.detail);
     for (const record_frame& frame : got.reply.frames)

@@ -161,10 +161,12 @@ problem durable_problem(failure what, std::string_view stream) {
 }
 
 void read_durable(exchange& x, read_request request, completion<read_reply> done) {
-  request.durable = true;
-  request.max_records = k_read_limit_max;
-  request.max_bytes = k_read_step_bytes;
-  x.deadline = x.context().now + request.wait + x.context().limits->read_deadline;
+  x.deadline = x.context().now + x.context().limits->read_deadline;
+  if (auto* const query = std::get_if<records_query>(&request.what)) {
+    query->page.max_records = k_read_limit_max;
+    query->page.max_bytes = k_read_step_bytes;
+    x.deadline = x.context().now + query->page.wait + x.context().limits->read_deadline;
+  }
   x.pending = x.context().port->read(std::move(request), std::move(done));
 }
 

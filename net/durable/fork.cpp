@@ -14,13 +14,13 @@ fork_copy::fork_copy(exchange& x, durable_fields& fields, proto::batch_encoder& 
       to_(to),
       done_(std::move(done)),
       sub_left_(fields.sub_offset) {
-  ask({.subject = read_subject::stream,
-       .stream_id = fields.fork_offset ? fields.fork_offset->generation : 0,
+  ask({.what = stream_query{.stream = std::string(fields.source),
+                            .durable = true,
+                            .generation = fields.fork_offset ? fields.fork_offset->generation : 0},
        .linearizable = true});
 }
 
 void fork_copy::ask(read_request request) {
-  request.stream = fields_.source;
   read_durable(x_, std::move(request), [this](const outcome<read_reply>& got) {
     x_.settled();
     const auto* const reply = std::get_if<read_reply>(&got);
@@ -33,7 +33,10 @@ void fork_copy::ask(read_request request) {
       return x_.fail(told);
     }
     if (complete()) return done_();
-    ask({.stream_id = point_.source_id, .start = read_start::at_offset, .offset = next_});
+    ask({records_query{.stream = std::string(fields_.source),
+                       .stream_id = point_.source_id,
+                       .page = {next_},
+                       .durable = true}});
   });
 }
 

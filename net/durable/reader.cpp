@@ -102,9 +102,9 @@ std::optional<problem> durable_reader::parse(check_input& in) {
 // "Up to date" must include what other nodes have acknowledged, so this asks the leader.
 void durable_reader::start() {
   read_durable(x_,
-               {.subject = read_subject::stream,
-                .stream = x_.parameters.stream,
-                .stream_id = from_ ? from_->generation : 0,
+               {.what = stream_query{.stream = x_.parameters.stream,
+                                     .durable = true,
+                                     .generation = from_ ? from_->generation : 0},
                 .linearizable = true},
                [this](const outcome<read_reply>& got) {
                  x_.settled();
@@ -176,11 +176,10 @@ void durable_reader::ask() {
   if (const auto ttl_s = info_.expiry.ttl_s)
     wait = std::min(wait, std::chrono::milliseconds(std::max<std::uint64_t>(*ttl_s, 1) * 500));
   read_durable(x_,
-               {.stream = x_.parameters.stream,
-                .stream_id = stream_id_,
-                .start = read_start::at_offset,
-                .offset = next_,
-                .wait = wait},
+               {records_query{.stream = x_.parameters.stream,
+                              .stream_id = stream_id_,
+                              .page = {.start = next_, .wait = wait},
+                              .durable = true}},
                [this](const outcome<read_reply>& got) {
                  x_.settled();
                  if (const auto* failed = std::get_if<failure>(&got)) return fail(*failed);

@@ -13,59 +13,59 @@ namespace {
 
 /// Sends one page of records each time it is called. It lives in call::next.
 struct page_reader {
-  read_request request;
+  records_query request;
+  bool linearizable = false;
   bool proglog = false;  ///< a ConsumeResponse for each record, instead of a ReadResponse
   bool follows = false;
   bool first_page = true;
-  std::optional<record_offset> wait_at{};  ///< the stream's end, while it is below request.offset
+  record_offset next{};                    ///< of the record to send next
+  std::optional<record_offset> wait_at{};  ///< the stream's end, while it is below the start
 
   void operator()(call& c) {
     if (!c.use_stream()) return;
-    read_request step = request;
+    records_query step = request;
     step.stream = c.stream;
-    step.max_bytes = std::min(request.max_bytes, follows ? k_read_step_bytes : c.room_bytes());
-    if (wait_at) step.offset = *wait_at;
-    if (follows && (proglog || !first_page)) step.wait = c.context.limits.event_comment;
-    c.waits = follows || step.wait.count() > 0;
-    const steady_time deadline = c.context.now + step.wait + c.context.limits.read_deadline;
+    step.page.max_bytes =
+        std::min(request.page.max_bytes, follows ? k_read_step_bytes : c.room_bytes());
+    if (wait_at) step.page.start = *wait_at;
+    if (follows && (proglog || !first_page)) step.page.wait = c.context.limits.event_comment;
+    c.waits = follows || step.page.wait.count() > 0;
+    const steady_time deadline = c.context.now + step.page.wait + c.context.limits.read_deadline;
     auto done = [this, &c](const outcome<read_reply>& got) {
       c.settled();
       if (const auto* failed = std::get_if<failure>(&got)) return on_failure(c, *failed);
       if (!std::exchange(wait_at, {})) on_reply(c, std::get<read_reply>(got));
     };
-    c.await(c.context.port->read(std::move(step), done), deadline);
+    c.await(c.context.port->read({std::move(step), linearizable}, done), deadline);
   }
 
   void on_failure(call& c, const failure& what) {
+    const auto* const offset = std::get_if<record_offset>(&request.page.start);
     if (proglog && follows && what.code == errc::offset_not_written && what.bounds) {
       // proglog waits for any future offset. Its clients rely on that when a follower lags.
-      wait_at = std::min(what.bounds->next, request.offset);
+      wait_at = std::min(what.bounds->next, *offset);
       return;
     }
     problem told = problem_of(what, c.stream);
-    if (request.start == read_start::at_offset) {
-      told = std::move(told).with_fact("offset", request.offset.value());
-    }
+    if (offset != nullptr) told = std::move(told).with_fact("offset", offset->value());
     c.fail(told);
   }
 
   void on_reply(call& c, const read_reply& reply) {
-    // Keep a start time in the future until a record reaches it.
-    if (request.start != read_start::at_time || !reply.frames.empty()) {
-      request.start = read_start::at_offset;
-    }
-    request.offset = reply.start;
+    next = reply.start;
     request.stream_id = reply.stream_id;
-    request.linearizable = false;
+    linearizable = false;
     std::string out;
-    if (!c.check(put_records(out, reply, std::min(request.max_bytes, c.room_bytes())))) return;
+    if (!c.check(put_records(out, reply, std::min(request.page.max_bytes, c.room_bytes())))) return;
+    // Keep a start time in the future until a record reaches it.
+    if (!std::holds_alternative<start_at_time>(request.page.start) || !reply.frames.empty())
+      request.page.start = next;
     if (!proglog && (first_page || !out.empty())) {
       using page = v1::ReadResponse;
       put_number(out, page::kStreamIdFieldNumber, reply.stream_id);
       put_bytes(out, page::kStreamFieldNumber, c.stream);
-      put_number(out, page::kNextOffsetFieldNumber, request.offset.value());
-      put_number(out, page::kEndOffsetFieldNumber,
-                 std::max(reply.bounds.next, request.offset).value());
+      put_number(out, page::kNextOffsetFieldNumber, next.value());
+      put_number(out, page::kEndOffsetFieldNumber, std::max(reply.bounds.next, next).value());
       std::string prefix;
       put_prefix(prefix, out.size());
       out.insert(0, prefix);
@@ -75,7 +75,7 @@ struct page_reader {
     if (!follows) c.finish();
   }
 
-  /// Advances request.offset. Frames are whole, so they may start before it.
+  /// Advances `next`. Frames are whole, so they may start before it.
   status put_records(std::string& out, const read_reply& reply, std::uint64_t bytes_max) {
     std::string scratch;
     for (const record_frame& frame : reply.frames) {
@@ -83,15 +83,16 @@ struct page_reader {
       wire_field field;
       for (std::string_view rest = frame.payload.text(); !rest.empty();) {
         if (!take_field(rest, field)) return damaged();
-        if (!field.first || std::exchange(offset, offset.next()) < request.offset) continue;
+        if (!field.first || std::exchange(offset, offset.next()) < next) continue;
         const std::size_t before = out.size();
         if (!put_record(out, scratch, frame, *field.first)) return damaged();
         if (before > 0 && out.size() > bytes_max) {
           out.resize(before);
           return {};
         }
-        request.offset = offset;
-        if (offset.since(reply.start) >= request.max_records || out.size() >= bytes_max) return {};
+        next = offset;
+        if (offset.since(reply.start) >= request.page.max_records || out.size() >= bytes_max)
+          return {};
       }
     }
     return {};
@@ -102,7 +103,7 @@ struct page_reader {
     fields.clear();
     if (!proglog) {
       using stored = v1::StoredRecord;
-      put_number(fields, stored::kOffsetFieldNumber, request.offset.value());
+      put_number(fields, stored::kOffsetFieldNumber, next.value());
       put_number(fields, stored::kTimestampMsFieldNumber,
                  static_cast<std::uint64_t>(frame.timestamp_ms));
       put_bytes(fields, stored::kRecordFieldNumber, encoded);
@@ -113,7 +114,7 @@ struct page_reader {
     proto::record_view record;
     if (!proto::decode_record(as_byte_span(encoded), record)) return false;
     put_bytes(fields, consumed::kValueFieldNumber, as_text(record.value));
-    put_number(fields, consumed::kOffsetFieldNumber, request.offset.value());
+    put_number(fields, consumed::kOffsetFieldNumber, next.value());
     put_number(fields, consumed::kTermFieldNumber, frame.term.value());
     const auto length_bytes = google::protobuf::io::CodedOutputStream::VarintSize64(fields.size());
     put_prefix(out, 1 + length_bytes + fields.size());
@@ -122,19 +123,19 @@ struct page_reader {
   }
 
   [[nodiscard]] error damaged() const {
-    return {errc::corruption, fmt::format("invalid record at offset {}", request.offset.value())};
+    return {errc::corruption, fmt::format("invalid record at offset {}", next.value())};
   }
 };
 
 void start_consuming(call& c, bool follows) {
   proglog::v1::ConsumeRequest asked;
   if (!c.parse(c.take(), asked)) return;
-  read_request request;
-  request.start = read_start::at_offset;
-  request.offset = record_offset(asked.offset());
-  request.max_records = follows ? k_read_limit_max : 1;
+  records_query request;
+  request.page.start = record_offset(asked.offset());
+  request.page.max_records = follows ? k_read_limit_max : 1;
   request.needs_record = !follows;
-  request.max_bytes = 2 * k_read_bytes_default;  // usually a whole frame, so that it is read once
+  request.page.max_bytes =
+      2 * k_read_bytes_default;  // usually a whole frame, so that it is read once
   c.next = page_reader{.request = request, .proglog = true, .follows = follows};
   c.next(c);
 }
@@ -153,24 +154,20 @@ void start_reading(call& c, bool follows) {
       !c.check(at_most("wait_ms", asked.wait_ms(), follows ? 0 : k_read_wait_ms_max))) {
     return;
   }
-  read_request request;
-  request.start = asked.has_offset()                   ? read_start::at_offset
-                  : asked.has_time_ms()                ? read_start::at_time
-                  : asked.latest() || asked.has_last() ? read_start::latest
-                  : asked.has_cursor()                 ? read_start::at_cursor
-                                                       : read_start::earliest;
+  records_query request;
+  if (asked.has_offset()) request.page.start = record_offset(asked.offset());
+  if (asked.has_time_ms()) request.page.start = start_at_time{asked.time_ms()};
+  if (asked.latest() || asked.has_last()) request.page.start = start_before_end{asked.last()};
+  if (asked.has_cursor()) request.page.start = start_at_cursor{asked.cursor()};
   if (asked.has_cursor() && !c.check(check_stream_name(asked.cursor(), "cursor"))) return;
-  request.name = asked.cursor();
   request.may_be_missing = asked.may_be_missing();
   request.stream_id = asked.stream_id();
-  request.offset = record_offset(asked.has_last() ? asked.last() : asked.offset());
-  request.time_ms = asked.time_ms();
-  request.max_records = follows ? k_read_limit_max : k_read_limit_default;
-  if (asked.limit() != 0) request.max_records = asked.limit();
-  request.max_bytes = asked.max_bytes() != 0 ? asked.max_bytes() : k_read_bytes_default;
-  request.wait = std::chrono::milliseconds(asked.wait_ms());
-  request.linearizable = asked.linearizable();
-  c.next = page_reader{.request = request, .follows = follows};
+  request.page.max_records = follows ? k_read_limit_max : k_read_limit_default;
+  if (asked.limit() != 0) request.page.max_records = asked.limit();
+  request.page.max_bytes = asked.max_bytes() != 0 ? asked.max_bytes() : k_read_bytes_default;
+  request.page.wait = std::chrono::milliseconds(asked.wait_ms());
+  c.next =
+      page_reader{.request = request, .linearizable = asked.linearizable(), .follows = follows};
   c.next(c);
 }
 

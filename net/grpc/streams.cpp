@@ -76,8 +76,7 @@ void get_stream(call& c) {
   if (!c.parse(c.take(), asked) || !c.use_stream(asked.stream())) return;
   auto done = c.then<read_reply>(
       [&c](const read_reply& got) { c.answer(stream_of(got.streams.at(0), c.context.node)); });
-  c.await(
-      c.context.port->read({.subject = read_subject::stream, .stream = c.stream}, std::move(done)));
+  c.await(c.context.port->read({stream_query{c.stream}}, std::move(done)));
 }
 
 void list_streams(call& c) {
@@ -85,12 +84,11 @@ void list_streams(call& c) {
   if (!c.parse(c.take(), asked) || !c.check(check_prefix(asked.prefix()))) return;
   if (asked.limit() > k_read_limit_max)
     return c.fail(bad_argument(fmt::format("limit: must be at most {}", k_read_limit_max)));
-  read_request list{.subject = read_subject::streams,
-                    .stream = asked.prefix(),
-                    .name = asked.after(),
-                    .grouped = asked.grouped(),
-                    .shown = readable_by(c.who)};
-  if (asked.limit() != 0) list.max_records = asked.limit();
+  list_query list{.prefix = asked.prefix(),
+                  .after = asked.after(),
+                  .grouped = asked.grouped(),
+                  .shown = readable_by(c.who)};
+  if (asked.limit() != 0) list.max_names = asked.limit();
   auto done = c.then<read_reply>([&c](const read_reply& got) {
     v1::ListStreamsResponse out;
     for (const stream_info& info : got.streams)
@@ -100,7 +98,7 @@ void list_streams(call& c) {
     out.set_next(got.resume_after);
     c.answer(out);
   });
-  c.await(c.context.port->read(std::move(list), std::move(done)));
+  c.await(c.context.port->read({std::move(list)}, std::move(done)));
 }
 
 void get_cursors(call& c) {
@@ -116,9 +114,7 @@ void get_cursors(call& c) {
     }
     c.answer(out);
   });
-  c.await(c.context.port->read(
-      {.subject = read_subject::cursors, .stream = c.stream, .name = asked.name()},
-      std::move(done)));
+  c.await(c.context.port->read({cursors_query{c.stream, asked.name()}}, std::move(done)));
 }
 
 void trim_stream(call& c) {

@@ -44,12 +44,10 @@ std::optional<problem> check_backup(exchange& x, check_input& in) {
   if (auto wrong = in.query.take_number("from", 0, k_setting_max, from)) return wrong;
   if (auto wrong = records ? in.query.take_number("to", from, k_setting_max, to) : std::nullopt)
     return wrong;
-  x.parameters.read = {.subject = records ? read_subject::saved_runs : read_subject::saved_streams,
-                       .stream = std::string(in.query.take("prefix").value_or("")),
-                       .offset = record_offset(from),
-                       .linearizable = true,
-                       .end = record_offset(to)};
-  return check_prefix(x.parameters.read.stream);
+  const std::string prefix(in.query.take("prefix").value_or(""));
+  x.parameters.read = {.what = saved_streams_query{prefix, from}, .linearizable = true};
+  if (records) x.parameters.read.what = saved_runs_query{prefix, from, to};
+  return check_prefix(prefix);
 }
 
 void run_backup(exchange& x, const request_head&, std::string_view) {

@@ -13,9 +13,14 @@ namespace cairn::net {
 
 namespace {
 
+/// Null: the request reads the whole log.
+records_query* of_stream(exchange& x) {
+  return std::get_if<records_query>(&x.parameters.read.what);
+}
+
 /// Parses `from` or `from_time`, which exclude each other.
 std::optional<problem> take_start(exchange& x, query_reader& query) {
-  read_request& read = x.parameters.read;
+  read_start& start = x.parameters.read.page()->start;
   const auto from = query.take("from");
   const auto from_time = query.take("from_time");
   if (from && from_time) {
@@ -28,24 +33,22 @@ std::optional<problem> take_start(exchange& x, query_reader& query) {
           "query parameter 'from_time' is '{}': expected RFC 3339 or epoch milliseconds",
           *from_time));
     }
-    read.start = read_start::at_time;
-    read.time_ms = *time;
+    start = start_at_time{*time};
   } else if (from && *from == "latest") {
-    read.start = read_start::latest;
-  } else if (from && from->starts_with("cursor:") && read.subject == read_subject::records) {
-    read.start = read_start::at_cursor;
-    read.name = from->substr(from->find(':') + 1);
-    return check_stream_name(read.name, "cursor");
+    start = start_before_end{};
+  } else if (from && from->starts_with("cursor:") && of_stream(x) != nullptr) {
+    const std::string name(from->substr(from->find(':') + 1));
+    start = start_at_cursor{name};
+    return check_stream_name(name, "cursor");
   } else if (from && *from != "earliest") {
     const bool before_end = from->starts_with('-');
     const auto offset = parse_exact_u64(from->substr(before_end ? 1 : 0));
     if (!offset) {
       return bad_argument(
           fmt::format("query parameter 'from' is '{}'; expected {}, -N, earliest or latest", *from,
-                      read.subject == read_subject::log ? "a position" : "an offset, cursor:NAME"));
+                      of_stream(x) == nullptr ? "a position" : "an offset, cursor:NAME"));
     }
-    read.start = before_end ? read_start::latest : read_start::at_offset;
-    read.offset = record_offset(*offset);
+    start = before_end ? read_start(start_before_end{*offset}) : record_offset(*offset);
   }
   return std::nullopt;
 }
@@ -61,9 +64,8 @@ std::optional<problem> take_last_event(exchange& x, const request_head& head) {
     return bad_argument(
         fmt::format("the header Last-Event-ID is '{}': expected an event id", *head.last_event_id));
   }
-  x.parameters.read.start = read_start::at_offset;
-  x.parameters.read.offset = record_offset(*last + 1);
-  x.parameters.read.stream_id = *stream_id;
+  x.parameters.read.page()->start = record_offset(*last + 1);
+  if (of_stream(x) != nullptr) of_stream(x)->stream_id = *stream_id;
   return std::nullopt;
 }
 
@@ -74,18 +76,20 @@ std::optional<problem> take_amounts(exchange& x, query_reader& query) {
   if (auto wrong = query.take_number("limit", 1, k_read_limit_max, limit)) return wrong;
   if (auto wrong = query.take_number("max_bytes", 1, k_read_bytes_max, max_bytes)) return wrong;
   if (auto wrong = query.take_number("wait_ms", 0, k_read_wait_ms_max, wait_ms)) return wrong;
-  x.parameters.read.max_records = static_cast<std::uint32_t>(limit);
-  x.parameters.read.max_bytes = max_bytes;
-  x.parameters.read.waits_for_stream = x.parameters.read.may_be_missing && !query.take("wait_ms");
-  x.parameters.read.wait =
-      std::chrono::milliseconds(x.parameters.read.waits_for_stream ? k_read_wait_ms_max : wait_ms);
+  if (of_stream(x) != nullptr && of_stream(x)->may_be_missing && !query.take("wait_ms")) {
+    of_stream(x)->waits_for_stream = true;
+    wait_ms = k_read_wait_ms_max;
+  }
+  read_page& page = *x.parameters.read.page();
+  page.max_records = static_cast<std::uint32_t>(limit);
+  page.max_bytes = max_bytes;
+  page.wait = std::chrono::milliseconds(wait_ms);
   return std::nullopt;
 }
 
 void read_one(exchange& x) {
-  x.parameters.read.start = read_start::at_offset;
-  x.parameters.read.max_records = 1;
-  x.parameters.read.needs_record = true;
+  x.parameters.read.what = records_query{.page = {.start = *x.parameters.offset, .max_records = 1},
+                                         .needs_record = true};
   record_response::start(x, record_response::shape::record);
 }
 
@@ -101,10 +105,10 @@ std::optional<problem> check_read_range(exchange& x, check_input& in) {
   x.parameters.format = formats.at(chosen);
   if (auto wrong = take_start(x, in.query)) return wrong;
   if (auto wrong = take_consistency(x, in.query)) return wrong;
-  if (const auto create = x.parameters.stream.empty() ? std::nullopt : in.query.take("create")) {
+  if (const auto create = of_stream(x) == nullptr ? std::nullopt : in.query.take("create")) {
     if (*create != "wait")
       return bad_argument(fmt::format("query parameter 'create' is '{}': expected wait", *create));
-    x.parameters.read.may_be_missing = true;
+    of_stream(x)->may_be_missing = true;
   }
   if (x.parameters.format != read_format::events) return take_amounts(x, in.query);
   for (const std::string_view name : {"limit", "max_bytes", "wait_ms"}) {
@@ -126,7 +130,7 @@ std::optional<problem> check_read_record(exchange& x, check_input& in) {
   constexpr std::array<std::string_view, 2> offers{k_json_type, k_bytes_type};
   const auto offset = parse_exact_u64(in.item);
   if (!offset) return bad_argument(fmt::format("invalid offset '{}' in the path", in.item));
-  x.parameters.read.offset = record_offset(*offset);
+  x.parameters.offset = record_offset(*offset);
   std::size_t chosen = 0;
   if (auto wrong = negotiate_or_refuse(in.head, offers, chosen)) return wrong;
   x.parameters.format = chosen == 0 ? read_format::ndjson : read_format::bytes;
@@ -167,7 +171,6 @@ void run_proglog_consume(exchange& x, const request_head&, std::string_view body
     if (!offset) return x.fail(bad_argument(offset.error().detail));
     x.parameters.offset = *offset;
   }
-  x.parameters.read.offset = *x.parameters.offset;
   read_one(x);
 }
 
@@ -183,11 +186,10 @@ std::optional<problem> take_consistency(exchange& x, query_reader& query) {
 }
 
 std::optional<problem> check_read_log(exchange& x, check_input& in) {
-  read_request& read = x.parameters.read;
-  read.subject = read_subject::log;
-  read.stream = in.query.take("prefix").value_or("");
-  if (auto wrong = check_prefix(read.stream)) return wrong;
-  if (auto wrong = x.who.require_all(action::read, read.stream)) return wrong;
+  const std::string prefix(in.query.take("prefix").value_or(""));
+  x.parameters.read.what = log_query{prefix};
+  if (auto wrong = check_prefix(prefix)) return wrong;
+  if (auto wrong = x.who.require_all(action::read, prefix)) return wrong;
   return check_read_range(x, in);
 }
 

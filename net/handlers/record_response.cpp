@@ -21,7 +21,7 @@ bool is_header_safe(std::string_view text) {
 
 void record_response::start(exchange& x, shape wanted) {
   auto response = std::make_unique<record_response>(x, wanted);
-  x.waits = wanted == shape::events || x.parameters.read.wait.count() > 0;
+  x.waits = wanted == shape::events || x.parameters.read.page()->wait.count() > 0;
   response->ask(x.parameters.read);
   x.stream = std::move(response);
 }
@@ -29,17 +29,16 @@ void record_response::start(exchange& x, shape wanted) {
 record_response::record_response(exchange& x, shape wanted)
     : x_(x),
       shape_(wanted),
-      records_left_(wanted == shape::events ? k_unlimited : x.parameters.read.max_records),
-      bytes_left_(wanted == shape::events ? k_unlimited : x.parameters.read.max_bytes) {}
+      records_left_(wanted == shape::events ? k_unlimited : x.parameters.read.page()->max_records),
+      bytes_left_(wanted == shape::events ? k_unlimited : x.parameters.read.page()->max_bytes) {}
 
 void record_response::ask(read_request request) {
   const worker_context& context = x_.context();
-  request.subject = x_.parameters.read.subject;
-  request.stream = of_log() ? x_.parameters.read.stream : x_.parameters.stream;
-  request.may_be_missing = x_.parameters.read.may_be_missing;
-  request.max_records = static_cast<std::uint32_t>(std::min(records_left_, k_read_limit_max));
-  request.max_bytes = std::clamp<std::uint64_t>(bytes_left_, 1, k_read_step_bytes);
-  x_.deadline = context.now + request.wait + context.limits->read_deadline;
+  if (auto* query = std::get_if<records_query>(&request.what)) query->stream = x_.parameters.stream;
+  read_page& page = *request.page();
+  page.max_records = static_cast<std::uint32_t>(std::min(records_left_, k_read_limit_max));
+  page.max_bytes = std::clamp<std::uint64_t>(bytes_left_, 1, k_read_step_bytes);
+  x_.deadline = context.now + page.wait + context.limits->read_deadline;
   x_.pending = context.port->read(std::move(request),
                                   [this](outcome<read_reply> got) { on_reply(std::move(got)); });
 }
@@ -131,8 +130,11 @@ void record_response::resume(exchange&) {
   const bool evicted = text_ && text_->ends.empty();
   text_.reset();
   if (evicted) return x_.wait_for_cache();
-  read_request more{.stream_id = stream_id_, .start = read_start::at_offset, .offset = next_};
-  if (shape_ == shape::events) more.wait = x_.context().limits->event_comment;
+  read_request more{x_.parameters.read.what};
+  if (auto* query = std::get_if<records_query>(&more.what))
+    *query = {.stream_id = stream_id_, .may_be_missing = query->may_be_missing};
+  *more.page() = {.start = next_};
+  if (shape_ == shape::events) more.page()->wait = x_.context().limits->event_comment;
   ask(std::move(more));
 }
 
@@ -166,8 +168,8 @@ void record_response::fail(const failure& what) {
   const char* const unit = of_log() ? "position" : "offset";
   problem told = problem_of(what, x_.parameters.stream);
   if (x_.status == 0) {
-    if (x_.parameters.read.start == read_start::at_offset) {
-      told = std::move(told).with_fact(unit, x_.parameters.read.offset.value());
+    if (const auto* offset = std::get_if<record_offset>(&x_.parameters.read.page()->start)) {
+      told = std::move(told).with_fact(unit, offset->value());
     }
     // proglog has one status for all offsets that are out of range.
     if (x_.parameters.format == read_format::proglog && told.status == 410) told.status = 404;

@@ -34,7 +34,7 @@ private:
   void begin_body();
   void append_page_end(std::string& piece) const;
   void fail(const failure& what);
-  [[nodiscard]] bool of_log() const { return x_.parameters.read.subject == read_subject::log; }
+  [[nodiscard]] bool of_log() const { return x_.parameters.read.as<log_query>() != nullptr; }
   [[nodiscard]] bool has_next();
   [[nodiscard]] bool complete() const;
   [[nodiscard]] std::string_view content_type() const;

@@ -46,18 +46,18 @@ void append_cursor(std::string& out, std::string_view stream, const cursor_info&
 
 std::string reply_json(const read_request& asked, const read_reply& reply, const backend& node) {
   std::string out;
-  if (asked.subject == read_subject::stream) {
+  if (asked.as<stream_query>() != nullptr) {
     append_stream(out, reply.streams.at(0), node);
-  } else if (asked.subject == read_subject::streams) {
+  } else if (const auto* list = asked.as<list_query>()) {
     out += '{';
-    if (asked.grouped)
+    if (list->grouped)
       list_member(out, "groups", reply.groups,
                   [&](const std::string& group) { append_json_string(out, group); });
     list_member(out, "streams", reply.streams,
                 [&](const stream_info& stream) { append_stream(out, stream, node); });
     if (!reply.resume_after.empty()) member(out, "next", reply.resume_after);
     out += '}';
-  } else if (asked.subject == read_subject::defaults) {
+  } else if (asked.as<defaults_query>() != nullptr) {
     out += '{';
     list_member(out, "defaults", reply.streams, [&](const stream_info& one) {
       out += '{';
@@ -66,14 +66,14 @@ std::string reply_json(const read_request& asked, const read_reply& reply, const
       out += '}';
     });
     out += '}';
-  } else if (asked.name.empty()) {
+  } else if (const auto& cursors = std::get<cursors_query>(asked.what); cursors.name.empty()) {
     out += '{';
-    member(out, "stream", asked.stream);
+    member(out, "stream", cursors.stream);
     list_member(out, "cursors", reply.cursors,
-                [&](const cursor_info& cursor) { append_cursor(out, asked.stream, cursor); });
+                [&](const cursor_info& cursor) { append_cursor(out, cursors.stream, cursor); });
     out += '}';
   } else {
-    append_cursor(out, asked.stream, reply.cursors.at(0));
+    append_cursor(out, cursors.stream, reply.cursors.at(0));
   }
   return out += '\n';
 }
@@ -109,31 +109,29 @@ void on_changed(exchange& x, const proto::operation& kind, const std::string& bo
     append_cursor(out, x.parameters.stream, {x.parameters.item, receipt.offset});
     return x.answer(200, k_json_type, out + '\n');
   }
-  x.parameters.read = {.subject = read_subject::stream, .stream = x.parameters.stream};
+  x.parameters.read = {stream_query{x.parameters.stream}};
   answer_read(x, std::holds_alternative<op::create>(kind) && !receipt.replayed ? 201 : 200);
 }
 
 }  // namespace
 
 std::optional<problem> check_stream(exchange& x, check_input& in) {
-  x.parameters.read = {.subject = read_subject::stream, .stream = x.parameters.stream};
+  x.parameters.read = {stream_query{x.parameters.stream}};
   if (auto wrong = check_json_only(x, in)) return wrong;
   return take_consistency(x, in.query);
 }
 
 std::optional<problem> check_cursors(exchange& x, check_input& in) {
   if (auto wrong = check_stream(x, in)) return wrong;
-  x.parameters.read.subject = read_subject::cursors;
-  x.parameters.read.name = in.item;
+  x.parameters.read.what = cursors_query{x.parameters.stream, std::string(in.item)};
   return in.item.empty() ? std::nullopt : check_stream_name(in.item, "cursor");
 }
 
 std::optional<problem> check_list_streams(exchange& x, check_input& in) {
   if (auto wrong = check_stream(x, in)) return wrong;
-  read_request& list = x.parameters.read;
-  list.subject = read_subject::streams;
-  list.stream = in.query.take("prefix").value_or("");
-  list.name = in.query.take("after").value_or("");
+  auto& list = x.parameters.read.what.emplace<list_query>();
+  list.prefix = in.query.take("prefix").value_or("");
+  list.after = in.query.take("after").value_or("");
   list.shown = readable_by(x.who);
   const std::string_view delimiter = in.query.take("delimiter").value_or("");
   list.grouped = delimiter == "/";
@@ -142,17 +140,16 @@ std::optional<problem> check_list_streams(exchange& x, check_input& in) {
         fmt::format("query parameter 'delimiter' is '{}'; only '/' is supported", delimiter));
   std::uint64_t limit = k_read_limit_default;
   if (auto wrong = in.query.take_number("limit", 1, k_read_limit_max, limit)) return wrong;
-  list.max_records = static_cast<std::uint32_t>(limit);
-  return check_prefix(list.stream);
+  list.max_names = static_cast<std::uint32_t>(limit);
+  return check_prefix(list.prefix);
 }
 
 std::optional<problem> check_list_defaults(exchange& x, check_input& in) {
   if (auto wrong = check_stream(x, in)) return wrong;
-  read_request& list = x.parameters.read;
-  list.subject = read_subject::defaults;
-  list.stream = in.query.take("prefix").value_or("");
-  if (auto wrong = check_prefix(list.stream)) return wrong;
-  return x.who.require_all(action::manage, list.stream);
+  auto& list = x.parameters.read.what.emplace<defaults_query>();
+  list.prefix = in.query.take("prefix").value_or("");
+  if (auto wrong = check_prefix(list.prefix)) return wrong;
+  return x.who.require_all(action::manage, list.prefix);
 }
 
 void run_describe_streams(exchange& x, const request_head&, std::string_view) {

@@ -78,8 +78,8 @@ std::optional<problem> check_command(const proto::command& c) {
   return check_prefix(c.stream);
 }
 
-std::shared_ptr<const read_request::name_filter> readable_by(caller who) {
-  return std::make_shared<read_request::name_filter>(
+std::shared_ptr<const list_query::name_filter> readable_by(caller who) {
+  return std::make_shared<list_query::name_filter>(
       [who = std::move(who)](std::string_view name) { return who.may(action::read, name); });
 }
 

@@ -20,8 +20,8 @@ namespace cairn::net {
 /// Checks the values of any other command, but not the permission for it.
 [[nodiscard]] std::optional<problem> check_command(const proto::command& c);
 
-/// A filter for read_request::shown. Do not use `who` afterwards.
-[[nodiscard]] std::shared_ptr<const read_request::name_filter> readable_by(caller who);
+/// A filter for list_query::shown. Do not use `who` afterwards.
+[[nodiscard]] std::shared_ptr<const list_query::name_filter> readable_by(caller who);
 
 /// The error of an append to several streams. It names the stream that caused it, if any.
 [[nodiscard]] problem problem_of_appends(const failure& what, std::span<const std::string> streams);

@@ -6,57 +6,128 @@
 #include <chrono>
 #include <functional>
 #include <memory>
+#include <variant>
 #include <vector>
 
 namespace cairn {
 
-enum class read_subject : std::uint8_t {
-  records,   ///< of one stream
-  log,       ///< the records of all streams with a prefix, in commit order; offsets are positions
-  stream,    ///< the description of one stream
-  streams,   ///< the descriptions of all streams with a prefix, by name
-  cursors,   ///< of one stream
-  defaults,  ///< for new streams with a prefix; listed as streams whose name is their prefix
-  // For backups. The reply has one frame, whose payload is a page (proto/backup_page.hpp).
-  saved_streams,  ///< streams with a prefix, starting at id `offset`
-  saved_runs,     ///< runs of those and of deleted streams, in positions [offset, end)
+/// At the lowest offset kept.
+struct start_earliest {
+  bool operator==(const start_earliest&) const = default;
+};
+struct start_before_end {
+  std::uint64_t records = 0;
+  bool operator==(const start_before_end&) const = default;
+};
+/// At the first record that is not older.
+struct start_at_time {
+  unix_ms time_ms = 0;
+  bool operator==(const start_at_time&) const = default;
+};
+struct start_at_cursor {
+  std::string name;
+  bool operator==(const start_at_cursor&) const = default;
+};
+using read_start =
+    std::variant<start_earliest, record_offset, start_before_end, start_at_time, start_at_cursor>;
+
+/// Which records to read. The limits are hints: frames are never split, and the first is returned.
+struct read_page {
+  read_start start{};
+  std::uint32_t max_records = 100;
+  std::uint64_t max_bytes = 1024 * 1024;
+  std::chrono::milliseconds wait{0};  ///< for a record, if there is none yet
+  bool operator==(const read_page&) const = default;
 };
 
-enum class read_start : std::uint8_t {
-  at_offset,  ///< `read_request::offset`
-  earliest,   ///< the lowest offset kept
-  latest,     ///< `read_request::offset` records before the end
-  at_time,    ///< the first record that is not older than `read_request::time_ms`
-  at_cursor,  ///< the cursor `read_request::name`
-};
-
-struct read_request {
-  using name_filter = std::function<bool(std::string_view)>;
-
-  read_subject subject = read_subject::records;
-  std::string stream{};  ///< its name, or the prefix
+/// Records of one stream.
+struct records_query {
+  std::string stream{};
   /// From an earlier reply. If that stream has been deleted, the read fails with stream_deleted. 0:
   /// any stream with this name.
   std::uint64_t stream_id = 0;
-  read_start start = read_start::earliest;
-  record_offset offset{};
-  unix_ms time_ms = 0;
-  std::uint32_t max_records = 100;  ///< or streams; for records a hint, as frames are never split
-  std::uint64_t max_bytes = 1024 * 1024;  ///< also a hint; the first frame is always returned
-  std::chrono::milliseconds wait{0};      ///< for a record, if there is none yet
-  bool linearizable = false;              ///< learn the end from the leader first
-  bool may_be_missing = false;            ///< a stream that does not exist counts as empty
-  bool waits_for_stream = false;  ///< `wait` ends when the stream exists, even without a record
+  read_page page{};
+  bool may_be_missing = false;    ///< a stream that does not exist counts as empty
+  bool waits_for_stream = false;  ///< the wait ends when the stream exists, even without a record
   bool needs_record = false;      ///< a start at the end fails with offset_not_written
-  /// By the rules of Durable Streams: `wait` ends when the stream is closed, and a deleted stream
+  /// By the rules of Durable Streams: the wait ends when the stream is closed, and a deleted stream
   /// that still has forks fails with stream_deleted.
   bool durable = false;
+  bool operator==(const records_query&) const = default;
+};
 
-  std::string name{};    ///< of a cursor (empty: all), or where a list of streams resumes
-  bool grouped = false;  ///< a list groups names at the next slash
-  std::shared_ptr<const name_filter> shown{};  ///< streams in a list; any thread; null: all
-  record_offset end{};                         ///< with read_subject::saved_runs
+/// The records of all streams with a prefix, in commit order. Offsets are positions.
+struct log_query {
+  std::string prefix{};
+  read_page page{};
+  bool operator==(const log_query&) const = default;
+};
 
+/// The description of one stream.
+struct stream_query {
+  std::string stream{};
+  bool durable = false;  ///< a deleted stream that still has forks fails with stream_deleted
+  /// The stream id in a Durable Streams offset. That may be the id of a fork's source, or made up;
+  /// only that of an earlier, unrelated stream fails with stream_deleted.
+  std::uint64_t generation = 0;
+  bool operator==(const stream_query&) const = default;
+};
+
+/// The descriptions of all streams with a prefix, by name.
+struct list_query {
+  using name_filter = std::function<bool(std::string_view)>;
+  std::string prefix{};
+  std::string after{};  ///< `resume_after` of the previous reply
+  std::uint32_t max_names = 100;
+  bool grouped = false;                        ///< group names at the next slash
+  std::shared_ptr<const name_filter> shown{};  ///< called on any thread; null: all
+  bool operator==(const list_query&) const = default;
+};
+
+struct cursors_query {
+  std::string stream{};
+  std::string name{};  ///< empty: all
+  bool operator==(const cursors_query&) const = default;
+};
+
+/// The defaults for new streams, listed as streams whose name is their prefix.
+struct defaults_query {
+  std::string prefix{};
+  bool operator==(const defaults_query&) const = default;
+};
+
+/// For backups. The reply has one frame, whose payload is a page (proto/backup_page.hpp).
+struct saved_streams_query {
+  std::string prefix{};
+  std::uint64_t from = 0;  ///< a stream id
+  bool operator==(const saved_streams_query&) const = default;
+};
+
+/// Likewise: the runs of those streams and of deleted ones, in the positions [from, to).
+struct saved_runs_query {
+  std::string prefix{};
+  std::uint64_t from = 0;
+  std::uint64_t to = 0;
+  bool operator==(const saved_runs_query&) const = default;
+};
+
+struct read_request {
+  std::variant<records_query, log_query, stream_query, list_query, cursors_query, defaults_query,
+               saved_streams_query, saved_runs_query>
+      what{};
+  bool linearizable = false;  ///< learn the end from the leader first
+
+  /// Null: it asks something else.
+  template <class Query>
+  [[nodiscard]] const Query* as() const {
+    return std::get_if<Query>(&what);
+  }
+  /// Null: it asks for no records.
+  [[nodiscard]] read_page* page() {
+    if (auto* const records = std::get_if<records_query>(&what)) return &records->page;
+    auto* const of_log = std::get_if<log_query>(&what);
+    return of_log == nullptr ? nullptr : &of_log->page;
+  }
   bool operator==(const read_request&) const = default;
 };
 
@@ -69,7 +140,7 @@ struct record_frame {
   log_index index;
   shared_bytes payload;      ///< cairn.v1.RecordBatch, checksum verified
   record_offset position{};  ///< of the first record
-  std::string stream{};      ///< only with read_subject::log
+  std::string stream{};      ///< only with log_query
 };
 
 struct read_reply {
@@ -77,7 +148,7 @@ struct read_reply {
   std::vector<record_frame> frames;
   log_range bounds;             ///< of the stream or log at the time of the read
   std::uint64_t stream_id = 0;  ///< counts creations and is never reused; 0: no such stream
-  record_offset searched_to{};  ///< with read_subject::log: where the next read starts
+  record_offset searched_to{};  ///< with log_query: where the next read starts
 
   std::vector<stream_info> streams{};
   std::vector<std::string> groups{};

@@ -160,11 +160,8 @@ public:
   }
 
   void read(read_answer& to, std::uint64_t from, std::chrono::milliseconds wait = {}) {
-    read_request request;
-    request.stream = stream;
-    request.start = read_start::at_offset;
-    request.offset = record_offset{from};
-    request.wait = wait;
+    read_request request{records_query{.stream = std::string(stream),
+                                       .page = {.start = record_offset{from}, .wait = wait}}};
     to.id = port->read(std::move(request), to.completion());
   }
 

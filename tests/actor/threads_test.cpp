@@ -142,12 +142,10 @@ void follow(net::backend& backend, std::uint64_t records) {
   std::uint64_t next = 0;
   std::size_t failures = 0;
   const auto ask = [&](const auto& self) -> void {
-    read_request request;
-    request.stream = "default";
-    request.start = read_start::at_offset;
-    request.offset = record_offset{next};
-    request.wait = std::chrono::milliseconds(5'000);
-    request.max_records = 1'000;
+    read_request request{records_query{.stream = "default",
+                                       .page = {.start = record_offset{next},
+                                                .max_records = 1'000,
+                                                .wait = std::chrono::milliseconds(5'000)}}};
     loop.port().read(std::move(request), [&, self](net::outcome<read_reply> outcome) {
       auto* reply = std::get_if<read_reply>(&outcome);
       if (reply == nullptr) {
@@ -230,8 +228,7 @@ TEST_CASE("threads: a read from the disk works from the first moment after a sta
   env.set_reads_cached(false);
   real_node node(env, "/log");
   port_loop loop(*node.backend);
-  read_request request;
-  request.stream = "default";
+  const read_request request{records_query{"default"}};
   std::optional<net::outcome<read_reply>> got;
   loop.port().read(request, [&](net::outcome<read_reply> outcome) { got = outcome; });
   CHECK(loop.run_until([&] { return got.has_value(); }));

@@ -45,13 +45,14 @@ public:
                    done = std::move(done)]() mutable {
                     auto got = node->read(request);
                     const auto* reply = std::get_if<read_reply>(&got);
-                    if (reply == nullptr || !reply->frames.empty() || request.wait.count() == 0) {
+                    read_page* const page = request.page();
+                    if (reply == nullptr || !reply->frames.empty() || page == nullptr ||
+                        page->wait.count() == 0) {
                       box->post(id, [done, got = std::move(got)] { done(got); });
                       return;
                     }
-                    request.start = read_start::at_offset;  // "latest" means now
-                    request.offset = reply->start;
-                    const auto until = std::chrono::steady_clock::now() + request.wait;
+                    page->start = reply->start;  // "latest" means now
+                    const auto until = std::chrono::steady_clock::now() + page->wait;
                     node->waiting.push_back({box, id, request, done, until});
                     node->changed.notify_all();
                   });

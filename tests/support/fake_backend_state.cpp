@@ -49,37 +49,38 @@ outcome<append_receipt> fake_backend::state::append(const append_request& reques
                         1,          1,         got.replayed,     got.position};
 }
 
-outcome<record_offset> fake_backend::state::start_of(const read_request& request) const {
-  switch (request.start) {
-    case read_start::earliest:
-      return bounds.lowest;
-    case read_start::latest:
-      return bounds.next;
-    case read_start::at_time:
-      for (const record_frame& frame : frames) {
-        if (frame.timestamp_ms >= request.time_ms) return frame.base_offset;
-      }
-      return bounds.next;
-    case read_start::at_offset:
-    case read_start::at_cursor:
-      break;
+outcome<record_offset> fake_backend::state::start_of(const records_query& request) const {
+  const read_start& start = request.page.start;
+  if (std::holds_alternative<start_before_end>(start)) return bounds.next;
+  if (const auto* at = std::get_if<start_at_time>(&start)) {
+    for (const record_frame& frame : frames) {
+      if (frame.timestamp_ms >= at->time_ms) return frame.base_offset;
+    }
+    return bounds.next;
   }
-  if (request.offset > bounds.next || (request.needs_record && request.offset == bounds.next)) {
+  if (!std::holds_alternative<record_offset>(start)) return bounds.lowest;
+  const record_offset offset = std::get<record_offset>(start);
+  if (offset > bounds.next || (request.needs_record && offset == bounds.next)) {
     return failure{.code = errc::offset_not_written,
-                   .detail = fmt::format("offset {} is beyond the end", request.offset.value()),
+                   .detail = fmt::format("offset {} is beyond the end", offset.value()),
                    .bounds = bounds};
   }
-  if (request.offset < bounds.lowest) {
+  if (offset < bounds.lowest) {
     return failure{.code = errc::offset_trimmed,
-                   .detail = fmt::format("offset {} is trimmed", request.offset.value()),
+                   .detail = fmt::format("offset {} is trimmed", offset.value()),
                    .bounds = bounds};
   }
-  return request.offset;
+  return offset;
 }
 
-outcome<read_reply> fake_backend::state::read(const read_request& request) const {
+outcome<read_reply> fake_backend::state::read(const read_request& asked) const {
   if (read_failure) return *read_failure;
-  if (request.subject != read_subject::streams && request.stream != k_fake_log)
+  // Every question gets the description and the records of the only stream.
+  records_query request;
+  if (const auto* records = asked.as<records_query>()) request = *records;
+  if (const auto* one = asked.as<stream_query>()) request.stream = one->stream;
+  if (const auto* cursors = asked.as<cursors_query>()) request.stream = cursors->stream;
+  if (asked.as<list_query>() == nullptr && request.stream != k_fake_log)
     return no_such_log(request.stream);
   const auto start = start_of(request);
   if (const auto* failed = std::get_if<failure>(&start)) return *failed;
@@ -89,8 +90,8 @@ outcome<read_reply> fake_backend::state::read(const read_request& request) const
   std::uint64_t records = 0;
   for (const record_frame& frame : frames) {
     if (frame.base_offset.plus(frame.record_count) <= reply.start) continue;
-    if (!reply.frames.empty() &&
-        (bytes + frame.payload.size() > request.max_bytes || records >= request.max_records)) {
+    if (!reply.frames.empty() && (bytes + frame.payload.size() > request.page.max_bytes ||
+                                  records >= request.page.max_records)) {
       break;
     }
     reply.frames.push_back(frame);

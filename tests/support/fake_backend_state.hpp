@@ -82,7 +82,7 @@ struct fake_backend::state {
 
   // Call these with the mutex held.
   outcome<append_receipt> append(const append_request& request);
-  outcome<record_offset> start_of(const read_request& request) const;
+  outcome<record_offset> start_of(const records_query& request) const;
   outcome<read_reply> read(const read_request& request) const;
   // A cluster of one with one actor, number 7.
   std::optional<outcome<net::inspect_answer>> answer(const v1::InspectRequest& question) const;

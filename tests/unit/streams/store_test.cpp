@@ -73,11 +73,7 @@ struct stored_streams {
 
   [[nodiscard]] actors::read_outcome read(std::uint64_t offset, std::uint32_t count = 100) const {
     return actors::stream_reader(log->streams(), log->reader())
-        .read({.stream = "kept",
-               .start = read_start::at_offset,
-               .offset = record_offset(offset),
-               .max_records = count},
-              false);
+        .read({records_query{.stream = "kept", .page = {record_offset(offset), count}}}, false);
   }
   [[nodiscard]] bool has(const std::string& expected) const {
     std::string text;
