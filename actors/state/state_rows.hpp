@@ -4,13 +4,18 @@
 
 #include "storage/base/varint.hpp"
 
+#include <optional>
 #include <string>
 #include <vector>
 
 namespace cairn::actors {
 
-enum class row_kind : std::uint8_t { log, identities, stream, cursor, keys, producer, held };
+enum class row_kind : std::uint8_t { log, identities, stream, cursor, keys, producer, held, other };
 inline constexpr unsigned k_row_kind_bits = 3;
+
+/// All further kinds of rows share row_kind::other. Each needs a new cluster version.
+enum class row_subkind : std::uint8_t {};
+inline constexpr unsigned k_row_subkind_bits = 8;
 
 /// Rows in blocks of about 256 KiB. A row is a key (number and kind) and a value.
 struct state_rows {
@@ -19,6 +24,12 @@ struct state_rows {
   /// An empty value deletes the row.
   void add(row_kind kind, std::uint64_t number, std::string_view value) {
     add(number << k_row_kind_bits | static_cast<unsigned>(kind), value);
+  }
+  /// `body` is a Protobuf message, which may be empty. Without a body, deletes the row.
+  void add(row_subkind subkind, std::uint64_t number, std::optional<std::string_view> body) {
+    std::string value;
+    if (body) put_text(value, *body);
+    add(row_kind::other, number << k_row_subkind_bits | static_cast<unsigned>(subkind), value);
   }
   void add(std::uint64_t key, std::string_view value) {
     if (blocks.empty() || blocks.back().size() >= 256 * 1024) blocks.emplace_back();

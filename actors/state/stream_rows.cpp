@@ -1,6 +1,8 @@
 // Saves and restores the state as rows. See docs/formats/streams.md.
 #include "actors/state/stream_state.hpp"
 
+#include <fmt/format.h>
+
 namespace cairn::actors {
 namespace {
 
@@ -93,11 +95,15 @@ void stream_state::restore_stream(std::uint64_t id, varint_reader& from) {
   queue_expiry(*s, expiry_of(*s));
 }
 
-bool stream_state::restore(std::uint64_t key, std::string_view value) {
+status stream_state::restore(std::uint64_t key, std::string_view value) {
   const auto kind = static_cast<row_kind>(key % (1U << k_row_kind_bits));
   const std::uint64_t number = key >> k_row_kind_bits;
   varint_reader from(value);
-  if (kind > row_kind::held) return false;
+  if (kind == row_kind::other) {
+    return error{errc::unsupported,
+                 fmt::format("cannot load a row of subkind {}: a newer version of Cairn wrote it",
+                             number % (1U << k_row_subkind_bits))};
+  }
   if (kind == row_kind::log) {
     from.numbers(applied_.entry.index, applied_.entry.term, applied_.next_position,
                  applied_.timestamp_ms, applied_.first_position, last_stream_id_, last_cursor_row_,
@@ -119,7 +125,7 @@ bool stream_state::restore(std::uint64_t key, std::string_view value) {
   } else {
     identities_.restore(kind, number, from);
   }
-  return from.ok() && from.empty();
+  return from.ok() && from.empty() ? status() : error{errc::corruption, "malformed row"};
 }
 
 void stream_state::finish_restore() {

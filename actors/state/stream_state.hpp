@@ -126,8 +126,8 @@ public:
   /// The rows that have changed since the last call, or `all` rows. Equal states have equal rows.
   [[nodiscard]] state_rows take_changes(bool all);
   /// Loads a row into a new state. Pass the newest checkpoint first, each key only once, and no
-  /// deleted rows. False: malformed.
-  [[nodiscard]] bool restore(std::uint64_t key, std::string_view value);
+  /// deleted rows. corruption: malformed. unsupported: this version does not know its subkind.
+  [[nodiscard]] status restore(std::uint64_t key, std::string_view value);
   void finish_restore();
 
 private:

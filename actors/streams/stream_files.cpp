@@ -120,8 +120,13 @@ status stream_files::read_rows(
 result<std::unique_ptr<stream_state>> stream_files::read_state(
     std::span<const state_file_info> states) const {
   auto state = std::make_unique<stream_state>();
-  const status read =
-      read_rows(states, [&](auto key, auto value) { return state->restore(key, value); });
+  status row;
+  const status read = read_rows(states, [&](auto key, auto value) {
+    row = state->restore(key, value);
+    return row.ok();
+  });
+  if (row.code() == errc::unsupported)
+    return error{row.code(), directory_ + ": " + row.error().detail};
   if (!read) return read.error();
   if (!states.empty() && state->applied().entry.index != states.back().index)
     return error{errc::corruption, path(states.back().name()) + ": belongs to another checkpoint"};

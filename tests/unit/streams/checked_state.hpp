@@ -35,7 +35,7 @@ struct checked_state {
     for (varint_reader from(rows); !from.empty();) {
       const std::uint64_t key = from.number();
       const std::string_view value = from.text();
-      if (seen.insert(key).second && !value.empty()) REQUIRE(loaded->restore(key, value));
+      if (seen.insert(key).second && !value.empty()) REQUIRE(loaded->restore(key, value).ok());
     }
     loaded->finish_restore();
     REQUIRE(loaded->take_changes(true).blocks == plain.take_changes(true).blocks);
