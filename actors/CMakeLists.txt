@@ -20,6 +20,7 @@ cairn_library(streams
 # it, and the simulator (apps/sim) drives it directly.
 cairn_library(replica
   SRCS
+    reads/read_scheduler.cpp
     replica/append_times.cpp
     replica/entry_times.cpp
     replica/log_clock.cpp

@@ -10,7 +10,7 @@
 //   gateway port                append_outcomes, log_advanced, wait_alarm
 //   LogActor                    persist -> persisted, reserve_room -> room_reserved,
 //                               load_entries -> loaded, attach_raft, ask_log, close_log,
-//                               apply_retention, trim_log
+//                               apply_retention, trim_log, segments_changed, sync_segments
 //   RaftActor                   trim_wanted, log_trimmed, copy_ended, and the answers above;
 //                               read_barrier -> barrier_answer,
 //                               peer_envelope, link_changed, watch_raft,
@@ -18,8 +18,10 @@
 //                               request_transfer -> request_answer, ask_raft -> raft_report,
 //                               ask_timeline -> entry_timeline
 //   ClusterActor                raft_changed, link_changed, change_cluster -> cluster_change_done
-//   SegmentActor                read_request -> read_outcome, cold_read_done, segment_sealed
-//   ReaderActor                 cold_read -> read_outcome, load_entries -> loaded
+//   SegmentActor                segment_read -> segment_records, repair_segment -> repair_result,
+//                               segment_facts
+//   ReaderActor                 read_request -> read_outcome, segment_read -> segment_records,
+//                               load_entries -> loaded
 //   MaintenanceActor            watch_log, run_chores
 //   RepairActor                 await_repair -> repair_result, raft_changed, peer_envelope
 //   StreamsActor                run_chores, copy_wanted, await_repair -> repair_result,
@@ -80,20 +82,7 @@ struct read_barrier {
   std::uint64_t deadline_ns = 0;  ///< env::monotonic_ns(); ends the wait for a leader
 };
 /// A port's timer for the earliest deadline of its waiting reads.
-struct wait_alarm {
-  std::uint64_t generation = 0;
-};
-
-/// A read that missed the page cache. It goes to a thread that may block.
-struct cold_read {
-  read_request request;
-  caf::actor segment;  ///< null if the log has none
-};
-
-/// Tells the segment that its cold read is finished. The port gets the read_outcome itself.
-struct cold_read_done {
-  std::uint64_t size_bytes = 0;
-};
+struct wait_alarm {};
 
 // --- between a RaftActor and its LogActor: also replica/messages.hpp
 // -------------------------------
@@ -105,10 +94,42 @@ struct attach_raft {
 
 // --- segments, maintenance, retention ------------------------------------------------------------
 
-/// The segment takes no more writes.
-struct segment_sealed {
-  record_offset next_offset;
+/// Names a segment. A position may be in both kinds until the log drops what was cleaned.
+struct segment_id {
+  bool cleaned = false;
+  record_offset begin;
+  std::uint64_t number = 0;  ///< its base index or, if cleaned, the number of its file
+
+  auto operator<=>(const segment_id&) const = default;
+};
+
+/// What the LogActor tells a SegmentActor, at its start and after each change.
+struct segment_facts {
+  bool closed = false;  ///< it takes no writes; only then are `end` and `size_bytes` set
+  record_offset end{};
   std::uint64_t size_bytes = 0;
+  segment_health health = segment_health::good;
+
+  bool operator==(const segment_facts&) const = default;
+};
+
+/// The cleaned segments have changed, or the damage that is known in segments of that kind.
+struct segments_changed {
+  bool cleaned = false;
+  damaged_segments damage;
+};
+
+/// A reader has found no SegmentActor, or the one it asked has ended. The LogActor sends the
+/// message back once the directory is up to date.
+struct sync_segments {
+  std::uint64_t ended = 0;  ///< the actor's id; 0: there was none
+};
+
+/// A read has found damage in this segment.
+struct repair_segment {
+  await_repair what;
+  bool of_table = false;  ///< see repair_step
+  caf::actor by;          ///< the StreamsActor if `of_table`, else the RepairActor
 };
 
 /// Tells the MaintenanceActor which log to maintain.

@@ -37,7 +37,7 @@ ROOMS = [
     "storage/base/", "storage/files/", "storage/segment/", "storage/runs/", "storage/log/", "storage/sim/",
     "proto/",
     "actors/raft/", "actors/swim/", "actors/recorder/", "actors/wire/", "actors/state/", "actors/streams/",
-    "actors/replica/",
+    "actors/replica/", "actors/reads/",
     "actors/peer/", "actors/", "actors/events/", "actors/log/", "actors/cluster/", "actors/inspect/", "actors/node/",
     "net/", "net/http/", "net/records/", "net/tls/", "net/auth/",
     "net/peer/", "net/client/", "net/trace/", "net/explain/", "net/ui/",
@@ -87,6 +87,7 @@ ALLOWED = {
     "actors/streams/": ["fmt", "boost"],
     "actors/wire/": ["fmt", "protobuf"],
     "actors/replica/": ["fmt"],
+    "actors/reads/": ["fmt"],
     "actors/": ["caf", "fmt", "posix"],
     "net/": ["boost", "openssl", "simdjson", "fmt", "protobuf", "nghttp2", "prometheus", "posix"],
     "apps/sim/": ["fmt"],
@@ -96,7 +97,7 @@ ALLOWED = {
 }
 
 # The cores are pure: no clock, thread, file, lock or random device.
-PURE = ["actors/raft/", "actors/swim/", "actors/state/"]
+PURE = ["actors/raft/", "actors/swim/", "actors/state/", "actors/reads/"]
 PURE_HEADERS = {"thread", "mutex", "shared_mutex", "condition_variable", "fstream", "iostream", "filesystem", "future",
                 "atomic", "cstdio", "semaphore", "stop_token"}
 PURE_OURS = {"storage/base/log_line.hpp"}

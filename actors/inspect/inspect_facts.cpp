@@ -76,7 +76,8 @@ void fill_log(const log_report& report, const segment_directory* segments, v1::L
     one.set_dead_bytes(segment.dead_bytes);
     out.set_dead_bytes(out.dead_bytes() + segment.dead_bytes);
     if (segments == nullptr) continue;
-    if (const auto actor = segments->at(segment.base_index)) one.set_actor(actor.id());
+    const segment_id id{one.cleaned(), segment.base_offset, segment.base_index.value()};
+    if (const auto actor = segments->at(id)) one.set_actor(actor.id());
   }
 }
 

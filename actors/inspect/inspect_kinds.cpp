@@ -213,21 +213,20 @@ void inspect_state::streams(std::uint64_t ticket) {
   const v1::AskStreams& asked = open_.at(ticket).what.streams();
   const read_request list{
       list_query{.prefix = asked.prefix(), .after = asked.after(), .max_names = 50}};
-  ask_actor<read_outcome>(ticket, config_.reader, "the reader", cold_read{list, {}},
-                          [](const read_outcome& got) {
-                            if (got.code != errc::none) return refused_answer(got.code, got.detail);
-                            answer what;
-                            what.mutable_streams()->set_next(got.reply.resume_after);
-                            for (const stream_info& stream : got.reply.streams) {
-                              auto& row = *what.mutable_streams()->add_streams();
-                              row.set_stream(stream.name);
-                              row.set_lowest_offset(stream.bounds.lowest.value());
-                              row.set_next_offset(stream.bounds.next.value());
-                              row.set_size_bytes(stream.bytes);
-                              row.set_last_append_ms(stream.last_append_ms);
-                            }
-                            return what;
-                          });
+  ask_actor<read_outcome>(ticket, config_.reader, "the reader", list, [](const read_outcome& got) {
+    if (got.code != errc::none) return refused_answer(got.code, got.detail);
+    answer what;
+    what.mutable_streams()->set_next(got.reply.resume_after);
+    for (const stream_info& stream : got.reply.streams) {
+      auto& row = *what.mutable_streams()->add_streams();
+      row.set_stream(stream.name);
+      row.set_lowest_offset(stream.bounds.lowest.value());
+      row.set_next_offset(stream.bounds.next.value());
+      row.set_size_bytes(stream.bytes);
+      row.set_last_append_ms(stream.last_append_ms);
+    }
+    return what;
+  });
 }
 
 void inspect_state::hook(std::uint64_t ticket, const inspect_handler& handler, const char* what) {

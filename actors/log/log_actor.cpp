@@ -21,13 +21,13 @@ log_state::log_state(caf::event_based_actor* self, std::unique_ptr<log_store> st
 caf::behavior log_state::make_behavior() {
   self_->set_down_handler([this](const caf::down_msg& down) { segment_down(down); });
   self_->set_exit_handler([this](const caf::exit_msg& end) {
-    for (auto& [base, segment] : segments_)
+    for (auto& [id, segment] : segments_) {
+      config_.directory->remove(id);
       self_->send_exit(segment.actor, end.reason);
-    config_.directory->clear();
+    }
     self_->quit(end.reason);
   });
-  refresh_segments();
-  opened_ = true;
+  match_segments();
   self_->send(config_.maintenance, watch_log{caf::actor{self_}});
   start_chores();
   return {
@@ -57,6 +57,12 @@ caf::behavior log_state::make_behavior() {
         fence_if_needed();
         start_chores();
       },
+      [this](segments_changed& changed) {
+        const auto busy = stats_.enter();
+        (changed.cleaned ? cleaned_damage_ : log_damage_) = std::move(changed.damage);
+        match_segments();
+      },
+      [this](const sync_segments& request) { return sync(request); },
       [this](ask_log) {
         const auto busy = stats_.enter();
         return report();
@@ -168,93 +174,112 @@ void log_state::fence_if_needed() {
 
 bool log_state::refresh_segments() {
   const auto& log = store_->log();
-  if (log.segment_count() == segments_.size() &&
-      (segments_.empty() || log.active_base_index() == segments_.rbegin()->first)) {
-    return false;
+  if (log.segment_count() == log_segments_ && log.active_base_index() == active_) return false;
+  const bool rolled = log.active_base_index() > active_ && log.segment_count() > 0;
+  match_segments();
+  if (!rolled) return false;
+  const std::uint64_t position = log.segments().back().base_offset.value();
+  events_.info(event_kind::segment)
+      .sparsely()
+      .field("what", "rolled")
+      .field("base_offset", position)
+      .field("segments", log_segments_)
+      .say("started a new segment at position {}", position);
+  return true;
+}
+
+std::map<segment_id, segment_facts> log_state::list_segments() const {
+  std::map<segment_id, segment_facts> all;
+  for (const segment_info& segment : store_->log().segments()) {
+    segment_facts& facts = all[{false, segment.base_offset, segment.base_index.value()}];
+    // Storage seals in the background. A segment is closed once it takes no more writes.
+    if (segment.base_index != store_->log().active_base_index())
+      facts = {true, segment.next_offset, segment.size_bytes};
   }
-  bool rolled = false;
-  const auto now = log.segments();
-  std::vector<log_index> gone;
-  for (const auto& [base, segment] : segments_) {
-    const auto found =
-        std::lower_bound(now.begin(), now.end(), base,
-                         [](const auto& known, log_index b) { return known.base_index < b; });
-    if (found == now.end() || found->base_index != base) gone.push_back(base);
+  const auto tables = store_->streams()->tables();
+  for (const auto& file : tables->files) {
+    const storage::run_file_info& info = file->info;
+    if (!info.cleaned || info.file_bytes == 0) continue;
+    all[{true, record_offset(info.begin), info.number}] = {true, record_offset(info.end),
+                                                           info.file_bytes};
   }
-  for (const auto base : gone)
-    stop_segment(base);
-  for (const auto& segment : now) {
-    const auto known = segments_.find(segment.base_index);
+  for (auto& [id, facts] : all) {
+    const damaged_segments& damage = id.cleaned ? cleaned_damage_ : log_damage_;
+    if (damage.contains(id.number)) facts.health = damage.at(id.number);
+  }
+  return all;
+}
+
+void log_state::match_segments() {
+  const auto now = list_segments();
+  for (const auto& [id, facts] : now) {
+    const auto known = segments_.find(id);
     if (known == segments_.end()) {
-      start_segment(segment, 0);
-      rolled = true;
-    } else if (&segment != &now.back() && !known->second.sealed) {
-      known->second.sealed = true;
-      self_->send(known->second.actor, segment_sealed{.next_offset = segment.next_offset,
-                                                      .size_bytes = segment.size_bytes});
+      start_segment(id, facts, 0);
+    } else if (std::exchange(known->second.facts, facts) != facts) {
+      self_->send(known->second.actor, facts);
     }
   }
-  store_->admission().segment_count.store(segments_.size(), std::memory_order_relaxed);
-  if (rolled && opened_) {
-    events_.info(event_kind::segment)
-        .sparsely()
-        .field("what", "rolled")
-        .field("base_offset", now.back().base_offset.value())
-        .field("segments", segments_.size())
-        .say("started a new segment at position {}", now.back().base_offset.value());
-  }
-  return rolled;
+  // After the starts, so that the readers of a removed segment find its successor.
+  std::erase_if(segments_, [&](const auto& known) {
+    if (now.contains(known.first)) return false;
+    config_.directory->remove(known.first);
+    self_->send_exit(known.second.actor, caf::exit_reason::user_shutdown);
+    return true;
+  });
+  log_segments_ = store_->log().segment_count();
+  active_ = store_->log().active_base_index();
+  store_->admission().segment_count.store(log_segments_, std::memory_order_relaxed);
 }
 
-void log_state::start_segment(const segment_info& segment, std::uint64_t restarts) {
-  // Storage seals in the background. Report a segment as sealed once it takes no more writes.
-  const bool sealed = segment.sealed || segment.base_index != store_->log().active_base_index();
-  segment_actor_config config{.env = &store_->env(),
-                              .log = store_->config().name,
-                              .parent = self_->id(),
-                              .restarts = restarts,
-                              .admission = store_->shared_admission(),
-                              .reader = store_->log().reader(),
-                              .readers = config_.readers,
-                              .segment = segment};
-  config.segment.sealed = sealed;
-  auto actor = self_->spawn<segment_actor, caf::monitored + caf::lazy_init>(std::move(config));
-  config_.directory->put(segment.base_index, segment.base_offset, actor);
-  self_->send(config_.node, actor_started{.who = actor,
-                                          .kind = "segment",
-                                          .name = fmt::format("{}/{:020}", store_->config().name,
-                                                              segment.base_index.value()),
-                                          .parent = self_->id()});
-  segments_.insert_or_assign(segment.base_index, child{std::move(actor), sealed, restarts});
+void log_state::start_segment(const segment_id& id, const segment_facts& facts,
+                              std::uint64_t restarts) {
+  const std::string& log = store_->config().name;
+  const std::string file = id.cleaned ? fmt::format("{}/{:010}.cleaned", log, id.number)
+                                      : fmt::format("{}/{:020}", log, id.number);
+  auto actor = self_->spawn<segment_actor, caf::monitored + caf::lazy_init>(
+      segment_actor_config{.env = &store_->env(),
+                           .name = file,
+                           .parent = self_->id(),
+                           .restarts = restarts,
+                           .reads_max = store_->admission().segment_reads_max,
+                           .reader = store_->reader(),
+                           .readers = config_.readers,
+                           .id = id,
+                           .facts = facts});
+  config_.directory->put(id, actor);
+  self_->send(config_.node,
+              actor_started{.who = actor, .kind = "segment", .name = file, .parent = self_->id()});
+  segments_.insert_or_assign(id, child{std::move(actor), facts, restarts});
 }
 
-void log_state::stop_segment(log_index base_index) {
-  const auto found = segments_.find(base_index);
-  config_.directory->remove(base_index);
-  self_->send_exit(found->second.actor, caf::exit_reason::user_shutdown);
-  segments_.erase(found);
+// The reader may learn that an actor has ended before this actor does.
+caf::result<sync_segments> log_state::sync(const sync_segments& request) {
+  const auto busy = stats_.enter();
+  match_segments();
+  if (std::ranges::none_of(segments_,
+                           [&](const auto& s) { return s.second.actor.id() == request.ended; }))
+    return request;
+  return awaiting_restart_.emplace_back(self_->make_response_promise());
 }
 
 void log_state::segment_down(const caf::down_msg& down) {
-  const auto found = std::find_if(segments_.begin(), segments_.end(), [&](const auto& known) {
-    return known.second.actor == down.source;
-  });
-  if (found == segments_.end()) return;  // trimmed
-  const auto base = found->first;
-  const auto restarts = found->second.restarts + 1;
-  const auto now = store_->log().segments();
-  const auto segment =
-      std::find_if(now.begin(), now.end(), [&](const auto& s) { return s.base_index == base; });
-  segments_.erase(found);
-  config_.directory->remove(base);
-  if (segment == now.end()) return;
-  events_.warning(event_kind::fault)
-      .sparsely()
-      .field("segment", base.value())
-      .field("restarts", restarts)
-      .say("restarting the actor of segment {}: {}", base.value(), caf::to_string(down.reason));
-  store_->admission().segment_restarts.fetch_add(1, std::memory_order_relaxed);
-  start_segment(*segment, restarts);
+  const auto found = std::ranges::find_if(
+      segments_, [&](const auto& known) { return known.second.actor == down.source; });
+  if (found != segments_.end()) {  // otherwise it was removed
+    const segment_id& id = found->first;
+    const auto restarts = found->second.restarts + 1;
+    events_.warning(event_kind::fault)
+        .sparsely()
+        .field("segment", id.number)
+        .field("restarts", restarts)
+        .say("restarting the actor of {}segment {}: {}", id.cleaned ? "cleaned " : "", id.number,
+             caf::to_string(down.reason));
+    store_->admission().segment_restarts.fetch_add(1, std::memory_order_relaxed);
+    start_segment(id, found->second.facts, restarts);
+  }
+  for (caf::response_promise& promise : std::exchange(awaiting_restart_, {}))
+    promise.deliver(sync_segments{});
 }
 
 // --- other messages ------------------------------------------------------------------------------
@@ -283,7 +308,7 @@ std::string log_state::state_line() const {
   return fmt::format(
       "{} in term {}, positions [{}, {}) of {}, {} bytes in {} segments, {} writes, {} loads",
       state, store_->term().value(), range.lowest.value(), range.next.value(),
-      store_->log().next_offset().value(), store_->log().size_bytes(), segments_.size(), writes_,
+      store_->log().next_offset().value(), store_->log().size_bytes(), log_segments_, writes_,
       loads_);
 }
 

@@ -5,9 +5,10 @@
 // does background work. Reads of published entries for lagging peers go to a ReaderActor, so that
 // they never delay a write.
 //
-// Supervises the SegmentActors: one per segment, started and stopped as the log rolls and is
-// trimmed, restarted when one fails. A failed write or sync is not retried: the log is fenced, and
-// the NodeActor stops the node.
+// Supervises the SegmentActors: one for each segment, in the log or cleaned. It starts and stops
+// them as segments come and go, and restarts one that fails. It keeps what each must know, so a
+// restart loses only counters. A failed write or sync is not retried: the log is fenced, and the
+// NodeActor stops the node.
 
 #include "actors/events/actor_stats.hpp"
 #include "actors/events/node_events.hpp"
@@ -44,7 +45,7 @@ public:
 private:
   struct child {
     caf::actor actor;
-    bool sealed = false;
+    segment_facts facts;
     std::uint64_t restarts = 0;
   };
 
@@ -61,10 +62,14 @@ private:
   void fence_if_needed();
 
   // Segments.
-  /// Makes the children match the log's segments. True when a new segment has begun.
+  /// Calls match_segments() if the log's segments have changed; cheap otherwise. True when a new
+  /// segment has begun.
   bool refresh_segments();
-  void start_segment(const segment_info& segment, std::uint64_t restarts);
-  void stop_segment(log_index base_index);
+  /// Makes the children match the segments and their health.
+  void match_segments();
+  [[nodiscard]] std::map<segment_id, segment_facts> list_segments() const;
+  void start_segment(const segment_id& id, const segment_facts& facts, std::uint64_t restarts);
+  caf::result<sync_segments> sync(const sync_segments& request);
   void segment_down(const caf::down_msg& down);
 
   void start_chores();
@@ -81,10 +86,14 @@ private:
   bool chores_running_ = false;
   bool closed_ = false;
   bool fence_reported_ = false;
-  std::map<log_index, child> segments_;  // by base index
+  std::map<segment_id, child> segments_;
+  std::size_t log_segments_ = 0;  // the log's count and active segment, at the last match
+  log_index active_;
+  damaged_segments log_damage_;
+  damaged_segments cleaned_damage_;
+  std::vector<caf::response_promise> awaiting_restart_;  // at most one for each cold read or repair
   std::uint64_t writes_ = 0;
   std::uint64_t loads_ = 0;
-  bool opened_ = false;
 };
 
 using log_actor = caf::stateful_actor<log_state>;

@@ -13,7 +13,8 @@ reader_state::reader_state(caf::event_based_actor* self, reader_actor_config con
 
 caf::behavior reader_state::make_behavior() {
   return {
-      [this](const cold_read& work) { return read(work); },
+      [this](const read_request& request) { return find(request); },
+      [this](const segment_read& work) { return read(work); },
       [this](const load_entries& work) { return load(work); },
       [this](describe) {
         const auto busy = stats_.enter();
@@ -24,18 +25,27 @@ caf::behavior reader_state::make_behavior() {
   };
 }
 
-read_outcome reader_state::read(const cold_read& work) {
+read_outcome reader_state::find(const read_request& request) {
   const auto busy = stats_.enter();
-  auto outcome = stream_reader(config_.streams, config_.reader).read(work.request, false);
-  cold_read_done done;
-  for (const auto& frame : outcome.reply.frames)
-    done.size_bytes += frame.payload.size();
-  read_bytes_ += done.size_bytes;
-  if (outcome.code == errc::corruption || outcome.code == errc::io_error) ++faults_;
-  if (work.segment) config_.admission->cold_reads.remove(1);
-  config_.observer->cold_read(outcome.code, done.size_bytes);
-  self_->send(work.segment, std::move(done));
+  auto outcome = stream_reader(config_.streams, config_.reader).find(request);
+  if (!outcome.unread) count(outcome.code, payload_bytes(outcome.reply));
   return outcome;
+}
+
+segment_records reader_state::read(const segment_read& work) {
+  const auto busy = stats_.enter();
+  auto records = stream_reader(config_.streams, config_.reader).fetch(work);
+  std::uint64_t bytes = 0;
+  for (const shared_bytes& one : records.bytes)
+    bytes += one.size();
+  count(records.code, bytes);
+  return records;
+}
+
+void reader_state::count(errc code, std::uint64_t bytes) {
+  read_bytes_ += bytes;
+  if (code == errc::corruption || code == errc::io_error) ++faults_;
+  config_.observer->cold_read(code, bytes);
 }
 
 loaded load_answer(const raft::load_request& request, result<std::vector<raft::entry>> entries) {

@@ -4,7 +4,6 @@
 
 #include "actors/events/actor_stats.hpp"
 #include "actors/messages.hpp"
-#include "actors/replica/admission_control.hpp"
 #include "actors/replica/log_observer.hpp"
 #include "actors/type_ids.hpp"
 #include "storage/log/log_reader.hpp"
@@ -19,7 +18,6 @@ struct reader_actor_config {
   storage::env* env = nullptr;  ///< outlives the actor
   std::string name;
   std::uint64_t parent = 0;
-  std::shared_ptr<admission_control> admission;
   std::shared_ptr<log_observer> observer;
   std::shared_ptr<const storage::log_reader> reader;
   std::shared_ptr<const applied_streams> streams{};
@@ -33,7 +31,9 @@ public:
   caf::behavior make_behavior();
 
 private:
-  read_outcome read(const cold_read& work);
+  read_outcome find(const read_request& request);
+  segment_records read(const segment_read& work);
+  void count(errc code, std::uint64_t bytes);
   loaded load(const load_entries& work);
 
   caf::event_based_actor* self_;

@@ -108,6 +108,10 @@ void repair_state::drive() {
   config_.admission->checked_bytes += counts.checked_bytes - before.checked_bytes;
   config_.admission->repaired_entries += counts.repaired_entries - before.repaired_entries;
   config_.admission->damaged_entries = counts.damaged_entries;
+  if (auto damage = repair_.segments(); damage != told_) {
+    told_ = std::move(damage);
+    self_->send(config_.log, segments_changed{.cleaned = false, .damage = told_});
+  }
   if (!repair_.busy()) {
     for (auto& [request, promise] : std::exchange(waiting_, {}))
       promise.deliver(repair_.verdict(request.from));

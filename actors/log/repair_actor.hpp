@@ -31,6 +31,7 @@ struct repair_actor_config {
   std::shared_ptr<admission_control> admission;
   node_events_ptr events;  ///< may be null
   caf::actor streams{};    ///< the StreamsActor; may be null
+  caf::actor log{};        ///< the LogActor; may be null
 };
 
 /// Starts work once raft_changed has named the members.
@@ -59,6 +60,7 @@ private:
   log_repair repair_;
   raft_peers peers_;
   repair_counts published_;  // the metrics also include repairs made before the log opened
+  damaged_segments told_;    // to the LogActor
   std::vector<std::pair<await_repair, caf::typed_response_promise<repair_result>>> waiting_;
   std::set<std::uint64_t> alarms_ns_;  // that have not fired yet
 };

@@ -8,19 +8,15 @@ namespace cairn::actors {
 segment_state::segment_state(caf::event_based_actor* self, segment_actor_config config)
     : self_(self),
       config_(std::move(config)),
-      stats_(*config_.env, "segment",
-             fmt::format("{}/{:020}", config_.log, config_.segment.base_index.value()),
-             config_.parent, config_.restarts) {}
+      stats_(*config_.env, "segment", config_.name, config_.parent, config_.restarts) {}
 
 caf::behavior segment_state::make_behavior() {
   return {
-      [this](read_request& request) { return read(request); },
-      [this](const cold_read_done& done) { finish(done); },
-      [this](const segment_sealed& sealed) {
+      [this](segment_read& wanted) { return read(wanted); },
+      [this](const repair_segment& wanted) { return repair(wanted); },
+      [this](const segment_facts& facts) {
         const auto busy = stats_.enter();
-        config_.segment.next_offset = sealed.next_offset;
-        config_.segment.size_bytes = sealed.size_bytes;
-        config_.segment.sealed = true;
+        config_.facts = facts;
       },
       [this](describe) {
         const auto busy = stats_.enter();
@@ -29,34 +25,73 @@ caf::behavior segment_state::make_behavior() {
   };
 }
 
-caf::result<caf::message> segment_state::read(read_request& request) {
+caf::result<segment_records> segment_state::read(segment_read& wanted) {
   const auto busy = stats_.enter();
-  const bool room = in_flight_ < config_.admission->segment_reads_max;
-  if (!room || !config_.admission->cold_reads.try_add(1)) {
-    read_outcome refused;
-    refused.code = errc::overloaded;
-    refused.detail = fmt::format("{} reads are already waiting for the disk",
-                                 room ? config_.admission->cold_reads.count() : in_flight_);
-    return caf::make_message(std::move(refused));
+  // The reader asks the next segment for the rest.
+  if (const segment_facts& facts = config_.facts; facts.closed)
+    std::erase_if(wanted.runs, [&](const auto& r) { return r.position >= facts.end.value(); });
+  if (wanted.runs.empty())
+    return segment_records{errc::unavailable, "the records are in a later segment"};
+  if (reads_.waiting >= config_.reads_max) {
+    return segment_records{
+        errc::overloaded, fmt::format("{} reads are already waiting for the disk", reads_.waiting)};
   }
-  ++in_flight_;
-  const auto& reader = config_.readers[stats_.processed() % config_.readers.size()];
-  return self_->delegate(reader, cold_read{std::move(request), caf::actor{self_}});
+  const std::size_t jobs = reads_.open.size();
+  const auto& reader = config_.readers[(self_->id() + read_count_++) % config_.readers.size()];
+  auto promise = share<segment_records>(reads_, wanted, reader);
+  if (reads_.open.size() == jobs) ++merged_count_;
+  return promise;
 }
 
-void segment_state::finish(const cold_read_done& done) {
+caf::result<repair_result> segment_state::repair(const repair_segment& wanted) {
   const auto busy = stats_.enter();
-  --in_flight_;
-  ++reads_;
-  read_bytes_ += done.size_bytes;
+  if (frame_repairs_.waiting + table_repairs_.waiting >= k_repair_waiters_max)
+    return repair_result{errc::overloaded, "too many reads are waiting for a repair"};
+  return share<repair_result>(wanted.of_table ? table_repairs_ : frame_repairs_, wanted.what,
+                              wanted.by);
+}
+
+template <class Answer, class Question>
+caf::response_promise segment_state::share(shared_jobs<Question>& jobs, const Question& question,
+                                           const caf::actor& worker) {
+  auto job = std::ranges::find_if(jobs.open, [&](const auto& j) { return j.first == question; });
+  if (job == jobs.open.end()) {
+    job = jobs.open.insert(job, {question, {}});
+    const auto done = [this, &jobs, job](const Answer& answer) {
+      const auto busy = stats_.enter();
+      if constexpr (std::is_same_v<Answer, segment_records>) count(answer);
+      for (caf::response_promise& promise : job->second)
+        promise.deliver(answer);
+      jobs.waiting -= job->second.size();
+      jobs.open.erase(job);
+    };
+    self_->request(worker, caf::infinite, question).then(done, [done](const caf::error& why) {
+      done({errc::unavailable, "an actor stopped before it answered: " + caf::to_string(why)});
+    });
+  }
+  ++jobs.waiting;
+  return job->second.emplace_back(self_->make_response_promise());
+}
+
+void segment_state::count(const segment_records& got) {
+  for (const shared_bytes& bytes : got.bytes)
+    read_bytes_ += bytes.size();
 }
 
 std::string segment_state::state_line() const {
-  const auto& segment = config_.segment;
-  const auto next = segment.sealed ? segment.next_offset : config_.reader->end_offset();
-  return fmt::format("{} positions [{}, {}), {} reads in flight, {} done, {} bytes",
-                     segment.sealed ? "sealed" : "active", segment.base_offset.value(),
-                     next.value(), in_flight_, reads_, read_bytes_);
+  const segment_facts& facts = config_.facts;
+  const std::size_t for_repair = frame_repairs_.waiting + table_repairs_.waiting;
+  const char* state = facts.closed ? "closed" : "open";
+  if (facts.health == segment_health::damaged) state = "damaged";
+  if (facts.health == segment_health::repairing || for_repair > 0) state = "being repaired";
+  // An open segment grows with each append, which sends no message to this actor.
+  const record_offset end =
+      facts.closed ? facts.end : std::max(config_.id.begin, config_.reader->end_offset());
+  return fmt::format(
+      "{}, positions [{}, {}), {} bytes; {} reads, {} merged, {} waiting, {} bytes read", state,
+      config_.id.begin.value(), end.value(),
+      facts.closed ? facts.size_bytes : config_.reader->active_bytes(), read_count_, merged_count_,
+      reads_.waiting + for_repair, read_bytes_);
 }
 
 }  // namespace cairn::actors

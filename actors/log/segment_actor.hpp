@@ -1,16 +1,22 @@
 #pragma once
-// SegmentActor: one per segment of a log. Event-based and idle unless its segment is read from the
-// disk, so ten thousand of them cost only memory. It bounds the reads that wait for its segment and
-// passes them to a ReaderActor.
+// SegmentActor: one for each segment, in the log or cleaned. All reads of the segment's records
+// that need the disk wait here, and so do those that need a repair. Equal ones share one job, which
+// runs on a thread that may block. The actor has no thread or timer, so ten thousand of them cost
+// only memory.
+//
+//   open ──► closed ◄──► being repaired ◄──► damaged        removed: the LogActor ends the actor
+//
+// Each request is answered once. If the actor ends first, CAF answers with an error, and the reader
+// searches again.
 
 #include "actors/events/actor_stats.hpp"
 #include "actors/messages.hpp"
-#include "actors/replica/admission_control.hpp"
 #include "actors/type_ids.hpp"
 #include "storage/log/log_reader.hpp"
 
 #include <caf/event_based_actor.hpp>
 #include <caf/stateful_actor.hpp>
+#include <list>
 #include <memory>
 #include <vector>
 
@@ -18,32 +24,50 @@ namespace cairn::actors {
 
 struct segment_actor_config {
   storage::env* env = nullptr;  ///< outlives the actor
-  std::string log;
+  std::string name;
   std::uint64_t parent = 0;
   std::uint64_t restarts = 0;
-  std::shared_ptr<admission_control> admission;
-  std::shared_ptr<const storage::log_reader> reader;  ///< for the end of an active segment
+  std::size_t reads_max = 0;                          ///< more waiting reads are refused
+  std::shared_ptr<const storage::log_reader> reader;  ///< for the end of an open segment
   std::vector<caf::actor> readers;                    ///< ReaderActors, at least one
-  segment_info segment;
+  segment_id id;
+  segment_facts facts;
 };
 
 class segment_state {
 public:
   static constexpr const char* name = "cairn.segment";
+  /// More reads that wait for a repair are refused as overloaded.
+  static constexpr std::size_t k_repair_waiters_max = 16 * 1024;
 
   segment_state(caf::event_based_actor* self, segment_actor_config config);
   caf::behavior make_behavior();
 
 private:
-  caf::result<caf::message> read(read_request& request);
-  void finish(const cold_read_done& done);
+  /// The jobs of one kind that other actors are doing for this one, and who waits for each.
+  template <class Question>
+  struct shared_jobs {
+    std::list<std::pair<Question, std::vector<caf::response_promise>>> open;
+    std::size_t waiting = 0;  // promises in `open`
+  };
+
+  caf::result<segment_records> read(segment_read& wanted);
+  caf::result<repair_result> repair(const repair_segment& wanted);
+  /// Lets the current request wait for `worker`'s answer to `question`, or to an equal one.
+  template <class Answer, class Question>
+  caf::response_promise share(shared_jobs<Question>& jobs, const Question& question,
+                              const caf::actor& worker);
+  void count(const segment_records& got);
   [[nodiscard]] std::string state_line() const;
 
   caf::event_based_actor* self_;
   segment_actor_config config_;
   actor_stats stats_;
-  std::uint64_t in_flight_ = 0;
-  std::uint64_t reads_ = 0;
+  shared_jobs<segment_read> reads_;
+  shared_jobs<await_repair> frame_repairs_;
+  shared_jobs<await_repair> table_repairs_;
+  std::uint64_t read_count_ = 0;
+  std::uint64_t merged_count_ = 0;  // of read_count_: needed no disk read of their own
   std::uint64_t read_bytes_ = 0;
 };
 

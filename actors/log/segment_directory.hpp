@@ -1,53 +1,46 @@
 #pragma once
-// Maps offsets to SegmentActors. The LogActor writes it; ports read it.
+// Maps positions to SegmentActors. The LogActor writes it; ports and the InspectActor read it.
 
-#include "storage/base/ids.hpp"
+#include "actors/messages.hpp"
 
-#include <algorithm>
 #include <caf/actor.hpp>
+#include <map>
 #include <mutex>
-#include <vector>
 
 namespace cairn::actors {
 
-/// Thread-safe. Asked only for reads that miss the page cache, so a lock is good enough.
+/// Thread-safe. Asked only for reads that miss the page cache, so a lock is good enough. It may be
+/// behind the files: see sync_segments.
 class segment_directory {
 public:
-  void put(log_index base_index, record_offset base_offset, caf::actor segment) {
+  void put(const segment_id& id, caf::actor segment) {
     const std::lock_guard lock(mutex_);
-    const auto at = lower_bound(base_index);
-    if (at != segments_.end() && at->base_index == base_index) {
-      at->actor = std::move(segment);
-    } else {
-      segments_.insert(at, {base_index, base_offset, std::move(segment)});
-    }
+    segments_.insert_or_assign(id, std::move(segment));
   }
 
-  void remove(log_index base_index) {
+  void remove(const segment_id& id) {
     const std::lock_guard lock(mutex_);
-    const auto at = lower_bound(base_index);
-    if (at != segments_.end() && at->base_index == base_index) segments_.erase(at);
+    segments_.erase(id);
   }
 
-  void clear() {
+  /// The log's last segment that begins at or before `position`, else its lowest. Earlier ones that
+  /// begin at the same position hold no records. With `cleaned`: the actor of that file instead. A
+  /// null handle when there is none.
+  [[nodiscard]] caf::actor find(record_offset position,
+                                const storage::run_file* cleaned = nullptr) const {
+    if (cleaned != nullptr) return at({true, record_offset(cleaned->begin), cleaned->info.number});
     const std::lock_guard lock(mutex_);
-    segments_.clear();
+    auto found = segments_.upper_bound({false, position, UINT64_MAX});
+    if (found != segments_.begin()) --found;
+    return found == segments_.end() || found->first.cleaned ? caf::actor{} : found->second;
   }
 
-  /// The last segment that begins at or before `offset`, else the lowest; a null handle when there
-  /// is none. Earlier ones that begin at the same offset hold no records.
-  [[nodiscard]] caf::actor find(record_offset offset) const {
+  /// A null handle when there is none. Number 0 stands for any.
+  [[nodiscard]] caf::actor at(const segment_id& id) const {
     const std::lock_guard lock(mutex_);
-    if (segments_.empty()) return {};
-    const auto next = std::ranges::upper_bound(segments_, offset, {}, &entry::base_offset);
-    return next == segments_.begin() ? next->actor : std::prev(next)->actor;
-  }
-
-  /// The segment with this base index; a null handle when there is none.
-  [[nodiscard]] caf::actor at(log_index base_index) const {
-    const std::lock_guard lock(mutex_);
-    const auto at = std::ranges::lower_bound(segments_, base_index, {}, &entry::base_index);
-    return at != segments_.end() && at->base_index == base_index ? at->actor : caf::actor{};
+    const auto found = segments_.lower_bound(id);
+    const segment_id last{id.cleaned, id.begin, id.number == 0 ? UINT64_MAX : id.number};
+    return found == segments_.end() || found->first > last ? caf::actor{} : found->second;
   }
 
   [[nodiscard]] std::size_t size() const {
@@ -56,18 +49,8 @@ public:
   }
 
 private:
-  struct entry {
-    log_index base_index;
-    record_offset base_offset;
-    caf::actor actor;
-  };
-
-  std::vector<entry>::iterator lower_bound(log_index base_index) {
-    return std::ranges::lower_bound(segments_, base_index, {}, &entry::base_index);
-  }
-
   mutable std::mutex mutex_;
-  std::vector<entry> segments_;  // ascending, as are their offsets; guarded by mutex_
+  std::map<segment_id, caf::actor> segments_;  // guarded by mutex_
 };
 
 }  // namespace cairn::actors

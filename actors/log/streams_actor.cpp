@@ -101,6 +101,10 @@ void streams_actor_state::drive() {
   for (auto& [to, parts] : out.messages)
     send_parts(config_.hub, peers_.name_of(to), config_.cluster_id, config_.log_name,
                std::move(parts));
+  if (auto damage = store_->damage(); out.cleaned_changed || damage != told_) {
+    told_ = std::move(damage);
+    self_->send(config_.log, segments_changed{.cleaned = true, .damage = told_});
+  }
   if (out.trim) self_->send(config_.log, *out.trim);
   if (out.copied) self_->send(raft_, *out.copied);
   if (!out.fenced.empty()) {

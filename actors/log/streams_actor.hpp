@@ -50,6 +50,7 @@ private:
   caf::actor raft_;
   std::map<record_offset, std::vector<caf::typed_response_promise<repair_result>>> waiting_;
   std::size_t waiting_count_ = 0;
+  damaged_segments told_;                // to the LogActor
   std::uint64_t alarm_ns_ = UINT64_MAX;  // the earliest; others are ignored
   bool closed_ = false;
 };

@@ -78,6 +78,15 @@ repair_counts log_repair::counts() const {
   return counts;
 }
 
+damaged_segments log_repair::segments() const {
+  damaged_segments all;
+  for (const damage& known : damage_) {
+    segment_health& health = all[known.range.where->header.base_index.value()];
+    health = std::max(health, known.stuck ? segment_health::damaged : segment_health::repairing);
+  }
+  return all;
+}
+
 repair_result log_repair::verdict(std::optional<record_offset> from) const {
   // For the log as a whole, damage that may still be repaired comes first.
   const auto rank = [from](const damage& d) {

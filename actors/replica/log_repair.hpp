@@ -12,6 +12,7 @@
 // good copy, the damage stays known, and they are asked again after a pause.
 
 #include "actors/replica/messages.hpp"
+#include "actors/streams/stream_store.hpp"
 #include "actors/wire/repair_codec.hpp"
 #include "storage/log/log_reader.hpp"
 #include "storage/log/log_scrubber.hpp"
@@ -99,6 +100,7 @@ public:
   [[nodiscard]] bool busy() const;
   [[nodiscard]] repair_result verdict(std::optional<record_offset> from) const;
   [[nodiscard]] repair_counts counts() const;
+  [[nodiscard]] damaged_segments segments() const;
 
 private:
   struct damage {

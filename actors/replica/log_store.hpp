@@ -130,9 +130,6 @@ public:
   [[nodiscard]] storage::env& env() { return env_; }
   [[nodiscard]] admission_control& admission() { return *admission_; }
   [[nodiscard]] log_observer& observer() { return *observer_; }
-  [[nodiscard]] const std::shared_ptr<admission_control>& shared_admission() const {
-    return admission_;
-  }
 
 private:
   log_store(storage::env& env, log_store_config config,

@@ -102,6 +102,8 @@ struct request_answer {
 struct await_repair {
   std::optional<record_offset> from;  ///< where the read starts; nullopt: anywhere
   bool again = false;  ///< the read has failed again, so the known damage does not explain it
+
+  bool operator==(const await_repair&) const = default;
 };
 
 /// The first damage at or after `from` that remains. none: read again. corruption: no member has a

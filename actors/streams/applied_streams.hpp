@@ -30,6 +30,10 @@ struct run_tables {
   [[nodiscard]] const storage::run_table& operator[](std::size_t i) const;
   /// The number of the table that covers `position`.
   [[nodiscard]] std::size_t find(std::uint64_t position) const;
+  /// Table `i` if it is a cleaned segment. Null: its records are in the log.
+  [[nodiscard]] std::shared_ptr<storage::run_file> cleaned(std::size_t i) const {
+    return i < files.size() && files[i]->info.cleaned ? files[i] : nullptr;
+  }
 };
 
 struct streams_summary {

@@ -44,8 +44,7 @@ std::uint64_t bytes_of_first(const run& r, std::uint64_t records) {
 
 status read_runs(const storage::log_reader& log, const run_tables& tables, std::size_t table,
                  std::span<const run> runs, bool cached_only, std::vector<shared_bytes>& to) {
-  if (table < tables.files.size() && tables.files[table]->info.cleaned)
-    return tables.files[table]->read(runs, cached_only, to);
+  if (const auto file = tables.cleaned(table)) return file->read(runs, cached_only, to);
   return log.read_runs(runs, cached_only, to);
 }
 

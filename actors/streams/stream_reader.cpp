@@ -22,16 +22,40 @@ void cut_front(run& r, shared_bytes& bytes, std::uint64_t records) {
   r.checksum = checksum32(bytes.span());
 }
 
+/// Adds a run to a read of the log, unless it is an event of a stream without the prefix.
+void add_log_frame(read_reply& reply, std::string_view prefix, run r, shared_bytes bytes,
+                   run_label label) {
+  if (r.stream == storage::k_event_stream) {
+    std::vector<proto::command> event;
+    if (byte_span all = bytes.span();
+        !proto::next_write(all, event) || !event[0].stream.starts_with(prefix))
+      return;
+    label.stream = event[0].stream;
+  }
+  cut_front(r, bytes, label.skipped);
+  record_frame& frame = reply.frames.emplace_back(frame_of(r));
+  frame.payload = std::move(bytes);
+  frame.stream = std::move(label.stream);
+}
+
+/// What a read may wait for.
+enum class disk_use : std::uint8_t { nothing, tables, everything };
+
 /// One read.
 class reading : run_search {
 public:
-  reading(const applied_streams& streams, const storage::log_reader& log, bool cached_only,
+  reading(const applied_streams& streams, const storage::log_reader& log, disk_use disk,
           read_outcome& out)
-      : run_search(cached_only, out), streams_(streams), log_(log), reply_(out.reply) {}
+      : run_search(disk == disk_use::nothing, out),
+        disk_(disk),
+        streams_(streams),
+        log_(log),
+        reply_(out.reply) {}
 
   status answer(const read_request& request) {
     if (const auto* query = request.as<records_query>()) return read_records(*query);
     if (const auto* query = request.as<log_query>()) return read_log(*query);
+    if (const auto* query = request.as<set_query>()) return find_ready(*query);
     if (const auto* query = request.as<stream_query>()) return describe(*query);
     if (const auto* query = request.as<list_query>()) return list_streams(*query);
     if (const auto* query = request.as<defaults_query>()) return list_defaults(*query);
@@ -139,6 +163,32 @@ private:
     return true;
   }
 
+  /// Appends the records of `runs` to `bytes`, as far as this read may fetch them itself.
+  status fetch(const run_tables& tables, std::size_t table, std::span<const run> runs,
+               std::vector<shared_bytes>& bytes) const {
+    if (runs.empty()) return {};
+    if (disk_ == disk_use::tables) return error{errc::would_block, "left to the segment"};
+    return read_runs(log_, tables, table, runs, cached_only_, bytes);
+  }
+
+  status find_ready(const set_query& query) {
+    if (query.places.size() > set_query::k_places_max) {
+      return error{errc::too_large, fmt::format("a set of {} streams is over the limit of {}",
+                                                query.places.size(), set_query::k_places_max)};
+    }
+    streams_.with_state([&](const stream_state& state, const auto&) {
+      out_.applied_to = state.applied().next_position;
+      for (std::size_t i = 0; i < query.places.size(); ++i) {
+        const stream_place& place = query.places[i];
+        const auto* const s = state.find(place.stream);
+        const bool replaced = place.stream_id != 0 && (s == nullptr || s->id != place.stream_id);
+        if (replaced || place.offset.value() != (s == nullptr ? 0 : s->next_offset))
+          reply_.ready.push_back(i);
+      }
+    });
+    return {};
+  }
+
   status read_records(const records_query& query) {
     const auto* const cursor = std::get_if<start_at_cursor>(&query.page.start);
     const wanted_stream named{.name = query.stream,
@@ -173,12 +223,16 @@ private:
         ++count;
       }
       std::vector<shared_bytes> bytes;
-      const status read =
-          read_runs(log_, *s.tables, table, std::span(runs_).first(count), cached_only_, bytes);
+      const auto chosen = std::span(runs_).first(count);
+      const status read = fetch(*s.tables, table, chosen, bytes);
       for (std::size_t i = 0; i < bytes.size(); ++i)
         reply_.frames.emplace_back(frame_of(runs_[i])).payload = std::move(bytes[i]);
       if (!read) {
         out_.last_position = record_offset(runs_[bytes.size()].position);
+        if (read.code() == errc::would_block && reply_.frames.empty()) {
+          out_.unread = std::make_shared<unread_runs>(
+              unread_runs{{s.tables->cleaned(table), {chosen.begin(), chosen.end()}}});
+        }
         return read;
       }
       if (count < runs_.size() || count == wanted || records_ >= query.page.max_records) break;
@@ -229,7 +283,7 @@ private:
   status read_matching(const log_query& query, const run_tables& tables, std::size_t table,
                        std::uint64_t from) {
     std::vector<run> chosen;
-    std::vector<std::pair<std::string, std::uint64_t>> facts;  // name, records to skip
+    std::vector<run_label> labels;
     streams_.with_state([&](const stream_state& state, const auto&) {
       for (const run& r : runs_) {
         const auto* const s = state.find(r.stream);
@@ -243,32 +297,30 @@ private:
           break;
         }
         chosen.push_back(r);
-        facts.emplace_back(s == nullptr ? "" : s->name, skipped);
+        labels.push_back({s == nullptr ? "" : s->name, skipped});
       }
     });
     std::vector<shared_bytes> bytes;
-    const status read = read_runs(log_, tables, table, chosen, cached_only_, bytes);
-    if (!read)
-      out_.last_position = reply_.searched_to = record_offset(chosen[bytes.size()].position);
+    // Only its bytes tell whether an event matches. Reading those in front belongs to the search,
+    // so that what is left to a segment always yields a frame.
+    const auto records = std::ranges::find_if(
+        chosen, [](const run& r) { return r.stream != storage::k_event_stream; });
+    status read = read_runs(log_, tables, table, {chosen.begin(), records}, cached_only_, bytes);
+    const bool has_events = read.ok();
+    if (has_events) read = fetch(tables, table, {records, chosen.end()}, bytes);
     for (std::size_t i = 0; i < bytes.size(); ++i)
-      add_log_frame(query, chosen[i], bytes[i], std::move(facts[i].first), facts[i].second);
+      add_log_frame(reply_, query.prefix, chosen[i], bytes[i], std::move(labels[i]));
     if (reply_.frames.empty()) records_ = bytes_ = 0;  // all were events of other streams
-    return read;
-  }
-
-  void add_log_frame(const log_query& query, run r, shared_bytes bytes, std::string stream,
-                     std::uint64_t skipped) {
-    if (r.stream == storage::k_event_stream) {
-      std::vector<proto::command> event;
-      if (byte_span all = bytes.span();
-          !proto::next_write(all, event) || !event[0].stream.starts_with(query.prefix))
-        return;
-      stream = event[0].stream;
+    if (read) return read;
+    out_.last_position = record_offset(chosen[bytes.size()].position);
+    if (has_events && read.code() == errc::would_block && reply_.frames.empty()) {
+      labels.erase(labels.begin(), labels.begin() + (records - chosen.begin()));
+      out_.unread = std::make_shared<unread_runs>(unread_runs{
+          {tables.cleaned(table), {records, chosen.end()}}, std::move(labels), query.prefix});
+    } else {
+      reply_.searched_to = out_.last_position;
     }
-    cut_front(r, bytes, skipped);
-    record_frame& frame = reply_.frames.emplace_back(frame_of(r));
-    frame.payload = std::move(bytes);
-    frame.stream = std::move(stream);
+    return read;
   }
 
   status list_defaults(const defaults_query& query) {
@@ -326,6 +378,7 @@ private:
     }
   }
 
+  const disk_use disk_;
   const applied_streams& streams_;
   const storage::log_reader& log_;
   read_reply& reply_;
@@ -333,18 +386,63 @@ private:
   std::uint64_t bytes_ = 0;
 };
 
-}  // namespace
-
-read_outcome stream_reader::read(const read_request& request, bool cached_only) const {
+read_outcome attempt(const applied_streams& streams, const storage::log_reader& log,
+                     const read_request& request, disk_use disk) {
   for (bool again = false;; again = true) {
     read_outcome out;
-    const status done = reading(*streams_, *log_, cached_only, out).answer(request);
+    const status done = reading(streams, log, disk, out).answer(request);
     if (done || !out.reply.frames.empty()) return out;
     if (done.code() == errc::unavailable && !again) continue;  // the cleaner has just moved them
     out.code = done.code();
     out.detail = done.error().detail;
     return out;
   }
+}
+
+}  // namespace
+
+read_outcome stream_reader::read(const read_request& request, bool cached_only) const {
+  return attempt(*streams_, *log_, request, cached_only ? disk_use::nothing : disk_use::everything);
+}
+
+read_outcome stream_reader::find(const read_request& request) const {
+  return attempt(*streams_, *log_, request, disk_use::tables);
+}
+
+segment_records stream_reader::fetch(const segment_read& wanted) const {
+  std::vector<shared_bytes> bytes;
+  const status read = wanted.cleaned ? wanted.cleaned->read(wanted.runs, false, bytes)
+                                     : log_->read_runs(wanted.runs, false, bytes);
+  if (read || !bytes.empty()) return {.bytes = std::move(bytes)};
+  return {read.code(), read.error().detail};
+}
+
+void add_records(read_outcome& outcome, segment_records records) {
+  const auto unread = std::exchange(outcome.unread, nullptr);
+  const std::vector<run>& runs = unread->read.runs;
+  const std::size_t count = records.bytes.size();
+  CAIRN_CHECK(count <= runs.size() && (count == 0) == (records.code != errc::none),
+              "{} of {} runs were read, with the result {}", count, runs.size(),
+              to_string(records.code));
+  outcome.code = records.code;
+  outcome.detail = std::move(records.detail);
+  read_reply& reply = outcome.reply;
+  const bool of_log = !unread->labels.empty();
+  for (std::size_t i = 0; i < count; ++i) {
+    if (of_log) {
+      add_log_frame(reply, unread->prefix, runs[i], std::move(records.bytes[i]), unread->labels[i]);
+    } else {
+      reply.frames.emplace_back(frame_of(runs[i])).payload = std::move(records.bytes[i]);
+    }
+  }
+  if (of_log && count < runs.size()) reply.searched_to = record_offset(runs[count].position);
+}
+
+std::uint64_t payload_bytes(const read_reply& reply) {
+  std::uint64_t bytes = 0;
+  for (const record_frame& frame : reply.frames)
+    bytes += frame.payload.size();
+  return bytes;
 }
 
 result<live_runs> stream_reader::read_live(std::uint64_t from, std::uint64_t end,

@@ -6,13 +6,50 @@
 
 namespace cairn::actors {
 
+/// The second part of a read that needs the disk: runs whose records are wanted.
+struct segment_read {
+  /// Null: the runs are in the log, and only the first is sure to be in its segment. A cleaned
+  /// file stays on the disk while this refers to it.
+  std::shared_ptr<const storage::run_file> cleaned;
+  std::vector<storage::run> runs;  ///< at least one; positions rise
+
+  bool operator==(const segment_read&) const = default;
+};
+
+/// The verified bytes of the first runs of a segment_read. `code` says why there are none:
+/// unavailable (they have moved), corruption, io_error, overloaded.
+struct segment_records {
+  errc code = errc::none;
+  std::string detail{};
+  std::vector<shared_bytes> bytes{};
+};
+
+/// A run that a read of the log has chosen.
+struct run_label {
+  std::string stream;
+  std::uint64_t skipped = 0;  ///< records at its front that the reader does not get
+};
+
+/// What a search has found, until the records arrive.
+struct unread_runs {
+  segment_read read;
+  std::vector<run_label> labels{};  ///< of each run, in a read of the log
+  std::string prefix{};             ///< likewise
+};
+
 struct read_outcome {
   errc code = errc::none;
   std::string detail{};
   read_reply reply{};             ///< may be incomplete after a failure
   record_offset applied_to{};     ///< the end of the log that the read has seen
   record_offset last_position{};  ///< the last position examined; near the cause of a failure
+  std::shared_ptr<const unread_runs> unread{};  ///< with would_block, if only records are missing
 };
+
+/// Completes a read with the answer to its `unread`. @pre outcome.unread
+void add_records(read_outcome& outcome, segment_records records);
+
+[[nodiscard]] std::uint64_t payload_bytes(const read_reply& reply);
 
 /// Live runs of one table, in the order of their positions.
 struct live_runs {
@@ -37,6 +74,11 @@ public:
   /// corruption, io_error, overloaded; would_block if `cached_only` and it would need the disk or
   /// take long.
   [[nodiscard]] read_outcome read(const read_request& request, bool cached_only) const;
+  /// The first part of a read that may wait for the disk. Like read(), but it leaves the records of
+  /// streams to fetch(): it then returns would_block and `unread`. Backup pages are read whole.
+  [[nodiscard]] read_outcome find(const read_request& request) const;
+  /// The second part. Waits for the disk.
+  [[nodiscard]] segment_records fetch(const segment_read& wanted) const;
 
   /// The first live runs in the positions [from, end), with about `bytes_max` of their bytes (0:
   /// without bytes). There may be none although `next < end`. @pre from < end; both are applied.

@@ -176,6 +176,9 @@ void stream_store::replace_tables(std::size_t first, std::size_t end, const run_
   run_files& tables = manifest_.tables;
   const auto gone = std::ranges::subrange(tables.begin() + static_cast<std::ptrdiff_t>(first),
                                           tables.begin() + static_cast<std::ptrdiff_t>(end));
+  const auto is_cleaned = [](const auto& table) { return table->info.cleaned; };
+  if (std::ranges::any_of(gone, is_cleaned) || std::ranges::any_of(with, is_cleaned))
+    out_.cleaned_changed = true;
   for (const auto& old : gone) {
     facts_.erase(old->info.number);
     old_tables_.push_back(old);
@@ -278,6 +281,15 @@ stream_store_counts stream_store::counts() const {
   for (const auto& [number, facts] : facts_)
     counts.damaged_files += facts.damage.has_value();
   return counts;
+}
+
+damaged_segments stream_store::damage() const {
+  damaged_segments all;
+  for (const auto& [number, facts] : facts_) {
+    if (facts.damage) all[number] = segment_health::damaged;
+  }
+  if (job_ && job_->damaged) all[job_->damaged->info.number] = segment_health::repairing;
+  return all;
 }
 
 }  // namespace cairn::actors

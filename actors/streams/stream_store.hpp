@@ -47,12 +47,21 @@ struct stream_event {
   std::string text;
 };
 
+enum class segment_health : std::uint8_t {
+  good,
+  repairing,  ///< a good copy is being fetched
+  damaged,    ///< no good copy was found; the node keeps trying
+};
+/// Segments that are not good, by their base index or, if cleaned, by the number of their file.
+using damaged_segments = std::map<std::uint64_t, segment_health>;
+
 struct stream_effects {
   std::vector<std::pair<raft::node_id, wire::envelope_parts>> messages;  ///< may be lost
   std::optional<trim_log> trim;
   std::optional<copy_ended> copied;
   std::vector<stream_event> events;
-  std::string fenced;  ///< not empty: a write has failed, and the node must stop
+  bool cleaned_changed = false;  ///< a cleaned segment was added or removed
+  std::string fenced;            ///< not empty: a write has failed, and the node must stop
   std::uint64_t due_ns = 0;
 };
 
@@ -104,6 +113,7 @@ public:
   void evacuate(record_offset position);
 
   [[nodiscard]] stream_store_counts counts() const;
+  [[nodiscard]] damaged_segments damage() const;
 
 private:
   /// Cleaner and repair state of a run file.

@@ -38,7 +38,6 @@ actor_port::actor_port(actor_backend& backend, std::string name, std::function<v
 
 actor_port::~actor_port() {
   flush();  // accepted appends must still be submitted
-  backend_.actors().admission()->waiting_readers.remove(waiting_.size());
   companion_ptr_->on_enqueue(nullptr);
   inbox_->close();
   caf::anon_send(backend_.actors().node(), actors::actor_stopped{companion_.id()});
@@ -197,8 +196,9 @@ void actor_port::answer_describe(caf::mailbox_element& message) {
   report.processed = completed_;
   report.mailbox = ready_.size() + inbox_->size();
   report.busy_ns = actors::thread_cpu_ns();
-  report.state = fmt::format("{} appends open, {} reads open, {} of them waiting for records",
-                             appends_.size(), reads_.size(), waiting_.size());
+  report.state =
+      fmt::format("{} appends open, {} reads open, {} of them waiting for records", appends_.size(),
+                  reads_.size(), scheduler_ ? scheduler_->waiting_count() : 0);
   message.sender->enqueue(
       caf::make_mailbox_element(caf::actor_cast<caf::strong_actor_ptr>(companion_),
                                 message.mid.response_id(), {}, std::move(report)),
@@ -225,9 +225,9 @@ void actor_port::receive(caf::mailbox_element& message) {
   } else if (content.match_elements<append_outcomes>()) {
     receive_appends(content.get_mutable_as<append_outcomes>(0));
   } else if (content.match_elements<actors::log_advanced>()) {
-    log_grew();
+    scheduler_->log_grew();
   } else if (content.match_elements<actors::wait_alarm>()) {
-    alarm(content.get_as<actors::wait_alarm>(0).generation);
+    alarm();
   } else if (content.match_elements<actors::describe>()) {
     answer_describe(message);
   } else if (content.match_elements<caf::down_msg>()) {
@@ -240,20 +240,15 @@ void actor_port::poll() {
   for (auto& message : inbox_->take())
     receive(*message);
   run_ready();
-  run_reads();
-  run_cold_reads();
+  if (scheduler_) run_reads();
   polling_ = false;
-  if (!ready_.empty() || !queued_reads_.empty()) inbox_->wake();
+  if (!ready_.empty() || (scheduler_ && scheduler_->has_work())) inbox_->wake();
 }
 
 void actor_port::cancel(request_id id) {
   if (appends_.erase(id) > 0) return;
+  if (reads_.erase(id) > 0) return scheduler_->cancel(id);
   std::erase_if(ready_, [&](const auto& entry) { return entry.first == id; });
-  if (reads_.contains(id)) {
-    stop_waiting(id);
-    reads_.erase(id);
-    cold_in_flight_.erase(id);
-  }
   std::erase_if(questions_, [&](const auto& question) { return question.second.first == id; });
 }
 

@@ -2,22 +2,20 @@
 // One gateway thread's connection to the actors.
 //
 // Appends are collected and sent to the writer as one message at flush(). The log's thread replies
-// to our inbox. poll() serves reads from the page cache on this thread. Reads that need the disk go
-// to the SegmentActor. A read that waits for new records stays here until its stream changes or the
-// read times out.
+// to our inbox. A read_scheduler runs the reads: poll() lets it use the page cache on this thread,
+// and passes its questions on to the actors.
 //
 // Every accepted request is completed exactly once: from `ready_` (local answers), from the inbox,
 // or by writer_down() if the writer has stopped.
 
 #include "actors/messages.hpp"
+#include "actors/reads/read_scheduler.hpp"
 #include "apps/gateway/actor_backend.hpp"
 #include "apps/gateway/port_inbox.hpp"
 #include "net/backend.hpp"
 
-#include <caf/actor_clock.hpp>
 #include <caf/actor_companion.hpp>
 #include <deque>
-#include <set>
 #include <unordered_map>
 
 namespace cairn::apps {
@@ -43,16 +41,6 @@ public:
   void poll() override;
 
 private:
-  using time_point = caf::actor_clock::time_point;
-
-  /// A pending read. It holds no records: they are read when they can be delivered.
-  struct open_read {
-    read_request request;
-    record_offset position;                // where it needed the disk or found damage
-    std::uint32_t repairs = 0;             // number of repairs it has waited for
-    std::optional<time_point> wait_until;  // end of the wait for new records
-    net::completion<read_reply> done;
-  };
   /// Gets the response to a message, or the error that CAF or the actor gave instead.
   using response_handler = std::function<void(caf::message&)>;
 
@@ -80,21 +68,18 @@ private:
   [[nodiscard]] std::optional<net::failure> refusal(std::uint64_t bytes) const;
 
   // Reads (actor_port_reads.cpp).
-  void read_after_barrier(request_id id);
-  void queue_read(request_id id);
   void run_reads();
-  void run_cold_reads();
-  void read_cold(request_id id);
-  void read_after_repair(request_id id, error cause);
-  void take_outcome(request_id id, actors::read_outcome outcome);
-  void fail_read(request_id id, errc code, std::string detail);
-  void finish_read(request_id id, net::outcome<read_reply> outcome);
-  void wait_for_records(request_id id, const actors::read_outcome& seen);
-  void await_commit();
-  void log_grew();
-  void alarm(std::uint64_t generation);
-  void set_alarm();
-  void stop_waiting(request_id id);
+  void finish_read(request_id id, actors::read_outcome outcome);
+  void pass_on(request_id id, actors::ask_leader question);
+  void pass_on(request_id id, actors::search question);
+  void pass_on(request_id id, actors::segment_read question);
+  void pass_on(request_id id, actors::repair_step question);
+  /// Calls `answered` with the response, or `lost` once the LogActor has replaced or dropped an
+  /// actor that is missing or has ended.
+  void ask_segment(const caf::actor& segment, caf::message question, response_handler answered,
+                   std::function<void()> lost);
+  void alarm();
+  [[nodiscard]] std::uint64_t clock_ns() const;
   /// The error for all requests until the log is open; nullopt afterwards.
   [[nodiscard]] std::optional<net::failure> missing_log() const;
 
@@ -115,16 +100,9 @@ private:
 
   std::unordered_map<std::uint64_t, std::pair<request_id, response_handler>> questions_;
 
-  std::unordered_map<request_id, open_read> reads_;
-  std::deque<request_id> queued_reads_;  // may contain cancelled ones
-  std::deque<request_id> cold_queue_;    // likewise; these wait for the disk
-  std::set<request_id> cold_in_flight_;
-  std::set<std::pair<time_point, request_id>> waiting_;
-  std::set<std::pair<std::size_t, request_id>> waiting_by_stream_;  // by the hash of the name
-  record_offset changes_from_;                    // waiting reads have seen the log up to here
-  std::optional<record_offset> awaiting_beyond_;  // the writer reports a commit beyond this
-  std::uint64_t alarm_generation_ = 0;
-  std::optional<time_point> alarm_at_;
+  std::unique_ptr<actors::read_scheduler> scheduler_;  // null until the first read
+  std::unordered_map<request_id, net::completion<read_reply>> reads_;
+  std::uint64_t alarm_ns_ = UINT64_MAX;  // the earliest that is set
   std::uint64_t completed_ = 0;
   std::shared_ptr<actors::stage_counts> stages_;
   std::string name_;

@@ -194,7 +194,6 @@ void node_actors::spawn(std::unique_ptr<actors::log_store> store, raft::boot_sta
         actors::reader_actor_config{.env = &env_,
                                     .name = name,
                                     .parent = node_.id(),
-                                    .admission = admission_,
                                     .observer = config_.observer,
                                     .reader = reader_,
                                     .streams = streams_}));
@@ -226,6 +225,7 @@ void node_actors::spawn(std::unique_ptr<actors::log_store> store, raft::boot_sta
                                    .admission = admission_,
                                    .events = config_.events});
   repair.streams = streams_actor_;
+  repair.log = log_;
   repair_ = spawn_blocking<actors::repair_actor>("repair", config_.log.name, std::move(repair));
   spawn_raft(publisher, std::move(boot), std::move(streams.unapplied));
   caf::anon_send(raft_, actors::watch_raft{streams_actor_});

@@ -118,7 +118,11 @@ public:
   [[nodiscard]] const caf::actor& cluster() const { return cluster_; }
   [[nodiscard]] const caf::actor& repair() const { return repair_; }
   [[nodiscard]] const caf::actor& streams_actor() const { return streams_actor_; }
-  [[nodiscard]] const caf::actor& any_reader() const { return readers_.front(); }
+  [[nodiscard]] const caf::actor& log() const { return log_; }
+  /// One of the ReaderActors. Callers that vary `turn` spread their work.
+  [[nodiscard]] const caf::actor& any_reader(std::uint64_t turn = 0) const {
+    return readers_[turn % readers_.size()];
+  }
   [[nodiscard]] const std::shared_ptr<actors::applied_streams>& streams() const { return streams_; }
   /// The InspectActor, which answers operators.
   [[nodiscard]] const caf::actor& inspect() const { return inspect_; }

@@ -18,6 +18,7 @@ cairn_library(sim
     world_durable.cpp
     world_faults.cpp
     world_machines.cpp
+    world_reads.cpp
     world_rot.cpp
     world_retention.cpp
     world_streams.cpp

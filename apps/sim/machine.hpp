@@ -1,6 +1,7 @@
 #pragma once
 // One simulated machine: a persistent disk and a process that can crash and restart.
 
+#include "actors/reads/read_scheduler.hpp"
 #include "actors/replica/log_repair.hpp"
 #include "actors/replica/log_store.hpp"
 #include "actors/replica/replica.hpp"
@@ -61,7 +62,10 @@ struct machine {
   std::unique_ptr<actors::stream_store> streams;
   std::uint64_t streams_alarm = 0;             // number of the latest alarm; others are ignored
   std::unique_ptr<actors::log_repair> repair;  // null in runs without rot
-  raft::core_status status;                    // after the last drive
+  std::unique_ptr<actors::read_scheduler> reads;
+  std::uint64_t read_alarm_ns = UINT64_MAX;  // the earliest that is set
+  actors::log_observer read_observer;
+  raft::core_status status;  // after the last drive
   bool drive_due = false;
   term_id relay_term;  // as leader of this term, it is cut off at its first commit
   bool paused = false;

@@ -54,6 +54,7 @@ public:
 private:
   static constexpr std::uint64_t k_world = ~std::uint64_t{0};  // in place of a machine's index
   static constexpr actors::client_token k_operator = 1000;
+  static constexpr actors::client_token k_readers = 1001;
 
   enum class fault_kind : std::uint8_t {
     power_cut,
@@ -81,9 +82,13 @@ private:
     std::uint64_t machine = 0;
     std::size_t position = 0;  // in attempts_, for appends
     bool append = false;
-    bool waited_for = true;      // the client has not given up
-    std::uint64_t stream = 0;    // of reads
-    std::uint64_t from = 0;      // likewise
+    bool waited_for = true;  // the client has not given up
+    // Of reads: the streams with their offsets; more than one only in a set.
+    std::map<std::uint64_t, std::uint64_t> from;
+    bool of_set = false;
+    bool linearizable = false;
+    bool may_fail = false;  // the leader or a repair has failed it
+    std::uint64_t wait_ms = 0;
     record_offset acknowledged;  // the end of all appends that were acknowledged before the call
     std::uint64_t invoked = 0;
     std::uint64_t begun_ns = 0;
@@ -158,8 +163,10 @@ private:
   void manage_stream();
   void send_as_operator(const proto::command& c);
   void follow_commits(std::uint64_t index);
-  [[nodiscard]] std::optional<read_call> read_stream(machine& m, std::uint64_t stream,
-                                                     std::uint64_t from, std::uint32_t count_max);
+  [[nodiscard]] std::optional<read_call> check_read(machine& m, std::uint64_t stream,
+                                                    const actors::read_outcome& got);
+  [[nodiscard]] std::optional<read_call> read_directly(machine& m, std::uint64_t stream,
+                                                       std::optional<std::uint64_t> from);
   void read_everything(machine& m);
   void check_streams();
 
@@ -209,6 +216,21 @@ private:
   /// Flips all rotten bits: one call undoes the damage, the next restores it.
   void flip_rot(machine& m);
 
+  // world_reads.cpp
+  void call_read(std::uint64_t call, open_call& open);
+  void start_read(std::uint64_t call);
+  void drive_reads(std::uint64_t index);
+  void pass_on(std::uint64_t index, std::uint64_t call, actors::ask_leader question);
+  void pass_on(std::uint64_t index, std::uint64_t call, actors::search question);
+  void pass_on(std::uint64_t index, std::uint64_t call, actors::segment_read question);
+  void pass_on(std::uint64_t index, std::uint64_t call, actors::repair_step question);
+  void await_repair(std::uint64_t index, std::uint64_t call, const actors::repair_step& step);
+  void take_barrier(std::uint64_t index, const actors::barrier_answer& answer);
+  void finish_read(std::uint64_t index, std::uint64_t call, const actors::read_outcome& got);
+  void check_waiting_reads(std::uint64_t index);
+  /// The numbers of the call's streams, counted from 0, that do not end at its offset.
+  [[nodiscard]] std::vector<std::size_t> ready_streams(const open_call& open) const;
+
   // world_clients.cpp
   void client_soon(std::uint64_t id);
   void client_call(std::uint64_t id);
@@ -217,13 +239,10 @@ private:
   void attempt(std::uint64_t call, open_call& open, const sent_append& append);
   void append_ended(std::uint64_t index, const open_call& open, const append_outcome& outcome);
   void append_refused(std::uint64_t index, const open_call& open, const append_outcome& outcome);
-  void call_read(std::uint64_t call, open_call& open);
-  void finish_read(std::uint64_t call, std::optional<record_offset> end);
   void client_gives_up(std::uint64_t call);
   void end_call(std::uint64_t call);
   void end_calls_of(std::uint64_t index);
   void take_outcomes(std::uint64_t index, const actors::client_outcomes& answer);
-  void take_barrier(std::uint64_t index, const actors::barrier_answer& answer);
   void take_request(std::uint64_t index, const actors::request_answer& answer);
 
   const std::uint64_t seed_;

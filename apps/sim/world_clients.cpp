@@ -7,11 +7,6 @@
 #include <fmt/format.h>
 
 namespace cairn::sim {
-namespace {
-
-constexpr std::uint32_t k_read_records_max = 50;
-
-}  // namespace
 
 void world::client_soon(std::uint64_t id) {
   time_.after(1 + random_.below(swarm_.think_ms * k_ns_per_ms), [this, id] {
@@ -110,21 +105,6 @@ void world::attempt(std::uint64_t call, open_call& open, const sent_append& appe
                append_item arrived = item;
                arrived.deadline_ns = time_.now_ns() + k_ns_per_ms * swarm_.client_timeout_ms;
                m.replica->append(client + 1, {std::move(arrived)});
-               drive_soon(index);
-             });
-}
-
-void world::call_read(std::uint64_t call, open_call& open) {
-  open.stream = random_.below(swarm_.streams);
-  const std::uint64_t end = clients_[open.client].ends[open.stream];
-  const std::uint64_t back = std::min<std::uint64_t>(end, random_.below(40));
-  open.from = random_.one_in(5) ? random_.below(end + 1) : end - back;
-  const bool linearizable = random_.below(100) < swarm_.linearizable_percent;
-  on_machine(open.machine, random_.below(k_ns_per_ms),
-             [this, call, index = open.machine, client = open.client, linearizable](machine& m) {
-               if (!linearizable) return finish_read(call, std::nullopt);
-               m.replica->barrier(client + 1, call,
-                                  time_.now_ns() + k_ns_per_ms * swarm_.client_timeout_ms);
                drive_soon(index);
              });
 }
@@ -248,49 +228,12 @@ void world::append_refused(std::uint64_t index, const open_call& open,
   if (tried.failed == tried.made) append.fate = append_fate::failed;
 }
 
-void world::take_barrier(std::uint64_t index, const actors::barrier_answer& answer) {
-  note(index, "answers a barrier: id, code, end", answer.id,
-       static_cast<std::uint64_t>(answer.code), answer.end.value());
-  const auto found = calls_.find(answer.id);
-  if (found == calls_.end() || found->second.append || found->second.machine != index) {
-    return fail(index, fmt::format("read {} was answered twice", answer.id));
-  }
-  if (answer.code != errc::none) return end_call(answer.id);
-  finish_read(answer.id, answer.end);
-}
-
 void world::take_request(std::uint64_t index, const actors::request_answer& answer) {
   note(index, "answers an operator: request, code", answer.id,
        static_cast<std::uint64_t>(answer.code));
   if (requests_.erase(answer.id) == 0) {
     fail(index, fmt::format("request {} was answered twice", answer.id));
   }
-}
-
-void world::finish_read(std::uint64_t call, std::optional<record_offset> end) {
-  const auto found = calls_.find(call);
-  if (found == calls_.end()) return;
-  const open_call open = found->second;
-  machine& m = *machines_[open.machine];
-  if (end &&
-      m.store->streams()->summary().applied.next_position < std::max(*end, open.acknowledged)) {
-    return fail(open.machine, "a linearizable read may begin before its records are visible");
-  }
-  auto read = read_stream(m, open.stream, open.from, k_read_records_max);
-  if (!read && !m.rot.empty()) {
-    // The answer waits until the damage is repaired, or the client gives up.
-    m.repair->look();
-    return on_machine(open.machine, 20 * k_ns_per_ms,
-                      [this, call, end](machine&) { finish_read(call, end); });
-  }
-  if (read) {
-    read->linearizable = end.has_value();
-    read->invoked = open.invoked;
-    read->responded = ++history_time_;
-    clients_[open.client].ends[open.stream] = *read->end;
-    histories_[open.stream].reads.push_back(*std::move(read));
-  }
-  end_call(call);
 }
 
 }  // namespace cairn::sim

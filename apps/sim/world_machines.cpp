@@ -102,6 +102,9 @@ void world::carry_out(std::uint64_t index, actors::replica_effects& out) {
     take_outcomes(index, answer);
   for (const actors::barrier_answer& answer : out.barriers)
     take_barrier(index, answer);
+  if (!out.advanced.empty()) m.reads->log_grew();
+  drive_reads(index);
+  check_waiting_reads(index);
   for (const actors::request_answer& answer : out.requests)
     take_request(index, answer);
   for (const raft::notice& n : out.notices) {
@@ -250,6 +253,8 @@ void world::start(std::uint64_t index) {
   }
   m.replica =
       std::make_unique<actors::replica>(config, boot, m.random, std::move(streams->unapplied));
+  m.reads = std::make_unique<actors::read_scheduler>(m.store->streams(), m.store->reader(),
+                                                     m.store->admission(), m.read_observer);
   set_clocks(m);
   m.status = m.replica->core().status();
   m.status.commit = boot.start.index;  // so that a single voter's commits at start are checked
@@ -287,6 +292,8 @@ void world::end(std::uint64_t index, testing::crash_keep keep) {
   flip_rot(m);  // the repair at startup is not simulated
   m.rot.clear();
   m.disk.crash(keep);
+  m.reads.reset();
+  m.read_alarm_ns = UINT64_MAX;
   m.repair.reset();
   m.streams.reset();
   m.replica.reset();

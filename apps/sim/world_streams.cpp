@@ -101,20 +101,13 @@ void world::follow_commits(std::uint64_t index) {
   if (swarm_.durable_ms != 0) check_durable_streams(index);
 }
 
-// Returns nullopt if the records were removed or the disk has failed.
-std::optional<read_call> world::read_stream(machine& m, std::uint64_t stream, std::uint64_t from,
-                                            std::uint32_t count_max) {
+// Returns nullopt if the read has failed.
+std::optional<read_call> world::check_read(machine& m, std::uint64_t stream,
+                                           const actors::read_outcome& got) {
   const std::uint64_t index = m.node.value() - 1;
-  const actors::stream_reader reader(m.store->streams(), m.store->reader());
-  records_query query{.stream = stream_name(stream), .page = {record_offset(from), count_max}};
-  actors::read_outcome got = reader.read({query}, false);
-  if (got.code == errc::offset_trimmed || got.code == errc::offset_not_written) {
-    query.page.start =
-        std::clamp(record_offset(from), got.reply.bounds.lowest, got.reply.bounds.next);
-    got = reader.read({query}, false);
-  }
+  const std::string name = stream_name(stream);
   read_call read;
-  read.where = fmt::format("node {}, stream {}", m.node.value(), query.stream);
+  read.where = fmt::format("node {}, stream {}", m.node.value(), name);
   read.from = got.reply.start.value();
   read.end = got.reply.bounds.next.value();
   if (got.code == errc::not_found) return read;
@@ -126,7 +119,7 @@ std::optional<read_call> world::read_stream(machine& m, std::uint64_t stream, st
     return std::nullopt;
   }
   if (got.code != errc::none) {
-    const bool excused = got.code == errc::io_error ||
+    const bool excused = got.code == errc::offset_trimmed || got.code == errc::offset_not_written ||
                          (got.code == errc::unavailable && read.from < expected->lowest) ||
                          (got.code == errc::corruption && (m.flipped || !m.rot.empty()));
     if (!excused) fail(index, "a read failed: " + got.detail);
@@ -134,7 +127,7 @@ std::optional<read_call> world::read_stream(machine& m, std::uint64_t stream, st
   }
   std::vector<model_record> records;
   for (const record_frame& frame : got.reply.frames)
-    add_records(records, frame, query.stream);
+    add_records(records, frame, name);
   for (const model_record& record : records) {
     if (record.offset >= *read.end || record != expected->records[record.offset])
       fail(index, fmt::format("{} has a wrong record at offset {}", read.where, record.offset));
@@ -143,13 +136,22 @@ std::optional<read_call> world::read_stream(machine& m, std::uint64_t stream, st
   return read;
 }
 
+// For the final comparison, when time stands still.
+std::optional<read_call> world::read_directly(machine& m, std::uint64_t stream,
+                                              std::optional<std::uint64_t> from) {
+  records_query query{.stream = stream_name(stream), .page = {.max_records = 1000}};
+  if (from) query.page.start = record_offset(*from);
+  const actors::stream_reader reader(m.store->streams(), m.store->reader());
+  return check_read(m, stream, reader.read({query}, false));
+}
+
 void world::read_everything(machine& m) {
   const std::uint64_t index = m.node.value() - 1;
   for (std::uint64_t stream = 0; stream < swarm_.streams && failure_.empty(); ++stream) {
     const std::uint64_t invoked = ++history_time_;
-    auto read = read_stream(m, stream, 0, 1000);
+    auto read = read_directly(m, stream, std::nullopt);
     while (read && read->from + read->records.size() < *read->end) {
-      const auto more = read_stream(m, stream, read->from + read->records.size(), 1000);
+      const auto more = read_directly(m, stream, read->from + read->records.size());
       if (!more || more->records.empty()) return fail(index, "a final read got nothing");
       read->records.insert(read->records.end(), more->records.begin(), more->records.end());
     }

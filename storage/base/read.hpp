@@ -63,6 +63,22 @@ struct log_query {
   bool operator==(const log_query&) const = default;
 };
 
+/// Where a reader stands in one stream of a set.
+struct stream_place {
+  std::string stream{};
+  record_offset offset{};       ///< of the next record that it wants
+  std::uint64_t stream_id = 0;  ///< from an earlier reply; 0: any stream with this name, or none
+  bool operator==(const stream_place&) const = default;
+};
+
+/// Which streams of a set have something to read: see read_reply::ready. Reads no records.
+struct set_query {
+  static constexpr std::size_t k_places_max = 1024;  ///< more fail with too_large
+  std::vector<stream_place> places{};
+  std::chrono::milliseconds wait{0};  ///< for any of them, if none is ready yet
+  bool operator==(const set_query&) const = default;
+};
+
 /// The description of one stream.
 struct stream_query {
   std::string stream{};
@@ -113,7 +129,7 @@ struct saved_runs_query {
 
 struct read_request {
   std::variant<records_query, log_query, stream_query, list_query, cursors_query, defaults_query,
-               saved_streams_query, saved_runs_query>
+               saved_streams_query, saved_runs_query, set_query>
       what{};
   bool linearizable = false;  ///< learn the end from the leader first
 
@@ -155,6 +171,10 @@ struct read_reply {
   std::string resume_after{};  ///< empty: the list is complete
   std::vector<cursor_info> cursors{};
   bool closed = false;  ///< `bounds.next` is final
+  /// With set_query: the numbers of the places that are not at the end of their stream on this
+  /// node. A read of that stream tells more: it has records there, or is gone, or this node is
+  /// behind.
+  std::vector<std::size_t> ready{};
 };
 
 struct segment_info {

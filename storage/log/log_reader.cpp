@@ -158,6 +158,11 @@ record_offset log_reader::end_offset() const {
   return record_offset(shared_->visible_end.load(std::memory_order_acquire));
 }
 
+std::uint64_t log_reader::active_bytes() const {
+  const auto list = shared_->segments();
+  return list->empty() ? 0 : list->back()->end_bytes.load(std::memory_order_relaxed);
+}
+
 result<std::vector<stored_frame>> log_reader::read_entries(log_index from,
                                                            const read_limits& limits) const {
   std::vector<stored_frame> frames;

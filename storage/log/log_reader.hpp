@@ -40,6 +40,8 @@ public:
   /// The published range, [lowest, end).
   [[nodiscard]] record_offset lowest_offset() const;
   [[nodiscard]] record_offset end_offset() const;
+  /// The size of the segment that takes writes, including entries that are not published.
+  [[nodiscard]] std::uint64_t active_bytes() const;
 
   /// Reads frames of every kind in index order, starting at `from`, for Raft to send to a follower.
   /// Includes unpublished ones. Empty when `from` is the next index. invalid_argument below the

@@ -11,6 +11,7 @@ cairn_test(actor_tests
     node_test.cpp
     raft_actor_test.cpp
     read_test.cpp
+    segment_test.cpp
     stage_times_test.cpp
   DEPS cairn::node cairn::cluster_actors cairn::fake_hub cairn::sim_env
   PCH ${actor_test_pch} LABELS actor)

@@ -36,7 +36,6 @@ public:
     reader = system.spawn<reader_actor>(reader_actor_config{.env = &env,
                                                             .name = "reader-0",
                                                             .parent = 1,
-                                                            .admission = admission,
                                                             .observer = observer,
                                                             .reader = (*opened)->reader()});
     maintenance = system.spawn<maintenance_actor>(

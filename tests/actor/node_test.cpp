@@ -260,15 +260,11 @@ TEST_CASE("describe: ten thousand segments are listed, and cost memory only") {
   for (std::size_t i = 0; i < k_segments; ++i) {
     actors::segment_actor_config config;
     config.env = &world.env;
-    config.log = "default";
+    config.name = "s";
     config.parent = world.node->writer().id();
-    config.admission = world.node->admission();
     config.reader = world.node->reader();
-    config.segment = {.base_index = log_index{i + 1},
-                      .base_offset = record_offset{i},
-                      .next_offset = record_offset{i + 1},
-                      .size_bytes = 1,
-                      .sealed = true};
+    config.id = {.begin = record_offset{i}, .number = i + 1};
+    config.facts = {.closed = true, .end = record_offset{i + 1}, .size_bytes = 1};
     segments.push_back(world.system.spawn<actors::segment_actor, caf::lazy_init>(config));
     caf::anon_send(
         world.node->node(),

@@ -78,7 +78,6 @@ public:
         actors::reader_actor_config{.env = env_.get(),
                                     .name = "reader",
                                     .parent = 0,
-                                    .admission = n.admission,
                                     .observer = observer,
                                     .reader = n.reader});
     n.others = {sink, maintenance, reads};

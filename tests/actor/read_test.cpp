@@ -245,7 +245,7 @@ TEST_CASE("read: a reader that saw a commit before its port was told is woken by
   world.read(first, 0, milliseconds(10'000));
   world.run();
   // The commit happens within a poll, just before the second read.
-  world.port->read({.stream = "default"}, [&](const auto&) { commit(appended[0]); });
+  world.port->read({records_query{"default"}}, [&](const auto&) { commit(appended[0]); });
   world.read(second, 1, milliseconds(10'000));
   world.run();
   REQUIRE(first.ok());
@@ -271,14 +271,88 @@ TEST_CASE("read: a commit wakes only the readers of its stream") {
   read_answer other;
   world.read(other, 0, milliseconds(10'000));
   read_answer created;
-  world.port->read({.stream = "new", .wait = milliseconds(10'000), .may_be_missing = true},
-                   created.completion());
+  world.port->read(
+      {records_query{
+          .stream = "new", .page = {.wait = milliseconds(10'000)}, .may_be_missing = true}},
+      created.completion());
   world.run();
   world.stream = "new";
   world.append_now("a");
   CHECK(other.calls == 0);
   REQUIRE(created.ok());
   CHECK(created.value().frames.at(0).payload.text() == "a");
+}
+
+void read_set(backend_world& world, read_answer& to, std::vector<stream_place> places) {
+  to.id = world.port->read({set_query{std::move(places), milliseconds(10'000)}}, to.completion());
+  world.run();
+}
+
+TEST_CASE("read: a set waits as one reader, until one of its streams has a record") {
+  backend_world world;
+  world.append_now("a");
+  read_answer got;
+  read_set(world, got, {{"default", record_offset(1)}, {"new"}, {"new"}, {"never"}});
+  CHECK(world.node->admission()->waiting_readers.count() == 1);
+  world.stream = "other";
+  world.append_now("b");
+  CHECK(got.calls == 0);
+  world.stream = "new";
+  world.append_now("c");
+  REQUIRE(got.ok());
+  CHECK(got.value().ready == std::vector<std::size_t>{1, 2});
+  world.stream = "default";
+  world.append_now("d");
+  CHECK(got.calls == 1);
+  CHECK(world.node->admission()->waiting_readers.count() == 0);
+}
+
+TEST_CASE("read: a set does not wait for a stream that has records, is replaced or is behind") {
+  backend_world world;
+  world.append_now("a");
+  read_answer got;
+  read_set(world, got,
+           {{"default", record_offset(0)},
+            {"default", record_offset(1)},
+            {"default", record_offset(1), 77},
+            {"default", record_offset(2)},
+            {"gone", record_offset(0), 77}});
+  REQUIRE(got.ok());
+  CHECK(got.value().ready == std::vector<std::size_t>{0, 2, 3, 4});
+}
+
+TEST_CASE("read: a set can time out or be cancelled, and its size is limited") {
+  backend_world world;
+  read_answer largest;
+  read_answer too_large;
+  read_answer cancelled;
+  read_set(world, largest, std::vector(set_query::k_places_max, stream_place{"quiet"}));
+  read_set(world, too_large, std::vector(set_query::k_places_max + 1, stream_place{"quiet"}));
+  read_set(world, cancelled, {{"default"}, {"quiet"}});
+  CHECK(too_large.code() == errc::too_large);
+  world.port->cancel(cancelled.id);
+  world.append_now("a");
+  CHECK(largest.calls == 0);
+  world.scheduler().advance_time(milliseconds(10'001));
+  world.run();
+  REQUIRE(largest.ok());
+  CHECK(largest.value().ready.empty());
+  CHECK(cancelled.calls == 0);
+  CHECK(world.node->admission()->waiting_readers.count() == 0);
+}
+
+TEST_CASE("read: a cancelled cold read keeps its place until the disk is done") {
+  backend_world world;
+  world.append_now("cold");
+  world.env.set_reads_cached(false);
+  read_answer got;
+  world.read(got, 0);
+  world.port->poll();
+  world.port->cancel(got.id);
+  CHECK(world.node->admission()->cold_reads.count() == 1);
+  world.run();
+  CHECK(got.calls == 0);
+  CHECK(world.node->admission()->cold_reads.count() == 0);
 }
 
 }  // namespace

@@ -37,6 +37,10 @@ class Rot(Case):
     def disk_events(self, node):
         return [event["fields"]["state"] for event in node.ask("/v1/events?follow=false&kind=disk")["events"]]
 
+    def segment_states(self, node):
+        actors = node.ask("/v1/actors")["actors"]
+        return {actor["state"].split(",")[0] for actor in actors if actor["kind"] == "segment"}
+
     def assert_intact(self):
         self.wait_complete()
         for node in self.cluster:
@@ -54,6 +58,7 @@ class Rot(Case):
                 self.assertEqual([record["value"] for record in client.get(RECORDS).json()["records"]], VALUES)
                 self.assertIn(b'cairn_log_repaired_entries_total{log="default"} 1', client.get("/metrics").body)
             self.assertEqual(self.disk_events(node), ["damaged", "repaired"])
+            wait_until(lambda: self.segment_states(node) == {"closed", "open"}, 30, "healthy segments")
         self.assert_intact()
 
     def test_a_leader_repairs_itself_for_a_new_node(self):

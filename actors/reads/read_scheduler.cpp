@@ -1,0 +1,231 @@
+#include "actors/reads/read_scheduler.hpp"
+
+#include "actors/reads/read_waits.hpp"
+
+#include <fmt/format.h>
+
+namespace cairn::actors {
+
+read_scheduler::read_scheduler(std::shared_ptr<const applied_streams> streams,
+                               std::shared_ptr<const storage::log_reader> log,
+                               admission_control& admission, log_observer& observer)
+    : streams_(std::move(streams)),
+      reader_(streams_, std::move(log)),
+      admission_(admission),
+      observer_(observer) {}
+
+read_scheduler::~read_scheduler() {
+  admission_.waiting_readers.remove(waiting_.size());
+  admission_.cold_reads.remove(cold_.size());
+}
+
+void read_scheduler::start(request_id id, read_request request, std::uint64_t now_ns) {
+  const auto [entry, is_new] = reads_.emplace(id, open_read{std::move(request)});
+  CAIRN_CHECK(is_new, "read {} is already open", id);
+  open_read& read = entry->second;
+  if (const auto wait_ns = std::chrono::nanoseconds(wait_of(read.request)).count(); wait_ns > 0)
+    read.wait_until_ns = now_ns + static_cast<std::uint64_t>(wait_ns);
+  if (!read.request.linearizable || admission_.reads_fenced()) return queue_.push_back(id);
+  out_.questions.emplace_back(id, ask_leader{});
+}
+
+void read_scheduler::cancel(request_id id) {
+  stop_waiting(id);
+  reads_.erase(id);
+}
+
+void read_scheduler::confirmed(request_id id, const barrier_answer& answer) {
+  if (!reads_.contains(id)) return;
+  if (answer.code != errc::none) return finish(id, {answer.code, answer.detail});
+  reads_.at(id).confirmed = true;
+  queue_.push_back(id);
+}
+
+bool read_scheduler::has_work() const {
+  return !queue_.empty() || (!cold_queue_.empty() && cold_.size() < k_cold_max) ||
+         !out_.questions.empty() || !out_.answers.empty() || out_.await_beyond.has_value();
+}
+
+read_effects read_scheduler::work() {
+  // Those whose turn at the disk has come go first. The page cache may have their records by now.
+  for (auto turns = std::min(cold_queue_.size(), k_cold_max - cold_.size()); turns > 0; --turns) {
+    queue_.push_front(cold_queue_.front());
+    cold_queue_.pop_front();
+  }
+  std::optional<read_outcome> shared;  // many clients follow the end of a stream
+  std::uint64_t read_bytes = 0;
+  for (auto left = std::min(queue_.size(), k_work_reads_max); left > 0; --left) {
+    if (!shared && read_bytes >= k_work_bytes_max) break;
+    const request_id id = queue_.front();
+    queue_.pop_front();
+    if (!reads_.contains(id)) continue;
+    const read_request& request = reads_.at(id).request;
+    if (!shared) {
+      shared = reader_.read(request, true);
+      const std::uint64_t bytes = payload_bytes(shared->reply);
+      if (bytes > 0) observer_.cached_read(bytes);
+      read_bytes += bytes + rows_of(request, shared->reply) * sizeof(record_frame);
+    }
+    const auto next = queue_.empty() ? reads_.end() : reads_.find(queue_.front());
+    if (next != reads_.end() && next->second.request == request) {
+      take(id, *shared);
+    } else {
+      take(id, *std::exchange(shared, std::nullopt));
+    }
+  }
+  return std::exchange(out_, {});
+}
+
+void read_scheduler::take(request_id id, read_outcome outcome) {
+  if (admission_.reads_fenced()) return finish(id, {errc::unavailable, admission_.closed_reason()});
+  open_read& read = reads_.at(id);
+  const errc code = outcome.code;
+  if (code == errc::would_block) return go_to_disk(id, std::move(outcome));
+  read.losses = 0;
+  if ((code == errc::corruption || code == errc::io_error) && ++read.repairs <= k_retries_max) {
+    read.damaged_at = outcome.last_position;
+    out_.questions.emplace_back(id, repair_step{{read.damaged_at, read.repairs > 1}});
+  } else if ((code == errc::not_found || code == errc::offset_not_written) && !read.confirmed) {
+    out_.questions.emplace_back(id, ask_leader{});
+  } else if (code == errc::none && read.wait_until_ns != 0 &&
+             is_at_end(read.request, outcome.reply)) {
+    wait(id, outcome);
+  } else {
+    finish(id, std::move(outcome));
+  }
+}
+
+void read_scheduler::finish(request_id id, read_outcome outcome) {
+  CAIRN_CHECK(reads_.erase(id) == 1, "read {} is answered twice", id);
+  out_.answers.emplace_back(id, std::move(outcome));
+}
+
+// --- the disk ------------------------------------------------------------------------------------
+
+void read_scheduler::go_to_disk(request_id id, read_outcome outcome) {
+  if (cold_.size() == k_cold_max) return cold_queue_.push_back(id);
+  if (!admission_.cold_reads.try_add(1)) {
+    return finish(id, {errc::overloaded, fmt::format("{} reads are already waiting for the disk",
+                                                     admission_.cold_reads.max())});
+  }
+  if (outcome.unread) {
+    out_.questions.emplace_back(id, outcome.unread->read);
+  } else {
+    out_.questions.emplace_back(id, search{reads_.at(id).request});
+  }
+  cold_.emplace(id, std::move(outcome));
+}
+
+// A cancelled read keeps its turn until here, so that cancelling cannot flood the disk's queue.
+read_outcome read_scheduler::leave_disk(request_id id) {
+  auto entry = cold_.extract(id);
+  CAIRN_CHECK(!entry.empty(), "read {} was not waiting for the disk", id);
+  admission_.cold_reads.remove(1);
+  return std::move(entry.mapped());
+}
+
+void read_scheduler::found(request_id id, read_outcome outcome) {
+  leave_disk(id);
+  if (reads_.contains(id)) take(id, std::move(outcome));
+}
+
+void read_scheduler::fetched(request_id id, segment_records records) {
+  read_outcome outcome = leave_disk(id);
+  if (!reads_.contains(id)) return;
+  const bool lost = records.bytes.empty() && records.code == errc::unavailable;
+  if (lost && ++reads_.at(id).losses <= k_retries_max) return queue_.push_back(id);
+  add_records(outcome, std::move(records));
+  take(id, std::move(outcome));
+}
+
+// Repairs the log's frames first. If they were not the cause, or no member has a good copy, repairs
+// the run table and its records.
+void read_scheduler::repaired(request_id id, repair_result result) {
+  if (!reads_.contains(id)) return;
+  open_read& read = reads_.at(id);
+  const bool again = read.repairs > 1;
+  if (!read.frames) {
+    if (result.first_damaged > read.damaged_at) result = {};
+    if (result.code == errc::none && !again) return queue_.push_back(id);
+    if (result.code != errc::none && result.code != errc::corruption)
+      return finish(id, {result.code, std::move(result.detail)});
+    read.frames = std::move(result);
+    out_.questions.emplace_back(id, repair_step{{read.damaged_at, again}, true});
+    return;
+  }
+  repair_result frames = *std::exchange(read.frames, std::nullopt);
+  if (frames.code != errc::none && (result.code != errc::none || again))
+    return finish(id, {frames.code, std::move(frames.detail)});
+  // Read again even if that failed: the table's damage may not affect this read.
+  if (result.code != errc::none && read.repairs > 2)
+    return finish(id, {result.code, std::move(result.detail)});
+  queue_.push_back(id);
+}
+
+// --- waiting -------------------------------------------------------------------------------------
+
+void read_scheduler::wait(request_id id, const read_outcome& seen) {
+  if (!admission_.waiting_readers.try_add(1)) {
+    return finish(id, {errc::overloaded, fmt::format("{} reads are already waiting for new records",
+                                                     admission_.waiting_readers.max())});
+  }
+  open_read& read = reads_.at(id);
+  resume_after(read.request, seen.reply);
+  changes_from_ = waiting_.empty() ? seen.applied_to : std::min(changes_from_, seen.applied_to);
+  waiting_.emplace(read.wait_until_ns, id);
+  for (const std::size_t stream : awaited_by(read.request))
+    waiting_by_stream_.emplace(stream, id);
+  await_commit();
+}
+
+void read_scheduler::stop_waiting(request_id id) {
+  const auto read = reads_.find(id);
+  if (read == reads_.end() || waiting_.erase({read->second.wait_until_ns, id}) == 0) return;
+  admission_.waiting_readers.remove(1);
+  for (const std::size_t stream : awaited_by(read->second.request))
+    waiting_by_stream_.erase({stream, id});
+}
+
+bool read_scheduler::is_waiting(request_id id) const {
+  return reads_.contains(id) && waiting_.contains({reads_.at(id).wait_until_ns, id});
+}
+
+void read_scheduler::await_commit() {
+  if (waiting_.empty() || (awaiting_beyond_ && *awaiting_beyond_ <= changes_from_)) return;
+  out_.await_beyond = awaiting_beyond_ = changes_from_;
+}
+
+void read_scheduler::log_grew() {
+  const auto wake = [this](std::size_t first, std::size_t last) {
+    for (auto next = waiting_by_stream_.lower_bound({first, 0});
+         next != waiting_by_stream_.end() && next->first <= last;
+         next = waiting_by_stream_.lower_bound({first, 0})) {
+      queue_.push_back(next->second);
+      stop_waiting(next->second);
+    }
+  };
+  awaiting_beyond_.reset();
+  if (const auto changed = streams_->changed_since(changes_from_)) {
+    for (const std::size_t stream : *changed)
+      wake(stream, stream);
+    wake(k_any_stream, k_any_stream);
+  } else {
+    wake(0, SIZE_MAX);
+  }
+  await_commit();
+}
+
+std::uint64_t read_scheduler::due_ns() const {
+  return waiting_.empty() ? UINT64_MAX : waiting_.begin()->first;
+}
+
+void read_scheduler::expire(std::uint64_t now_ns) {
+  while (due_ns() <= now_ns) {
+    const request_id id = waiting_.begin()->second;
+    stop_waiting(id);
+    reads_.at(id).wait_until_ns = 0;
+    queue_.push_back(id);
+  }
+}
+
+}  // namespace cairn::actors

@@ -1,0 +1,58 @@
+#pragma once
+// What waiting means for each kind of read. Private to this folder.
+
+#include "storage/base/read.hpp"
+
+namespace cairn::actors {
+
+/// Used instead of a stream's hash: any change wakes the read.
+inline constexpr std::size_t k_any_stream = 0;
+
+/// How long the read may wait.
+inline std::chrono::milliseconds wait_of(const read_request& request) {
+  if (const auto* const query = request.as<records_query>()) return query->page.wait;
+  if (const auto* const query = request.as<log_query>()) return query->page.wait;
+  const auto* const set = request.as<set_query>();
+  return set == nullptr ? std::chrono::milliseconds(0) : set->wait;
+}
+
+/// The streams whose changes wake the read, as applied_streams::changed_since() names them.
+inline std::vector<std::size_t> awaited_by(const read_request& request) {
+  const std::hash<std::string_view> hash;
+  if (const auto* const query = request.as<records_query>()) return {hash(query->stream)};
+  const auto* const set = request.as<set_query>();
+  if (set == nullptr) return {k_any_stream};
+  std::vector<std::size_t> streams;
+  streams.reserve(set->places.size());
+  for (const stream_place& place : set->places)
+    streams.push_back(hash(place.stream));
+  return streams;
+}
+
+/// The reply has nothing that ends a wait.
+inline bool is_at_end(const read_request& request, const read_reply& reply) {
+  if (!reply.frames.empty() || !reply.ready.empty()) return false;
+  if (request.as<log_query>() != nullptr) return reply.searched_to >= reply.bounds.next;
+  const auto* const query = request.as<records_query>();
+  if (query == nullptr) return true;
+  return !(query->durable && reply.closed) && !(query->waits_for_stream && reply.stream_id != 0);
+}
+
+/// Fixes the start and the stream of a read that waits, so that it misses no record.
+inline void resume_after(read_request& request, const read_reply& seen) {
+  read_page* const page = request.page();
+  if (page == nullptr) return;
+  auto* const of_stream = std::get_if<records_query>(&request.what);
+  if (!std::holds_alternative<start_at_time>(page->start) &&
+      (!std::holds_alternative<start_earliest>(page->start) || of_stream == nullptr))
+    page->start = std::max(seen.start, seen.searched_to);
+  if (of_stream != nullptr) of_stream->stream_id = seen.stream_id;
+}
+
+/// The frames or streams that an attempt has handled.
+inline std::size_t rows_of(const read_request& request, const read_reply& reply) {
+  const auto* const set = request.as<set_query>();
+  return set == nullptr ? reply.frames.size() : set->places.size();
+}
+
+}  // namespace cairn::actors
