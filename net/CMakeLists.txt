@@ -38,13 +38,13 @@ cairn_library(net_http
   DEPS cairn::base fmt::fmt simdjson::simdjson)
 
 cairn_library(net
-  SRCS server/gateway.cpp server/exchange.cpp server/http_metrics.cpp server/listener.cpp
-    server/request_log.cpp server/session.cpp
-    server/session_read.cpp server/session_tls.cpp server/session_write.cpp server/worker.cpp
-    rules/append_identity.cpp rules/change_rules.cpp rules/stream_rules.cpp
+  SRCS service/names.cpp service/request.cpp service/writes.cpp
+    loop/client_connection.cpp loop/event_loop.cpp loop/gateway.cpp loop/listener.cpp
+    server/dispatch.cpp server/exchange.cpp server/http_metrics.cpp server/request_log.cpp
+    server/session.cpp server/session_read.cpp server/session_write.cpp server/worker.cpp
     durable/fields.cpp durable/fork.cpp durable/reader.cpp durable/writer.cpp
     handlers/append.cpp handlers/backup.cpp handlers/change.cpp handlers/describe.cpp
-    handlers/dispatch.cpp handlers/events.cpp handlers/explain.cpp handlers/health.cpp
+    handlers/append_identity.cpp handlers/events.cpp handlers/explain.cpp handlers/health.cpp
     handlers/inspect.cpp handlers/inspect_json.cpp handlers/log_levels.cpp
     handlers/node_event_stream.cpp handlers/read.cpp handlers/record_response.cpp
     handlers/recorder.cpp handlers/routes.cpp handlers/streams.cpp handlers/ui.cpp ${openapi_source}

@@ -7,6 +7,7 @@
 // The backend calls the port's `wake` function, from any thread, when a completion arrives at an
 // empty port.
 
+#include "net/service/failure.hpp"
 #include "proto/command.hpp"
 #include "storage/base/bytes.hpp"
 #include "storage/base/errc.hpp"
@@ -30,22 +31,6 @@ class InspectRequest;
 namespace cairn::net {
 
 using steady_time = std::chrono::steady_clock::time_point;
-
-/// Why a request failed: a code, a message that names the input, and details for the problem
-/// document. For appends, outcome_unknown means "may be stored". With sequence_too_old and
-/// producer_fenced, an earlier attempt may be stored. With any other code, nothing was stored and
-/// nothing will be.
-struct failure {
-  errc code = errc::internal;
-  std::string detail{};
-  std::optional<log_range> bounds{};
-  std::string leader{};                         ///< node id; empty if unknown or irrelevant
-  std::uint32_t retry_after_ms = 0;             ///< 0: no hint
-  std::optional<std::uint64_t> expected_seq{};  ///< the producer's expected sequence number
-  std::optional<record_offset> next_offset{};   ///< the actual one, if expected_offset_missed
-  std::optional<std::size_t> part{};            ///< which of several appends failed
-  durable_outcome durable{};
-};
 
 /// A value or a failure.
 template <class T>
@@ -102,9 +87,9 @@ struct cluster_change {
     move_leader,    ///< to `node`
   };
   action what = action::add_member;
-  std::string node;      ///< id of the member
-  std::string peer{};    ///< add_member
-  steady_time deadline;  ///< then outcome_unknown, or unavailable if not yet begun
+  std::string node;        ///< id of the member
+  std::string peer{};      ///< add_member
+  steady_time deadline{};  ///< then outcome_unknown, or unavailable if not yet begun
 };
 
 /// The state of the cluster after a change.

@@ -40,5 +40,5 @@ int main(int argc, char** argv) {
     fmt::print("{}", *line->text);
     return apps::k_exit_ok;
   }
-  return apps::run_node(line->config, net::rpc::listen);
+  return apps::run_node(line->config, net::rpc::grpc_protocol);
 }

@@ -22,7 +22,8 @@
 #include "apps/node/node_actors.hpp"
 #include "apps/node/recorder_dumps.hpp"
 #include "apps/peer/peer_hub.hpp"
-#include "net/server/gateway.hpp"
+#include "net/handlers/routes.hpp"
+#include "net/server/http_protocol.hpp"
 #include "storage/base/log_line.hpp"
 #include "storage/files/posix_env.hpp"
 
@@ -189,7 +190,7 @@ struct running_node {
   /// Idempotent.
   void stop() {
     backups = {};
-    grpc.reset();
+    grpc = {};
     gateway.reset();
     tracer.reset();
     if (actors) (void)actors->stop(k_close_ms);
@@ -222,7 +223,7 @@ struct running_node {
   std::optional<actor_backend> backend;
   std::optional<net::append_tracer> tracer;
   std::unique_ptr<net::gateway> gateway;
-  std::unique_ptr<net::rpc::server> grpc;
+  net::gateway_port grpc;  ///< bound early, because its port is part of the member's address
   std::jthread backups;
   bool ports_written = false;
 };
@@ -306,17 +307,22 @@ status start_gateway(running_node& node, const data_directory& data) {
     http.tracer =
         &node.tracer.emplace(*endpoint, node.config.trace_sample, *node.backend, *node.registry);
   }
-  http.web.members = [own = node.http, view = node.actors->cluster_view()] {
+  net::web_access_config web = node.config.web;
+  web.members = [own = node.http, view = node.actors->cluster_view()] {
     std::vector<std::string> addresses{*own->get()};  // not in the cluster's configuration yet
     const auto now = view->get();
     for (const auto& member : now->members)
       addresses.push_back(member.http);
     return addresses;
   };
-  auto gateway = net::gateway::start(http, *node.backend);
+  const auto socket = net::listening_socket::open(node.config.http.host, node.config.http.port);
+  if (!socket) return socket.error();
+  auto gateway = net::gateway::start(
+      std::move(http), *node.backend,
+      {{*socket, net::http_protocol(net::all_routes(), std::move(web), *node.registry)},
+       node.grpc});
   if (!gateway) return gateway.error();
   node.gateway = *std::move(gateway);
-  node.grpc->serve({std::move(http), node.config.grpc_compat == "proglog"}, *node.backend);
   log_info(log_component::node).say("gRPC at {}", to_text(node.config.grpc));
   node.http->set(to_text(http_address(node)));
   node.ports_written = write_ports(data, node.config, node.gateway->port(), *node.hub).ok();
@@ -385,9 +391,7 @@ int end_node(running_node& node, const data_directory& data) {
   if (!failure) depart_from_cluster(node.config, *node.actors);
   const auto drain = failure ? k_fenced_drain_ms : k_drain_ms;
   const auto drained = clock::now() + drain;
-  node.grpc->drain();
   node.gateway->stop(drain);
-  node.grpc->stop(drained);
   if (node.tracer) node.tracer->stop(std::min(drained, clock::now() + k_last_traces_ms));
   data.remove_ports();
   if (failure) {
@@ -469,7 +473,7 @@ int serve(running_node& node, data_directory& data) {
 
 }  // namespace
 
-int run_node(const node_config& wanted, decltype(net::rpc::listen)& listen_grpc) {
+int run_node(const node_config& wanted, decltype(net::rpc::grpc_protocol)& grpc) {
   node_config config = wanted;
   const auto levels = parse_log_levels(config.log_level);
   if (!levels) return k_exit_bad_configuration;  // checked by read_command_line()
@@ -518,10 +522,10 @@ int run_node(const node_config& wanted, decltype(net::rpc::listen)& listen_grpc)
       start_hub(config, *data, node.cluster_id, node.registry, node.security, node.cluster_version);
   if (!hub) return failed("cannot listen for other nodes (--peer)", hub.error());
   node.hub = *std::move(hub);
-  auto grpc = listen_grpc(config.grpc.host, config.grpc.port);
-  if (!grpc) return failed("cannot serve gRPC (--grpc)", grpc.error());
-  node.grpc = *std::move(grpc);
-  config.grpc.port = node.grpc->port();
+  const auto socket = net::listening_socket::open(config.grpc.host, config.grpc.port);
+  if (!socket) return failed("cannot serve gRPC (--grpc)", socket.error());
+  node.grpc = {*socket, grpc(config.grpc_compat == "proglog")};
+  config.grpc.port = node.grpc.socket->port();
   const int code = serve(node, *data);
   node.stop();  // while the data directory is still locked
   remember_version(node, *data);

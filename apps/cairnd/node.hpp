@@ -13,8 +13,8 @@ inline constexpr int k_exit_bad_configuration = 2;
 
 /// Starts the node, serves until a signal or a failed log stops it, shuts down and returns the exit
 /// code. Call it from the main thread before any other thread exists. It ends the process itself if
-/// a thread is stuck in the kernel, for example on a disk that hangs. `listen_grpc` is a
+/// a thread is stuck in the kernel, for example on a disk that hangs. `grpc` is a
 /// parameter so that only cairnd links with gRPC.
-[[nodiscard]] int run_node(const node_config& config, decltype(net::rpc::listen)& listen_grpc);
+[[nodiscard]] int run_node(const node_config& config, decltype(net::rpc::grpc_protocol)& grpc);
 
 }  // namespace cairn::apps

@@ -21,11 +21,8 @@ proto::cluster_member member_of(const node_config& config, const data_directory&
 net::gateway_config gateway_of(const node_config& config,
                                std::shared_ptr<prometheus::Registry> registry) {
   net::gateway_config http;
-  http.address = config.http.host;
-  http.port = config.http.port;
   http.threads = config.http_threads;
   http.limits = config.http_limits;
-  http.web = config.web;
   http.registry = std::move(registry);
   return http;
 }

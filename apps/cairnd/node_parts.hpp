@@ -5,7 +5,7 @@
 #include "apps/node/data_directory.hpp"
 #include "apps/peer/peer_hub.hpp"
 #include "net/backend.hpp"
-#include "net/server/gateway.hpp"
+#include "net/loop/gateway.hpp"
 #include "proto/cairn/v1/inspect.pb.h"
 #include "proto/cluster_context.hpp"
 

@@ -370,7 +370,7 @@ result<std::string> checked_log_levels(const std::string& text) {
 
 std::vector<node_option> limit_options() {
   return {
-      {"http-threads", "N", "2", "threads for HTTP; gRPC gets the same number",
+      {"http-threads", "N", "2", "threads that serve HTTP and gRPC clients",
        parsed(
            number(1, 64), [](node_config & c) -> auto& { return c.http_threads; })},
       {"long-poll-ms", "TIME", "20s", "how long a long poll at /v1/stream/ waits, at most 60s",

@@ -29,10 +29,10 @@ log_line audit_line() {
   return {log_component::gateway, log_level::warning, [](log_record&) {}};
 }
 
-problem unauthenticated(std::string detail, bool has_token) {
-  return make_problem(401, "unauthenticated", std::move(detail))
-      .with_header("WWW-Authenticate", has_token ? R"(Bearer realm="cairn", error="invalid_token")"
-                                                 : R"(Bearer realm="cairn")");
+failure unauthenticated(std::string detail, bool has_token) {
+  return {.code = errc::unauthenticated,
+          .detail = std::move(detail),
+          .token = has_token ? token_fault::invalid : token_fault::none};
 }
 
 /// Tokens are looked up by their hash, so the timing of a comparison reveals nothing about them.
@@ -57,7 +57,7 @@ struct gatekeeper::impl {
     std::shared_ptr<const policy> rules;  // `rights` points into it
     subject_rights rights;
   };
-  using found = std::variant<std::shared_ptr<const standing>, problem>;
+  using found = std::variant<std::shared_ptr<const standing>, failure>;
 
   explicit impl(auth_config settings) : config(std::move(settings)) {}
 
@@ -121,7 +121,7 @@ gatekeeper::impl::found gatekeeper::impl::look_up(std::string_view token, std::s
       forged->second >= k_forgeries_max) {
     failure many{.code = errc::overloaded, .detail = "too many invalid tokens from this address"};
     many.retry_after_ms = k_forgery_window.count();
-    return problem_of(many, {});
+    return many;
   }
   auto made = std::make_shared<standing>();
   made->version = version;
@@ -175,24 +175,24 @@ struct caller::state {
         .say("{}", text);
   }
 
-  problem refuse(problem why) {
+  failure refuse(failure why) {
     ++keeper->refusals;
     // Rate-limited per subject, so that unauthenticated requests cannot hide the attempts of a
     // known client.
     const auto source = standing ? 1 + std::hash<std::string>{}(standing->claims.subject) % 64 : 0;
     audit(audit_line().sparsely(source), "refused", "a request was refused: " + why.detail);
-    if (why.status != 403) standing = nullptr;
+    if (why.code != errc::forbidden) standing = nullptr;
     return why;
   }
 
-  std::optional<problem> identify(std::string_view token, std::string_view name) {
+  std::optional<failure> identify(std::string_view token, std::string_view name) {
     auto found = keeper->look_up(token, name, address);
-    if (auto* const why = std::get_if<problem>(&found)) return refuse(std::move(*why));
+    if (auto* const why = std::get_if<failure>(&found)) return refuse(std::move(*why));
     standing = std::get<0>(std::move(found));
     return check_validity();
   }
 
-  std::optional<problem> check_validity() {
+  std::optional<failure> check_validity() {
     const std::int64_t now = std::time(nullptr);
     const bool has_token = !standing->token.empty();
     std::string why = standing->objection;
@@ -205,26 +205,27 @@ struct caller::state {
     return refuse(unauthenticated(std::move(why), has_token));
   }
 
-  std::optional<problem> refresh() {
+  std::optional<failure> refresh() {
     if (!standing) return unauthenticated("the token or certificate is not valid", false);
     if (standing->version == keeper->version) return check_validity();
     return identify(standing->token, standing->claims.subject);
   }
 
-  std::optional<problem> check_requirement() {
+  std::optional<failure> check_requirement() {
     if (auto refused = refresh(); refused || !what) return refused;
     const auto& rights = standing->rights;
     if ((is_prefix ? rights.decide_all(*what, stream) : rights.decide(*what, stream)).allowed) {
       return std::nullopt;
     }
-    auto why = make_problem(403, "forbidden", sentence("lacks"))
-                   .with_fact("subject", standing->claims.subject)
-                   .with_fact("action", to_string(*what));
-    if (!is_about_streams(*what)) return refuse(std::move(why));
-    return refuse(std::move(why).with_fact(is_prefix ? "prefix" : "stream", stream));
+    failure why{.code = errc::forbidden,
+                .detail = sentence("lacks"),
+                .stream = is_prefix ? "" : stream,
+                .denied = denial{standing->claims.subject, to_string(*what)}};
+    if (is_prefix && is_about_streams(*what)) why.denied->prefix = stream;
+    return refuse(std::move(why));
   }
 
-  std::optional<problem> require(action wanted, std::string_view name, bool all) {
+  std::optional<failure> require(action wanted, std::string_view name, bool all) {
     what = wanted;
     stream = is_about_streams(wanted) ? name : std::string_view();
     is_prefix = all;
@@ -245,15 +246,15 @@ struct caller::state {
   }
 };
 
-std::optional<problem> caller::require(action what, std::string_view stream) {
+std::optional<failure> caller::require(action what, std::string_view stream) {
   return state_ ? state_->require(what, stream, false) : std::nullopt;
 }
 
-std::optional<problem> caller::require_all(action what, std::string_view prefix) {
+std::optional<failure> caller::require_all(action what, std::string_view prefix) {
   return state_ ? state_->require(what, prefix, true) : std::nullopt;
 }
 
-std::optional<problem> caller::require_some(action what) {
+std::optional<failure> caller::require_some(action what) {
   return may_some(what, {}) ? std::nullopt : require_all(what, {});
 }
 
@@ -261,7 +262,7 @@ void caller::audit(std::string_view text) const {
   if (state_) state_->audit(audit_line(), "allowed", text);
 }
 
-std::optional<problem> caller::recheck() {
+std::optional<failure> caller::recheck() {
   return state_ ? state_->check_requirement() : std::nullopt;
 }
 
@@ -304,7 +305,7 @@ std::uint64_t gatekeeper::refusals() const {
   return impl_->refusals;
 }
 
-std::optional<problem> gatekeeper::authenticate(const presented_identity& from, caller& who) const {
+std::optional<failure> gatekeeper::authenticate(const presented_identity& from, caller& who) const {
   who.state_ = std::make_shared<caller::state>();
   caller::state& state = *who.state_;
   state.keeper = impl_.get();
@@ -323,8 +324,9 @@ std::optional<problem> gatekeeper::authenticate(const presented_identity& from, 
     return state.refuse(unauthenticated("expected 'Authorization: Bearer TOKEN'", false));
   }
   if (token.size() > k_token_bytes_max) {
-    return state.refuse(
-        make_problem(431, to_string(errc::too_large), "the token has more than 8 KiB"));
+    return state.refuse({.code = errc::too_large,
+                         .detail = "the token has more than 8 KiB",
+                         .token = token_fault::too_long});
   }
   return state.identify(token, {});
 }

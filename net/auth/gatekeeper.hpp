@@ -8,11 +8,11 @@
 //   if (auto refused = who.require(action::append, stream)) return *refused;
 //
 // Ask before looking the stream up, so that a refusal does not reveal whether it exists. Refusals
-// are problems: 401 `unauthenticated`, 403 `forbidden`, 429 `overloaded` (too many forged tokens),
-// 431 `too-large`. They go to the audit log, and so does each `manage` and `admin` that is allowed.
+// are unauthenticated, forbidden, overloaded (too many forged tokens) or too_large (the token).
+// They go to the audit log, and so does each `manage` and `admin` that is allowed.
 
 #include "net/auth/policy.hpp"
-#include "net/http/problem.hpp"
+#include "net/service/failure.hpp"
 
 #include <cstdint>
 #include <limits>
@@ -47,14 +47,14 @@ class gatekeeper;
 class caller {
 public:
   /// Checks against the current policy, keys and time. `observe` and `admin` need no stream.
-  [[nodiscard]] std::optional<problem> require(action what, std::string_view stream = {});
+  [[nodiscard]] std::optional<failure> require(action what, std::string_view stream = {});
   /// The same for every possible name that begins with `prefix`.
-  [[nodiscard]] std::optional<problem> require_all(action what, std::string_view prefix);
+  [[nodiscard]] std::optional<failure> require_all(action what, std::string_view prefix);
   /// Refuses a subject that has `what` for no stream. Ask before a large body is held in memory.
-  [[nodiscard]] std::optional<problem> require_some(action what);
+  [[nodiscard]] std::optional<failure> require_some(action what);
   /// Repeats the latest check. Endless responses call it about once a second, so that they stop
   /// when a token expires or the policy changes. Cheap if neither has happened.
-  [[nodiscard]] std::optional<problem> recheck();
+  [[nodiscard]] std::optional<failure> recheck();
 
   /// Adds to the audit log what an allowed request is about, if its path does not say.
   void audit(std::string_view text) const;
@@ -82,7 +82,7 @@ public:
   ~gatekeeper();
 
   /// Sets `who`, which has no permissions after a refusal. Verified signatures are cached.
-  [[nodiscard]] std::optional<problem> authenticate(const presented_identity& from,
+  [[nodiscard]] std::optional<failure> authenticate(const presented_identity& from,
                                                     caller& who) const;
 
   /// Return true if the file has changed and is now in use. They fail like open(), and then keep

@@ -79,7 +79,8 @@ server_problem to_problem(const http_answer& answer) {
 }
 
 errc errc_of(std::string_view code) {
-  for (std::uint32_t number = 1; number <= UINT8_MAX; ++number) {
+  // Callers of this library tell 401 and 403 by the status; their code stays `internal`.
+  for (std::uint32_t number = 1; errc(number) != errc::unauthenticated; ++number) {
     if (const auto one = cairn::errc_of(number); to_string(one) == code) return one;
   }
   return errc::internal;

@@ -150,7 +150,8 @@ std::string end_lines(durable_offset end, bool closed) {
 problem durable_problem(failure what, std::string_view stream) {
   if (what.code == errc::not_found)
     what.detail += "; create it with PUT. Cairn's own API is at /v1/streams/";
-  problem told = problem_of(what, stream).with_header("Cache-Control", "no-store");
+  what.stream = stream;
+  problem told = problem(what).with_header("Cache-Control", "no-store");
   if (what.code == errc::stream_closed)
     told.header_lines += end_lines({what.durable.generation, what.durable.end}, true);
   if (what.code == errc::producer_fenced) {
@@ -158,16 +159,6 @@ problem durable_problem(failure what, std::string_view stream) {
     told.header_lines += fmt::format("Producer-Epoch: {}\r\n", what.durable.epoch);
   }
   return told;
-}
-
-void read_durable(exchange& x, read_request request, completion<read_reply> done) {
-  x.deadline = x.context().now + x.context().limits->read_deadline;
-  if (auto* const query = std::get_if<records_query>(&request.what)) {
-    query->page.max_records = k_read_limit_max;
-    query->page.max_bytes = k_read_step_bytes;
-    x.deadline = x.context().now + query->page.wait + x.context().limits->read_deadline;
-  }
-  x.pending = x.context().port->read(std::move(request), std::move(done));
 }
 
 }  // namespace cairn::net

@@ -43,9 +43,7 @@ struct durable_fields {
                                                        std::string_view name);
 /// The header lines Stream-Next-Offset and Stream-Closed.
 [[nodiscard]] std::string end_lines(durable_offset end, bool closed);
-/// problem_of(), with the protocol's status and headers.
+/// The problem of a failure about `stream`, with the protocol's status and headers.
 [[nodiscard]] problem durable_problem(failure what, std::string_view stream);
-/// Reads for `x` by the protocol's rules. `done` must call `x.settled()`.
-void read_durable(exchange& x, read_request request, completion<read_reply> done);
 
 }  // namespace cairn::net

@@ -14,30 +14,26 @@ fork_copy::fork_copy(exchange& x, durable_fields& fields, proto::batch_encoder& 
       to_(to),
       done_(std::move(done)),
       sub_left_(fields.sub_offset) {
-  ask({.what = stream_query{.stream = std::string(fields.source),
-                            .durable = true,
-                            .generation = fields.fork_offset ? fields.fork_offset->generation : 0},
-       .linearizable = true});
+  const std::uint64_t generation = fields.fork_offset ? fields.fork_offset->generation : 0;
+  x.read({.what = stream_query{.stream = fields.source, .durable = true, .generation = generation},
+          .linearizable = true},
+         [this](const outcome<read_reply>& got) { on_reply(got); });
 }
 
-void fork_copy::ask(read_request request) {
-  read_durable(x_, std::move(request), [this](const outcome<read_reply>& got) {
-    x_.settled();
-    const auto* const reply = std::get_if<read_reply>(&got);
-    const std::optional<failure> failed = reply == nullptr        ? std::get<failure>(got)
-                                          : point_.source_id == 0 ? take_source(*reply)
-                                                                  : take_records(*reply);
-    if (failed) {
-      problem told = durable_problem(*failed, fields_.source);
-      if (failed->code == errc::stream_deleted) told.status = 409;
-      return x_.fail(told);
-    }
-    if (complete()) return done_();
-    ask({records_query{.stream = std::string(fields_.source),
-                       .stream_id = point_.source_id,
-                       .page = {next_},
-                       .durable = true}});
-  });
+void fork_copy::on_reply(const outcome<read_reply>& got) {
+  const auto* const reply = std::get_if<read_reply>(&got);
+  const std::optional<failure> failed = reply == nullptr ? std::get<failure>(got)
+                                        : pages_         ? take_records(*reply)
+                                                         : take_source(*reply);
+  if (failed) {
+    problem told = durable_problem(*failed, fields_.source);
+    if (failed->code == errc::stream_deleted) told.status = 409;
+    return x_.fail(told);
+  }
+  if (complete()) return done_();
+  pages_->advance(next_);
+  pages_->ask(k_read_limit_max, k_read_step_bytes, {},
+              [this](const auto& page) { on_reply(page); });
 }
 
 std::optional<failure> fork_copy::take_source(const read_reply& reply) {
@@ -56,6 +52,8 @@ std::optional<failure> fork_copy::take_source(const read_reply& reply) {
   point_ = {reply.stream_id, end, sub_left_,
             source.durable.fork.generation_at(end, reply.stream_id)};
   first_ = next_ = source.bounds.lowest;
+  pages_.emplace(x_, read_request{records_query{
+                         .stream = fields_.source, .stream_id = reply.stream_id, .durable = true}});
   // The copy is one batch, and each read of it skips the records before its offset.
   if (end - first_.value() > k_batch_records_max) {
     return failure{errc::too_large,
@@ -84,12 +82,12 @@ std::optional<failure> fork_copy::take_records(const read_reply& reply) {
                    fmt::format("Stream-Fork-Sub-Offset {} is beyond the end of the append",
                                point_.sub_offset)};
   }
-  if (counted_bytes_ > context_.limits->body_bytes) {
+  if (counted_bytes_ > x_.service().limits.body_bytes) {
     return failure{errc::too_large,
                    fmt::format("a fork copies at most {} bytes; fork at an earlier offset",
-                               context_.limits->body_bytes)};
+                               x_.service().limits.body_bytes)};
   }
-  if (context_.fork_bytes > context_.limits->fork_bytes)
+  if (context_.fork_bytes > x_.service().limits.fork_bytes)
     return failure{errc::overloaded, "too many forks are being created"};
   return std::nullopt;
 }

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "net/durable/fields.hpp"
+#include "net/service/follower.hpp"
 
 namespace cairn::net {
 
@@ -21,7 +22,7 @@ public:
   [[nodiscard]] std::uint64_t first_offset() const { return first_.value(); }
 
 private:
-  void ask(read_request request);
+  void on_reply(const outcome<read_reply>& got);
   [[nodiscard]] std::optional<failure> take_source(const read_reply& reply);
   [[nodiscard]] std::optional<failure> take_records(const read_reply& reply);
   void copy(proto::record_view record);
@@ -34,6 +35,7 @@ private:
   const std::function<void()> done_;
   fork_point point_;
   record_offset first_;
+  std::optional<follower> pages_;  // once the source is known
   record_offset next_;
   std::uint64_t sub_left_;
   std::uint64_t counted_bytes_ = 0;

@@ -7,6 +7,7 @@
 #include "net/durable/durable.hpp"
 #include "net/durable/fields.hpp"
 #include "net/records/durable_body.hpp"
+#include "net/service/follower.hpp"
 #include "storage/base/text.hpp"
 
 #include <fmt/format.h>
@@ -34,7 +35,8 @@ private:
   enum class mode : std::uint8_t { catch_up, long_poll, events };
 
   void on_described(const read_reply& reply);
-  void renew();
+  void renew() { x_.service().renew(x_.stream, stream_id_, info_.expiry); }
+  [[nodiscard]] record_offset next() const { return pages_->next(); }
   void ask();
   void on_records(const read_reply& reply);
   void fail(failure what);
@@ -68,9 +70,9 @@ private:
 
   record_offset batch_start_;
   record_offset batch_end_;
-  record_offset next_;          // the record to send next; batch_end_ between batches
-  std::size_t sent_bytes_ = 0;  // of that record
-  bool in_batch_ = false;       // the start of the batch has been sent
+  std::optional<follower> pages_;  // once the stream is known; at batch_end_ between batches
+  std::size_t sent_bytes_ = 0;     // of the next record
+  bool in_batch_ = false;          // the start of the batch has been sent
   record_cache::text_ptr text_;
   event_data_writer event_;
 };
@@ -101,23 +103,25 @@ std::optional<problem> durable_reader::parse(check_input& in) {
 
 // "Up to date" must include what other nodes have acknowledged, so this asks the leader.
 void durable_reader::start() {
-  read_durable(x_,
-               {.what = stream_query{.stream = x_.parameters.stream,
-                                     .durable = true,
-                                     .generation = from_ ? from_->generation : 0},
-                .linearizable = true},
-               [this](const outcome<read_reply>& got) {
-                 x_.settled();
-                 if (const auto* failed = std::get_if<failure>(&got)) return fail(*failed);
-                 on_described(std::get<read_reply>(got));
-               });
+  x_.read({.what = stream_query{.stream = x_.stream,
+                                .durable = true,
+                                .generation = from_ ? from_->generation : 0},
+           .linearizable = true},
+          [this](const outcome<read_reply>& got) {
+            if (const auto* failed = std::get_if<failure>(&got)) return fail(*failed);
+            on_described(std::get<read_reply>(got));
+          });
 }
 
 void durable_reader::on_described(const read_reply& reply) {
   const stream_info& stream = reply.streams.at(0);
   const auto found = from_ ? from_->find_in(reply) : stream.bounds.next;
   if (const auto* failed = std::get_if<failure>(&found)) return fail(*failed);
-  batch_start_ = batch_end_ = next_ = std::get<record_offset>(found);
+  batch_start_ = batch_end_ = std::get<record_offset>(found);
+  pages_.emplace(x_, read_request{records_query{.stream = x_.stream,
+                                                .stream_id = reply.stream_id,
+                                                .page = {batch_start_},
+                                                .durable = true}});
   end_ = stream.bounds.next;
   stream_id_ = reply.stream_id;
   info_ = stream.durable;
@@ -142,66 +146,44 @@ void durable_reader::on_described(const read_reply& reply) {
     std::string lines = "Cache-Control: no-cache\r\nX-Accel-Buffering: no\r\n";
     if (kind_ == proto::value_kind::bytes) lines += "Stream-SSE-Data-Encoding: base64\r\n";
     x_.begin_stream(200, "text/event-stream", lines);
-    if (next_ == end_) on_records(reply);
-  } else if (mode_ == mode::long_poll && next_ == end_ && !x_.context().draining) {
+    if (next() == end_) on_records(reply);
+  } else if (mode_ == mode::long_poll && next() == end_ && !x_.service().draining) {
     x_.waits = true;
     ask();
-  } else if (next_ == end_ || stream.bytes <= k_read_bytes_max) {
+  } else if (next() == end_ || stream.bytes <= k_read_bytes_max) {
     begin_page(end_);
   } else {
     ask();  // the size of the rest is unknown, so send the result of one read
   }
 }
 
-void durable_reader::renew() {
-  constexpr std::size_t k_remembered_max = 65'536;
-  if (!info_.expiry.ttl_s) return;
-  worker_context& context = x_.context();
-  if (context.renewed.size() > k_remembered_max) context.renewed.clear();
-  const auto [last, added] = context.renewed.try_emplace(stream_id_);
-  if (!added && context.now - last->second < std::chrono::milliseconds(info_.expiry.grace_ms() / 2))
-    return;
-  last->second = context.now;
-  proto::command c{.stream = x_.parameters.stream, .what = proto::op::renew{}};
-  context.port->write({&c, 1}, context.now + context.limits->read_deadline,
-                      [&context, id = stream_id_](const outcome<append_receipt>& got) {
-                        if (std::holds_alternative<failure>(got)) context.renewed.erase(id);
-                      });
-}
-
 void durable_reader::ask() {
-  const gateway_limits& limits = *x_.context().limits;
+  const gateway_limits& limits = x_.service().limits;
   auto wait = mode_ == mode::events ? limits.event_comment : limits.long_poll;
   // A reader that waits keeps the stream alive.
   if (const auto ttl_s = info_.expiry.ttl_s)
     wait = std::min(wait, std::chrono::milliseconds(std::max<std::uint64_t>(*ttl_s, 1) * 500));
-  read_durable(x_,
-               {records_query{.stream = x_.parameters.stream,
-                              .stream_id = stream_id_,
-                              .page = {.start = next_, .wait = wait},
-                              .durable = true}},
-               [this](const outcome<read_reply>& got) {
-                 x_.settled();
-                 if (const auto* failed = std::get_if<failure>(&got)) return fail(*failed);
-                 on_records(std::get<read_reply>(got));
-               });
+  pages_->ask(k_read_limit_max, k_read_step_bytes, wait, [this](const outcome<read_reply>& got) {
+    if (const auto* failed = std::get_if<failure>(&got)) return fail(*failed);
+    on_records(std::get<read_reply>(got));
+  });
 }
 
 void durable_reader::on_records(const read_reply& reply) {
   renew();
-  record_offset last = next_;
+  record_offset last = next();
   if (!reply.frames.empty()) {
-    auto text = x_.context().records->add(format_, reply, k_batch_records_max, x_.context().now);
+    auto text = x_.context().records.add(format_, reply, k_batch_records_max, x_.service().now);
     if (!text) return fail({text.code(), text.error().detail});
     text_ = *std::move(text);
     last = reply.frames.back().base_offset.plus(reply.frames.back().record_count);
   }
-  if (next_ < batch_end_) return resume(x_);
+  if (next() < batch_end_) return resume(x_);
   end_ = reply.bounds.next;
   info_.closed = reply.closed;
   if (mode_ != mode::events) return begin_page(last);
   batch_start_ = std::exchange(batch_end_, last);
-  if (next_ < batch_end_) return resume(x_);
+  if (next() < batch_end_) return resume(x_);
   std::string control;
   add_control(control);
   x_.put(control);
@@ -211,16 +193,16 @@ void durable_reader::fail(failure what) {
   // The reader reconnects and then gets the error.
   if (mode_ == mode::events && x_.status != 0 && !in_batch_) return x_.finish_stream();
   if (what.code == errc::stream_deleted && stream_id_ != 0) what.code = errc::not_found;
-  x_.fail(durable_problem(std::move(what), x_.parameters.stream));
+  x_.fail(durable_problem(std::move(what), x_.stream));
 }
 
 void durable_reader::begin_page(record_offset end) {
   batch_end_ = end;
   x_.waits = false;
-  if (next_ == end && mode_ == mode::long_poll) return x_.answer(204, {}, {}, page_lines());
+  if (next() == end && mode_ == mode::long_poll) return x_.answer(204, {}, {}, page_lines());
   if (from_ && (known_etags_ == "*" || known_etags_.find(etag()) != std::string::npos))
     return x_.answer(304, {}, {}, page_lines());
-  if (next_ == end) return x_.answer(200, info_.content_type, is_json() ? "[]" : "", page_lines());
+  if (next() == end) return x_.answer(200, info_.content_type, is_json() ? "[]" : "", page_lines());
   resume(x_);
 }
 
@@ -242,28 +224,28 @@ std::string durable_reader::page_lines() const {
   // end.
   const bool lasts = from_->generation == stream_id_ && (polls || batch_end_ < end_ || is_final());
   return lines + fmt::format("ETag: {}\r\nCache-Control: {}, {}\r\n", etag(),
-                             x_.context().keeper != nullptr ? "private" : "public",
+                             x_.service().config.keeper ? "private" : "public",
                              lasts ? "max-age=60, stale-while-revalidate=300" : "no-cache");
 }
 
 // Sends one piece, or asks the node for the records that it needs.
 void durable_reader::resume(exchange&) {
   worker_context& context = x_.context();
-  if (next_ == batch_end_) {
+  if (next() == batch_end_) {
     text_.reset();
-    const bool old = context.now - x_.started >= context.limits->event_stream_age;
-    return is_final() || old || context.draining ? x_.finish_stream() : ask();
+    const bool old = x_.service().now - x_.started >= x_.service().limits.event_stream_age;
+    return is_final() || old || x_.service().draining ? x_.finish_stream() : ask();
   }
-  if (!text_ || !text_->has(next_)) {
+  if (!text_ || !text_->has(next())) {
     const bool evicted = text_ && text_->ends.empty();
-    text_ = context.records->find(stream_id_, format_, next_);
+    text_ = context.records.find(stream_id_, format_, next());
     if (!text_) return evicted ? x_.wait_for_cache() : ask();
   }
   std::string& piece = context.scratch;
   piece.clear();
   if (!in_batch_) begin_batch(piece);
   fill(piece);
-  if (next_ == batch_end_) end_batch(piece);
+  if (next() == batch_end_) end_batch(piece);
   if (x_.status == 0) {
     if (!in_batch_) return x_.answer(200, info_.content_type, piece, page_lines());
     x_.begin_stream(200, info_.content_type, page_lines());
@@ -282,16 +264,16 @@ void durable_reader::begin_batch(std::string& piece) {
 void durable_reader::fill(std::string& piece) {
   // Small steps, because a line end grows to six bytes in an event.
   constexpr std::size_t k_step_bytes = 1024;
-  const std::size_t bytes_max = x_.context().unsent->piece_bytes();
-  while (piece.size() < bytes_max && next_ < batch_end_ && text_->has(next_)) {
-    std::string_view record = text_->of(next_);
+  const std::size_t bytes_max = x_.context().unsent.piece_bytes();
+  while (piece.size() < bytes_max && next() < batch_end_ && text_->has(next())) {
+    std::string_view record = text_->of(next());
     if (format_ == read_format::json) record.remove_prefix(1);  // the comma
-    if (is_json() && sent_bytes_ == 0 && next_ > batch_start_) add(piece, ",");
+    if (is_json() && sent_bytes_ == 0 && next() > batch_start_) add(piece, ",");
     add(piece, record.substr(sent_bytes_, k_step_bytes));
     sent_bytes_ += k_step_bytes;
     if (sent_bytes_ < record.size()) continue;
     sent_bytes_ = 0;
-    next_ = next_.next();
+    pages_->advance(next().next());
   }
 }
 
@@ -309,28 +291,28 @@ void durable_reader::add(std::string& piece, std::string_view data) {
 }
 
 void durable_reader::add_control(std::string& piece) const {
-  piece.append("event: control\ndata:{\"streamNextOffset\":\"").append(offset_of(next_).text());
+  piece.append("event: control\ndata:{\"streamNextOffset\":\"").append(offset_of(next()).text());
   if (!is_final()) piece.append(R"(","streamCursor":")").append(std::to_string(cursor()));
-  piece += next_ == end_ ? R"(","upToDate":true)" : "\"";
+  piece += next() == end_ ? R"(","upToDate":true)" : "\"";
   piece += is_final() ? ",\"streamClosed\":true}\n\n" : "}\n\n";
 }
 
 void durable_reader::drain(exchange&) {
-  if (!x_.waits || stream_id_ == 0 || next_ < batch_end_) return;
-  x_.cancel_pending();
+  if (!x_.waits || stream_id_ == 0 || next() < batch_end_) return;
+  x_.cancel();
   if (mode_ == mode::events) return x_.finish_stream();
-  begin_page(next_);
+  begin_page(next());
 }
 
 }  // namespace
 
 std::optional<problem> check_durable_read(exchange& x, check_input& in) {
-  x.stream = std::make_unique<durable_reader>(x);
-  return static_cast<durable_reader&>(*x.stream).parse(in);
+  x.body = std::make_unique<durable_reader>(x);
+  return static_cast<durable_reader&>(*x.body).parse(in);
 }
 
 void run_durable_read(exchange& x, const request_head&, std::string_view) {
-  static_cast<durable_reader&>(*x.stream).start();
+  static_cast<durable_reader&>(*x.body).start();
 }
 
 }  // namespace cairn::net

@@ -32,11 +32,10 @@ public:
       x_.parameters.identity = fields_.producer ? *fields_.producer : unique_key();
       return take_body(body);
     }
-    if (auto wrong =
-            body.empty() ? std::nullopt : x_.who.require(action::append, x_.parameters.stream))
+    if (auto wrong = body.empty() ? std::nullopt : x_.who.require(action::append, x_.stream))
       return x_.fail(*wrong);
     if (const auto host = field_of(head, "Host")) {
-      const bool secure = x_.context().has_tls || field_of(head, "X-Forwarded-Proto") == "https";
+      const bool secure = x_.context().config.tls || field_of(head, "X-Forwarded-Proto") == "https";
       origin_ = fmt::format("{}://{}", secure ? "https" : "http", *host);
     }
     if (fields_.source.empty()) {
@@ -58,7 +57,7 @@ public:
     if (std::exchange(pauses_, false)) {
       attempt();
     } else {
-      on_failure({errc::outcome_unknown, "the request timed out; it may have succeeded"});
+      on_failure(x_.overdue());
     }
     return true;
   }
@@ -67,18 +66,18 @@ private:
   [[nodiscard]] bool creates() const { return x_.method == http_method::put; }
 
   void take_body(std::string_view body) {
-    const std::uint64_t limit = x_.context().node->max_record_bytes(x_.parameters.stream);
+    const std::uint64_t limit = x_.service().node.max_record_bytes(x_.stream);
     if (auto good = encode_durable_body(body, fields_.content_type, limit, encoder_); !good)
       return x_.fail(good.error());
     records_ = encoder_.finish();
     if (!creates() && records_.record_count == 0 && !(body.empty() && fields_.closes))
       return x_.fail(bad_argument("nothing to append: the body is empty, or an empty array"));
-    first_attempt_ = x_.context().now;
+    first_attempt_ = x_.service().now;
     attempt();
   }
 
   void attempt() {
-    proto::command c{.stream = x_.parameters.stream,
+    proto::command c{.stream = x_.stream,
                      .what = proto::op::append{records_.payload.span(), records_.record_count},
                      .identity = x_.parameters.identity};
     c.durable = {.creates = creates(),
@@ -89,26 +88,24 @@ private:
                  .expiry = fields_.expiry,
                  .fork = fork_ ? fork_->point() : fork_point{},
                  .first_offset = fork_ ? fork_->first_offset() : 0};
-    x_.outcome = write_outcome::unknown;  // in case the permission expires meanwhile
-    x_.submit({&c, 1}, [this](const outcome<append_receipt>& got) {
-      x_.settled();
+    x_.write({&c, 1}, [this](const outcome<append_receipt>& got) {
       if (const auto* failed = std::get_if<failure>(&got)) return on_failure(*failed);
       answer(std::get<append_receipt>(got));
     });
   }
 
   void on_failure(const failure& what) {
-    const worker_context& context = x_.context();
+    const client_service& service = x_.service();
     may_be_stored_ |= what.code == errc::outcome_unknown;
     x_.outcome = may_be_stored_ ? write_outcome::unknown : write_outcome::rejected;
-    problem told = durable_problem(what, x_.parameters.stream);
+    problem told = durable_problem(what, x_.stream);
     const bool undecided = may_be_stored_ && (told.status >= 500 || told.status == 429);
-    const auto patience = undecided ? context.limits->unknown_outcome
+    const auto patience = undecided ? service.limits.unknown_outcome
                                     : std::chrono::milliseconds(x_.parameters.timeout_ms);
-    if ((undecided || what.code == errc::unavailable) && !context.draining &&
-        context.now < *first_attempt_ + patience) {
+    if ((undecided || what.code == errc::unavailable) && !service.draining &&
+        service.now < *first_attempt_ + patience) {
       pauses_ = true;
-      x_.deadline = context.now + std::chrono::milliseconds(20);
+      x_.deadline = service.now + std::chrono::milliseconds(20);
       return;
     }
     if (undecided && !creates() && !fields_.producer && records_.record_count > 0) {
@@ -126,7 +123,7 @@ private:
     const durable_outcome& now = receipt.durable;
     std::string lines = end_lines({now.generation, now.end}, now.closed);
     if (creates()) {
-      lines += fmt::format("Location: {}{}{}\r\n", origin_, k_durable_root, x_.parameters.stream);
+      lines += fmt::format("Location: {}{}{}\r\n", origin_, k_durable_root, x_.stream);
       return x_.answer(receipt.replayed ? 200 : 201, fields_.content_type, {}, lines);
     }
     if (const auto& who = fields_.producer) {
@@ -151,21 +148,20 @@ private:
 }  // namespace
 
 std::optional<problem> check_durable_write(exchange& x, check_input&) {
-  if (x.method != http_method::del) x.body_limit_bytes = x.context().limits->body_bytes;
+  if (x.method != http_method::del) x.body_limit_bytes = x.service().limits.body_bytes;
   return std::nullopt;
 }
 
 void run_durable_write(exchange& x, const request_head& head, std::string_view body) {
-  x.stream = std::make_unique<durable_writer>(x);
-  static_cast<durable_writer&>(*x.stream).start(head, body);
+  x.body = std::make_unique<durable_writer>(x);
+  static_cast<durable_writer&>(*x.body).start(head, body);
 }
 
 void run_durable_delete(exchange& x, const request_head& head, std::string_view) {
   if (auto wrong = durable_fields().parse(head)) return x.fail(*wrong);
-  proto::command c{.stream = x.parameters.stream,
-                   .what = proto::op::remove{},
-                   .durable = proto::durable_write{}};
-  x.submit({&c, 1}, x.then<append_receipt>([&x](const auto&) { x.answer(204, {}, {}); }));
+  proto::command c{
+      .stream = x.stream, .what = proto::op::remove{}, .durable = proto::durable_write{}};
+  x.write({&c, 1}, [&x](const append_receipt&) { x.answer(204, {}, {}); });
 }
 
 }  // namespace cairn::net

@@ -1,8 +1,8 @@
 // Produce, ProduceStream and Append.
 #include "net/grpc/methods.hpp"
 #include "net/records/append_body.hpp"
-#include "net/rules/append_identity.hpp"
-#include "net/rules/stream_rules.hpp"
+#include "net/service/names.hpp"
+#include "net/service/writes.hpp"
 #include "proto/cairn/v1/api.pb.h"
 
 #include <deque>
@@ -21,12 +21,6 @@ error invalid(std::string detail) {
 
 error in_field(std::string_view path, const error& why) {
   return {why.code, fmt::format("{}: {}", path, why.detail)};
-}
-
-void submit(call& c, std::span<proto::command> parts, completion<append_receipt> done) {
-  scope_identity(parts[0], c.who);
-  const steady_time deadline = c.write_deadline();
-  c.await(c.context.port->write(parts, deadline, c.traced(std::move(done))), deadline);
 }
 
 /// Adds the record of a ProduceRequest. Its offset, term and type are not stored.
@@ -66,7 +60,7 @@ void produce_arrived(call& c, bool then_finish) {
   auto records = encoder.finish();
   proto::command part{.stream = c.stream,
                       .what = proto::op::append{records.payload.span(), records.record_count}};
-  submit(c, {&part, 1}, c.then<append_receipt>([&c, then_finish](const auto& receipt) {
+  c.write({&part, 1}, [&c, then_finish](const append_receipt& receipt) {
     std::string out;
     for (std::uint32_t i = 0; i < receipt.count; ++i) {
       std::string response;
@@ -76,7 +70,7 @@ void produce_arrived(call& c, bool then_finish) {
     }
     c.send_framed(std::move(out));
     if (then_finish) c.finish();
-  }));
+  });
 }
 
 /// The fields of an AppendRequest without its records. Keeps a malformed tail, so that parsing
@@ -119,7 +113,7 @@ status add_records(const call& c, std::string_view message, proto::batch_encoder
   return {};
 }
 
-std::optional<problem> take_conditions(const v1::AppendRequest& asked, proto::command& to) {
+std::optional<failure> take_conditions(const v1::AppendRequest& asked, proto::command& to) {
   if (asked.has_expected_offset()) to.expected = record_offset(asked.expected_offset());
   if (asked.has_idempotency_key()) {
     if (auto wrong = check_identity_name("field", "idempotency_key", asked.idempotency_key())) {
@@ -173,19 +167,17 @@ void append(call& c) {
   proto::command part{.stream = c.stream,
                       .what = proto::op::append{records.payload.span(), records.record_count}};
   if (!c.check(take_conditions(asked, part))) return;
-  submit(c, {&part, 1}, c.then<append_receipt>([&c](const append_receipt& receipt) {
-    c.answer(response_of(c.stream, receipt));
-  }));
+  c.write({&part, 1},
+          [&c](const append_receipt& receipt) { c.answer(response_of(c.stream, receipt)); });
 }
 
 void append_many(call& c) {
   std::vector<proto::command> parts;
   std::deque<std::string> streams;
   std::vector<shared_bytes> records;
-  std::vector<std::uint32_t> counts;
   std::uint64_t total = 0;
   std::string_view message = c.take();
-  c.max_record_bytes = message.size();  // check_appends() applies the limit of each stream
+  c.max_record_bytes = message.size();  // append_atomically() applies the limit of each stream
   for (wire_field field; !message.empty() && parts.size() <= proto::k_parts_max;) {
     if (!take_field(message, field) || !field.first)
       return c.fail(bad_argument("invalid cairn.v1.AppendManyRequest"));
@@ -194,30 +186,24 @@ void append_many(call& c) {
     if (!c.parse(without_records(*field.first), asked) ||
         !c.check(add_records(c, *field.first, encoder)))
       return;
-    total += counts.emplace_back(encoder.record_count());
+    const std::uint32_t count = encoder.record_count();
+    total += count;
     if (total > k_batch_records_max)
       return c.fail(
           failure{errc::too_large, fmt::format("records: more than {}", k_batch_records_max)});
-    parts.push_back({.stream = streams.emplace_back(asked.stream()),
-                     .what = proto::op::append{
-                         records.emplace_back(encoder.finish().payload).span(), counts.back()}});
+    parts.push_back(
+        {.stream = streams.emplace_back(asked.stream()),
+         .what = proto::op::append{records.emplace_back(encoder.finish().payload).span(), count}});
     if (!c.check(take_conditions(asked, parts.back()))) return;
     if (parts.size() > 1 && parts.back().identity)
       return c.fail(bad_argument("appends: only the first may have an identity"));
   }
-  if (!c.check(check_appends(parts, c.who, c.context.node))) return;
-  submit(c, parts,
-         [&c, names = std::vector(streams.begin(), streams.end()),
-          counts](const outcome<append_receipt>& got) {
-           c.settled();
-           if (const auto* failed = std::get_if<failure>(&got))
-             return c.fail(problem_of_appends(*failed, names));
-           v1::AppendManyResponse out;
-           const auto receipts = receipts_of(std::get<append_receipt>(got), counts);
-           for (std::size_t i = 0; i < receipts.size(); ++i)
-             *out.add_appends() = response_of(names[i], receipts[i]);
-           c.answer(out);
-         });
+  append_atomically(c, parts, [&c](const std::vector<stream_receipt>& receipts) {
+    v1::AppendManyResponse out;
+    for (const auto& [stream, receipt] : receipts)
+      *out.add_appends() = response_of(stream, receipt);
+    c.answer(out);
+  });
 }
 
 }  // namespace cairn::net::rpc

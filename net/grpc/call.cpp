@@ -1,9 +1,6 @@
 #include "net/grpc/call.hpp"
 
-#include "net/http/router.hpp"
-#include "net/http/trace_context.hpp"
-#include "net/rules/stream_rules.hpp"
-#include "net/trace/tracer.hpp"
+#include "net/service/names.hpp"
 #include "storage/base/log_line.hpp"
 
 #include <algorithm>
@@ -13,30 +10,22 @@
 
 namespace cairn::net::rpc {
 
-namespace {
-
-problem problem_with(errc code, std::string detail) {
-  return problem_of({.code = code, .detail = std::move(detail)}, {});
-}
-
-std::uint64_t unsent_bytes_max(const call_context& context) {
-  return context.limits.unsent_bytes / context.config.gateway.threads;
-}
-
-}  // namespace
-
 call::call(call_owner& owner, call_context& shared, std::int32_t id)
-    : context(shared), owner_(owner), id_(id), input_since_(shared.now) {
-  ++context.calls;
+    : request(shared.loop.service(), "grpc"),
+      owner_(owner),
+      context_(shared),
+      id_(id),
+      input_since_(service().now) {
+  ++context_.calls;
 }
 
 call::~call() {
-  if (pending_ != 0) context.port->cancel(pending_);
-  if (!ended()) context.count_call(method_, status_code::cancelled);
+  cancel();
+  if (!ended()) context_.count_call(method_, status_code::cancelled);
   drop_output();
   in_.clear();
   account_input();
-  --context.calls;
+  --context_.calls;
 }
 
 // --- metadata ------------------------------------------------------------------------------------
@@ -54,9 +43,10 @@ void call::on_header(std::string_view name, std::string_view value) {
   } else if (name == ":path") {
     method_ = find_method(value);
     if (method_ == nullptr) path_ = value;
+    if (method_ != nullptr && method_->writes()) outcome = write_outcome::rejected;
   } else if (name == "grpc-timeout") {
     if (const auto timeout = parse_timeout(value)) {
-      deadline_ = context.now + *timeout;
+      client_deadline_ = service().now + *timeout;
     } else {
       bad_header_ = bad_argument(fmt::format("invalid grpc-timeout '{}'", value));
     }
@@ -64,44 +54,44 @@ void call::on_header(std::string_view name, std::string_view value) {
     if (authorization_) bad_header_ = bad_argument("the metadata 'authorization' is repeated");
     authorization_ = value;
   } else if (name == "traceparent") {
-    if (is_traceparent(value)) traceparent_ = value;
+    take_traceparent(value);
   } else if (name == "cairn-stream") {
-    if (!stream.empty() || value.empty()) {
+    if (!named_stream_.empty() || value.empty()) {
       bad_header_ = bad_argument("the metadata 'cairn-stream' is empty or repeated");
     }
-    stream = value;
+    named_stream_ = value;
   } else if (name.starts_with("cairn-") || name == "idempotency-key") {
     // Refuse HTTP's conditions and keys, so that the client does not rely on them.
     bad_header_ = bad_argument(fmt::format("unknown metadata key '{}'", name));
   }
 }
 
-std::optional<problem> call::refusal() const {
-  if (!is_post_ || !is_grpc_) {
-    return make_problem(415, "unsupported-media-type",
-                        "this port serves gRPC: expected POST with application/grpc");
-  }
+std::optional<failure> call::refusal() const {
   if (metadata_bytes_ > k_grpc_metadata_bytes) {
-    return problem_with(errc::too_large, fmt::format("the metadata has {} bytes; the limit is {}",
-                                                     metadata_bytes_, k_grpc_metadata_bytes));
+    return failure{errc::too_large, fmt::format("the metadata has {} bytes; the limit is {}",
+                                                metadata_bytes_, k_grpc_metadata_bytes)};
   }
   if (method_ == nullptr) {
-    return problem_with(errc::unsupported, fmt::format("unknown method '{}'", path_));
+    return failure{errc::unsupported, fmt::format("unknown method '{}'", path_)};
   }
   // Unauthenticated health checks must not use up all calls.
-  const std::size_t most = k_grpc_calls_max / context.config.gateway.threads;
-  if (context.calls > ((method_->flags & method::anonymous) != 0 ? most / 4 * 3 : most)) {
-    return problem_with(errc::overloaded, "too many calls are open on this node");
+  const std::size_t most = k_grpc_calls_max / context_.loop.config().threads;
+  if (context_.calls > ((method_->flags & method::anonymous) != 0 ? most / 4 * 3 : most)) {
+    return failure{errc::overloaded, "too many calls are open on this node"};
   }
   return bad_header_;
 }
 
 void call::on_headers_end() {
   const auto authorization = std::exchange(authorization_, {});  // not kept by long calls
+  if (!is_post_ || !is_grpc_) {
+    return fail("unsupported-media-type",
+                bad_argument("this port serves gRPC: expected POST with application/grpc"));
+  }
   if (!check(refusal())) return;
-  const auto& keeper = context.config.gateway.keeper;
+  const auto& keeper = service().config.keeper;
   if (keeper && (method_->flags & method::anonymous) == 0) {
-    presented_identity from = owner_.identity();
+    presented_identity from = owner_.identity("grpc");
     from.request = method_->path;
     if (authorization) from.authorization = *authorization;
     if (!check(keeper->authenticate(from, who))) return;
@@ -114,9 +104,8 @@ metadata call::response_headers() const {
   metadata out{{":status", is_post_ && is_grpc_ ? "200" : "415"},
                {"content-type", "application/grpc"},
                {"grpc-accept-encoding", "identity"},
-               {"cairn-node", context.node.node_id()}};
-  const std::string& trace = span_.empty() ? traceparent_ : span_;
-  if (!trace.empty()) out.emplace_back("traceparent", trace);
+               {"cairn-node", service().node.node_id()}};
+  if (!traceparent().empty()) out.emplace_back("traceparent", traceparent());
   return out;
 }
 
@@ -124,7 +113,7 @@ metadata call::response_headers() const {
 
 void call::on_data(std::string_view bytes) {
   if (ended()) return;
-  if (in_.empty()) input_since_ = context.now;
+  if (in_.empty()) input_since_ = service().now;
   in_ += bytes;
   credit_bytes_ += bytes.size();
   // The stream is not known yet, but only subjects that may append may use the shared memory.
@@ -132,16 +121,13 @@ void call::on_data(std::string_view bytes) {
       !check(who.require_some(action::append))) {
     tidy_input();
   } else if (!account_input()) {
-    fail(problem_with(errc::overloaded, "too many large requests are in memory"));
+    fail(failure{errc::overloaded, "too many large requests are in memory"});
     tidy_input();
   }
 }
 
 bool call::account_input() {
-  const std::uint64_t bytes = in_.size() > k_accounted_bytes ? in_.size() : 0;
-  if (bytes == held_bytes_) return true;
-  const std::uint64_t change = bytes - std::exchange(held_bytes_, bytes);  // may wrap around
-  return (context.config.gateway.usage->held_bytes += change) <= context.limits.max_held_bytes;
+  return context_.loop.hold_input(held_bytes_, in_.size() > k_accounted_bytes ? in_.size() : 0);
 }
 
 void call::tidy_input() {
@@ -150,11 +136,12 @@ void call::tidy_input() {
   std::string(unread()).swap(in_);
   taken_ = 0;
   account_input();
-  input_since_ = context.now;
+  input_since_ = service().now;
 }
 
 std::size_t call::message_bytes_max() const {
-  return method_->needs == action::append ? context.limits.body_bytes : k_grpc_small_message_bytes;
+  return method_->needs == action::append ? service().limits.body_bytes
+                                          : k_grpc_small_message_bytes;
 }
 
 std::optional<std::string_view> call::peek() const {
@@ -173,7 +160,7 @@ std::string_view call::take() {
 
 std::size_t call::take_credit() {
   // While the method is busy, the size of the next message has not been checked.
-  const bool busy = pending_ != 0 || has_output();
+  const bool busy = pending() || has_output();
   if (!accepted_ || ended() || peek() || (busy && in_.size() > k_accounted_bytes)) return 0;
   return std::exchange(credit_bytes_, 0);
 }
@@ -186,10 +173,10 @@ void call::check_input() {
       fail(bad_argument("expected one request message, found more"));
     }
   } else if (!input.empty() && input.front() != 0) {
-    fail(problem_with(errc::unsupported, "compressed messages are not supported"));
+    fail(failure{errc::unsupported, "compressed messages are not supported"});
   } else if (input.size() >= k_prefix_bytes && announced_bytes(input) > message_bytes_max()) {
-    fail(problem_with(errc::too_large, fmt::format("the message has {} bytes; the limit is {}",
-                                                   announced_bytes(input), message_bytes_max())));
+    fail(failure{errc::too_large, fmt::format("the message has {} bytes; the limit is {}",
+                                              announced_bytes(input), message_bytes_max())});
   } else if (input_ended_ && input.empty() && method_->takes_many()) {
     finish();
   } else if (input_ended_) {
@@ -199,16 +186,17 @@ void call::check_input() {
 
 void call::advance() {
   if (!accepted_) return;
-  if (context.draining && is_endless()) {
-    fail(problem_with(errc::unavailable, "the node is stopping"));
+  if (service().draining && is_endless()) {
+    fail(failure{errc::unavailable, "the node is stopping"});
   }
-  if (!ended() && pending_ == 0 && !has_output()) {
+  if (!ended() && !pending() && !has_output()) {
     if (next) {
       next(*this);
     } else {
       check_input();
       if (!ended() && peek() && (method_->takes_many() || input_ended_)) {
         has_run_ = true;
+        started = input_since_;
         // The token may have expired or been revoked while the message arrived.
         if (check(who.recheck())) method_->run(*this);
       }
@@ -218,24 +206,15 @@ void call::advance() {
 }
 
 void call::tick() {
-  const steady_time now = context.now;
-  const gateway_limits& limits = context.limits;
+  const steady_time now = service().now;
+  const gateway_limits& limits = service().limits;
   if ((has_output() || ended()) && now > output_moved_ + limits.write) return evict();
   if (!accepted_ || ended()) return;
-  if ((waits || pending_ == 0) && !check(who.recheck())) return;
-  if (const auto why = waits ? context.config.gateway.excluded->get() : nullptr;
-      why && !why->empty()) {
-    return fail(problem_with(errc::unavailable, *why));
-  }
-  const bool writing = pending_ != 0 && method_->writes();
-  if (now > deadline_) {
-    return fail(make_problem(408, "timeout", "the deadline of the call has passed"));
-  }
-  if (pending_ != 0 && now > pending_until_) {
-    return fail(problem_with(writing ? errc::outcome_unknown : errc::unavailable,
-                             "the node did not answer in time"));
-  }
-  if (pending_ != 0 || has_output()) {
+  if ((waits || !pending()) && !check(who.recheck())) return;
+  if (waits && !check(excluded())) return;
+  if (now > client_deadline_) return fail({errc::timeout, "the deadline of the call has passed"});
+  if (now > deadline) return fail(overdue());
+  if (pending() || has_output()) {
     input_since_ = now;  // the client may be waiting for its window
     return;
   }
@@ -243,75 +222,58 @@ void call::tick() {
   const bool incomplete = method_->takes_many() ? !in_.empty() && !peek() : !has_run_;
   const auto allowed = limits.body + std::chrono::seconds(in_.size() / limits.body_min_bytes_per_s);
   if (incomplete && now > input_since_ + allowed) {
-    fail(make_problem(408, "timeout", "the request message did not arrive in time"));
+    fail({errc::timeout, "the request message did not arrive in time"});
   }
 }
 
 // --- for methods ---------------------------------------------------------------------------------
 
 bool call::check(const status& done) {
-  if (!done) fail(failure{.code = done.code(), .detail = done.error().detail});
+  if (!done) fail(about({done.code(), done.error().detail}));
   return done.ok();
 }
 
-bool call::check(const std::optional<problem>& wrong) {
+bool call::check(const std::optional<failure>& wrong) {
   if (wrong) fail(*wrong);
   return !wrong;
 }
 
-bool call::parse(std::string_view bytes, google::protobuf::Message& request) {
+bool call::parse(std::string_view bytes, google::protobuf::Message& into) {
   if (bytes.size() > k_grpc_small_message_bytes ||
-      !request.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) {
-    return check(error{errc::invalid_argument, "invalid " + request.GetTypeName()});
+      !into.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) {
+    return check(error{errc::invalid_argument, "invalid " + into.GetTypeName()});
   }
-  const auto& unknown = request.GetReflection()->GetUnknownFields(request);
+  const auto& unknown = into.GetReflection()->GetUnknownFields(into);
   if (unknown.empty() || !method_->path.starts_with("/cairn.")) return true;
-  return check(
-      error{errc::invalid_argument,
-            fmt::format("{}: unknown field {}", request.GetTypeName(), unknown.field(0).number())});
+  return check(error{errc::invalid_argument, fmt::format("{}: unknown field {}", into.GetTypeName(),
+                                                         unknown.field(0).number())});
 }
 
 bool call::use_stream(std::string_view name) {
-  if (!name.empty()) {
+  if (!name.empty() || stream.empty()) {
+    if (name.empty())
+      name = named_stream_.empty() ? k_default_stream : std::string_view(named_stream_);
+    // Before the lookup, so that a refusal does not reveal whether the stream exists.
+    if (!check(check_stream_name(name)) || !check(who.require(method_->needs.value(), name)))
+      return false;
     stream = name;
-    has_stream_ = false;
+  } else if (!check(who.recheck())) {
+    return false;
   }
-  if (stream.empty()) stream = "default";
-  if (!check(check_stream_name(stream))) return false;
-  // Before the lookup, so that a refusal does not reveal whether the stream exists.
-  const bool again = std::exchange(has_stream_, true);
-  if (!check(again ? who.recheck() : who.require(method_->needs.value(), stream))) return false;
-  max_record_bytes = context.node.max_record_bytes(stream);
+  max_record_bytes = service().node.max_record_bytes(stream);
   return true;
 }
 
-completion<append_receipt> call::traced(completion<append_receipt> done) {
-  if (append_tracer* const tracer = context.config.gateway.tracer) {
-    span_ = tracer->watch({"grpc", stream, traceparent_, input_since_}, done);
-  }
-  return done;
-}
-
 steady_time call::write_deadline() const {
-  const auto most_ms =
-      deadline_ == steady_time::max() ? k_append_timeout_ms_default : k_append_timeout_ms_max;
-  return std::min(deadline_, context.now + std::chrono::milliseconds(most_ms));
-}
-
-void call::await(request_id id, steady_time deadline) {
-  pending_ = id;
-  pending_until_ = deadline + context.limits.backend_grace;
-}
-
-void call::settled() {
-  pending_ = 0;
-  owner_.wake();
+  const auto most_ms = client_deadline_ == steady_time::max() ? k_append_timeout_ms_default
+                                                              : k_append_timeout_ms_max;
+  return std::min(client_deadline_, service().now + std::chrono::milliseconds(most_ms));
 }
 
 // --- output --------------------------------------------------------------------------------------
 
 std::uint64_t call::room_bytes() const {
-  if (context.unsent_bytes <= unsent_bytes_max(context) / 4) return k_read_bytes_max;
+  if (!context_.loop.unsent().is_tight()) return k_read_bytes_max;
   return std::clamp<std::uint64_t>(owner_.window_bytes(id_), k_kib_bytes, k_read_step_bytes);
 }
 
@@ -319,11 +281,9 @@ void call::send_framed(std::string messages) {
   CAIRN_CHECK(!has_output(), "{} sends before its earlier output has left", method_->path);
   if (messages.empty()) return;
   out_ = std::move(messages);
-  output_moved_ = context.now;
-  unsent_place_ = context.unsent.insert(context.unsent.end(), this);
-  context.unsent_bytes += out_.size();
-  while (context.unsent_bytes > unsent_bytes_max(context) && context.unsent.front() != this)
-    context.unsent.front()->evict();
+  output_moved_ = service().now;
+  context_.loop.unsent().update(*this, out_.size(), true);
+  context_.loop.unsent().enforce();
   owner_.wake();
 }
 
@@ -343,8 +303,8 @@ std::size_t call::take_output(mutable_byte_span to) {
   const std::size_t size = out_.copy(reinterpret_cast<char*>(to.data()), to.size(), sent_);
   if (size == 0) return 0;
   sent_ += size;
-  output_moved_ = context.now;
-  context.unsent.splice(context.unsent.end(), context.unsent, unsent_place_);
+  output_moved_ = service().now;
+  context_.loop.unsent().update(*this, out_.size(), true);
   if (sent_ == out_.size()) {
     drop_output();
     if (!ended()) owner_.wake();
@@ -354,8 +314,7 @@ std::size_t call::take_output(mutable_byte_span to) {
 
 void call::drop_output() {
   if (!has_output()) return;
-  context.unsent.erase(unsent_place_);
-  context.unsent_bytes -= out_.size();
+  context_.loop.unsent().update(*this, 0, false);
   std::string().swap(out_);
   sent_ = 0;
 }
@@ -363,48 +322,44 @@ void call::drop_output() {
 // A status cannot follow half a message, so the HTTP/2 stream is reset.
 void call::evict() {
   drop_output();
-  fail(problem_with(errc::overloaded, "the client stopped reading"));
-  output_moved_ = context.now;
+  fail(failure{errc::overloaded, "the client stopped reading"});
+  output_moved_ = service().now;
   owner_.reset(id_);
 }
 
 void call::end(status_code code, metadata trailers) {
-  if (pending_ != 0) context.port->cancel(pending_);
+  cancel();
   trailers_ = std::move(trailers);
-  output_moved_ = context.now;
-  context.count_call(method_, code);
-  settled();
+  output_moved_ = service().now;
+  context_.count_call(method_, code);
+  owner_.wake();
 }
 
 void call::finish() {
   if (!ended()) end(status_code::ok, {{"grpc-status", "0"}});
 }
 
-void call::fail(const failure& what) {
-  fail(problem_of(what, has_stream_ ? stream : std::string_view{}));
-}
-
-void call::fail(const problem& what) {
+void call::fail(std::string_view reason, const failure& what) {
   if (ended()) return;
-  auto said = write_outcome::not_a_write;
-  if (method_ != nullptr && method_->writes()) {
-    said = what.may_be_stored || pending_ != 0 ? write_outcome::unknown : write_outcome::rejected;
-  }
-  auto code = code_of(what);
-  if (code == status_code::unavailable && context.now > deadline_) {
+  cancel();
+  if (what.may_be_stored() && outcome != write_outcome::not_a_write)
+    outcome = write_outcome::unknown;
+  auto code = code_of(what.code);
+  if (code == status_code::unavailable && service().now > client_deadline_) {
     code = status_code::deadline_exceeded;
   }
-  if (code == status_code::out_of_range && context.config.proglog_codes &&
+  if (code == status_code::out_of_range && context_.proglog_codes &&
       method_->path.starts_with("/log.")) {
     code = status_code::proglog_out_of_range;
   }
-  if (what.status == 500 || what.status == 429) {
+  if (code == status_code::internal || code == status_code::data_loss ||
+      what.code == errc::overloaded) {
     log_warning(log_component::gateway)
         .sparsely()
-        .field("code", what.code)
+        .field("code", reason)
         .say("a gRPC call failed: {}", what.detail);
   }
-  end(code, trailers_of(code, what, said));
+  end(code, trailers_of(code, reason, what, outcome));
 }
 
 }  // namespace cairn::net::rpc

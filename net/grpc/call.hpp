@@ -3,15 +3,12 @@
 // messages. The method runs only when all earlier output has been sent and no backend request is
 // pending. This provides flow control in both directions.
 //
-// Owner: the connection's thread. A call that ends cancels its backend request, so a completion may
-// hold a reference to it.
+// Owner: the connection's thread. A call that ends cancels its request.
 
-#include "net/auth/gatekeeper.hpp"
-#include "net/grpc/server.hpp"
 #include "net/grpc/wire.hpp"
+#include "net/loop/event_loop.hpp"
 
 #include <functional>
-#include <list>
 
 namespace google::protobuf {
 class Message;
@@ -45,47 +42,32 @@ struct method {
 
 /// What the calls of one thread share.
 struct call_context {
-  const server_config& config;
-  const gateway_limits& limits;
-  backend& node;
-  std::unique_ptr<backend_port> port{};
+  event_loop& loop;
+  bool proglog_codes = false;  ///< log.v1 answers 404 instead of OUT_OF_RANGE
   std::function<void(const method*, status_code)> count_call{};
-  steady_time now{};
-  bool draining = false;
+  std::function<void()> count_close{};  ///< of a connection
   std::size_t calls = 0;
-  std::uint64_t unsent_bytes = 0;
-  std::list<call*> unsent{};  ///< calls with output; the first has waited longest for its client
 };
 
 /// The connection, as its calls see it.
-class call_owner {
+class call_owner : public client_connection {
 public:
-  virtual ~call_owner() = default;
-  /// A call has output or can continue.
-  virtual void wake() = 0;
-  /// Address and certificate. Valid as long as the connection.
-  [[nodiscard]] virtual presented_identity identity() const = 0;
+  using client_connection::client_connection;
   /// How many bytes the client accepts on this call now.
   [[nodiscard]] virtual std::size_t window_bytes(std::int32_t id) const = 0;
   /// Ends a call without a status. It is destroyed later.
   virtual void reset(std::int32_t id) = 0;
 };
 
-class call {
+class call final : public request, private unsent_output::holder {
 public:
   call(call_owner& owner, call_context& shared, std::int32_t id);
-  ~call();
-  call(const call&) = delete;
-  call& operator=(const call&) = delete;
+  ~call() override;
 
   // --- for methods -------------------------------------------------------------------------------
-  call_context& context;
-  caller who;
-  std::string stream;                  ///< from the metadata cairn-stream, until use_stream()
   std::uint64_t max_record_bytes = 0;  ///< set by use_stream()
   /// If set, replaces the method from now on. Also runs on each tick.
   std::function<void(call&)> next;
-  bool waits = false;  ///< waits for new records; ends at once when the node stops
 
   /// The next complete message. Valid until the method returns.
   [[nodiscard]] std::optional<std::string_view> peek() const;
@@ -94,31 +76,12 @@ public:
 
   // These fail the call when they return false.
   [[nodiscard]] bool check(const status& done);
-  [[nodiscard]] bool check(const std::optional<problem>& wrong);
+  [[nodiscard]] bool check(const std::optional<failure>& wrong);
   /// cairn.v1 refuses unknown fields: they could be conditions of a newer client.
-  [[nodiscard]] bool parse(std::string_view bytes, google::protobuf::Message& request);
-  /// Selects the stream: `name`, else the one in the metadata, else "default". Checks the
+  [[nodiscard]] bool parse(std::string_view bytes, google::protobuf::Message& into);
+  /// Sets `stream`: `name`, else the one in the metadata, else "default". Checks the
   /// permission and sets `max_record_bytes`, so long calls must repeat it for each step.
   [[nodiscard]] bool use_stream(std::string_view name = {});
-
-  /// Wraps `done` so that it also ends a span, if this append is sampled.
-  [[nodiscard]] completion<append_receipt> traced(completion<append_receipt> done);
-  /// The deadline for a write that starts now.
-  [[nodiscard]] steady_time write_deadline() const;
-  /// Registers the pending backend request, which must complete by `deadline`.
-  void await(request_id id, steady_time deadline);
-  void await(request_id id) { await(id, context.now + context.limits.read_deadline); }
-  /// Call it first in the completion of that request.
-  void settled();
-  /// A completion that passes the value to `use`, or fails the call.
-  template <class T, class Use>
-  [[nodiscard]] completion<T> then(Use use) {
-    return [this, use = std::move(use)](const outcome<T>& got) {
-      settled();
-      if (const auto* failed = std::get_if<failure>(&got)) return fail(*failed);
-      use(std::get<T>(got));
-    };
-  }
 
   /// How many bytes of records to send at a time: less while many clients do not read.
   [[nodiscard]] std::uint64_t room_bytes() const;
@@ -129,8 +92,7 @@ public:
   void answer(const google::protobuf::Message& response);
   /// These end the call after its output. Only the first has an effect.
   void finish();
-  void fail(const problem& what);
-  void fail(const failure& what);
+  void fail(const failure& what) override { fail(to_string(what.code), what); }
 
   // --- for the connection ------------------------------------------------------------------------
   void on_header(std::string_view name, std::string_view value);
@@ -151,34 +113,34 @@ public:
 
 private:
   [[nodiscard]] std::string_view unread() const { return std::string_view(in_).substr(taken_); }
-  [[nodiscard]] std::optional<problem> refusal() const;
+  [[nodiscard]] std::optional<failure> refusal() const;
   [[nodiscard]] std::size_t message_bytes_max() const;
   /// True if it may stay open forever, and can be ended without leaving a write in doubt.
-  [[nodiscard]] bool is_endless() const {
-    return waits || (method_->takes_many() && pending_ == 0);
-  }
+  [[nodiscard]] bool is_endless() const { return waits || (method_->takes_many() && !pending()); }
   void check_input();
   void tidy_input();
   bool account_input();
   void end(status_code code, metadata trailers);
   void drop_output();
-  void evict();
+  void evict() override;
+  void fail(std::string_view reason, const failure& what);
+  [[nodiscard]] steady_time write_deadline() const override;
+  void on_answer() override { owner_.wake(); }
 
   call_owner& owner_;
+  call_context& context_;
   const std::int32_t id_;
   const method* method_ = nullptr;
   std::string path_;
   std::optional<std::string> authorization_;
-  std::string traceparent_;
-  std::string span_;  // the traceparent of our own span, if there is one
-  std::optional<problem> bad_header_;
+  std::string named_stream_;  // from the metadata cairn-stream
+  std::optional<failure> bad_header_;
   std::size_t metadata_bytes_ = 0;
   bool is_post_ = false;
   bool is_grpc_ = false;
   bool accepted_ = false;
   bool has_run_ = false;
-  bool has_stream_ = false;
-  steady_time deadline_ = steady_time::max();
+  steady_time client_deadline_ = steady_time::max();  // from grpc-timeout
 
   std::string in_;
   std::size_t taken_ = 0;
@@ -187,12 +149,8 @@ private:
   steady_time input_since_;       // start of the incomplete message
   bool input_ended_ = false;
 
-  request_id pending_ = 0;
-  steady_time pending_until_{};
-
   std::string out_;
   std::size_t sent_ = 0;
-  std::list<call*>::iterator unsent_place_;  // valid while there is output
   steady_time output_moved_{};
   metadata trailers_;
 };

@@ -3,9 +3,7 @@
 #include "storage/base/log_line.hpp"
 
 #include <array>
-#include <netinet/tcp.h>
 #include <nghttp2/nghttp2.h>
-#include <sys/socket.h>
 
 namespace cairn::net::rpc {
 
@@ -33,24 +31,6 @@ std::vector<nghttp2_nv> fields_of(const metadata& all) {
   return out;
 }
 
-/// Converts the result of send() or recv() to a tls_step.
-tls_step step_of(ssize_t returned, tls_state if_blocked) {
-  if (returned > 0) return {tls_state::done, static_cast<std::size_t>(returned)};
-  return {returned < 0 && (errno == EAGAIN || errno == EINTR) ? if_blocked : tls_state::closed};
-}
-
-void set_options(int descriptor) {
-  const auto set = [descriptor](int level, int name, int value) {
-    ::setsockopt(descriptor, level, name, &value, sizeof value);
-  };
-  set(IPPROTO_TCP, TCP_NODELAY, 1);
-  set(IPPROTO_TCP, TCP_NOTSENT_LOWAT, 128 * 1024);  // limits kernel memory for a stalled client
-  // Finds clients that have vanished while they wait for records.
-  set(SOL_SOCKET, SO_KEEPALIVE, 1);
-  set(IPPROTO_TCP, TCP_KEEPIDLE, 60);
-  set(IPPROTO_TCP, TCP_KEEPINTVL, 10);
-}
-
 }  // namespace
 
 struct connection::callbacks {
@@ -64,8 +44,8 @@ struct connection::callbacks {
     connection& c = of(self);
     if (!is_request(*frame)) return 0;
     c.calls_.try_emplace(frame->hd.stream_id, c, frame->hd.stream_id);
-    c.close_at_ = c.context_.now + c.context_.limits.header;
-    c.busy_at_ = c.context_.now;
+    c.close_at_ = c.service_.now + c.service_.limits.header;
+    c.busy_at_ = c.service_.now;
     return 0;
   }
 
@@ -122,7 +102,7 @@ struct connection::callbacks {
     if (head.type == NGHTTP2_GOAWAY && frame->goaway.error_code != NGHTTP2_NO_ERROR) {
       log_info(log_component::gateway)
           .sparsely()
-          .say("closing the gRPC connection of {}: HTTP/2 error {}", of(self).address_,
+          .say("closing the gRPC connection of {}: HTTP/2 error {}", of(self).address(),
                nghttp2_http2_strerror(frame->goaway.error_code));
     }
     if (head.type != NGHTTP2_HEADERS && head.type != NGHTTP2_DATA) return 0;
@@ -185,25 +165,15 @@ struct connection::callbacks {
   }
 };
 
-connection::connection(boost::asio::ip::tcp::socket socket, call_context& context, queue& due)
-    : socket_(std::move(socket)),
+connection::connection(call_context& context)
+    : call_owner(context.loop, context.loop.config().limits.handshake, true),
       context_(context),
-      due_(due),
+      service_(context.loop.service()),
       session_(callbacks::new_session(*this)),
-      close_at_(context.now + context.limits.handshake),
-      busy_at_(context.now),
-      written_at_(context.now),
-      stranger_since_(context.config.gateway.keeper ? context.now : steady_time::max()) {
-  boost::system::error_code ignored;  // the first read reports a broken socket
-  socket_.non_blocking(true, ignored);
-  address_ = socket_.remote_endpoint(ignored).address().to_string();
-  set_options(socket_.native_handle());
-  if (const auto& tls = context.config.gateway.tls) {
-    tls_.emplace(*tls->current(), socket_.native_handle(), tls->config().clients);
-    tls_->offer_http2();
-    shaking_hands_ = true;
-  }
-}
+      close_at_(service_.now + service_.limits.handshake),
+      busy_at_(service_.now),
+      written_at_(service_.now),
+      stranger_since_(service_.config.keeper ? service_.now : steady_time::max()) {}
 
 connection::~connection() {
   nghttp2_session_del(session_);
@@ -214,23 +184,10 @@ call* connection::find(std::int32_t id) {
   return found == calls_.end() ? nullptr : &found->second.it;
 }
 
-void connection::wake() {
-  if (!std::exchange(is_due_, true)) due_.push_back(shared_from_this());
-}
-
-presented_identity connection::identity() const {
-  presented_identity out{.door = "grpc", .address = address_};
-  if (certificate_) {
-    out.certificate_name = certificate_->subject;
-    out.certificate_expires_s = certificate_->expires_s;
-  }
-  return out;
-}
-
 std::size_t connection::window_bytes(std::int32_t id) const {
   const auto bytes = std::min(nghttp2_session_get_stream_remote_window_size(session_, id),
                               nghttp2_session_get_remote_window_size(session_));
-  return awaits_write_ ? 0 : static_cast<std::size_t>(std::max(bytes, 0));
+  return awaits_write() ? 0 : static_cast<std::size_t>(std::max(bytes, 0));
 }
 
 void connection::reset(std::int32_t id) {
@@ -246,47 +203,16 @@ void connection::strike(bool ping) {
                         NGHTTP2_ENHANCE_YOUR_CALM, bytes_of(why), why.size());
 }
 
-void connection::await(tls_state state) {
-  const bool reads = state == tls_state::wants_read;
-  if (!reads && state != tls_state::wants_write) return close();
-  bool& awaits = reads ? awaits_read_ : awaits_write_;
-  if (std::exchange(awaits, true)) return;
-  socket_.async_wait(reads ? socket_.wait_read : socket_.wait_write,
-                     [self = shared_from_this(), &awaits](const boost::system::error_code&) {
-                       awaits = false;
-                       self->wake();
-                     });
-}
-
-bool connection::handshake() {
-  const tls_state state = tls_->handshake();
-  if (state == tls_state::done) {
-    certificate_ = tls_->peer();
-    shaking_hands_ = false;
-    return true;
-  }
-  if (state == tls_state::failed) {
-    log_info(log_component::gateway)
-        .sparsely()
-        .say("the TLS handshake with the gRPC client {} failed: {}", address_, tls_->failure());
-  }
-  await(state);
-  return false;
-}
-
-void connection::receive() {
+void connection::take_input() {
   std::array<char, k_receive_bytes> buffer;
-  const tls_step step =
-      tls_ ? tls_->read(buffer.data(), buffer.size())
-           : step_of(::recv(socket_.native_handle(), buffer.data(), buffer.size(), 0),
-                     tls_state::wants_read);
+  const tls_step step = read(buffer);
   if (step.state != tls_state::done) return await(step.state);
-  if (!lingering_ && !broken_ &&
+  if (!broken_ &&
       nghttp2_session_mem_recv(session_, bytes_of({buffer.data(), step.bytes}), step.bytes) < 0 &&
       !std::exchange(broken_, true)) {
     nghttp2_session_terminate_session(session_, NGHTTP2_PROTOCOL_ERROR);
   }
-  if (tls_ && tls_->has_input()) return wake();
+  if (has_buffered_input()) return wake();
   await(tls_state::wants_read);
 }
 
@@ -310,8 +236,8 @@ void connection::respond(std::int32_t id, open_call& open) {
 
 void connection::transmit() {
   bool complete = false;
-  if (out_.empty()) written_at_ = context_.now;
-  while (!complete && out_.size() < context_.limits.output_chunk_bytes) {
+  if (out_.empty()) written_at_ = service_.now;
+  while (!complete && out_.size() < service_.limits.output_chunk_bytes) {
     const std::uint8_t* bytes = nullptr;
     const ssize_t size = nghttp2_session_mem_send(session_, &bytes);
     if (size < 0) return close();
@@ -319,34 +245,22 @@ void connection::transmit() {
     complete = size == 0;
   }
   while (!out_.empty()) {
-    const tls_step step =
-        tls_ ? tls_->write(out_)
-             : step_of(::send(socket_.native_handle(), out_.data(), out_.size(), MSG_NOSIGNAL),
-                       tls_state::wants_write);
+    const tls_step step = write(out_);
     out_.erase(0, step.bytes);
-    if (step.bytes > 0) written_at_ = context_.now;
+    if (step.bytes > 0) written_at_ = service_.now;
     if (step.state != tls_state::done) return await(step.state);
   }
   if (!complete) return wake();
-  if (broken_ || nghttp2_session_want_read(session_) == 0) linger();
-}
-
-// Closing a socket with unread input would discard unsent output.
-void connection::linger() {
+  if (!broken_ && nghttp2_session_want_read(session_) != 0) return;
   calls_.clear();
-  if (tls_) tls_->end_output();
-  tls_.reset();
-  ::shutdown(socket_.native_handle(), SHUT_WR);
-  lingering_ = true;
-  close_at_ = context_.now + context_.limits.linger;
+  linger();
 }
 
 void connection::pump() {
-  is_due_ = false;
   // Do not serve a client that does not read, so that no output piles up.
-  if (closed() || awaits_write_ || (shaking_hands_ && !handshake())) return;
-  if (!awaits_read_) receive();
-  if (!serves()) return;
+  if (awaits_write()) return;
+  if (!awaits_read()) take_input();
+  if (!is_open()) return;
   for (auto& [id, open] : calls_) {
     open.it.advance();
     respond(id, open);
@@ -355,38 +269,33 @@ void connection::pump() {
 }
 
 void connection::tick() {
-  const steady_time now = context_.now;
-  if (now > close_at_ || (!out_.empty() && now > written_at_ + context_.limits.write)) {
+  const steady_time now = service_.now;
+  if (now > close_at_ || (!out_.empty() && now > written_at_ + service_.limits.write)) {
     return close();
   }
   // Anyone may check the health, but authenticated clients get priority when connections run short.
-  if (now - context_.limits.handshake > stranger_since_ &&
-      context_.config.gateway.usage->connections > context_.limits.max_connections / 4 * 3) {
+  if (now - service_.limits.handshake > stranger_since_ &&
+      loop_.usage().connections > service_.limits.max_connections / 4 * 3) {
     return close();
   }
   if (strikes_ > 0) --strikes_;
   if (out_.empty()) out_.shrink_to_fit();
   if (!calls_.empty()) busy_at_ = now;
-  if (now > busy_at_ + context_.limits.idle) drain();
+  if (now > busy_at_ + service_.limits.idle) drain();
   for (auto& [id, open] : calls_)
     open.it.tick();
 }
 
 void connection::drain() {
-  if (!serves()) return;
-  if (shaking_hands_) return close();
-  busy_at_ = context_.now;
+  busy_at_ = service_.now;
   nghttp2_submit_goaway(session_, 0, nghttp2_session_get_last_proc_stream_id(session_),
                         NGHTTP2_NO_ERROR, nullptr, 0);
   wake();
 }
 
-void connection::close() {
-  if (closed()) return;
+void connection::on_close() {
   calls_.clear();
-  boost::system::error_code ignored;
-  socket_.close(ignored);
-  wake();
+  context_.count_close();
 }
 
 }  // namespace cairn::net::rpc

@@ -1,6 +1,6 @@
 // Methods that describe or change the cluster.
 #include "net/grpc/methods.hpp"
-#include "net/rules/change_rules.hpp"
+#include "net/service/writes.hpp"
 #include "proto/cairn/v1/api.pb.h"
 #include "proto/cairn/v1/inspect.pb.h"
 #include "proto/log/v1/log.pb.h"
@@ -12,27 +12,18 @@ namespace {
 void with_members(call& c, std::function<void(const v1::MemberList&)> use) {
   v1::InspectRequest question;
   question.mutable_members();
-  auto done = c.then<inspect_answer>(
-      [use = std::move(use)](const inspect_answer& got) { use(got.what->members()); });
-  c.await(c.context.port->inspect(std::move(question), c.context.limits.read_deadline,
-                                  std::move(done)));
+  c.inspect(std::move(question), c.service().limits.read_deadline,
+            [use = std::move(use)](const inspect_answer& got) { use(got.what->members()); });
 }
 
 void change_cluster(call& c, cluster_change::action what, std::string node, std::string peer = {}) {
-  const cluster_change change{.what = what,
-                              .node = std::move(node),
-                              .peer = std::move(peer),
-                              .deadline = c.write_deadline()};
-  if (!c.check(check_cluster_change(change))) return;
-  c.who.audit("the request is about the node " + change.node);
-  auto done = c.then<cluster_changed>([&c](const cluster_changed& now) {
+  change_members(c, {what, std::move(node), std::move(peer)}, [&c](const cluster_changed& now) {
     v1::ClusterChange out;
     out.set_changed(now.changed);
     out.set_leader(now.leader);
     out.set_term(now.term.value());
     c.answer(out);
   });
-  c.await(c.context.port->change_cluster(change, std::move(done)), change.deadline);
 }
 
 }  // namespace
@@ -59,7 +50,7 @@ void get_cluster(call& c) {
   with_members(c, [&c](const v1::MemberList& list) {
     v1::Cluster out;
     out.set_cluster_id(list.cluster_id());
-    out.set_node(c.context.node.node_id());
+    out.set_node(c.service().node.node_id());
     out.set_leader(list.leader());
     for (const v1::MemberState& member : list.members()) {
       auto& one = *out.add_members();

@@ -25,7 +25,7 @@ health health_of(const call& c, const std::string& service) {
   const bool needs_log = !service.starts_with("grpc.");
   if (!service.empty() && !services().contains(service)) {
     out.set_status(health::SERVICE_UNKNOWN);
-  } else if (c.context.draining || (needs_log && !c.context.node.unready_reasons().empty())) {
+  } else if (c.service().draining || (needs_log && !c.service().node.unready_reasons().empty())) {
     out.set_status(health::NOT_SERVING);
   } else {
     out.set_status(health::SERVING);
@@ -49,7 +49,7 @@ void watch_health(call& c) {
             told = health::UNKNOWN](call& watch) mutable {
     const health now = health_of(watch, service);
     if (std::exchange(told, now.status()) != now.status()) watch.send(now);
-    watch.waits = watch.context.draining;  // ends after sending NOT_SERVING
+    watch.waits = watch.service().draining;  // ends after sending NOT_SERVING
   };
   c.next(c);
 }

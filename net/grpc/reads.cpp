@@ -1,6 +1,7 @@
 // Consume, ConsumeStream, Read and Tail.
 #include "net/grpc/methods.hpp"
-#include "net/rules/stream_rules.hpp"
+#include "net/service/follower.hpp"
+#include "net/service/names.hpp"
 #include "proto/cairn/v1/api.pb.h"
 #include "proto/log/v1/log.pb.h"
 #include "proto/record_codec.hpp"
@@ -13,59 +14,50 @@ namespace {
 
 /// Sends one page of records each time it is called. It lives in call::next.
 struct page_reader {
-  records_query request;
-  bool linearizable = false;
+  follower pages;
+  read_page wanted;      ///< the client's limits
   bool proglog = false;  ///< a ConsumeResponse for each record, instead of a ReadResponse
   bool follows = false;
   bool first_page = true;
-  record_offset next{};                    ///< of the record to send next
   std::optional<record_offset> wait_at{};  ///< the stream's end, while it is below the start
 
   void operator()(call& c) {
     if (!c.use_stream()) return;
-    records_query step = request;
-    step.stream = c.stream;
-    step.page.max_bytes =
-        std::min(request.page.max_bytes, follows ? k_read_step_bytes : c.room_bytes());
-    if (wait_at) step.page.start = *wait_at;
-    if (follows && (proglog || !first_page)) step.page.wait = c.context.limits.event_comment;
-    c.waits = follows || step.page.wait.count() > 0;
-    const steady_time deadline = c.context.now + step.page.wait + c.context.limits.read_deadline;
-    auto done = [this, &c](const outcome<read_reply>& got) {
-      c.settled();
+    const auto wait =
+        follows && (proglog || !first_page) ? c.service().limits.event_comment : wanted.wait;
+    const auto bytes = std::min(wanted.max_bytes, follows ? k_read_step_bytes : c.room_bytes());
+    c.waits = follows || wait.count() > 0;
+    if (const auto end = std::exchange(wait_at, {})) {
+      return c.read({records_query{.stream = c.stream, .page = {*end, 1, 1, wait}}},
+                    [this, &c](const outcome<read_reply>& got) {
+                      if (const auto* failed = std::get_if<failure>(&got)) on_failure(c, *failed);
+                    });
+    }
+    pages.ask(wanted.max_records, bytes, wait, [this, &c](const outcome<read_reply>& got) {
       if (const auto* failed = std::get_if<failure>(&got)) return on_failure(c, *failed);
-      if (!std::exchange(wait_at, {})) on_reply(c, std::get<read_reply>(got));
-    };
-    c.await(c.context.port->read({std::move(step), linearizable}, done), deadline);
+      on_reply(c, std::get<read_reply>(got));
+    });
   }
 
-  void on_failure(call& c, const failure& what) {
-    const auto* const offset = std::get_if<record_offset>(&request.page.start);
+  void on_failure(call& c, failure what) {
     if (proglog && follows && what.code == errc::offset_not_written && what.bounds) {
       // proglog waits for any future offset. Its clients rely on that when a follower lags.
-      wait_at = std::min(what.bounds->next, *offset);
+      wait_at = std::min(what.bounds->next, pages.next());
       return;
     }
-    problem told = problem_of(what, c.stream);
-    if (offset != nullptr) told = std::move(told).with_fact("offset", offset->value());
-    c.fail(told);
+    what.offset = pages.asked_at();
+    c.fail(what);
   }
 
   void on_reply(call& c, const read_reply& reply) {
-    next = reply.start;
-    request.stream_id = reply.stream_id;
-    linearizable = false;
     std::string out;
-    if (!c.check(put_records(out, reply, std::min(request.page.max_bytes, c.room_bytes())))) return;
-    // Keep a start time in the future until a record reaches it.
-    if (!std::holds_alternative<start_at_time>(request.page.start) || !reply.frames.empty())
-      request.page.start = next;
+    if (!c.check(put_records(out, reply, std::min(wanted.max_bytes, c.room_bytes())))) return;
     if (!proglog && (first_page || !out.empty())) {
       using page = v1::ReadResponse;
       put_number(out, page::kStreamIdFieldNumber, reply.stream_id);
       put_bytes(out, page::kStreamFieldNumber, c.stream);
-      put_number(out, page::kNextOffsetFieldNumber, next.value());
-      put_number(out, page::kEndOffsetFieldNumber, std::max(reply.bounds.next, next).value());
+      put_number(out, page::kNextOffsetFieldNumber, pages.next().value());
+      put_number(out, page::kEndOffsetFieldNumber, pages.end().value());
       std::string prefix;
       put_prefix(prefix, out.size());
       out.insert(0, prefix);
@@ -75,7 +67,7 @@ struct page_reader {
     if (!follows) c.finish();
   }
 
-  /// Advances `next`. Frames are whole, so they may start before it.
+  /// Advances `pages`. Frames are whole, so they may start before it.
   status put_records(std::string& out, const read_reply& reply, std::uint64_t bytes_max) {
     std::string scratch;
     for (const record_frame& frame : reply.frames) {
@@ -83,16 +75,15 @@ struct page_reader {
       wire_field field;
       for (std::string_view rest = frame.payload.text(); !rest.empty();) {
         if (!take_field(rest, field)) return damaged();
-        if (!field.first || std::exchange(offset, offset.next()) < next) continue;
+        if (!field.first || std::exchange(offset, offset.next()) < pages.next()) continue;
         const std::size_t before = out.size();
         if (!put_record(out, scratch, frame, *field.first)) return damaged();
         if (before > 0 && out.size() > bytes_max) {
           out.resize(before);
           return {};
         }
-        next = offset;
-        if (offset.since(reply.start) >= request.page.max_records || out.size() >= bytes_max)
-          return {};
+        pages.advance(offset);
+        if (offset.since(reply.start) >= wanted.max_records || out.size() >= bytes_max) return {};
       }
     }
     return {};
@@ -103,7 +94,7 @@ struct page_reader {
     fields.clear();
     if (!proglog) {
       using stored = v1::StoredRecord;
-      put_number(fields, stored::kOffsetFieldNumber, next.value());
+      put_number(fields, stored::kOffsetFieldNumber, pages.next().value());
       put_number(fields, stored::kTimestampMsFieldNumber,
                  static_cast<std::uint64_t>(frame.timestamp_ms));
       put_bytes(fields, stored::kRecordFieldNumber, encoded);
@@ -114,7 +105,7 @@ struct page_reader {
     proto::record_view record;
     if (!proto::decode_record(as_byte_span(encoded), record)) return false;
     put_bytes(fields, consumed::kValueFieldNumber, as_text(record.value));
-    put_number(fields, consumed::kOffsetFieldNumber, next.value());
+    put_number(fields, consumed::kOffsetFieldNumber, pages.next().value());
     put_number(fields, consumed::kTermFieldNumber, frame.term.value());
     const auto length_bytes = google::protobuf::io::CodedOutputStream::VarintSize64(fields.size());
     put_prefix(out, 1 + length_bytes + fields.size());
@@ -123,20 +114,21 @@ struct page_reader {
   }
 
   [[nodiscard]] error damaged() const {
-    return {errc::corruption, fmt::format("invalid record at offset {}", next.value())};
+    return {errc::corruption, fmt::format("invalid record at offset {}", pages.next().value())};
   }
 };
 
 void start_consuming(call& c, bool follows) {
   proglog::v1::ConsumeRequest asked;
-  if (!c.parse(c.take(), asked)) return;
-  records_query request;
+  if (!c.parse(c.take(), asked) || !c.use_stream()) return;
+  records_query request{c.stream};
   request.page.start = record_offset(asked.offset());
   request.page.max_records = follows ? k_read_limit_max : 1;
   request.needs_record = !follows;
   request.page.max_bytes =
       2 * k_read_bytes_default;  // usually a whole frame, so that it is read once
-  c.next = page_reader{.request = request, .proglog = true, .follows = follows};
+  c.next = page_reader{
+      .pages = {c, {request}}, .wanted = request.page, .proglog = true, .follows = follows};
   c.next(c);
 }
 
@@ -154,7 +146,7 @@ void start_reading(call& c, bool follows) {
       !c.check(at_most("wait_ms", asked.wait_ms(), follows ? 0 : k_read_wait_ms_max))) {
     return;
   }
-  records_query request;
+  records_query request{c.stream};
   if (asked.has_offset()) request.page.start = record_offset(asked.offset());
   if (asked.has_time_ms()) request.page.start = start_at_time{asked.time_ms()};
   if (asked.latest() || asked.has_last()) request.page.start = start_before_end{asked.last()};
@@ -166,8 +158,8 @@ void start_reading(call& c, bool follows) {
   if (asked.limit() != 0) request.page.max_records = asked.limit();
   request.page.max_bytes = asked.max_bytes() != 0 ? asked.max_bytes() : k_read_bytes_default;
   request.page.wait = std::chrono::milliseconds(asked.wait_ms());
-  c.next =
-      page_reader{.request = request, .linearizable = asked.linearizable(), .follows = follows};
+  c.next = page_reader{
+      .pages = {c, {request, asked.linearizable()}}, .wanted = request.page, .follows = follows};
   c.next(c);
 }
 

@@ -1,6 +1,8 @@
 // Methods that describe or change streams and cursors.
 #include "net/grpc/methods.hpp"
-#include "net/rules/stream_rules.hpp"
+#include "net/service/catalog.hpp"
+#include "net/service/names.hpp"
+#include "net/service/writes.hpp"
 #include "proto/cairn/v1/api.pb.h"
 
 #include <fmt/format.h>
@@ -32,13 +34,11 @@ v1::Stream stream_of(const stream_info& info, const backend& node) {
 
 void submit_command(call& c, proto::command command) {
   if (!c.check(check_command(command))) return;
-  auto done = c.then<append_receipt>([&c](const append_receipt& receipt) {
+  c.write({&command, 1}, [&c](const append_receipt& receipt) {
     v1::StreamChange out;
     out.set_changed(!receipt.replayed);
     c.answer(out);
   });
-  const steady_time deadline = c.write_deadline();
-  c.await(c.context.port->write({&command, 1}, deadline, std::move(done)), deadline);
 }
 
 template <class Op>
@@ -74,9 +74,8 @@ void submit_cursor(call& c, bool removes) {
 void get_stream(call& c) {
   v1::GetStreamRequest asked;
   if (!c.parse(c.take(), asked) || !c.use_stream(asked.stream())) return;
-  auto done = c.then<read_reply>(
-      [&c](const read_reply& got) { c.answer(stream_of(got.streams.at(0), c.context.node)); });
-  c.await(c.context.port->read({stream_query{c.stream}}, std::move(done)));
+  c.read({stream_query{c.stream}},
+         [&c](const read_reply& got) { c.answer(stream_of(got.streams.at(0), c.service().node)); });
 }
 
 void list_streams(call& c) {
@@ -89,23 +88,22 @@ void list_streams(call& c) {
                   .grouped = asked.grouped(),
                   .shown = readable_by(c.who)};
   if (asked.limit() != 0) list.max_names = asked.limit();
-  auto done = c.then<read_reply>([&c](const read_reply& got) {
+  c.read({std::move(list)}, [&c](const read_reply& got) {
     v1::ListStreamsResponse out;
     for (const stream_info& info : got.streams)
-      *out.add_streams() = stream_of(info, c.context.node);
+      *out.add_streams() = stream_of(info, c.service().node);
     for (const std::string& group : got.groups)
       out.add_groups(group);
     out.set_next(got.resume_after);
     c.answer(out);
   });
-  c.await(c.context.port->read({std::move(list)}, std::move(done)));
 }
 
 void get_cursors(call& c) {
   v1::Cursor asked;
   if (!c.parse(c.take(), asked) || !c.use_stream(asked.stream())) return;
   if (!asked.name().empty() && !c.check(check_stream_name(asked.name(), "cursor"))) return;
-  auto done = c.then<read_reply>([&c](const read_reply& got) {
+  c.read({cursors_query{c.stream, asked.name()}}, [&c](const read_reply& got) {
     v1::Cursors out;
     for (const cursor_info& cursor : got.cursors) {
       v1::Cursor& one = *out.add_cursors();
@@ -114,7 +112,6 @@ void get_cursors(call& c) {
     }
     c.answer(out);
   });
-  c.await(c.context.port->read({cursors_query{c.stream, asked.name()}}, std::move(done)));
 }
 
 void trim_stream(call& c) {

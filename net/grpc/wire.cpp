@@ -8,7 +8,6 @@
 #include <fmt/format.h>
 #include <google/protobuf/io/coded_stream.h>
 #include <google/protobuf/wire_format_lite.h>
-#include <simdjson.h>
 
 namespace cairn::net::rpc {
 
@@ -32,21 +31,12 @@ std::string pair_of(std::string_view first, std::string_view second) {
 }
 
 /// google.rpc.ErrorInfo.
-std::string error_info(const problem& what, std::string_view outcome) {
-  std::string info = pair_of(what.code, "cairn");
+std::string error_info(std::string_view reason, const failure& what, std::string_view outcome) {
+  std::string info = pair_of(reason, "cairn");
   if (!outcome.empty()) put_bytes(info, 3, pair_of("outcome", outcome));
-  if (what.facts.empty()) return info;
-  const simdjson::padded_string json(fmt::format("{{{}}}", what.facts.substr(1)));
-  simdjson::dom::parser parser;
-  simdjson::dom::object facts;
-  if (parser.parse(json).get(facts) != simdjson::SUCCESS) return info;
-  for (const auto fact : facts) {
-    if (std::string_view text; fact.value.get(text) == simdjson::SUCCESS) {
-      put_bytes(info, 3, pair_of(fact.key, text));
-    } else if (std::uint64_t number = 0; fact.value.get(number) == simdjson::SUCCESS) {
-      put_bytes(info, 3, pair_of(fact.key, fmt::to_string(number)));
-    }
-  }
+  what.for_each_fact([&](std::string_view name, const auto& value) {
+    put_bytes(info, 3, pair_of(name, fmt::to_string(value)));
+  });
   return info;
 }
 
@@ -108,27 +98,60 @@ std::optional<std::chrono::nanoseconds> parse_timeout(std::string_view text) {
                                   k_unit_ns[unit]);
 }
 
-status_code code_of(const problem& what) {
-  using enum status_code;
-  if (what.code == to_string(errc::offset_not_written)) return out_of_range;
-  if (what.code == to_string(errc::already_exists)) return already_exists;
-  if (what.code == to_string(errc::corruption)) return data_loss;
-  constexpr std::pair<int, status_code> k_by_http_status[] = {
-      {400, invalid_argument},    {401, unauthenticated},
-      {403, permission_denied},   {404, not_found},
-      {408, deadline_exceeded},   {409, failed_precondition},
-      {410, out_of_range},        {412, aborted},
-      {413, resource_exhausted},  {415, invalid_argument},
-      {422, failed_precondition}, {429, resource_exhausted},
-      {431, resource_exhausted},  {501, unimplemented},
-      {503, unavailable},         {504, deadline_exceeded}};
-  for (const auto& [http_status, code] : k_by_http_status) {
-    if (http_status == what.status) return code;
+status_code code_of(errc code) {
+  using enum errc;
+  switch (code) {
+    case invalid_argument:
+      return status_code::invalid_argument;
+    case unauthenticated:
+      return status_code::unauthenticated;
+    case forbidden:
+      return status_code::permission_denied;
+    case not_found:
+      return status_code::not_found;
+    case already_exists:
+      return status_code::already_exists;
+    case timeout:
+    case outcome_unknown:
+      return status_code::deadline_exceeded;
+    case offset_not_written:
+    case offset_trimmed:
+    case stream_deleted:
+      return status_code::out_of_range;
+    case expected_offset_missed:
+      return status_code::aborted;
+    case too_large:
+    case overloaded:
+      return status_code::resource_exhausted;
+    case too_many_streams:
+    case limit_reached:
+    case stream_closed:
+    case content_type_mismatch:
+    case stream_seq_conflict:
+    case key_reused:
+    case sequence_gap:
+    case producer_fenced:
+    case sequence_too_old:
+      return status_code::failed_precondition;
+    case unsupported:
+      return status_code::unimplemented;
+    case unavailable:
+    case disk_full:
+    case would_block:
+    case locked:
+      return status_code::unavailable;
+    case corruption:
+      return status_code::data_loss;
+    case none:
+    case io_error:
+    case internal:
+      break;
   }
-  return internal;
+  return status_code::internal;
 }
 
-metadata trailers_of(status_code code, const problem& what, write_outcome outcome) {
+metadata trailers_of(status_code code, std::string_view reason, const failure& what,
+                     write_outcome outcome) {
   // Truncated, because it is sent three times and clients accept only 8 KiB of metadata.
   const std::string detail = clean_text(what.detail, 700);
   const std::string_view said = outcome == write_outcome::not_a_write ? ""
@@ -140,7 +163,7 @@ metadata trailers_of(status_code code, const problem& what, write_outcome outcom
   put_bytes(details, 3,
             pair_of("type.googleapis.com/google.rpc.LocalizedMessage", pair_of("en-US", detail)));
   put_bytes(details, 3,
-            pair_of("type.googleapis.com/google.rpc.ErrorInfo", error_info(what, said)));
+            pair_of("type.googleapis.com/google.rpc.ErrorInfo", error_info(reason, what, said)));
   std::string encoded;
   append_base64(encoded, as_byte_span(details));
   encoded.erase(encoded.find_last_not_of('=') + 1);
@@ -152,7 +175,7 @@ metadata trailers_of(status_code code, const problem& what, write_outcome outcom
   metadata out{{"grpc-status", fmt::to_string(static_cast<unsigned>(code))},
                {"grpc-message", std::move(message)},
                {"grpc-status-details-bin", std::move(encoded)},
-               {"cairn-code", what.code}};
+               {"cairn-code", std::string(reason)}};
   if (!said.empty()) out.emplace_back("cairn-outcome", said);
   return out;
 }

@@ -4,7 +4,7 @@
 // Records are read and written field by field. Generated classes would allocate an object for each:
 // a message of 16 MiB can hold 8 million empty records.
 
-#include "net/http/problem.hpp"
+#include "net/service/failure.hpp"
 
 #include <chrono>
 #include <cstdint>
@@ -60,12 +60,13 @@ enum class status_code : std::uint16_t {
   proglog_out_of_range = 404,
 };
 
-[[nodiscard]] status_code code_of(const problem& what);
+[[nodiscard]] status_code code_of(errc code);
 
 /// Names are string literals.
 using metadata = std::vector<std::pair<std::string_view, std::string>>;
 
-/// The trailers of a failed call, with the same code and facts as the HTTP problem document.
-[[nodiscard]] metadata trailers_of(status_code code, const problem& what, write_outcome outcome);
+/// The trailers of a failed call. `reason` is the name of its error, usually that of `what.code`.
+[[nodiscard]] metadata trailers_of(status_code code, std::string_view reason, const failure& what,
+                                   write_outcome outcome);
 
 }  // namespace cairn::net::rpc

@@ -1,11 +1,11 @@
 // Appending: POST /v1/streams/{stream}/records, POST /v1/append and proglog's POST /.
+#include "net/handlers/append_identity.hpp"
 #include "net/handlers/handlers.hpp"
 #include "net/http/json_out.hpp"
 #include "net/records/append_body.hpp"
 #include "net/records/proglog_json.hpp"
 #include "net/records/record_format.hpp"
-#include "net/rules/append_identity.hpp"
-#include "net/rules/stream_rules.hpp"
+#include "net/service/writes.hpp"
 #include "storage/base/text.hpp"
 
 #include <algorithm>
@@ -90,9 +90,9 @@ void answer_receipt(exchange& x, const append_receipt& receipt) {
   thread_local std::string body;
   thread_local std::string lines;
   body.clear();
-  append_receipt_json(body, x.parameters.stream, receipt);
+  append_receipt_json(body, x.stream, receipt);
   lines = "Location: /v1/streams/";
-  for (const char& c : x.parameters.stream)
+  for (const char& c : x.stream)
     lines += c == '/' ? std::string_view("%2F") : std::string_view(&c, 1);
   lines += "/records/";
   append_number(lines, receipt.offset.value());
@@ -101,36 +101,28 @@ void answer_receipt(exchange& x, const append_receipt& receipt) {
   x.answer(201, k_json_type, body, lines);
 }
 
-void on_appended(exchange& x, const outcome<append_receipt>& got) {
-  x.settled();
-  if (const auto* failed = std::get_if<failure>(&got)) return x.fail(*failed);
-  const auto& receipt = std::get<append_receipt>(got);
+void on_appended(exchange& x, const append_receipt& receipt) {
   if (x.route->run != run_proglog_produce) return answer_receipt(x, receipt);
   x.answer(200, k_json_type, format_proglog_produced(receipt.offset),
            receipt.replayed ? k_replayed_line : std::string_view{});
 }
 
 void submit(exchange& x, const encoded_batch& batch) {
-  proto::command append{.stream = x.parameters.stream,
+  proto::command append{.stream = x.stream,
                         .what = proto::op::append{batch.payload.span(), batch.record_count},
                         .expected = x.parameters.expected_offset,
                         .identity = x.parameters.identity};
-  x.submit({&append, 1}, [&x](outcome<append_receipt> got) { on_appended(x, got); });
+  x.write({&append, 1}, [&x](const append_receipt& receipt) { on_appended(x, receipt); });
 }
 
-void on_appended_many(exchange& x, const std::vector<std::string>& streams,
-                      std::span<const std::uint32_t> counts, const outcome<append_receipt>& got) {
-  x.settled();
-  if (const auto* failed = std::get_if<failure>(&got))
-    return x.fail(problem_of_appends(*failed, streams));
-  const auto receipts = receipts_of(std::get<append_receipt>(got), counts);
+void on_appended_many(exchange& x, const std::vector<stream_receipt>& receipts) {
   std::string body = "{\"appends\":[";
   for (std::size_t i = 0; i < receipts.size(); ++i) {
-    append_receipt_json(body, streams[i], receipts[i]);
+    append_receipt_json(body, receipts[i].stream, receipts[i].receipt);
     body.back() = i + 1 < receipts.size() ? ',' : ']';
   }
   x.answer(201, k_json_type, body + "}\n",
-           receipts[0].replayed ? k_replayed_line : std::string_view{});
+           receipts[0].receipt.replayed ? k_replayed_line : std::string_view{});
 }
 
 /// For routes whose only Cairn-* headers are those of an identity.
@@ -158,8 +150,8 @@ std::optional<problem> check_append(exchange& x, check_input& in) {
   if (auto wrong = check_cairn_fields(x, in.head)) return wrong;
   if (auto wrong = check_json_only(x, in)) return wrong;
   if (auto wrong = take_timeout(x, in.query)) return wrong;
-  x.parameters.max_record_bytes = x.context().node->max_record_bytes(x.parameters.stream);
-  x.body_limit_bytes = x.context().limits->body_bytes;
+  x.parameters.max_record_bytes = x.service().node.max_record_bytes(x.stream);
+  x.body_limit_bytes = x.service().limits.body_bytes;
   if (holds_one_record(*x.parameters.content.format)) {
     // An upper bound. The exact size is checked once the record has arrived.
     constexpr std::uint64_t k_slack_bytes = 64;  // white space around a JSON text
@@ -192,8 +184,8 @@ void run_append(exchange& x, const request_head& head, std::string_view body) {
 std::optional<problem> check_proglog_produce(exchange& x, check_input& in) {
   // Accepts any content type, because proglog's clients send all kinds, such as curl's default.
   if (auto wrong = check_plain_append(x, in)) return wrong;
-  x.parameters.max_record_bytes = x.context().node->max_record_bytes(x.parameters.stream);
-  x.body_limit_bytes = std::min(x.context().limits->body_bytes,
+  x.parameters.max_record_bytes = x.service().node.max_record_bytes(x.stream);
+  x.body_limit_bytes = std::min(x.service().limits.body_bytes,
                                 x.parameters.max_record_bytes / 3 * 4 + std::uint64_t{1024});
   return std::nullopt;
 }
@@ -215,7 +207,7 @@ std::optional<problem> check_append_many(exchange& x, check_input& in) {
         fmt::format("the content type is '{}', expected {}", type, k_json_type));
   }
   if (auto wrong = check_plain_append(x, in)) return wrong;
-  x.body_limit_bytes = x.context().limits->body_bytes;
+  x.body_limit_bytes = x.service().limits.body_bytes;
   return take_timeout(x, in.query);
 }
 
@@ -223,19 +215,13 @@ void run_append_many(exchange& x, const request_head&, std::string_view body) {
   const auto appends = parse_appends(body);
   if (!appends) return x.fail(appends.error());
   std::vector<proto::command> parts;
-  std::vector<std::string> streams;
-  std::vector<std::uint32_t> counts;
   for (const stream_append& one : *appends) {
     parts.push_back({.stream = one.stream,
                      .what = proto::op::append{one.batch.payload.span(), one.batch.record_count},
                      .expected = one.expected});
-    streams.push_back(one.stream);
-    counts.push_back(one.batch.record_count);
   }
-  if (auto wrong = check_appends(parts, x.who, *x.context().node)) return x.fail(*wrong);
-  parts[0].identity = x.parameters.identity;
-  x.submit(parts, [&x, streams = std::move(streams), counts = std::move(counts)](
-                      outcome<append_receipt> got) { on_appended_many(x, streams, counts, got); });
+  if (!parts.empty()) parts[0].identity = x.parameters.identity;
+  append_atomically(x, parts, [&x](const auto& receipts) { on_appended_many(x, receipts); });
 }
 
 }  // namespace cairn::net

@@ -1,6 +1,6 @@
 // Exports and imports the pages of `cairn backup` and `cairn restore`.
 #include "net/handlers/handlers.hpp"
-#include "net/rules/stream_rules.hpp"
+#include "net/service/names.hpp"
 #include "proto/backup_page.hpp"
 #include "proto/record_codec.hpp"
 #include "storage/base/text.hpp"
@@ -51,10 +51,9 @@ std::optional<problem> check_backup(exchange& x, check_input& in) {
 }
 
 void run_backup(exchange& x, const request_head&, std::string_view) {
-  x.deadline = x.context().now + x.context().limits->read_deadline;
-  x.pending = x.context().port->read(x.parameters.read, x.then<read_reply>([&x](const auto& reply) {
+  x.read(x.parameters.read, [&x](const read_reply& reply) {
     x.answer(200, k_bytes_type, reply.frames.at(0).payload.text());
-  }));
+  });
 }
 
 std::optional<problem> check_restore(exchange& x, check_input&) {
@@ -69,7 +68,7 @@ void run_restore(exchange& x, const request_head&, std::string_view body) {
   if (auto wrong = check_page(*page)) return x.fail(*wrong);
   proto::command c{.what = proto::op::restore{as_byte_span(body),
                                               static_cast<std::uint32_t>(page->positions())}};
-  x.submit({&c, 1}, x.then<append_receipt>([&x](const auto&) { x.answer(204, {}, {}); }));
+  x.write({&c, 1}, [&x](const append_receipt&) { x.answer(204, {}, {}); });
 }
 
 }  // namespace cairn::net

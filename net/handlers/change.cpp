@@ -2,7 +2,8 @@
 #include "net/handlers/handlers.hpp"
 #include "net/http/json_out.hpp"
 #include "net/records/stream_bodies.hpp"
-#include "net/rules/change_rules.hpp"
+#include "net/service/names.hpp"
+#include "net/service/writes.hpp"
 
 namespace cairn::net {
 
@@ -17,19 +18,13 @@ std::optional<problem> check_change(exchange& x, check_input& in) {
 
 /// Submits a change. On success, `append` writes the body of the response.
 template <class Append>
-void submit(exchange& x, cluster_change change, Append append) {
-  if (auto good = check_cluster_change(change); !good) return x.fail(good.error());
-  worker_context& context = x.context();
-  change.deadline = context.now + std::chrono::milliseconds(x.parameters.timeout_ms);
-  // The node knows the outcome best. The gateway times out only if the node does not answer.
-  x.deadline = change.deadline + context.limits->backend_grace;
-  auto done = x.then<cluster_changed>([&x, append, change](const cluster_changed& now) {
+void submit(exchange& x, const cluster_change& change, Append append) {
+  change_members(x, change, [&x, append, change](const cluster_changed& now) {
     std::string text;
     append(text, change, now);
     const bool made = change.what == cluster_change::action::add_member && now.changed;
     x.answer(made ? 201 : 200, k_json_type, text);
   });
-  x.pending = context.port->change_cluster(std::move(change), std::move(done));
 }
 
 void append_member_changed(std::string& out, const cluster_change& change,
@@ -64,36 +59,28 @@ void run_add_member(exchange& x, const request_head&, std::string_view body) {
   if (!fields) return x.fail(fields.error());
   auto& id = fields->front();
   auto& peer = fields->back();
-  submit(x,
-         {.what = cluster_change::action::add_member,
-          .node = std::move(id),
-          .peer = std::move(peer),
-          .deadline = {}},
-         append_member_changed);
+  submit(
+      x,
+      {.what = cluster_change::action::add_member, .node = std::move(id), .peer = std::move(peer)},
+      append_member_changed);
 }
 
 std::optional<problem> check_remove_member(exchange& x, check_input& in) {
   if (auto wrong = check_change(x, in)) return wrong;
-  if (auto good = check_node_id("the path", in.item); !good)
-    return bad_argument(good.error().detail);
+  if (auto wrong = check_node_id("the path", in.item)) return wrong;
   x.parameters.member = in.item;
   return std::nullopt;
 }
 
 void run_remove_member(exchange& x, const request_head&, std::string_view) {
-  submit(
-      x,
-      {.what = cluster_change::action::remove_member, .node = x.parameters.member, .deadline = {}},
-      append_member_changed);
+  submit(x, {.what = cluster_change::action::remove_member, .node = x.parameters.member},
+         append_member_changed);
 }
 
 void run_move_leader(exchange& x, const request_head&, std::string_view body) {
   auto fields = parse_string_fields(body, {"node"});
   if (!fields) return x.fail(fields.error());
-  submit(x,
-         {.what = cluster_change::action::move_leader,
-          .node = std::move(fields->front()),
-          .deadline = {}},
+  submit(x, {.what = cluster_change::action::move_leader, .node = std::move(fields->front())},
          append_leader_moved);
 }
 

@@ -52,12 +52,11 @@ void append_log(std::string& out, const log_description& log) {
 }  // namespace
 
 void run_describe_log(exchange& x, const request_head&, std::string_view) {
-  x.deadline = x.context().now + x.context().limits->read_deadline;
-  x.pending = x.context().port->describe_log(x.then<log_description>([&x](const auto& log) {
+  x.describe_log([&x](const log_description& log) {
     std::string text;
     append_log(text, log);
     x.answer(200, k_json_type, text + '\n');
-  }));
+  });
 }
 
 std::optional<problem> check_inspection(exchange& x, check_input& in) {

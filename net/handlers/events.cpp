@@ -105,13 +105,13 @@ void run_events(exchange& x, const request_head&, std::string_view) {
   if (x.parameters.follows) {
     auto stream = std::make_unique<node_event_stream>(x, *x.parameters.events);
     auto* const begun = stream.get();
-    x.stream = std::move(stream);
+    x.body = std::move(stream);
     return begun->start();
   }
   v1::InspectRequest question;
   auto& events = *question.mutable_events();
   const auto& filter = *x.parameters.events;
-  const auto& node = x.parameters.node.empty() ? x.context().node->node_id() : x.parameters.node;
+  const auto& node = x.parameters.node.empty() ? x.service().node.node_id() : x.parameters.node;
   if (const auto at = filter.after.find(node); at != filter.after.end()) {
     events.set_after(at->second.id);
   }

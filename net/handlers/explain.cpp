@@ -99,7 +99,7 @@ void run_explain(exchange& x, const request_head&, std::string_view) {
   questions[2].mutable_log_state();
   questions[3].mutable_events();
   answer_from_all(x, std::move(questions), [&x](std::string& out, const cluster_answers& all) {
-    append_explanation(out, x.context().node->node_id(), all);
+    append_explanation(out, x.service().node.node_id(), all);
   });
 }
 
@@ -113,16 +113,13 @@ void run_trace(exchange& x, const request_head&, std::string_view body) {
   constexpr std::chrono::milliseconds k_deadline{5'000};
   v1::InspectRequest question;
   question.mutable_trace();
-  x.deadline = x.context().now + k_deadline + x.context().limits->backend_grace;
-  x.pending = x.context().port->inspect(
-      std::move(question), k_deadline, [&x](const outcome<inspect_answer>& got) {
-        x.settled();
-        if (const auto* answer = std::get_if<inspect_answer>(&got))
-          return x.answer(200, k_json_type, trace_json(answer->what->trace()));
-        // Collecting the times can fail after the record was stored.
-        if (std::get<failure>(got).code == errc::unavailable) x.outcome = write_outcome::unknown;
-        x.fail(std::get<failure>(got));
-      });
+  x.inspect(std::move(question), k_deadline, [&x](const outcome<inspect_answer>& got) {
+    if (const auto* answer = std::get_if<inspect_answer>(&got))
+      return x.answer(200, k_json_type, trace_json(answer->what->trace()));
+    // Collecting the times can fail after the record was stored.
+    if (std::get<failure>(got).code == errc::unavailable) x.outcome = write_outcome::unknown;
+    x.fail(std::get<failure>(got));
+  });
 }
 
 }  // namespace cairn::net

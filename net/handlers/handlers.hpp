@@ -4,7 +4,7 @@
 
 #include "net/http/query.hpp"
 #include "net/http/request.hpp"
-#include "net/server/exchange.hpp"
+#include "net/server/dispatch.hpp"
 
 #include <optional>
 #include <span>
@@ -104,19 +104,6 @@ void run_readyz(exchange& x, const request_head& head, std::string_view body);
 std::optional<problem> check_metrics(exchange& x, check_input& in);
 void run_metrics(exchange& x, const request_head& head, std::string_view body);
 void run_openapi(exchange& x, const request_head& head, std::string_view body);
-
-// dispatch.cpp
-/// 406 unless the client accepts JSON.
-std::optional<problem> check_json_only(exchange& x, check_input& in);
-/// 415 unless the body is JSON. Sets the limit of the body.
-[[nodiscard]] std::optional<problem> expect_json_body(exchange& x, const request_head& head,
-                                                      std::uint64_t limit_bytes);
-/// Parses ?timeout_ms= into x.parameters.
-[[nodiscard]] std::optional<problem> take_timeout(exchange& x, query_reader& query);
-/// Sets `chosen` to the index of the best offer. 406 if the client accepts none.
-[[nodiscard]] std::optional<problem> negotiate_or_refuse(const request_head& head,
-                                                         std::span<const std::string_view> offers,
-                                                         std::size_t& chosen);
 
 /// The text of net/openapi.json, embedded at build time.
 [[nodiscard]] std::string_view openapi_text();

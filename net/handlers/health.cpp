@@ -24,8 +24,8 @@ void run_livez(exchange& x, const request_head&, std::string_view) {
 }
 
 void run_readyz(exchange& x, const request_head&, std::string_view) {
-  std::vector<std::string> reasons = x.context().node->unready_reasons();
-  if (x.context().draining) reasons.emplace_back("the gateway is stopping");
+  std::vector<std::string> reasons = x.service().node.unready_reasons();
+  if (x.service().draining) reasons.emplace_back("the gateway is stopping");
   if (reasons.empty()) return x.answer(200, k_json_type, "{\"status\":\"ready\"}\n");
   std::string facts = ",\"reasons\":[";
   std::string detail;
@@ -38,7 +38,7 @@ void run_readyz(exchange& x, const request_head&, std::string_view) {
     detail += reason;
   }
   facts += ']';
-  problem unready = problem_of({.code = errc::unavailable, .detail = std::move(detail)}, {});
+  problem unready = failure{errc::unavailable, std::move(detail)};
   unready.facts += facts;
   if (x.context().cluster_id.empty()) unready = std::move(unready).with_fact("state", "joining");
   x.fail(unready);
@@ -52,7 +52,7 @@ std::optional<problem> check_metrics(exchange&, check_input& in) {
 
 void run_metrics(exchange& x, const request_head&, std::string_view) {
   x.context().flush_metrics();
-  x.answer(200, k_metrics_type, format_metrics(*x.context().registry));
+  x.answer(200, k_metrics_type, format_metrics(*x.context().config.registry));
 }
 
 void run_openapi(exchange& x, const request_head&, std::string_view) {

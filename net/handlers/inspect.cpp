@@ -1,11 +1,11 @@
 #include "net/handlers/inspect.hpp"
 
 #include "net/handlers/json_members.hpp"
+#include "net/service/catalog.hpp"
 
 #include <fmt/format.h>
 #include <map>
 #include <memory>
-#include <set>
 
 namespace cairn::net {
 
@@ -16,30 +16,16 @@ constexpr std::size_t k_node_id_bytes_max = 128;
 constexpr std::chrono::milliseconds k_failed_deadline{500};
 
 /// Gets the members from this node, then queries them in parallel. Responds when all have answered
-/// or timed out. Owned by its exchange; destruction cancels pending queries.
+/// or timed out. Owned by its exchange.
 class gathering final : public body_stream {
 public:
   gathering(exchange& x, std::vector<v1::InspectRequest> questions, cluster_writer write)
-      : x_(x),
-        port_(x.context().port),
-        questions_(std::move(questions)),
-        write_(std::move(write)) {}
-  ~gathering() override {
-    for (const auto id : open_)
-      port_->cancel(id);
-  }
-  gathering(const gathering&) = delete;
-  gathering& operator=(const gathering&) = delete;
+      : x_(x), open_(x.service()), questions_(std::move(questions)), write_(std::move(write)) {}
 
   void start() {
     v1::InspectRequest who;
     who.mutable_members();
-    const auto id = std::make_shared<request_id>(0);
-    *id = port_->inspect(who, k_inspect_deadline, [this, id](outcome<inspect_answer> got) {
-      open_.erase(*id);
-      on_members(got);
-    });
-    open_.insert(*id);
+    open_.ask(who, k_inspect_deadline, [this](const auto& got) { on_members(got); });
   }
 
   void resume(exchange&) override {}
@@ -57,35 +43,31 @@ private:
       for (std::size_t i = 0; i < questions_.size(); ++i)
         ask(one, i);
     }
-    if (open_.empty()) finish();
+    if (!open_.is_open()) finish();
   }
 
   void ask(const v1::MemberState& whom, std::size_t i) {
     auto question = questions_[i];
     question.set_node(whom.id());
-    const auto id = std::make_shared<request_id>(0);
-    *id = port_->inspect(std::move(question),
-                         whom.state() == "failed" ? k_failed_deadline : k_inspect_deadline,
-                         [this, id, node = whom.id(), i](outcome<inspect_answer> got) {
-                           open_.erase(*id);
-                           all_.by_node[node][i] = std::move(got);
-                           if (open_.empty() && x_.status == 0) finish();
-                         });
-    open_.insert(*id);
+    open_.ask(std::move(question),
+              whom.state() == "failed" ? k_failed_deadline : k_inspect_deadline,
+              [this, node = whom.id(), i](outcome<inspect_answer> got) {
+                all_.by_node[node][i] = std::move(got);
+                if (!open_.is_open() && x_.status == 0) finish();
+              });
   }
 
   void finish() {
     std::string text = "{";
     write_(text, all_);
-    x_.settled();
+    x_.cancel();  // the deadline
     x_.answer(200, k_json_type, text += "}\n");
   }
 
   exchange& x_;
-  backend_port* port_;
+  inquiry open_;
   std::vector<v1::InspectRequest> questions_;
   cluster_writer write_;
-  std::set<request_id> open_;
   cluster_answers all_;
 };
 
@@ -96,18 +78,13 @@ void append_nodes(std::string& out, const cluster_answers& all, const inspect_wr
     if (const auto* failed = std::get_if<failure>(&said[0])) {
       member(out, "node", node);
       append_json_key(out, "error");
-      out += to_json(problem_of(*failed, {}), write_outcome::not_a_write);
+      out += to_json(*failed, write_outcome::not_a_write);
       out.pop_back();  // the newline
     } else {
       write(out, *std::get<inspect_answer>(said[0]).what);
     }
     out += '}';
   });
-}
-
-// The node enforces its own deadline. This one is a fallback.
-void set_inspect_deadline(exchange& x) {
-  x.deadline = x.context().now + 2 * k_inspect_deadline + x.context().limits->backend_grace;
 }
 
 }  // namespace
@@ -131,10 +108,10 @@ std::optional<problem> take_scope(exchange& x, query_reader& query) {
 }
 
 void answer_from_all(exchange& x, std::vector<v1::InspectRequest> questions, cluster_writer write) {
-  set_inspect_deadline(x);
+  x.deadline = x.fallback_after(k_inspect_deadline);
   auto all = std::make_unique<gathering>(x, std::move(questions), std::move(write));
   auto* const begun = all.get();
-  x.stream = std::move(all);
+  x.body = std::move(all);
   begun->start();
 }
 
@@ -144,14 +121,12 @@ void answer_inspection(exchange& x, v1::InspectRequest question, inspect_writer 
         x, {std::move(question)},
         [write](std::string& out, const cluster_answers& all) { append_nodes(out, all, write); });
   }
-  set_inspect_deadline(x);
   question.set_node(x.parameters.node);
-  auto done = x.then<inspect_answer>([&x, write](const inspect_answer& got) {
+  x.inspect(std::move(question), k_inspect_deadline, [&x, write](const inspect_answer& got) {
     std::string text = "{";
     write(text, *got.what);
     x.answer(200, k_json_type, text += "}\n");
   });
-  x.pending = x.context().port->inspect(std::move(question), k_inspect_deadline, std::move(done));
 }
 
 }  // namespace cairn::net

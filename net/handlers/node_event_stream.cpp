@@ -90,62 +90,54 @@ void append_sample(std::string& out, const std::string& node, const v1::Sample& 
 
 node_event_stream::node_event_stream(exchange& x, event_filter filter)
     : x_(x),
-      port_(x.context().port),
+      open_(x.service()),
       streams_(&x.context().node_event_streams),
       filter_(std::move(filter)) {}
 
 node_event_stream::~node_event_stream() {
   if (counted_) --*streams_;
-  if (members_pending_ != 0) port_->cancel(members_pending_);
-  for (const auto& [node, from] : sources_)
-    if (from.pending != 0) port_->cancel(from.pending);
 }
 
 void node_event_stream::start() {
-  if (*streams_ >= x_.context().limits->node_event_streams) {
+  if (*streams_ >= x_.service().limits.node_event_streams) {
     return x_.fail(failure{.code = errc::overloaded,
                            .detail = fmt::format("too many event streams; the limit is {}",
-                                                 x_.context().limits->node_event_streams)});
+                                                 x_.service().limits.node_event_streams)});
   }
   ++*streams_;
   counted_ = true;
   x_.waits = true;
-  // The node enforces its own deadline. This one is a fallback.
-  x_.deadline = x_.context().now + 2 * k_answer_grace + x_.context().limits->backend_grace;
-  const auto& self = x_.context().node->node_id();
+  x_.deadline = x_.fallback_after(k_answer_grace);
+  const auto& self = x_.service().node.node_id();
   if (x_.parameters.whole_cluster) {
     ask(self);
     return ask_members();
   }
   ask(x_.parameters.node.empty() ? self : x_.parameters.node);
-  settle();
 }
 
 // --- questions -----------------------------------------------------------------------------------
 
 void node_event_stream::ask_members() {
-  if (members_pending_ != 0) return;
+  if (std::exchange(members_pending_, true)) return;
   v1::InspectRequest who;
   who.mutable_members();
-  members_pending_ =
-      port_->inspect(std::move(who), k_answer_grace, [this](const outcome<inspect_answer>& got) {
-        members_pending_ = 0;
-        on_members(got);
-      });
-  settle();
+  open_.ask(std::move(who), k_answer_grace, [this](const outcome<inspect_answer>& got) {
+    members_pending_ = false;
+    on_members(got);
+  });
 }
 
 void node_event_stream::on_members(const outcome<inspect_answer>& got) {
   if (x_.done) return;
   if (const auto* failed = std::get_if<failure>(&got)) {
     if (x_.status == 0) return x_.fail(*failed);
-    return settle();
+    return;
   }
   for (const auto& one : std::get<inspect_answer>(got).what->members().members()) {
     if (sources_.contains(one.id()) || sources_.size() >= k_positions_max) continue;
     ask(one.id());
   }
-  settle();
 }
 
 void node_event_stream::ask(const std::string& node) {
@@ -162,49 +154,42 @@ void node_event_stream::ask(const std::string& node) {
   events.set_limit(k_page_events);
   events.set_samples(from.last_sample == 0 ? filter_.samples : UINT32_MAX);
   events.set_samples_after(from.last_sample);
-  const auto wait = x_.context().limits->event_comment;
+  const auto wait = x_.service().limits.event_comment;
   // The first request does not wait, so that an unknown node is reported at once.
   events.set_wait_ms(from.met ? static_cast<std::uint32_t>(wait.count()) : 0);
-  from.pending = port_->inspect(std::move(question), (from.met ? wait : wait * 0) + k_answer_grace,
-                                [this, node](const outcome<inspect_answer>& got) {
-                                  sources_[node].pending = 0;
-                                  on_page(node, got);
-                                });
+  from.pending = true;
+  open_.ask(std::move(question), (from.met ? wait : wait * 0) + k_answer_grace,
+            [this, node](const outcome<inspect_answer>& got) {
+              sources_[node].pending = false;
+              on_page(node, got);
+            });
 }
 
-// The session waits while a request is pending. Otherwise it resumes us once the output is sent.
-void node_event_stream::settle() {
-  x_.pending = members_pending_;
-  for (const auto& [node, from] : sources_) {
-    if (from.pending != 0) {
-      x_.pending = from.pending;
-    } else if (!from.away) {
-      x_.pending = 0;
-      return;
-    }
-  }
+bool node_event_stream::is_waiting() const {
+  return open_.is_open() && std::ranges::all_of(sources_, [](const auto& one) {
+           return one.second.pending || one.second.away;
+         });
 }
 
 void node_event_stream::resume(exchange& x) {
   // Retry unreachable nodes when this node answers or has been idle for a while.
-  if (sources_[x.context().node->node_id()].pending == 0) ask_who_is_away();
+  if (!sources_[x.service().node.node_id()].pending) ask_who_is_away();
   for (auto& [node, from] : sources_)
-    if (from.pending == 0 && !from.away) ask(node);
-  settle();
+    if (!from.pending && !from.away) ask(node);
 }
 
 void node_event_stream::ask_who_is_away() {
   for (auto& [node, from] : sources_)
-    if (from.pending == 0 && from.away) ask(node);
+    if (!from.pending && from.away) ask(node);
 }
 
 // --- answers -------------------------------------------------------------------------------------
 
 void node_event_stream::begin() {
-  x_.settled();
+  x_.cancel();  // the deadline
   x_.begin_stream(200, "text/event-stream", "Cache-Control: no-store\r\n");
   if (x_.done) return;  // HEAD
-  last_put_ = x_.context().now;
+  last_put_ = x_.service().now;
   x_.put(k_event_comment);
 }
 
@@ -222,18 +207,17 @@ void node_event_stream::on_page(const std::string& node, const outcome<inspect_a
   }
   take_page(node, std::get<inspect_answer>(got).what->events());
   from.met = true;
-  const bool comment = x_.context().now - last_put_ >= x_.context().limits->event_comment;
+  const bool comment = x_.service().now - last_put_ >= x_.service().limits.event_comment;
   if (text_.empty() && comment) text_ = k_event_comment;
   if (!text_.empty()) {
-    last_put_ = x_.context().now;
+    last_put_ = x_.service().now;
     x_.put(text_);
   } else {
     ask(node);  // no output, so there is no need to wait for the client
     // Retry unreachable nodes here, too. resume() retries them only while no request to this node
     // is open, which may never happen.
-    if (node == x_.context().node->node_id()) ask_who_is_away();
+    if (node == x_.service().node.node_id()) ask_who_is_away();
   }
-  if (!x_.done) settle();
 }
 
 void node_event_stream::take_page(const std::string& node, const v1::EventList& page) {
@@ -284,8 +268,8 @@ void node_event_stream::put_event(std::string_view kind, std::string_view json) 
 }
 
 void node_event_stream::on_failure(const std::string& node, const failure& why) {
-  const auto what = to_json(problem_of(why, {}), write_outcome::not_a_write);
-  if (!x_.parameters.whole_cluster || node == x_.context().node->node_id()) {
+  const auto what = to_json(why, write_outcome::not_a_write);
+  if (!x_.parameters.whole_cluster || node == x_.service().node.node_id()) {
     if (x_.status == 0) return x_.fail(why);
     // The status has been sent, so report the problem as an event. The client then reconnects.
     x_.put("event: error\ndata: " + what + "\n");  // `what` ends with a newline
@@ -300,14 +284,12 @@ void node_event_stream::on_failure(const std::string& node, const failure& why) 
     json += what;
     json.pop_back();  // the newline
     put_event("unreachable", json + '}');
-    last_put_ = x_.context().now;
+    last_put_ = x_.service().now;
     x_.put(text_);
   }
-  if (!x_.done) settle();
 }
 
 void node_event_stream::drain(exchange& x) {
-  x.cancel_pending();
   if (x.status == 0) {
     return x.fail(failure{.code = errc::unavailable, .detail = "the node is stopping"});
   }

@@ -7,6 +7,7 @@
 // that a node has dropped meanwhile.
 
 #include "net/server/exchange.hpp"
+#include "net/service/catalog.hpp"
 #include "proto/cairn/v1/inspect.pb.h"
 
 #include <map>
@@ -68,10 +69,11 @@ public:
 
   void resume(exchange& x) override;
   void drain(exchange& x) override;
+  [[nodiscard]] bool is_waiting() const override;
 
 private:
   struct source {
-    request_id pending = 0;  // 0: no request is open
+    bool pending = false;  // a question is open
     std::uint64_t last_sample = 0;
     bool met = false;   // has answered at least once
     bool away = false;  // its last request failed; retried in the next round
@@ -87,16 +89,14 @@ private:
   void begin();
   void gap(const std::string& node, const v1::EventList& page, bool restarted);
   void put_event(std::string_view kind, std::string_view json);
-  /// Updates x.pending, which decides whether the session calls resume().
-  void settle();
 
   exchange& x_;
-  backend_port* port_;
+  inquiry open_;
   std::size_t* streams_;  // open event streams of this gateway thread
   event_filter filter_;
   event_positions at_;
   std::map<std::string, source> sources_;
-  request_id members_pending_ = 0;
+  bool members_pending_ = false;
   bool counted_ = false;
   steady_time last_put_{};
   std::string text_;

@@ -3,7 +3,7 @@
 #include "net/handlers/record_response.hpp"
 #include "net/http/rfc3339.hpp"
 #include "net/records/proglog_json.hpp"
-#include "net/rules/stream_rules.hpp"
+#include "net/service/names.hpp"
 
 #include <algorithm>
 #include <array>

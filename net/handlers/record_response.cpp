@@ -20,44 +20,34 @@ bool is_header_safe(std::string_view text) {
 }  // namespace
 
 void record_response::start(exchange& x, shape wanted) {
+  if (auto* query = std::get_if<records_query>(&x.parameters.read.what)) query->stream = x.stream;
   auto response = std::make_unique<record_response>(x, wanted);
   x.waits = wanted == shape::events || x.parameters.read.page()->wait.count() > 0;
-  response->ask(x.parameters.read);
-  x.stream = std::move(response);
+  response->ask(x.parameters.read.page()->wait);
+  x.body = std::move(response);
 }
 
 record_response::record_response(exchange& x, shape wanted)
     : x_(x),
       shape_(wanted),
+      pages_(x, x.parameters.read),
       records_left_(wanted == shape::events ? k_unlimited : x.parameters.read.page()->max_records),
       bytes_left_(wanted == shape::events ? k_unlimited : x.parameters.read.page()->max_bytes) {}
 
-void record_response::ask(read_request request) {
-  const worker_context& context = x_.context();
-  if (auto* query = std::get_if<records_query>(&request.what)) query->stream = x_.parameters.stream;
-  read_page& page = *request.page();
-  page.max_records = static_cast<std::uint32_t>(std::min(records_left_, k_read_limit_max));
-  page.max_bytes = std::clamp<std::uint64_t>(bytes_left_, 1, k_read_step_bytes);
-  x_.deadline = context.now + page.wait + context.limits->read_deadline;
-  x_.pending = context.port->read(std::move(request),
-                                  [this](outcome<read_reply> got) { on_reply(std::move(got)); });
+void record_response::ask(std::chrono::milliseconds wait) {
+  pages_.ask(records_left_, std::min(bytes_left_, k_read_step_bytes), wait,
+             [this, at = pages_.next()](const outcome<read_reply>& got) { on_reply(got, at); });
 }
 
-void record_response::on_reply(outcome<read_reply> got) {
-  x_.settled();
+void record_response::on_reply(const outcome<read_reply>& got, record_offset asked_at) {
   x_.waits = shape_ == shape::events;
   if (const auto* failed = std::get_if<failure>(&got)) return fail(*failed);
   const auto& reply = std::get<read_reply>(got);
-  const record_offset start = !of_log()              ? reply.start
-                              : reply.frames.empty() ? reply.searched_to
-                                                     : reply.frames[0].position;
-  if (sent_bytes_ > 0 && start != next_) return x_.break_off();  // the record was removed
-  next_ = start;
-  stream_id_ = reply.stream_id;
-  end_ = reply.bounds.next;
+  if (sent_bytes_ > 0 && pages_.next() != asked_at) return x_.break_off();  // it was removed
+  pages_.advance(pages_.next());  // from here on, the cache is searched by offset
   if (!reply.frames.empty()) {
     auto text =
-        x_.context().records->add(x_.parameters.format, reply, records_left_, x_.context().now);
+        x_.context().records.add(x_.parameters.format, reply, records_left_, x_.service().now);
     if (!text) return fail({.code = text.code(), .detail = text.error().detail});
     text_ = *std::move(text);
   } else if (shape_ == shape::events) {
@@ -71,12 +61,12 @@ void record_response::on_reply(outcome<read_reply> got) {
 }
 
 bool record_response::complete() const {
-  return records_left_ == 0 || (shape_ == shape::page && next_ >= end_);
+  return records_left_ == 0 || (shape_ == shape::page && pages_.next() >= pages_.end());
 }
 
 bool record_response::has_next() {
-  if (text_ && text_->has(next_)) return true;
-  auto found = x_.context().records->find(stream_id_, x_.parameters.format, next_);
+  if (text_ && text_->has(pages_.next())) return true;
+  auto found = x_.context().records.find(pages_.stream_id(), x_.parameters.format, pages_.next());
   if (!found) return false;
   text_ = std::move(found);
   return true;
@@ -84,7 +74,7 @@ bool record_response::has_next() {
 
 void record_response::fill(std::string& piece, std::size_t bytes_max) {
   while (piece.size() < bytes_max && !complete() && has_next()) {
-    std::string_view text = text_->of(next_);
+    std::string_view text = text_->of(pages_.next());
     if (first_ && x_.parameters.format == read_format::json) text.remove_prefix(1);  // the comma
     if (sent_bytes_ == 0) {
       if (text.size() > bytes_left_ && !first_) {
@@ -99,7 +89,7 @@ void record_response::fill(std::string& piece, std::size_t bytes_max) {
     if (sent_bytes_ < text.size()) return;
     sent_bytes_ = 0;
     first_ = false;
-    next_ = text_->after(next_);
+    pages_.advance(text_->after(pages_.next()));
     records_left_ = bytes_left_ == 0 ? 0 : records_left_ - 1;
   }
 }
@@ -109,10 +99,10 @@ void record_response::resume(exchange&) {
   std::string& piece = x_.context().scratch;
   piece.clear();
   if (x_.status == 0 && x_.parameters.format == read_format::json) {
-    piece += of_log() ? R"({"records":[)"
-                      : fmt::format(R"({{"stream":"{}","records":[)", x_.parameters.stream);
+    piece +=
+        of_log() ? R"({"records":[)" : fmt::format(R"({{"stream":"{}","records":[)", x_.stream);
   }
-  fill(piece, x_.context().unsent->piece_bytes());
+  fill(piece, x_.context().unsent.piece_bytes());
   if (complete()) {
     append_page_end(piece);
     // An empty NDJSON page can report its progress only in headers.
@@ -120,7 +110,7 @@ void record_response::resume(exchange&) {
       return x_.answer(200, content_type(), piece,
                        of_log()
                            ? fmt::format("Cairn-Next-Position: {}\r\nCairn-End-Position: {}\r\n",
-                                         next_.value(), std::max(end_, next_).value())
+                                         pages_.next().value(), pages_.end().value())
                            : "");
     x_.put(piece);
     return x_.finish_stream();
@@ -130,12 +120,7 @@ void record_response::resume(exchange&) {
   const bool evicted = text_ && text_->ends.empty();
   text_.reset();
   if (evicted) return x_.wait_for_cache();
-  read_request more{x_.parameters.read.what};
-  if (auto* query = std::get_if<records_query>(&more.what))
-    *query = {.stream_id = stream_id_, .may_be_missing = query->may_be_missing};
-  *more.page() = {.start = next_};
-  if (shape_ == shape::events) more.page()->wait = x_.context().limits->event_comment;
-  ask(std::move(more));
+  ask(shape_ == shape::events ? x_.service().limits.event_comment : std::chrono::milliseconds(0));
 }
 
 std::string_view record_response::content_type() const {
@@ -149,7 +134,7 @@ std::string_view record_response::content_type() const {
 
 void record_response::begin_body() {
   std::optional<std::uint64_t> length;
-  if (shape_ == shape::record) length = text_->of(next_).size();
+  if (shape_ == shape::record) length = text_->of(pages_.next()).size();
   x_.begin_stream(200, content_type(), shape_ == shape::events ? "Cache-Control: no-store\r\n" : "",
                   length);
 }
@@ -157,16 +142,16 @@ void record_response::begin_body() {
 void record_response::append_page_end(std::string& piece) const {
   if (x_.parameters.format != read_format::json) return;
   piece += of_log() ? "],\"next_position\":" : "],\"next_offset\":";
-  append_number(piece, next_.value());
+  append_number(piece, pages_.next().value());
   piece += of_log() ? ",\"end_position\":" : ",\"end_offset\":";
-  append_number(piece, std::max(end_, next_).value());
+  append_number(piece, pages_.end().value());
   piece += "}\n";
 }
 
 void record_response::fail(const failure& what) {
-  x_.cancel_pending();
+  x_.cancel();
   const char* const unit = of_log() ? "position" : "offset";
-  problem told = problem_of(what, x_.parameters.stream);
+  problem told = x_.about(what);
   if (x_.status == 0) {
     if (const auto* offset = std::get_if<record_offset>(&x_.parameters.read.page()->start)) {
       told = std::move(told).with_fact(unit, offset->value());
@@ -182,7 +167,7 @@ void record_response::fail(const failure& what) {
   std::string last;
   append_page_end(last);
   if (shape_ == shape::events) {
-    told = std::move(told).with_fact(unit, next_.value());
+    told = std::move(told).with_fact(unit, pages_.next().value());
     last = "event: error\ndata: " + to_json(told, write_outcome::not_a_write) + "\n";
   }
   x_.put(last);
@@ -194,7 +179,7 @@ void record_response::drain(exchange& x) {
   if (x.status == 0) return fail({.code = errc::unavailable, .detail = "the node is stopping"});
   records_left_ = 1;  // finish the record that has been started
   if (sent_bytes_ > 0) return;
-  x.cancel_pending();
+  x.cancel();
   x.finish_stream();
 }
 
@@ -202,12 +187,12 @@ void record_response::cut_short(exchange& x) {
   if (sent_bytes_ > 0 && has_next()) {
     records_left_ = 1;
     std::string rest;
-    fill(rest, x.context().limits->output_chunk_bytes);
+    fill(rest, x.service().limits.output_chunk_bytes);
     x.put(rest);
   }
   fail({.code = errc::overloaded,
-        .detail =
-            fmt::format("the client stopped reading; connect again with from={}", next_.value())});
+        .detail = fmt::format("the client stopped reading; connect again with from={}",
+                              pages_.next().value())});
 }
 
 }  // namespace cairn::net

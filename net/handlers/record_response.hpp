@@ -7,6 +7,7 @@
 // costs one piece of memory, however much it has asked for.
 
 #include "net/server/exchange.hpp"
+#include "net/service/follower.hpp"
 
 #include <cstdint>
 #include <string>
@@ -27,8 +28,8 @@ public:
   void cut_short(exchange& x) override;
 
 private:
-  void ask(read_request request);
-  void on_reply(outcome<read_reply> got);
+  void ask(std::chrono::milliseconds wait);
+  void on_reply(const outcome<read_reply>& got, record_offset asked_at);
   /// Appends text to `piece` until it has `bytes_max` or the next record is not in the cache.
   void fill(std::string& piece, std::size_t bytes_max);
   void begin_body();
@@ -42,13 +43,11 @@ private:
   exchange& x_;
   const shape shape_;
   record_cache::text_ptr text_;
-  std::uint64_t stream_id_ = 0;
-  record_offset next_;          // the record to send next
-  std::size_t sent_bytes_ = 0;  // of that record
-  record_offset end_;           // of the stream, as the node last reported it
-  std::uint64_t records_left_;  // including next_
+  follower pages_;
+  std::size_t sent_bytes_ = 0;  // of the next record
+  std::uint64_t records_left_;  // including the next one
   std::uint64_t bytes_left_;    // for records that have not been started
-  bool first_ = true;           // next_ is the first record of the response
+  bool first_ = true;           // the next record is the first of the response
 };
 
 }  // namespace cairn::net

@@ -15,12 +15,8 @@ void run_recorder(exchange& x, const request_head&, std::string_view) {
   v1::InspectRequest question;
   question.mutable_recorder();
   question.set_node(x.parameters.node);
-  x.deadline = x.context().now + 2 * k_inspect_deadline + x.context().limits->backend_grace;
-
-  x.pending = x.context().port->inspect(std::move(question), k_inspect_deadline,
-                                        x.then<inspect_answer>([&x](const auto& got) {
-                                          x.answer(200, k_bytes_type, got.body.text());
-                                        }));
+  x.inspect(std::move(question), k_inspect_deadline,
+            [&x](const inspect_answer& got) { x.answer(200, k_bytes_type, got.body.text()); });
 }
 
 }  // namespace cairn::net

@@ -1,4 +1,6 @@
 // Every route of the HTTP API. The busiest come first, because they are tried in this order.
+#include "net/handlers/routes.hpp"
+
 #include "net/durable/durable.hpp"
 #include "net/handlers/handlers.hpp"
 

@@ -2,7 +2,9 @@
 #include "net/handlers/handlers.hpp"
 #include "net/handlers/json_members.hpp"
 #include "net/records/stream_bodies.hpp"
-#include "net/rules/stream_rules.hpp"
+#include "net/service/catalog.hpp"
+#include "net/service/names.hpp"
+#include "net/service/writes.hpp"
 
 namespace cairn::net {
 namespace {
@@ -79,51 +81,45 @@ std::string reply_json(const read_request& asked, const read_reply& reply, const
 }
 
 void answer_read(exchange& x, int status) {
-  x.deadline = x.context().now + x.context().limits->read_deadline;
-  x.pending =
-      x.context().port->read(x.parameters.read, [&x, status](const outcome<read_reply>& got) {
-        x.settled();
-        if (const auto* reply = std::get_if<read_reply>(&got))
-          return x.answer(status, k_json_type,
-                          reply_json(x.parameters.read, *reply, *x.context().node));
-        if (x.outcome == write_outcome::not_a_write) return x.fail(std::get<failure>(got));
-        // The change succeeded, even though the stream cannot be described now.
-        x.answer(status, k_json_type, fmt::format("{{\"stream\":\"{}\"}}\n", x.parameters.stream));
-      });
+  x.read(x.parameters.read, [&x, status](const outcome<read_reply>& got) {
+    if (const auto* reply = std::get_if<read_reply>(&got))
+      return x.answer(status, k_json_type, reply_json(x.parameters.read, *reply, x.service().node));
+    if (x.outcome == write_outcome::not_a_write) return x.fail(std::get<failure>(got));
+    // The change succeeded, even though the stream cannot be described now.
+    x.answer(status, k_json_type, fmt::format("{{\"stream\":\"{}\"}}\n", x.stream));
+  });
 }
 
 void on_changed(exchange& x, const proto::operation& kind, const std::string& body,
                 outcome<append_receipt> got) {
-  x.settled();
   if (auto* failed = std::get_if<failure>(&got)) {
-    const auto cursor_at = std::exchange(failed->next_offset, {});
-    problem told = problem_of(*failed, x.parameters.stream);
-    return x.fail(cursor_at ? std::move(told).with_fact("offset", cursor_at->value()) : told);
+    failed->offset = std::exchange(failed->next_offset, {});  // of the cursor
+    return x.fail(*failed);
   }
   const auto& receipt = std::get<append_receipt>(got);
   if (std::holds_alternative<op::remove>(kind) || std::holds_alternative<op::remove_cursor>(kind))
     return x.answer(204, {}, {});
-  if (x.parameters.stream.empty()) return x.answer(200, k_json_type, body + '\n');
+  if (x.stream.empty()) return x.answer(200, k_json_type, body + '\n');
   if (std::holds_alternative<op::set_cursor>(kind)) {
     std::string out;
-    append_cursor(out, x.parameters.stream, {x.parameters.item, receipt.offset});
+    append_cursor(out, x.stream, {x.parameters.item, receipt.offset});
     return x.answer(200, k_json_type, out + '\n');
   }
-  x.parameters.read = {stream_query{x.parameters.stream}};
+  x.parameters.read = {stream_query{x.stream}};
   answer_read(x, std::holds_alternative<op::create>(kind) && !receipt.replayed ? 201 : 200);
 }
 
 }  // namespace
 
 std::optional<problem> check_stream(exchange& x, check_input& in) {
-  x.parameters.read = {stream_query{x.parameters.stream}};
+  x.parameters.read = {stream_query{x.stream}};
   if (auto wrong = check_json_only(x, in)) return wrong;
   return take_consistency(x, in.query);
 }
 
 std::optional<problem> check_cursors(exchange& x, check_input& in) {
   if (auto wrong = check_stream(x, in)) return wrong;
-  x.parameters.read.what = cursors_query{x.parameters.stream, std::string(in.item)};
+  x.parameters.read.what = cursors_query{x.stream, std::string(in.item)};
   return in.item.empty() ? std::nullopt : check_stream_name(in.item, "cursor");
 }
 
@@ -165,7 +161,7 @@ std::optional<problem> check_change_stream(exchange& x, check_input& in) {
 }
 
 void run_command(exchange& x, const proto::operation& kind, std::string_view body) {
-  proto::command c{.stream = x.parameters.stream, .what = kind};
+  proto::command c{.stream = x.stream, .what = kind};
   if (c.is<op::set_cursor>()) c.what = op::set_cursor{x.parameters.item};
   if (c.is<op::remove_cursor>()) c.what = op::remove_cursor{x.parameters.item};
   std::string prefix;
@@ -174,7 +170,7 @@ void run_command(exchange& x, const proto::operation& kind, std::string_view bod
   auto wrong = check_command(c);
   if (!wrong && c.is<op::set_defaults>()) wrong = x.who.require_all(action::manage, prefix);
   if (wrong) return x.fail(*wrong);
-  x.submit({&c, 1}, [&x, kind, body = std::string(body)](outcome<append_receipt> got) {
+  x.write({&c, 1}, [&x, kind, body = std::string(body)](outcome<append_receipt> got) {
     on_changed(x, kind, body, std::move(got));
   });
 }

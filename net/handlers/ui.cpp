@@ -68,7 +68,7 @@ void run_ui(exchange& x, const request_head& head, std::string_view) {
   }
   std::string lines = "X-Content-Type-Options: nosniff\r\nVary: Accept-Encoding\r\n";
   // The names of the other files change with their content.
-  lines += name == k_ui_page ? "Cache-Control: no-store\r\n" + policy_line(*x.context().access)
+  lines += name == k_ui_page ? "Cache-Control: no-store\r\n" + policy_line(x.context().access)
                              : "Cache-Control: max-age=31536000, immutable\r\n";
   const bool packed = !file->gzipped.empty() && accepts_gzip(head);
   if (packed) lines += "Content-Encoding: gzip\r\n";

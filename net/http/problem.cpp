@@ -7,24 +7,22 @@
 
 namespace cairn::net {
 
-namespace {
-
-// True if an append with this error, or an earlier attempt, may be stored.
-bool leaves_open(const failure& what) {
-  switch (what.code) {
-    case errc::outcome_unknown:
-    case errc::sequence_too_old:  // probably stored earlier
-    case errc::producer_fenced:   // appends of older epochs are forgotten
-      return true;
-    case errc::sequence_gap:
-      // 0: the producer is unknown or has been forgotten.
-      return what.expected_seq == std::uint64_t{0};
-    default:
-      return false;
+problem::problem(const failure& what)
+    : status(what.token == token_fault::too_long ? 431 : status_of(what.code)),
+      code(to_string(what.code)),
+      detail(what.detail),
+      may_be_stored(what.may_be_stored()) {
+  what.for_each_fact([this](std::string_view name, const auto& value) {
+    *this = std::move(*this).with_fact(name, value);
+  });
+  if (what.retry_ms() != 0)  // in whole seconds; the body has the exact value
+    header_lines = fmt::format("Retry-After: {}\r\n", (what.retry_ms() + 999) / 1000);
+  if (what.code == errc::unauthenticated) {
+    header_lines =
+        fmt::format("WWW-Authenticate: Bearer realm=\"cairn\"{}\r\n",
+                    what.token == token_fault::invalid ? ", error=\"invalid_token\"" : "");
   }
 }
-
-}  // namespace
 
 problem problem::with_fact(std::string_view name, std::uint64_t value) && {
   append_json_key(facts, name);
@@ -56,10 +54,6 @@ problem make_problem(int status, std::string_view code, std::string detail) {
   return made;
 }
 
-problem bad_argument(std::string detail) {
-  return make_problem(400, to_string(errc::invalid_argument), std::move(detail));
-}
-
 problem bad_framing(std::string detail) {
   return make_problem(400, "bad-request", std::move(detail)).closing();
 }
@@ -70,6 +64,12 @@ int status_of(errc code) {
       return 200;
     case errc::invalid_argument:
       return 400;
+    case errc::unauthenticated:
+      return 401;
+    case errc::forbidden:
+      return 403;
+    case errc::timeout:
+      return 408;
     case errc::too_large:
       return 413;
     case errc::not_found:
@@ -111,31 +111,6 @@ int status_of(errc code) {
       return 500;
   }
   return 500;
-}
-
-problem problem_of(const failure& what, std::string_view stream) {
-  const int status = status_of(what.code);
-  problem made = make_problem(status, to_string(what.code), what.detail);
-  if (!stream.empty()) made = std::move(made).with_fact("stream", stream);
-  if (what.bounds) {
-    made = std::move(made)
-               .with_fact("lowest_offset", what.bounds->lowest.value())
-               .with_fact("next_offset", what.bounds->next.value());
-  }
-  if (what.next_offset) made = std::move(made).with_fact("next_offset", what.next_offset->value());
-  if (!what.leader.empty()) made = std::move(made).with_fact("leader", what.leader);
-  if (what.expected_seq) {
-    made = std::move(made).with_fact("expected_seq", *what.expected_seq);
-  }
-  made.may_be_stored = leaves_open(what);
-  if (status == 429 || status == 503) {
-    // Retry-After is in whole seconds; the body has the exact value.
-    const std::uint64_t wait_ms = what.retry_after_ms == 0 ? 1000 : what.retry_after_ms;
-    made = std::move(made)
-               .with_fact("retry_after_ms", wait_ms)
-               .with_header("Retry-After", fmt::to_string((wait_ms + 999) / 1000));
-  }
-  return made;
 }
 
 std::string to_json(const problem& what, write_outcome outcome, std::string_view trace_id) {

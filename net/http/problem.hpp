@@ -1,8 +1,7 @@
 #pragma once
 // Problem documents (RFC 9457), the body of error responses.
 
-#include "net/backend.hpp"
-#include "storage/base/errc.hpp"
+#include "net/service/failure.hpp"
 
 #include <cstdint>
 #include <string>
@@ -10,15 +9,13 @@
 
 namespace cairn::net {
 
-/// The outcome of a failed write.
-enum class write_outcome : std::uint8_t {
-  not_a_write,
-  rejected,  ///< not stored
-  unknown,   ///< may have been stored
-};
-
 /// An error response. Create it with the functions below and add details with `with_...`.
 struct problem {
+  problem() = default;
+  /// With the status, facts and headers of this failure. Implicit, as every failure has exactly
+  /// one.
+  problem(const failure& what);
+
   int status = 500;
   std::string code;            ///< `urn:cairn:problem:<code>`
   std::string detail;          ///< a sentence that names the input
@@ -37,17 +34,11 @@ struct problem {
 /// `code` is a stable identifier with hyphens.
 [[nodiscard]] problem make_problem(int status, std::string_view code, std::string detail);
 
-/// 400 `invalid-argument`.
-[[nodiscard]] problem bad_argument(std::string detail);
-
 /// 400 `bad-request`; closes the connection, because the start of the next request is uncertain.
 [[nodiscard]] problem bad_framing(std::string detail);
 
 /// The HTTP status for an error of the node.
 [[nodiscard]] int status_of(errc code);
-
-/// Converts an error of the node with its facts (bounds, leader, Retry-After).
-[[nodiscard]] problem problem_of(const failure& what, std::string_view stream);
 
 /// Formats the JSON document. `outcome` and `trace_id` add the members `outcome` and `request_id`.
 [[nodiscard]] std::string to_json(const problem& what, write_outcome outcome,

@@ -4,10 +4,10 @@
 #include "net/http/status.hpp"
 #include "net/http/trace_context.hpp"
 #include "net/http/web_access.hpp"
-#include "net/rules/stream_rules.hpp"
-#include "net/trace/tracer.hpp"
 
 #include <boost/beast/http/chunk_encode.hpp>
+#include <ctime>
+#include <fmt/chrono.h>
 #include <fmt/format.h>
 
 namespace cairn::net {
@@ -21,6 +21,16 @@ void append_buffers(std::string& out, const Buffers& buffers) {
 }
 
 }  // namespace
+
+void worker_context::refresh() {
+  const std::time_t wall = std::time(nullptr);
+  if (wall == date_second && !cluster_id.empty()) return;
+  date_second = wall;
+  common_lines = fmt::format("Cairn-Node: {}\r\nDate: {:%a, %d %b %Y %T} GMT\r\n",
+                             service.node.node_id(), fmt::gmtime(wall));
+  cluster_id = *config.cluster_id->get();
+  if (!cluster_id.empty()) common_lines += fmt::format("Cairn-Cluster: {}\r\n", cluster_id);
+}
 
 std::uint64_t worker_context::next_span_id() {
   // splitmix64: span ids need to be unique, not unpredictable.
@@ -40,54 +50,30 @@ void recycle(std::string& buffer) {
   if (buffer.capacity() > k_kept_bytes) buffer.shrink_to_fit();
 }
 
-void exchange::begin(exchange_owner& owner, worker_context& context) {
+void exchange::begin(exchange_owner& owner) {
   owner_ = &owner;
-  context_ = &context;
-  started = context.now;
+  started = service().now;
+  context_->refresh();
 }
 
 void exchange::release() {
-  cancel_pending();
+  cancel();
   // Reuse the memory of small strings.
   std::string kept_out = std::move(out);
-  std::string kept_stream = std::move(parameters.stream);
-  std::string kept_trace = std::move(traceparent_);
+  std::string kept_stream = std::move(stream);
   recycle(kept_out);
   kept_stream.clear();
-  kept_trace.clear();
-  *this = exchange{};
+  *this = exchange(*context_);
   out = std::move(kept_out);
-  parameters.stream = std::move(kept_stream);
-  traceparent_ = std::move(kept_trace);
-}
-
-void exchange::take_traceparent(std::string_view value) {
-  if (is_traceparent(value)) traceparent_ = value;
-}
-
-completion<append_receipt> exchange::traced(completion<append_receipt> appended) {
-  if (context_->tracer == nullptr) return appended;
-  auto span = context_->tracer->watch({"http", parameters.stream, traceparent_, started}, appended);
-  has_span_ = !span.empty();
-  if (has_span_) traceparent_ = std::move(span);
-  return appended;
-}
-
-void exchange::submit(std::span<proto::command> parts, completion<append_receipt> completed) {
-  const steady_time due = context_->now + std::chrono::milliseconds(parameters.timeout_ms);
-  // The node knows the outcome best. The gateway times out only if the node does not answer.
-  deadline = due + context_->limits->backend_grace;
-  if (parts[0].is<proto::op::append>()) completed = traced(std::move(completed));
-  scope_identity(parts[0], who);
-  pending = context_->port->write(parts, due, std::move(completed));
+  stream = std::move(kept_stream);
 }
 
 const std::string& exchange::trace_id() {
   if (!trace_id_.empty()) return trace_id_;
-  if (traceparent_.empty()) {
+  if (traceparent().empty()) {
     trace_id_ = fmt::format("{:016x}{:016x}", context_->next_span_id(), context_->next_span_id());
   } else {
-    trace_id_ = trace_id_of(traceparent_);
+    trace_id_ = trace_id_of(traceparent());
   }
   return trace_id_;
 }
@@ -96,19 +82,20 @@ void exchange::write_head(int answer_status, std::string_view content_type,
                           std::optional<std::uint64_t> length, std::string_view header_lines) {
   status = answer_status;
   out += status_line_of(answer_status);
+  context_->refresh();
   out += context_->common_lines;
-  if (!parameters.stream.empty() && answer_status != 401 && answer_status != 403) {
-    if (const auto next = context_->node->next_offset(parameters.stream)) {
+  if (!stream.empty() && answer_status != 401 && answer_status != 403) {
+    if (const auto next = service().node.next_offset(stream)) {
       out += "Cairn-Next-Offset: ";
       append_number(out, next->value());
       out += "\r\n";
     }
   }
-  if (has_span_) {
-    out.append("traceparent: ").append(traceparent_).append("\r\n");
-  } else if (!traceparent_.empty()) {
+  if (has_span()) {
+    out.append("traceparent: ").append(traceparent()).append("\r\n");
+  } else if (!traceparent().empty()) {
     out += "traceparent: ";
-    append_child_traceparent(out, traceparent_, context_->next_span_id());
+    append_child_traceparent(out, traceparent(), context_->next_span_id());
     out += "\r\n";
   }
   if (!granted_origin.empty()) append_cors_lines(out, granted_origin);
@@ -131,7 +118,7 @@ void exchange::write_head(int answer_status, std::string_view content_type,
   } else {
     keep_alive = false;
   }
-  if (!keep_alive || context_->draining) {
+  if (!keep_alive || service().draining) {
     keep_alive = false;
     out += "Connection: close\r\n";
   } else if (minor_version == 0) {
@@ -140,28 +127,24 @@ void exchange::write_head(int answer_status, std::string_view content_type,
   out += "\r\n";
 }
 
-void exchange::answer(int answer_status, std::string_view content_type, std::string_view body,
+void exchange::answer(int answer_status, std::string_view content_type, std::string_view text,
                       std::string_view header_lines) {
   CAIRN_CHECK(status == 0, "a request is answered twice: {} after {}", answer_status, status);
-  write_head(answer_status, content_type, body.size(), header_lines);
-  if (method != http_method::head) out += body;
+  write_head(answer_status, content_type, text.size(), header_lines);
+  if (method != http_method::head) out += text;
   waits = false;
   done = true;
   owner_->on_output(*this);
 }
 
 void exchange::fail(const problem& what) {
-  cancel_pending();
+  cancel();
   if (status != 0) return break_off();
   if (what.close) keep_alive = false;
-  const write_outcome said =
-      (what.status == 504 || what.may_be_stored) && outcome != write_outcome::not_a_write
-          ? write_outcome::unknown
-          : outcome;
-  answered_outcome = said;
+  if (what.may_be_stored && outcome != write_outcome::not_a_write) outcome = write_outcome::unknown;
   problem_code = what.code;
   if (what.status == 429 || what.status >= 500) problem_detail = what.detail;
-  answer(what.status, "application/problem+json", to_json(what, said, trace_id()),
+  answer(what.status, "application/problem+json", to_json(what, outcome, trace_id()),
          what.header_lines);
 }
 
@@ -170,7 +153,7 @@ void exchange::begin_stream(int answer_status, std::string_view content_type,
   CAIRN_CHECK(status == 0, "a request is answered twice: {} after {}", answer_status, status);
   write_head(answer_status, content_type, length, header_lines);
   if (method == http_method::head) {
-    cancel_pending();
+    cancel();
     waits = false;
     done = true;
   }
@@ -198,23 +181,13 @@ void exchange::finish_stream() {
 }
 
 void exchange::break_off() {
-  cancel_pending();
+  cancel();
   owner_->on_broken(*this);
 }
 
-void exchange::cancel_pending() {
-  if (pending != 0) context_->port->cancel(pending);
-  settled();
-}
-
 void exchange::expire() {
-  cancel_pending();
-  if (stream && stream->handle_deadline(*this)) return;
-  if (outcome != write_outcome::not_a_write) {
-    return fail(failure{.code = errc::outcome_unknown,
-                        .detail = "the request timed out; it may have succeeded"});
-  }
-  fail(failure{.code = errc::unavailable, .detail = "the node did not answer in time"});
+  cancel();
+  if (!body || !body->handle_deadline(*this)) fail(about(overdue()));
 }
 
 }  // namespace cairn::net

@@ -3,35 +3,25 @@
 // reach the connection only through their exchange.
 //
 // Owner: the gateway thread of the connection. An exchange has a stable address until its response
-// ends. Releasing it cancels its pending backend request, so a completion may hold a plain pointer
-// to it.
+// ends, and releasing it cancels its request.
 
-#include "net/auth/gatekeeper.hpp"
-#include "net/backend.hpp"
 #include "net/http/problem.hpp"
 #include "net/http/request.hpp"
 #include "net/http/router.hpp"
-#include "net/limits.hpp"
+#include "net/loop/gateway.hpp"
+#include "net/loop/unsent_output.hpp"
 #include "net/records/append_body.hpp"
 #include "net/records/record_cache.hpp"
 #include "net/server/route.hpp"
-#include "net/server/unsent_output.hpp"
-#include "proto/command.hpp"
 
 #include <cstdint>
 #include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
-#include <unordered_map>
-
-namespace prometheus {
-class Registry;
-}
 
 namespace cairn::net {
 
-class append_tracer;
 class exchange;
 struct event_filter;
 class web_access;
@@ -41,27 +31,23 @@ inline constexpr std::string_view k_bytes_type = "application/octet-stream";
 
 /// What the handlers of one gateway thread share.
 struct worker_context {
-  backend* node = nullptr;
-  backend_port* port = nullptr;
-  const gateway_limits* limits = nullptr;
-  const web_access* access = nullptr;
-  const gatekeeper* keeper = nullptr;  ///< null: authentication is off
-  prometheus::Registry* registry = nullptr;
-  append_tracer* tracer = nullptr;
-  record_cache* records = nullptr;
-  const unsent_output* unsent = nullptr;
-  std::string scratch;       ///< reusable memory; its content is valid within one call only
-  steady_time now{};         ///< updated once per round of the event loop
-  std::string common_lines;  ///< Cairn-Node, Cairn-Cluster and Date, each with CRLF
-  std::string cluster_id;    ///< empty until the node has joined
-  std::uint64_t span_seed = 0;
-  bool draining = false;
-  std::size_t node_event_streams = 0;  ///< currently open
+  const gateway_config& config;
+  client_service& service;
+  const std::span<const route> routes;
+  const web_access& access;
+  const unsent_output& unsent;
+  record_cache records;
   std::function<void()> flush_metrics;
-  bool has_tls = false;
-  std::uint64_t fork_bytes = 0;  ///< copied for forks that are being created
-  std::unordered_map<std::uint64_t, steady_time> renewed;  ///< last TTL renewal, by stream id
+  std::string scratch{};       ///< reusable memory; its content is valid within one call only
+  std::string common_lines{};  ///< Cairn-Node, Cairn-Cluster and Date, each with CRLF
+  std::string cluster_id{};    ///< empty until the node has joined
+  std::int64_t date_second = -1;
+  std::uint64_t span_seed = 0;
+  std::size_t node_event_streams = 0;  ///< currently open
+  std::uint64_t fork_bytes = 0;        ///< copied for forks that are being created
 
+  /// Brings `common_lines` and `cluster_id` up to date. Cheap within one second.
+  void refresh();
   /// A new span id, never 0.
   [[nodiscard]] std::uint64_t next_span_id();
 };
@@ -81,6 +67,8 @@ public:
   /// Called when `x.deadline` has passed, after the pending request was cancelled. Return false to
   /// fail the request.
   virtual bool handle_deadline(exchange&) { return false; }
+  /// True while it waits for the node other than through `x`, so that resume() is useless.
+  [[nodiscard]] virtual bool is_waiting() const { return false; }
 };
 
 /// The session, as its exchanges see it.
@@ -98,8 +86,7 @@ public:
 
 /// Parameters parsed from the request head, for the handler.
 struct request_parameters {
-  std::string stream;  ///< empty: the request is not about one stream
-  std::string item;    ///< the name of a cursor, or of a file of the browser console
+  std::string item;  ///< the name of a cursor, or of a file of the browser console
   std::optional<record_offset> offset;
   read_request read;
   read_format format = read_format::json;
@@ -120,19 +107,19 @@ struct request_parameters {
 /// Empties a buffer, and frees its memory unless it is small.
 void recycle(std::string& buffer);
 
-class exchange {
+/// `who` has the route's permission. Check other streams with `who.require()`.
+class exchange final : public request {
 public:
+  explicit exchange(worker_context& context)
+      : request(context.service, "http"), context_(&context) {}
+
   // --- the request -----------------------------------------------------------------------------
   const net::route* route = nullptr;
-  /// The sender, who has the route's permission. Check other streams with `who.require()`.
-  caller who;
   http_method method = http_method::other;
   unsigned minor_version = 1;
   bool keep_alive = true;  ///< false: close the connection after the response
-  write_outcome outcome = write_outcome::not_a_write;  ///< reported if the request fails now
   request_parameters parameters;
   std::uint64_t body_limit_bytes = 0;  ///< 0: the request must not have a body
-  steady_time started{};
   std::string granted_origin;  ///< origin of a web page that may read the response; empty: none
 
   // --- the answer ------------------------------------------------------------------------------
@@ -142,49 +129,28 @@ public:
   // Set for error responses, for the node's log.
   std::string problem_code;
   std::string problem_detail;  ///< only for 429 and 5xx, which describe the node, not the request
-  write_outcome answered_outcome = write_outcome::not_a_write;
-  std::unique_ptr<body_stream> stream;
-
-  // --- waiting ---------------------------------------------------------------------------------
-  request_id pending = 0;                     ///< backend request; 0: none
-  steady_time deadline = steady_time::max();  ///< when expire() is due
-  bool waits = false;            ///< may wait forever: ends when the client disconnects
+  std::unique_ptr<body_stream> body;
   std::uint64_t held_bytes = 0;  ///< body bytes accounted to this request
 
   /// Prepares the exchange for a request.
-  void begin(exchange_owner& owner, worker_context& context);
+  void begin(exchange_owner& owner);
   /// Cancels pending backend requests and clears the exchange.
   void release();
 
   [[nodiscard]] worker_context& context() const { return *context_; }
 
-  /// Remembers a valid traceparent. The standard requires ignoring invalid ones.
-  void take_traceparent(std::string_view value);
-
   /// Identifies the request in log lines and problem documents. It is the trace id of the
   /// traceparent, or is generated on first use.
   [[nodiscard]] const std::string& trace_id();
 
-  /// Passes a write to the node, with the timeout of the request. `completed` must call settled().
-  void submit(std::span<proto::command> parts, completion<append_receipt> completed);
-  /// A completion that calls settled(), then passes the value to `use` or fails the request.
-  template <class T, class Use>
-  [[nodiscard]] completion<T> then(Use use) {
-    return [this, use = std::move(use)](const net::outcome<T>& got) {
-      settled();
-      if (const auto* failed = std::get_if<failure>(&got)) return fail(*failed);
-      use(std::get<T>(got));
-    };
-  }
-
   /// Answers with a body of known length. `header_lines` are complete lines.
-  void answer(int answer_status, std::string_view content_type, std::string_view body,
+  void answer(int answer_status, std::string_view content_type, std::string_view text,
               std::string_view header_lines = {});
   /// Answers with a problem document. Closes the connection if the response has already begun.
   void fail(const problem& what);
-  /// The same for an error of the node. Adds the name of the request's stream.
-  void fail(const failure& what) { fail(problem_of(what, parameters.stream)); }
-  void fail(const error& what) { fail(failure{what.code, what.detail}); }
+  void fail(const failure& what) override { fail(problem(what)); }
+  /// The same for an error about the request's stream.
+  void fail(const error& what) { fail(about({what.code, what.detail})); }
 
   /// Begins a response that is written in pieces. Without a length it is chunked; in HTTP/1.0 it
   /// ends with the connection.
@@ -201,25 +167,21 @@ public:
 
   /// Handles a passed deadline: cancels the pending request and usually fails the exchange.
   void expire();
-  /// Cancels the pending backend request, if any.
-  void cancel_pending();
-  /// Call when the node has answered. Clears `pending` and `deadline`.
-  void settled() {
-    pending = 0;
-    deadline = steady_time::max();
+  /// True if the session can ask `body` for more.
+  [[nodiscard]] bool can_resume() const {
+    return body && status != 0 && !pending() && !body->is_waiting();
   }
 
 private:
-  /// Wraps `appended` so that it also ends a span, if this append is sampled.
-  [[nodiscard]] completion<append_receipt> traced(completion<append_receipt> appended);
+  [[nodiscard]] steady_time write_deadline() const override {
+    return service().now + std::chrono::milliseconds(parameters.timeout_ms);
+  }
   void write_head(int answer_status, std::string_view content_type,
                   std::optional<std::uint64_t> length, std::string_view header_lines);
 
   exchange_owner* owner_ = nullptr;
-  worker_context* context_ = nullptr;
-  std::string traceparent_;
+  worker_context* context_;
   std::string trace_id_;
-  bool has_span_ = false;  // traceparent_ names our own span
   bool chunked_ = false;
 };
 

@@ -20,20 +20,12 @@ constexpr std::array<std::string_view, k_refusal_count> k_refusal_names{
     "too-many-connections", "bad-request", "timed-out", "not-reading", "tls-handshake"};
 
 // Routes are counted by their index in the table. One more index counts requests without a route.
-std::size_t route_places() {
-  return all_routes().size() + 1;
+std::size_t place_of(std::span<const route> routes, const route* row) {
+  return row != nullptr ? static_cast<std::size_t>(row - routes.data()) : routes.size();
 }
 
-std::size_t place_of(const route* row) {
-  return row != nullptr ? static_cast<std::size_t>(row - all_routes().data()) : all_routes().size();
-}
-
-std::string label_at(std::size_t place) {
-  return std::string(label_of(place < all_routes().size() ? &all_routes()[place] : nullptr));
-}
-
-std::size_t slot_count() {
-  return route_places() * k_method_count * k_status_count;
+std::string label_at(std::span<const route> routes, std::size_t place) {
+  return std::string(label_of(place < routes.size() ? &routes[place] : nullptr));
 }
 
 constexpr std::size_t slot_of(http_method method, std::size_t place, std::size_t status_slot) {
@@ -81,8 +73,6 @@ struct http_metrics::families {
     for (std::size_t i = 0; i < k_refusal_count; ++i) {
       refused_by[i] = &refused.Add({{"reason", std::string(k_refusal_names[i])}});
     }
-    request_counters.resize(slot_count());
-    route_latencies.resize(route_places());
   }
 
   prometheus::Family<prometheus::Counter>& requests;
@@ -104,20 +94,25 @@ struct http_metrics::families {
   std::vector<prometheus::Histogram*> route_latencies;
 };
 
-http_metrics::http_metrics(prometheus::Registry& registry)
-    : families_(std::make_unique<families>(registry)) {}
+http_metrics::http_metrics(prometheus::Registry& registry, std::span<const route> routes)
+    : routes_(routes), families_(std::make_unique<families>(registry)) {
+  families_->request_counters.resize((routes.size() + 1) * k_method_count * k_status_count);
+  families_->route_latencies.resize(routes.size() + 1);
+}
 http_metrics::~http_metrics() = default;
 
 worker_metrics::worker_metrics(http_metrics& shared)
-    : shared_(&shared), requests_(slot_count()), latencies_(route_places()) {
+    : shared_(&shared),
+      requests_(shared.families_->request_counters.size()),
+      latencies_(shared.routes_.size() + 1) {
   static_assert(k_bucket_count == 16, "one more than the bounds");
 }
 
 void worker_metrics::count_request(http_method method, const route* row, int status,
                                    std::chrono::nanoseconds took) {
-  const std::size_t slot = slot_of(method, place_of(row), status_slot_of(status));
+  const std::size_t slot = slot_of(method, place_of(shared_->routes_, row), status_slot_of(status));
   if (requests_[slot]++ == 0) dirty_requests_.push_back(static_cast<std::uint32_t>(slot));
-  route_latency& latency = latencies_[place_of(row)];
+  route_latency& latency = latencies_[place_of(shared_->routes_, row)];
   const double seconds = std::chrono::duration<double>(took).count();
   std::size_t bucket = 0;
   while (bucket < k_bounds_s.size() && seconds > k_bounds_s[bucket])
@@ -134,9 +129,10 @@ void worker_metrics::flush_requests() {
     if (counter == nullptr) {
       const std::size_t status_slot = slot % k_status_count;
       const auto method = static_cast<http_method>(slot / k_status_count % k_method_count);
-      counter = &to.requests.Add({{"method", std::string(to_string(method))},
-                                  {"route", label_at(slot / k_status_count / k_method_count)},
-                                  {"status", fmt::to_string(status_in_slot(status_slot))}});
+      counter = &to.requests.Add(
+          {{"method", std::string(to_string(method))},
+           {"route", label_at(shared_->routes_, slot / k_status_count / k_method_count)},
+           {"status", fmt::to_string(status_in_slot(status_slot))}});
     }
     counter->Increment(requests_[slot]);
     requests_[slot] = 0;
@@ -151,7 +147,7 @@ void worker_metrics::flush_latencies() {
     if (!latency.dirty) continue;
     auto*& histogram = to.route_latencies[i];
     if (histogram == nullptr) {
-      histogram = &to.latency.Add({{"route", label_at(i)}}, k_bounds_s);
+      histogram = &to.latency.Add({{"route", label_at(shared_->routes_, i)}}, k_bounds_s);
     }
     histogram->ObserveMultiple({latency.buckets.begin(), latency.buckets.end()}, latency.sum_s);
     latency = {};

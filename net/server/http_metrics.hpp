@@ -33,7 +33,7 @@ inline constexpr std::size_t k_refusal_count = 5;
 class http_metrics {
 public:
   /// Registers the cairn_http_* families.
-  explicit http_metrics(prometheus::Registry& registry);
+  http_metrics(prometheus::Registry& registry, std::span<const route> routes);
   ~http_metrics();
   http_metrics(const http_metrics&) = delete;
   http_metrics& operator=(const http_metrics&) = delete;
@@ -41,6 +41,7 @@ public:
 private:
   friend class worker_metrics;
   struct families;
+  std::span<const route> routes_;
   std::unique_ptr<families> families_;
 };
 

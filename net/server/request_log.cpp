@@ -21,7 +21,7 @@ bool is_refused_page(const exchange& x) {
 }
 
 std::string_view consequence(const exchange& x) {
-  switch (x.answered_outcome) {
+  switch (x.outcome) {
     case write_outcome::rejected:
       return "Nothing was stored. The client can retry.";
     case write_outcome::unknown:
@@ -38,7 +38,7 @@ void add_facts(log_line&& line, exchange& x, const std::string& client,
       .field("request_id", x.trace_id())
       .field("method", to_string(x.method))
       .field("route", label_of(x.route))
-      .field("stream", x.parameters.max_record_bytes == 0 ? std::string() : x.parameters.stream)
+      .field("stream", x.parameters.max_record_bytes == 0 ? std::string() : x.stream)
       .field("status", x.status)
       .field("code", x.problem_code)
       .field("took_us", std::chrono::duration_cast<std::chrono::microseconds>(took).count())

@@ -53,8 +53,6 @@ struct route {
   std::uint8_t traits = 0;
 };
 
-[[nodiscard]] std::span<const route> all_routes();
-
 // Null stands for an unknown path, or a request that was refused before its path was known.
 [[nodiscard]] inline std::string_view label_of(const route* row) {
   return row != nullptr ? row->pattern : "none";

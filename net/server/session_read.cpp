@@ -5,7 +5,6 @@
 
 #include <algorithm>
 #include <boost/asio/buffer.hpp>
-#include <boost/asio/error.hpp>
 #include <fmt/format.h>
 
 namespace cairn::net {
@@ -38,17 +37,12 @@ boost::asio::mutable_buffer room_in(flat_buffer& buffer, std::size_t block_bytes
 }  // namespace
 
 void session::read_more() {
-  if (closed_ || read_pending_ || input_ended_) return;
+  if (!is_open() || awaits_read() || input_ended_) return;
   // Reading pauses while the pipeline is full, and resumes after a response.
   if (reading_ == reading::head && !can_take_request()) return;
   const boost::asio::mutable_buffer room = room_for_input();
-  read_pending_ = true;
   reads_body_ = reading_ == reading::sized_body;
-  if (tls_) return read_tls(static_cast<char*>(room.data()), room.size());
-  socket_.async_read_some(room, [self = boost::intrusive_ptr<session>(this)](
-                                    const boost::system::error_code& ec, std::size_t count) {
-    self->on_read(ec, count);
-  });
+  receive({static_cast<char*>(room.data()), room.size()});
 }
 
 boost::asio::mutable_buffer session::room_for_input() {
@@ -66,19 +60,18 @@ boost::asio::mutable_buffer session::room_for_input() {
   return room_in(input_, k_first_bytes);
 }
 
-void session::on_read(const boost::system::error_code& ec, std::size_t count) {
-  read_pending_ = false;
-  if (closed_) return;
-  home_.metrics().count_bytes_in(count);
-  if (ec == boost::asio::error::eof) return on_end_of_input();
-  if (ec) return abort();  // also a reset; an incomplete request is dropped
+void session::on_received(tls_step step) {
+  const std::size_t count = step.bytes;
+  home_.metrics.count_bytes_in(count);
+  if (step.state == tls_state::closed) return on_end_of_input();
+  if (step.state == tls_state::failed) return close();  // an incomplete request is dropped
   if (!reads_body_) {
     input_.commit(count);
   } else if (reading_ == reading::sized_body) {
     body_.commit(count);
     if (!take_sized(view_of(body_).substr(body_.size() - count))) return read_more();
   } else {  // the body was refused meanwhile
-    discarded_bytes_ += count;
+    discard(count);
     body_ = {};
   }
   advance();
@@ -87,7 +80,6 @@ void session::on_read(const boost::system::error_code& ec, std::size_t count) {
 
 void session::on_end_of_input() {
   input_ended_ = true;
-  if (lingering_) return abort();
   if (receiving_ != nullptr) {
     refuse_body(bad_framing("the connection closed before the end of the body"));
     return;
@@ -96,9 +88,9 @@ void session::on_end_of_input() {
   // Treat a client with an open-ended wait as gone. Still write responses in flight, because a
   // client may half-close right after its request.
   for (const exchange* const x : exchanges_) {
-    if (x->waits) return abort();
+    if (x->waits) return close();
   }
-  home_.mark_dirty(*this);
+  wake();
 }
 
 void session::stop_reading() {
@@ -106,12 +98,12 @@ void session::stop_reading() {
   head_begun_ = false;
   receiving_ = nullptr;
   held_head_ = {};
-  if (!read_pending_) body_ = {};
+  if (!awaits_read()) body_ = {};
 }
 
 void session::advance() {
-  if (read_pending_) return;  // the buffers must not move, and hold nothing new
-  while (!closed_) {
+  if (awaits_read()) return;  // the buffers must not move, and hold nothing new
+  while (!closed()) {
     switch (reading_) {
       case reading::head:
         if (!advance_head()) return;
@@ -121,9 +113,8 @@ void session::advance() {
         if (!advance_body()) return;
         break;
       case reading::nothing:
-        discarded_bytes_ += input_.size();
+        discard(input_.size());
         input_ = {};
-        if (discarded_bytes_ > home_.limits().linger_bytes) abort();
         return;
     }
   }
@@ -137,7 +128,7 @@ bool session::advance_head() {
   if (!can_take_request()) return false;
   if (!head_begun_) {
     head_begun_ = true;
-    phase_since_ = home_.context().now;
+    phase_since_ = now();
     parser_.reset();
   }
   // An empty line before a request is ignored (RFC 9112, 2.2).
@@ -157,16 +148,15 @@ bool session::advance_head() {
 std::optional<problem> session::check(exchange& x) {
   if (auto wrong = check_source(x, head_)) return wrong;
   if (auto wrong = parse_target(head_.target, target_)) return wrong;
-  if (auto wrong = check_request(x, head_, target_, client_)) return wrong;
+  if (auto wrong = check_request(x, head_, target_, identity("http"))) return wrong;
   if (overflow_ && !has_trait(x.route, k_vital)) {
-    home_.metrics().count_refused(refusal::too_many_connections);
-    problem crowded = problem_of({.code = errc::overloaded, .detail = "too many connections"}, {});
+    home_.metrics.count_refused(refusal::too_many_connections);
+    problem crowded = failure{errc::overloaded, "too many connections"};
     crowded.status = 503;  // the same status as the listener's refusal
     return std::move(crowded).closing();
   }
   if (x.parameters.format == read_format::events) {
-    const auto excluded = home_.shared().config.excluded->get();
-    if (!excluded->empty()) return problem_of({.code = errc::unavailable, .detail = *excluded}, {});
+    if (auto excluded = x.excluded()) return excluded;
   }
   if (!head_.has_body()) return std::nullopt;
   if (x.body_limit_bytes == 0) return bad_argument("this request takes no body");
@@ -209,7 +199,7 @@ void session::end_request() {
 
 void session::begin_body(exchange& x, std::size_t head_bytes) {
   receiving_ = &x;
-  phase_since_ = home_.context().now;
+  phase_since_ = now();
   if (head_.expects_continue) {
     x.out += "HTTP/1.1 100 Continue\r\n\r\n";
     on_output(x);
@@ -270,29 +260,23 @@ void session::finish_body() {
 }
 
 bool session::hold_bytes(exchange& x, std::size_t bytes) {
-  auto& held = home_.shared().held_bytes;
-  x.held_bytes += bytes;
   in_flight_body_bytes_ += bytes;
-  if (held.fetch_add(bytes, std::memory_order_relaxed) + bytes <= home_.limits().max_held_bytes) {
-    return true;
-  }
+  if (loop_.hold_input(x.held_bytes, x.held_bytes + bytes)) return true;
   receiving_ = &x;
-  refuse_body(problem_of(
-      {.code = errc::overloaded, .detail = "too many request bodies are held in memory"}, {}));
+  refuse_body(failure{errc::overloaded, "too many request bodies are held in memory"});
   return false;
 }
 
 void session::release_held(exchange& x) {
-  if (x.held_bytes == 0) return;
   in_flight_body_bytes_ -= x.held_bytes;
-  home_.shared().held_bytes.fetch_sub(std::exchange(x.held_bytes, 0), std::memory_order_relaxed);
+  loop_.hold_input(x.held_bytes, 0);
 }
 
 void session::refuse(problem what) {
-  home_.metrics().count_refused(refusal::bad_request);
+  home_.metrics.count_refused(refusal::bad_request);
   exchange& x = new_exchange();
   x.method = http_method::other;
-  log_refusal(x, client_address(), what);
+  log_refusal(x, address(), what);
   stop_reading();
   x.fail(std::move(what).closing());
 }

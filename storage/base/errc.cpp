@@ -54,6 +54,12 @@ std::string_view to_string(errc code) {
       return "producer-fenced";
     case errc::sequence_too_old:
       return "sequence-too-old";
+    case errc::unauthenticated:
+      return "unauthenticated";
+    case errc::forbidden:
+      return "forbidden";
+    case errc::timeout:
+      return "timeout";
     case errc::corruption:
       return "corruption";
     case errc::io_error:

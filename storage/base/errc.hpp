@@ -39,6 +39,10 @@ enum class errc : std::uint8_t {
   sequence_gap = 22,      ///< an append of the producer is missing before this one: send it first
   producer_fenced = 23,   ///< the producer has a newer epoch: stop
   sequence_too_old = 24,  ///< stored, but the offset is forgotten: send the next
+  // Only between a client and the node that it is connected to.
+  unauthenticated = 60,  ///< no valid token or certificate
+  forbidden = 61,        ///< the subject lacks a permission
+  timeout = 62,          ///< the client's own deadline has passed, or it sends too slowly
   // Something is broken: report, do not retry.
   corruption = 30,  ///< bytes on disk are not what was written
   io_error = 31,    ///< the operating system failed a read, write or sync

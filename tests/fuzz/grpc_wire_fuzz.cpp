@@ -22,10 +22,10 @@ extern "C" int grpc_wire_fuzz(const std::uint8_t* data, std::size_t size) {
   if (const auto timeout = rpc::parse_timeout(text)) {
     CAIRN_CHECK(timeout->count() >= 0 && *timeout <= std::chrono::years(10), "an overflow");
   }
-  problem what;
-  what.detail = what.facts = text;
+  failure what;
+  what.detail = what.stream = text;
   for (const auto& [name, value] :
-       rpc::trailers_of(rpc::code_of(what), what, write_outcome::unknown)) {
+       rpc::trailers_of(rpc::code_of(what.code), "internal", what, write_outcome::unknown)) {
     CAIRN_CHECK(
         std::all_of(value.begin(), value.end(), [](char c) { return c >= ' ' && c <= '~'; }),
         "{} is not printable", name);

@@ -58,8 +58,12 @@ TEST_CASE("gateway: a thread that is held up gets few new connections, the other
   net::gateway_config config;
   config.threads = 2;
   config.registry = std::make_shared<prometheus::Registry>();
-  config.web.hosts = {"t"};
-  auto server = net::gateway::start(config, node);
+  net::web_access_config web;
+  web.hosts = {"t"};
+  auto server =
+      net::gateway::start(config, node,
+                          {{*net::listening_socket::open("127.0.0.1", 0),
+                            net::http_protocol(net::all_routes(), web, *config.registry)}});
   REQUIRE(server.ok());
   const std::uint16_t port = (*server)->port();
   // The first thread accepts and has the first connection, so the second one's is held up.

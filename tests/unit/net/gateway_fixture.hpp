@@ -1,7 +1,8 @@
 #pragma once
 // A gateway on a port of its own over a fake node.
 
-#include "net/server/gateway.hpp"
+#include "net/handlers/routes.hpp"
+#include "net/server/http_protocol.hpp"
 #include "tests/support/fake_backend.hpp"
 #include "tests/support/raw_http.hpp"
 
@@ -17,13 +18,14 @@ struct gateway_fixture {
   explicit gateway_fixture(net::gateway_limits limits = {}, std::uint32_t threads = 1,
                            net::web_access_config web = {}) {
     net::gateway_config config;
-    config.port = 0;
     config.threads = threads;
     config.limits = limits;
-    config.web = std::move(web);
-    config.web.hosts.insert(config.web.hosts.end(), {"t", "a"});  // what tests call this node
+    web.hosts.insert(web.hosts.end(), {"t", "a"});  // what tests call this node
     config.registry = registry;
-    auto started = net::gateway::start(std::move(config), node);
+    auto started =
+        net::gateway::start(std::move(config), node,
+                            {{*net::listening_socket::open("127.0.0.1", 0),
+                              net::http_protocol(net::all_routes(), std::move(web), *registry)}});
     CAIRN_CHECK(started.ok(), "{}", started.error().detail);
     server = std::move(*started);
   }

@@ -355,15 +355,11 @@ TEST_CASE("gateway: stopping does not wait longer than its deadline") {
 
 TEST_CASE("gateway: a port in use and an invalid address are refused by name") {
   gateway_fixture f;
-  net::gateway_config config;
-  config.registry = std::make_shared<prometheus::Registry>();
-  config.port = f.server->port();
-  const auto taken = net::gateway::start(config, f.node);
+  const auto taken = net::listening_socket::open("127.0.0.1", f.server->port());
   REQUIRE(!taken.ok());
   CHECK(taken.error().code == errc::unavailable);
-  CHECK(taken.error().detail.find(fmt::to_string(config.port)) != std::string::npos);
-  config.address = "localhost";
-  CHECK(net::gateway::start(config, f.node).code() == errc::invalid_argument);
+  CHECK(taken.error().detail.find(fmt::to_string(f.server->port())) != std::string::npos);
+  CHECK(net::listening_socket::open("localhost", 0).code() == errc::invalid_argument);
 }
 
 }  // namespace

@@ -1,6 +1,6 @@
 // openapi.json and the router say the same.
+#include "net/handlers/routes.hpp"
 #include "net/http/router.hpp"
-#include "net/server/route.hpp"
 #include "tests/unit/net/gateway_fixture.hpp"
 
 #include <doctest/doctest.h>

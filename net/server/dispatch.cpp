@@ -1,9 +1,8 @@
 #include "net/server/dispatch.hpp"
 
-#include "net/handlers/handlers.hpp"
 #include "net/http/accept.hpp"
 #include "net/http/web_access.hpp"
-#include "net/rules/stream_rules.hpp"
+#include "net/service/names.hpp"
 #include "proto/trace_words.hpp"
 #include "storage/base/text.hpp"
 
@@ -23,7 +22,7 @@ std::string_view path_of(const request_head& head) {
 std::optional<problem> find_route(exchange& x, const request_head& head,
                                   const request_target& target, path_match& match) {
   const auto method = head.method == http_method::head ? http_method::get : head.method;
-  for (const route& row : all_routes()) {
+  for (const route& row : x.context().routes) {
     const auto found = row.method == method ? match_path(row.pattern, target) : std::nullopt;
     if (!found) continue;
     x.route = &row;
@@ -32,7 +31,7 @@ std::optional<problem> find_route(exchange& x, const request_head& head,
   }
   if (method != http_method::get) x.outcome = write_outcome::rejected;
   std::vector<std::string_view> allowed;
-  for (const route& row : all_routes()) {
+  for (const route& row : x.context().routes) {
     if (!match_path(row.pattern, target)) continue;
     x.route = &row;  // for the metrics
     allowed.push_back(row.method == http_method::get ? "GET, HEAD" : to_string(row.method));
@@ -59,16 +58,13 @@ std::optional<problem> find_route(exchange& x, const request_head& head,
 }
 
 std::optional<problem> authenticate(exchange& x, const request_head& head,
-                                    const client_facts& client) {
-  const gatekeeper* const keeper = x.context().keeper;
+                                    presented_identity client) {
+  const gatekeeper* const keeper = x.service().config.keeper.get();
   if (keeper == nullptr || x.route->needs == permission::open) return std::nullopt;
-  return keeper->authenticate({.door = "http",
-                               .address = client.address,
-                               .request = fmt::format("{} {}", head.method_text, path_of(head)),
-                               .authorization = head.authorization.value_or(""),
-                               .certificate_name = client.certificate_name,
-                               .certificate_expires_s = client.certificate_expires_s},
-                              x.who);
+  const std::string asked = fmt::format("{} {}", head.method_text, path_of(head));
+  client.request = asked;
+  client.authorization = head.authorization.value_or("");
+  return keeper->authenticate(client, x.who);
 }
 
 std::optional<action> action_of(permission needs) {
@@ -126,7 +122,7 @@ std::optional<problem> take_timeout(exchange& x, query_reader& query) {
 }
 
 std::optional<problem> check_source(exchange& x, const request_head& head) {
-  auto decision = x.context().access->decide(head);
+  auto decision = x.context().access.decide(head);
   x.granted_origin = decision.granted_origin;
   const bool reads = head.method == http_method::get || head.method == http_method::head ||
                      head.method == http_method::options;
@@ -135,7 +131,8 @@ std::optional<problem> check_source(exchange& x, const request_head& head) {
 }
 
 std::optional<problem> check_request(exchange& x, const request_head& head,
-                                     const request_target& target, const client_facts& client) {
+                                     const request_target& target,
+                                     const presented_identity& client) {
   if (is_preflight(head)) return std::nullopt;
   path_match match;
   if (auto wrong = find_route(x, head, target, match)) return wrong;
@@ -158,7 +155,7 @@ std::optional<problem> check_request(exchange& x, const request_head& head,
   // Before the stream is looked up: a refusal must not reveal whether it exists.
   const auto needed = action_of(row.needs);
   if (auto wrong = needed ? x.who.require(*needed, stream) : std::nullopt) return wrong;
-  if (match.stream || (needed && is_about_streams(*needed))) x.parameters.stream = stream;
+  if (match.stream || (needed && is_about_streams(*needed))) x.stream = stream;
   query_reader query;
   if (auto wrong = query.parse(target.query)) return wrong;
   check_input in{head, query, match.item};

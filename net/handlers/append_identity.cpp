@@ -1,6 +1,7 @@
-#include "net/rules/append_identity.hpp"
+#include "net/handlers/append_identity.hpp"
 
 #include "net/http/query.hpp"
+#include "net/service/names.hpp"
 #include "storage/base/text.hpp"
 
 #include <algorithm>
@@ -15,12 +16,8 @@ constexpr std::string_view k_producer_name = "Cairn-Producer-Id";
 constexpr std::string_view k_epoch_name = "Cairn-Producer-Epoch";
 constexpr std::string_view k_seq_name = "Cairn-Producer-Seq";
 
-problem twice(std::string_view name) {
+failure twice(std::string_view name) {
   return bad_argument(fmt::format("the header {} is given twice", name));
-}
-
-bool is_visible(char c) {
-  return c > ' ' && c < '\x7f';
 }
 
 // The content of a quoted string; nullopt if it is malformed. @pre `text` starts with a quote.
@@ -38,22 +35,6 @@ std::optional<std::string> unquoted(std::string_view text) {
 }
 
 }  // namespace
-
-std::optional<problem> check_identity_name(std::string_view kind, std::string_view input,
-                                           std::string_view name) {
-  if (name.empty()) return bad_argument(fmt::format("the {} {} is empty", kind, input));
-  if (name.size() > k_identity_characters_max) {
-    return bad_argument(fmt::format("the {} {} has {} characters, at most {} are allowed", kind,
-                                    input, name.size(), k_identity_characters_max));
-  }
-  const auto bad = std::find_if_not(name.begin(), name.end(), is_visible);
-  if (bad != name.end()) {
-    return bad_argument(
-        fmt::format("character {} of the {} {} is not a visible ASCII character (0x21 to 0x7e)",
-                    bad - name.begin() + 1, kind, input));
-  }
-  return std::nullopt;
-}
 
 std::optional<problem> parse_idempotency_key(std::string_view value, std::string& key) {
   if (value.starts_with('"')) {
@@ -83,9 +64,10 @@ std::optional<problem> identity_fields::take_number(const header_field& field,
 bool identity_fields::take(const header_field& field) {
   std::optional<problem> wrong;
   if (iequals(field.name, k_key_name)) {
-    wrong = key_ ? twice(k_key_name) : parse_idempotency_key(field.value, key_.emplace());
+    wrong = key_ ? std::optional<problem>(twice(k_key_name))
+                 : parse_idempotency_key(field.value, key_.emplace());
   } else if (iequals(field.name, k_producer_name)) {
-    wrong = producer_ ? twice(k_producer_name)
+    wrong = producer_ ? std::optional(twice(k_producer_name))
                       : check_identity_name("header", k_producer_name, field.value);
     producer_ = field.value;
   } else if (iequals(field.name, k_epoch_name)) {

@@ -12,14 +12,6 @@
 
 namespace cairn::net {
 
-/// Keys and producer ids have at most this many characters, all of them visible ASCII.
-inline constexpr std::size_t k_identity_characters_max = 255;
-
-/// Checks a key or a producer's id. 400 names the `input` and its `kind`: "header" or "field".
-[[nodiscard]] std::optional<problem> check_identity_name(std::string_view kind,
-                                                         std::string_view input,
-                                                         std::string_view name);
-
 /// Parses an Idempotency-Key header: plain text, or a quoted string (RFC 8941, 3.3.3) as
 /// draft-ietf-httpapi-idempotency-key-header requires. Both forms give the same key. Returns 400
 /// with the reason if it is invalid.

@@ -1,0 +1,169 @@
+#include "net/loop/event_loop.hpp"
+
+#include <algorithm>
+#include <boost/asio/post.hpp>
+
+namespace cairn::net {
+
+namespace {
+
+constexpr std::size_t k_handlers_per_round = 256;  // between two flushes
+
+/// Short enough for the shortest timeout, long enough to cost little.
+std::chrono::milliseconds tick_period(const gateway_limits& limits) {
+  const auto shortest = std::min({limits.header, limits.body, limits.idle, limits.write,
+                                  limits.overflow, limits.linger, limits.backend_grace});
+  return std::clamp(shortest / 4, std::chrono::milliseconds(5), std::chrono::milliseconds(250));
+}
+
+}  // namespace
+
+event_loop::event_loop(const gateway_config& config, client_usage& usage, backend& node)
+    : config_(config),
+      usage_(usage),
+      // Only this thread touches sockets; other threads only post.
+      io_(BOOST_ASIO_CONCURRENCY_HINT_UNSAFE_IO),
+      ticker_(io_),
+      service_(config, node,
+               [this] {
+                 // One post covers many completions, so clear the flag before running them.
+                 if (woken_.exchange(true, std::memory_order_acq_rel)) return;
+                 boost::asio::post(io_, [this] {
+                   woken_.store(false, std::memory_order_release);
+                   begin_round();
+                   service_.poll();
+                   // More are waiting. Write these responses first, so that they do not pile up.
+                   if (woken_.load(std::memory_order_relaxed)) cut_round();
+                 });
+               }),
+      unsent_(config.limits, config.threads) {}
+
+std::size_t event_loop::add_protocol(const protocol_maker& make) {
+  protocols_.push_back(make(*this));
+  return protocols_.size() - 1;
+}
+
+void event_loop::run() {
+  const auto stay = boost::asio::make_work_guard(io_);
+  while (!stopped_.load(std::memory_order_acquire))
+    run_round();
+  each_connection([](client_connection& one) { one.close(); });
+  due_.clear();
+  handshakes_.clear();
+  for (const auto& one : protocols_)
+    one->tick();
+}
+
+// The loop may have slept for any time, so the first handler of a round reads the clock.
+void event_loop::begin_round() {
+  if (!std::exchange(round_begun_, true)) service_.now = std::chrono::steady_clock::now();
+}
+
+void event_loop::run_round() {
+  round_begun_ = round_over_ = false;
+  if (io_.run_one() == 0) return;
+  begin_round();
+  for (std::size_t i = 1; i < k_handlers_per_round && !round_over_ && io_.poll_one() != 0; ++i) {
+  }
+  // Submit this round's requests in one batch, and write each connection's responses together.
+  service_.flush();
+  pump_due();
+  service_.flush();
+  // A handshake costs as much as many requests, so each round runs only one.
+  if (!handshakes_.empty()) {
+    handshakes_.front()->continue_handshake();
+    handshakes_.pop_front();
+  }
+  if (!due_.empty() || !handshakes_.empty()) boost::asio::post(io_, [] {});
+  const auto busy = [](const connection_ptr& one) { return one->delays_stop(); };
+  if (when_idle_ && std::ranges::none_of(connections_, busy)) std::exchange(when_idle_, nullptr)();
+}
+
+void event_loop::pump_due() {
+  // A connection that wakes itself again waits for the next round, so that one fast reader does not
+  // delay the others.
+  pumping_.swap(due_);
+  for (const connection_ptr& one : pumping_) {
+    one->is_due_ = false;
+    if (one->is_open()) one->pump();
+  }
+  pumping_.clear();
+  for (const auto& one : protocols_)
+    one->end_round();
+}
+
+void event_loop::adopt(int descriptor, std::size_t protocol_number, bool overflow) {
+  arriving_.fetch_add(1, std::memory_order_relaxed);
+  boost::asio::post(io_, [=, this] {
+    arriving_.fetch_sub(1, std::memory_order_relaxed);
+    begin_round();
+    cut_round();
+    const connection_ptr one = protocol_at(protocol_number).connect(overflow);
+    one->place_ = connections_.size();
+    connections_.push_back(one);
+    one->start(descriptor);
+    if (service_.draining) drain_one(*one);
+    if (!ticking_) arm_tick();
+  });
+}
+
+void event_loop::forget(client_connection& closed) {
+  const std::size_t place = closed.place_;
+  CAIRN_CHECK(place < connections_.size() && connections_[place].get() == &closed,
+              "unknown connection {}", place);
+  connections_.back()->place_ = place;
+  connections_[place].swap(connections_.back());
+  connections_.pop_back();
+  usage_.connections.fetch_sub(1, std::memory_order_relaxed);
+}
+
+// Backwards, because the last connection takes the index of one that closes. A visit may also close
+// others, by evicting them.
+void event_loop::each_connection(void (*visit)(client_connection&)) {
+  for (std::size_t i = connections_.size(); i-- > 0;) {
+    if (i < connections_.size()) visit(*connections_[i]);
+  }
+}
+
+bool event_loop::hold_input(std::uint64_t& share, std::uint64_t bytes) {
+  const std::uint64_t before = std::exchange(share, bytes);
+  if (bytes == before) return true;
+  const std::uint64_t change = bytes - before;  // may wrap around
+  const auto held = usage_.held_bytes.fetch_add(change, std::memory_order_relaxed) + change;
+  return bytes < before || held <= config_.limits.max_held_bytes;
+}
+
+void event_loop::arm_tick() {
+  ticking_ = true;
+  ticker_.expires_after(tick_period(config_.limits));
+  ticker_.async_wait([this](const boost::system::error_code& ec) {
+    ticking_ = false;
+    if (ec) return;
+    service_.now = std::chrono::steady_clock::now();
+    each_connection([](client_connection& one) { one.check_deadlines(); });
+    for (const auto& one : protocols_)
+      one->tick();
+    if (!connections_.empty()) arm_tick();
+  });
+}
+
+void event_loop::drain_one(client_connection& one) {
+  if (one.is_open()) return one.drain();
+  if (one.phase_ == client_connection::phase::handshake) one.close();
+}
+
+void event_loop::drain(std::function<void()> idle) {
+  boost::asio::post(io_, [this, idle = std::move(idle)]() mutable {
+    begin_round();
+    service_.draining = true;
+    when_idle_ = std::move(idle);
+    each_connection(drain_one);
+  });
+}
+
+void event_loop::stop() {
+  stopped_.store(true, std::memory_order_release);
+  boost::asio::post(io_, [] {});
+}
+
+}  // namespace cairn::net

@@ -1,0 +1,75 @@
+#pragma once
+// Reads a stream, or the whole log, page by page. Between two pages it holds only its place, so a
+// reader that stalls costs no records in memory.
+
+#include "net/service/request.hpp"
+
+#include <algorithm>
+
+namespace cairn::net {
+
+/// Invariant: after the first page, every read names the stream's id. So a reader never continues
+/// in another stream of the same name; it fails with stream_deleted. Owner: the request's thread.
+/// It must not move while a page is pending.
+class follower {
+public:
+  /// `owner` outlives it. @pre `first` asks for records.
+  follower(request& owner, read_request first) : owner_(&owner), question_(std::move(first)) {
+    CAIRN_CHECK(question_.page() != nullptr, "only records can be followed");
+    if (const auto* offset = std::get_if<record_offset>(&question_.page()->start)) next_ = *offset;
+  }
+
+  /// Reads the page at next(), or the first one. The limits are hints, as in read_page. `done`
+  /// gets the outcome, and then calls advance() for the records that it has used.
+  template <class Done>
+  void ask(std::uint64_t max_records, std::uint64_t max_bytes, std::chrono::milliseconds wait,
+           Done done) {
+    read_page& page = *question_.page();
+    page.max_records = static_cast<std::uint32_t>(std::min(max_records, k_read_limit_max));
+    page.max_bytes = std::max<std::uint64_t>(max_bytes, 1);
+    page.wait = wait;
+    owner_->read(question_, [this, done](const outcome<read_reply>& got) {
+      if (const auto* reply = std::get_if<read_reply>(&got)) take(*reply);
+      done(got);
+    });
+  }
+
+  void advance(record_offset to) { question_.page()->start = next_ = to; }
+
+  /// The offset of the next record; in the whole log, its position.
+  [[nodiscard]] record_offset next() const { return next_; }
+  /// The end as of the latest page. Never below next().
+  [[nodiscard]] record_offset end() const { return std::max(end_, next_); }
+  /// 0: no page has come yet, the stream does not exist, or this is the whole log.
+  [[nodiscard]] std::uint64_t stream_id() const { return stream_id_; }
+  /// The offset of the pending or failed read, unless that starts at a time, a cursor or an end.
+  [[nodiscard]] std::optional<record_offset> asked_at() {
+    const auto* const offset = std::get_if<record_offset>(&question_.page()->start);
+    return offset == nullptr ? std::nullopt : std::optional(*offset);
+  }
+
+private:
+  void take(const read_reply& reply) {
+    question_.linearizable = false;
+    stream_id_ = reply.stream_id;
+    end_ = reply.bounds.next;
+    if (auto* const query = std::get_if<records_query>(&question_.what)) {
+      query->stream_id = reply.stream_id;
+      query->needs_record = query->waits_for_stream = false;
+      next_ = reply.start;
+    } else {
+      next_ = reply.frames.empty() ? reply.searched_to : reply.frames[0].position;
+    }
+    // Keep a start time in the future until a record reaches it.
+    if (!reply.frames.empty() || !std::holds_alternative<start_at_time>(question_.page()->start))
+      advance(next_);
+  }
+
+  request* owner_;
+  read_request question_;
+  record_offset next_;
+  record_offset end_;
+  std::uint64_t stream_id_ = 0;
+};
+
+}  // namespace cairn::net

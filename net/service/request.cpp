@@ -1,0 +1,99 @@
+#include "net/service/request.hpp"
+
+#include "net/http/trace_context.hpp"
+#include "net/trace/tracer.hpp"
+
+#include <cstring>
+
+namespace cairn::net {
+
+void client_service::renew(std::string_view stream, std::uint64_t stream_id,
+                           const stream_expiry& expiry) {
+  constexpr std::size_t k_remembered_max = 65'536;
+  if (!expiry.ttl_s) return;
+  if (renewed_.size() > k_remembered_max) renewed_.clear();
+  const auto [last, added] = renewed_.try_emplace(stream_id);
+  if (!added && now - last->second < std::chrono::milliseconds(expiry.grace_ms() / 2)) return;
+  last->second = now;
+  proto::command c{.stream = stream, .what = proto::op::renew{}};
+  port_->write({&c, 1}, now + limits.read_deadline,
+               [this, stream_id](const outcome<append_receipt>& got) {
+                 if (std::holds_alternative<failure>(got)) renewed_.erase(stream_id);
+               });
+}
+
+void request::submit(std::span<proto::command> parts, completion<append_receipt> done) {
+  append_tracer* const tracer = service_->config.tracer;
+  if (tracer != nullptr && parts[0].is<proto::op::append>())
+    span_ = tracer->watch({door_, stream, parent_, started}, done);
+  // Otherwise one subject could fence another's producer, or test guesses of its records.
+  if (auto& identity = parts[0].identity; identity && !who.subject().empty()) {
+    hash128& hash = identity->hash;
+    std::memcpy(hash.data(), who.private_hash(as_text(hash)).data(), hash.size());
+  }
+  // The node knows the outcome best. The request times out only if the node does not answer.
+  const steady_time due = write_deadline();
+  await(service_->port_->write(parts, due, std::move(done)), due + service_->limits.backend_grace,
+        true);
+}
+
+void request::submit(cluster_change change, completion<cluster_changed> done) {
+  const steady_time due = change.deadline = write_deadline();
+  await(service_->port_->change_cluster(std::move(change), std::move(done)),
+        due + service_->limits.backend_grace, true);
+}
+
+void request::submit(read_request question, completion<read_reply> done) {
+  steady_time until = service_->now + service_->limits.read_deadline;
+  if (const read_page* const page = question.page()) until += page->wait;
+  await(service_->port_->read(std::move(question), std::move(done)), until);
+}
+
+void request::await(request_id id, steady_time until, bool writes) {
+  CAIRN_CHECK(pending_ == 0, "a request has two pending calls: {} and {}", pending_, id);
+  pending_ = id;
+  pending_writes_ = writes;
+  deadline = until;
+}
+
+void request::settle(failure* failed) {
+  pending_ = 0;
+  deadline = steady_time::max();
+  if (failed != nullptr) failed->stream = stream;
+  on_answer();
+}
+
+void request::cancel() {
+  deadline = steady_time::max();
+  if (pending_ == 0) return;
+  service_->port_->cancel(std::exchange(pending_, 0));
+  if (pending_writes_) outcome = write_outcome::unknown;
+}
+
+failure request::about(failure what) const {
+  what.stream = stream;
+  return what;
+}
+
+failure request::overdue() const {
+  if (outcome == write_outcome::not_a_write)
+    return {errc::unavailable, "the node did not answer in time"};
+  return {errc::outcome_unknown, "the request timed out; it may have succeeded"};
+}
+
+std::optional<failure> request::excluded() const {
+  const auto why = service_->config.excluded->get();
+  if (why->empty()) return std::nullopt;
+  return failure{errc::unavailable, *why};
+}
+
+// Twice the timeout: a question to all members first asks who they are.
+steady_time request::fallback_after(std::chrono::milliseconds timeout) const {
+  return service_->now + 2 * timeout + service_->limits.backend_grace;
+}
+
+void request::take_traceparent(std::string_view value) {
+  if (is_traceparent(value)) parent_ = value;
+}
+
+}  // namespace cairn::net

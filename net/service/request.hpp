@@ -1,0 +1,160 @@
+#pragma once
+// A client's request, without its protocol: who asks, about which stream, until when, and the call
+// to the node that it waits for. Protocols reach the node only through this.
+
+#include "net/auth/gatekeeper.hpp"
+#include "net/backend.hpp"
+#include "net/limits.hpp"
+#include "proto/cairn/v1/inspect.pb.h"
+#include "storage/base/latest.hpp"
+
+#include <type_traits>
+#include <unordered_map>
+
+namespace cairn::net {
+
+class append_tracer;
+
+struct service_config {
+  gateway_limits limits;
+  std::shared_ptr<const gatekeeper> keeper;  ///< null: no authentication
+  append_tracer* tracer = nullptr;           ///< null: no traces. Outlives the service
+  /// Why the node receives no more records, such as its removal; usually empty. Not null.
+  std::shared_ptr<const latest<std::string>> excluded = std::make_shared<latest<std::string>>();
+};
+
+/// What the requests of one thread share, whatever their protocol. Owner: that thread.
+class client_service {
+public:
+  /// `settings` and `the_node` outlive it. `wake`: see backend::open_port().
+  client_service(const service_config& settings, backend& the_node, std::function<void()> wake)
+      : config(settings), node(the_node), port_(the_node.open_port(std::move(wake))) {}
+
+  /// See backend_port.
+  void flush() { port_->flush(); }
+  void poll() { port_->poll(); }
+
+  /// Starts the TTL of a stream again, unless this thread has just done so. Nobody waits for it.
+  void renew(std::string_view stream, std::uint64_t stream_id, const stream_expiry& expiry);
+
+  const service_config& config;
+  const gateway_limits& limits = config.limits;
+  const backend& node;
+  steady_time now{};      ///< the start of this round of the event loop
+  bool draining = false;  ///< the node is stopping
+
+private:
+  friend class request;
+  friend class inquiry;
+  std::unique_ptr<backend_port> port_;
+  std::unordered_map<std::uint64_t, steady_time> renewed_;  // by stream id
+};
+
+/// A protocol derives from this. Owner: the thread of its service.
+///
+/// At most one call to the node is pending. Its `done` runs later, on the same thread. It takes
+/// either the outcome, or only the value, and then a failure goes to fail(). After cancel() it
+/// never runs, so it may refer to the request. The owner cancels a request before it destroys it.
+class request {
+public:
+  caller who;
+  std::string stream;  ///< empty: the request is not about one stream
+  /// What to report if it fails now. A protocol starts a write with `rejected`.
+  write_outcome outcome = write_outcome::not_a_write;
+  steady_time started{};
+  steady_time deadline = steady_time::max();  ///< then the protocol gives up; see overdue()
+  bool waits = false;  ///< may wait for ever: ends when the client leaves or the node stops
+
+  [[nodiscard]] client_service& service() const { return *service_; }
+
+  /// See backend_port. Makes the identity private to `who`, and traces sampled appends.
+  template <class Done>
+  void write(std::span<proto::command> parts, Done done) {
+    submit(parts, settling<append_receipt>(std::move(done)));
+  }
+  template <class Done>
+  void change_cluster(cluster_change change, Done done) {
+    submit(std::move(change), settling<cluster_changed>(std::move(done)));
+  }
+  template <class Done>
+  void read(read_request question, Done done) {
+    submit(std::move(question), settling<read_reply>(std::move(done)));
+  }
+  template <class Done>
+  void describe_log(Done done) {
+    await(service_->port_->describe_log(settling<log_description>(std::move(done))),
+          service_->now + service_->limits.read_deadline);
+  }
+  template <class Done>
+  void inspect(v1::InspectRequest question, std::chrono::milliseconds timeout, Done done) {
+    await(service_->port_->inspect(std::move(question), timeout,
+                                   settling<inspect_answer>(std::move(done))),
+          fallback_after(timeout));
+  }
+
+  [[nodiscard]] bool pending() const { return pending_ != 0; }
+  /// Forgets the pending call and the deadline. A write still runs, so `outcome` becomes unknown.
+  void cancel();
+  /// Cancels the pending call, and tells the client.
+  virtual void fail(const failure& what) = 0;
+
+  /// `what`, naming the request's stream.
+  [[nodiscard]] failure about(failure what) const;
+  /// The failure of a request whose deadline has passed.
+  [[nodiscard]] failure overdue() const;
+  /// Set if this node gets no more records, so that a waiting reader must move to another one.
+  [[nodiscard]] std::optional<failure> excluded() const;
+  /// The deadline for a question that the node ends by itself after `timeout`.
+  [[nodiscard]] steady_time fallback_after(std::chrono::milliseconds timeout) const;
+
+  /// Remembers a valid traceparent. The standard requires ignoring invalid ones.
+  void take_traceparent(std::string_view value);
+  /// That of our own span if has_span(), else the client's. May be empty.
+  [[nodiscard]] const std::string& traceparent() const { return has_span() ? span_ : parent_; }
+  [[nodiscard]] bool has_span() const { return !span_.empty(); }
+
+  virtual ~request() = default;
+  request(const request&) = delete;
+  request& operator=(const request&) = delete;
+
+protected:
+  /// `door`: the name of the protocol in traces, a literal.
+  request(client_service& home, const char* door) : service_(&home), door_(door) {}
+  request(request&&) = default;
+  request& operator=(request&&) = default;
+
+  /// Until when the node may try a write that starts now.
+  [[nodiscard]] virtual steady_time write_deadline() const = 0;
+  /// The node has answered; `done` runs next.
+  virtual void on_answer() {}
+
+private:
+  template <class T, class Done>
+  completion<T> settling(Done done) {
+    return [this, done = std::move(done)](net::outcome<T> got) mutable {
+      auto* const failed = std::get_if<failure>(&got);
+      settle(failed);
+      if constexpr (std::is_invocable_v<Done&, net::outcome<T>>) {
+        done(std::move(got));
+      } else if (failed != nullptr) {
+        fail(*failed);
+      } else {
+        done(std::get<T>(got));
+      }
+    };
+  }
+  void submit(std::span<proto::command> parts, completion<append_receipt> done);
+  void submit(cluster_change change, completion<cluster_changed> done);
+  void submit(read_request question, completion<read_reply> done);
+  void await(request_id id, steady_time until, bool writes = false);
+  void settle(failure* failed);
+
+  client_service* service_;
+  const char* door_;
+  request_id pending_ = 0;
+  bool pending_writes_ = false;
+  std::string parent_;
+  std::string span_;
+};
+
+}  // namespace cairn::net
