@@ -35,7 +35,7 @@ cairn_executable(bare_server
 # The load generator of bench/compare/run.py.
 cairn_library(bench_wires
   SRCS compare/http_wire.cpp compare/nats_wire.cpp
-  DEPS cairn::base cairn::net_http)
+  DEPS cairn::base cairn::net_client)
 cairn_test(bench_wire_tests
   SRCS compare/wire_test.cpp
   DEPS cairn::bench_wires LABELS bench)

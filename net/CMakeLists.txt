@@ -28,26 +28,28 @@ add_custom_command(
   DEPENDS openapi.json embed_openapi.cmake
   VERBATIM)
 
-# No sockets, so that tests and fuzzers can use it without an event loop.
-cairn_library(net_http
-  SRCS http/accept.cpp http/base64.cpp http/field_line.cpp
-    http/json_out.cpp http/problem.cpp http/query.cpp http/request.cpp http/request_fields.cpp
-    http/request_parser.cpp
-    http/response_reader.cpp http/rfc3339.cpp http/router.cpp http/status.cpp http/target.cpp
-    http/trace_context.cpp http/web_access.cpp
+cairn_library(net_text
+  SRCS text/base64.cpp text/json_out.cpp text/rfc3339.cpp text/scan.cpp text/trace_context.cpp
   DEPS cairn::base fmt::fmt simdjson::simdjson)
 
+# No sockets, so that tests and fuzzers can use it without an event loop.
+cairn_library(net_http
+  SRCS http/accept.cpp http/problem.cpp http/query.cpp http/request.cpp http/request_fields.cpp
+    http/request_parser.cpp http/router.cpp http/status.cpp http/target.cpp http/web_access.cpp
+  DEPS cairn::base cairn::net_text fmt::fmt)
+
+# The service, the loop and the HTTP server read the same large headers, so they are one unit.
 cairn_library(net
   SRCS service/names.cpp service/request.cpp service/writes.cpp
     loop/client_connection.cpp loop/event_loop.cpp loop/gateway.cpp loop/listener.cpp
-    server/dispatch.cpp server/exchange.cpp server/http_metrics.cpp server/request_log.cpp
-    server/session.cpp server/session_read.cpp server/session_write.cpp server/worker.cpp
-    durable/fields.cpp durable/fork.cpp durable/reader.cpp durable/writer.cpp
-    handlers/append.cpp handlers/backup.cpp handlers/change.cpp handlers/describe.cpp
-    handlers/append_identity.cpp handlers/events.cpp handlers/explain.cpp handlers/health.cpp
-    handlers/inspect.cpp handlers/inspect_json.cpp handlers/log_levels.cpp
-    handlers/node_event_stream.cpp handlers/read.cpp handlers/record_response.cpp
-    handlers/recorder.cpp handlers/routes.cpp handlers/streams.cpp handlers/ui.cpp ${openapi_source}
+    http/dispatch.cpp http/exchange.cpp http/http_metrics.cpp http/request_log.cpp
+    http/session.cpp http/session_read.cpp http/session_write.cpp http/worker.cpp
+    http/durable/fields.cpp http/durable/fork.cpp http/durable/reader.cpp http/durable/writer.cpp
+    http/api/append.cpp http/api/append_identity.cpp http/api/backup.cpp http/api/change.cpp
+    http/api/describe.cpp http/api/events.cpp http/api/explain.cpp http/api/health.cpp
+    http/api/inspect.cpp http/api/inspect_json.cpp http/api/log_levels.cpp
+    http/api/node_event_stream.cpp http/api/read.cpp http/api/record_response.cpp
+    http/api/recorder.cpp http/api/routes.cpp http/api/streams.cpp http/api/ui.cpp ${openapi_source}
   DEPS cairn::base cairn::proto cairn::net_auth cairn::net_records cairn::net_http cairn::asio fmt::fmt
     cairn::net_explain cairn::net_trace cairn::net_ui prometheus-cpp::core Threads::Threads
   PCH <boost/asio/io_context.hpp> <boost/asio/ip/tcp.hpp> <boost/asio/post.hpp>

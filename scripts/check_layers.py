@@ -39,13 +39,20 @@ ROOMS = [
     "actors/raft/", "actors/swim/", "actors/recorder/", "actors/wire/", "actors/state/", "actors/streams/",
     "actors/replica/", "actors/reads/",
     "actors/peer/", "actors/", "actors/events/", "actors/log/", "actors/cluster/", "actors/inspect/", "actors/node/",
-    "net/", "net/http/", "net/records/", "net/tls/", "net/auth/",
+    "net/", "net/text/", "net/records/", "net/tls/", "net/auth/",
     "net/peer/", "net/client/", "net/trace/", "net/explain/", "net/ui/",
-    "net/rules/", "net/server/", "net/durable/", "net/handlers/", "net/grpc/",
+    "net/service/", "net/loop/", "net/http/", "net/http/durable/", "net/http/api/", "net/grpc/",
     "apps/backup/",
     "apps/logging/", "apps/config/", "apps/metrics/", "apps/peer/", "apps/node/", "apps/gateway/", "apps/cairnd/",
     "apps/sim/", "apps/cairn/", "apps/console/", "apps/doctor/",
 ]
+
+# The node's interface and net/auth return the service's error type, so it stands with the files in net/.
+ROOM_OF_FILE = {"net/service/failure.hpp": "net/"}
+# Protocols do not know each other, and reach the node only through the service.
+PROTOCOLS = ["net/http/", "net/grpc/"]
+PORT_USERS = ["net/backend.hpp", "net/service/", "net/trace/"]
+PORT = re.compile(r"\b(backend_port|open_port)\b")
 
 # Third-party libraries, by the prefix of the include path.
 LIBRARIES = {
@@ -114,8 +121,8 @@ def layer_of(path):
 
 def room_of(path):
     """Index of the file's folder in ROOMS. The longest match wins; net/ matches only files directly in it."""
-    folder = path.rsplit("/", 1)[0] + "/"
-    rooms = [i for i, room in enumerate(ROOMS) if folder == room or (room != "net/" and path.startswith(room))]
+    folder = ROOM_OF_FILE.get(path, path.rsplit("/", 1)[0] + "/")
+    rooms = [i for i, room in enumerate(ROOMS) if folder == room or (room != "net/" and folder.startswith(room))]
     return max(rooms, key=lambda i: len(ROOMS[i]), default=None)
 
 
@@ -152,6 +159,8 @@ def check_include(root, path, layer, quote, header):
         allowed = OURS[layer]
         if not same and target not in allowed and not any(header.startswith(a) for a in allowed):
             return f"{layer} must not include {target}"
+        if layer == "net/" and any(header.startswith(p) and not path.startswith(p) for p in PROTOCOLS):
+            return "only a protocol itself may include its headers"
         here, there = room_of(path), room_of(header)
         if here is not None and there is not None and there > here:
             return f"{ROOMS[here]} comes before {ROOMS[there]}"
@@ -160,6 +169,8 @@ def check_include(root, path, layer, quote, header):
         if layer in PURE and header in PURE_HEADERS:
             return f"{layer} is pure: no clock, thread, file or lock"
         return None
+    if header.startswith("boost/beast") and layer == "net/" and not path.startswith(("net/http/", "net/client/")):
+        return "only net/http and net/client know HTTP"
     library = library_of(header)
     if library is None:
         if quote == '"':
@@ -189,6 +200,8 @@ def check(root):
                         problems.append(f"{path}:{number}: {found.group(2)}: {reason}")
                 elif layer in PURE and PURE_CALLS.search(line.split("//")[0]):
                     problems.append(f"{path}:{number}: {layer} is pure: {line.strip()}")
+                elif layer == "net/" and not path.startswith(tuple(PORT_USERS)) and PORT.search(line.split("//")[0]):
+                    problems.append(f"{path}:{number}: call the node through net/service: {line.strip()}")
     return problems
 
 
@@ -210,6 +223,15 @@ SELF_TEST = [
     ("actors/raft/bad_clock.cpp", "auto t = std::chrono::steady_clock::now();\n", "is pure"),
     ("net/backend.hpp", '#include "storage/base/ids.hpp"\n', None),
     ("net/session.cpp", '#include "net/backend.hpp"\n#include <boost/asio.hpp>\n', None),
+    ("net/service/failure.hpp", "#include <string>\n", None),
+    ("net/service/request.hpp", '#include "net/service/failure.hpp"\nbackend_port* port;\n', None),
+    ("net/auth/keeper.hpp", '#include "net/service/failure.hpp"\n', None),
+    ("net/auth/bad_service.hpp", '#include "net/service/request.hpp"\n', "comes before"),
+    ("net/http/problem.hpp", '#include "net/service/request.hpp"\n#include <boost/beast/http.hpp>\n', None),
+    ("net/loop/bad_http.cpp", '#include "net/http/problem.hpp"\n', "only a protocol itself"),
+    ("net/grpc/bad_http.cpp", '#include "net/http/problem.hpp"\n', "only a protocol itself"),
+    ("net/service/bad_beast.cpp", "#include <boost/beast/http.hpp>\n", "know HTTP"),
+    ("net/grpc/bad_port.cpp", "auto port = node.open_port(wake);\n", "through net/service"),
     ("net/bad_storage.cpp", '#include "storage/files/env.hpp"\n', "net/ must not include storage/"),
     ("net/bad_actor.cpp", '#include "actors/log/log_actor.hpp"\n', "net/ must not include actors/"),
     ("net/bad_caf.cpp", "#include <caf/fwd.hpp>\n", "net/ must not use caf"),

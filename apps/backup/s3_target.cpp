@@ -1,8 +1,8 @@
 // S3-compatible storage, with path-style addresses and Signature Version 4.
 #include "apps/backup/target.hpp"
 #include "net/client/http_client.hpp"
-#include "net/http/query.hpp"
-#include "net/http/rfc3339.hpp"
+#include "net/text/rfc3339.hpp"
+#include "net/text/scan.hpp"
 #include "storage/base/text.hpp"
 
 #include <fmt/chrono.h>

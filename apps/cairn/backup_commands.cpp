@@ -4,7 +4,7 @@
 #include "apps/cairn/numbers.hpp"
 #include "apps/cairn/progress_bar.hpp"
 #include "net/client/cluster_link.hpp"
-#include "net/http/rfc3339.hpp"
+#include "net/text/rfc3339.hpp"
 #include "storage/base/amount.hpp"
 #include "storage/base/text.hpp"
 

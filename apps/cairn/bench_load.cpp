@@ -1,6 +1,6 @@
 #include "apps/cairn/bench_load.hpp"
 
-#include "net/http/response_reader.hpp"
+#include "net/client/response_reader.hpp"
 #include "storage/base/units.hpp"
 
 #include <algorithm>

@@ -4,7 +4,7 @@
 #include "apps/cairn/numbers.hpp"
 #include "apps/cairn/progress_bar.hpp"
 #include "apps/cairn/record_printer.hpp"
-#include "net/http/query.hpp"
+#include "net/text/scan.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>

@@ -1,6 +1,6 @@
 #include "apps/cairn/screen.hpp"
 
-#include "net/http/query.hpp"
+#include "net/text/scan.hpp"
 #include "storage/base/check.hpp"
 #include "storage/base/utf8.hpp"
 

@@ -3,7 +3,7 @@
 #include "apps/cairn/numbers.hpp"
 #include "net/auth/policy.hpp"
 #include "net/auth/token.hpp"
-#include "net/http/router.hpp"
+#include "net/text/scan.hpp"
 #include "net/tls/certificate.hpp"
 #include "net/tls/watched_files.hpp"
 #include "storage/base/amount.hpp"

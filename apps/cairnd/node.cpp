@@ -22,8 +22,8 @@
 #include "apps/node/node_actors.hpp"
 #include "apps/node/recorder_dumps.hpp"
 #include "apps/peer/peer_hub.hpp"
-#include "net/handlers/routes.hpp"
-#include "net/server/http_protocol.hpp"
+#include "net/http/api/routes.hpp"
+#include "net/http/http_protocol.hpp"
 #include "storage/base/log_line.hpp"
 #include "storage/files/posix_env.hpp"
 

@@ -2,7 +2,7 @@
 
 #include "apps/cairn/suggestion.hpp"
 #include "apps/console/to_json.hpp"
-#include "net/http/query.hpp"
+#include "net/text/scan.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>

@@ -3,7 +3,7 @@
 #include "apps/cairn/json_fields.hpp"
 #include "apps/doctor/doctor.hpp"
 #include "net/explain/human.hpp"
-#include "net/http/rfc3339.hpp"
+#include "net/text/rfc3339.hpp"
 #include "proto/cluster_version.hpp"
 
 #include <algorithm>

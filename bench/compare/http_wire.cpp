@@ -1,7 +1,7 @@
 // HTTP/1.1 with keep-alive, one request at a time: Cairn's API and etcd's JSON gateway.
 
 #include "bench/compare/wire.hpp"
-#include "net/http/response_reader.hpp"
+#include "net/client/response_reader.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>

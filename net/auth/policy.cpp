@@ -1,7 +1,6 @@
 #include "net/auth/policy.hpp"
 
-#include "net/http/field_line.hpp"
-#include "net/http/router.hpp"
+#include "net/text/scan.hpp"
 #include "storage/base/text.hpp"
 
 #include <algorithm>

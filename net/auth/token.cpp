@@ -1,8 +1,8 @@
 #include "net/auth/token.hpp"
 
 #include "net/auth/policy.hpp"
-#include "net/http/base64.hpp"
-#include "net/http/json_out.hpp"
+#include "net/text/base64.hpp"
+#include "net/text/json_out.hpp"
 #include "net/tls/openssl.hpp"
 
 #include <algorithm>

@@ -1,7 +1,7 @@
 cairn_library(net_client
   SRCS answers.cpp client_socket.cpp cluster_link.cpp http_client.cpp log_client.cpp producer.cpp
-    record_json.cpp server_address.cpp
-  DEPS cairn::base cairn::net_http fmt::fmt cairn::json OpenSSL::SSL simdjson::simdjson
+    record_json.cpp response_reader.cpp server_address.cpp
+  DEPS cairn::base cairn::net_text fmt::fmt cairn::json OpenSSL::SSL simdjson::simdjson
     Threads::Threads)
 
 # The installed client (docs/client.md): the same objects as a shared library. Its users do not link

@@ -1,7 +1,7 @@
 #include "net/client/http_client.hpp"
 
-#include "net/http/query.hpp"
-#include "net/http/response_reader.hpp"
+#include "net/client/response_reader.hpp"
+#include "net/text/scan.hpp"
 #include "storage/base/units.hpp"
 
 #include <algorithm>

@@ -1,6 +1,6 @@
 #include "net/client/record_json.hpp"
 
-#include "net/http/base64.hpp"
+#include "net/text/base64.hpp"
 
 #include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>

@@ -1,6 +1,6 @@
 #include "net/client/server_address.hpp"
 
-#include "net/http/query.hpp"
+#include "net/text/scan.hpp"
 
 #include <fmt/format.h>
 

@@ -1,7 +1,7 @@
 #include "net/grpc/wire.hpp"
 
-#include "net/http/base64.hpp"
-#include "net/http/query.hpp"
+#include "net/text/base64.hpp"
+#include "net/text/scan.hpp"
 #include "storage/base/text.hpp"
 
 #include <array>

@@ -1,7 +1,7 @@
 #include "net/http/accept.hpp"
 
-#include "net/http/field_line.hpp"
 #include "net/http/request.hpp"
+#include "net/text/scan.hpp"
 #include "storage/base/text.hpp"
 
 #include <algorithm>

@@ -1,7 +1,7 @@
 #include "net/http/problem.hpp"
 
-#include "net/http/json_out.hpp"
 #include "net/http/status.hpp"
+#include "net/text/json_out.hpp"
 
 #include <fmt/format.h>
 

@@ -1,21 +1,12 @@
 #include "net/http/query.hpp"
 
-#include "net/http/field_line.hpp"
 #include "net/http/target.hpp"
+#include "net/text/scan.hpp"
 
 #include <algorithm>
-#include <charconv>
 #include <fmt/format.h>
 
 namespace cairn::net {
-
-std::optional<std::uint64_t> parse_exact_u64(std::string_view text, int base) {
-  std::uint64_t value = 0;
-  const char* const end = text.data() + text.size();
-  const auto [stopped, failed] = std::from_chars(text.data(), end, value, base);
-  if (failed != std::errc{} || stopped != end || text.empty()) return std::nullopt;
-  return value;
-}
 
 std::optional<problem> query_reader::parse(std::string_view query) {
   count_ = 0;

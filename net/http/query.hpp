@@ -2,6 +2,7 @@
 // Parses the query of a request. Unknown and duplicate parameters are errors.
 
 #include "net/http/problem.hpp"
+#include "net/text/scan.hpp"
 
 #include <array>
 #include <cstdint>
@@ -10,9 +11,6 @@
 #include <string_view>
 
 namespace cairn::net {
-
-/// Parses an unsigned 64-bit integer: digits only, without sign, fraction or exponent.
-[[nodiscard]] std::optional<std::uint64_t> parse_exact_u64(std::string_view text, int base = 10);
 
 /// Parameters by name. Handlers take the ones they know; refuse_unknown() rejects the rest.
 class query_reader {

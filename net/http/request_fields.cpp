@@ -1,7 +1,7 @@
 #include "net/http/request_fields.hpp"
 
-#include "net/http/field_line.hpp"
 #include "net/http/query.hpp"
+#include "net/text/scan.hpp"
 #include "storage/base/text.hpp"
 
 #include <algorithm>

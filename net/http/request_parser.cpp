@@ -1,7 +1,7 @@
 #include "net/http/request_parser.hpp"
 
-#include "net/http/field_line.hpp"
 #include "net/http/request_fields.hpp"
+#include "net/text/scan.hpp"
 #include "storage/base/check.hpp"
 
 #include <algorithm>

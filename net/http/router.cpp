@@ -33,21 +33,4 @@ std::optional<path_match> match_path(std::string_view pattern, const request_tar
   return match;
 }
 
-bool is_stream_name(std::string_view name) {
-  if (name.empty() || name.size() > k_stream_name_bytes_max || name[0] == '_') return false;
-  constexpr std::string_view k_others = "._-/:@+=";
-  const bool all_known = std::all_of(name.begin(), name.end(), [&](char c) {
-    return (c >= '0' && c <= '9') || (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') ||
-           k_others.find(c) != std::string_view::npos;
-  });
-  if (!all_known) return false;
-  for (std::size_t begin = 0; begin <= name.size();) {
-    const std::size_t end = std::min(name.find('/', begin), name.size());
-    const std::string_view part = name.substr(begin, end - begin);
-    if (part.empty() || part == "." || part == "..") return false;
-    begin = end + 1;
-  }
-  return true;
-}
-
 }  // namespace cairn::net

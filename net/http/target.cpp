@@ -1,13 +1,12 @@
 #include "net/http/target.hpp"
 
-#include "net/http/field_line.hpp"
 #include "net/http/request.hpp"
+#include "net/text/scan.hpp"
 #include "storage/base/text.hpp"
 
 #include <algorithm>
 #include <cstdint>
 #include <fmt/format.h>
-#include <simdjson.h>
 
 namespace cairn::net {
 
@@ -52,26 +51,6 @@ std::optional<std::string_view> origin_form(std::string_view target) {
 }
 
 }  // namespace
-
-bool percent_decode(std::string_view text, std::string& out) {
-  for (std::size_t i = 0; i < text.size(); ++i) {
-    if (text[i] != '%') {
-      out += text[i];
-      continue;
-    }
-    if (i + 2 >= text.size()) return false;
-    const int high = hex_digit(text[i + 1]);
-    const int low = hex_digit(text[i + 2]);
-    if (high < 0 || low < 0) return false;
-    out += static_cast<char>(high * 16 + low);
-    i += 2;
-  }
-  return true;
-}
-
-bool is_utf8(std::string_view text) {
-  return simdjson::validate_utf8(text.data(), text.size());
-}
 
 std::optional<problem> parse_target(std::string_view target, request_target& out) {
   out.segment_count = 0;

@@ -2,6 +2,7 @@
 // Splits the path of a request target into decoded segments.
 
 #include "net/http/problem.hpp"
+#include "net/text/scan.hpp"
 
 #include <array>
 #include <cstddef>
@@ -33,11 +34,5 @@ struct request_target {
 /// software could interpret as another path: empty and dot segments, escaped control characters,
 /// malformed escapes, invalid UTF-8. An escaped slash is part of its segment, as in stream names.
 [[nodiscard]] std::optional<problem> parse_target(std::string_view target, request_target& out);
-
-/// Decodes percent-escapes and appends to `out`. False: malformed escape.
-[[nodiscard]] bool percent_decode(std::string_view text, std::string& out);
-
-/// True if `text` is valid UTF-8.
-[[nodiscard]] bool is_utf8(std::string_view text);
 
 }  // namespace cairn::net

@@ -1,4 +1,4 @@
 cairn_library(net_records
   SRCS append_body.cpp content_type.cpp durable_body.cpp json_text.cpp proglog_json.cpp
     record_batch_body.cpp record_cache.cpp record_format.cpp stream_bodies.cpp
-  DEPS cairn::base cairn::net_http cairn::proto fmt::fmt simdjson::simdjson cairn::json)
+  DEPS cairn::base cairn::net_text cairn::proto fmt::fmt simdjson::simdjson cairn::json)

@@ -1,9 +1,8 @@
 #include "net/records/append_body.hpp"
 
-#include "net/http/field_line.hpp"
-#include "net/http/target.hpp"
 #include "net/records/json_text.hpp"
 #include "net/records/record_limits.hpp"
+#include "net/text/scan.hpp"
 #include "storage/base/text.hpp"
 
 #include <algorithm>

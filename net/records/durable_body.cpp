@@ -1,8 +1,8 @@
 #include "net/records/durable_body.hpp"
 
-#include "net/http/base64.hpp"
 #include "net/records/json_text.hpp"
 #include "net/records/record_limits.hpp"
+#include "net/text/base64.hpp"
 #include "storage/base/text.hpp"
 
 namespace cairn::net {

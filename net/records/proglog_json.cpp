@@ -1,7 +1,7 @@
 #include "net/records/proglog_json.hpp"
 
-#include "net/http/base64.hpp"
 #include "net/records/field_error.hpp"
+#include "net/text/base64.hpp"
 #include "proto/record_codec.hpp"
 
 #include <fmt/format.h>

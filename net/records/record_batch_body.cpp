@@ -1,10 +1,10 @@
 // Parses application/vnd.cairn.records+json, and the body of POST /v1/append. simdjson's on-demand
 // parser reads the structure around the values. Each value is then checked as a separate JSON text,
 // which keeps its bytes unchanged and limits memory to max_record_bytes.
-#include "net/http/base64.hpp"
 #include "net/records/field_error.hpp"
 #include "net/records/json_text.hpp"
 #include "net/records/record_limits.hpp"
+#include "net/text/base64.hpp"
 
 #include <algorithm>
 #include <optional>

@@ -1,7 +1,7 @@
 #include "net/records/record_format.hpp"
 
-#include "net/http/base64.hpp"
-#include "net/http/target.hpp"
+#include "net/text/base64.hpp"
+#include "net/text/scan.hpp"
 #include "storage/base/text.hpp"
 
 #include <algorithm>

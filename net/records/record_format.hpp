@@ -1,7 +1,7 @@
 #pragma once
 // Formats stored records for the read API.
 
-#include "net/http/json_out.hpp"
+#include "net/text/json_out.hpp"
 #include "proto/record_codec.hpp"
 #include "storage/base/ids.hpp"
 

@@ -1,6 +1,6 @@
 #include "net/service/names.hpp"
 
-#include "net/http/router.hpp"
+#include "net/text/scan.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>

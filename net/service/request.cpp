@@ -1,6 +1,6 @@
 #include "net/service/request.hpp"
 
-#include "net/http/trace_context.hpp"
+#include "net/text/trace_context.hpp"
 #include "net/trace/tracer.hpp"
 
 #include <cstring>

@@ -1,6 +1,6 @@
 #include "net/trace/spans.hpp"
 
-#include "net/http/json_out.hpp"
+#include "net/text/json_out.hpp"
 #include "proto/cairn/v1/inspect.pb.h"
 #include "proto/trace_words.hpp"
 

@@ -1,6 +1,6 @@
 #include "net/trace/tracer.hpp"
 
-#include "net/http/trace_context.hpp"
+#include "net/text/trace_context.hpp"
 #include "net/trace/exporter.hpp"
 #include "proto/cairn/v1/inspect.pb.h"
 #include "storage/base/log_line.hpp"

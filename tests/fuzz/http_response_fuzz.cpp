@@ -1,6 +1,6 @@
 // What a node, or something that is not one, answers to a client. Cutting the bytes anywhere must
 // not change the result.
-#include "net/http/response_reader.hpp"
+#include "net/client/response_reader.hpp"
 #include "storage/base/check.hpp"
 
 #include <algorithm>

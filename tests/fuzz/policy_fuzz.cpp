@@ -1,7 +1,7 @@
 // A prefix, the rest of a name, and a policy, one after the other in lines. What holds for a prefix
 // holds for each name that begins with it.
 #include "net/auth/policy.hpp"
-#include "net/http/router.hpp"
+#include "net/text/scan.hpp"
 
 #include <cstdint>
 

@@ -1,5 +1,5 @@
 // The child of a traceparent that we accept is valid and in the same trace.
-#include "net/http/trace_context.hpp"
+#include "net/text/trace_context.hpp"
 #include "storage/base/check.hpp"
 
 #include <cstdint>

@@ -1,5 +1,5 @@
 // GET /v1/events: the fake node answers page by page.
-#include "net/handlers/node_event_stream.hpp"
+#include "net/http/api/node_event_stream.hpp"
 #include "tests/unit/net/gateway_fixture.hpp"
 
 #include <atomic>

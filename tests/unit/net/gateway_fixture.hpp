@@ -1,8 +1,8 @@
 #pragma once
 // A gateway on a port of its own over a fake node.
 
-#include "net/handlers/routes.hpp"
-#include "net/server/http_protocol.hpp"
+#include "net/http/api/routes.hpp"
+#include "net/http/http_protocol.hpp"
 #include "tests/support/fake_backend.hpp"
 #include "tests/support/raw_http.hpp"
 

@@ -1,6 +1,6 @@
 // The network may split a message anywhere. The result must not depend on where.
+#include "net/client/response_reader.hpp"
 #include "net/http/request_parser.hpp"
-#include "net/http/response_reader.hpp"
 #include "tests/support/parsed_request.hpp"
 
 #include <doctest/doctest.h>

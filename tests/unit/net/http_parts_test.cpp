@@ -1,12 +1,12 @@
 // The parts of net/http that need no socket.
 #include "net/http/accept.hpp"
-#include "net/http/json_out.hpp"
 #include "net/http/problem.hpp"
 #include "net/http/query.hpp"
-#include "net/http/rfc3339.hpp"
 #include "net/http/router.hpp"
 #include "net/http/status.hpp"
-#include "net/http/trace_context.hpp"
+#include "net/text/json_out.hpp"
+#include "net/text/rfc3339.hpp"
+#include "net/text/trace_context.hpp"
 #include "tests/support/mentions.hpp"
 
 #include <array>

@@ -1,5 +1,5 @@
 // openapi.json and the router say the same.
-#include "net/handlers/routes.hpp"
+#include "net/http/api/routes.hpp"
 #include "net/http/router.hpp"
 #include "tests/unit/net/gateway_fixture.hpp"
 

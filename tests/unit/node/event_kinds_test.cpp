@@ -1,7 +1,7 @@
 // The gateway's ?kind= and the console's --kind accept the kinds that the actors report.
 #include "actors/events/node_events.hpp"
 #include "apps/console/event_commands.hpp"
-#include "net/handlers/node_event_stream.hpp"
+#include "net/http/api/node_event_stream.hpp"
 
 #include <doctest/doctest.h>
 

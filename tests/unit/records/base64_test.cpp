@@ -1,4 +1,4 @@
-#include "net/http/base64.hpp"
+#include "net/text/base64.hpp"
 
 #include <array>
 #include <doctest/doctest.h>

@@ -1,0 +1,227 @@
+// Appending: POST /v1/streams/{stream}/records, POST /v1/append and proglog's POST /.
+#include "net/http/api/append_identity.hpp"
+#include "net/http/api/handlers.hpp"
+#include "net/records/append_body.hpp"
+#include "net/records/proglog_json.hpp"
+#include "net/records/record_format.hpp"
+#include "net/service/writes.hpp"
+#include "net/text/json_out.hpp"
+#include "storage/base/text.hpp"
+
+#include <algorithm>
+#include <fmt/format.h>
+#include <vector>
+
+namespace cairn::net {
+
+namespace {
+
+constexpr std::string_view k_header_prefix = "Cairn-Header-";
+constexpr std::string_view k_replayed_line = "Cairn-Replayed: true\r\n";
+
+problem unsupported_media(std::string detail) {
+  return make_problem(415, "unsupported-media-type", std::move(detail));
+}
+
+/// Checks the Cairn-* headers of an append. Unknown ones are errors.
+std::optional<problem> check_cairn_fields(exchange& x, const request_head& head) {
+  bool has_key = false;
+  identity_fields identity;
+  const bool one_record = holds_one_record(*x.parameters.content.format);
+  for (const header_field& field : head.cairn_fields) {
+    const bool is_key = iequals(field.name, "Cairn-Key");
+    const bool is_header = field.name.size() > k_header_prefix.size() &&
+                           iequals(field.name.substr(0, k_header_prefix.size()), k_header_prefix);
+    if (is_key || is_header) {
+      if (is_key && std::exchange(has_key, true)) {
+        return bad_argument("the header Cairn-Key is given twice");
+      }
+      if (!one_record) {
+        return bad_argument(
+            fmt::format("the header {} applies to a single record; for a batch, put it in the body",
+                        field.name));
+      }
+    } else if (iequals(field.name, "Cairn-Expected-Offset")) {
+      const auto offset = parse_exact_u64(field.value);
+      if (!offset || x.parameters.expected_offset) {
+        return bad_argument(fmt::format(
+            "invalid Cairn-Expected-Offset '{}': expected exactly one offset", field.value));
+      }
+      x.parameters.expected_offset = record_offset(*offset);
+    } else if (!identity.take(field)) {
+      return bad_argument(fmt::format("unknown header {}", field.name));
+    }
+  }
+  return identity.finish(x.parameters.identity);
+}
+
+std::optional<problem> check_encoding(const request_head& head) {
+  if (head.content_encoding && !iequals(*head.content_encoding, "identity")) {
+    return unsupported_media(
+        fmt::format("the content coding '{}' is not supported", *head.content_encoding));
+  }
+  return std::nullopt;
+}
+
+void append_receipt_json(std::string& out, std::string_view stream, const append_receipt& receipt) {
+  // Stream names never need escaping in JSON.
+  out += "{\"stream\":\"";
+  out += stream;
+  out += "\",\"offset\":";
+  append_number(out, receipt.offset.value());
+  out += ",\"count\":";
+  append_number(out, receipt.count);
+  out += ",\"timestamp\":\"";
+  append_utc(out, receipt.timestamp_ms);
+  out += "\",\"position\":";
+  append_number(out, receipt.position.value());
+  out += ",\"term\":";
+  append_number(out, receipt.term.value());
+  out += ",\"index\":";
+  append_number(out, receipt.index.value());
+  out += ",\"durable_on\":";
+  append_number(out, receipt.durable_on);
+  out += ",\"replicas\":";
+  append_number(out, receipt.replicas);
+  out += "}\n";
+}
+
+void answer_receipt(exchange& x, const append_receipt& receipt) {
+  thread_local std::string body;
+  thread_local std::string lines;
+  body.clear();
+  append_receipt_json(body, x.stream, receipt);
+  lines = "Location: /v1/streams/";
+  for (const char& c : x.stream)
+    lines += c == '/' ? std::string_view("%2F") : std::string_view(&c, 1);
+  lines += "/records/";
+  append_number(lines, receipt.offset.value());
+  lines += "\r\n";
+  if (receipt.replayed) lines += k_replayed_line;
+  x.answer(201, k_json_type, body, lines);
+}
+
+void on_appended(exchange& x, const append_receipt& receipt) {
+  if (x.route->run != run_proglog_produce) return answer_receipt(x, receipt);
+  x.answer(200, k_json_type, format_proglog_produced(receipt.offset),
+           receipt.replayed ? k_replayed_line : std::string_view{});
+}
+
+void submit(exchange& x, const encoded_batch& batch) {
+  proto::command append{.stream = x.stream,
+                        .what = proto::op::append{batch.payload.span(), batch.record_count},
+                        .expected = x.parameters.expected_offset,
+                        .identity = x.parameters.identity};
+  x.write({&append, 1}, [&x](const append_receipt& receipt) { on_appended(x, receipt); });
+}
+
+void on_appended_many(exchange& x, const std::vector<stream_receipt>& receipts) {
+  std::string body = "{\"appends\":[";
+  for (std::size_t i = 0; i < receipts.size(); ++i) {
+    append_receipt_json(body, receipts[i].stream, receipts[i].receipt);
+    body.back() = i + 1 < receipts.size() ? ',' : ']';
+  }
+  x.answer(201, k_json_type, body + "}\n",
+           receipts[0].receipt.replayed ? k_replayed_line : std::string_view{});
+}
+
+/// For routes whose only Cairn-* headers are those of an identity.
+std::optional<problem> check_plain_append(exchange& x, check_input& in) {
+  if (auto wrong = check_encoding(in.head)) return wrong;
+  if (auto wrong = check_json_only(x, in)) return wrong;
+  identity_fields identity;
+  for (const header_field& field : in.head.cairn_fields) {
+    if (!identity.take(field)) {
+      return bad_argument(fmt::format(
+          "the header {} is not supported here; use /v1/streams/{{stream}}/records", field.name));
+    }
+  }
+  return identity.finish(x.parameters.identity);
+}
+
+}  // namespace
+
+std::optional<problem> check_append(exchange& x, check_input& in) {
+  if (auto wrong = check_encoding(in.head)) return wrong;
+  x.parameters.content = classify_content_type(in.head.content_type.value_or(std::string_view{}));
+  if (!x.parameters.content.format) {
+    return unsupported_media(std::move(x.parameters.content.detail));
+  }
+  if (auto wrong = check_cairn_fields(x, in.head)) return wrong;
+  if (auto wrong = check_json_only(x, in)) return wrong;
+  if (auto wrong = take_timeout(x, in.query)) return wrong;
+  x.parameters.max_record_bytes = x.service().node.max_record_bytes(x.stream);
+  x.body_limit_bytes = x.service().limits.body_bytes;
+  if (holds_one_record(*x.parameters.content.format)) {
+    // An upper bound. The exact size is checked once the record has arrived.
+    constexpr std::uint64_t k_slack_bytes = 64;  // white space around a JSON text
+    x.body_limit_bytes =
+        std::min(x.body_limit_bytes, x.parameters.max_record_bytes + k_slack_bytes);
+  }
+  return std::nullopt;
+}
+
+void run_append(exchange& x, const request_head& head, std::string_view body) {
+  thread_local std::vector<proto::header_view> record_headers;
+  record_headers.clear();
+  append_body_options options;
+  options.content_type = head.content_type.value_or(std::string_view{});
+  options.max_record_bytes = x.parameters.max_record_bytes;
+  for (const header_field& field : head.cairn_fields) {
+    if (iequals(field.name, "Cairn-Key")) {
+      options.key = as_byte_span(field.value);
+    } else if (iequals(field.name.substr(0, k_header_prefix.size()), k_header_prefix)) {
+      record_headers.push_back(
+          {field.name.substr(k_header_prefix.size()), as_byte_span(field.value)});
+    }
+  }
+  options.headers = record_headers;
+  auto batch = parse_append_body(body, options);
+  if (!batch) return x.fail(batch.error());
+  submit(x, *batch);
+}
+
+std::optional<problem> check_proglog_produce(exchange& x, check_input& in) {
+  // Accepts any content type, because proglog's clients send all kinds, such as curl's default.
+  if (auto wrong = check_plain_append(x, in)) return wrong;
+  x.parameters.max_record_bytes = x.service().node.max_record_bytes(x.stream);
+  x.body_limit_bytes = std::min(x.service().limits.body_bytes,
+                                x.parameters.max_record_bytes / 3 * 4 + std::uint64_t{1024});
+  return std::nullopt;
+}
+
+void run_proglog_produce(exchange& x, const request_head&, std::string_view body) {
+  auto batch = parse_proglog_produce(body, x.parameters.max_record_bytes);
+  if (!batch) return x.fail(batch.error());
+  submit(x, *batch);
+}
+
+std::optional<problem> check_append_many(exchange& x, check_input& in) {
+  if (in.head.chunked || in.head.content_length > k_accounted_bytes) {
+    if (auto wrong = x.who.require_some(action::append)) return wrong;
+  }
+  const std::string_view type = in.head.content_type.value_or("");
+  if (const auto format = classify_content_type(type).format;
+      format != body_format::json && format != body_format::records) {
+    return unsupported_media(
+        fmt::format("the content type is '{}', expected {}", type, k_json_type));
+  }
+  if (auto wrong = check_plain_append(x, in)) return wrong;
+  x.body_limit_bytes = x.service().limits.body_bytes;
+  return take_timeout(x, in.query);
+}
+
+void run_append_many(exchange& x, const request_head&, std::string_view body) {
+  const auto appends = parse_appends(body);
+  if (!appends) return x.fail(appends.error());
+  std::vector<proto::command> parts;
+  for (const stream_append& one : *appends) {
+    parts.push_back({.stream = one.stream,
+                     .what = proto::op::append{one.batch.payload.span(), one.batch.record_count},
+                     .expected = one.expected});
+  }
+  if (!parts.empty()) parts[0].identity = x.parameters.identity;
+  append_atomically(x, parts, [&x](const auto& receipts) { on_appended_many(x, receipts); });
+}
+
+}  // namespace cairn::net

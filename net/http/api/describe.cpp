@@ -1,0 +1,105 @@
+// Routes that describe the log, the cluster, nodes and actors.
+#include "net/http/api/handlers.hpp"
+#include "net/http/api/inspect.hpp"
+#include "net/http/api/inspect_json.hpp"
+#include "net/http/api/json_members.hpp"
+
+#include <fmt/format.h>
+
+namespace cairn::net {
+
+namespace {
+
+void append_log(std::string& out, const log_description& log) {
+  out += '{';
+  member(out, "streams", log.streams);
+  member(out, "streams_max", log.streams_max);
+  member(out, "first_position", log.bounds.lowest.value());
+  member(out, "next_position", log.bounds.next.value());
+  member(out, "bytes", log.size_bytes);
+  std::uint64_t live_bytes = log.size_bytes;
+  for (const segment_info& segment : log.segments)
+    live_bytes -= segment.dead_bytes;
+  member(out, "live_bytes", live_bytes);
+  member(out, "term", log.term.value());
+  append_json_key(out, "leader");
+  append_or_null(out, log.leader);
+  list_member(out, "segments", log.segments, [&](const segment_info& segment) {
+    out += '{';
+    member(out, "base_position", segment.base_offset.value());
+    member(out, "next_position", segment.next_offset.value());
+    member(out, "bytes", segment.size_bytes);
+    member(out, "live_bytes", segment.size_bytes - segment.dead_bytes);
+    member(out, "sealed", segment.sealed);
+    out += '}';
+  });
+  list_member(out, "replicas", log.replicas, [&](const replica_info& replica) {
+    out += '{';
+    member(out, "node", replica.node);
+    member(out, "role", replica.role);
+    member(out, "state", replica.state);
+    append_json_key(out, "match_position");
+    append_or_null(
+        out, replica.match_offset ? std::optional(replica.match_offset->value()) : std::nullopt);
+    append_json_key(out, "lag");
+    append_or_null(out, replica.lag);
+    member(out, "healthy", replica.healthy);
+    out += '}';
+  });
+  out += '}';
+}
+
+}  // namespace
+
+void run_describe_log(exchange& x, const request_head&, std::string_view) {
+  x.describe_log([&x](const log_description& log) {
+    std::string text;
+    append_log(text, log);
+    x.answer(200, k_json_type, text + '\n');
+  });
+}
+
+std::optional<problem> check_inspection(exchange& x, check_input& in) {
+  if (auto wrong = check_json_only(x, in)) return wrong;
+  return take_scope(x, in.query);
+}
+
+void run_describe_cluster(exchange& x, const request_head&, std::string_view) {
+  v1::InspectRequest question;
+  question.mutable_members();
+  answer_inspection(x, std::move(question), append_members);
+}
+
+void run_describe_node(exchange& x, const request_head&, std::string_view) {
+  v1::InspectRequest question;
+  question.mutable_node_facts();
+  answer_inspection(x, std::move(question), append_node_facts);
+}
+
+void run_describe_raft(exchange& x, const request_head&, std::string_view) {
+  v1::InspectRequest question;
+  question.mutable_raft();
+  answer_inspection(x, std::move(question), append_raft);
+}
+
+std::optional<problem> check_actor(exchange& x, check_input& in) {
+  const auto id = parse_exact_u64(in.item);
+  if (!id || *id == 0)
+    return bad_argument(fmt::format("invalid actor id '{}' in the path", in.item));
+  x.parameters.actor_id = *id;
+  return check_inspection(x, in);
+}
+
+void run_list_actors(exchange& x, const request_head&, std::string_view) {
+  v1::InspectRequest question;
+  question.mutable_actors();
+  answer_inspection(x, std::move(question), append_actors);
+}
+
+void run_describe_actor(exchange& x, const request_head&, std::string_view) {
+  v1::InspectRequest question;
+  question.mutable_actors()->set_actor(x.parameters.actor_id);
+  answer_inspection(x, std::move(question), append_actor);
+}
+
+}  // namespace cairn::net

@@ -1,0 +1,196 @@
+// Reading: a range, one record, proglog's GET /.
+#include "net/http/api/handlers.hpp"
+#include "net/http/api/record_response.hpp"
+#include "net/records/proglog_json.hpp"
+#include "net/service/names.hpp"
+#include "net/text/rfc3339.hpp"
+
+#include <algorithm>
+#include <array>
+#include <fmt/format.h>
+
+namespace cairn::net {
+
+namespace {
+
+/// Null: the request reads the whole log.
+records_query* of_stream(exchange& x) {
+  return std::get_if<records_query>(&x.parameters.read.what);
+}
+
+/// Parses `from` or `from_time`, which exclude each other.
+std::optional<problem> take_start(exchange& x, query_reader& query) {
+  read_start& start = x.parameters.read.page()->start;
+  const auto from = query.take("from");
+  const auto from_time = query.take("from_time");
+  if (from && from_time) {
+    return bad_argument("query parameters 'from' and 'from_time' exclude each other");
+  }
+  if (from_time) {
+    const auto time = parse_time(*from_time);
+    if (!time) {
+      return bad_argument(fmt::format(
+          "query parameter 'from_time' is '{}': expected RFC 3339 or epoch milliseconds",
+          *from_time));
+    }
+    start = start_at_time{*time};
+  } else if (from && *from == "latest") {
+    start = start_before_end{};
+  } else if (from && from->starts_with("cursor:") && of_stream(x) != nullptr) {
+    const std::string name(from->substr(from->find(':') + 1));
+    start = start_at_cursor{name};
+    return check_stream_name(name, "cursor");
+  } else if (from && *from != "earliest") {
+    const bool before_end = from->starts_with('-');
+    const auto offset = parse_exact_u64(from->substr(before_end ? 1 : 0));
+    if (!offset) {
+      return bad_argument(
+          fmt::format("query parameter 'from' is '{}'; expected {}, -N, earliest or latest", *from,
+                      of_stream(x) == nullptr ? "a position" : "an offset, cursor:NAME"));
+    }
+    start = before_end ? read_start(start_before_end{*offset}) : record_offset(*offset);
+  }
+  return std::nullopt;
+}
+
+/// Last-Event-ID overrides `from`: a browser that reconnects sends both.
+std::optional<problem> take_last_event(exchange& x, const request_head& head) {
+  if (!head.last_event_id || head.last_event_id->empty()) return std::nullopt;
+  const std::size_t dot = head.last_event_id->find('.');
+  const auto last = parse_exact_u64(head.last_event_id->substr(0, dot));
+  const auto stream_id =
+      parse_exact_u64(dot == std::string_view::npos ? "0" : head.last_event_id->substr(dot + 1));
+  if (!last || !stream_id || *last == std::numeric_limits<std::uint64_t>::max()) {
+    return bad_argument(
+        fmt::format("the header Last-Event-ID is '{}': expected an event id", *head.last_event_id));
+  }
+  x.parameters.read.page()->start = record_offset(*last + 1);
+  if (of_stream(x) != nullptr) of_stream(x)->stream_id = *stream_id;
+  return std::nullopt;
+}
+
+std::optional<problem> take_amounts(exchange& x, query_reader& query) {
+  std::uint64_t limit = k_read_limit_default;
+  std::uint64_t max_bytes = k_read_bytes_default;
+  std::uint64_t wait_ms = 0;
+  if (auto wrong = query.take_number("limit", 1, k_read_limit_max, limit)) return wrong;
+  if (auto wrong = query.take_number("max_bytes", 1, k_read_bytes_max, max_bytes)) return wrong;
+  if (auto wrong = query.take_number("wait_ms", 0, k_read_wait_ms_max, wait_ms)) return wrong;
+  if (of_stream(x) != nullptr && of_stream(x)->may_be_missing && !query.take("wait_ms")) {
+    of_stream(x)->waits_for_stream = true;
+    wait_ms = k_read_wait_ms_max;
+  }
+  read_page& page = *x.parameters.read.page();
+  page.max_records = static_cast<std::uint32_t>(limit);
+  page.max_bytes = max_bytes;
+  page.wait = std::chrono::milliseconds(wait_ms);
+  return std::nullopt;
+}
+
+void read_one(exchange& x) {
+  x.parameters.read.what = records_query{.page = {.start = *x.parameters.offset, .max_records = 1},
+                                         .needs_record = true};
+  record_response::start(x, record_response::shape::record);
+}
+
+}  // namespace
+
+std::optional<problem> check_read_range(exchange& x, check_input& in) {
+  constexpr std::array<std::string_view, 3> offers{k_json_type, "application/x-ndjson",
+                                                   "text/event-stream"};
+  constexpr std::array<read_format, 3> formats{read_format::json, read_format::ndjson,
+                                               read_format::events};
+  std::size_t chosen = 0;
+  if (auto wrong = negotiate_or_refuse(in.head, offers, chosen)) return wrong;
+  x.parameters.format = formats.at(chosen);
+  if (auto wrong = take_start(x, in.query)) return wrong;
+  if (auto wrong = take_consistency(x, in.query)) return wrong;
+  if (const auto create = of_stream(x) == nullptr ? std::nullopt : in.query.take("create")) {
+    if (*create != "wait")
+      return bad_argument(fmt::format("query parameter 'create' is '{}': expected wait", *create));
+    of_stream(x)->may_be_missing = true;
+  }
+  if (x.parameters.format != read_format::events) return take_amounts(x, in.query);
+  for (const std::string_view name : {"limit", "max_bytes", "wait_ms"}) {
+    if (in.query.take(name)) {
+      return bad_argument(
+          fmt::format("query parameter '{}' is not supported with text/event-stream", name));
+    }
+  }
+  return take_last_event(x, in.head);
+}
+
+void run_read_range(exchange& x, const request_head&, std::string_view) {
+  using shape = record_response::shape;
+  record_response::start(x,
+                         x.parameters.format == read_format::events ? shape::events : shape::page);
+}
+
+std::optional<problem> check_read_record(exchange& x, check_input& in) {
+  constexpr std::array<std::string_view, 2> offers{k_json_type, k_bytes_type};
+  const auto offset = parse_exact_u64(in.item);
+  if (!offset) return bad_argument(fmt::format("invalid offset '{}' in the path", in.item));
+  x.parameters.offset = record_offset(*offset);
+  std::size_t chosen = 0;
+  if (auto wrong = negotiate_or_refuse(in.head, offers, chosen)) return wrong;
+  x.parameters.format = chosen == 0 ? read_format::ndjson : read_format::bytes;
+  return take_consistency(x, in.query);
+}
+
+void run_read_record(exchange& x, const request_head&, std::string_view) {
+  read_one(x);
+}
+
+std::optional<problem> check_proglog_consume(exchange& x, check_input& in) {
+  constexpr std::uint64_t k_body_bytes_max = 1024;
+  x.parameters.front_page = wants_front_page(in);
+  if (x.parameters.front_page) return std::nullopt;
+  x.parameters.format = read_format::proglog;
+  if (auto wrong = check_json_only(x, in)) return wrong;
+  x.body_limit_bytes = k_body_bytes_max;
+  std::uint64_t offset = 0;
+  if (auto wrong =
+          in.query.take_number("offset", 0, std::numeric_limits<std::uint64_t>::max(), offset)) {
+    return wrong;
+  }
+  const bool in_query = in.query.take("offset").has_value();
+  if (in_query == in.head.has_body()) {
+    return bad_argument(in_query
+                            ? "the offset is given twice, in the query and in the body"
+                            : "this is a Cairn node: see /v1/streams, /ui/ and /openapi.json. To "
+                              "read a record here, send ?offset=N or the body {\"offset\":N}");
+  }
+  if (in_query) x.parameters.offset = record_offset(offset);
+  return std::nullopt;
+}
+
+void run_proglog_consume(exchange& x, const request_head&, std::string_view body) {
+  if (x.parameters.front_page) return answer_front_page(x);
+  if (!x.parameters.offset) {
+    const auto offset = parse_proglog_consume(body);
+    if (!offset) return x.fail(bad_argument(offset.error().detail));
+    x.parameters.offset = *offset;
+  }
+  read_one(x);
+}
+
+std::optional<problem> take_consistency(exchange& x, query_reader& query) {
+  const auto text = query.take("consistency");
+  if (!text) return std::nullopt;
+  if (*text != "linearizable") {
+    return bad_argument(
+        fmt::format("query parameter 'consistency' is '{}': expected linearizable", *text));
+  }
+  x.parameters.read.linearizable = true;
+  return std::nullopt;
+}
+
+std::optional<problem> check_read_log(exchange& x, check_input& in) {
+  const std::string prefix(in.query.take("prefix").value_or(""));
+  x.parameters.read.what = log_query{prefix};
+  if (auto wrong = check_prefix(prefix)) return wrong;
+  if (auto wrong = x.who.require_all(action::read, prefix)) return wrong;
+  return check_read_range(x, in);
+}
+
+}  // namespace cairn::net

@@ -1,0 +1,178 @@
+// Lists, describes and manages streams, with their cursors, defaults and limits.
+#include "net/http/api/handlers.hpp"
+#include "net/http/api/json_members.hpp"
+#include "net/records/stream_bodies.hpp"
+#include "net/service/catalog.hpp"
+#include "net/service/names.hpp"
+#include "net/service/writes.hpp"
+
+namespace cairn::net {
+namespace {
+
+namespace op = proto::op;
+
+void append_settings(std::string& out, const stream_settings& settings) {
+  append_json_key(out, "settings");
+  out += '{';
+  for (const stream_setting& setting : k_stream_settings)
+    member(out, setting.name, settings.*setting.value);
+  out += '}';
+}
+
+void append_stream(std::string& out, const stream_info& stream, const backend& node) {
+  out += '{';
+  member(out, "stream", stream.name);
+  member(out, "lowest_offset", stream.bounds.lowest.value());
+  member(out, "next_offset", stream.bounds.next.value());
+  member(out, "bytes", stream.bytes);
+  time_member(out, "created", stream.created_ms);
+  time_member(out, "last_append", stream.last_append_ms);
+  if (!stream.durable.content_type.empty()) {
+    member(out, "content_type", stream.durable.content_type);
+    member(out, "closed", stream.durable.closed);
+    const stream_expiry& expiry = stream.durable.expiry;
+    if (expiry.ttl_s) member(out, "ttl_ms", *expiry.ttl_s * 1000);
+    if (expiry.at_ms != 0) time_member(out, "expires", expiry.at_ms);
+  }
+  append_settings(out, effective_settings(stream, node));
+  out += '}';
+}
+
+void append_cursor(std::string& out, std::string_view stream, const cursor_info& cursor) {
+  out += '{';
+  member(out, "stream", stream);
+  member(out, "name", cursor.name);
+  member(out, "offset", cursor.offset.value());
+  out += '}';
+}
+
+std::string reply_json(const read_request& asked, const read_reply& reply, const backend& node) {
+  std::string out;
+  if (asked.as<stream_query>() != nullptr) {
+    append_stream(out, reply.streams.at(0), node);
+  } else if (const auto* list = asked.as<list_query>()) {
+    out += '{';
+    if (list->grouped)
+      list_member(out, "groups", reply.groups,
+                  [&](const std::string& group) { append_json_string(out, group); });
+    list_member(out, "streams", reply.streams,
+                [&](const stream_info& stream) { append_stream(out, stream, node); });
+    if (!reply.resume_after.empty()) member(out, "next", reply.resume_after);
+    out += '}';
+  } else if (asked.as<defaults_query>() != nullptr) {
+    out += '{';
+    list_member(out, "defaults", reply.streams, [&](const stream_info& one) {
+      out += '{';
+      member(out, "prefix", one.name);
+      append_settings(out, one.settings);
+      out += '}';
+    });
+    out += '}';
+  } else if (const auto& cursors = std::get<cursors_query>(asked.what); cursors.name.empty()) {
+    out += '{';
+    member(out, "stream", cursors.stream);
+    list_member(out, "cursors", reply.cursors,
+                [&](const cursor_info& cursor) { append_cursor(out, cursors.stream, cursor); });
+    out += '}';
+  } else {
+    append_cursor(out, cursors.stream, reply.cursors.at(0));
+  }
+  return out += '\n';
+}
+
+void answer_read(exchange& x, int status) {
+  x.read(x.parameters.read, [&x, status](const outcome<read_reply>& got) {
+    if (const auto* reply = std::get_if<read_reply>(&got))
+      return x.answer(status, k_json_type, reply_json(x.parameters.read, *reply, x.service().node));
+    if (x.outcome == write_outcome::not_a_write) return x.fail(std::get<failure>(got));
+    // The change succeeded, even though the stream cannot be described now.
+    x.answer(status, k_json_type, fmt::format("{{\"stream\":\"{}\"}}\n", x.stream));
+  });
+}
+
+void on_changed(exchange& x, const proto::operation& kind, const std::string& body,
+                outcome<append_receipt> got) {
+  if (auto* failed = std::get_if<failure>(&got)) {
+    failed->offset = std::exchange(failed->next_offset, {});  // of the cursor
+    return x.fail(*failed);
+  }
+  const auto& receipt = std::get<append_receipt>(got);
+  if (std::holds_alternative<op::remove>(kind) || std::holds_alternative<op::remove_cursor>(kind))
+    return x.answer(204, {}, {});
+  if (x.stream.empty()) return x.answer(200, k_json_type, body + '\n');
+  if (std::holds_alternative<op::set_cursor>(kind)) {
+    std::string out;
+    append_cursor(out, x.stream, {x.parameters.item, receipt.offset});
+    return x.answer(200, k_json_type, out + '\n');
+  }
+  x.parameters.read = {stream_query{x.stream}};
+  answer_read(x, std::holds_alternative<op::create>(kind) && !receipt.replayed ? 201 : 200);
+}
+
+}  // namespace
+
+std::optional<problem> check_stream(exchange& x, check_input& in) {
+  x.parameters.read = {stream_query{x.stream}};
+  if (auto wrong = check_json_only(x, in)) return wrong;
+  return take_consistency(x, in.query);
+}
+
+std::optional<problem> check_cursors(exchange& x, check_input& in) {
+  if (auto wrong = check_stream(x, in)) return wrong;
+  x.parameters.read.what = cursors_query{x.stream, std::string(in.item)};
+  return in.item.empty() ? std::nullopt : check_stream_name(in.item, "cursor");
+}
+
+std::optional<problem> check_list_streams(exchange& x, check_input& in) {
+  if (auto wrong = check_stream(x, in)) return wrong;
+  auto& list = x.parameters.read.what.emplace<list_query>();
+  list.prefix = in.query.take("prefix").value_or("");
+  list.after = in.query.take("after").value_or("");
+  list.shown = readable_by(x.who);
+  const std::string_view delimiter = in.query.take("delimiter").value_or("");
+  list.grouped = delimiter == "/";
+  if (!list.grouped && !delimiter.empty())
+    return bad_argument(
+        fmt::format("query parameter 'delimiter' is '{}'; only '/' is supported", delimiter));
+  std::uint64_t limit = k_read_limit_default;
+  if (auto wrong = in.query.take_number("limit", 1, k_read_limit_max, limit)) return wrong;
+  list.max_names = static_cast<std::uint32_t>(limit);
+  return check_prefix(list.prefix);
+}
+
+std::optional<problem> check_list_defaults(exchange& x, check_input& in) {
+  if (auto wrong = check_stream(x, in)) return wrong;
+  auto& list = x.parameters.read.what.emplace<defaults_query>();
+  list.prefix = in.query.take("prefix").value_or("");
+  if (auto wrong = check_prefix(list.prefix)) return wrong;
+  return x.who.require_all(action::manage, list.prefix);
+}
+
+void run_describe_streams(exchange& x, const request_head&, std::string_view) {
+  answer_read(x, 200);
+}
+
+// Accepts any content type: the body is always JSON, but `curl -d` labels it as a form.
+std::optional<problem> check_change_stream(exchange& x, check_input& in) {
+  if (x.method != http_method::del) x.body_limit_bytes = 4 * k_kib_bytes;
+  x.parameters.item = in.item;
+  if (auto wrong = check_json_only(x, in)) return wrong;
+  return take_timeout(x, in.query);
+}
+
+void run_command(exchange& x, const proto::operation& kind, std::string_view body) {
+  proto::command c{.stream = x.stream, .what = kind};
+  if (c.is<op::set_cursor>()) c.what = op::set_cursor{x.parameters.item};
+  if (c.is<op::remove_cursor>()) c.what = op::remove_cursor{x.parameters.item};
+  std::string prefix;
+  if (auto good = parse_command_body(body, c, prefix); !good)
+    return x.fail(bad_argument(good.error().detail));
+  auto wrong = check_command(c);
+  if (!wrong && c.is<op::set_defaults>()) wrong = x.who.require_all(action::manage, prefix);
+  if (wrong) return x.fail(*wrong);
+  x.write({&c, 1}, [&x, kind, body = std::string(body)](outcome<append_receipt> got) {
+    on_changed(x, kind, body, std::move(got));
+  });
+}
+
+}  // namespace cairn::net

@@ -1,0 +1,108 @@
+#include "net/http/durable/fork.hpp"
+
+#include "storage/base/text.hpp"
+
+#include <fmt/format.h>
+
+namespace cairn::net {
+
+fork_copy::fork_copy(exchange& x, durable_fields& fields, proto::batch_encoder& to,
+                     std::function<void()> done)
+    : x_(x),
+      context_(x.context()),
+      fields_(fields),
+      to_(to),
+      done_(std::move(done)),
+      sub_left_(fields.sub_offset) {
+  const std::uint64_t generation = fields.fork_offset ? fields.fork_offset->generation : 0;
+  x.read({.what = stream_query{.stream = fields.source, .durable = true, .generation = generation},
+          .linearizable = true},
+         [this](const outcome<read_reply>& got) { on_reply(got); });
+}
+
+void fork_copy::on_reply(const outcome<read_reply>& got) {
+  const auto* const reply = std::get_if<read_reply>(&got);
+  const std::optional<failure> failed = reply == nullptr ? std::get<failure>(got)
+                                        : pages_         ? take_records(*reply)
+                                                         : take_source(*reply);
+  if (failed) {
+    problem told = durable_problem(*failed, fields_.source);
+    if (failed->code == errc::stream_deleted) told.status = 409;
+    return x_.fail(told);
+  }
+  if (complete()) return done_();
+  pages_->advance(next_);
+  pages_->ask(k_read_limit_max, k_read_step_bytes, {},
+              [this](const auto& page) { on_reply(page); });
+}
+
+std::optional<failure> fork_copy::take_source(const read_reply& reply) {
+  const stream_info& source = reply.streams.at(0);
+  const std::string& type = source.durable.content_type;
+  if (fields_.content_type.empty()) fields_.content_type = type;
+  if (fields_.expiry == stream_expiry{}) fields_.expiry = source.durable.expiry;
+  if (type.empty() || !iequals(media_type_of(type), media_type_of(fields_.content_type))) {
+    return failure{errc::content_type_mismatch,
+                   fmt::format("a fork needs the content type of its source, and '{}' has {}",
+                               source.name, type.empty() ? "none" : type)};
+  }
+  const auto found = fields_.fork_offset ? fields_.fork_offset->find_in(reply) : source.bounds.next;
+  if (const auto* failed = std::get_if<failure>(&found)) return *failed;
+  const std::uint64_t end = std::get<record_offset>(found).value();
+  point_ = {reply.stream_id, end, sub_left_,
+            source.durable.fork.generation_at(end, reply.stream_id)};
+  first_ = next_ = source.bounds.lowest;
+  pages_.emplace(x_, read_request{records_query{
+                         .stream = fields_.source, .stream_id = reply.stream_id, .durable = true}});
+  // The copy is one batch, and each read of it skips the records before its offset.
+  if (end - first_.value() > k_batch_records_max) {
+    return failure{errc::too_large,
+                   fmt::format("a fork copies at most {} records; fork at an earlier offset",
+                               k_batch_records_max)};
+  }
+  return std::nullopt;
+}
+
+std::optional<failure> fork_copy::take_records(const read_reply& reply) {
+  for (const record_frame& frame : reply.frames) {
+    // A sub-offset stays within one append, and therefore within one frame.
+    if (complete() || next_.value() > point_.offset) break;
+    proto::batch_reader reader(frame.payload.span());
+    const record_offset before = next_;
+    if (reader.skip(next_.since(frame.base_offset))) {
+      for (proto::record_view record; !complete() && reader.next(record);)
+        copy(record);
+    }
+    if (next_ == before || !reader.ok())
+      return failure{errc::corruption, fmt::format("record {} is malformed", next_.value())};
+  }
+  context_.fork_bytes += to_.size_bytes() - std::exchange(counted_bytes_, to_.size_bytes());
+  if (!complete() && (reply.frames.empty() || next_.value() > point_.offset)) {
+    return failure{errc::invalid_argument,
+                   fmt::format("Stream-Fork-Sub-Offset {} is beyond the end of the append",
+                               point_.sub_offset)};
+  }
+  if (counted_bytes_ > x_.service().limits.body_bytes) {
+    return failure{errc::too_large,
+                   fmt::format("a fork copies at most {} bytes; fork at an earlier offset",
+                               x_.service().limits.body_bytes)};
+  }
+  if (context_.fork_bytes > x_.service().limits.fork_bytes)
+    return failure{errc::overloaded, "too many forks are being created"};
+  return std::nullopt;
+}
+
+void fork_copy::copy(proto::record_view record) {
+  if (next_.value() >= point_.offset) {
+    const bool json = record.kind == proto::value_kind::json;
+    if (!json && record.value.size() > sub_left_) record.value = record.value.first(sub_left_);
+    sub_left_ -= json ? 1 : record.value.size();
+  }
+  std::vector<proto::header_view> headers;
+  for (const proto::header_view& header : record.headers)
+    headers.push_back(header);
+  to_.append({record.value, record.key, headers, record.kind, record.content_type});
+  next_ = next_.next();
+}
+
+}  // namespace cairn::net

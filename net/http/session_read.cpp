@@ -1,0 +1,305 @@
+// session: from bytes to requests.
+#include "net/http/dispatch.hpp"
+#include "net/http/request_log.hpp"
+#include "net/http/session.hpp"
+
+#include <algorithm>
+#include <boost/asio/buffer.hpp>
+#include <fmt/format.h>
+
+namespace cairn::net {
+
+namespace {
+
+constexpr std::size_t k_received_bytes_max = 64 * 1024;  // per read, except for bodies
+constexpr std::size_t k_first_bytes = 4096;
+constexpr std::size_t k_waiting_bytes = 512;
+constexpr std::size_t k_discard_bytes = 16 * 1024;
+constexpr std::size_t k_body_reserved_bytes = 1024 * 1024;
+
+using boost::beast::flat_buffer;
+
+std::string_view view_of(const flat_buffer& buffer) {
+  return {static_cast<const char*>(buffer.data().data()), buffer.size()};
+}
+
+void append_to(flat_buffer& buffer, std::string_view bytes) {
+  buffer.commit(boost::asio::buffer_copy(buffer.prepare(bytes.size()), boost::asio::buffer(bytes)));
+}
+
+/// Room for at most `most` bytes. Only a full buffer grows, by its size or by `block_bytes`.
+boost::asio::mutable_buffer room_in(flat_buffer& buffer, std::size_t block_bytes,
+                                    std::size_t most = k_received_bytes_max) {
+  const std::size_t free = buffer.capacity() - buffer.size();
+  return buffer.prepare(std::min(most, free > 0 ? free : std::max(block_bytes, buffer.size())));
+}
+
+}  // namespace
+
+void session::read_more() {
+  if (!is_open() || awaits_read() || input_ended_) return;
+  // Reading pauses while the pipeline is full, and resumes after a response.
+  if (reading_ == reading::head && !can_take_request()) return;
+  const boost::asio::mutable_buffer room = room_for_input();
+  reads_body_ = reading_ == reading::sized_body;
+  receive({static_cast<char*>(room.data()), room.size()});
+}
+
+boost::asio::mutable_buffer session::room_for_input() {
+  if (reading_ == reading::sized_body) {
+    return room_in(body_, k_accounted_bytes,
+                   static_cast<std::size_t>(*head_.content_length) - body_.size());
+  }
+  if (reading_ == reading::nothing) return room_in(input_, k_discard_bytes);
+  if (reading_ == reading::head && input_.size() == 0 && !exchanges_.empty() &&
+      exchanges_.back()->waits) {
+    // There may be thousands of waiting readers, and they send nothing.
+    input_ = {};
+    return room_in(input_, k_waiting_bytes);
+  }
+  return room_in(input_, k_first_bytes);
+}
+
+void session::on_received(tls_step step) {
+  const std::size_t count = step.bytes;
+  home_.metrics.count_bytes_in(count);
+  if (step.state == tls_state::closed) return on_end_of_input();
+  if (step.state == tls_state::failed) return close();  // an incomplete request is dropped
+  if (!reads_body_) {
+    input_.commit(count);
+  } else if (reading_ == reading::sized_body) {
+    body_.commit(count);
+    if (!take_sized(view_of(body_).substr(body_.size() - count))) return read_more();
+  } else {  // the body was refused meanwhile
+    discard(count);
+    body_ = {};
+  }
+  advance();
+  read_more();
+}
+
+void session::on_end_of_input() {
+  input_ended_ = true;
+  if (receiving_ != nullptr) {
+    refuse_body(bad_framing("the connection closed before the end of the body"));
+    return;
+  }
+  stop_reading();
+  // Treat a client with an open-ended wait as gone. Still write responses in flight, because a
+  // client may half-close right after its request.
+  for (const exchange* const x : exchanges_) {
+    if (x->waits) return close();
+  }
+  wake();
+}
+
+void session::stop_reading() {
+  reading_ = reading::nothing;
+  head_begun_ = false;
+  receiving_ = nullptr;
+  held_head_ = {};
+  if (!awaits_read()) body_ = {};
+}
+
+void session::advance() {
+  if (awaits_read()) return;  // the buffers must not move, and hold nothing new
+  while (!closed()) {
+    switch (reading_) {
+      case reading::head:
+        if (!advance_head()) return;
+        break;
+      case reading::sized_body:
+      case reading::chunked_body:
+        if (!advance_body()) return;
+        break;
+      case reading::nothing:
+        discard(input_.size());
+        input_ = {};
+        return;
+    }
+  }
+}
+
+bool session::advance_head() {
+  if (input_.size() == 0) {
+    if (input_.capacity() > k_first_bytes) input_ = {};  // an idle connection costs little
+    return false;
+  }
+  if (!can_take_request()) return false;
+  if (!head_begun_) {
+    head_begun_ = true;
+    phase_since_ = now();
+    parser_.reset();
+  }
+  // An empty line before a request is ignored (RFC 9112, 2.2).
+  if (view_of(input_).starts_with("\r\n")) {
+    input_.consume(2);
+    head_begun_ = false;
+    return true;
+  }
+  if (parser_.read_head(view_of(input_), head_)) {
+    take_head(parser_.head_bytes());
+    return true;
+  }
+  if (parser_.has_failed()) refuse(parser_.failure());
+  return parser_.has_failed();
+}
+
+std::optional<problem> session::check(exchange& x) {
+  if (auto wrong = check_source(x, head_)) return wrong;
+  if (auto wrong = parse_target(head_.target, target_)) return wrong;
+  if (auto wrong = check_request(x, head_, target_, identity("http"))) return wrong;
+  if (overflow_ && !has_trait(x.route, k_vital)) {
+    home_.metrics.count_refused(refusal::too_many_connections);
+    problem crowded = failure{errc::overloaded, "too many connections"};
+    crowded.status = 503;  // the same status as the listener's refusal
+    return std::move(crowded).closing();
+  }
+  if (x.parameters.format == read_format::events) {
+    if (auto excluded = x.excluded()) return excluded;
+  }
+  if (!head_.has_body()) return std::nullopt;
+  if (x.body_limit_bytes == 0) return bad_argument("this request takes no body");
+  if (head_.content_length && *head_.content_length > x.body_limit_bytes) {
+    return make_problem(413, to_string(errc::too_large),
+                        fmt::format("the body has {} bytes, the limit is {}", *head_.content_length,
+                                    x.body_limit_bytes))
+        .with_fact("limit_bytes", x.body_limit_bytes);
+  }
+  return std::nullopt;
+}
+
+void session::take_head(std::size_t head_bytes) {
+  exchange& x = new_exchange();
+  x.method = head_.method;
+  x.minor_version = head_.minor_version;
+  x.keep_alive = head_.keep_alive && !overflow_;
+  if (head_.traceparent) x.take_traceparent(*head_.traceparent);
+  if (auto wrong = check(x)) return refuse_request(x, std::move(*wrong), head_bytes);
+  if (!head_.has_body()) return run_in_place(x, head_bytes, 0);
+  if (!head_.chunked && *head_.content_length <= input_.size() - head_bytes) {
+    return run_in_place(x, head_bytes, static_cast<std::size_t>(*head_.content_length));
+  }
+  begin_body(x, head_bytes);
+}
+
+void session::run_in_place(exchange& x, std::size_t head_bytes, std::size_t body_bytes) {
+  if (body_bytes >= k_accounted_bytes && !hold_bytes(x, body_bytes)) return;
+  std::string_view rest = view_of(input_).substr(head_bytes);
+  run_request(x, head_, parser_.take_body(rest));
+  input_.consume(head_bytes + body_bytes);
+  end_request();
+}
+
+void session::end_request() {
+  head_begun_ = false;
+  receiving_ = nullptr;
+  reading_ = head_.keep_alive && !overflow_ ? reading::head : reading::nothing;
+}
+
+void session::begin_body(exchange& x, std::size_t head_bytes) {
+  receiving_ = &x;
+  phase_since_ = now();
+  if (head_.expects_continue) {
+    x.out += "HTTP/1.1 100 Continue\r\n\r\n";
+    on_output(x);
+  }
+  // Keep the head in place, because views point into it. Move the start of the body.
+  held_head_ = std::move(input_);
+  const std::string_view rest = view_of(held_head_).substr(head_bytes);
+  if (head_.chunked) {
+    reading_ = reading::chunked_body;
+    parser_.limit_chunks(x.body_limit_bytes);
+    append_to(input_, rest);
+    return;
+  }
+  reading_ = reading::sized_body;
+  body_.reserve(static_cast<std::size_t>(
+      std::min<std::uint64_t>(*head_.content_length, k_body_reserved_bytes)));
+  append_to(body_, rest);
+  static_cast<void>(take_sized(rest));
+}
+
+// The bytes are in `body_` already, so Beast only counts them. False: the body was refused.
+bool session::take_sized(std::string_view bytes) {
+  return hold_bytes(*receiving_, parser_.take_body(bytes).size());
+}
+
+bool session::advance_body() {
+  if (reading_ == reading::sized_body) {
+    if (!parser_.is_complete()) return false;
+    finish_body();
+    return true;
+  }
+  return advance_chunks();
+}
+
+bool session::advance_chunks() {
+  std::string_view rest = view_of(input_);
+  for (auto piece = parser_.take_body(rest); !piece.empty(); piece = parser_.take_body(rest)) {
+    append_to(body_, piece);
+    if (!hold_bytes(*receiving_, piece.size())) return true;  // refused: out of memory
+  }
+  if (parser_.has_failed()) {
+    refuse_body(parser_.failure());
+    return true;
+  }
+  input_.consume(input_.size() - rest.size());
+  if (!parser_.is_complete()) return false;
+  finish_body();
+  return true;
+}
+
+void session::finish_body() {
+  // The token may have expired or been revoked while the body arrived.
+  if (auto refused = receiving_->who.recheck()) return refuse_body(*std::move(refused));
+  run_request(*receiving_, head_, view_of(body_));
+  body_ = {};
+  held_head_ = {};
+  end_request();
+}
+
+bool session::hold_bytes(exchange& x, std::size_t bytes) {
+  in_flight_body_bytes_ += bytes;
+  if (loop_.hold_input(x.held_bytes, x.held_bytes + bytes)) return true;
+  receiving_ = &x;
+  refuse_body(failure{errc::overloaded, "too many request bodies are held in memory"});
+  return false;
+}
+
+void session::release_held(exchange& x) {
+  in_flight_body_bytes_ -= x.held_bytes;
+  loop_.hold_input(x.held_bytes, 0);
+}
+
+void session::refuse(problem what) {
+  home_.metrics.count_refused(refusal::bad_request);
+  exchange& x = new_exchange();
+  x.method = http_method::other;
+  log_refusal(x, address(), what);
+  stop_reading();
+  x.fail(std::move(what).closing());
+}
+
+void session::refuse_request(exchange& x, problem what, std::size_t head_bytes) {
+  const std::size_t body_bytes =
+      static_cast<std::size_t>(head_.chunked ? 0 : head_.content_length.value_or(0));
+  const bool all_here = !head_.chunked && body_bytes <= input_.size() - head_bytes;
+  if (!all_here || what.close) {
+    // An unread body follows, so the start of the next request is unknown.
+    stop_reading();
+    x.fail(std::move(what).closing());
+    return;
+  }
+  x.fail(what);
+  input_.consume(head_bytes + body_bytes);
+  end_request();
+}
+
+void session::refuse_body(problem what) {
+  exchange& x = *receiving_;
+  stop_reading();
+  x.fail(std::move(what).closing());
+}
+
+}  // namespace cairn::net
