@@ -44,7 +44,7 @@ void bench_log::append_many(const shared_bytes& payload, std::size_t count, std:
 
 void bench_log::commit() {
   must(log_->sync());
-  log_->publish(log_->durable_offset());
+  static_cast<void>(must(log_->publisher().publish(log_index(log_->next_index().value() - 1))));
 }
 
 void bench_log::finish_background_work() {

@@ -26,7 +26,7 @@ public:
   void append(const shared_bytes& payload, std::uint32_t records = 1);
   /// Appends `count` such frames in one call.
   void append_many(const shared_bytes& payload, std::size_t count, std::uint32_t records = 1);
-  /// sync() and publish().
+  /// Syncs and publishes all entries.
   void commit();
 
   [[nodiscard]] storage::segmented_log& log() { return *log_; }

@@ -49,7 +49,6 @@ result<std::unique_ptr<log_store>> log_store::open(storage::env& env, log_store_
   if (auto made = env.make_directories(config.directory); !made) return made.error();
   auto hard_state = storage::hard_state_file::open(env, config.directory + "/hard_state");
   if (!hard_state) return hard_state.error();
-  config.log.publish_on_open = false;
   auto log = storage::segmented_log::open(env, config.directory, config.log, report);
   if (!log) return log.error();
   if ((*log)->last_term() > hard_state->current().term) {

@@ -109,30 +109,4 @@ log_index log_publisher::published() const {
   return log_index(shared_->visible_index.load(std::memory_order_acquire));
 }
 
-status log_shared::show_to(record_offset end) {
-  const std::lock_guard lock(unpublished.mutex_);
-  if (end.value() <= visible_end.load(std::memory_order_relaxed)) return {};
-  const auto list = segments();
-  for (auto it = list->rbegin(); it != list->rend(); ++it) {
-    const auto& part = *it;
-    if (end < part->header.base_offset) continue;
-    const std::uint64_t has = part->entries.load(std::memory_order_acquire);
-    std::uint64_t count = has;
-    std::uint64_t end_bytes = part->end_bytes.load();
-    if (end < part->extent.next_offset) {
-      auto looked = cache.use(part, false, [&](const segment_handles& handles) -> status {
-        auto index = handles.search(has, false);
-        count = index.count_below_offset(end.since(part->header.base_offset));
-        if (count < has) end_bytes = index.at(count).position;
-        return index.outcome();
-      });
-      if (!looked) return looked;
-    }
-    show(log_index(part->header.base_index.value() + count - 1), end, end_bytes);
-    return {};
-  }
-  show(log_index(visible_index.load()), end, k_store_header_bytes);
-  return {};
-}
-
 }  // namespace cairn::storage

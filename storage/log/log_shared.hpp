@@ -158,8 +158,6 @@ struct log_shared {
   /// Lets readers see the records below `end`, the entries up to `last`, and the bytes below
   /// `end_bytes` of the store that has `last`. @pre the lock of `unpublished` is held.
   void show(log_index last, record_offset end, std::uint64_t end_bytes);
-  /// Like show(), but `end` may be inside an entry. Only for the writer's thread.
-  [[nodiscard]] status show_to(record_offset end);
 
   /// Segments in offset order, the last one active. Immutable: a change makes a new list.
   [[nodiscard]] std::shared_ptr<const segment_list> segments() const { return segments_.get(); }

@@ -118,13 +118,6 @@ void segmented_log::set_mark(const segment& of, std::uint64_t position_bytes,
   mark_->set({of.header.identity, of.header.base_index.value(), position_bytes, index_checksum});
 }
 
-void segmented_log::publish(record_offset end) {
-  CAIRN_CHECK(end <= next_offset_, "publishing {} beyond the end {}", end.value(),
-              next_offset_.value());
-  // If an index lookup fails, the next call publishes these records.
-  static_cast<void>(shared_->show_to(end));
-}
-
 // Zero-filling ahead makes small syncs fast, but halves the throughput of large ones.
 void segmented_log::request_spare() {
   background_->add(background_work::kind::luxury, [spares = spares_] { spares->prepare_one(); });

@@ -58,9 +58,6 @@ struct log_config {
   std::uint32_t spare_segments_max = 1;
   /// Identifies the log. Stored in every file header; files of another log are refused.
   std::uint64_t log_id = 0;
-  /// Publish all entries on open. Off for a replica, which must first learn what is committed. It
-  /// shows only what it had published before (durable.mark).
-  bool publish_on_open = true;
 };
 
 /// What recovery found and did. The counts are zero after a clean close.
@@ -96,7 +93,7 @@ class segmented_log {
 public:
   /// Opens the log in `directory`, or creates an empty one. After a crash: scans the active
   /// segment, truncates a torn write and rebuilds indexes; all of that is durable on return.
-  /// Everything found is published, unless `config` says otherwise. Fails with corruption (names
+  /// Only what was published before is visible (durable.mark). Fails with corruption (names
   /// file and position; nothing has been changed), io_error, disk_full, invalid_argument (config).
   /// The directory must be locked by the caller for as long as the log lives.
   [[nodiscard]] static result<std::unique_ptr<segmented_log>> open(env& env, std::string directory,
@@ -109,7 +106,7 @@ public:
 
   /// Appends frames in order; offsets follow from record counts. Rolls to a new segment where
   /// needed (what was appended before is then durable). Returns the base offset of the first frame.
-  /// Durable only after sync(), visible only after publish(). disk_full: nothing of this call has
+  /// Durable only after sync(), visible only once published. disk_full: nothing of this call has
   /// been appended, and the log stays usable. invalid_argument, too_large: likewise. io_error: the
   /// log is fenced, see fenced().
   /// @pre index as frame_input says; terms do not fall.
@@ -117,10 +114,6 @@ public:
 
   /// Makes everything appended durable: one fdatasync. A failure fences the log permanently.
   [[nodiscard]] status sync();
-
-  /// Lets readers see the records below `end`. Never goes back. @pre `end <= next_offset()`. A
-  /// replica publishes entries instead, with publisher().
-  void publish(record_offset end);
 
   /// Reserves space for the next frames, `bytes` in total (frame_stride_bytes each). Rolls early if
   /// the active segment is too full, which makes earlier appends durable. disk_full: not enough

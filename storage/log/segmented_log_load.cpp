@@ -69,9 +69,6 @@ status segmented_log::load(recovery_report& report) {
                              {next_offset_, active_ ? active_->extent.end_bytes : 0});
   if (auto s = load_configs(); !s) return s;
   publish_again();
-  if (config_.publish_on_open) {
-    if (auto end = publisher().publish(durable_index_); !end) return end.error();
-  }
   request_spare();
   return {};
 }

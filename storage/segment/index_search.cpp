@@ -80,8 +80,8 @@ index_entry index_search::at(std::uint64_t number) {
   return entries_[number - first_];
 }
 
-template <class Below>
-std::uint64_t index_search::count_while(Below below) {
+std::uint64_t index_search::count_to_position(std::uint64_t position) {
+  const auto below = [position](const index_entry& e) { return e.position <= position; };
   const auto count_in = [&](index_span entries) {
     return static_cast<std::uint64_t>(std::ranges::partition_point(entries, below) -
                                       entries.begin());
@@ -92,14 +92,6 @@ std::uint64_t index_search::count_while(Below below) {
   const std::uint64_t after = count_in(from_->firsts());
   if (after == 0 || !load(after - 1)) return 0;
   return std::min(first_ + count_in(entries_), count_);
-}
-
-std::uint64_t index_search::count_below_offset(std::uint64_t relative_offset) {
-  return count_while([&](const index_entry& e) { return e.relative_offset < relative_offset; });
-}
-
-std::uint64_t index_search::count_to_position(std::uint64_t position) {
-  return count_while([&](const index_entry& e) { return e.position <= position; });
 }
 
 }  // namespace cairn::storage

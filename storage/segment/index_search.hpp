@@ -63,17 +63,12 @@ public:
   /// @pre number < size()
   [[nodiscard]] index_entry at(std::uint64_t number);
 
-  /// How many entries begin before `relative_offset`.
-  [[nodiscard]] std::uint64_t count_below_offset(std::uint64_t relative_offset);
   /// How many entries begin at or before `position`.
   [[nodiscard]] std::uint64_t count_to_position(std::uint64_t position);
 
   [[nodiscard]] const status& outcome() const { return outcome_; }
 
 private:
-  /// The number of entries for which `below` is true. @pre they come before all others.
-  template <class Below>
-  std::uint64_t count_while(Below below);
   /// Loads a block into entries_. False if it cannot be read.
   bool load(std::uint64_t number);
 

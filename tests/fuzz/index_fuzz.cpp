@@ -3,6 +3,7 @@
 #include "storage/log/log_reader.hpp"
 #include "storage/segment/index_search.hpp"
 #include "tests/fuzz/storage_seed.hpp"
+#include "tests/support/published_log.hpp"
 
 #include <cstdint>
 
@@ -22,7 +23,6 @@ void search(byte_span bytes) {
   [[maybe_unused]] const bool plausible = storage::plausible_index(entries);
   storage::index_search index(entries);
   for (const std::uint64_t key : {0ULL, 1ULL, 64ULL, 1000ULL, 0xffffffffULL, 0x100000000ULL}) {
-    CAIRN_CHECK(index.count_below_offset(key) <= entries.size(), "beyond the end");
     CAIRN_CHECK(index.count_to_position(key) <= entries.size(), "beyond the end");
   }
 }
@@ -31,7 +31,7 @@ void check_same(const sim_env& seed, const std::string& name, byte_span index) {
   const auto env = seed.clone_crashed(1, crash_keep::all);
   env->put_file("/log/" + name, index);
   storage::recovery_report report;
-  const auto log = storage::segmented_log::open(*env, "/log", fuzz_config(), report);
+  const auto log = cairn::testing::open_published(*env, "/log", fuzz_config(), report);
   CAIRN_CHECK(log.ok(), "{}", log.error().detail);
   const auto reader = (*log)->reader();
   std::uint64_t expected = 1;

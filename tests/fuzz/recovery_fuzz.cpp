@@ -6,6 +6,7 @@
 // (2), value (1), more (2).
 #include "storage/log/log_reader.hpp"
 #include "tests/fuzz/storage_seed.hpp"
+#include "tests/support/published_log.hpp"
 
 #include <cstdint>
 
@@ -85,7 +86,7 @@ extern "C" int recovery_fuzz(const std::uint8_t* data, std::size_t size) {
   }
 
   storage::recovery_report report;
-  auto log = storage::segmented_log::open(*env, "/log", fuzz_config(), report);
+  auto log = cairn::testing::open_published(*env, "/log", fuzz_config(), report);
   if (!log) {
     CAIRN_CHECK(!log.error().detail.empty(), "a refusal without a reason");
     return 0;
@@ -98,7 +99,7 @@ extern "C" int recovery_fuzz(const std::uint8_t* data, std::size_t size) {
   log->reset();
   env->kill();
   storage::recovery_report second;
-  log = storage::segmented_log::open(*env, "/log", fuzz_config(), second);
+  log = cairn::testing::open_published(*env, "/log", fuzz_config(), second);
   CAIRN_CHECK(log.ok(), "opened once, but not twice: {}", log.error().detail);
   CAIRN_CHECK((*log)->next_offset() == next, "the end moved");
   check_log(**log);

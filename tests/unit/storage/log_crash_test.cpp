@@ -1,6 +1,7 @@
 // The log, stopped at every single change that it makes to the disk, also while it recovers.
 #include "storage/base/units.hpp"
 #include "storage/log/verify.hpp"
+#include "tests/support/published_log.hpp"
 #include "tests/unit/storage/log_harness.hpp"
 
 #include <doctest/doctest.h>
@@ -268,7 +269,7 @@ TEST_CASE("log: what was acknowledged is never shortened when the file is cut be
     CAPTURE(size);
     storage::recovery_report report;
     const auto opened =
-        storage::segmented_log::open(*disk, log_harness::k_directory, small_config(), report);
+        cairn::testing::open_published(*disk, log_harness::k_directory, small_config(), report);
     REQUIRE(opened.code() == errc::corruption);
     CHECK(opened.error().detail.find(store_path(1)) != std::string::npos);
     CHECK(opened.error().detail.find("at byte ") != std::string::npos);

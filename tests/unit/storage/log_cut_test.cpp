@@ -16,7 +16,6 @@ namespace {
 result<std::unique_ptr<segmented_log>> open_cut_log(sim_env& env) {
   storage::log_config config = small_config();
   config.segment_bytes = 64 * 1024;
-  config.publish_on_open = false;
   storage::recovery_report report;
   return segmented_log::open(env, "/log", config, report);
 }

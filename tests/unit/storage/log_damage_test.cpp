@@ -4,6 +4,7 @@
 #include "storage/log/verify.hpp"
 #include "storage/segment/store_header.hpp"
 #include "tests/support/mentions.hpp"
+#include "tests/support/published_log.hpp"
 #include "tests/unit/storage/log_harness.hpp"
 
 #include <doctest/doctest.h>
@@ -57,7 +58,7 @@ outcome try_damaged(const written_log& log, sim_env& disk, const std::string& fi
   };
   storage::recovery_report report;
   auto opened =
-      storage::segmented_log::open(disk, log_harness::k_directory, small_config(), report);
+      cairn::testing::open_published(disk, log_harness::k_directory, small_config(), report);
   if (!opened) {
     names_file(opened.error());
     return outcome::refused_open;
@@ -337,8 +338,8 @@ TEST_CASE("damage: a frame of a later version is reported as unsupported, not as
 
       storage::recovery_report report;
       auto config = small_config();
-      config.publish_on_open = true;
-      auto refused = storage::segmented_log::open(*disk, log_harness::k_directory, config, report);
+      auto refused =
+          cairn::testing::open_published(*disk, log_harness::k_directory, config, report);
       error why;
       if (refused.ok()) {
         // Without a scan the damage has not been found yet.
@@ -369,7 +370,7 @@ TEST_CASE("damage: a missing segment is named, first, middle or last") {
       disk->erase_file(store_path(base));
       storage::recovery_report report;
       const auto opened =
-          storage::segmented_log::open(*disk, log_harness::k_directory, small_config(), report);
+          cairn::testing::open_published(*disk, log_harness::k_directory, small_config(), report);
       REQUIRE(opened.code() == errc::corruption);
       CHECK(opened.error().detail.find("/log") != std::string::npos);
     }
@@ -385,7 +386,7 @@ TEST_CASE("damage: all segments missing is not an empty log") {
   }
   storage::recovery_report report;
   const auto opened =
-      storage::segmented_log::open(*disk, log_harness::k_directory, small_config(), report);
+      cairn::testing::open_published(*disk, log_harness::k_directory, small_config(), report);
   CHECK(opened.code() == errc::corruption);
 }
 
@@ -400,7 +401,8 @@ TEST_CASE("damage: store files that were swapped or belong to another log are re
   config.log_id = 0x9999;
   storage::recovery_report report;
   const auto disk = log.env.clone_durable();
-  const auto opened = storage::segmented_log::open(*disk, log_harness::k_directory, config, report);
+  const auto opened =
+      cairn::testing::open_published(*disk, log_harness::k_directory, config, report);
   REQUIRE(opened.code() == errc::corruption);
   CHECK(opened.error().detail.find("9999") != std::string::npos);
 }

@@ -3,6 +3,7 @@
 
 #include "storage/log/segmented_log.hpp"
 #include "storage/sim/sim_env.hpp"
+#include "tests/support/published_log.hpp"
 #include "tests/unit/storage/log_harness.hpp"
 
 #include <doctest/doctest.h>
@@ -17,10 +18,10 @@ using storage::segmented_log;
 
 inline std::unique_ptr<segmented_log> open_log(storage::env& env, bool publish = false,
                                                storage::log_config config = small_config()) {
-  config.publish_on_open = publish;
   storage::recovery_report report;
   auto log = segmented_log::open(env, "/log", config, report);
   REQUIRE_MESSAGE(log.ok(), log.error().detail);
+  if (publish) publish_all(**log);
   return std::move(*log);
 }
 

@@ -2,6 +2,7 @@
 
 #include "storage/base/units.hpp"
 #include "storage/log/background_work.hpp"
+#include "tests/support/published_log.hpp"
 
 #include <algorithm>
 #include <doctest/doctest.h>
@@ -77,7 +78,7 @@ bool log_harness::failed(const status& result) {
 bool log_harness::open() {
   REQUIRE(log_ == nullptr);
   report_ = {};
-  auto opened = storage::segmented_log::open(env_, k_directory, config_, report_);
+  auto opened = open_published(env_, k_directory, config_, report_);
   if (!opened) {
     last_error_ = opened.error();
     REQUIRE_MESSAGE((opened.code() == errc::io_error || opened.code() == errc::disk_full),
@@ -176,7 +177,7 @@ bool log_harness::sync() {
 
 bool log_harness::acknowledge() {
   if (!sync()) return false;
-  log_->publish(next_offset());
+  publish_all(*log_);
   published_ = next_offset();
   return true;
 }

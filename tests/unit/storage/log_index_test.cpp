@@ -69,9 +69,7 @@ TEST_CASE("index: a search in a file answers as one in memory does") {
         index_search memory(storage::index_span(entries).first(shown));
         index_search disk(**file, shown, i % 2 == 0);
         for (int again = 0; again < 2; ++again) {
-          const std::uint64_t offset = random.below(entries.back().relative_offset + 3ULL);
           const std::uint64_t position = random.below(entries.back().position + 100ULL);
-          REQUIRE(disk.count_below_offset(offset) == memory.count_below_offset(offset));
           REQUIRE(disk.count_to_position(position) == memory.count_to_position(position));
           if (shown == 0) continue;
           const auto number = random.below(shown);

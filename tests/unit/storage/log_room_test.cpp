@@ -61,7 +61,6 @@ TEST_CASE("publisher: another thread publishes while the writer appends, rolls a
   const temporary_directory directory;
   const auto env = storage::make_posix_env();
   storage::log_config config = small_config();
-  config.publish_on_open = false;
   storage::recovery_report report;
   auto opened = segmented_log::open(*env, directory.path() + "/log", config, report);
   REQUIRE(opened.ok());

@@ -5,6 +5,7 @@
 #include "storage/log/segmented_log.hpp"
 #include "storage/sim/sim_env.hpp"
 #include "tests/support/paths.hpp"
+#include "tests/support/published_log.hpp"
 #include "tests/support/temporary_directory.hpp"
 
 #include <doctest/doctest.h>
@@ -31,7 +32,7 @@ constexpr bool k_sanitized = false;
 std::unique_ptr<segmented_log> must_open(storage::env& env, const std::string& directory,
                                          const storage::log_config& config,
                                          storage::recovery_report& report) {
-  auto opened = segmented_log::open(env, directory, config, report);
+  auto opened = cairn::testing::open_published(env, directory, config, report);
   REQUIRE_MESSAGE(opened.ok(), (opened.ok() ? "" : opened.error().detail));
   return std::move(*opened);
 }
@@ -141,7 +142,7 @@ TEST_CASE("scale: frames are written and found up to the last position of a 4 Gi
   REQUIRE(parts.size() == 2);
   CHECK(parts[0].size_bytes > 4 * k_gib_bytes - 130 * k_mib_bytes);
   CHECK(parts[0].size_bytes < 4 * k_gib_bytes);
-  log->publish(log->next_offset());
+  cairn::testing::publish_all(*log);
   const auto last_of_first = parts[0].next_offset.value() - 1;
   const auto reader = log->reader();
   for (const auto offset : {last_of_first, last_of_first - 1, last_of_first + 1}) {
@@ -192,7 +193,7 @@ TEST_CASE("scale: a file of each version of the format still opens, clean or kil
       CHECK(payload_at(*reader, offset) == fmt::format("golden record {}", offset));
     must_append(*log, "golden record 12");
     REQUIRE(log->sync().ok());
-    log->publish(log->next_offset());
+    cairn::testing::publish_all(*log);
     CHECK(payload_at(*reader, 12) == "golden record 12");
   }
 }

@@ -17,7 +17,6 @@ namespace {
 /// As a replica opens it.
 std::unique_ptr<segmented_log> open_shown_log(storage::env& env) {
   auto config = small_config();
-  config.publish_on_open = false;
   storage::recovery_report report;
   auto log = segmented_log::open(env, "/log", config, report);
   REQUIRE_MESSAGE(log.ok(), log.error().detail);

@@ -126,7 +126,6 @@ TEST_CASE("install: a power cut at any change of the disk leaves the old log or 
       again->stop_at(again->operations() + second);
       storage::recovery_report report;
       auto config = small_config();
-      config.publish_on_open = false;
       static_cast<void>(segmented_log::open(*again, "/log", config, report));
       const bool was_hit = again->stopped();
       again->crash();

@@ -3,6 +3,7 @@
 #include "storage/log/background_work.hpp"
 #include "storage/log/log_reader.hpp"
 #include "storage/sim/sim_env.hpp"
+#include "tests/support/published_log.hpp"
 
 #include <algorithm>
 #include <atomic>
@@ -26,7 +27,7 @@ log_config small_segments() {
 
 std::unique_ptr<segmented_log> open_log(sim_env& env, recovery_report& report) {
   report = {};
-  auto log = segmented_log::open(env, "/log", small_segments(), report);
+  auto log = cairn::testing::open_published(env, "/log", small_segments(), report);
   REQUIRE_MESSAGE(log.ok(), (log.ok() ? "" : log.error().detail));
   return std::move(*log);
 }
@@ -45,7 +46,7 @@ void append_one(segmented_log& log, const std::string& payload, unix_ms time = 0
   const auto frame = next_frame(log, payload, time);
   REQUIRE(log.append({&frame, 1}).ok());
   REQUIRE(log.sync().ok());
-  log.publish(log.durable_offset());
+  cairn::testing::publish_all(log);
 }
 
 std::string value_at(const segmented_log& log, std::uint64_t offset) {
@@ -207,7 +208,7 @@ TEST_CASE(
   auto config = small_segments();
   config.segment_bytes = config.prefill_bytes = 2 * k_mib_bytes;
   recovery_report report;
-  auto opened = segmented_log::open(env, "/log", config, report);
+  auto opened = cairn::testing::open_published(env, "/log", config, report);
   REQUIRE(opened.ok());
   auto& log = **opened;
   const auto work = [&] {

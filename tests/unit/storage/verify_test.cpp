@@ -2,6 +2,7 @@
 
 #include "storage/log/segmented_log.hpp"
 #include "storage/sim/sim_env.hpp"
+#include "tests/support/published_log.hpp"
 
 #include <doctest/doctest.h>
 #include <string>
@@ -17,7 +18,7 @@ void make_log(sim_env& env, bool kill) {
   log_config config;
   config.segment_bytes = 4 * k_kib_bytes;
   recovery_report report;
-  auto log = segmented_log::open(env, "/log", config, report);
+  auto log = cairn::testing::open_published(env, "/log", config, report);
   REQUIRE(log.ok());
   for (int i = 0; i < 120; ++i) {
     frame_input frame;
