@@ -1,0 +1,127 @@
+// The service and the output budget, without a protocol.
+#include "net/loop/unsent_output.hpp"
+#include "net/service/follower.hpp"
+#include "tests/support/fake_backend.hpp"
+
+#include <doctest/doctest.h>
+#include <semaphore>
+
+namespace cairn::testing {
+namespace {
+
+/// The least that a protocol must add to a request, on a thread that polls by hand.
+struct plain_request final : net::request {
+  explicit plain_request(net::client_service& home) : request(home, "test") { stream = "default"; }
+  void fail(const net::failure& what) override { failed = what; }
+  [[nodiscard]] net::steady_time write_deadline() const override {
+    return std::chrono::steady_clock::now() + std::chrono::minutes(1);
+  }
+  net::failure failed{errc::none};
+};
+
+struct service_fixture {
+  /// Runs completions until the request has its answer.
+  void settle() {
+    service.flush();
+    while (asking.pending()) {
+      REQUIRE(woken.try_acquire_for(std::chrono::seconds(20)));
+      service.poll();
+    }
+  }
+
+  std::counting_semaphore<> woken{0};
+  fake_backend node;
+  net::service_config config;
+  net::client_service service{config, node, [this] { woken.release(); }};
+  plain_request asking{service};
+};
+
+TEST_CASE("request: a write that is given up is never reported as rejected") {
+  service_fixture f;
+  f.node.hold();
+  f.asking.outcome = net::write_outcome::rejected;
+  proto::command append{.stream = "default", .what = proto::op::append{}};
+  bool answered = false;
+  f.asking.write({&append, 1}, [&](const net::append_receipt&) { answered = true; });
+  CHECK(f.asking.overdue().may_be_stored());
+  f.asking.cancel();
+  CHECK(f.asking.outcome == net::write_outcome::unknown);
+  CHECK(f.asking.deadline == net::steady_time::max());
+  f.service.poll();
+  CHECK(!answered);
+}
+
+TEST_CASE("request: a read that is given up leaves a write rejected") {
+  service_fixture f;
+  f.node.hold();
+  f.asking.outcome = net::write_outcome::rejected;
+  f.asking.read({records_query{"default"}}, [](const read_reply&) {});
+  f.asking.cancel();
+  CHECK(f.asking.outcome == net::write_outcome::rejected);
+}
+
+TEST_CASE("request: a failure of the node names the stream, and says when to retry") {
+  service_fixture f;
+  f.node.fail_reads(net::failure{errc::unavailable, "no leader"});
+  f.asking.read({records_query{"default"}}, [](const read_reply&) { FAIL("no records"); });
+  f.settle();
+  std::string facts;
+  f.asking.failed.for_each_fact([&](std::string_view name, const auto& value) {
+    facts += fmt::format("{}={} ", name, value);
+  });
+  CHECK(facts == "stream=default retry_after_ms=1000 ");
+}
+
+TEST_CASE("follower: later pages continue at its place, and ask the leader no more") {
+  service_fixture f;
+  f.node.append_json({"1", "2", "3"});
+  net::follower pages(f.asking, {.what = records_query{"default"}, .linearizable = true});
+  const auto next_page = [&] {
+    pages.ask(10, 1024, {}, [](const net::outcome<read_reply>& page) {
+      CHECK(std::holds_alternative<read_reply>(page));
+    });
+    f.settle();
+    return f.node.last_read();
+  };
+  CHECK(!pages.asked_at());
+  CHECK(next_page().linearizable);
+  CHECK(pages.next() == record_offset(0));
+  CHECK(pages.end() == record_offset(3));
+  pages.advance(record_offset(2));
+  auto second = next_page();
+  CHECK(!second.linearizable);
+  CHECK(second.page()->start == read_start(record_offset(2)));
+}
+
+struct output_holder final : net::unsent_output::holder {
+  explicit output_holder(net::unsent_output& shared) : budget(shared) {}
+  void evict() override {
+    evicted = true;
+    budget.update(*this, 0, false);
+  }
+  net::unsent_output& budget;
+  bool evicted = false;
+};
+
+TEST_CASE("unsent output: the longest stalled client goes first, and the last one stays") {
+  net::gateway_limits limits;
+  limits.unsent_bytes = 100;
+  net::unsent_output budget(limits, 1);
+  output_holder reading(budget);
+  output_holder stalled(budget);
+  output_holder large(budget);
+  budget.update(reading, 40, false);
+  budget.update(stalled, 40, false);
+  budget.update(reading, 30, true);
+  budget.update(large, 40, false);
+  budget.enforce();
+  CHECK(stalled.evicted);
+  CHECK(!reading.evicted);
+  budget.update(large, 500, true);
+  budget.enforce();
+  CHECK(reading.evicted);
+  CHECK(!large.evicted);
+}
+
+}  // namespace
+}  // namespace cairn::testing
