@@ -173,7 +173,8 @@ bool node_event_stream::is_waiting() const {
 
 void node_event_stream::resume(exchange& x) {
   // Retry unreachable nodes when this node answers or has been idle for a while.
-  if (!sources_[x.service().node.node_id()].pending) ask_who_is_away();
+  const auto self = sources_.find(x.service().node.node_id());
+  if (self != sources_.end() && !self->second.pending) ask_who_is_away();
   for (auto& [node, from] : sources_)
     if (!from.pending && !from.away) ask(node);
 }
@@ -275,6 +276,8 @@ void node_event_stream::on_failure(const std::string& node, const failure& why) 
     x_.put("event: error\ndata: " + what + "\n");  // `what` ends with a newline
     return x_.finish_stream();
   }
+  if (x_.status == 0) begin();  // this node's first page may come later
+  if (x_.done) return;
   auto& from = sources_[node];
   if (!std::exchange(from.away, true)) {
     text_.clear();

@@ -195,6 +195,32 @@ TEST_CASE("events: ?node= asks another node, and one that is not there is a prob
   CHECK(f.get("/v1/events?node=n9", k_events).status == 404);
 }
 
+TEST_CASE("events: ?node= never asks the node that serves the stream") {
+  gateway_fixture f;
+  event_nodes nodes(f);
+  nodes["n2"]->events = {event(1, "leader", "as n2 saw it")};
+  raw_client client = f.connect();
+  client.send(get("/v1/events?node=n2", k_events));
+  REQUIRE(f.node.wait_for_questions(2));
+  for (const asked_question& asked : f.node.questions())
+    CHECK(asked.what.node() == "n2");
+}
+
+TEST_CASE("events: the head comes first, even if another member fails before this node answers") {
+  gateway_fixture f;
+  f.node.answer_questions(
+      [](const v1::InspectRequest& question) -> std::optional<net::outcome<inspect_answer>> {
+        if (question.node() == "n1") return std::nullopt;
+        if (!question.has_members()) return failure{errc::unavailable, "away"};
+        auto out = std::make_shared<v1::InspectAnswer>();
+        out->mutable_members()->add_members()->set_id("n3");
+        return inspect_answer{.what = out};
+      });
+  raw_client client = f.connect();
+  client.send(get("/v1/events?cluster=true", k_events));
+  CHECK(client.read_past("event: unreachable").value_or("").starts_with("HTTP/1.1 200"));
+}
+
 TEST_CASE("events: ?cluster=true merges all members, and continues without one that is away") {
   gateway_fixture f;
   event_nodes nodes(f);
