@@ -44,7 +44,6 @@ void record_response::on_reply(const outcome<read_reply>& got, record_offset ask
   if (const auto* failed = std::get_if<failure>(&got)) return fail(*failed);
   const auto& reply = std::get<read_reply>(got);
   if (sent_bytes_ > 0 && pages_.next() != asked_at) return x_.break_off();  // it was removed
-  pages_.advance(pages_.next());  // from here on, the cache is searched by offset
   if (!reply.frames.empty()) {
     auto text =
         x_.context().records.add(x_.parameters.format, reply, records_left_, x_.service().now);
@@ -65,6 +64,7 @@ bool record_response::complete() const {
 }
 
 bool record_response::has_next() {
+  if (!pages_.asked_at()) return false;  // no record has reached the start time yet
   if (text_ && text_->has(pages_.next())) return true;
   auto found = x_.context().records.find(pages_.stream_id(), x_.parameters.format, pages_.next());
   if (!found) return false;

@@ -30,6 +30,19 @@ TEST_CASE("gateway: a long poll is answered when a record comes") {
   CHECK(answer.body.find("\"next_offset\":2") != std::string::npos);
 }
 
+TEST_CASE("gateway: an event stream sends no record that is older than from_time") {
+  gateway_fixture f;
+  raw_client client = f.connect();
+  client.send(get(fmt::format("{}?from_time={}", k_records, fake_backend::k_first_timestamp_ms + 1),
+                  k_events));
+  REQUIRE(f.node.wait_for_waiting_reads(1));
+  f.node.append_json({"7"});
+  f.node.append_json({"8"});
+  const std::string text = client.read_past(event(1, "8")).value_or("");
+  CHECK(!text.empty());
+  CHECK(text.find(event(0, "7")) == std::string::npos);
+}
+
 TEST_CASE("gateway: a long poll ends empty when its time is up") {
   gateway_fixture f;
   const auto answer = f.get("/v1/streams/default/records?wait_ms=20");
