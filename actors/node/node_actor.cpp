@@ -56,7 +56,7 @@ void node_state::down(const caf::down_msg& message) {
   if (found == actors_.end()) return;
   const auto facts = std::move(found->second.facts);
   actors_.erase(found);
-  // At shutdown this actor ends first, so no reason is a good one.
+  // At shutdown this actor ends first, so any exit seen here is a fault.
   if (!must_live(facts.kind)) return;
   fatal(fmt::format("{} {} ended: {}", facts.kind, facts.name,
                     message.reason ? caf::to_string(message.reason) : "it gave no reason"));

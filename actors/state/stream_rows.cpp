@@ -100,9 +100,11 @@ status stream_state::restore(std::uint64_t key, std::string_view value) {
   const std::uint64_t number = key >> k_row_kind_bits;
   varint_reader from(value);
   if (kind == row_kind::other) {
-    return error{errc::unsupported,
-                 fmt::format("cannot load a row of subkind {}: a newer version of Cairn wrote it",
-                             number % (1U << k_row_subkind_bits))};
+    return error{
+        errc::unsupported,
+        fmt::format(
+            "cannot load a row of subkind {}: a newer version of Cairn wrote it; upgrade this node",
+            number % (1U << k_row_subkind_bits))};
   }
   if (kind == row_kind::log) {
     from.numbers(applied_.entry.index, applied_.entry.term, applied_.next_position,

@@ -86,8 +86,9 @@ void actor_port::pass_on(request_id id, actors::segment_read question) {
         scheduler_->fetched(id, outcome_of<actors::segment_records>(response));
       },
       [this, id] {
-        scheduler_->fetched(
-            id, {errc::unavailable, "the segment that has the records keeps changing or failing"});
+        scheduler_->fetched(id, {errc::unavailable,
+                                 "cannot read the records: their segment was replaced or restarted "
+                                 "repeatedly; try again"});
       });
 }
 

@@ -35,7 +35,7 @@ usage_error() {
 no_skips=
 skipped=()
 lacking() {
-  [ -z "$no_skips" ] || die "$1, and this run may skip nothing"
+  [ -z "$no_skips" ] || die "$1; --no-skips makes this an error"
   warn "$1; $2"
   skipped+=("$1; $2")
 }
