@@ -80,8 +80,10 @@ void actor_port::pass_on(request_id id, actors::search question) {
 void actor_port::pass_on(request_id id, actors::segment_read question) {
   const auto segment = backend_.actors().directory()->find(record_offset(question.runs[0].position),
                                                            question.cleaned.get());
+  // The LogActor starts the actor of a newly cleaned file. A read must not wait for its fdatasync.
+  const bool is_new = !segment && question.cleaned;
   ask_segment(
-      segment, caf::make_message(std::move(question)),
+      is_new ? backend_.actors().any_reader(id) : segment, caf::make_message(std::move(question)),
       [this, id](caf::message& response) {
         scheduler_->fetched(id, outcome_of<actors::segment_records>(response));
       },

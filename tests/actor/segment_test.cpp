@@ -195,6 +195,21 @@ TEST_CASE("segment: cleaned ones have actors, which end with their files") {
   CHECK(world.node->admission()->segment_restarts == 1);
 }
 
+TEST_CASE("segment: a cleaned file can be read before the LogActor has given it an actor") {
+  segment_world world;
+  world.fill(400);
+  world.remove("junk");
+  world.let_clean();
+  const record_offset begin = world.log().segments.at(0).base_offset;
+  actors::segment_directory& directory = *world.node->directory();
+  REQUIRE(directory.at({true, begin}));
+  for (const auto& actor : world.segments(".cleaned"))
+    directory.remove({true, begin, std::stoull(actor.name.substr(actor.name.find('/') + 1))});
+  REQUIRE_FALSE(directory.at({true, begin}));
+  world.env.set_reads_cached(false);
+  CHECK(world.read_all() == world.kept);
+}
+
 TEST_CASE("segment: a read whose segment is cleaned meanwhile searches again") {
   segment_world world;
   world.fill(400);
