@@ -51,7 +51,9 @@ public:
                       box->post(id, [done, got = std::move(got)] { done(got); });
                       return;
                     }
-                    page->start = reply->start;  // "latest" means now
+                    // "latest" means now. A time in the future stays, as in the node.
+                    if (!std::holds_alternative<start_at_time>(page->start))
+                      page->start = reply->start;
                     const auto until = std::chrono::steady_clock::now() + page->wait;
                     node->waiting.push_back({box, id, request, done, until});
                     node->changed.notify_all();
