@@ -4,10 +4,10 @@
 
 #include <boost/asio/post.hpp>
 #include <cerrno>
-#include <cstring>
 #include <fmt/format.h>
 #include <netinet/tcp.h>
 #include <sys/socket.h>
+#include <system_error>
 #include <unistd.h>
 
 namespace cairn::net {
@@ -43,7 +43,7 @@ result<std::shared_ptr<listening_socket>> listening_socket::open(const std::stri
       ::bind(descriptor, endpoint.data(), size) != 0 || ::listen(descriptor, k_backlog) != 0 ||
       ::getsockname(descriptor, bound.data(), &size) != 0) {
     return error{errc::unavailable, fmt::format("cannot listen on {} port {}: {}", address, port,
-                                                std::strerror(errno))};
+                                                std::system_category().message(errno))};
   }
   made->port_ = bound.port();
   return made;
@@ -96,7 +96,7 @@ void listener::accept_ready() {
         .say(
             "cannot accept a connection: {}; retrying in {} ms. If file descriptors have run out, "
             "raise the limit of open files or lower --max-connections.",
-            std::strerror(errno), k_pause.count());
+            std::system_category().message(errno), k_pause.count());
     return pause(k_pause);
   }
   wait();
