@@ -64,8 +64,11 @@ int run_interactive(shell& run, asker& ask, inspector& through, terminal_io& io)
   while (!run.done()) {
     const auto how = editor.read(line);
     if (how == line_editor::end::input || signals().terminated.load()) break;
-    signals().interrupted.store(false);
-    if (how == line_editor::end::interrupted) continue;
+    // Only here: a Ctrl-C just after a complete line must end that line's command.
+    if (how == line_editor::end::interrupted) {
+      signals().interrupted.store(false);
+      continue;
+    }
     run.run_line(line);
     if (signals().terminated.load()) break;
     if (signals().interrupted.exchange(false)) io.out("\n");
