@@ -3,14 +3,21 @@ cairn_library(streams
   SRCS
     state/first_release_rules.cpp
     state/identity_table.cpp
+    state/log_cursor_table.cpp
     state/producer_fences.cpp
+    state/range_table.cpp
     state/row_owners.cpp
+    state/stream_consumers.cpp
     state/stream_durable.cpp
     state/stream_import.cpp
     state/stream_retention.cpp
     state/stream_room.cpp
     state/stream_rows.cpp
+    state/subscription_rows.cpp
+    state/subscription_table.cpp
     streams/applied_streams.cpp
+    streams/consumer_lists.cpp
+    streams/consumer_search.cpp
     streams/run_search.cpp
     streams/stream_backup.cpp
     streams/stream_copy.cpp
@@ -21,7 +28,8 @@ cairn_library(streams
     streams/stream_salvage.cpp
     streams/stream_store.cpp
     streams/stream_thinning.cpp
-  PLANTED state/stream_commands.cpp state/stream_state.cpp streams/stream_cleaner.cpp
+  PLANTED state/stream_commands.cpp state/stream_state.cpp state/subscription.cpp
+    state/subscription_leases.cpp streams/stream_cleaner.cpp
   DEPS cairn::storage cairn::proto cairn::wire)
 
 # One replica, without actors or threads. The RaftActor and the LogActor are thin adapters around
@@ -43,6 +51,10 @@ cairn_library(replica
     replica/replica_reads.cpp
     replica/replica_room.cpp
     replica/replica_time.cpp
+    subscriptions/chore_runner.cpp
+    subscriptions/dead_letters.cpp
+    subscriptions/dispatcher.cpp
+    subscriptions/lease_reader.cpp
   PLANTED replica/replica_apply.cpp
   DEPS cairn::storage cairn::raft cairn::recorder cairn::streams cairn::wire)
 

@@ -24,6 +24,7 @@ cairn_library(node
     gateway/actor_port.cpp
     gateway/actor_port_cluster.cpp
     gateway/actor_port_reads.cpp
+    gateway/port_consumers.cpp
     logging/last_words.cpp
     logging/log_format.cpp
     logging/log_level_hook.cpp

@@ -13,6 +13,7 @@
 #include "storage/base/bytes.hpp"
 #include "storage/base/errc.hpp"
 #include "storage/base/ids.hpp"
+#include "storage/base/lease.hpp"
 #include "storage/base/read.hpp"
 
 #include <chrono>
@@ -32,6 +33,9 @@ class InspectRequest;
 namespace cairn::net {
 
 using steady_time = std::chrono::steady_clock::time_point;
+
+/// How long each write of a pull may take.
+inline constexpr std::chrono::seconds k_pull_write_time{10};
 
 /// A value or a failure.
 template <class T>
@@ -105,7 +109,8 @@ public:
   /// `parts` point to. The node sets `may_create`. Completes when the write is durable on a
   /// majority and applied. Fails with overloaded, unavailable, disk_full, outcome_unknown, or the
   /// error from applying it. After the deadline it fails with outcome_unknown, or with unavailable
-  /// if it has not begun. A duplicate gets the outcome of the original.
+  /// if it has not begun. A duplicate gets the outcome of the original. A write with acks
+  /// completes after the dead letters that they cause have been tried.
   virtual request_id write(std::span<proto::command> parts, steady_time deadline,
                            completion<append_receipt> done) = 0;
 
@@ -113,6 +118,13 @@ public:
   /// asking the leader. Other errors: offset_trimmed, stream_deleted, overloaded (too many reads
   /// are waiting), unavailable, corruption, io_error.
   virtual request_id read(read_request request, completion<read_reply> done) = 0;
+
+  /// Leases records of a subscription, and waits for some if there are none. Errors:
+  /// subscription_not_found, subscription_pushes, and those of read() and write().
+  virtual request_id pull(pull_request request, completion<leases> done) = 0;
+  /// Offers this port for the leader's work on subscriptions, such as ending leases. The node needs
+  /// one. From now on the owner must call poll() and flush() even without requests of its own.
+  virtual void accept_chores() = 0;
 
   virtual request_id describe_log(completion<log_description> done) = 0;
   /// Asks this node, or the member that the question names. Fills in its `id`, `forwarded` and

@@ -12,7 +12,9 @@ inline constexpr std::uint32_t k_cluster_version_first = 1;
 inline constexpr std::uint32_t k_cluster_version_restore = 2;
 /// The first version with other rules for applying entries; see stream_state::rules().
 inline constexpr std::uint32_t k_cluster_version_safeguards = 3;
+/// Allows subscriptions, and cursors on the whole log.
+inline constexpr std::uint32_t k_cluster_version_consumers = 4;
 /// This program supports all versions up to this one.
-inline constexpr std::uint32_t k_cluster_version_max = 3;
+inline constexpr std::uint32_t k_cluster_version_max = 4;
 
 }  // namespace cairn::proto

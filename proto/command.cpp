@@ -20,7 +20,8 @@ constexpr unsigned k_has_producer = 16;
 constexpr unsigned k_has_durable = 32;
 constexpr unsigned k_has_subject = 64;
 constexpr unsigned k_forgets_refusal = 128;
-constexpr unsigned k_flags_end = 256;
+constexpr unsigned k_has_acks = 256;
+constexpr unsigned k_flags_end = 512;
 
 constexpr std::uint64_t k_append_kind = operation(op::append{}).index();
 constexpr std::uint64_t k_restore_kind = operation(op::restore{}).index();
@@ -42,6 +43,7 @@ arguments arguments_of(const command& c) {
   if (const auto* o = c.as<op::remove_cursor>()) return {.cursor = o->name};
   if (const auto* o = c.as<op::set_defaults>()) return {.settings = o->settings};
   if (const auto* o = c.as<op::set_streams_max>()) return {.number = o->streams_max};
+  if (const auto* o = c.as<op::consumer>()) return {.cursor = o->body};
   return {};
 }
 
@@ -55,7 +57,8 @@ operation operation_of(std::uint64_t kind, const arguments& a) {
                                   op::remove_cursor{a.cursor},
                                   op::set_defaults{a.settings},
                                   op::set_streams_max{a.number},
-                                  op::renew{}};
+                                  op::renew{},
+                                  op::consumer{a.cursor}};
   const auto* const found = std::ranges::find(candidates, kind, &operation::index);
   CAIRN_CHECK(found != std::end(candidates), "commands of kind {} have no arguments", kind);
   return *found;
@@ -63,7 +66,8 @@ operation operation_of(std::uint64_t kind, const arguments& a) {
 
 std::uint64_t body_hash_of(std::span<const command> parts) {
   if (std::ranges::any_of(parts, &command::stripped)) return parts.front().body_hash;
-  std::uint64_t hash = 0;
+  const std::string_view acks = parts.front().acks;
+  std::uint64_t hash = acks.empty() ? 0 : checksum64(as_byte_span(acks));
   for (const command& part : parts)
     hash = checksum64(part.body().records, checksum64(as_byte_span(part.stream), hash));
   return hash;
@@ -76,7 +80,7 @@ void put_command(std::string& to, const command& c, bool more, std::uint64_t bod
                   (c.expected ? k_has_expected : 0) | (c.identity ? k_has_identity : 0) |
                   (producer ? k_has_producer : 0) | (c.durable ? k_has_durable : 0) |
                   (c.subject != 0 ? k_has_subject : 0) |
-                  (c.forgets_refusal ? k_forgets_refusal : 0));
+                  (c.forgets_refusal ? k_forgets_refusal : 0) | (c.acks.empty() ? 0 : k_has_acks));
   put_text(to, c.stream);
   if (c.expected) put_numbers(to, c.expected->value());
   if (c.identity) {
@@ -86,6 +90,7 @@ void put_command(std::string& to, const command& c, bool more, std::uint64_t bod
   }
   if (c.durable) put_durable_write(to, *c.durable);
   if (c.subject != 0) put_fixed(to, c.subject);
+  if (!c.acks.empty()) put_text(to, c.acks);
   if (c.is<op::append>() || c.is<op::restore>())
     return put_numbers(to, c.body().count, c.body().records.size());
   const arguments given = arguments_of(c);
@@ -115,6 +120,10 @@ bool take_command(varint_reader& from, command& c, bool& more) {
   }
   if ((flags & k_has_durable) != 0) c.durable = take_durable_write(header);
   if ((flags & k_has_subject) != 0) c.subject = header.fixed<std::uint64_t>();
+  if ((flags & k_has_acks) != 0) {
+    c.acks = header.text();
+    if (c.acks.empty() || kind != k_append_kind || c.durable) return false;
+  }
   if (kind == k_append_kind || kind == k_restore_kind) {
     const auto count = static_cast<std::uint32_t>(header.number());
     const byte_span body = as_byte_span(from.bytes(header.number()));
@@ -201,6 +210,7 @@ bool next_write(byte_span& rest, std::vector<command>& parts) {
       return false;
     if ((more || parts.size() > 1) && (!parts.back().is<op::append>() || parts.back().durable))
       return false;
+    if (parts.size() > 1 && !parts.back().acks.empty()) return false;
   }
   rest = as_byte_span(from.rest());
   return true;

@@ -77,12 +77,16 @@ struct restore {
   byte_span page{};  ///< proto/backup_page.hpp
   std::uint32_t positions = 0;
 };
+/// About a subscription, or a cursor on the whole log. From k_cluster_version_consumers.
+struct consumer {
+  std::string_view body{};  ///< cairn.v1.ConsumerCommand
+};
 }  // namespace op
 
 /// The index is the kind's number on disk.
 using operation = std::variant<op::append, op::create, op::configure, op::remove, op::expire,
                                op::trim, op::set_cursor, op::remove_cursor, op::set_defaults,
-                               op::set_streams_max, op::renew, op::restore>;
+                               op::set_streams_max, op::renew, op::restore, op::consumer>;
 
 /// What a request of the Durable Streams protocol adds to its command.
 struct durable_write {
@@ -116,6 +120,9 @@ struct command {
   std::uint64_t subject = 0;
   /// A missed condition leaves the key unused. Likewise from k_cluster_version_safeguards.
   bool forgets_refusal = false;
+  /// A cairn.v1.ConsumerCommand with acks, which succeed or fail together with the write. Only in
+  /// the first append of a write, and from k_cluster_version_consumers.
+  std::string_view acks{};
 
   template <class Op>
   [[nodiscard]] bool is() const {

@@ -86,7 +86,9 @@ void read_scheduler::take(request_id id, read_outcome outcome) {
   if ((code == errc::corruption || code == errc::io_error) && ++read.repairs <= k_retries_max) {
     read.damaged_at = outcome.last_position;
     out_.questions.emplace_back(id, repair_step{{read.damaged_at, read.repairs > 1}});
-  } else if ((code == errc::not_found || code == errc::offset_not_written || outcome.id_unknown) &&
+  } else if ((code == errc::not_found || code == errc::subscription_not_found ||
+              code == errc::subscription_pushes || code == errc::offset_not_written ||
+              outcome.id_unknown) &&
              !read.confirmed) {
     out_.questions.emplace_back(id, ask_leader{});
   } else if (code == errc::none && read.wait_until_ns != 0 &&

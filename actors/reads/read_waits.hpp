@@ -1,6 +1,7 @@
 #pragma once
 // What waiting means for each kind of read. Private to this folder.
 
+#include "proto/subscriptions.hpp"
 #include "storage/base/read.hpp"
 
 namespace cairn::actors {
@@ -12,6 +13,7 @@ inline constexpr std::size_t k_any_stream = 0;
 inline std::chrono::milliseconds wait_of(const read_request& request) {
   if (const auto* const query = request.as<records_query>()) return query->page.wait;
   if (const auto* const query = request.as<log_query>()) return query->page.wait;
+  if (const auto* const query = request.as<work_query>()) return query->wait;
   const auto* const set = request.as<set_query>();
   return set == nullptr ? std::chrono::milliseconds(0) : set->wait;
 }
@@ -20,6 +22,8 @@ inline std::chrono::milliseconds wait_of(const read_request& request) {
 inline std::vector<std::size_t> awaited_by(const read_request& request) {
   const std::hash<std::string_view> hash;
   if (const auto* const query = request.as<records_query>()) return {hash(query->stream)};
+  if (const auto* const query = request.as<work_query>())
+    return {proto::change_hash_of(query->of.name)};
   const auto* const set = request.as<set_query>();
   if (set == nullptr) return {k_any_stream};
   std::vector<std::size_t> streams;
@@ -32,6 +36,8 @@ inline std::vector<std::size_t> awaited_by(const read_request& request) {
 /// The reply has nothing that ends a wait.
 inline bool is_at_end(const read_request& request, const read_reply& reply) {
   if (!reply.frames.empty() || !reply.ready.empty()) return false;
+  if (request.as<work_query>() != nullptr)
+    return reply.consumers->work().ready() == 0 && !reply.consumers->work().has_advance();
   if (request.as<log_query>() != nullptr) return reply.searched_to >= reply.bounds.next;
   const auto* const query = request.as<records_query>();
   if (query == nullptr) return true;

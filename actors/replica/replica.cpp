@@ -69,6 +69,7 @@ void replica::tick(bool behind) {
   ask_again_ = true;
   if (room_pause_ticks_ > 0) --room_pause_ticks_;
   watch_expiry();
+  watch_subscriptions();
   sweep_open();
   sweep_forwards();
   sweep_barriers();

@@ -104,6 +104,7 @@ struct replica_effects {
   std::optional<reserve_room> reserve;                 ///< then room_reserved()
   std::optional<copy_wanted> copy;                     ///< for the stream_store; then copied()
   bool checkpoint_due = false;                         ///< the stream_store has work
+  subscription_chores chores;                          ///< for a chore_runner; may be lost
   std::vector<raft::load_request> loads;               ///< then loaded()
   std::vector<client_outcomes> outcomes;               ///< one for each client
   std::vector<proposed_entry> proposed;                ///< entries built from appends
@@ -311,6 +312,7 @@ private:
   // replica_time.cpp
   void watch_clocks();
   void watch_expiry();
+  void watch_subscriptions();
   void propose_control();
   [[nodiscard]] bool rules_are_behind();
 
@@ -392,8 +394,12 @@ private:
   std::uint64_t last_tick_ns_ = 0;
   std::uint64_t no_expiry_until_ns_ = 0;
   std::optional<std::uint64_t> leads_since_ns_;  // with a clock that is set
-  std::uint32_t clock_looks_ = 0;                // consecutive checks with the same suspects
-  std::vector<clock_difference> suspects_;       // at the last check
+  std::optional<std::uint64_t> served_ns_;       // the last tick at which a leader was known
+  term_id served_term_;                          // its term
+  std::uint64_t outage_ns_ = 0;  // the length of the last time without one, or of a pause
+  std::uint64_t outage_end_ns_ = 0;
+  std::uint32_t clock_looks_ = 0;           // consecutive checks with the same suspects
+  std::vector<clock_difference> suspects_;  // at the last check
   std::vector<clock_difference> wrong_clocks_;
 
   // Streams.

@@ -102,4 +102,24 @@ void replica::watch_expiry() {
   }
 }
 
+// Workers could not renew their leases during an election or a pause, so leases get that time
+// again. Every node measures it, because any may be the next leader.
+void replica::watch_subscriptions() {
+  if (core_.leader() == raft::k_nobody) return;
+  const std::uint64_t now_ns = now_.monotonic_ns;
+  // After its start, a node does not know how long the cluster was down.
+  const std::uint64_t gap_ns = served_ns_ ? now_ns - *served_ns_ : UINT64_MAX / 2;
+  if (gap_ns > config_.tick_ns + k_paused_ns || served_term_ != core_.term()) {
+    // An election starts some time after the leader has gone, and clients need time to return.
+    const std::uint64_t left_ns = outage_ns_ - std::min(outage_ns_, now_ns - outage_end_ns_);
+    outage_ns_ = std::max(left_ns, std::min(gap_ns, k_renewal_ns_max) + hold_ns());
+    outage_end_ns_ = now_ns;
+  }
+  served_ns_ = now_ns;
+  served_term_ = core_.term();
+  if (!leads_since_ns_) return;
+  out_.chores = streams_->find_chores(
+      log_time(), {outage_ns_ / 1'000'000, (now_ns - outage_end_ns_) / 1'000'000});
+}
+
 }  // namespace cairn::actors

@@ -55,7 +55,7 @@ std::uint64_t identity_table::producer::extra_receipts() const {
 
 bool identity_table::takes_no_key(std::span<const proto::command> write) const {
   // A command of the Durable Streams protocol without records closes its stream.
-  return safeguards_ && !write[0].durable && !has_records(write);
+  return safeguards_ && !write[0].durable && write[0].acks.empty() && !has_records(write);
 }
 
 std::size_t identity_table::by_name::operator()(const receipt* r) const {

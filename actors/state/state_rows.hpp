@@ -23,6 +23,10 @@ enum class row_subkind : std::uint8_t {
   stream_owner = 7,
   cursor_owner = 8,
   defaults_owner = 9,
+  subscription = 10,
+  range = 11,
+  range_counter = 12,
+  log_cursor = 13,
 };
 inline constexpr unsigned k_row_subkind_bits = 8;
 

@@ -1,5 +1,6 @@
 // Applies the commands that are not appends.
 #include "actors/state/stream_state.hpp"
+#include "actors/state/subscription_table.hpp"
 #include "storage/base/planted_bug.hpp"
 
 #include <fmt/format.h>
@@ -69,6 +70,7 @@ append_outcome stream_state::set_defaults(const proto::command& c) {
 
 append_outcome stream_state::manage(const proto::command& c, const context& at) {
   if (c.is<op::restore>()) return import_page(at);
+  if (const auto* consumer = c.as<op::consumer>()) return apply_consumer(consumer->body, at);
   if (const auto* limit = c.as<op::set_streams_max>()) {
     streams_max_ = limit->streams_max;
     return {};
@@ -115,6 +117,7 @@ append_outcome stream_state::manage_stream(stream& s, const proto::command& c, c
     if (trim->before_offset <= floor_of(s).offset) return {.replayed = true};
     if (!s.limited) s.limited = std::make_unique<stream::limits>();
     s.limited->floor.offset = trim->before_offset;
+    subscriptions_->removed(s.name, s.id, trim->before_offset, false, at.out.changed);
     touch(s);
     add_event(s, at);
   } else {
@@ -123,7 +126,7 @@ append_outcome stream_state::manage_stream(stream& s, const proto::command& c, c
     const auto due_ms = static_cast<std::uint64_t>(expiry_of(s));
     if (expire != nullptr && (due_ms == 0 || due_ms > expire->time_ms)) return {.replayed = true};
     add_event(s, at);
-    remove(s);
+    remove(s, at);
   }
   ++removals_;
   return {};
@@ -146,8 +149,9 @@ void stream_state::configure(stream& s, const stream_settings& settings) {
   touch(s);
 }
 
-void stream_state::remove(stream& s) {
+void stream_state::remove(stream& s, const context& at) {
   const std::uint64_t id = s.id;
+  subscriptions_->removed(s.name, id, s.next_offset, true, at.out.changed);
   for (auto it = cursors_.lower_bound({id, {}}); it != cursors_.end() && it->first.first == id;
        it = cursors_.erase(it)) {
     changed_cursors_[it->second.row] = nullptr;

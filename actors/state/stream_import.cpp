@@ -1,6 +1,7 @@
 // Applies restore commands. See docs/adr/0060-backups.md.
 #include "actors/state/stream_ids.hpp"
 #include "actors/state/stream_state.hpp"
+#include "actors/state/subscription_table.hpp"
 #include "proto/backup_page.hpp"
 
 #include <fmt/format.h>
@@ -104,6 +105,7 @@ append_outcome stream_state::import_runs(const proto::backup_page& page, const c
     r.previous = std::exchange(s.last_position, r.position);
     r.bytes_before = std::exchange(s.total_bytes, s.total_bytes + r.size);
     r.time_ms = static_cast<std::uint64_t>(s.last_append_ms);
+    subscriptions_->stored(s.name, r.position, r.count, at.out.changed);
     at.out.changed.push_back(std::hash<std::string_view>{}(s.name));
     touch(s);
   }

@@ -44,6 +44,7 @@ bool stream_state::tightens_much(const stream& s, const settings_change& change)
 
 room_use stream_state::use_of(const proto::command& c) const {
   namespace op = proto::op;
+  if (const auto* const consumer = c.as<op::consumer>()) return use_of_consumer(consumer->body);
   const stream* const s = find(c.stream);
   if (c.is<op::renew>()) {
     const bool has_ttl = s != nullptr && s->durable && s->durable->expiry.ttl_s;

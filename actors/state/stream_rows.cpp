@@ -1,5 +1,7 @@
 // Saves and restores the state as rows. See docs/formats/streams.md.
+#include "actors/state/log_cursor_table.hpp"
 #include "actors/state/stream_state.hpp"
+#include "actors/state/subscription_table.hpp"
 #include "proto/cairn/v1/state.pb.h"
 
 #include <fmt/format.h>
@@ -58,6 +60,8 @@ state_rows stream_state::take_changes(bool all) {
     rows.add(row_subkind::time_jumps, 0, jumps.SerializeAsString());
   }
   identities_.take_changes(rows, all);
+  subscriptions_->take_changes(rows, all);
+  log_cursors_->take_changes(rows, all);
   take_held(rows, all);
   for (row_owners* const owners : {&stream_owners_, &cursor_owners_, &defaults_owners_})
     owners->take_changes(rows, all);
@@ -139,7 +143,10 @@ status stream_state::restore_other(std::uint64_t number, varint_reader& from) {
     for (const auto& stretch : jumps.stretches())
       ahead_before_.emplace_back(stretch.since_ms(), stretch.until_ms());
     leapt_to_ms_ = jumps.leapt_to_ms();
-  } else if (!restore_shares(subkind, number >> k_row_subkind_bits, body, from)) {
+  } else if (const std::uint64_t row = number >> k_row_subkind_bits;
+             !restore_shares(subkind, row, body, from) &&
+             !subscriptions_->restore(subkind, row, body, from) &&
+             !log_cursors_->restore(subkind, row, body, from)) {
     return newer("a row of subkind", static_cast<unsigned>(subkind));
   }
   return from.ok() && from.empty() ? status() : error{errc::corruption, "malformed row"};
@@ -193,6 +200,7 @@ void stream_state::finish_restore() {
   }
   identities_.use_rules(rules_);
   identities_.finish_restore();
+  subscriptions_->finish_restore(*this);
 }
 
 }  // namespace cairn::actors

@@ -1,6 +1,8 @@
 // Applies entries and their appends.
 #include "actors/state/stream_state.hpp"
 
+#include "actors/state/log_cursor_table.hpp"
+#include "actors/state/subscription_table.hpp"
 #include "proto/first_release_append.hpp"
 #include "storage/base/planted_bug.hpp"
 
@@ -14,9 +16,15 @@ std::size_t stream_state::name_hash::operator()(name_of of) const {
   return checksum64(as_byte_span(of.name), reinterpret_cast<std::uintptr_t>(&k_default_stream));
 }
 
-stream_state::stream_state(const identity_limits& limits) : identities_(limits) {
+stream_state::stream_state(const identity_limits& limits)
+    : identities_(limits),
+      subscriptions_(std::make_unique<subscription_table>()),
+      log_cursors_(std::make_unique<log_cursor_table>()) {
   create(k_default_stream, {});
 }
+
+stream_state::stream_state(stream_state&&) noexcept = default;
+stream_state::~stream_state() = default;
 
 stream_state::stream* stream_state::lookup(std::string_view name) const {
   const auto found = by_name_.find(name);
@@ -121,7 +129,7 @@ std::optional<append_outcome> stream_state::judge_identity(
   return identities_.judge(write, oldest_id);
 }
 
-// Identity first, then existence, then the condition.
+// Identity first, then the leases, then existence, then the condition.
 append_outcome stream_state::append(const context& at) {
   targets_.clear();
   for (const proto::command& part : write_)
@@ -130,7 +138,11 @@ append_outcome stream_state::append(const context& at) {
   const bool migrated = write_[0].identity && proto::is_first_release_append(at.bytes);
   if (auto known = migrated ? std::nullopt : judge_identity(write_))
     return first_release_receipt(write_, *known).value_or(*known);
+  const std::string_view acks = write_[0].acks;
+  if (auto refused = acks.empty() || planted(70) ? std::nullopt : refuse_acks(acks))
+    return *std::move(refused);
   append_outcome outcome = check_append();
+  if (!acks.empty() && outcome.code == errc::none) outcome.answer = apply_consumer(acks, at).answer;
   outcome.timestamp_ms = at.entry.timestamp_ms;
   outcome.term = at.entry.term;
   outcome.index = at.entry.index;
@@ -244,6 +256,7 @@ void stream_state::store(stream& s, const proto::command& part, std::uint64_t po
     last->bytes_before = s.total_bytes;
     at.out.changed.push_back(std::hash<std::string_view>{}(s.name));
   }
+  subscriptions_->stored(s.name, position, part.body().count, at.out.changed);
   s.next_offset += part.body().count;
   s.total_bytes = last->bytes_before + last->size;
   s.last_append_ms = at.entry.timestamp_ms;

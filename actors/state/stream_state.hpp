@@ -1,5 +1,5 @@
-// The state built from committed entries: streams, cursors, defaults, keys and producers. It
-// depends on the log alone, so every replica gives a write the same outcome.
+// The state built from committed entries: streams, cursors, subscriptions, defaults, keys and
+// producers. It depends on the log alone, so every replica gives a write the same outcome.
 // docs/adr/0040-streams.md.
 //
 // Retention is computed on demand: floor_of() says which runs of a stream are live, and nothing
@@ -19,12 +19,16 @@
 
 namespace cairn::actors {
 
+class log_cursor_table;
+class subscription_table;
+
 /// The result of applying one entry.
 struct applied_entry {
   std::vector<append_outcome> outcomes;  ///< one for each write, without ids
   std::vector<storage::run> runs;
-  std::vector<std::size_t> changed;  ///< std::hash of the names of changed streams
-  std::uint64_t void_bytes = 0;      ///< bytes of the entry that no reader will ever need
+  std::vector<std::size_t>
+      changed;                   ///< std::hash of the names of changed streams and subscriptions
+  std::uint64_t void_bytes = 0;  ///< bytes of the entry that no reader will ever need
 };
 
 /// Pure. Owner: one thread at a time.
@@ -85,9 +89,17 @@ public:
     bool operator()(name_of a, name_of b) const { return a.name < b.name; }
   };
   using ordered_streams = std::set<const stream*, name_order>;
+  struct cursor {
+    std::uint64_t row = 0;
+    record_offset offset;
+  };
+  /// By stream id and name.
+  using cursor_map = std::map<std::pair<std::uint64_t, std::string>, cursor>;
 
   /// The state of an empty log.
   explicit stream_state(const identity_limits& limits = {});
+  stream_state(stream_state&&) noexcept;
+  ~stream_state();
 
   /// Applies the next committed entry, and replaces the content of `out`. unsupported: this version
   /// cannot read it; the state must not be used further.
@@ -118,6 +130,11 @@ public:
   [[nodiscard]] const auto& defaults() const { return defaults_; }
   /// All cursors of the stream by name, or only `name` if that is not empty.
   [[nodiscard]] std::vector<cursor_info> cursors(const stream& of, const std::string& name) const;
+  [[nodiscard]] const cursor_map& all_cursors() const { return cursors_; }
+  [[nodiscard]] const log_cursor_table& log_cursors() const { return *log_cursors_; }
+  [[nodiscard]] const subscription_table& subscriptions() const { return *subscriptions_; }
+  /// Only for subscription_table::find_chores().
+  [[nodiscard]] subscription_table& subscriptions() { return *subscriptions_; }
   [[nodiscard]] const identity_table& identities() const { return identities_; }
 
   /// Where the live records start. Never falls.
@@ -158,11 +175,6 @@ private:
     std::size_t operator()(name_of of) const;
     bool operator()(name_of a, name_of b) const { return a.name == b.name; }
   };
-  struct cursor {
-    std::uint64_t row = 0;
-    record_offset offset;
-  };
-  using cursor_map = std::map<std::pair<std::uint64_t, std::string>, cursor>;
   struct held_name {
     std::string name;
     std::uint64_t source_id = 0;
@@ -204,10 +216,16 @@ private:
   void own_cursor(std::uint64_t stream_id, std::uint64_t row, subject_id who);
   [[nodiscard]] append_outcome remove_cursor(stream& s, std::string_view name);
   void configure(stream& s, const stream_settings& settings);
-  void remove(stream& s);
+  void remove(stream& s, const context& at);
   void put_cursor(stream& s, std::string_view name, record_offset offset,
                   subject_id owner = k_no_subject);
   void add_event(const stream& s, const context& at);
+
+  // stream_consumers.cpp
+  [[nodiscard]] append_outcome apply_consumer(std::string_view body, const context& at);
+  /// Why the acks of an append would fail; nothing if they would not.
+  [[nodiscard]] std::optional<append_outcome> refuse_acks(std::string_view body) const;
+  [[nodiscard]] room_use use_of_consumer(std::string_view body) const;
 
   // stream_import.cpp
   [[nodiscard]] append_outcome import_page(const context& at);
@@ -271,6 +289,8 @@ private:
   cursor_map cursors_;
   std::map<std::string, stream_settings, std::less<>> defaults_;
   identity_table identities_;
+  std::unique_ptr<subscription_table> subscriptions_;               // not null
+  std::unique_ptr<log_cursor_table> log_cursors_;                   // likewise
   row_owners stream_owners_{row_subkind::stream_owner, "streams"};  // held names too
   row_owners cursor_owners_{row_subkind::cursor_owner, "cursors"};
   shared_limit stream_cursor_shares_{"cursors of this stream"};

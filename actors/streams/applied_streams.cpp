@@ -1,6 +1,7 @@
 #include "actors/streams/applied_streams.hpp"
 
 #include "actors/state/stream_state.hpp"
+#include "actors/state/subscription_table.hpp"
 
 namespace cairn::actors {
 
@@ -82,6 +83,11 @@ std::vector<expired_stream> applied_streams::take_expired(const expiry_time& now
 void applied_streams::note_read(std::string_view stream, unix_ms settled_ms) {
   const std::lock_guard lock(mutex_);
   state_->note_read(stream, settled_ms);
+}
+
+subscription_chores applied_streams::find_chores(unix_ms log_ms, const lease_grace& grace) {
+  const std::lock_guard lock(mutex_);
+  return state_->subscriptions().find_chores(log_ms, grace);
 }
 
 std::shared_ptr<const run_tables> applied_streams::tables() const {

@@ -5,6 +5,7 @@
 #include "actors/state/expiry_time.hpp"
 #include "actors/state/log_control.hpp"
 #include "actors/state/state_rows.hpp"
+#include "actors/state/subscription_chores.hpp"
 #include "proto/command.hpp"
 #include "storage/base/read.hpp"
 #include "storage/base/units.hpp"
@@ -81,6 +82,7 @@ public:
   [[nodiscard]] std::vector<expired_stream> take_expired(const expiry_time& now,
                                                          unix_ms leads_since_ms);
   void note_read(std::string_view stream, unix_ms settled_ms);
+  [[nodiscard]] subscription_chores find_chores(unix_ms log_ms, const lease_grace& grace);
 
   // --- for readers -------------------------------------------------------------------------------
 

@@ -1,5 +1,6 @@
 #include "actors/streams/stream_reader.hpp"
 
+#include "actors/streams/consumer_search.hpp"
 #include "actors/streams/run_search.hpp"
 #include "proto/lost_records.hpp"
 #include "proto/record_codec.hpp"
@@ -85,6 +86,7 @@ public:
       return open_stream({.name = query->stream, .id = query->stream_id, .cursor = &query->name},
                          s);
     }
+    if (auto done = consumer_search(streams_, cached_only_, out_).answer(request)) return *done;
     if (cached_only_) return error{errc::would_block, "reading a backup page may be slow"};
     return read_backup_page(streams_, log_, request, out_);
   }

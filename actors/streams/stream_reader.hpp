@@ -73,9 +73,9 @@ public:
 
   /// Answers from this node's state; `wait` and `linearizable` are handled by the caller. May
   /// return fewer records than there are, for example those before damage. Errors: not_found
-  /// (stream or cursor), stream_deleted, offset_not_written (beyond the end), offset_trimmed,
-  /// corruption, io_error, overloaded; would_block if `cached_only` and it would need the disk or
-  /// take long.
+  /// (stream or cursor), subscription_not_found, stream_deleted, offset_not_written (beyond the
+  /// end), offset_trimmed, corruption, io_error, overloaded; would_block if `cached_only` and it
+  /// would need the disk or take long.
   [[nodiscard]] read_outcome read(const read_request& request, bool cached_only) const;
   /// The first part of a read that may wait for the disk. Like read(), but it leaves the records of
   /// streams to fetch(): it then returns would_block and `unread`. Backup pages are read whole.

@@ -41,6 +41,7 @@ void put(v1::ForwardedOutcome* to, const append_outcome& outcome) {
   to->set_part(outcome.part);
   for (const record_offset offset : outcome.other_offsets)
     to->add_other_offsets(offset.value());
+  if (!outcome.answer.empty()) to->set_answer(outcome.answer);
   if (outcome.durable.generation == 0) return;
   v1::DurableOutcome& durable = *to->mutable_durable();
   durable.set_generation(outcome.durable.generation);
@@ -85,6 +86,7 @@ result<append_outcome> decode_outcome(const v1::ForwardedOutcome& from) {
   outcome.expected_seq = from.expected_seq();
   outcome.position = record_offset(from.log_position());
   outcome.part = from.part();
+  outcome.answer = from.answer();
   for (const std::uint64_t offset : from.other_offsets())
     outcome.other_offsets.emplace_back(offset);
   const v1::DurableOutcome& durable = from.durable();
@@ -148,7 +150,7 @@ std::vector<envelope_parts> encode_outcomes(const forwarded_outcomes& outcomes) 
   for (const auto& item : outcomes.outcomes.items) {
     CAIRN_CHECK(item.id < k_items_max, "outcome of item {}", item.id);
     put(head.add_items(), item);
-    size_bytes += k_outcome_head_bytes + 10 * item.other_offsets.size() +
+    size_bytes += k_outcome_head_bytes + 10 * item.other_offsets.size() + item.answer.size() +
                   std::min(item.detail.size(), k_detail_bytes_max);
     if (size_bytes >= k_head_bytes_wanted) flush();
   }

@@ -2,6 +2,7 @@
 
 #include "actors/events/actor_stats.hpp"
 #include "actors/type_ids.hpp"
+#include "apps/gateway/port_consumers.hpp"
 #include "apps/gateway/port_failure.hpp"
 #include "proto/cluster_version.hpp"
 #include "storage/segment/frame.hpp"
@@ -26,7 +27,8 @@ actor_port::actor_port(actor_backend& backend, std::string name, std::function<v
       companion_ptr_(
           static_cast<caf::actor_companion*>(caf::actor_cast<caf::abstract_actor*>(companion_))),
       stages_(backend.actors().observer().times()->open()),
-      name_(std::move(name)) {
+      name_(std::move(name)),
+      consumers_(std::make_unique<port_consumers>(*this, backend)) {
   companion_ptr_->on_enqueue(
       [inbox = inbox_](caf::mailbox_element_ptr message) { inbox->put(std::move(message)); });
   gathered_.port = companion_;
@@ -38,6 +40,8 @@ actor_port::actor_port(actor_backend& backend, std::string name, std::function<v
 
 actor_port::~actor_port() {
   flush();  // accepted appends must still be submitted
+  auto& chore_port = backend_.actors().raft_view()->chore_port;
+  if (*chore_port.get() == companion_.address()) chore_port.set({});
   companion_ptr_->on_enqueue(nullptr);
   inbox_->close();
   caf::anon_send(backend_.actors().node(), actors::actor_stopped{companion_.id()});
@@ -98,11 +102,27 @@ bool actor_port::writes_subject(const proto::command& c) {
   allows_subjects_ = allows_subjects_ || backend_.actors().cluster_view()->get()->version >=
                                              proto::k_cluster_version_safeguards;
   return allows_subjects_ && (c.is<op::append>() || c.is<op::create>() || c.is<op::set_cursor>() ||
-                              c.is<op::set_defaults>());
+                              c.is<op::set_defaults>() || c.is<op::consumer>());
+}
+
+status actor_port::check_version(const proto::command& c) const {
+  const actors::cluster_view& cluster = *backend_.actors().cluster_view();
+  if (c.is<proto::op::restore>())
+    return cluster.require_version(proto::k_cluster_version_restore, "restoring a backup");
+  if (!c.is<proto::op::consumer>() && c.acks.empty()) return {};
+  return cluster.require_version(proto::k_cluster_version_consumers,
+                                 "a subscription or a cursor on the log");
 }
 
 request_id actor_port::write(std::span<proto::command> parts, net::steady_time deadline,
                              net::completion<net::append_receipt> done) {
+  if (parts[0].is<proto::op::consumer>() || !parts[0].acks.empty())
+    done = consumers_->after_dead_letters(next_id_, std::move(done));
+  return submit(parts, deadline, std::move(done));
+}
+
+request_id actor_port::submit(std::span<proto::command> parts, net::steady_time deadline,
+                              net::completion<net::append_receipt> done) {
   const auto id = next_id_++;
   for (proto::command& part : parts)
     part.may_create = backend_.settings().auto_create;
@@ -114,10 +134,7 @@ request_id actor_port::write(std::span<proto::command> parts, net::steady_time d
     parts[0].forgets_refusal = false;
   }
   append_item item = proto::encode_write(parts);
-  const status allowed = !parts[0].is<proto::op::restore>()
-                             ? status()
-                             : backend_.actors().cluster_view()->require_version(
-                                   proto::k_cluster_version_restore, "restoring a backup");
+  const status allowed = backend_.actors().has_log() ? check_version(parts[0]) : status();
   if (auto refused = allowed ? admit(id, who, item.payload.size())
                              : make_failure(allowed.code(), allowed.error().detail)) {
     return fail_later(id, std::move(done), std::move(*refused));
@@ -158,7 +175,8 @@ void actor_port::receive_appends(append_outcomes& outcomes) {
       done(net::append_receipt{std::move(outcome), outcomes.durable_on, outcomes.replicas});
     } else {
       auto failure = make_failure(outcome.code, std::move(outcome.detail));
-      if (outcome.index != log_index{} && outcome.code != errc::too_many_streams)
+      if (outcome.index != log_index{} && outcome.code != errc::too_many_streams &&
+          outcome.code != errc::lease_lost && outcome.code != errc::subscription_not_found)
         failure.part = outcome.part;
       if (outcome.code == errc::unavailable || outcome.code == errc::outcome_unknown) {
         failure.leader = backend_.leader();
@@ -180,6 +198,19 @@ void actor_port::writer_down() {
     fail_later(id, std::move(append.done),
                make_failure(errc::outcome_unknown, "the log stopped; the records may be stored"));
   }
+}
+
+// --- subscriptions -------------------------------------------------------------------------------
+
+request_id actor_port::pull(pull_request request, net::completion<leases> done) {
+  const auto id = next_id_++;
+  consumers_->pull(id, std::move(request), std::move(done));
+  return id;
+}
+
+void actor_port::accept_chores() {
+  auto& chore_port = backend_.actors().raft_view()->chore_port;
+  if (!*chore_port.get()) chore_port.set(companion_.address());
 }
 
 // --- messages ------------------------------------------------------------------------------------
@@ -225,6 +256,8 @@ void actor_port::receive(caf::mailbox_element& message) {
     scheduler_->log_grew();
   } else if (content.match_elements<actors::wait_alarm>()) {
     alarm();
+  } else if (content.match_elements<actors::subscription_chores>()) {
+    consumers_->run(content.get_as<actors::subscription_chores>(0));
   } else if (content.match_elements<actors::describe>()) {
     answer_describe(message);
   } else if (content.match_elements<caf::down_msg>()) {
@@ -245,6 +278,7 @@ void actor_port::poll() {
 void actor_port::cancel(request_id id) {
   if (appends_.erase(id) > 0) return;
   if (reads_.erase(id) > 0) return scheduler_->cancel(id);
+  if (consumers_->cancel_request(id)) return;
   std::erase_if(ready_, [&](const auto& entry) { return entry.first == id; });
   std::erase_if(questions_, [&](const auto& question) { return question.second.first == id; });
 }

@@ -20,6 +20,8 @@
 
 namespace cairn::apps {
 
+class port_consumers;
+
 /// Owner: one gateway thread. Only the inbox is touched by others.
 class actor_port : public net::backend_port {
 public:
@@ -31,6 +33,8 @@ public:
   request_id write(std::span<proto::command> parts, net::steady_time deadline,
                    net::completion<net::append_receipt> done) override;
   request_id read(read_request request, net::completion<read_reply> done) override;
+  request_id pull(pull_request request, net::completion<leases> done) override;
+  void accept_chores() override;
   request_id describe_log(net::completion<net::log_description> done) override;
   request_id inspect(v1::InspectRequest question, std::chrono::milliseconds deadline,
                      net::completion<net::inspect_answer> done) override;
@@ -39,6 +43,13 @@ public:
   void cancel(request_id id) override;
   void flush() override;
   void poll() override;
+
+  // For port_consumers.
+  /// As write(), but leaves dead letters to the caller.
+  request_id submit(std::span<proto::command> parts, net::steady_time deadline,
+                    net::completion<net::append_receipt> done);
+  /// The clock that waiting reads use.
+  [[nodiscard]] std::uint64_t clock_ns() const;
 
 private:
   /// Gets the response to a message, or the error that CAF or the actor gave instead.
@@ -73,6 +84,7 @@ private:
   [[nodiscard]] std::optional<net::failure> admit(request_id id, subject_id who,
                                                   std::uint64_t bytes);
   [[nodiscard]] bool writes_subject(const proto::command& c);
+  [[nodiscard]] status check_version(const proto::command& c) const;
 
   // Reads (actor_port_reads.cpp).
   void run_reads();
@@ -86,7 +98,6 @@ private:
   void ask_segment(const caf::actor& segment, caf::message question, response_handler answered,
                    std::function<void()> lost);
   void alarm();
-  [[nodiscard]] std::uint64_t clock_ns() const;
   /// The error for all requests until the log is open; nullopt afterwards.
   [[nodiscard]] std::optional<net::failure> missing_log() const;
 
@@ -116,6 +127,7 @@ private:
   std::uint64_t completed_ = 0;
   std::shared_ptr<actors::stage_counts> stages_;
   std::string name_;
+  std::unique_ptr<port_consumers> consumers_;  // not null
 };
 
 }  // namespace cairn::apps

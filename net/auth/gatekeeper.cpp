@@ -323,6 +323,16 @@ bool caller::may(action what, std::string_view stream) const {
   return !state_ || (state_->standing && state_->standing->rights.decide(what, stream).allowed);
 }
 
+bool caller::may_all(action what, std::string_view prefix) const {
+  return !state_ || (state_->standing && state_->standing->rights.decide_all(what, prefix).allowed);
+}
+
+caller caller::snapshot() const {
+  caller copy;
+  if (state_) copy.state_ = std::make_shared<state>(*state_);
+  return copy;
+}
+
 bool caller::may_some(action what, std::string_view prefix) const {
   return !state_ || (state_->standing && state_->standing->rights.allows_some(what, prefix));
 }

@@ -81,6 +81,9 @@ public:
 
   /// For filtering lists: no lock, no allocation, no audit.
   [[nodiscard]] bool may(action what, std::string_view stream = {}) const;
+  [[nodiscard]] bool may_all(action what, std::string_view prefix) const;
+  /// A copy whose may...() can be called on another thread while this one is still in use.
+  [[nodiscard]] caller snapshot() const;
   /// For groups in lists: see subject_rights::allows_some().
   [[nodiscard]] bool may_some(action what, std::string_view prefix) const;
   /// SHA-256 of the subject and `text`: no other subject can get the same 32 bytes.

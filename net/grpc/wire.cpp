@@ -102,6 +102,7 @@ status_code code_of(errc code) {
     case forbidden:
       return status_code::permission_denied;
     case not_found:
+    case subscription_not_found:
       return status_code::not_found;
     case already_exists:
       return status_code::already_exists;
@@ -113,12 +114,14 @@ status_code code_of(errc code) {
     case stream_deleted:
       return status_code::out_of_range;
     case expected_offset_missed:
+    case lease_lost:
       return status_code::aborted;
     case too_large:
     case overloaded:
       return status_code::resource_exhausted;
     case too_many_streams:
     case limit_reached:
+    case subscription_pushes:
     case stream_closed:
     case content_type_mismatch:
     case stream_seq_conflict:

@@ -88,11 +88,13 @@ public:
 
 /// Parameters parsed from the request head, for the handler.
 struct request_parameters {
-  std::string item;  ///< the name of a cursor, or of a file of the browser console
+  std::string item;  ///< the name of a cursor, a subscription, or a file of the browser console
   std::optional<record_offset> offset;
   read_request read;
   read_format format = read_format::json;
   bool to_the_end = false;  ///< limit=all
+  bool has_prefix = false;  ///< a read of the log names one
+  consumer_page consumers;
   content_class content;
   std::optional<record_offset> expected_offset;
   std::optional<proto::append_identity> identity;

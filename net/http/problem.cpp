@@ -73,10 +73,13 @@ int status_of(errc code) {
     case errc::too_large:
       return 413;
     case errc::not_found:
+    case errc::subscription_not_found:
       return 404;
     case errc::already_exists:
     case errc::too_many_streams:
     case errc::limit_reached:
+    case errc::subscription_pushes:
+    case errc::lease_lost:
     case errc::stream_closed:
     case errc::content_type_mismatch:
     case errc::stream_seq_conflict:

@@ -39,9 +39,10 @@ struct failure {
   std::optional<record_offset> next_offset{};   ///< the actual one, if expected_offset_missed
   std::optional<std::size_t> part{};            ///< which of several appends failed
   durable_outcome durable{};
-  std::string stream{};                   ///< empty: it is not about one stream
-  std::optional<record_offset> offset{};  ///< where a read began, or where a cursor is
-  std::optional<denial> denied{};         ///< with errc::forbidden
+  std::string stream{};                     ///< empty: it is not about one stream
+  std::optional<record_offset> offset{};    ///< where a read began, or where a cursor is
+  std::optional<record_offset> position{};  ///< where a cursor on the log is
+  std::optional<denial> denied{};           ///< with errc::forbidden
   token_fault token = token_fault::none;
 
   /// True if a write that fails like this, or an earlier attempt, may be stored. Otherwise nothing
@@ -76,6 +77,7 @@ struct failure {
     if (expected_seq) tell("expected_seq", *expected_seq);
     if (retry_ms() != 0) tell("retry_after_ms", retry_ms());
     if (offset) tell("offset", offset->value());
+    if (position) tell("position", position->value());
   }
 };
 

@@ -48,14 +48,25 @@ void request::submit(read_request question, completion<read_reply> done) {
   steady_time until = service_->now + service_->limits.read_deadline;
   const read_page* const page = question.page();
   if (page != nullptr) until += page->wait;
-  // Held between two reads too, so that a reader that was accepted is not cut off later.
-  if (who.id() != k_no_subject && (waits || (page != nullptr && page->wait.count() > 0))) {
-    if (const auto refused = waiting_.set(service_->usage.waiting_readers, who.id())) {
-      outcome = write_outcome::rejected;
-      return fail(about(*refused));
-    }
-  }
+  if ((waits || (page != nullptr && page->wait.count() > 0)) && !may_wait()) return;
   await(service_->port_->read(std::move(question), std::move(done)), until);
+}
+
+// A pull that is cancelled gives its leases back, so it does not count as a write.
+void request::submit(pull_request wanted, completion<leases> done) {
+  const steady_time until = service_->now + wanted.wait + service_->limits.read_deadline;
+  if (wanted.wait.count() > 0 && !may_wait()) return;
+  await(service_->port_->pull(std::move(wanted), std::move(done)), until);
+}
+
+// The claim is held between two reads too, so that a reader that was accepted is not cut off later.
+bool request::may_wait() {
+  if (who.id() == k_no_subject) return true;
+  const auto refused = waiting_.set(service_->usage.waiting_readers, who.id());
+  if (!refused) return true;
+  outcome = write_outcome::rejected;
+  fail(about(*refused));
+  return false;
 }
 
 void request::await(request_id id, steady_time until, bool writes) {

@@ -15,6 +15,7 @@
 namespace cairn::net {
 
 class append_tracer;
+class webhook_rules;
 
 struct service_config {
   gateway_limits limits;
@@ -22,6 +23,7 @@ struct service_config {
   append_tracer* tracer = nullptr;           ///< null: no traces. Outlives the service
   /// Why the node receives no more records, such as its removal; usually empty. Not null.
   std::shared_ptr<const latest<std::string>> excluded = std::make_shared<latest<std::string>>();
+  std::shared_ptr<const webhook_rules> webhooks{};  ///< null: they are off
 };
 
 /// What the requests of one thread share, whatever their protocol. Owner: that thread.
@@ -33,7 +35,9 @@ public:
       : config(settings),
         usage(shared),
         node(the_node),
-        port_(the_node.open_port(std::move(wake))) {}
+        port_(the_node.open_port(std::move(wake))) {
+    port_->accept_chores();
+  }
 
   /// See backend_port.
   void flush() { port_->flush(); }
@@ -88,6 +92,11 @@ public:
   template <class Done>
   void read(read_request question, Done done) {
     submit(std::move(question), settling<read_reply>(std::move(done)));
+  }
+  /// A pull that may wait counts as a waiting reader, too.
+  template <class Done>
+  void pull(pull_request wanted, Done done) {
+    submit(std::move(wanted), settling<leases>(std::move(done)));
   }
   template <class Done>
   void describe_log(Done done) {
@@ -155,6 +164,9 @@ private:
   void submit(std::span<proto::command> parts, completion<append_receipt> done);
   void submit(cluster_change change, completion<cluster_changed> done);
   void submit(read_request question, completion<read_reply> done);
+  void submit(pull_request wanted, completion<leases> done);
+  /// False: it has called fail().
+  [[nodiscard]] bool may_wait();
   void await(request_id id, steady_time until, bool writes = false);
   void settle(failure* failed);
 

@@ -41,6 +41,16 @@ std::optional<failure> check_appends(std::span<const proto::command> parts, call
 
 }  // namespace
 
+std::vector<proto::command> commands_of(std::span<const stream_append> appends) {
+  std::vector<proto::command> parts;
+  for (const stream_append& one : appends) {
+    parts.push_back({.stream = one.stream,
+                     .what = proto::op::append{one.batch.payload.span(), one.batch.record_count},
+                     .expected = one.expected});
+  }
+  return parts;
+}
+
 void append_atomically(request& from, std::span<proto::command> parts,
                        std::function<void(const std::vector<stream_receipt>&)> done) {
   if (auto wrong = check_appends(parts, from.who, from.service().node)) return from.fail(*wrong);

@@ -2,6 +2,7 @@
 // Writes whose rules are the same in every protocol. Each function checks its input and submits it
 // through request::write() or change_cluster(). Failures go to request::fail(), now or later.
 
+#include "net/records/append_body.hpp"
 #include "net/service/request.hpp"
 
 namespace cairn::net {
@@ -10,6 +11,9 @@ struct stream_receipt {
   std::string stream;
   append_receipt receipt;
 };
+
+/// The commands point into `appends`.
+[[nodiscard]] std::vector<proto::command> commands_of(std::span<const stream_append> appends);
 
 /// Appends to several streams, atomically. Checks names, permissions and record sizes. `done` gets
 /// one receipt for each part. A failure names the stream that caused it, if any.

@@ -30,6 +30,12 @@ std::string_view to_string(errc code) {
       return "stream-seq-conflict";
     case errc::stream_deleted:
       return "stream-deleted";
+    case errc::subscription_not_found:
+      return "subscription-not-found";
+    case errc::subscription_pushes:
+      return "subscription-pushes";
+    case errc::lease_lost:
+      return "lease-lost";
     case errc::too_many_streams:
       return "too-many-streams";
     case errc::limit_reached:

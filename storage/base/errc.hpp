@@ -11,19 +11,22 @@ namespace cairn {
 enum class errc : std::uint8_t {
   none = 0,
   // The caller's fault: fix the request.
-  invalid_argument = 1,        ///< invalid request; `detail` names the field
-  too_large = 2,               ///< over a documented limit; nothing was stored
-  not_found = 3,               ///< no such stream, cursor, actor or file
-  already_exists = 4,          ///< exists with other settings
-  offset_not_written = 5,      ///< at or beyond the end: wait, or read lower
-  offset_trimmed = 6,          ///< below the lowest kept: start at `earliest`
-  expected_offset_missed = 7,  ///< conditional append: wrong offset; nothing was stored
-  unsupported = 8,             ///< this node does not implement the request
-  stream_closed = 50,          ///< the stream takes no more records
-  content_type_mismatch = 51,  ///< the stream takes another content type
-  stream_seq_conflict = 52,    ///< Stream-Seq does not sort after the last one
-  stream_deleted = 40,         ///< the stream that a reader was reading is gone: do not resume
-  too_many_streams = 41,       ///< delete some, or raise the cluster's limit
+  invalid_argument = 1,         ///< invalid request; `detail` names the field
+  too_large = 2,                ///< over a documented limit; nothing was stored
+  not_found = 3,                ///< no such stream, cursor, actor or file
+  already_exists = 4,           ///< exists with other settings
+  offset_not_written = 5,       ///< at or beyond the end: wait, or read lower
+  offset_trimmed = 6,           ///< below the lowest kept: start at `earliest`
+  expected_offset_missed = 7,   ///< conditional append: wrong offset; nothing was stored
+  unsupported = 8,              ///< this node does not implement the request
+  stream_closed = 50,           ///< the stream takes no more records
+  content_type_mismatch = 51,   ///< the stream takes another content type
+  stream_seq_conflict = 52,     ///< Stream-Seq does not sort after the last one
+  stream_deleted = 40,          ///< the stream that a reader was reading is gone: do not resume
+  subscription_not_found = 70,  ///< unlike not_found, which an ack may get for a stream
+  subscription_pushes = 71,     ///< it has a webhook, so nobody may pull
+  lease_lost = 72,              ///< another worker may have the records: drop the results
+  too_many_streams = 41,        ///< delete some, or raise the cluster's limit
   limit_reached =
       42,            ///< too many cursors or defaults: delete some
                      // The environment's fault: try again, elsewhere or later. Nothing was stored.

@@ -1,6 +1,7 @@
 // Read requests and replies. The same types are used from the gateway to storage.
 #pragma once
 
+#include "storage/base/consumer_queries.hpp"
 #include "storage/base/stream.hpp"
 
 #include <chrono>
@@ -10,6 +11,10 @@
 #include <vector>
 
 namespace cairn {
+
+namespace v1 {
+class ConsumerReply;
+}
 
 /// At the lowest offset kept.
 struct start_earliest {
@@ -133,14 +138,20 @@ struct saved_runs_query {
 
 struct read_request {
   std::variant<records_query, log_query, stream_query, list_query, cursors_query, defaults_query,
-               saved_streams_query, saved_runs_query, set_query>
+               saved_streams_query, saved_runs_query, set_query, subscriptions_query, pending_query,
+               work_query, backlog_query, log_cursors_query, stream_cursors_query>
       what{};
   bool linearizable = false;  ///< learn the end from the leader first
+  unix_ms now_ms = 0;         ///< the log's time, for lags. The node sets it if wants_time()
 
   /// Null: it asks something else.
   template <class Query>
   [[nodiscard]] const Query* as() const {
     return std::get_if<Query>(&what);
+  }
+  [[nodiscard]] bool wants_time() const {
+    return as<subscriptions_query>() != nullptr || as<log_cursors_query>() != nullptr ||
+           as<stream_cursors_query>() != nullptr;
   }
   /// Null: it asks for no records.
   [[nodiscard]] read_page* page() {
@@ -179,6 +190,7 @@ struct read_reply {
   /// node. A read of that stream tells more: it has records there, or is gone, or this node is
   /// behind.
   std::vector<std::size_t> ready{};
+  std::shared_ptr<const v1::ConsumerReply> consumers{};  ///< see consumer_queries.hpp
 };
 
 struct segment_info {

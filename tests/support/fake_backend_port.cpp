@@ -61,6 +61,11 @@ public:
     return id;
   }
 
+  request_id pull(pull_request, completion<leases> done) override {
+    return answer(outcome<leases>(net::failure{errc::unsupported, "no subscriptions"}), done);
+  }
+  void accept_chores() override {}
+
   request_id describe_log(completion<net::log_description> done) override {
     return answer(outcome<net::log_description>(describe()), done);
   }

@@ -117,6 +117,8 @@ void submit(exchange& x, const encoded_batch& batch) {
   x.write({&append, 1}, [&x](const append_receipt& receipt) { on_appended(x, receipt); });
 }
 
+}  // namespace
+
 void on_appended_many(exchange& x, const std::vector<stream_receipt>& receipts) {
   std::string body = "{\"appends\":[";
   for (std::size_t i = 0; i < receipts.size(); ++i) {
@@ -127,7 +129,6 @@ void on_appended_many(exchange& x, const std::vector<stream_receipt>& receipts) 
            receipts[0].receipt.replayed ? k_replayed_line : std::string_view{});
 }
 
-/// For routes whose only Cairn-* headers are those of an identity.
 std::optional<problem> check_plain_append(exchange& x, check_input& in) {
   if (auto wrong = check_json_only(x, in)) return wrong;
   identity_fields identity;
@@ -139,8 +140,6 @@ std::optional<problem> check_plain_append(exchange& x, check_input& in) {
   }
   return identity.finish(x.parameters.identity);
 }
-
-}  // namespace
 
 std::optional<problem> check_append(exchange& x, check_input& in) {
   x.parameters.content = classify_content_type(in.head.content_type.value_or(std::string_view{}));
@@ -210,12 +209,7 @@ std::optional<problem> check_append_many(exchange& x, check_input& in) {
 void run_append_many(exchange& x, const request_head&, std::string_view body) {
   const auto appends = parse_appends(body);
   if (!appends) return x.fail(appends.error());
-  std::vector<proto::command> parts;
-  for (const stream_append& one : *appends) {
-    parts.push_back({.stream = one.stream,
-                     .what = proto::op::append{one.batch.payload.span(), one.batch.record_count},
-                     .expected = one.expected});
-  }
+  std::vector<proto::command> parts = commands_of(*appends);
   if (!parts.empty()) parts[0].identity = x.parameters.identity;
   append_atomically(x, parts, [&x](const auto& receipts) { on_appended_many(x, receipts); });
 }

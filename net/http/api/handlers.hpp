@@ -5,6 +5,7 @@
 #include "net/http/dispatch.hpp"
 #include "net/http/query.hpp"
 #include "net/http/request.hpp"
+#include "net/service/writes.hpp"
 
 #include <optional>
 #include <span>
@@ -17,6 +18,9 @@ inline constexpr std::string_view k_event_comment = ":\n\n";
 
 // append.cpp
 
+/// For routes whose only Cairn-* headers are those of an identity.
+[[nodiscard]] std::optional<problem> check_plain_append(exchange& x, check_input& in);
+void on_appended_many(exchange& x, const std::vector<stream_receipt>& receipts);
 std::optional<problem> check_append_many(exchange& x, check_input& in);
 void run_append_many(exchange& x, const request_head& head, std::string_view body);
 std::optional<problem> check_append(exchange& x, check_input& in);

@@ -4,6 +4,7 @@
 #include "net/http/api/handlers.hpp"
 #include "net/http/api/record_response.hpp"
 #include "net/records/proglog_json.hpp"
+#include "net/service/cursors.hpp"
 #include "net/service/names.hpp"
 #include "net/text/rfc3339.hpp"
 #include "storage/base/text.hpp"
@@ -61,17 +62,17 @@ std::optional<problem> take_start(exchange& x, query_reader& query) {
     start = start_at_time{*time};
   } else if (from && *from == "latest") {
     start = start_before_end{};
-  } else if (from && from->starts_with("cursor:") && of_stream(x) != nullptr) {
-    const std::string name(from->substr(from->find(':') + 1));
-    start = start_at_cursor{name};
-    return check_stream_name(name, "cursor");
+  } else if (from && from->starts_with("cursor:")) {
+    x.parameters.item = from->substr(from->find(':') + 1);
+    start = start_at_cursor{x.parameters.item};
+    return check_stream_name(x.parameters.item, "cursor");
   } else if (from && *from != "earliest") {
     const bool before_end = from->starts_with('-');
     const auto offset = parse_exact_u64(from->substr(before_end ? 1 : 0));
     if (!offset) {
-      return bad_argument(
-          fmt::format("query parameter 'from' is '{}'; expected {}, -N, earliest or latest", *from,
-                      of_stream(x) == nullptr ? "a position" : "an offset, cursor:NAME"));
+      return bad_argument(fmt::format(
+          "query parameter 'from' is '{}'; expected {}, cursor:NAME, -N, earliest or latest", *from,
+          of_stream(x) == nullptr ? "a position" : "an offset"));
     }
     start = before_end ? read_start(start_before_end{*offset}) : record_offset(*offset);
   }
@@ -166,9 +167,14 @@ std::optional<problem> check_read_range(exchange& x, check_input& in) {
 
 void run_read_range(exchange& x, const request_head& head, std::string_view) {
   using shape = record_response::shape;
-  record_response::start(
-      x, x.parameters.format == read_format::events ? shape::events : shape::page,
-      k_range_types.at(negotiate(head.accept, k_range_types).value_or(0)), forwarded_prefix(head));
+  const shape wanted = x.parameters.format == read_format::events ? shape::events : shape::page;
+  const std::string_view type = k_range_types.at(negotiate(head.accept, k_range_types).value_or(0));
+  if (of_stream(x) != nullptr || x.parameters.item.empty())
+    return record_response::start(x, wanted, type, forwarded_prefix(head));
+  start_at_log_cursor(x, x.parameters.item, x.parameters.read, x.parameters.has_prefix,
+                      [&x, wanted, type, prefix = std::string(forwarded_prefix(head))] {
+                        record_response::start(x, wanted, type, prefix);
+                      });
 }
 
 std::optional<problem> check_read_record(exchange& x, check_input& in) {
@@ -244,7 +250,11 @@ std::optional<problem> check_read_log(exchange& x, check_input& in) {
   const std::string prefix(in.query.take("prefix").value_or(""));
   x.parameters.read.what = log_query{prefix};
   if (auto wrong = check_prefix(prefix)) return wrong;
-  if (auto wrong = x.who.require_all(action::read, prefix)) return wrong;
+  x.parameters.has_prefix = in.query.take("prefix").has_value();
+  // A cursor may bring the prefix. The permission is then checked when that is known.
+  const bool from_cursor = in.query.take("from").value_or("").starts_with("cursor:");
+  if (auto wrong = from_cursor ? std::nullopt : x.who.require_all(action::read, prefix))
+    return wrong;
   return check_read_range(x, in);
 }
 

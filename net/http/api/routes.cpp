@@ -1,6 +1,7 @@
 // Every route of the HTTP API. The busiest come first, because they are tried in this order.
 #include "net/http/api/routes.hpp"
 
+#include "net/http/api/consumers.hpp"
 #include "net/http/api/handlers.hpp"
 #include "net/http/durable/durable.hpp"
 
@@ -22,6 +23,8 @@ std::span<const route> all_routes() {
       {post, "/", append, check_proglog_produce, run_proglog_produce, k_pipelined | k_names_log},
       {post, "/v1/append", subject, check_append_many, run_append_many, k_pipelined},
       {get, "/v1/log/records", subject, check_read_log, run_read_range},
+      {post, "/v1/subscriptions/{name}/pull", subject, check_consumer_change, run_pull},
+      {post, "/v1/subscriptions/{name}/ack", subject, check_ack, run_ack},
 
       {get, "/v1/stream/{path}", read, check_durable_read, run_durable_read, k_durable},
       {post, "/v1/stream/{path}", append, check_durable_write, run_durable_write,
@@ -48,6 +51,19 @@ std::span<const route> all_routes() {
       {get, "/v1/backup/streams", admin, check_backup, run_backup},
       {get, "/v1/backup/records", admin, check_backup, run_backup},
       {post, "/v1/restore", admin, check_restore, run_restore, k_any_body},
+
+      {get, "/v1/subscriptions", subject, check_consumers, run_describe_subscriptions},
+      {get, "/v1/subscriptions/{name}", subject, check_consumers, run_describe_subscriptions},
+      {put, "/v1/subscriptions/{name}", subject, check_consumer_change, run_define_subscription},
+      {patch, "/v1/subscriptions/{name}", subject, check_consumer_change, run_define_subscription},
+      {del, "/v1/subscriptions/{name}", subject, check_consumer_change, run_remove_subscription},
+      {get, "/v1/subscriptions/{name}/pending", subject, check_pending, run_pending},
+      {post, "/v1/subscriptions/{name}/resume", subject, check_consumer_change, run_resume},
+      {get, "/v1/log/cursors", subject, check_consumers, run_describe_log_cursors},
+      {get, "/v1/log/cursors/{name}", subject, check_consumers, run_describe_log_cursors},
+      {put, "/v1/log/cursors/{name}", subject, check_consumer_change, run_set_log_cursor},
+      {del, "/v1/log/cursors/{name}", subject, check_consumer_change, run_remove_log_cursor},
+      {get, "/v1/cursors", subject, check_consumers, run_list_stream_cursors},
 
       // Every client needs the members to find the cluster.
       {get, "/v1/cluster", subject, check_inspection, run_describe_cluster},

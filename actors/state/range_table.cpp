@@ -1,0 +1,145 @@
+#include "actors/state/range_table.hpp"
+
+#include "proto/subscriptions.hpp"
+
+namespace cairn::actors {
+
+bool range::is_valid() const {
+  const bool held = state == v1::PendingRow::LEASED || state == v1::PendingRow::DYING;
+  return next < end && v1::PendingRow::State_IsValid(state) && held == (lease != 0) &&
+         (!held || (next < lease_end && lease_end <= end && attempt > 0));
+}
+
+void range_table::link(const range& r) {
+  CAIRN_CHECK(r.is_valid(), "range {} of stream {} is invalid: offsets {} to {}, state {}", r.id,
+              r.stream, r.next, r.end, index(r.state));
+  by_state_.at(index(r.state)).emplace(r.rank, r.id);
+  by_time_.emplace(r.time_ms, r.id);
+  by_stream_.insert({r.stream, r.end, r.id});
+  records_ += r.end - r.next;
+  if (r.state == v1::PendingRow::READY) ready_records_ += r.end - r.next;
+  ++ledger_.count;
+}
+
+void range_table::unlink(const range& r) {
+  by_state_.at(index(r.state)).erase({r.rank, r.id});
+  by_time_.erase({r.time_ms, r.id});
+  by_stream_.erase({r.stream, r.end, r.id});
+  records_ -= r.end - r.next;
+  if (r.state == v1::PendingRow::READY) ready_records_ -= r.end - r.next;
+  --ledger_.count;
+}
+
+void range_table::put(range r) {
+  const auto known = ranges_.find(r.id);
+  CAIRN_CHECK((known == ranges_.end()) == (r.id == 0), "range {} is not in this table", r.id);
+  if (r.id != 0) unlink(*known->second);
+  if (r.next >= r.end) {
+    if (r.id == 0) return;
+    if (r.id <= ledger_.saved_id) ledger_.removed.push_back(r.id);
+    changed_.erase(r.id);
+    ranges_.erase(known);
+    return;
+  }
+  if (r.id == 0) {
+    r.id = ++ledger_.last_id;
+    changed_.insert(r.id);
+    return restore(std::move(r));
+  }
+  changed_.insert(r.id);
+  link(*known->second = std::move(r));
+}
+
+void range_table::restore(range r) {
+  const std::uint64_t id = r.id;
+  link(*(ranges_[id] = std::make_unique<range>(std::move(r))));
+}
+
+void range_table::clear() {
+  while (!by_time_.empty()) {
+    range r = *find(by_time_.begin()->second);
+    r.next = r.end;
+    put(std::move(r));
+  }
+}
+
+const range* range_table::find(std::uint64_t id) const {
+  const auto found = ranges_.find(id);
+  return found == ranges_.end() ? nullptr : found->second.get();
+}
+
+const range* range_table::first(range_state state) const {
+  return in(state).empty() ? nullptr : find(in(state).begin()->second);
+}
+
+const range* range_table::last_of(std::uint64_t stream) const {
+  const auto after = by_stream_.upper_bound({stream, UINT64_MAX, UINT64_MAX});
+  if (after == by_stream_.begin() || (*std::prev(after))[0] != stream) return nullptr;
+  return find((*std::prev(after))[2]);
+}
+
+std::vector<std::uint64_t> range_table::of_stream(std::uint64_t stream) const {
+  std::vector<std::uint64_t> ids;
+  for (auto it = by_stream_.lower_bound({stream, 0, 0});
+       it != by_stream_.end() && (*it)[0] == stream; ++it)
+    ids.push_back((*it)[2]);
+  return ids;
+}
+
+std::size_t range_table::room() const {
+  const auto left = [](std::size_t limit, std::size_t used) {
+    return limit - std::min(limit, used);
+  };
+  return std::min(left(proto::k_ranges_max, size()),
+                  std::max(left(proto::k_ranges_guaranteed, size()),
+                           left(proto::k_cluster_ranges_max, ledger_.count)));
+}
+
+void range_table::take_changes(std::uint64_t subscription, state_rows& to, bool all) {
+  std::vector<std::uint64_t> ids(changed_.begin(), changed_.end());
+  changed_ = {};
+  if (all) {
+    ids.clear();
+    for (const auto& [id, r] : ranges_)
+      ids.push_back(id);
+  }
+  std::ranges::sort(ids);
+  for (const std::uint64_t id : ids)
+    to.add(row_subkind::range, id, row_of(*find(id), subscription).SerializeAsString());
+}
+
+v1::RangeRow row_of(const range& r, std::uint64_t subscription) {
+  v1::RangeRow row;
+  row.set_subscription(subscription);
+  row.set_stream_id(r.stream);
+  row.set_next(r.next);
+  row.set_end(r.end);
+  row.set_time_ms(r.time_ms);
+  row.set_state(r.state);
+  row.set_rank(r.rank);
+  row.set_attempt(r.attempt);
+  row.set_careful_end(r.careful_end);
+  row.set_lease(r.lease);
+  row.set_lease_end(r.lease_end);
+  row.set_worker(r.worker);
+  row.set_error(r.error);
+  return row;
+}
+
+range range_of(const v1::RangeRow& row, std::uint64_t id) {
+  return {.id = id,
+          .stream = row.stream_id(),
+          .next = row.next(),
+          .end = row.end(),
+          .time_ms = row.time_ms(),
+          .state = row.state(),
+          .rank = row.rank(),
+          .attempt = row.attempt(),
+          .careful_end = row.careful_end(),
+          .lease = row.lease(),
+          .lease_end = row.lease_end(),
+          .worker = row.worker(),
+          .error = row.error()};
+}
+
+}  // namespace cairn::actors

@@ -1,0 +1,100 @@
+// The unfinished records of one subscription, as ranges of offsets. Clients see a range as a "row".
+#pragma once
+
+#include "actors/state/state_rows.hpp"
+#include "proto/cairn/v1/consumer.pb.h"
+
+#include <boost/unordered/unordered_flat_map.hpp>
+#include <boost/unordered/unordered_flat_set.hpp>
+#include <memory>
+#include <set>
+
+namespace cairn::actors {
+
+using range_state = v1::PendingRow::State;
+
+/// The records [next, end) of a stream. Only those at its front are ever leased.
+struct range {
+  std::uint64_t id = 0;  ///< never reused; 0: not in a table yet
+  std::uint64_t stream = 0;
+  std::uint64_t next = 0;
+  std::uint64_t end = 0;
+  std::uint64_t time_ms = 0;  ///< the record at `next` is not older
+  range_state state = v1::PendingRow::READY;
+  /// Its place among the ranges of its state. Ready: its turn. Parked: since when. Else: when due.
+  std::uint64_t rank = 0;
+  std::uint32_t attempt = 0;  ///< deliveries of the record at `next`
+  /// The records before it were in a lease that failed, so each is leased alone.
+  std::uint64_t careful_end = 0;
+  std::uint64_t lease = 0;  ///< not 0 exactly while it is leased or dying
+  std::uint64_t lease_end = 0;
+  std::string worker{};
+  std::string error{};
+
+  [[nodiscard]] bool is_valid() const;
+};
+
+/// What the range tables of all subscriptions share.
+struct range_ledger {
+  std::uint64_t last_id = 0;
+  std::uint64_t saved_id = 0;  ///< no checkpoint has a range with a higher id
+  std::size_t count = 0;
+  std::vector<std::uint64_t> removed{};  ///< saved ranges, since the last checkpoint
+};
+
+/// Pure. Owner: one thread at a time. A pointer to a range is valid until the range is removed.
+class range_table {
+public:
+  /// (rank or time, id)
+  using queue = std::set<std::pair<std::uint64_t, std::uint64_t>>;
+
+  /// `ledger` outlives it.
+  explicit range_table(range_ledger& ledger) : ledger_(ledger) {}
+
+  /// Adds or replaces a range, or removes it if it is empty. Gives it an id if it has none.
+  void put(range r);
+  void clear();
+
+  /// Null: there is none.
+  [[nodiscard]] const range* find(std::uint64_t id) const;
+  [[nodiscard]] const range* first(range_state state) const;
+  /// The stream's range with the highest offsets.
+  [[nodiscard]] const range* last_of(std::uint64_t stream) const;
+  /// The ids of the stream's ranges, by offset.
+  [[nodiscard]] std::vector<std::uint64_t> of_stream(std::uint64_t stream) const;
+  [[nodiscard]] const queue& in(range_state state) const { return by_state_.at(index(state)); }
+  [[nodiscard]] const queue& by_time() const { return by_time_; }
+
+  [[nodiscard]] std::size_t size() const { return ranges_.size(); }
+  [[nodiscard]] std::uint64_t records() const { return records_; }
+  [[nodiscard]] std::uint64_t ready_records() const { return ready_records_; }
+  /// How many more ranges it may have.
+  [[nodiscard]] std::size_t room() const;
+
+  /// See stream_state::take_changes(). Leaves the removed ranges to the owner of the ledger.
+  void take_changes(std::uint64_t subscription, state_rows& to, bool all);
+  /// Loads a saved range, which does not count as changed. @pre it is valid, and its id is new.
+  void restore(range r);
+
+private:
+  [[nodiscard]] static std::size_t index(range_state state) {
+    return static_cast<std::size_t>(state);
+  }
+  void link(const range& r);
+  void unlink(const range& r);
+
+  range_ledger& ledger_;
+  boost::unordered_flat_map<std::uint64_t, std::unique_ptr<range>> ranges_;
+  std::array<queue, v1::PendingRow::State_ARRAYSIZE> by_state_;
+  queue by_time_;
+  std::set<std::array<std::uint64_t, 3>> by_stream_;  // (stream, end, id)
+  std::uint64_t records_ = 0;
+  std::uint64_t ready_records_ = 0;
+  boost::unordered_flat_set<std::uint64_t> changed_;  // only ranges that exist
+};
+
+[[nodiscard]] v1::RangeRow row_of(const range& r, std::uint64_t subscription);
+/// The result may be invalid.
+[[nodiscard]] range range_of(const v1::RangeRow& row, std::uint64_t id);
+
+}  // namespace cairn::actors

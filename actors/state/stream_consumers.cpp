@@ -1,0 +1,44 @@
+// Connects the streams with their subscriptions and with the cursors on the log.
+#include "actors/state/log_cursor_table.hpp"
+#include "actors/state/stream_state.hpp"
+#include "actors/state/subscription_table.hpp"
+
+namespace cairn::actors {
+namespace {
+
+/// A malformed body gives a command that does nothing, so that every replica refuses it alike.
+v1::ConsumerCommand consumer_command(std::string_view body) {
+  v1::ConsumerCommand c;
+  if (!c.ParseFromArray(body.data(), static_cast<int>(body.size()))) c.Clear();
+  return c;
+}
+
+}  // namespace
+
+append_outcome stream_state::apply_consumer(std::string_view body, const context& at) {
+  const v1::ConsumerCommand c = consumer_command(body);
+  v1::ConsumerAnswer answer;
+  const consumer_step step{*this, at.position, static_cast<std::uint64_t>(at.entry.timestamp_ms),
+                           answer};
+  append_outcome outcome = c.has_cursor()
+                               ? log_cursors_->apply(c, write_[0].subject, at.position, answer)
+                               : subscriptions_->apply(c, write_[0].subject, step, at.out.changed);
+  outcome.answer = answer.SerializeAsString();
+  return outcome;
+}
+
+std::optional<append_outcome> stream_state::refuse_acks(std::string_view body) const {
+  const status held = subscriptions_->check_all_held(consumer_command(body));
+  if (held) return std::nullopt;
+  return append_outcome{.code = held.code(), .detail = held.error().detail};
+}
+
+// Acks keep a promise: without them, finished work would be repeated.
+room_use stream_state::use_of_consumer(std::string_view body) const {
+  const v1::ConsumerCommand c = consumer_command(body);
+  if (c.has_acknowledge())
+    return subscriptions_->holds_any(c) ? room_use::promise : room_use::minor;
+  return c.has_remove() ? room_use::minor : room_use::ordinary;
+}
+
+}  // namespace cairn::actors

@@ -1,0 +1,174 @@
+// A subscription's settings and position, and the ranges that these add and remove.
+#include "actors/state/subscription.hpp"
+
+#include "actors/state/stream_state.hpp"
+#include "storage/base/invalid.hpp"
+#include "storage/base/planted_bug.hpp"
+
+namespace cairn::actors {
+
+subscription::subscription(std::uint64_t number, v1::SubscriptionRow row,
+                           const selected_appends& appends, range_ledger& ledger)
+    : id(number),
+      row_(std::move(row)),
+      appends_(appends),
+      appends_seen_(appends.records),
+      ranges_(ledger) {}
+
+std::int64_t subscription::unscanned() const {
+  return static_cast<std::int64_t>(static_cast<std::uint64_t>(row_.unscanned()) + appends_.records -
+                                   appends_seen_);
+}
+
+v1::SubscriptionRow subscription::saved() const {
+  v1::SubscriptionRow row = row_;
+  row.set_match_end(match_end());
+  row.set_unscanned(unscanned());
+  return row;
+}
+
+void subscription::take_changes(state_rows& to, bool all) {
+  std::string row = saved().SerializeAsString();
+  if (all || row != saved_) to.add(row_subkind::subscription, id, row);
+  saved_ = std::move(row);
+  ranges_.take_changes(id, to, all);
+}
+
+v1::Subscription subscription::describe(std::uint64_t log_end) const {
+  v1::Subscription about;
+  about.set_name(name());
+  about.set_id(id);
+  *about.mutable_settings() = settings();
+  about.set_salt(row_.salt());
+  about.set_created_ms(row_.created_ms());
+  about.set_position(is_behind() ? position() : log_end);
+  if (is_counted()) {
+    about.set_lag_records(ranges_.records() +
+                          static_cast<std::uint64_t>(std::max<std::int64_t>(unscanned(), 0)));
+  }
+  about.set_leased(ranges_.in(v1::PendingRow::LEASED).size());
+  about.set_delayed(ranges_.in(v1::PendingRow::DELAYED).size());
+  about.set_parked(ranges_.in(v1::PendingRow::PARKED).size());
+  about.set_done(row_.done());
+  about.set_dead(row_.dead());
+  about.set_skipped(row_.skipped());
+  about.set_expired(row_.expired());
+  about.set_blocked(is_behind() && ranges_.room() == 0);
+  if (!row_.last_error().empty()) about.set_last_error(row_.last_error());
+  about.set_last_error_time_ms(row_.last_error_time_ms());
+  return about;
+}
+
+void subscription::note_error(std::string_view error, const consumer_step& at) {
+  if (error.empty()) return;
+  row_.set_last_error(proto::short_error(error));
+  row_.set_last_error_time_ms(static_cast<unix_ms>(at.time_ms));
+}
+
+status subscription::change(const v1::ConsumerCommand::Define& to, const consumer_step& at) {
+  const v1::SubscriptionSettings& change = to.settings();
+  const char* const fixed = change.has_stream()   ? "stream"
+                            : change.has_prefix() ? "prefix"
+                            : change.has_from()   ? "from"
+                            : change.has_order()  ? "order"
+                                                  : nullptr;
+  if (fixed != nullptr)
+    return invalid("{}: cannot be changed; create another subscription instead", fixed);
+  v1::SubscriptionSettings changed = proto::changed_settings(settings(), change);
+  if (auto good = proto::check_settings(changed); !good) return good;
+  if (changed.has_webhook() != settings().has_webhook())
+    row_.set_salt(changed.has_webhook() ? to.salt() : "");
+  *row_.mutable_settings() = std::move(changed);
+  note_error(to.reason(), at);
+  return {};
+}
+
+void subscription::fall_behind(std::uint64_t position) {
+  CAIRN_CHECK(!is_behind(), "subscription '{}' would skip to position {}", name(), position);
+  row_.set_position(position);
+}
+
+// Whatever is still counted at the end was removed before the subscription reached it.
+void subscription::move_to(std::uint64_t position, const consumer_step& at) {
+  row_.set_position(std::clamp(position, row_.position(), std::max(at.position, row_.position())));
+  if (is_behind()) return;
+  if (is_counted() && unscanned() > 0)
+    row_.set_expired(row_.expired() + static_cast<std::uint64_t>(unscanned()));
+  row_.set_unscanned(0);
+  row_.set_counted(true);
+  appends_seen_ = appends_.records;
+}
+
+void subscription::advance(const v1::Advance& by, const consumer_step& at) {
+  if (!is_behind() || (by.from() != position() && !planted(66))) return;
+  for (const v1::Advance::Records& records : by.records()) {
+    const stream_state::stream* const s = at.streams.find(records.stream_id());
+    if (s == nullptr || records.offset() > s->next_offset ||
+        records.count() > s->next_offset - records.offset())
+      continue;  // deleted since the scan
+    add_records(records);
+    row_.set_unscanned(
+        static_cast<std::int64_t>(static_cast<std::uint64_t>(row_.unscanned()) - records.count()));
+  }
+  move_to(by.to(), at);
+}
+
+void subscription::add_records(const v1::Advance::Records& records) {
+  const std::uint64_t end = records.offset() + records.count();
+  const range* const last = ranges_.last_of(records.stream_id());
+  const bool joins = last != nullptr && (keeps_order() ? !planted(67)
+                                                       : last->state == v1::PendingRow::READY &&
+                                                             last->end == records.offset());
+  if (!joins) {
+    return make_ready({.stream = records.stream_id(),
+                       .next = records.offset(),
+                       .end = end,
+                       .time_ms = records.time_ms()});
+  }
+  // Records between the two have expired, and so has all of `last`. Reading it shows that.
+  range longer = *last;
+  if (records.offset() > longer.end) {
+    row_.set_unscanned(static_cast<std::int64_t>(static_cast<std::uint64_t>(row_.unscanned()) -
+                                                 (records.offset() - longer.end)));
+  }
+  longer.end = std::max(longer.end, end);
+  ranges_.put(std::move(longer));
+}
+
+void subscription::take_count(const v1::ConsumerCommand::Counted& counted,
+                              const consumer_step& at) {
+  if (is_counted()) return;
+  row_.set_unscanned(static_cast<std::int64_t>(static_cast<std::uint64_t>(row_.unscanned()) +
+                                               static_cast<std::uint64_t>(counted.correction())));
+  row_.set_counted(true);
+  move_to(counted.first_position(), at);
+}
+
+std::uint64_t subscription::pass(range& r, std::uint64_t offset) {
+  offset = std::min(offset, r.end);
+  if (offset <= r.next) return 0;
+  r.attempt = offset < r.careful_end ? 1 : 0;
+  r.error.clear();
+  return offset - std::exchange(r.next, offset);
+}
+
+void subscription::make_ready(range r) {
+  row_.set_last_turn(row_.last_turn() + 1);
+  r.state = v1::PendingRow::READY;
+  r.rank = row_.last_turn();
+  r.lease = r.lease_end = 0;
+  ranges_.put(std::move(r));
+}
+
+// After a trim, a worker may still finish the records that it holds.
+void subscription::forget_records(std::uint64_t stream, std::uint64_t offset, bool deleted) {
+  for (const std::uint64_t number : ranges_.of_stream(stream)) {
+    range r = *ranges_.find(number);
+    if (r.next >= offset) break;
+    if (r.lease != 0 && !deleted) continue;
+    row_.set_expired(row_.expired() + pass(r, offset));
+    make_ready(std::move(r));
+  }
+}
+
+}  // namespace cairn::actors

@@ -1,0 +1,128 @@
+// One subscription: the scheduler that decides which records each worker gets. It runs when a
+// command is applied, so all replicas decide alike. See docs/adr/0070-subscriptions.md.
+//
+// Invariant: a selected record before position() is finished unless a range holds it, and no record
+// at or after position() has been delivered. With `order: stream`, a stream has at most one range.
+#pragma once
+
+#include "actors/state/range_table.hpp"
+#include "proto/subscriptions.hpp"
+
+namespace cairn::actors {
+
+class stream_state;
+
+/// What has been appended to the streams of one prefix or name. Subscriptions with the same
+/// selector share it, so an append costs the same however many they are.
+struct selected_appends {
+  std::uint64_t records = 0;
+  std::uint64_t end = 0;  ///< the position after the last of them
+};
+
+/// The command that is being applied.
+struct consumer_step {
+  const stream_state& streams;
+  std::uint64_t position = 0;
+  std::uint64_t time_ms = 0;
+  v1::ConsumerAnswer& answer;
+};
+
+/// Pure. Owner: one thread at a time.
+class subscription {
+public:
+  /// A dead letter that is not stored after this time is leased again.
+  static constexpr std::uint64_t k_dying_ms = 5000;
+
+  /// `appends` and `ledger` outlive it. @pre the row's settings are valid.
+  subscription(std::uint64_t number, v1::SubscriptionRow row, const selected_appends& appends,
+               range_ledger& ledger);
+
+  const std::uint64_t id;
+  [[nodiscard]] const std::string& name() const { return row_.name(); }
+  [[nodiscard]] const v1::SubscriptionSettings& settings() const { return row_.settings(); }
+  [[nodiscard]] bool keeps_order() const {
+    return settings().order() == v1::SubscriptionSettings::STREAM;
+  }
+  [[nodiscard]] const range_table& ranges() const { return ranges_; }
+  /// Only meaningful while it is behind.
+  [[nodiscard]] std::uint64_t position() const { return row_.position(); }
+  /// No selected record lies at or after this position.
+  [[nodiscard]] std::uint64_t match_end() const { return std::max(row_.match_end(), appends_.end); }
+  /// There may be selected records at or after position().
+  [[nodiscard]] bool is_behind() const { return position() < match_end(); }
+  /// How many, including those that have expired since. Too low until is_counted().
+  [[nodiscard]] std::int64_t unscanned() const;
+  [[nodiscard]] bool is_counted() const { return row_.counted(); }
+  /// Its description without `lag_ms` and `oldest`. `log_end`: the applied end of the log.
+  [[nodiscard]] v1::Subscription describe(std::uint64_t log_end) const;
+  /// Its state without the ranges. Equal on all replicas.
+  [[nodiscard]] v1::SubscriptionRow saved() const;
+
+  // --- subscription.cpp: which records are unfinished -------------------------------------------
+
+  /// invalid_argument: nothing has changed.
+  [[nodiscard]] status change(const v1::ConsumerCommand::Define& to, const consumer_step& at);
+  /// A selected record is stored at `position`. @pre !is_behind()
+  void fall_behind(std::uint64_t position);
+  void advance(const v1::Advance& by, const consumer_step& at);
+  void take_count(const v1::ConsumerCommand::Counted& counted, const consumer_step& at);
+  /// The stream's records before `offset` no longer exist. With `deleted`, leases on them end too.
+  void forget_records(std::uint64_t stream, std::uint64_t offset, bool deleted);
+
+  // --- subscription_leases.cpp: who works on them -----------------------------------------------
+
+  void lease(const v1::ConsumerCommand::Lease& wanted, const consumer_step& at);
+  /// The range that the ack's lease holds. Null: the lease has ended, or never existed.
+  [[nodiscard]] const range* held_by(const v1::Ack& ack) const;
+  /// invalid_argument: a `next_offset` is outside its lease.
+  [[nodiscard]] status check(const v1::ConsumerCommand::Acknowledge& acks) const;
+  /// @pre check() has passed.
+  void acknowledge(const v1::ConsumerCommand::Acknowledge& acks, const consumer_step& at);
+  void tick(const v1::ConsumerCommand::Tick& tick, const consumer_step& at);
+  void resume(const v1::ResumeOptions& which, const consumer_step& at);
+
+  // --- checkpoints: see stream_state ------------------------------------------------------------
+
+  void take_changes(state_rows& to, bool all);
+  void restore(range r) { ranges_.restore(std::move(r)); }
+  /// Call it before the subscription is destroyed.
+  void clear() { ranges_.clear(); }
+
+private:
+  /// How a lease has failed.
+  struct failed_lease {
+    std::uint64_t end = 0;  ///< of the records that were delivered
+    bool named = false;     ///< the worker has said that the first record is the cause
+    bool gives_up = false;  ///< whatever attempts are left
+    std::uint64_t delay_ms = 0;
+    std::string_view error{};
+  };
+
+  void move_to(std::uint64_t position, const consumer_step& at);
+  void add_records(const v1::Advance::Records& records);
+  /// Takes the records before `offset` out of `r`. Returns how many.
+  static std::uint64_t pass(range& r, std::uint64_t offset);
+  /// Stores `r` behind the other ready ranges.
+  void make_ready(range r);
+  void note_error(std::string_view error, const consumer_step& at);
+
+  /// With `order: none`, makes the records from `offset` on a ready range of their own, if there is
+  /// room for one.
+  void split(range& r, std::uint64_t offset);
+  [[nodiscard]] static v1::Grant grant(range& r, std::uint64_t count, std::uint64_t due_ms,
+                                       const consumer_step& at);
+  void end_lease(range r, const v1::Ack& ack, bool expired, const consumer_step& at);
+  void end_dying(range r, const v1::Ack& ack, const consumer_step& at);
+  [[nodiscard]] std::uint64_t backoff_ms(const range& r, const consumer_step& at) const;
+  void fail(range r, const failed_lease& how, const consumer_step& at);
+  void give_up(range r, const consumer_step& at);
+  void park(range r, const consumer_step& at);
+
+  v1::SubscriptionRow row_;  // `match_end` and `unscanned` lack what appends_ has seen since
+  const selected_appends& appends_;
+  std::uint64_t appends_seen_;  // the part of appends_.records that row_ includes
+  range_table ranges_;
+  std::string saved_;  // the row in the last checkpoint
+};
+
+}  // namespace cairn::actors

@@ -1,0 +1,271 @@
+// The life of a range:
+//
+//   ready -> leased -> (gone, or ready with the rest)      done
+//                   -> delayed -> ready                    retry, timeout
+//                   -> dying -> (gone, or ready)           no attempt left, with a dead letter
+//                   -> parked -> ready                     no attempt left, until a resume
+#include "actors/state/stream_state.hpp"
+#include "actors/state/subscription.hpp"
+#include "storage/base/invalid.hpp"
+#include "storage/base/planted_bug.hpp"
+
+namespace cairn::actors {
+namespace {
+
+using v1::PendingRow;
+
+/// One command looks at no more ranges, so that it does not delay the appends behind it.
+constexpr std::size_t k_step_ranges_max = 4096;
+/// An answer may have to travel to another node. It takes no more grants beyond this size.
+constexpr std::size_t k_answer_bytes_max = 128 * k_kib_bytes;
+constexpr std::size_t k_dying_at_once = 100;
+
+/// Differs between clusters too, so that a lease does not outlive a restore.
+std::uint64_t noise_of(const range& r, const consumer_step& at) {
+  const std::array<std::uint64_t, 3> facts{r.id, at.position, at.time_ms};
+  return checksum64(std::as_bytes(std::span(facts)));
+}
+
+/// The end of what the worker got. @pre `ack` holds `r`.
+std::uint64_t delivered_end(const range& r, const proto::lease_id& lease) {
+  return std::clamp(lease.end, r.next + 1, r.lease_end);
+}
+
+}  // namespace
+
+void subscription::split(range& r, std::uint64_t offset) {
+  if (keeps_order() || offset >= r.end || ranges_.room() == 0) return;
+  range rest = r;
+  rest.id = 0;
+  pass(rest, offset);
+  r.end = offset;
+  make_ready(std::move(rest));
+}
+
+v1::Grant subscription::grant(range& r, std::uint64_t count, std::uint64_t due_ms,
+                              const consumer_step& at) {
+  r.lease = noise_of(r, at) | 1U;
+  r.lease_end = r.next + count;
+  r.rank = due_ms;
+  v1::Grant given;
+  given.set_row(r.id);
+  given.set_lease(r.lease);
+  given.set_stream(at.streams.find(r.stream)->name);
+  given.set_stream_id(r.stream);
+  given.set_offset(r.next);
+  given.set_count(static_cast<std::uint32_t>(count));
+  given.set_attempt(r.attempt);
+  return given;
+}
+
+void subscription::lease(const v1::ConsumerCommand::Lease& wanted, const consumer_step& at) {
+  if (settings().paused() || wanted.records() == 0) return;
+  const std::uint64_t due_ms = at.time_ms + settings().lease_ms();
+  at.answer.set_expires_ms(static_cast<unix_ms>(due_ms));
+  std::uint64_t record_bytes = 0;
+  std::size_t answer_bytes = 0;
+  for (std::size_t step = 0; step < k_step_ranges_max; ++step) {
+    const range* const ready = ranges_.first(PendingRow::READY);
+    if (ready == nullptr || record_bytes >= proto::k_pull_bytes_max ||
+        answer_bytes >= k_answer_bytes_max ||
+        static_cast<std::uint32_t>(at.answer.leases_size()) >= wanted.leases())
+      return;
+    range r = *ready;
+    const stream_state::stream& s = *at.streams.find(r.stream);
+    if (const std::uint64_t gone = pass(r, at.streams.floor_of(s).offset); gone > 0) {
+      row_.set_expired(row_.expired() + gone);
+      ranges_.put(std::move(r));
+      continue;
+    }
+    // The state knows only the average size. The node that answers gives back what does not fit.
+    const std::uint64_t average = std::max<std::uint64_t>(s.total_bytes / s.next_offset, 1);
+    const std::uint64_t fitting = (proto::k_pull_bytes_max - record_bytes + average - 1) / average;
+    const std::uint64_t count =
+        r.next < r.careful_end
+            ? 1
+            : std::min({std::uint64_t{wanted.records()}, r.end - r.next, fitting});
+    split(r, r.next + count);
+    r.state = PendingRow::LEASED;
+    r.worker = wanted.worker();
+    ++r.attempt;
+    answer_bytes += (*at.answer.add_leases() = grant(r, count, due_ms, at)).ByteSizeLong();
+    record_bytes += count * average;
+    ranges_.put(std::move(r));
+  }
+}
+
+const range* subscription::held_by(const v1::Ack& ack) const {
+  const auto lease = proto::lease_id::parse(ack.lease());
+  const range* const r = lease ? ranges_.find(lease->row) : nullptr;
+  return r != nullptr && (r->lease == lease->lease || (planted(68) && r->lease != 0)) ? r : nullptr;
+}
+
+status subscription::check(const v1::ConsumerCommand::Acknowledge& acks) const {
+  for (int i = 0; i < acks.acks_size() && !acks.expired(); ++i) {
+    const v1::Ack& ack = acks.acks(i);
+    const range* const r = ack.has_next_offset() ? held_by(ack) : nullptr;
+    if (r == nullptr) continue;
+    const bool needs_record = ack.action() == v1::Ack::RETRY || ack.action() == v1::Ack::DEAD;
+    const std::uint64_t last =
+        delivered_end(*r, *proto::lease_id::parse(ack.lease())) - (needs_record ? 1 : 0);
+    if (ack.next_offset() < r->next || ack.next_offset() > last) {
+      return invalid("acks[{}].next_offset: {} is outside the lease; expected {} to {}", i,
+                     ack.next_offset(), r->next, last);
+    }
+  }
+  return {};
+}
+
+void subscription::acknowledge(const v1::ConsumerCommand::Acknowledge& acks,
+                               const consumer_step& at) {
+  for (int i = 0; i < acks.acks_size(); ++i) {
+    const range* const r = held_by(acks.acks(i));
+    if (r == nullptr) {
+      at.answer.add_lost(static_cast<std::uint32_t>(i));
+    } else if (r->state == PendingRow::DYING && !acks.expired()) {
+      end_dying(*r, acks.acks(i), at);
+    } else {
+      end_lease(*r, acks.acks(i), acks.expired(), at);
+    }
+  }
+}
+
+void subscription::end_lease(range r, const v1::Ack& ack, bool expired, const consumer_step& at) {
+  const proto::lease_id lease = *proto::lease_id::parse(ack.lease());
+  if (expired) {
+    row_.set_expired(row_.expired() + pass(r, ack.next_offset()));
+    return make_ready(std::move(r));
+  }
+  const std::uint64_t end = delivered_end(r, lease);
+  const std::uint64_t usual = ack.action() == v1::Ack::DONE ? end : r.next;
+  const std::uint64_t next = ack.has_next_offset() ? std::min(ack.next_offset(), end) : usual;
+  const std::uint32_t attempt = r.attempt;
+  const std::uint64_t finished = pass(r, next + (planted(69) && next % 8 == 5 ? 1 : 0));
+  row_.set_done(row_.done() + finished);
+  if (r.next >= end) {
+    // Later records of the stream are no older. This keeps the search for the oldest one short.
+    const std::uint64_t time_ms = std::min(lease.time_ms, at.time_ms);
+    if (const range* const last = ranges_.last_of(r.stream);
+        last->id != r.id && last->time_ms < time_ms) {
+      range newer = *last;
+      newer.time_ms = time_ms;
+      ranges_.put(std::move(newer));
+    }
+    r.time_ms = std::max(r.time_ms, time_ms);
+    return make_ready(std::move(r));
+  }
+  if (ack.action() == v1::Ack::DONE) {  // the worker gives the rest back, so it uses no attempt
+    if (finished == 0) --r.attempt;
+    note_error(ack.error(), at);
+    return make_ready(std::move(r));
+  }
+  r.attempt = attempt;
+  if (ack.action() == v1::Ack::EXTEND) {
+    r.rank = at.time_ms + (ack.has_lease_ms() ? ack.lease_ms() : settings().lease_ms());
+    return ranges_.put(std::move(r));
+  }
+  const bool dead = ack.action() == v1::Ack::DEAD;
+  const failed_lease how{.end = end,
+                         .named = ack.has_next_offset() || dead,
+                         .gives_up = dead,
+                         .delay_ms = ack.has_delay_ms() ? ack.delay_ms() : backoff_ms(r, at),
+                         .error = ack.error()};
+  fail(std::move(r), how, at);
+}
+
+// DONE comes with the dead letter. Anything else says why that was refused.
+void subscription::end_dying(range r, const v1::Ack& ack, const consumer_step& at) {
+  if (ack.action() == v1::Ack::DONE) {
+    row_.set_dead(row_.dead() + pass(r, r.next + 1));
+    return make_ready(std::move(r));
+  }
+  r.error = proto::short_error(ack.error());
+  note_error(r.error, at);
+  park(std::move(r), at);
+}
+
+// Up to an eighth longer, so that ranges that failed together do not return together.
+std::uint64_t subscription::backoff_ms(const range& r, const consumer_step& at) const {
+  const std::uint64_t longest = std::max(settings().retry_max_ms(), settings().retry_ms());
+  const std::uint64_t doubled = settings().retry_ms() << std::min(r.attempt - 1, 31U);
+  const std::uint64_t delay_ms = std::min(doubled, longest);
+  return std::min(delay_ms + noise_of(r, at) % (delay_ms / 8 + 1), longest);
+}
+
+// A failed batch does not say which record is the cause, so it is never the last attempt of any.
+void subscription::fail(range r, const failed_lease& how, const consumer_step& at) {
+  r.careful_end = std::max(r.careful_end, how.end);
+  r.lease = r.lease_end = 0;
+  r.error = proto::short_error(how.error);
+  note_error(r.error, at);
+  const bool blamed = how.named || how.end == r.next + 1;
+  if (blamed) split(r, r.next + 1);
+  if (how.gives_up || (blamed && r.attempt >= settings().max_attempts()))
+    return give_up(std::move(r), at);
+  if (how.delay_ms == 0) return make_ready(std::move(r));
+  r.state = PendingRow::DELAYED;
+  r.rank = at.time_ms + how.delay_ms;
+  ranges_.put(std::move(r));
+}
+
+// Applying cannot read records. So the record is leased once more, to the sender of this command.
+void subscription::give_up(range r, const consumer_step& at) {
+  if (!settings().has_dead_letter()) return park(std::move(r), at);
+  const bool fits = static_cast<std::size_t>(at.answer.dying_size()) < k_dying_at_once;
+  r.state = PendingRow::DYING;
+  v1::Grant given = grant(r, 1, at.time_ms + (fits ? k_dying_ms : 1), at);
+  if (fits) {
+    given.set_error(r.error);
+    *at.answer.add_dying() = std::move(given);
+    at.answer.set_dead_letter(settings().dead_letter());
+    at.answer.mutable_subscription()->set_name(name());
+    at.answer.mutable_subscription()->set_id(id);
+  }
+  ranges_.put(std::move(r));
+}
+
+void subscription::park(range r, const consumer_step& at) {
+  r.state = PendingRow::PARKED;
+  r.rank = at.time_ms;
+  r.lease = r.lease_end = 0;
+  ranges_.put(std::move(r));
+}
+
+void subscription::tick(const v1::ConsumerCommand::Tick& tick, const consumer_step& at) {
+  const auto for_each_due = [&](range_state state, std::size_t count_max, const auto& handle) {
+    for (std::size_t i = 0; i < count_max; ++i) {
+      const range* const r = ranges_.first(state);
+      if (r == nullptr || r->rank > at.time_ms) return;
+      handle(*r);
+    }
+  };
+  for_each_due(PendingRow::DYING, k_dying_at_once, [&](range r) { give_up(std::move(r), at); });
+  for_each_due(PendingRow::DELAYED, k_step_ranges_max, [&](range r) { make_ready(std::move(r)); });
+  if (!tick.ends_leases()) return;
+  for_each_due(PendingRow::LEASED, k_step_ranges_max, [&](range r) {
+    const failed_lease how{.end = r.lease_end, .error = "the lease ended without an ack"};
+    fail(std::move(r), how, at);
+  });
+}
+
+void subscription::resume(const v1::ResumeOptions& which, const consumer_step& at) {
+  std::vector<std::uint64_t> parked;
+  if (!which.has_stream()) {
+    const range_table::queue& all = ranges_.in(PendingRow::PARKED);
+    for (auto it = all.begin(); it != all.end() && parked.size() < proto::k_resumed_max; ++it)
+      parked.push_back(it->second);
+  } else if (const stream_state::stream* const s = at.streams.find(which.stream())) {
+    parked = ranges_.of_stream(s->id);
+    std::erase_if(parked, [this](auto n) { return ranges_.find(n)->state != PendingRow::PARKED; });
+    parked.resize(std::min(parked.size(), proto::k_resumed_max));
+  }
+  for (const std::uint64_t number : parked) {
+    range r = *ranges_.find(number);
+    r.attempt = 0;
+    if (which.skip()) row_.set_skipped(row_.skipped() + pass(r, r.next + 1));
+    make_ready(std::move(r));
+  }
+  at.answer.set_resumed(parked.size());
+}
+
+}  // namespace cairn::actors

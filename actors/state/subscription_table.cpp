@@ -1,0 +1,227 @@
+#include "actors/state/subscription_table.hpp"
+
+#include "actors/state/stream_state.hpp"
+#include "storage/base/invalid.hpp"
+
+namespace cairn::actors {
+namespace {
+
+using v1::ConsumerCommand;
+
+/// Leases get no more extra time than this after an outage.
+constexpr std::uint64_t k_grace_ms_max = 60'000;
+
+append_outcome outcome_of(const status& done) {
+  if (done) return {};
+  return {.code = done.code(), .detail = done.error().detail};
+}
+
+bool has_selected_stream(const stream_state& streams, const v1::SubscriptionSettings& settings) {
+  const std::string_view selector = proto::selector_of(settings);
+  const auto first = streams.streams().lower_bound(selector);
+  return first != streams.streams().end() && (*first)->name.starts_with(selector);
+}
+
+}  // namespace
+
+error missing_subscription(const subscription_key& key) {
+  return {errc::subscription_not_found, fmt::format("subscription '{}' does not exist", key.name)};
+}
+
+status check_puller(const subscription& s, bool pushes) {
+  if (s.settings().has_webhook() == pushes) return {};
+  return error{errc::subscription_pushes,
+               pushes ? fmt::format("subscription '{}' has no webhook", s.name())
+                      : fmt::format("subscription '{}' sends its records to a webhook; remove "
+                                    "that to pull them",
+                                    s.name())};
+}
+
+subscription* subscription_table::lookup(const subscription_key& key) const {
+  const auto found = by_name_.find(key.name);
+  if (found == by_name_.end() || (key.id != 0 && key.id != found->second->id)) return nullptr;
+  return found->second.get();
+}
+
+append_outcome subscription_table::apply(const ConsumerCommand& c, subject_id who,
+                                         const consumer_step& at, changes& changed) {
+  if (c.has_create()) return create(c, who, at);
+  subscription* const s = lookup({c.name(), c.id()});
+  if (s == nullptr) return outcome_of(missing_subscription({c.name()}));
+  if (c.has_remove()) {
+    changed.push_back(proto::change_hash_of(c.name()));
+    remove(*s);
+    return {};
+  }
+  if (const status done = run(*s, c, at); !done) return outcome_of(done);
+  file(*s);
+  if (c.has_change() || s->is_behind() || s->ranges().first(v1::PendingRow::READY) != nullptr)
+    changed.push_back(proto::change_hash_of(c.name()));
+  return {};
+}
+
+status subscription_table::run(subscription& s, const ConsumerCommand& c, const consumer_step& at) {
+  if (c.has_change()) {
+    if (auto done = s.change(c.change(), at); !done) return done;
+    *at.answer.mutable_subscription() = s.describe(at.position);
+  } else if (c.has_lease()) {
+    if (auto good = check_puller(s, c.lease().pushes()); !good) return good;
+    s.lease(c.lease(), at);
+  } else if (c.has_acknowledge()) {
+    if (auto good = s.check(c.acknowledge()); !good) return good;
+    s.acknowledge(c.acknowledge(), at);
+  } else if (c.has_advance()) {
+    s.advance(c.advance(), at);
+  } else if (c.has_tick()) {
+    s.tick(c.tick(), at);
+  } else if (c.has_resume()) {
+    s.resume(c.resume(), at);
+  } else if (c.has_counted()) {
+    s.take_count(c.counted(), at);
+  } else {
+    return invalid("malformed command for subscription '{}'", s.name());
+  }
+  return {};
+}
+
+append_outcome subscription_table::create(const ConsumerCommand& c, subject_id who,
+                                          const consumer_step& at) {
+  v1::SubscriptionRow row;
+  const v1::SubscriptionSettings& settings = *row.mutable_settings() =
+      proto::changed_settings(proto::default_settings(), c.create().settings());
+  if (const status good = proto::check_settings(settings); !good) return outcome_of(good);
+  if (const subscription* const known = lookup({c.name()})) {
+    if (known->settings().SerializeAsString() != settings.SerializeAsString()) {
+      return {
+          .code = errc::already_exists,
+          .detail = fmt::format("subscription '{}' already exists with other settings", c.name())};
+    }
+    *at.answer.mutable_subscription() = known->describe(at.position);
+    return {.replayed = true};
+  }
+  if (by_id_.size() >= proto::k_subscriptions_max) {
+    return {.code = errc::limit_reached,
+            .detail = fmt::format("the cluster allows {} subscriptions; delete some",
+                                  proto::k_subscriptions_max)};
+  }
+  if (auto refused = over_share(shares_, who, 1, by_id_.size(), proto::k_subscriptions_max))
+    return *std::move(refused);
+
+  const bool has_past = settings.from() == v1::SubscriptionSettings::EARLIEST &&
+                        has_selected_stream(at.streams, settings);
+  row.set_name(c.name());
+  if (settings.has_webhook()) row.set_salt(c.create().salt());
+  row.set_owner(who);
+  row.set_created_ms(static_cast<unix_ms>(at.time_ms));
+  row.set_position(has_past ? at.streams.applied().first_position.value() : at.position);
+  row.set_match_end(at.position);
+  row.set_counted(row.position() >= at.position);
+  // Receivers of webhooks tell records apart by this id, so it should differ between clusters too.
+  std::uint64_t id = checksum64(as_byte_span(c.name()), at.position ^ (at.time_ms << 20U));
+  while ((id &= k_setting_max) == 0 || by_id_.contains(id))
+    ++id;
+  *at.answer.mutable_subscription() = add(id, std::move(row)).describe(at.position);
+  return {};
+}
+
+subscription& subscription_table::add(std::uint64_t id, v1::SubscriptionRow row) {
+  selector_index::group& group = selectors_.of(row.settings());
+  group.members.insert(id);
+  shares_.add(row.owner());
+  std::unique_ptr<subscription>& s = by_name_[row.name()];
+  CAIRN_CHECK(!s && !by_id_.contains(id), "subscription '{}' is added twice", row.name());
+  s = std::make_unique<subscription>(id, std::move(row), group.appends, ledger_);
+  by_id_.emplace(id, s.get());
+  file(*s);
+  return *s;
+}
+
+void subscription_table::remove(subscription& s) {
+  const v1::SubscriptionRow row = s.saved();
+  const std::uint64_t id = s.id;
+  s.clear();
+  by_name_.erase(row.name());
+  by_id_.erase(id);
+  with_chores_.erase(id);
+  selectors_.remove(row.settings(), id);
+  shares_.remove(row.owner());
+  removed_.push_back(id);
+}
+
+void subscription_table::file(subscription& s) {
+  if (!s.is_behind()) selectors_.of(s.settings()).caught_up.insert(s.id);
+  with_chores_.insert(s.id);
+}
+
+status subscription_table::check_all_held(const ConsumerCommand& c) const {
+  const subscription* const s = lookup({c.name(), c.id()});
+  if (s == nullptr) return missing_subscription({c.name()});
+  if (!c.has_acknowledge()) return invalid("malformed acks for subscription '{}'", c.name());
+  for (int i = 0; i < c.acknowledge().acks_size(); ++i) {
+    if (s->held_by(c.acknowledge().acks(i)) != nullptr) continue;
+    return error{errc::lease_lost,
+                 fmt::format("acks[{}]: the lease has ended, or is not one of subscription '{}'; "
+                             "nothing was stored or acknowledged",
+                             i, c.name())};
+  }
+  return s->check(c.acknowledge());
+}
+
+bool subscription_table::holds_any(const ConsumerCommand& c) const {
+  const subscription* const s = lookup({c.name(), c.id()});
+  return s != nullptr && std::ranges::any_of(c.acknowledge().acks(), [s](const v1::Ack& ack) {
+           return s->held_by(ack) != nullptr;
+         });
+}
+
+// A subscription that is caught up has no position of its own until its next record is stored. So
+// it never scans the records of other streams that were appended meanwhile.
+void subscription_table::stored(std::string_view stream, std::uint64_t position,
+                                std::uint64_t count, changes& changed) {
+  selectors_.for_each(stream, [&](selector_index::group& group) {
+    for (const std::uint64_t id : group.caught_up) {
+      subscription& s = *by_id_.at(id);
+      s.fall_behind(position);
+      changed.push_back(proto::change_hash_of(s.name()));
+    }
+    group.caught_up.clear();
+    group.appends.records += count;
+    group.appends.end = position + count;
+  });
+}
+
+void subscription_table::removed(std::string_view stream, std::uint64_t stream_id,
+                                 std::uint64_t before_offset, bool deleted, changes& changed) {
+  selectors_.for_each(stream, [&](const selector_index::group& group) {
+    for (const std::uint64_t id : group.members) {
+      subscription& s = *by_id_.at(id);
+      if (s.ranges().last_of(stream_id) == nullptr) continue;
+      s.forget_records(stream_id, before_offset, deleted);
+      changed.push_back(proto::change_hash_of(s.name()));
+    }
+  });
+}
+
+subscription_chores subscription_table::find_chores(unix_ms log_ms, const lease_grace& grace) {
+  subscription_chores chores;
+  std::erase_if(with_chores_, [&](std::uint64_t id) {
+    const subscription& s = *by_id_.at(id);
+    bool waits = false;
+    const auto is_due = [&](range_state state) {
+      const range* const first = s.ranges().first(state);
+      waits |= first != nullptr;
+      return first != nullptr && first->rank <= static_cast<std::uint64_t>(log_ms);
+    };
+    const bool ends_leases =
+        is_due(v1::PendingRow::LEASED) &&
+        grace.since_ms >= std::min({grace.outage_ms, s.settings().lease_ms(), k_grace_ms_max});
+    const bool delayed = is_due(v1::PendingRow::DELAYED);
+    const bool ticks = is_due(v1::PendingRow::DYING) || delayed || ends_leases;
+    if (ticks || !s.is_counted())
+      chores.due.push_back({{s.name(), id}, ticks, ends_leases, !s.is_counted()});
+    return !waits && s.is_counted();
+  });
+  return chores;
+}
+
+}  // namespace cairn::actors

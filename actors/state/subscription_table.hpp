@@ -1,0 +1,77 @@
+// All subscriptions of a log: creates and removes them, passes commands to them, and tells them
+// about their streams. A part of stream_state.
+#pragma once
+
+#include "actors/state/selector_index.hpp"
+#include "actors/state/subscription_chores.hpp"
+#include "storage/base/shared_limit.hpp"
+
+namespace cairn::actors {
+
+/// The error for a key that names no subscription.
+[[nodiscard]] error missing_subscription(const subscription_key& key);
+/// subscription_pushes if a worker pulls from a subscription that has a webhook, or the reverse.
+[[nodiscard]] status check_puller(const subscription& s, bool pushes);
+
+/// Pure. Owner: one thread at a time. Functions with a parameter `changed` add the
+/// proto::change_hash_of() of each subscription for which a waiting pull should look again.
+class subscription_table {
+public:
+  using by_name = std::map<std::string, std::unique_ptr<subscription>, std::less<>>;
+  using changes = std::vector<std::size_t>;
+
+  /// Null: there is none. Valid until the next command.
+  [[nodiscard]] const subscription* find(const subscription_key& key) const { return lookup(key); }
+  [[nodiscard]] const by_name& all() const { return by_name_; }
+
+  /// Applies a command that is not about a cursor. Changes nothing if it fails.
+  [[nodiscard]] append_outcome apply(const v1::ConsumerCommand& c, subject_id who,
+                                     const consumer_step& at, changes& changed);
+  /// For acks that come with appends: fails as apply() would, or with lease_lost if any is lost.
+  [[nodiscard]] status check_all_held(const v1::ConsumerCommand& c) const;
+  /// True if the command ends or extends a lease that exists.
+  [[nodiscard]] bool holds_any(const v1::ConsumerCommand& c) const;
+
+  /// `count` records of the stream are stored from `position` on.
+  void stored(std::string_view stream, std::uint64_t position, std::uint64_t count,
+              changes& changed);
+  /// See subscription::forget_records().
+  void removed(std::string_view stream, std::uint64_t stream_id, std::uint64_t before_offset,
+               bool deleted, changes& changed);
+
+  /// For the leader: what is due at this log time. Returns it again until it is done.
+  [[nodiscard]] subscription_chores find_chores(unix_ms log_ms, const lease_grace& grace);
+
+  // subscription_rows.cpp. See the functions of stream_state with the same names.
+  void take_changes(state_rows& to, bool all);
+  /// False: the subkind is not one of this table's. Fails `from` if the body is malformed.
+  bool restore(row_subkind subkind, std::uint64_t number, const std::string& body,
+               varint_reader& from);
+  void finish_restore(const stream_state& streams);
+
+private:
+  [[nodiscard]] subscription* lookup(const subscription_key& key) const;
+  [[nodiscard]] append_outcome create(const v1::ConsumerCommand& c, subject_id who,
+                                      const consumer_step& at);
+  [[nodiscard]] static status run(subscription& s, const v1::ConsumerCommand& c,
+                                  const consumer_step& at);
+  /// @pre its id and name are new.
+  subscription& add(std::uint64_t id, v1::SubscriptionRow row);
+  void remove(subscription& s);
+  /// Brings the indexes up to date after a change.
+  void file(subscription& s);
+
+  // The first two outlive the subscriptions.
+  range_ledger ledger_;
+  selector_index selectors_;
+  by_name by_name_;
+  std::map<std::uint64_t, subscription*> by_id_;
+  shared_limit shares_{"subscriptions"};
+
+  // Not part of the replicated state.
+  std::set<std::uint64_t> with_chores_;  // these, and no others, may have something due
+  std::vector<std::uint64_t> removed_;   // since the last checkpoint
+  std::vector<std::pair<std::uint64_t, range>> restored_;  // with their subscription
+};
+
+}  // namespace cairn::actors

@@ -1,0 +1,261 @@
+// Describes subscriptions and cursors, with their lag.
+#include "actors/state/log_cursor_table.hpp"
+#include "actors/streams/consumer_search.hpp"
+#include "storage/base/invalid.hpp"
+
+#include <charconv>
+
+namespace cairn::actors {
+namespace {
+
+/// The search for the oldest record looks no further. It then reports an age that may be too high.
+constexpr std::size_t k_oldest_ranges_max = 32;
+constexpr std::size_t k_oldest_runs_max = 4 * k_look_rows;
+
+bool is_shown(const consumer_page& page, std::string_view name, bool is_prefix) {
+  return !page.shown || (*page.shown)(name, is_prefix);
+}
+
+/// Takes a number and the dot after it from the front of `rest`.
+bool take_dotted(std::string_view& rest, std::uint64_t& number) {
+  const auto [after, failure] = std::from_chars(rest.data(), rest.data() + rest.size(), number);
+  rest.remove_prefix(static_cast<std::size_t>(after - rest.data()));
+  if (failure != std::errc{} || !(rest.empty() || rest.starts_with('.'))) return false;
+  rest.remove_prefix(std::min<std::size_t>(rest.size(), 1));
+  return true;
+}
+
+error bad_after() {
+  return invalid("after: expected the value of `next` in the previous page");
+}
+
+/// Adds the entries of `all` after `page.after` to a list, as far as `add` accepts them.
+template <class Map, class List, class Add>
+void fill_page(const Map& all, const consumer_page& page, List& list, Add add) {
+  std::uint32_t count = 0;
+  for (auto it = all.upper_bound(page.after); it != all.end(); ++it) {
+    if (count == page.limit) return list.set_next(std::prev(it)->first);
+    count += add(it->first, it->second) ? 1U : 0U;
+  }
+}
+
+v1::PendingRow pending_row(const stream_state& state, const range& r) {
+  v1::PendingRow row;
+  row.set_stream(state.find(r.stream)->name);
+  row.set_offset(r.next);
+  row.set_end_offset(r.lease != 0 ? r.lease_end : r.end);
+  row.set_state(r.state);
+  row.set_attempt(r.attempt);
+  if (!r.worker.empty()) row.set_worker(r.worker);
+  if (r.state != v1::PendingRow::PARKED) row.set_due_ms(static_cast<unix_ms>(r.rank));
+  if (!r.error.empty()) row.set_last_error(r.error);
+  return row;
+}
+
+}  // namespace
+
+result<std::optional<consumer_search::oldest_record>> consumer_search::first_live(
+    std::uint64_t stream, std::uint64_t from, std::uint64_t end) {
+  stream_view view;
+  streams_.with_state([&](const stream_state& state, const auto& tables) {
+    if (const auto* const s = state.find(stream)) view = view_of(state, *s, tables);
+  });
+  std::optional<oldest_record> found;
+  if (view.id == 0) return found;
+  storage::run_floor floor = view.floor;
+  floor.offset = std::max(floor.offset, from);
+  const auto first = find_first(view, floor);
+  if (!first) return first.error();
+  if (!runs_.empty() && first->value() < end) found = {stream, first->value(), runs_[0].time_ms};
+  return found;
+}
+
+result<std::optional<consumer_search::oldest_record>> consumer_search::first_selected(
+    const v1::SubscriptionSettings& selection, stretch where) {
+  std::optional<oldest_record> found;
+  const auto next = scan(selection, where, k_oldest_runs_max, [&](const found_records& records) {
+    found = {records.stream.id, records.offset, records.time_ms};
+    return false;
+  });
+  if (!next) return next.error();
+  if (!found && *next < where.end) found = {0, 0, scanned_ms_};
+  return found;
+}
+
+std::uint64_t consumer_search::age_ms(const std::optional<oldest_record>& record) const {
+  return record && record->time_ms != 0 ? now_ms_ - std::min(now_ms_, record->time_ms) : 0;
+}
+
+// A range knows only a time that its first record is not older than. So this looks up ranges in
+// that order, until none can have an older record than the one it has found.
+status consumer_search::find_lag(v1::Subscription& about) {
+  std::vector<range> ranges;
+  stretch unscanned;
+  std::uint64_t in_ranges = 0;
+  const status known =
+      with_subscription({about.name(), about.id()}, [&](const auto&, const auto& s) {
+        for (const auto& [time_ms, id] : s.ranges().by_time()) {
+          if (ranges.size() > k_oldest_ranges_max) break;
+          ranges.push_back(*s.ranges().find(id));
+        }
+        if (s.is_behind()) unscanned = {s.position(), s.match_end()};
+        in_ranges = s.ranges().records();
+        return status();
+      });
+  if (!known) return {};  // it has just been deleted
+  auto oldest = first_selected(about.settings(), unscanned);
+  if (!oldest) return oldest.error();
+  if (!*oldest) about.set_lag_records(in_ranges);  // the others have expired
+  std::uint64_t unseen_ms = UINT64_MAX;
+  for (std::size_t i = 0; i < ranges.size() && !(*oldest && (*oldest)->time_ms < ranges[i].time_ms);
+       ++i) {
+    if (i == k_oldest_ranges_max) unseen_ms = ranges[i].time_ms;
+    const auto first = first_live(ranges[i].stream, ranges[i].next, ranges[i].end);
+    if (!first) return first.error();
+    if (*first && (!*oldest || (*oldest)->stream == 0 || (*first)->time_ms <= (*oldest)->time_ms))
+      *oldest = *first;
+    if (*first && (*first)->time_ms == ranges[i].time_ms) break;
+  }
+  about.set_lag_ms(std::max(age_ms(*oldest), age_ms(oldest_record{.time_ms = unseen_ms})));
+  if (!*oldest) return {};
+  streams_.with_state([&](const stream_state& state, const auto&) {
+    const auto* const s = state.find((*oldest)->stream);
+    if (s == nullptr) return;
+    v1::OldestRecord& record = *about.mutable_oldest();
+    record.set_stream(s->name);
+    record.set_offset((*oldest)->offset);
+    record.set_timestamp_ms(static_cast<unix_ms>((*oldest)->time_ms));
+    if (s->settings().retention_ms != 0) record.set_retention_ms(s->settings().retention_ms);
+  });
+  return {};
+}
+
+status consumer_search::list_subscriptions(const subscriptions_query& query) {
+  if (cached_only_ && query.with_lag) return error{errc::would_block, "finding a lag may be slow"};
+  v1::SubscriptionList& list = *reply_.mutable_subscriptions();
+  const status found = streams_.with_state([&](const stream_state& state, const auto&) -> status {
+    const auto add = [&](const subscription& s) {
+      *list.add_subscriptions() = s.describe(state.applied().next_position.value());
+      return true;
+    };
+    if (query.name.empty()) {
+      fill_page(state.subscriptions().all(), query.page, list, [&](const auto&, const auto& s) {
+        return is_shown(query.page, proto::selector_of(s->settings()),
+                        s->settings().has_prefix()) &&
+               add(*s);
+      });
+      return {};
+    }
+    const subscription* const s = state.subscriptions().find({query.name});
+    if (s == nullptr) return missing_subscription({query.name});
+    add(*s);
+    return {};
+  });
+  if (!found || !query.with_lag) return found;
+  for (v1::Subscription& about : *list.mutable_subscriptions()) {
+    if (auto good = find_lag(about); !good) return good;
+  }
+  return {};
+}
+
+status consumer_search::list_pending(const pending_query& query) {
+  std::uint64_t first_state = 0;
+  std::pair<std::uint64_t, std::uint64_t> after;
+  if (std::string_view rest = query.page.after;
+      !rest.empty() && !(take_dotted(rest, first_state) && take_dotted(rest, after.first) &&
+                         take_dotted(rest, after.second) && rest.empty()))
+    return bad_after();
+  v1::PendingList& list = *reply_.mutable_pending();
+  return with_subscription(query.of, [&](const stream_state& state, const subscription& s) {
+    std::string last;
+    for (const range_state wanted :
+         {v1::PendingRow::PARKED, v1::PendingRow::DELAYED, v1::PendingRow::LEASED}) {
+      const auto number = static_cast<std::uint64_t>(wanted);
+      if (number < first_state || (query.state != 0 && query.state != wanted)) continue;
+      const range_table::queue& queue = s.ranges().in(wanted);
+      for (auto it = number == first_state ? queue.upper_bound(after) : queue.begin();
+           it != queue.end(); ++it) {
+        if (static_cast<std::uint32_t>(list.rows_size()) == query.page.limit) {
+          list.set_next(last);
+          return status();
+        }
+        *list.add_rows() = pending_row(state, *s.ranges().find(it->second));
+        last = fmt::format("{}.{}.{}", number, it->first, it->second);
+      }
+    }
+    return status();
+  });
+}
+
+status consumer_search::list_log_cursors(const log_cursors_query& query) {
+  if (cached_only_ && query.with_lag) return error{errc::would_block, "finding a lag may be slow"};
+  v1::LogCursorList& list = *reply_.mutable_log_cursors();
+  const status found = streams_.with_state([&](const stream_state& state, const auto&) -> status {
+    const auto add = [&](const std::string& name, const log_cursor_table::cursor& known) {
+      if (!is_shown(query.page, known.prefix, true)) return false;
+      v1::LogCursor& cursor = *list.add_cursors();
+      cursor.set_name(name);
+      cursor.set_position(known.position);
+      cursor.set_prefix(known.prefix);
+      cursor.set_end_position(state.applied().next_position.value());
+      return true;
+    };
+    const log_cursor_table::by_name& all = state.log_cursors().all();
+    if (query.name.empty()) {
+      fill_page(all, query.page, list, add);
+    } else if (const auto one = all.find(query.name);
+               one == all.end() || !add(one->first, one->second)) {
+      return missing_log_cursor(query.name);
+    }
+    return {};
+  });
+  if (!found || !query.with_lag) return found;
+  for (v1::LogCursor& cursor : *list.mutable_cursors()) {
+    v1::SubscriptionSettings selection;
+    selection.set_prefix(cursor.prefix());
+    const auto oldest = first_selected(selection, {cursor.position(), cursor.end_position()});
+    if (!oldest) return oldest.error();
+    cursor.set_lag_ms(age_ms(*oldest));
+  }
+  return {};
+}
+
+status consumer_search::list_stream_cursors(const stream_cursors_query& query) {
+  if (cached_only_) return error{errc::would_block, "listing cursors may be slow"};
+  std::string_view rest = query.page.after;
+  stream_state::cursor_map::key_type after;
+  if (!rest.empty() && !take_dotted(rest, after.first)) return bad_after();
+  after.second = rest;
+  v1::StreamCursorList& list = *reply_.mutable_stream_cursors();
+  std::vector<std::uint64_t> streams;
+  for (bool more = true; more;) {
+    more = streams_.with_state([&](const stream_state& state, const auto&) {
+      auto it = state.all_cursors().upper_bound(after);
+      for (std::size_t i = 0; i < k_look_rows && it != state.all_cursors().end(); ++i, ++it) {
+        if (streams.size() == query.page.limit) {
+          list.set_next(fmt::format("{}.{}", after.first, after.second));
+          return false;
+        }
+        after = it->first;
+        const auto* const s = state.find(after.first);
+        if (s == nullptr || s->importing || !is_shown(query.page, s->name, false)) continue;
+        v1::StreamCursor& cursor = *list.add_cursors();
+        cursor.set_stream(s->name);
+        cursor.set_name(after.second);
+        cursor.set_offset(it->second.offset.value());
+        cursor.set_next_offset(s->next_offset);
+        streams.push_back(s->id);
+      }
+      return it != state.all_cursors().end();
+    });
+  }
+  auto stream = streams.begin();
+  for (v1::StreamCursor& cursor : *list.mutable_cursors()) {
+    const auto oldest = first_live(*stream++, cursor.offset(), cursor.next_offset());
+    if (!oldest) return oldest.error();
+    cursor.set_lag_ms(age_ms(*oldest));
+  }
+  return {};
+}
+
+}  // namespace cairn::actors

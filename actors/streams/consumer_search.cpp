@@ -1,0 +1,185 @@
+// Finds the records that a subscription has not reached yet.
+#include "actors/streams/consumer_search.hpp"
+
+#include <boost/unordered/unordered_flat_map.hpp>
+
+namespace cairn::actors {
+namespace {
+
+/// An advance names no more streams, so that applying it is quick.
+constexpr int k_advance_streams_max = 2048;
+/// Runs that one read scans on a gateway thread, and on a thread that may block.
+constexpr std::size_t k_quick_scan_runs = 8 * k_look_rows;
+constexpr std::size_t k_slow_scan_runs = 256 * k_look_rows;
+
+}  // namespace
+
+std::optional<status> consumer_search::answer(const read_request& request) {
+  now_ms_ = static_cast<std::uint64_t>(std::max<unix_ms>(request.now_ms, 0));
+  std::optional<status> done;
+  if (const auto* query = request.as<work_query>()) done = find_work(*query);
+  if (const auto* query = request.as<backlog_query>()) done = count_backlog(*query);
+  if (const auto* query = request.as<subscriptions_query>()) done = list_subscriptions(*query);
+  if (const auto* query = request.as<pending_query>()) done = list_pending(*query);
+  if (const auto* query = request.as<log_cursors_query>()) done = list_log_cursors(*query);
+  if (const auto* query = request.as<stream_cursors_query>()) done = list_stream_cursors(*query);
+  if (done && *done) out_.reply.consumers = std::make_shared<v1::ConsumerReply>(std::move(reply_));
+  return done;
+}
+
+result<std::uint64_t> consumer_search::scan(const v1::SubscriptionSettings& selection,
+                                            stretch& where, std::size_t runs_max,
+                                            const visitor& visit) {
+  if (where.from >= where.end) return where.end;
+  if (!selection.has_prefix()) return look_up(selection.stream(), where, visit);
+  const auto tables = streams_.tables();
+  std::uint64_t next = where.from;
+  // Starts small, because the first run is often all that the visitor wants.
+  for (std::size_t seen = 0, step = 16; next < where.end && seen < runs_max;
+       step = std::min(4 * step, k_look_rows)) {
+    const std::size_t table = tables->find(next);
+    out_.last_position = record_offset(next);
+    runs_.clear();
+    if (auto read = (*tables)[table].scan(next, 0, step, cached_only_, runs_); !read)
+      return read.error();
+    seen += runs_.size() + 1;
+    const std::uint64_t from = next;
+    next = table + 1 < tables->size() ? (*tables)[table + 1].begin : where.end;
+    if (runs_.size() == step) next = runs_.back().position + runs_.back().count;
+    const bool stopped = streams_.with_state([&](const stream_state& state, const auto&) {
+      for (const storage::run& r : runs_) {
+        if (r.position >= where.end) break;
+        scanned_ms_ = r.time_ms;
+        const stream_state::stream* const s = state.find(r.stream);
+        if (s == nullptr || !proto::selects(selection, s->name)) continue;
+        const storage::run_floor floor = state.floor_of(*s);
+        if (!floor.keeps(r)) continue;
+        const std::uint64_t first = std::max(
+            {r.offset + r.cut, floor.offset, r.offset + from - std::min(from, r.position)});
+        if (visit({state, *s, first, r.offset + r.count - first, r.position, r.time_ms})) continue;
+        next = std::max(from, r.position);
+        return true;
+      }
+      return false;
+    });
+    if (stopped) break;
+  }
+  return std::min(next, where.end);
+}
+
+result<std::uint64_t> consumer_search::look_up(const std::string& stream, stretch& where,
+                                               const visitor& visit) {
+  stream_view view;
+  streams_.with_state([&](const stream_state& state, const auto& tables) {
+    where.end = state.applied().next_position.value();
+    if (const auto* const s = state.find(stream)) view = view_of(state, *s, tables);
+  });
+  if (view.id == 0 || view.last_position < where.from) return where.end;
+  storage::run_floor from = view.floor;
+  from.position = std::max(from.position, where.from);
+  const auto first = find_first(view, from);
+  if (!first) return first.error();
+  if (runs_.empty()) return where.end;
+  return streams_.with_state([&](const stream_state& state, const auto&) {
+    const auto* const s = state.find(view.id);
+    const storage::run& r = runs_[0];
+    const bool taken =
+        s == nullptr || visit({state, *s, first->value(), view.info.bounds.next.since(*first),
+                               r.position, r.time_ms});
+    return taken ? where.end : r.position;
+  });
+}
+
+status consumer_search::find_work(const work_query& query) {
+  v1::ConsumerReply::Work& work = *reply_.mutable_work();
+  subscription_key key = query.of;
+  v1::SubscriptionSettings settings;
+  stretch where;
+  const status found = with_subscription(key, [&](const stream_state&, const subscription& s) {
+    if (auto good = check_puller(s, query.pushes); !good || s.settings().paused()) return good;
+    work.set_counts_records(!s.keeps_order());
+    work.set_ready(s.keeps_order() ? s.ranges().in(v1::PendingRow::READY).size()
+                                   : s.ranges().ready_records());
+    if (s.is_behind() && work.ready() < (s.keeps_order() ? query.leases : query.records)) {
+      key.id = s.id;
+      settings = s.settings();
+      where = {s.position(), s.match_end()};
+    }
+    return status();
+  });
+  if (!found || where.from == where.end) return found;
+  const record_offset seen = out_.applied_to;
+  const status advanced = find_advance(key, settings, where, work);
+  out_.applied_to = seen;  // a read that waits must not miss what was applied meanwhile
+  return advanced;
+}
+
+status consumer_search::find_advance(const subscription_key& key,
+                                     const v1::SubscriptionSettings& settings, stretch where,
+                                     v1::ConsumerReply::Work& work) {
+  v1::Advance advance;
+  boost::unordered_flat_map<std::uint64_t, v1::Advance::Records*> by_stream;
+  std::size_t new_ranges = 0;
+  std::uint64_t records = 0;
+  const auto take = [&](const found_records& found) {
+    v1::Advance::Records*& known = by_stream[found.stream.id];
+    if (known == nullptr) {
+      const subscription* const s = found.state.subscriptions().find(key);
+      if (s == nullptr || advance.records_size() == k_advance_streams_max) return false;
+      if (!s->keeps_order() || s->ranges().last_of(found.stream.id) == nullptr) {
+        if (new_ranges >= s->ranges().room()) return false;
+        ++new_ranges;
+      }
+      known = advance.add_records();
+      known->set_stream_id(found.stream.id);
+      known->set_offset(found.offset);
+      known->set_time_ms(found.time_ms);
+    }
+    known->set_count(found.offset + found.count - known->offset());
+    records += found.count;
+    return true;
+  };
+  const auto next =
+      scan(settings, where, cached_only_ ? k_quick_scan_runs : k_slow_scan_runs, take);
+  if (!next) return next.error();
+  if (*next <= where.from) return {};  // no room for another range
+  // Without this, passing a long stretch of other streams would take many small commands.
+  if (cached_only_ && *next < where.end && new_ranges == 0)
+    return error{errc::would_block, "the search may be slow"};
+  work.set_id(key.id);
+  advance.set_from(where.from);
+  advance.set_to(*next);
+  work.set_ready(work.ready() + (work.counts_records() ? records : new_ranges));
+  *work.mutable_advance() = std::move(advance);
+  return {};
+}
+
+status consumer_search::count_backlog(const backlog_query& query) {
+  if (cached_only_) return error{errc::would_block, "counting may be slow"};
+  v1::ConsumerReply::Backlog& backlog = *reply_.mutable_backlog();
+  v1::SubscriptionSettings settings;
+  stretch where{query.from, query.end};
+  std::uint64_t stream_end = UINT64_MAX;
+  const status found = with_subscription(query.of, [&](const stream_state& state, const auto& s) {
+    settings = s.settings();
+    if (query.end != 0) return status();
+    where = {s.position(), state.applied().next_position.value()};
+    backlog.set_believed(s.unscanned());
+    if (const auto* const only = settings.has_prefix() ? nullptr : state.find(settings.stream()))
+      stream_end = only->next_offset;
+    return status();
+  });
+  if (!found) return found;
+  backlog.set_end(where.end);
+  const auto next = scan(settings, where, k_slow_scan_runs, [&](const found_records& records) {
+    if (!backlog.has_first_position()) backlog.set_first_position(records.position);
+    const std::uint64_t end = std::min(records.offset + records.count, stream_end);
+    backlog.set_records(backlog.records() + end - std::min(end, records.offset));
+    return true;
+  });
+  if (!next) return next.error();
+  backlog.set_next(std::min(*next, backlog.end()));
+  return {};
+}
+
+}  // namespace cairn::actors

@@ -1,0 +1,60 @@
+#include "actors/subscriptions/chore_runner.hpp"
+
+#include "actors/subscriptions/dead_letters.hpp"
+
+namespace cairn::actors {
+
+void chore_runner::run(const subscription_chores& chores) {
+  uncounted_.clear();
+  for (const subscription_chore& chore : chores.due) {
+    if (chore.ticks && ticking_.insert(chore.of.id).second) tick(chore);
+    if (chore.counts && !counting_.contains(chore.of.id)) uncounted_.push_back(chore.of);
+  }
+  count_next();
+}
+
+void chore_runner::tick(const subscription_chore& chore) {
+  v1::ConsumerCommand c = proto::command_for(chore.of);
+  c.mutable_tick()->set_ends_leases(chore.ends_leases);
+  log_.send(c, [this, id = chore.of.id](const append_outcome& outcome) {
+    store_dead_letters(log_, answer_of(outcome), [this, id] { ticking_.erase(id); });
+  });
+}
+
+void chore_runner::count_next() {
+  if (scanning_ || uncounted_.empty()) return;
+  // In turn, so that one whose count keeps failing does not hold up the others.
+  auto next = std::ranges::upper_bound(uncounted_, last_counted_, {}, &subscription_key::id);
+  if (next == uncounted_.end()) next = uncounted_.begin();
+  const subscription_key of = *next;
+  uncounted_.erase(next);
+  scanning_ = true;
+  counting_.insert(last_counted_ = of.id);
+  count({of}, {}, false);
+}
+
+void chore_runner::count(const backlog_query& page, v1::ConsumerCommand::Counted so_far,
+                         bool has_first) {
+  log_.read({page}, [this, of = page.of, so_far, has_first](const read_outcome& got) mutable {
+    if (got.code == errc::none) {
+      const v1::ConsumerReply::Backlog& found = got.reply.consumers->backlog();
+      so_far.set_correction(so_far.correction() + static_cast<std::int64_t>(found.records()) -
+                            found.believed());
+      if (!has_first)
+        so_far.set_first_position(found.has_first_position() ? found.first_position()
+                                                             : found.next());
+      if (found.next() < found.end())
+        return count({of, found.next(), found.end()}, so_far,
+                     has_first || found.has_first_position());
+      v1::ConsumerCommand c = proto::command_for(of);
+      *c.mutable_counted() = so_far;
+      log_.send(c, [this, id = of.id](const append_outcome&) { counting_.erase(id); });
+    } else {
+      counting_.erase(of.id);
+    }
+    scanning_ = false;
+    count_next();
+  });
+}
+
+}  // namespace cairn::actors

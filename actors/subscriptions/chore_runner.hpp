@@ -1,0 +1,33 @@
+// Does the work that the leader finds for subscriptions: ends leases and delays that are due, and
+// counts the lag of new subscriptions. Whatever fails is found again at the leader's next tick.
+#pragma once
+
+#include "actors/state/subscription_chores.hpp"
+#include "actors/subscriptions/log_access.hpp"
+
+#include <set>
+
+namespace cairn::actors {
+
+/// No clock, thread or CAF. Owner: the thread of its log_access, which outlives it.
+class chore_runner {
+public:
+  explicit chore_runner(log_access& log) : log_(log) {}
+
+  /// Starts those that are not running already.
+  void run(const subscription_chores& chores);
+
+private:
+  void tick(const subscription_chore& chore);
+  void count_next();
+  void count(const backlog_query& page, v1::ConsumerCommand::Counted so_far, bool has_first);
+
+  log_access& log_;
+  std::set<std::uint64_t> ticking_;          // ids of subscriptions
+  std::set<std::uint64_t> counting_;         // likewise
+  std::vector<subscription_key> uncounted_;  // not begun; by id
+  std::uint64_t last_counted_ = 0;
+  bool scanning_ = false;  // one at a time, so that other reads have a thread
+};
+
+}  // namespace cairn::actors

@@ -1,0 +1,143 @@
+#include "actors/subscriptions/dead_letters.hpp"
+
+#include "proto/record_codec.hpp"
+
+#include <fmt/format.h>
+
+namespace cairn::actors {
+namespace {
+
+/// Bounds the records in memory, and still lets several share a sync.
+constexpr int k_letters_at_once = 16;
+/// A copy with its headers must stay within what a client may append, or no backup could restore
+/// it.
+constexpr std::size_t k_copied_bytes_max = 15 * k_mib_bytes;
+constexpr std::size_t k_copied_headers_max = 64;
+constexpr std::string_view k_dead_prefix = "dead-";
+
+/// The record with headers that say where it is from. Without a record, or if that cannot take the
+/// headers, a pointer to it.
+proto::encoded_records letter_for(const std::string& subscription, const v1::Grant& grant,
+                                  const proto::record_view* record) {
+  const std::string offset = std::to_string(grant.offset());
+  const std::string attempts = std::to_string(grant.attempt());
+  const std::array<proto::header_view, 5> origin{{{"dead-subscription", as_byte_span(subscription)},
+                                                  {"dead-stream", as_byte_span(grant.stream())},
+                                                  {"dead-offset", as_byte_span(offset)},
+                                                  {"dead-attempts", as_byte_span(attempts)},
+                                                  {"dead-error", as_byte_span(grant.error())}}};
+  std::vector<proto::header_view> headers;
+  if (record != nullptr) {
+    // A dead letter that dies again names only its last origin.
+    for (const proto::header_view& header : record->headers) {
+      const bool replaced = header.name.starts_with(k_dead_prefix) &&
+                            std::ranges::count(origin, header.name, &proto::header_view::name) > 0;
+      if (!replaced) headers.push_back(header);
+    }
+  }
+  headers.insert(headers.end(), origin.begin(), origin.end());
+  proto::batch_encoder encoder;
+  if (record != nullptr) {
+    encoder.append({record->value, record->key, headers, record->kind, record->content_type});
+    if (headers.size() <= k_copied_headers_max && encoder.size_bytes() <= k_copied_bytes_max)
+      return encoder.finish();
+    return letter_for(subscription, grant, nullptr);
+  }
+  headers.push_back({"dead-pointer", as_byte_span(std::string_view("true"))});
+  const std::string pointer =
+      fmt::format(R"({{"stream":"{}","offset":{}}})", grant.stream(), offset);
+  encoder.append({as_byte_span(pointer), std::nullopt, headers, proto::value_kind::json, {}});
+  return encoder.finish();
+}
+
+/// True if the same append would be refused again.
+bool is_refusal(errc code) {
+  return code != errc::none && code != errc::lease_lost && code != errc::subscription_not_found &&
+         code != errc::overloaded && code != errc::unavailable && code != errc::disk_full &&
+         code != errc::outcome_unknown;
+}
+
+class letter_writer : public std::enable_shared_from_this<letter_writer> {
+public:
+  letter_writer(log_access& log, v1::ConsumerAnswer answer, std::function<void()> done)
+      : log_(log),
+        of_{answer.subscription().name(), answer.subscription().id()},
+        answer_(std::move(answer)),
+        done_(std::move(done)) {}
+
+  void go_on() {
+    if (open_ == 0 && next_ == answer_.dying_size()) return done_();
+    for (; open_ < k_letters_at_once && next_ < answer_.dying_size(); ++open_) {
+      const v1::Grant& grant = answer_.dying(next_++);
+      log_.read(read_of(grant, 1), [self = shared_from_this(), &grant](const read_outcome& got) {
+        self->take_record(grant, got);
+      });
+    }
+  }
+
+private:
+  void one_ended() {
+    --open_;
+    go_on();
+  }
+
+  void take_record(const v1::Grant& grant, const read_outcome& got) {
+    if (got.code == errc::corruption) return store(grant, nullptr);
+    if (got.code == errc::offset_trimmed) {
+      v1::ConsumerCommand c = acks_with(ack_of(grant, v1::Ack::DONE));
+      c.mutable_acknowledge()->set_expired(true);
+      c.mutable_acknowledge()->mutable_acks(0)->set_next_offset(got.reply.bounds.lowest.value());
+      return send(c);
+    }
+    if (got.code != errc::none) return one_ended();
+    const record_frame& frame = got.reply.frames.front();
+    proto::batch_reader records(frame.payload.span());
+    proto::record_view record;
+    const bool found =
+        records.skip(grant.offset() - frame.base_offset.value()) && records.next(record);
+    store(grant, found ? &record : nullptr);
+  }
+
+  void store(const v1::Grant& grant, const proto::record_view* record) {
+    const proto::encoded_records letter = letter_for(of_.name, grant, record);
+    const std::string acks = acks_with(ack_of(grant, v1::Ack::DONE)).SerializeAsString();
+    log_.write(
+        {.stream = answer_.dead_letter(),
+         .what = proto::op::append{letter.payload.span(), letter.record_count},
+         .acks = acks},
+        [self = shared_from_this(), &grant, copies = record != nullptr](const auto& outcome) {
+          if (outcome.code == errc::too_large && copies) return self->store(grant, nullptr);
+          if (!is_refusal(outcome.code)) return self->one_ended();
+          v1::Ack ack = ack_of(grant, v1::Ack::DEAD);
+          ack.set_error(proto::short_error(
+              fmt::format("cannot store the dead letter: {}. The record failed with: {}",
+                          outcome.detail, grant.error())));
+          self->send(self->acks_with(std::move(ack)));
+        });
+  }
+
+  [[nodiscard]] v1::ConsumerCommand acks_with(v1::Ack ack) const {
+    v1::ConsumerCommand c = proto::command_for(of_);
+    *c.mutable_acknowledge()->add_acks() = std::move(ack);
+    return c;
+  }
+
+  void send(const v1::ConsumerCommand& c) {
+    log_.send(c, [self = shared_from_this()](const append_outcome&) { self->one_ended(); });
+  }
+
+  log_access& log_;
+  const subscription_key of_;
+  const v1::ConsumerAnswer answer_;
+  const std::function<void()> done_;
+  int next_ = 0;
+  int open_ = 0;
+};
+
+}  // namespace
+
+void store_dead_letters(log_access& log, v1::ConsumerAnswer answer, std::function<void()> done) {
+  std::make_shared<letter_writer>(log, std::move(answer), std::move(done))->go_on();
+}
+
+}  // namespace cairn::actors

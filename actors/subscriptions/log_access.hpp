@@ -1,0 +1,55 @@
+// What the code in this folder needs of a node. A gateway port implements it, and so does the
+// simulator.
+#pragma once
+
+#include "actors/streams/stream_reader.hpp"
+#include "proto/subscriptions.hpp"
+
+namespace cairn::actors {
+
+/// Owner: one thread. `done` runs exactly once, on that thread, and never inside the call. It does
+/// not run after cancel(), or once the caller has been destroyed.
+class log_access {
+public:
+  virtual ~log_access() = default;
+
+  /// As read_scheduler::start(). Never returns 0.
+  virtual request_id read(read_request request, std::function<void(read_outcome)> done) = 0;
+  /// Only for reads.
+  virtual void cancel(request_id id) = 0;
+  /// Submits a write of one command, and copies what that points to. Writes reach the log in the
+  /// order of the calls, unless the leader changes.
+  virtual void write(proto::command c, std::function<void(append_outcome)> done) = 0;
+  /// On any clock that does not go back.
+  [[nodiscard]] virtual std::uint64_t now_ns() const = 0;
+
+  void send(const v1::ConsumerCommand& c, std::function<void(append_outcome)> done) {
+    const std::string body = c.SerializeAsString();
+    write({.what = proto::op::consumer{body}}, std::move(done));
+  }
+};
+
+/// Empty if the outcome has none.
+[[nodiscard]] inline v1::ConsumerAnswer answer_of(const append_outcome& outcome) {
+  v1::ConsumerAnswer answer;
+  if (!answer.ParseFromString(outcome.answer)) answer.Clear();
+  return answer;
+}
+
+/// The read for the records of a grant.
+[[nodiscard]] inline read_request read_of(const v1::Grant& grant, std::uint64_t max_bytes) {
+  return {records_query{.stream = grant.stream(),
+                        .stream_id = grant.stream_id(),
+                        .page = {record_offset(grant.offset()), grant.count(), max_bytes},
+                        .needs_record = true}};
+}
+
+/// An ack for all records of a grant.
+[[nodiscard]] inline v1::Ack ack_of(const v1::Grant& grant, v1::Ack::Action action) {
+  v1::Ack ack;
+  ack.set_lease(proto::lease_id{grant.row(), grant.lease(), grant.offset() + grant.count()}.text());
+  ack.set_action(action);
+  return ack;
+}
+
+}  // namespace cairn::actors

@@ -1,0 +1,28 @@
+// The handlers of /v1/subscriptions, /v1/log/cursors and /v1/cursors. See handlers.hpp.
+#pragma once
+
+#include "net/http/api/handlers.hpp"
+
+namespace cairn::net {
+
+/// For a GET with or without a name in its path. Without one, takes `after` and `limit`.
+std::optional<problem> check_consumers(exchange& x, check_input& in);
+/// For a request with a small JSON body, or none.
+std::optional<problem> check_consumer_change(exchange& x, check_input& in);
+std::optional<problem> check_pending(exchange& x, check_input& in);
+std::optional<problem> check_ack(exchange& x, check_input& in);
+
+void run_describe_subscriptions(exchange& x, const request_head& head, std::string_view body);
+void run_define_subscription(exchange& x, const request_head& head, std::string_view body);
+void run_remove_subscription(exchange& x, const request_head& head, std::string_view body);
+void run_pull(exchange& x, const request_head& head, std::string_view body);
+void run_ack(exchange& x, const request_head& head, std::string_view body);
+void run_pending(exchange& x, const request_head& head, std::string_view body);
+void run_resume(exchange& x, const request_head& head, std::string_view body);
+
+void run_describe_log_cursors(exchange& x, const request_head& head, std::string_view body);
+void run_set_log_cursor(exchange& x, const request_head& head, std::string_view body);
+void run_remove_log_cursor(exchange& x, const request_head& head, std::string_view body);
+void run_list_stream_cursors(exchange& x, const request_head& head, std::string_view body);
+
+}  // namespace cairn::net

@@ -1,0 +1,189 @@
+#include "net/records/message_json.hpp"
+
+#include "net/records/field_error.hpp"
+#include "net/text/json_out.hpp"
+#include "storage/base/text.hpp"
+
+#include <fmt/ranges.h>
+#include <google/protobuf/message.h>
+#include <vector>
+
+namespace cairn::net {
+namespace {
+
+using google::protobuf::FieldDescriptor;
+using google::protobuf::Message;
+using json_value = simdjson::ondemand::value;
+
+/// No list in a request is longer.
+constexpr int k_elements_max = 1000;
+
+std::string json_name_of(const google::protobuf::EnumValueDescriptor& value) {
+  std::string name = value.name();
+  for (char& c : name)
+    c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
+  return name;
+}
+
+status read_members(auto& object, const std::string& path, Message& to, raw_member* extra);
+
+status read_enum(std::string_view text, const std::string& path, const FieldDescriptor& field,
+                 Message& to) {
+  std::vector<std::string> names;
+  for (int i = 0; i < field.enum_type()->value_count(); ++i) {
+    if (names.emplace_back(json_name_of(*field.enum_type()->value(i))) != text) continue;
+    to.GetReflection()->SetEnum(&to, &field, field.enum_type()->value(i));
+    return {};
+  }
+  return detail::at(path, fmt::format("expected one of {}", fmt::join(names, ", ")));
+}
+
+status read_elements(json_value value, const std::string& path, const FieldDescriptor& field,
+                     Message& to) {
+  simdjson::ondemand::array elements;
+  if (value.get_array().get(elements) != simdjson::SUCCESS)
+    return detail::at(path, "expected an array");
+  int count = 0;
+  for (auto element : elements) {
+    if (count == k_elements_max)
+      return detail::at(path, fmt::format("more than {} elements", k_elements_max));
+    Message& added = *to.GetReflection()->AddMessage(&to, &field);
+    if (auto good = read_members(element, fmt::format("{}[{}]", path, count++), added, nullptr);
+        !good)
+      return good;
+  }
+  return {};
+}
+
+status read_value(json_value value, const std::string& path, const FieldDescriptor& field,
+                  Message& to) {
+  const google::protobuf::Reflection& fields = *to.GetReflection();
+  if (field.is_repeated()) return read_elements(value, path, field, to);
+  if (field.type() == FieldDescriptor::TYPE_MESSAGE) {
+    Message& inner = *fields.MutableMessage(&to, &field);
+    if (auto good = read_members(value, path, inner, nullptr); !good) return good;
+    return inner.ByteSizeLong() > 0 ? status() : detail::at(path, "must not be empty");
+  }
+  if (field.type() == FieldDescriptor::TYPE_UINT64) {
+    std::uint64_t number = 0;
+    if (value.get_uint64().get(number) != simdjson::SUCCESS)
+      return detail::at(path, "expected a whole number, 0 or more");
+    fields.SetUInt64(&to, &field, number);
+    return {};
+  }
+  if (field.type() == FieldDescriptor::TYPE_BOOL) {
+    bool flag = false;
+    if (value.get_bool().get(flag) != simdjson::SUCCESS)
+      return detail::at(path, "expected true or false");
+    fields.SetBool(&to, &field, flag);
+    return {};
+  }
+  std::string_view text;
+  if (value.get_string().get(text) != simdjson::SUCCESS)
+    return detail::at(path, "expected a string");
+  if (field.type() == FieldDescriptor::TYPE_ENUM) return read_enum(text, path, field, to);
+  CAIRN_CHECK(field.type() == FieldDescriptor::TYPE_STRING, "{} cannot be read", field.full_name());
+  fields.SetString(&to, &field, std::string(text));
+  return {};
+}
+
+void read_null(const FieldDescriptor& field, Message& to) {
+  if (field.name() == "dead_letter") to.GetReflection()->SetString(&to, &field, "");
+  if (field.name() == "webhook") to.GetReflection()->MutableMessage(&to, &field);
+}
+
+status read_raw_array(json_value value, raw_member& to) {
+  simdjson::ondemand::array array;
+  std::string_view text;
+  if (value.get_array().get(array) != simdjson::SUCCESS)
+    return detail::at(to.name, "expected an array");
+  if (const auto code = array.raw_json().get(text)) return detail::broken(to.name, code);
+  to.array = text;
+  return {};
+}
+
+error unknown_member(const std::string& path, const Message& of, const raw_member* extra) {
+  std::vector<std::string_view> names;
+  names.reserve(static_cast<std::size_t>(of.GetDescriptor()->field_count()) + 1);
+  for (int i = 0; i < of.GetDescriptor()->field_count(); ++i)
+    names.emplace_back(of.GetDescriptor()->field(i)->name());
+  if (extra != nullptr) names.push_back(extra->name);
+  return detail::at(path, fmt::format("unknown field; expected {}", fmt::join(names, ", ")));
+}
+
+// Recurses as deep as the messages are nested, whatever the body is.
+status read_members(auto& object, const std::string& path, Message& to, raw_member* extra) {
+  std::uint64_t seen = 0;  // by field number; 0 is `extra`
+  const auto read = [&](std::string_view name, json_value value) -> status {
+    const std::string where = (path.empty() ? path : path + '.') + std::string(name.substr(0, 64));
+    const FieldDescriptor* const field = to.GetDescriptor()->FindFieldByName(std::string(name));
+    if (field == nullptr && (extra == nullptr || name != extra->name))
+      return unknown_member(where, to, extra);
+    const std::uint64_t bit = std::uint64_t{1} << (field == nullptr ? 0 : field->number());
+    if ((std::exchange(seen, seen | bit) & bit) != 0) return detail::at(where, "duplicate field");
+    if (bool is_null = false; value.is_null().get(is_null) == simdjson::SUCCESS && is_null) {
+      if (field != nullptr) read_null(*field, to);
+      return {};
+    }
+    return field == nullptr ? read_raw_array(value, *extra) : read_value(value, where, *field, to);
+  };
+  return detail::for_each_field(object, path.empty() ? std::string_view("body") : path, read);
+}
+
+void append_value(std::string& out, const Message& message, const FieldDescriptor& field) {
+  const google::protobuf::Reflection& fields = *message.GetReflection();
+  if (field.is_repeated()) {
+    out += '[';
+    for (int i = 0; i < fields.FieldSize(message, &field); ++i) {
+      if (i > 0) out += ',';
+      append_message(out, fields.GetRepeatedMessage(message, &field, i));
+    }
+    out += ']';
+  } else if (!fields.HasField(message, &field) &&
+             (field.has_presence() || field.type() == FieldDescriptor::TYPE_INT64)) {
+    out += "null";
+  } else if (field.type() == FieldDescriptor::TYPE_MESSAGE) {
+    append_message(out, fields.GetMessage(message, &field));
+  } else if (field.type() == FieldDescriptor::TYPE_UINT64) {
+    append_number(out, fields.GetUInt64(message, &field));
+  } else if (field.type() == FieldDescriptor::TYPE_INT64) {
+    append_json_string(out, utc_text(fields.GetInt64(message, &field)));
+  } else if (field.type() == FieldDescriptor::TYPE_BOOL) {
+    out += fields.GetBool(message, &field) ? "true" : "false";
+  } else if (field.type() == FieldDescriptor::TYPE_ENUM) {
+    append_json_string(out, json_name_of(*fields.GetEnum(message, &field)));
+  } else {
+    append_json_string(out, fields.GetString(message, &field));
+  }
+}
+
+}  // namespace
+
+status read_message(std::string_view body, Message& to, raw_member* extra) {
+  if (body.empty()) return {};
+  const simdjson::padded_string text(body);
+  simdjson::ondemand::parser parser;
+  simdjson::ondemand::document document;
+  if (const auto code = parser.iterate(text).get(document)) return detail::broken("body", code);
+  if (auto good = read_members(document, {}, to, extra); !good) return good;
+  if (document.current_location().error() != simdjson::OUT_OF_BOUNDS)
+    return detail::at("body", "unexpected data after the JSON object");
+  return {};
+}
+
+void append_message(std::string& out, const Message& message) {
+  out += '{';
+  for (int i = 0; i < message.GetDescriptor()->field_count(); ++i) {
+    const FieldDescriptor& field = *message.GetDescriptor()->field(i);
+    const bool is_empty = field.type() == FieldDescriptor::TYPE_STRING && !field.has_presence() &&
+                          !message.GetReflection()->HasField(message, &field);
+    if (is_empty || field.type() == FieldDescriptor::TYPE_BYTES) continue;
+    std::string_view name = field.name();
+    if (field.type() == FieldDescriptor::TYPE_INT64 && name.ends_with("_ms")) name.remove_suffix(3);
+    append_json_key(out, name);
+    append_value(out, message, field);
+  }
+  out += '}';
+}
+
+}  // namespace cairn::net

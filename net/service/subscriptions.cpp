@@ -1,0 +1,268 @@
+#include "net/service/subscriptions.hpp"
+
+#include "net/service/consumer_calls.hpp"
+#include "net/service/names.hpp"
+
+#include <openssl/rand.h>
+#include <set>
+
+namespace cairn::net {
+namespace {
+
+std::optional<failure> as_failure(const status& checked) {
+  if (checked) return std::nullopt;
+  return failure{checked.code(), checked.error().detail};
+}
+
+std::optional<failure> require_selection(caller& who, const v1::SubscriptionSettings& settings,
+                                         action most) {
+  const auto require = [&](action what) {
+    return settings.has_prefix() ? who.require_all(what, settings.prefix())
+                                 : who.require(what, settings.stream());
+  };
+  if (auto refused = most == action::read ? std::nullopt : require(most)) return refused;
+  return require(action::read);
+}
+
+/// Calls `then` if the caller may do `most` with the subscription. The key then has its id, so that
+/// the permission does not carry over to a later subscription with this name.
+void authorize(request& from, const std::string& name, action most,
+               std::function<void(const subscription_key&)> then) {
+  if (auto wrong = check_stream_name(name, "subscription")) return from.fail(*wrong);
+  if (!from.service().config.keeper) return then({name});
+  if (auto refused = from.who.require_some(most)) return from.fail(*refused);
+  from.read({subscriptions_query{.name = name, .with_lag = false}},
+            [&from, most, then = std::move(then)](const read_reply& reply) {
+              const v1::Subscription& found = reply.consumers->subscriptions().subscriptions(0);
+              if (auto refused = require_selection(from.who, found.settings(), most))
+                return from.fail(*refused);
+              then({found.name(), found.id()});
+            });
+}
+
+/// Checks what applying cannot: names, permissions and this node's rules. Completes `define`.
+std::optional<failure> prepare(request& from, v1::ConsumerCommand::Define& define) {
+  constexpr int k_salt_bytes = 16;
+  const v1::SubscriptionSettings& settings = define.settings();
+  if (!settings.dead_letter().empty()) {
+    if (auto wrong = check_stream_name(settings.dead_letter(), "dead_letter stream")) return wrong;
+    if (auto refused = from.who.require(action::append, settings.dead_letter())) return refused;
+  }
+  if (!settings.webhook().has_url()) return std::nullopt;
+  const webhook_rules* const rules = from.service().config.webhooks.get();
+  if (rules == nullptr) {
+    return bad_argument(
+        "webhook: webhooks are off; start the nodes with --webhook-allow and the receiver's host");
+  }
+  if (auto wrong = as_failure(rules->check_url(settings.webhook().url()))) return wrong;
+  std::array<unsigned char, k_salt_bytes> salt{};
+  if (RAND_bytes(salt.data(), k_salt_bytes) != 1)
+    return failure{errc::internal, "cannot get random bytes for the webhook's secret"};
+  define.set_salt(salt.data(), salt.size());
+  return std::nullopt;
+}
+
+void send_definition(request& from, const v1::ConsumerCommand& c, defined_subscription done) {
+  send_command(from, c,
+               [&from, creates = c.has_create(), done = std::move(done)](
+                   const v1::ConsumerAnswer& answer, bool existed) {
+                 from.read(
+                     {subscriptions_query{answer.subscription().name()}},
+                     [&from, about = answer.subscription(), created = creates && !existed,
+                      done](const outcome<read_reply>& got) mutable {
+                       // The change has succeeded, even if its lag cannot be told now.
+                       const auto* const reply = std::get_if<read_reply>(&got);
+                       if (reply != nullptr &&
+                           reply->consumers->subscriptions().subscriptions(0).id() == about.id())
+                         about = reply->consumers->subscriptions().subscriptions(0);
+                       const webhook_rules* const rules = from.service().config.webhooks.get();
+                       if (rules != nullptr && about.settings().has_webhook())
+                         about.set_secret(rules->secret_for(about.salt()));
+                       about.clear_salt();
+                       done(about, created);
+                     });
+               });
+}
+
+std::optional<failure> check_one_ack(const v1::Ack& ack, std::size_t number) {
+  const auto wrong = [number](std::string_view what) {
+    return bad_argument(fmt::format("acks[{}].{}", number, what));
+  };
+  if (ack.lease().empty()) return wrong("lease: missing field");
+  if (!v1::Ack::Action_IsValid(ack.action())) return wrong("action: unknown value");
+  if (ack.has_delay_ms() && ack.action() != v1::Ack::RETRY)
+    return wrong("delay_ms: needs the action retry");
+  if (ack.has_lease_ms() && ack.action() != v1::Ack::EXTEND)
+    return wrong("lease_ms: needs the action extend");
+  status good = proto::check_range("delay_ms", ack.delay_ms(), 0, proto::k_delay_ms_max);
+  if (ack.has_lease_ms())
+    good = proto::check_range("lease_ms", ack.lease_ms(), proto::k_lease_ms_min,
+                              proto::k_lease_ms_max);
+  return good ? std::nullopt : std::optional(wrong(good.error().detail));
+}
+
+std::optional<failure> check_acks(const ack_request& what) {
+  const auto& acks = what.acks.acks();
+  if (acks.empty() || static_cast<std::uint64_t>(acks.size()) > proto::k_pull_leases_max)
+    return bad_argument(fmt::format("acks: expected 1 to {} elements", proto::k_pull_leases_max));
+  std::set<std::uint64_t> named;
+  std::size_t number = 0;
+  for (const v1::Ack& ack : acks) {
+    if (auto wrong = check_one_ack(ack, number)) return wrong;
+    const auto lease = what.appends.empty() ? std::nullopt : proto::lease_id::parse(ack.lease());
+    if (lease && !named.insert(lease->row).second)
+      return bad_argument(fmt::format("acks[{}].lease: is named twice", number));
+    ++number;
+  }
+  // The lease would outlive the request, so a retry could store the appends again.
+  if (!what.appends.empty() &&
+      std::ranges::all_of(acks, [](const v1::Ack& a) { return a.action() == v1::Ack::EXTEND; }))
+    return bad_argument("appends: need an ack that ends its lease, but all of them extend it");
+  return std::nullopt;
+}
+
+/// Keeps only what applying needs, so that a client cannot fill the log with long texts.
+v1::ConsumerCommand command_of(const subscription_key& key, const v1::AckList& acks) {
+  v1::ConsumerCommand c = proto::command_for(key);
+  for (const v1::Ack& given : acks.acks()) {
+    v1::Ack& ack = *c.mutable_acknowledge()->add_acks() = given;
+    const auto lease = proto::lease_id::parse(given.lease());
+    ack.set_lease(lease ? lease->text() : "");
+    ack.set_error(proto::short_error(given.error()));
+  }
+  return c;
+}
+
+}  // namespace
+
+void create_subscription(request& from, const std::string& name, v1::SubscriptionSettings settings,
+                         defined_subscription done) {
+  auto wrong = check_stream_name(name, "subscription");
+  if (!wrong && settings.has_stream()) wrong = check_stream_name(settings.stream());
+  if (!wrong && settings.has_prefix()) wrong = check_prefix(settings.prefix());
+  if (!wrong) {
+    wrong = as_failure(
+        proto::check_settings(proto::changed_settings(proto::default_settings(), settings)));
+  }
+  if (!wrong) wrong = require_selection(from.who, settings, action::manage);
+  if (wrong) return from.fail(*wrong);
+  v1::ConsumerCommand c = proto::command_for({name});
+  *c.mutable_create()->mutable_settings() = std::move(settings);
+  if (auto refused = prepare(from, *c.mutable_create())) return from.fail(*refused);
+  send_definition(from, c, std::move(done));
+}
+
+void change_subscription(request& from, const std::string& name, v1::SubscriptionSettings change,
+                         defined_subscription done) {
+  authorize(from, name, action::manage,
+            [&from, change = std::move(change), done = std::move(done)](const auto& key) {
+              v1::ConsumerCommand c = proto::command_for(key);
+              *c.mutable_change()->mutable_settings() = change;
+              if (auto refused = prepare(from, *c.mutable_change())) return from.fail(*refused);
+              send_definition(from, c, done);
+            });
+}
+
+void remove_subscription(request& from, const std::string& name, std::function<void()> done) {
+  authorize(from, name, action::manage, [&from, done = std::move(done)](const auto& key) {
+    v1::ConsumerCommand c = proto::command_for(key);
+    c.mutable_remove();
+    send_command(from, c, [done](const v1::ConsumerAnswer&, bool) { done(); });
+  });
+}
+
+void describe_subscriptions(request& from, subscriptions_query query, bool linearizable,
+                            std::function<void(const v1::SubscriptionList&)> done) {
+  const bool one = !query.name.empty();
+  if (auto wrong = one ? check_stream_name(query.name, "subscription") : std::nullopt)
+    return from.fail(*wrong);
+  if (auto refused = one ? from.who.require_some(action::read) : std::nullopt)
+    return from.fail(*refused);
+  query.page.shown = consumers_readable_by(from);
+  from.read({std::move(query), linearizable},
+            [&from, one, done = std::move(done)](const read_reply& reply) {
+              v1::SubscriptionList list = reply.consumers->subscriptions();
+              for (v1::Subscription& about : *list.mutable_subscriptions()) {
+                if (auto refused = one ? require_selection(from.who, about.settings(), action::read)
+                                       : std::nullopt)
+                  return from.fail(*refused);
+                about.clear_salt();
+              }
+              done(list);
+            });
+}
+
+void list_pending(request& from, pending_query query, bool linearizable,
+                  std::function<void(const v1::PendingList&)> done) {
+  const std::string name = query.of.name;
+  authorize(from, name, action::read,
+            [&from, query = std::move(query), linearizable,
+             done = std::move(done)](const subscription_key& key) mutable {
+              query.of = key;
+              from.read({query, linearizable},
+                        [done](const read_reply& reply) { done(reply.consumers->pending()); });
+            });
+}
+
+void resume_subscription(request& from, const std::string& name, v1::ResumeOptions which,
+                         std::function<void(std::uint64_t)> done) {
+  if (auto wrong = which.has_stream() ? check_stream_name(which.stream()) : std::nullopt)
+    return from.fail(*wrong);
+  authorize(from, name, action::manage,
+            [&from, which = std::move(which), done = std::move(done)](const auto& key) {
+              v1::ConsumerCommand c = proto::command_for(key);
+              *c.mutable_resume() = which;
+              send_command(from, c, [done](const auto& answer, bool) { done(answer.resumed()); });
+            });
+}
+
+void pull_leases(request& from, const std::string& name, const v1::PullOptions& options,
+                 std::function<void(const leases&)> done) {
+  const std::uint64_t count = options.has_leases() ? options.leases() : 1;
+  const std::uint64_t records = options.has_records() ? options.records() : 1;
+  for (const status& good :
+       {proto::check_range("leases", count, 1, proto::k_pull_leases_max),
+        proto::check_range("records", records, 1, proto::k_lease_records_max),
+        proto::check_range("wait_ms", options.wait_ms(), 0, k_read_wait_ms_max)}) {
+    if (auto wrong = as_failure(good)) return from.fail(*wrong);
+  }
+  if (options.worker().size() > proto::k_worker_bytes_max) {
+    return from.fail(
+        bad_argument(fmt::format("worker: is longer than {} bytes", proto::k_worker_bytes_max)));
+  }
+  pull_request wanted{.leases = static_cast<std::uint32_t>(count),
+                      .records = static_cast<std::uint32_t>(records),
+                      .wait = std::chrono::milliseconds(options.wait_ms()),
+                      .worker = options.worker()};
+  authorize(from, name, action::read,
+            [&from, wanted = std::move(wanted), done = std::move(done)](const auto& key) mutable {
+              wanted.from = key;
+              from.pull(std::move(wanted), std::move(done));
+            });
+}
+
+void acknowledge(request& from, const std::string& name, ack_request what,
+                 std::function<void(const ack_result&)> done) {
+  if (auto wrong = check_acks(what)) return from.fail(*wrong);
+  authorize(from, name, action::read,
+            [&from, what = std::move(what), done = std::move(done)](const auto& key) mutable {
+              const v1::ConsumerCommand c = command_of(key, what.acks);
+              if (what.appends.empty()) {
+                return send_command(
+                    from, c, [acks = std::move(what.acks), done](const auto& answer, bool) {
+                      ack_result got;
+                      for (const std::uint32_t number : answer.lost())
+                        got.lost.push_back(acks.acks().at(static_cast<int>(number)).lease());
+                      done(got);
+                    });
+              }
+              const std::string body = c.SerializeAsString();
+              std::vector<proto::command> parts = commands_of(what.appends);
+              parts[0].identity = what.identity;
+              parts[0].acks = body;
+              append_atomically(from, parts,
+                                [done](const auto& receipts) { done({.receipts = receipts}); });
+            });
+}
+
+}  // namespace cairn::net

@@ -1,0 +1,105 @@
+#include "proto/subscriptions.hpp"
+
+#include "storage/base/invalid.hpp"
+
+#include <charconv>
+
+namespace cairn::proto {
+
+v1::SubscriptionSettings default_settings() {
+  v1::SubscriptionSettings settings;
+  settings.set_from(v1::SubscriptionSettings::EARLIEST);
+  settings.set_order(v1::SubscriptionSettings::STREAM);
+  settings.set_lease_ms(30'000);
+  settings.set_max_attempts(10);
+  settings.set_retry_ms(1000);
+  settings.set_retry_max_ms(600'000);
+  settings.set_paused(false);
+  return settings;
+}
+
+v1::SubscriptionSettings changed_settings(v1::SubscriptionSettings settings,
+                                          const v1::SubscriptionSettings& change) {
+  if (change.has_webhook() && !settings.has_webhook()) {
+    settings.mutable_webhook()->set_concurrency(16);
+    settings.mutable_webhook()->set_timeout_ms(15'000);
+  }
+  settings.MergeFrom(change);
+  if (settings.dead_letter().empty()) settings.clear_dead_letter();
+  if (change.has_webhook() && change.webhook().ByteSizeLong() == 0) settings.clear_webhook();
+  return settings;
+}
+
+status check_range(std::string_view field, std::uint64_t value, std::uint64_t low,
+                   std::uint64_t high) {
+  if (value >= low && value <= high) return {};
+  return invalid("{}: is {}, but must be from {} to {}", field, value, low, high);
+}
+
+status check_settings(const v1::SubscriptionSettings& settings) {
+  constexpr std::uint64_t k_concurrency_max = 256;
+  constexpr std::uint64_t k_timeout_ms_max = 300'000;
+  if (settings.has_stream() == settings.has_prefix())
+    return invalid("give either stream or prefix; the prefix \"\" selects all streams");
+  if (!v1::SubscriptionSettings::Start_IsValid(settings.from()))
+    return invalid("from: expected earliest or latest");
+  if (!v1::SubscriptionSettings::Order_IsValid(settings.order()))
+    return invalid("order: expected stream or none");
+  for (status good : {check_range("lease_ms", settings.lease_ms(), k_lease_ms_min, k_lease_ms_max),
+                      check_range("max_attempts", settings.max_attempts(), 1, k_attempts_max),
+                      check_range("retry_ms", settings.retry_ms(), 0, k_delay_ms_max),
+                      check_range("retry_max_ms", settings.retry_max_ms(), 0, k_delay_ms_max)}) {
+    if (!good) return good;
+  }
+  if (settings.has_dead_letter() && selects(settings, settings.dead_letter())) {
+    return invalid(
+        "dead_letter: the subscription would deliver its own dead letters from '{}'; choose a "
+        "stream that it does not select",
+        settings.dead_letter());
+  }
+  if (!settings.has_webhook()) return {};
+  const v1::Webhook& webhook = settings.webhook();
+  if (webhook.url().empty()) return invalid("webhook.url: missing field");
+  if (auto good = check_range("webhook.concurrency", webhook.concurrency(), 1, k_concurrency_max);
+      !good)
+    return good;
+  return check_range("webhook.timeout_ms", webhook.timeout_ms(), 1, k_timeout_ms_max);
+}
+
+bool selects(const v1::SubscriptionSettings& settings, std::string_view stream) {
+  if (!settings.has_prefix()) return stream == settings.stream();
+  return stream.starts_with(settings.prefix()) && !stream.starts_with('_');
+}
+
+std::string short_error(std::string_view text) {
+  std::size_t size = std::min(text.size(), k_error_bytes_max);
+  while (size > 0 && size < text.size() && (static_cast<unsigned char>(text[size]) >> 6U) == 2)
+    --size;
+  return std::string(text.substr(0, size));
+}
+
+std::string lease_id::text() const {
+  return fmt::format("{:x}-{:x}-{:x}-{:x}", lease, row, end, time_ms);
+}
+
+std::optional<lease_id> lease_id::parse(std::string_view text) {
+  lease_id id;
+  const char* next = text.data();
+  const char* const last = next + text.size();
+  for (std::uint64_t* const field : {&id.lease, &id.row, &id.end, &id.time_ms}) {
+    if (field != &id.lease && (next == last || *next++ != '-')) return std::nullopt;
+    const auto [rest, failure] = std::from_chars(next, last, *field, 16);
+    if (failure != std::errc{}) return std::nullopt;
+    next = rest;
+  }
+  return next == last && id.lease != 0 ? std::optional(id) : std::nullopt;
+}
+
+v1::ConsumerCommand command_for(const subscription_key& key) {
+  v1::ConsumerCommand command;
+  command.set_name(key.name);
+  command.set_id(key.id);
+  return command;
+}
+
+}  // namespace cairn::proto

@@ -1,0 +1,77 @@
+// The limits of subscriptions, the meaning of their settings, and lease ids. Thread-safe.
+// See docs/subscriptions.md.
+#pragma once
+
+#include "proto/cairn/v1/consumer.pb.h"
+#include "proto/command.hpp"
+#include "storage/base/consumer_queries.hpp"
+#include "storage/base/result.hpp"
+#include "storage/base/units.hpp"
+
+namespace cairn::proto {
+
+// Applying depends on these, so changing one needs a new cluster version.
+inline constexpr std::size_t k_subscriptions_max = 1000;
+inline constexpr std::size_t k_log_cursors_max = 10'000;
+/// Rows of one subscription, and of all together. Each may have the last number in any case.
+inline constexpr std::size_t k_ranges_max = 100'000;
+inline constexpr std::size_t k_cluster_ranges_max = 1'000'000;
+inline constexpr std::size_t k_ranges_guaranteed = 1000;
+inline constexpr std::size_t k_resumed_max = 1000;
+inline constexpr std::uint64_t k_pull_bytes_max = 4 * k_mib_bytes;
+
+// Limits of requests.
+inline constexpr std::uint64_t k_pull_leases_max = 1000;  ///< also the acks of one request
+inline constexpr std::uint64_t k_lease_records_max = 10'000;
+inline constexpr std::uint64_t k_lease_ms_min = 1000;
+inline constexpr std::uint64_t k_lease_ms_max = 12 * 3'600'000;
+inline constexpr std::uint64_t k_delay_ms_max = std::uint64_t{30} * 86'400'000;
+inline constexpr std::uint64_t k_attempts_max = 1'000'000;
+inline constexpr std::size_t k_worker_bytes_max = 128;
+inline constexpr std::size_t k_error_bytes_max = 512;  ///< longer errors are cut
+
+/// `settings` with every field of `change` that is set. An empty dead letter or webhook removes it.
+[[nodiscard]] v1::SubscriptionSettings changed_settings(v1::SubscriptionSettings settings,
+                                                        const v1::SubscriptionSettings& change);
+/// The settings of a subscription that names none. They select no stream.
+[[nodiscard]] v1::SubscriptionSettings default_settings();
+/// Checks complete settings: their ranges, and how they fit together, but not the names of streams.
+/// invalid_argument names the field.
+[[nodiscard]] status check_settings(const v1::SubscriptionSettings& settings);
+/// invalid_argument, naming `field`, unless `value` is in [low, high].
+[[nodiscard]] status check_range(std::string_view field, std::uint64_t value, std::uint64_t low,
+                                 std::uint64_t high);
+
+/// True if the subscription delivers the records of this stream. No prefix selects a system stream.
+[[nodiscard]] bool selects(const v1::SubscriptionSettings& settings, std::string_view stream);
+/// The subscription's stream, or its prefix.
+[[nodiscard]] inline const std::string& selector_of(const v1::SubscriptionSettings& settings) {
+  return settings.has_prefix() ? settings.prefix() : settings.stream();
+}
+
+/// Cuts an error to k_error_bytes_max, between two characters. @pre it is UTF-8.
+[[nodiscard]] std::string short_error(std::string_view text);
+
+/// What a lease id stands for. The node that answers a pull adds the last two fields, because only
+/// it knows how many of the leased records fit into the answer.
+struct lease_id {
+  std::uint64_t row = 0;
+  std::uint64_t lease = 0;    ///< never 0
+  std::uint64_t end = 0;      ///< the offset after the last record that was delivered
+  std::uint64_t time_ms = 0;  ///< of that record
+
+  [[nodiscard]] std::string text() const;
+  /// Nothing: no node has made this text.
+  [[nodiscard]] static std::optional<lease_id> parse(std::string_view text);
+  bool operator==(const lease_id&) const = default;
+};
+
+/// A command about this subscription; set its `what`.
+[[nodiscard]] v1::ConsumerCommand command_for(const subscription_key& key);
+
+/// Stands for a subscription among the hashes of changed streams. No stream name has a space.
+[[nodiscard]] inline std::size_t change_hash_of(std::string_view subscription) {
+  return std::hash<std::string>{}(' ' + std::string(subscription));
+}
+
+}  // namespace cairn::proto

@@ -1,0 +1,80 @@
+// Reads about subscriptions and cursors. Each is answered in read_reply::consumers
+// (cairn.v1.ConsumerReply). A query that names a subscription fails with subscription_not_found.
+#pragma once
+
+#include "storage/base/ids.hpp"
+
+#include <chrono>
+#include <functional>
+#include <memory>
+#include <string>
+#include <string_view>
+
+namespace cairn {
+
+/// Names one subscription.
+struct subscription_key {
+  std::string name{};
+  std::uint64_t id = 0;  ///< 0: any with this name
+  auto operator<=>(const subscription_key&) const = default;
+};
+
+/// One page of a list.
+struct consumer_page {
+  /// True if the reader may see this stream, or with `is_prefix` all streams that start so.
+  using filter = std::function<bool(std::string_view name, bool is_prefix)>;
+  std::string after{};  ///< `next` of the previous page
+  std::uint32_t limit = 100;
+  std::shared_ptr<const filter> shown{};  ///< called on any thread; null: all
+  bool operator==(const consumer_page&) const = default;
+};
+
+/// Descriptions of subscriptions, by name.
+struct subscriptions_query {
+  std::string name{};  ///< empty: all
+  consumer_page page{};
+  bool with_lag = true;  ///< false: cheap, and never needs the disk
+  bool operator==(const subscriptions_query&) const = default;
+};
+
+/// The rows of a subscription that are parked, delayed or leased, in this order.
+struct pending_query {
+  subscription_key of{};
+  int state = 0;  ///< a cairn.v1.PendingRow.State; 0: all three
+  consumer_page page{};
+  bool operator==(const pending_query&) const = default;
+};
+
+/// What a lease command would find. Fails with subscription_pushes unless `pushes` is right.
+struct work_query {
+  subscription_key of{};
+  bool pushes = false;
+  std::uint64_t leases = 1;   ///< wanted by all waiting pulls; with fewer ready, it scans the log
+  std::uint64_t records = 1;  ///< likewise
+  std::chrono::milliseconds wait{0};  ///< for work, if there is none
+  bool operator==(const work_query&) const = default;
+};
+
+/// Counts some of the records that a subscription has not reached.
+struct backlog_query {
+  subscription_key of{};
+  std::uint64_t from = 0;  ///< `next` of the previous page
+  std::uint64_t end = 0;   ///< its `end`; 0: this is the first page
+  bool operator==(const backlog_query&) const = default;
+};
+
+/// Cursors on the whole log, by name. Fails with not_found if `name` does not exist.
+struct log_cursors_query {
+  std::string name{};  ///< empty: all
+  consumer_page page{};
+  bool with_lag = true;
+  bool operator==(const log_cursors_query&) const = default;
+};
+
+/// The cursors of all streams, oldest stream first.
+struct stream_cursors_query {
+  consumer_page page{};
+  bool operator==(const stream_cursors_query&) const = default;
+};
+
+}  // namespace cairn
