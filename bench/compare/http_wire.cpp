@@ -119,6 +119,47 @@ private:
   shared_state& shared_;
 };
 
+/// Pulls and acks in turn. Only an ack that has succeeded counts its records.
+class cairn_work : public http_wire {
+public:
+  explicit cairn_work(const work_plan& plan)
+      : ack_path_(fmt::format("/v1/subscriptions/{}/ack", plan.name)),
+        // Where each stream has only one record, a batch needs that many leases.
+        pull_(post(fmt::format("/v1/subscriptions/{}/pull", plan.name), "application/json",
+                   fmt::format(R"({{"{}":{},"wait_ms":1000}})",
+                               plan.streams > 1 ? "leases" : "records", plan.records_a_request))) {}
+
+  void ask(std::string& out) override {
+    out +=
+        acks_.empty() ? pull_ : post(ack_path_, "application/json", R"({"acks":[)" + acks_ + "]}");
+  }
+
+protected:
+  std::uint64_t records_in(std::string_view body) override {
+    if (!acks_.empty()) {
+      acks_.clear();
+      return body.starts_with(R"({"lost":[]})") ? leased_ : 0;
+    }
+    constexpr std::string_view k_lease = R"({"lease":")";
+    for (auto at = body.find(k_lease); at != body.npos; at = body.find(k_lease, at + 1)) {
+      if (!acks_.empty()) acks_ += ',';
+      acks_ += body.substr(at, body.find('"', at + k_lease.size()) + 1 - at);
+      acks_ += '}';
+    }
+    leased_ = 0;
+    constexpr std::string_view k_record = R"({"offset":)";
+    for (auto at = body.find(k_record); at != body.npos; at = body.find(k_record, at + 1))
+      ++leased_;
+    return 0;
+  }
+
+private:
+  const std::string ack_path_;
+  const std::string pull_;
+  std::string acks_;  // empty: the next request is a pull
+  std::uint64_t leased_ = 0;
+};
+
 /// Reads a range of the log page by page.
 class pages {
 public:
@@ -245,6 +286,7 @@ std::unique_ptr<wire> make_http_wire(const work_plan& plan, shared_state& shared
     if (reads) return std::make_unique<etcd_read>(plan, index, count);
     return std::make_unique<etcd_append>(plan, shared);
   }
+  if (plan.work == work_kind::work) return std::make_unique<cairn_work>(plan);
   if (reads) return std::make_unique<cairn_read>(plan, index, count);
   return std::make_unique<cairn_append>(plan, shared);
 }

@@ -21,8 +21,10 @@ using namespace cairn::bench;
 
 const std::map<std::string, peer_kind> k_peers{
     {"cairn", peer_kind::cairn}, {"etcd", peer_kind::etcd}, {"nats", peer_kind::nats}};
-const std::map<std::string, work_kind> k_works{
-    {"append", work_kind::append}, {"batch", work_kind::batch}, {"read", work_kind::read}};
+const std::map<std::string, work_kind> k_works{{"append", work_kind::append},
+                                               {"batch", work_kind::batch},
+                                               {"read", work_kind::read},
+                                               {"work", work_kind::work}};
 
 result<sockaddr_in> address_of(const std::string& text) {
   const auto colon = text.rfind(':');
@@ -74,7 +76,8 @@ int main(int argc, char** argv) {
   app.add_option("--peer", plan.work.peer, "cairn, etcd or nats")
       ->required()
       ->transform(CLI::CheckedTransformer(k_peers));
-  app.add_option("--work", plan.work.work, "append, batch or read")
+  app.add_option("--work", plan.work.work,
+                 "append, batch, read, or work on the subscription --name")
       ->transform(CLI::CheckedTransformer(k_works));
   app.add_option("--address", addresses, "IPv4 address and port; several are used in turn")
       ->required();

@@ -181,11 +181,57 @@ private:
   std::uint64_t page_left_ = 0;
 };
 
+/// Fetches from the durable consumer `name` of the stream `load`. Acknowledges each record as it
+/// arrives, and waits for all confirmations before the next fetch.
+class nats_work : public nats_wire {
+public:
+  nats_work(const work_plan& plan, std::uint32_t index)
+      : nats_wire(index), batch_(plan.records_a_request) {
+    const auto body = fmt::format(R"({{"batch":{},"expires":1000000000}})", batch_);
+    fetch_ = fmt::format("PUB $JS.API.CONSUMER.MSG.NEXT.load.{} {} {}\r\n{}\r\n", plan.name,
+                         inbox(), body.size(), body);
+  }
+
+  void ask(std::string& out) override {
+    out += fetch_;
+    expected_ = batch_;
+  }
+  result<heard> hear(std::string_view in, std::string& out) override {
+    auto all = nats_wire::hear(in, out);
+    out += std::exchange(acks_, {});
+    return all;
+  }
+
+protected:
+  void take(const nats_message& message, heard& all) override {
+    if (message.word_count > 3 && message.words[3].starts_with("$JS.ACK.")) {
+      fmt::format_to(std::back_inserter(acks_), "PUB {} {} 4\r\n+ACK\r\n", message.words[3],
+                     inbox());
+      --expected_;
+      ++unconfirmed_;
+    } else if (!message.headers.empty()) {  // a status: the fetch has ended early
+      expected_ = 0;
+    } else {
+      --unconfirmed_;
+      ++all.records;
+    }
+    if (expected_ == 0 && unconfirmed_ == 0) ++all.answers;
+  }
+
+private:
+  const std::uint32_t batch_;
+  std::string fetch_;
+  std::string acks_;
+  std::uint32_t expected_ = 0;
+  std::uint32_t unconfirmed_ = 0;
+};
+
 }  // namespace
 
 std::unique_ptr<wire> make_nats_wire(const work_plan& plan, std::uint32_t index,
                                      std::uint32_t count) {
   if (plan.work == work_kind::read) return std::make_unique<nats_read>(plan, index, count);
+  if (plan.work == work_kind::work) return std::make_unique<nats_work>(plan, index);
   return std::make_unique<nats_append>(plan, index);
 }
 

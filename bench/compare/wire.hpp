@@ -16,6 +16,9 @@ enum class work_kind : std::uint8_t {
   append,  ///< one record per request
   batch,   ///< `records_a_request` records per request; NATS pipelines single records instead
   read,    ///< the records [0, end) in order, once, in pages of `records_a_request`
+  /// Pulls `records_a_request` records from the subscription or consumer `name`, and waits for the
+  /// confirmation of their ack.
+  work,
 };
 
 /// The workload, which is the same for all connections.

@@ -1,0 +1,205 @@
+#!/usr/bin/env python3
+"""Measures subscriptions on three nodes, beside a pull consumer of NATS JetStream with syncs and confirmed acks.
+
+Takes about five minutes. docs/performance.md has results.
+"""
+
+import argparse
+import contextlib
+import http.client
+import itertools
+import json
+import resource
+import shutil
+import socket
+import statistics
+import subprocess
+import sys
+import time
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+sys.dont_write_bytecode = True
+sys.path.insert(0, str(Path(__file__).resolve().parent / "compare"))
+
+import clusters
+from clusters import HOST, STREAM, Cairn, Cluster, Nats, Trouble, http_json, nats_request
+
+WORKERS = 64
+NAMES = (f"work{n}" for n in itertools.count())
+
+
+def show(what: str, value: str) -> None:
+    print(f"{what:<62}{value}", flush=True)
+
+
+def port_of(cluster: Cluster) -> int:
+    return int(cluster.client_port(cluster.leader()))
+
+
+def load(cluster: Cluster, *arguments: object, connections: int = WORKERS, seconds: float = 0) -> float:
+    """Returns records per second."""
+    command = [options.bin / "compare_load", "--peer", cluster.kind, "--connections", connections,
+               "--address", f"{HOST}:{port_of(cluster)}", "--seconds", seconds or options.seconds, *arguments]
+    found = json.loads(subprocess.run(list(map(str, command)), check=True, stdout=subprocess.PIPE).stdout)
+    if found["refusals"]:
+        raise Trouble(found["refusal"])
+    return float(found["records"] / found["seconds"])
+
+
+def compare(cases: dict[str, Callable[[], float]]) -> None:
+    """Runs the cases in turn, several times. Shows medians, and the range of the ratios to the first case."""
+    rounds = [{name: case() for name, case in cases.items()} for _ in range(options.rounds)]
+    for name in cases:
+        ratios = [one[name] / one[next(iter(cases))] for one in rounds]
+        show(name, f"{statistics.median(one[name] for one in rounds):9,.0f}/s  "
+                   f"ratio {statistics.median(ratios):.2f} ({min(ratios):.2f} to {max(ratios):.2f})")
+
+
+def subscribe(cluster: Cluster, **settings: object) -> str:
+    name = next(NAMES)
+    http_json(port_of(cluster), "PUT", f"/v1/subscriptions/{name}", settings)
+    return name
+
+
+def wait_counted(cluster: Cluster, name: str) -> None:
+    while http_json(port_of(cluster), "GET", f"/v1/subscriptions/{name}")["lag_records"] is None:
+        time.sleep(0.02)
+
+
+def cairn_work(cluster: Cluster, batch: int, *arguments: object, **settings: object) -> float:
+    name = subscribe(cluster, **settings)
+    wait_counted(cluster, name)
+    # The limit ends the run before the records do.
+    rate = load(cluster, "--work", "work", "--name", name, "--records-a-request", batch,
+                "--limit", 2 * options.records // batch - 2 * WORKERS, *arguments)
+    http_json(port_of(cluster), "DELETE", f"/v1/subscriptions/{name}")
+    return rate
+
+
+def nats_work(nats: Cluster, batch: int) -> float:
+    name = next(NAMES)
+    config = {"durable_name": name, "ack_policy": "explicit", "max_ack_pending": -1}
+    nats_request(port_of(nats), f"$JS.API.CONSUMER.DURABLE.CREATE.{STREAM}.{name}",
+                 {"stream_name": STREAM, "config": config}, 30)
+    rate = load(nats, "--work", "work", "--name", name, "--records-a-request", batch,
+                "--limit", options.records // batch - WORKERS)
+    nats_request(port_of(nats), f"$JS.API.CONSUMER.DELETE.{STREAM}.{name}", None, 30)
+    return rate
+
+
+def fill_streams(cluster: Cluster) -> None:
+    """One record of 100 bytes in each stream."""
+    port = port_of(cluster)
+    for first in range(0, options.records, 1000):
+        appends = [{"stream": f"user/{n}", "records": [{"value": "x" * 98}]} for n in range(first, first + 1000)]
+        http_json(port, "POST", "/v1/append", {"appends": appends}, 30)
+
+
+def memory(cluster: Cluster) -> None:
+    before = [cluster.memory_mb(index) for index in range(3)]
+    name = subscribe(cluster, prefix="user/")
+    wait_counted(cluster, name)
+    http_json(port_of(cluster), "POST", f"/v1/subscriptions/{name}/pull", {"leases": 1000})
+    more = max(cluster.memory_mb(index) - was for index, was in enumerate(before))
+    show(f"a subscription that is {options.records:,} streams behind", f"{more:.1f} MB more on a node")
+    http_json(port_of(cluster), "DELETE", f"/v1/subscriptions/{name}")
+
+
+def throughput() -> None:
+    with contextlib.ExitStack() as stack:
+        cluster = stack.enter_context(clusters.running(options, Cairn, options.bin / "cairnd", 3))
+        load(cluster, "--work", "batch", "--name", "jobs", "--records-a-request", 100,
+             "--limit", options.records // 100, connections=4, seconds=600)
+        fill_streams(cluster)
+        time.sleep(3 * options.seconds)  # for the checkpoints
+        memory(cluster)
+        nats = stack.enter_context(clusters.running(options, Nats, options.nats, 3)) if options.nats else None
+        if nats:
+            load(nats, "--name", nats.name, "--in-flight", 1000, "--limit", options.records, connections=4, seconds=600)
+
+        def of_batches(batch: int) -> None:
+            def one_stream() -> float:
+                return cairn_work(cluster, batch, stream="jobs", order="none")
+            if nats:
+                compare({f"NATS, {batch} a pull": lambda: nats_work(nats, batch), "Cairn": one_stream})
+            compare({f"one stream, {batch} a pull": one_stream,
+                     f"{options.records:,} streams": lambda: cairn_work(cluster, batch, "--streams", 2, prefix="user/")})
+        of_batches(1)
+        of_batches(100)
+
+
+def post(connection: http.client.HTTPConnection, target: str, body: object) -> None:
+    connection.request("POST", target, json.dumps(body).encode())
+
+
+def answer(connection: http.client.HTTPConnection) -> Any:
+    return json.loads(connection.getresponse().read())
+
+
+def latency() -> None:
+    """An append's answer comes right after its commit, so the time from there to the lease is measured."""
+    with clusters.running(options, Cairn, options.bin / "cairnd", 3) as cluster:
+        target = f"/v1/subscriptions/{subscribe(cluster, prefix='jobs/')}"
+        for where, index in (("the leader", cluster.leader()), ("a follower", (cluster.leader() + 1) % 3)):
+            producer, worker = (http.client.HTTPConnection(HOST, cluster.client_port(index)) for _ in range(2))
+            alone, appends, totals = [], [], []
+            for _ in range(int(200 * options.seconds)):
+                post(worker, f"{target}/pull", {"wait_ms": 10000})
+                time.sleep(0.002)
+                begun = time.perf_counter()
+                post(producer, "/v1/streams/other/records", 1)
+                answer(producer)
+                alone.append(time.perf_counter() - begun)
+                time.sleep(0.002)
+                begun = time.perf_counter()
+                post(producer, "/v1/streams/jobs/1/records", 1)
+                answer(producer)
+                appends.append(time.perf_counter() - begun)
+                lease = answer(worker)["leases"][0]["lease"]
+                totals.append(time.perf_counter() - begun)
+                post(worker, f"{target}/ack", {"acks": [{"lease": lease}]})
+                answer(worker)
+            append, total = statistics.median(alone), statistics.median(totals)
+            show(f"from an append's answer to a waiting worker, on {where}",
+                 f"{statistics.median(t - a for t, a in zip(totals, appends)) / append:.2f} appends of "
+                 f"{1e6 * append:.0f} us; from its request {total / append:.2f}")
+
+
+def idle() -> None:
+    """Half have a waiting pull and no records. The others select every record, and have no worker."""
+    with clusters.running(options, Cairn, options.bin / "cairnd", 3) as cluster:
+        def with_idle() -> float:
+            port, count = port_of(cluster), min(500, options.records // 1000)
+            waiting = [subscribe(cluster, prefix=f"quiet/{n}/") for n in range(count)]
+            stopped = [subscribe(cluster, prefix="", **{"from": "latest"}) for _ in range(count)]
+            with contextlib.ExitStack() as pulls:
+                for name in waiting:
+                    pulls.enter_context(socket.create_connection((HOST, port))).sendall(
+                        f"POST /v1/subscriptions/{name}/pull HTTP/1.1\r\nHost: {HOST}\r\nContent-Length: 17\r\n\r\n"
+                        '{"wait_ms":60000}'.encode())
+                rate = load(cluster, "--name", "user/", "--streams", 1000)
+            for name in waiting + stopped:
+                http_json(port, "DELETE", f"/v1/subscriptions/{name}")
+            return rate
+        compare({"appends without subscriptions": lambda: load(cluster, "--name", "user/", "--streams", 1000),
+                 "beside idle subscriptions": with_idle})
+
+
+if __name__ == "__main__":
+    parts = {"throughput": throughput, "latency": latency, "idle": idle}
+    parser = argparse.ArgumentParser(description=__doc__)
+    clusters.add_directory_options(parser)
+    parser.add_argument("--nats", default=shutil.which("nats-server"), help="nats-server 2.10 or newer")
+    parser.add_argument("--records", type=int, default=1_000_000, help="of each backlog; a multiple of 1,000")
+    parser.add_argument("--seconds", type=float, default=2, help="duration of each measurement")
+    parser.add_argument("--rounds", type=int, default=7)
+    parser.add_argument("--only", nargs="+", choices=parts, default=parts, help="run only these parts")
+    parser.add_argument("--smoke", action="store_true", help="only check that it runs")
+    options = parser.parse_args()
+    if options.smoke:
+        options.records, options.seconds, options.rounds, options.nats = 10_000, 0.1, 1, None
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    for part in options.only:
+        parts[part]()
