@@ -1,4 +1,6 @@
 // Produce, ProduceStream and Append.
+#include "net/grpc/appends.hpp"
+
 #include "net/grpc/methods.hpp"
 #include "net/records/append_body.hpp"
 #include "net/service/names.hpp"
@@ -6,7 +8,6 @@
 #include "proto/cairn/v1/api.pb.h"
 #include "storage/base/invalid.hpp"
 
-#include <deque>
 #include <fmt/format.h>
 
 namespace cairn::net::rpc {
@@ -70,16 +71,6 @@ void produce_arrived(call& c, bool then_finish) {
   });
 }
 
-/// The fields of an AppendRequest without its records. Keeps a malformed tail, so that parsing
-/// fails.
-std::string without_records(std::string_view message) {
-  std::string others;
-  for (wire_field field; take_field(message, field);) {
-    if (!field.first) others += field.whole;
-  }
-  return others.append(message);
-}
-
 // Encodes the records again, so that only checked fields are stored, and a retry over HTTP has the
 // same bytes.
 status add_records(const call& c, std::string_view message, proto::batch_encoder& to) {
@@ -128,6 +119,16 @@ std::optional<failure> take_conditions(const v1::AppendRequest& asked, proto::co
   return std::nullopt;
 }
 
+}  // namespace
+
+std::string without_records(std::string_view message) {
+  std::string others;
+  for (wire_field field; take_field(message, field);) {
+    if (!field.first) others += field.whole;
+  }
+  return others.append(message);
+}
+
 v1::AppendResponse response_of(const std::string& stream, const append_receipt& receipt) {
   v1::AppendResponse out;
   out.set_stream(stream);
@@ -143,7 +144,36 @@ v1::AppendResponse response_of(const std::string& stream, const append_receipt& 
   return out;
 }
 
-}  // namespace
+bool take_appends(call& c, std::string_view message, atomic_append& to) {
+  std::uint64_t total = 0;
+  c.max_record_bytes = message.size();  // append_atomically() applies the limit of each stream
+  for (wire_field field; to.appends.size() <= proto::k_parts_max && take_field(message, field);) {
+    if (!field.first) continue;
+    v1::AppendRequest asked;
+    proto::batch_encoder encoder;
+    proto::command conditions;
+    if (!c.parse(without_records(*field.first), asked) ||
+        !c.check(add_records(c, *field.first, encoder)))
+      return false;
+    total += encoder.record_count();
+    if (total > k_batch_records_max) {
+      return c.check(
+          failure{errc::too_large, fmt::format("records: more than {}", k_batch_records_max)});
+    }
+    if (!c.check(take_conditions(asked, conditions))) return false;
+    if (to.appends.empty()) {
+      to.identity = conditions.identity;
+    } else if (conditions.identity) {
+      return c.check(bad_argument("appends: only the first may have an identity"));
+    }
+    auto records = encoder.finish();
+    to.appends.push_back(
+        {.stream = asked.stream(),
+         .expected = conditions.expected,
+         .batch = {.payload = std::move(records.payload), .record_count = records.record_count}});
+  }
+  return true;
+}
 
 void produce(call& c) {
   produce_arrived(c, true);
@@ -169,32 +199,13 @@ void append(call& c) {
 }
 
 void append_many(call& c) {
-  std::vector<proto::command> parts;
-  std::deque<std::string> streams;
-  std::vector<shared_bytes> records;
-  std::uint64_t total = 0;
-  std::string_view message = c.take();
-  c.max_record_bytes = message.size();  // append_atomically() applies the limit of each stream
-  for (wire_field field; !message.empty() && parts.size() <= proto::k_parts_max;) {
-    if (!take_field(message, field) || !field.first)
-      return c.fail(bad_argument("invalid cairn.v1.AppendManyRequest"));
-    v1::AppendRequest asked;
-    proto::batch_encoder encoder;
-    if (!c.parse(without_records(*field.first), asked) ||
-        !c.check(add_records(c, *field.first, encoder)))
-      return;
-    const std::uint32_t count = encoder.record_count();
-    total += count;
-    if (total > k_batch_records_max)
-      return c.fail(
-          failure{errc::too_large, fmt::format("records: more than {}", k_batch_records_max)});
-    parts.push_back(
-        {.stream = streams.emplace_back(asked.stream()),
-         .what = proto::op::append{records.emplace_back(encoder.finish().payload).span(), count}});
-    if (!c.check(take_conditions(asked, parts.back()))) return;
-    if (parts.size() > 1 && parts.back().identity)
-      return c.fail(bad_argument("appends: only the first may have an identity"));
-  }
+  const std::string_view message = c.take();
+  if (!without_records(message).empty())
+    return c.fail(bad_argument("invalid cairn.v1.AppendManyRequest"));
+  atomic_append asked;
+  if (!take_appends(c, message, asked)) return;
+  std::vector<proto::command> parts = commands_of(asked.appends);
+  if (!parts.empty()) parts[0].identity = asked.identity;
   append_atomically(c, parts, [&c](const std::vector<stream_receipt>& receipts) {
     v1::AppendManyResponse out;
     for (const auto& [stream, receipt] : receipts)

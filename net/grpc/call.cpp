@@ -11,6 +11,38 @@
 
 namespace cairn::net::rpc {
 
+namespace {
+
+// Recurses as deep as the types are nested, whatever the client sends.
+std::optional<failure> find_unknown(const google::protobuf::Message& message) {
+  using google::protobuf::FieldDescriptor;
+  const auto& values = *message.GetReflection();
+  if (const auto& unknown = values.GetUnknownFields(message); !unknown.empty()) {
+    return bad_argument(
+        fmt::format("{}: unknown field {}", message.GetTypeName(), unknown.field(0).number()));
+  }
+  const auto& type = *message.GetDescriptor();
+  for (int i = 0; i < type.field_count(); ++i) {
+    const FieldDescriptor* const field = type.field(i);
+    if (field->type() == FieldDescriptor::TYPE_ENUM && !field->is_repeated()) {
+      const int value = values.GetEnumValue(message, field);
+      if (field->enum_type()->FindValueByNumber(value) == nullptr)
+        return bad_argument(fmt::format("{}: unknown value {}", field->full_name(), value));
+    }
+    if (field->type() != FieldDescriptor::TYPE_MESSAGE) continue;
+    if (field->is_repeated()) {
+      for (int n = 0; n < values.FieldSize(message, field); ++n) {
+        if (auto wrong = find_unknown(values.GetRepeatedMessage(message, field, n))) return wrong;
+      }
+    } else if (values.HasField(message, field)) {
+      if (auto wrong = find_unknown(values.GetMessage(message, field))) return wrong;
+    }
+  }
+  return std::nullopt;
+}
+
+}  // namespace
+
 call::call(call_owner& owner, call_context& shared, std::int32_t id)
     : request(shared.loop.service(), "grpc"),
       owner_(owner),
@@ -121,7 +153,8 @@ void call::admit() {
   const auto needs = method_->needs;
   accepted_ = !needs || is_about_streams(*needs) || check(who.require(*needs));
   // What arrived during a wait for the key has counted for nobody.
-  if (accepted_ && in_.size() > k_accounted_bytes && check(who.require_some(action::append)))
+  if (accepted_ && in_.size() > k_accounted_bytes &&
+      check(who.require_some(method_->needs_for_memory())))
     static_cast<void>(check(account_input()));
   tidy_input();
 }
@@ -142,9 +175,9 @@ void call::on_data(std::string_view bytes) {
   if (in_.empty()) input_since_ = service().now;
   in_ += bytes;
   credit_bytes_ += bytes.size();
-  // The stream is not known yet, but only subjects that may append may use the shared memory.
+  // The stream is not known yet, but not every subject may use the shared memory.
   if (input_memory_.amount() == 0 && in_.size() > k_accounted_bytes &&
-      !check(who.require_some(action::append))) {
+      !check(who.require_some(method_->needs_for_memory()))) {
     tidy_input();
   } else if (!check(account_input())) {
     tidy_input();
@@ -166,8 +199,8 @@ void call::tidy_input() {
 }
 
 std::size_t call::message_bytes_max() const {
-  return method_->needs == action::append ? service().limits.body_bytes
-                                          : k_grpc_small_message_bytes;
+  const bool large = method_->needs == action::append || (method_->flags & method::many_acks) != 0;
+  return large ? service().limits.body_bytes : k_grpc_small_message_bytes;
 }
 
 std::optional<std::string_view> call::peek() const {
@@ -268,15 +301,13 @@ bool call::check(const std::optional<failure>& wrong) {
   return !wrong;
 }
 
-bool call::parse(std::string_view bytes, google::protobuf::Message& into) {
-  if (bytes.size() > k_grpc_small_message_bytes ||
+bool call::parse(std::string_view bytes, google::protobuf::Message& into, std::size_t bytes_max) {
+  if (bytes.size() > bytes_max ||
       !into.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) {
     return check(error{errc::invalid_argument, "invalid " + into.GetTypeName()});
   }
-  const auto& unknown = into.GetReflection()->GetUnknownFields(into);
-  if (unknown.empty() || !method_->path.starts_with("/cairn.")) return true;
-  return check(error{errc::invalid_argument, fmt::format("{}: unknown field {}", into.GetTypeName(),
-                                                         unknown.field(0).number())});
+  const auto wrong = method_->path.starts_with("/cairn.") ? find_unknown(into) : std::nullopt;
+  return !wrong || check(about(*wrong));
 }
 
 bool call::use_stream(std::string_view name) {
@@ -315,6 +346,13 @@ void call::send_framed(std::string messages) {
   context_.loop.unsent().update(*this, out_.size(), true);
   context_.loop.unsent().enforce();
   owner_.wake();
+}
+
+void call::send_encoded(std::string message) {
+  std::string prefix;
+  put_prefix(prefix, message.size());
+  message.insert(0, prefix);
+  send_framed(std::move(message));
 }
 
 void call::send(const google::protobuf::Message& response) {

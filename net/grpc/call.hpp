@@ -24,6 +24,7 @@ struct method {
     many_requests = 1,  ///< `run` is called whenever messages have arrived
     anonymous = 2,      ///< needs neither token nor certificate
     changes = 4,        ///< counts as a write, regardless of `needs`
+    many_acks = 8,      ///< its message may be large, also from a subject that may only read
   };
   std::string_view path;
   void (*run)(call&) = nullptr;
@@ -32,6 +33,10 @@ struct method {
   std::uint8_t flags = 0;
 
   [[nodiscard]] bool takes_many() const { return (flags & many_requests) != 0; }
+  /// What a subject needs for some stream, so that its input may use the shared memory.
+  [[nodiscard]] action needs_for_memory() const {
+    return (flags & many_acks) != 0 ? action::read : action::append;
+  }
   [[nodiscard]] bool writes() const {
     return (flags & changes) != 0 || (needs && needs != action::read && needs != action::observe);
   }
@@ -78,8 +83,10 @@ public:
   // These fail the call when they return false.
   [[nodiscard]] bool check(const status& done);
   [[nodiscard]] bool check(const std::optional<failure>& wrong);
-  /// cairn.v1 refuses unknown fields: they could be conditions of a newer client.
-  [[nodiscard]] bool parse(std::string_view bytes, google::protobuf::Message& into);
+  /// cairn.v1 refuses unknown fields and enum values, at any depth: they could be conditions of a
+  /// newer client.
+  [[nodiscard]] bool parse(std::string_view bytes, google::protobuf::Message& into,
+                           std::size_t bytes_max = k_grpc_small_message_bytes);
   /// Sets `stream`: `name`, else the one in the metadata, else "default". Checks the
   /// permission and sets `max_record_bytes`, so long calls must repeat it for each step.
   [[nodiscard]] bool use_stream(std::string_view name = {});
@@ -88,6 +95,8 @@ public:
   [[nodiscard]] std::uint64_t room_bytes() const;
   /// Sends messages that already have their length prefixes.
   void send_framed(std::string messages);
+  /// Sends one message that has no prefix yet.
+  void send_encoded(std::string message);
   void send(const google::protobuf::Message& response);
   /// Sends the only response and ends the call.
   void answer(const google::protobuf::Message& response);

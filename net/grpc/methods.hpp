@@ -1,6 +1,6 @@
 #pragma once
-// The methods. To add one: declare it in proto/cairn/v1/api.proto, write a function like
-// get_stream(), and add a row to the table in methods.cpp.
+// The methods. To add one: declare it in proto/cairn/v1/api.proto or consumers_api.proto, write a
+// function like get_stream(), and add a row to the table in methods.cpp.
 
 #include "net/grpc/call.hpp"
 
@@ -17,6 +17,37 @@ void consume(call& c);
 void consume_stream(call& c);
 void read(call& c);
 void tail(call& c);
+/// The limits of a ReadRequest or ReadLogRequest; 0 is the default.
+struct read_amounts {
+  std::uint32_t limit = 0;
+  std::uint32_t max_bytes = 0;
+  std::uint32_t wait_ms = 0;
+};
+/// False: it has failed the call.
+[[nodiscard]] bool take_amounts(call& c, read_amounts asked, bool follows, read_page& page);
+/// Appends the fields of a StoredRecord. `record` is an encoded cairn.v1.Record.
+void put_stored_record(std::string& out, record_offset offset, unix_ms timestamp_ms,
+                       std::string_view record);
+
+// log_reads.cpp
+void read_log(call& c);
+void tail_log(call& c);
+
+// consumers.cpp
+void create_subscription(call& c);
+void update_subscription(call& c);
+void delete_subscription(call& c);
+void get_subscription(call& c);
+void list_subscriptions(call& c);
+void pull(call& c);
+void acknowledge(call& c);
+void list_pending(call& c);
+void resume(call& c);
+void set_log_cursor(call& c);
+void delete_log_cursor(call& c);
+void get_log_cursor(call& c);
+void list_log_cursors(call& c);
+void list_stream_cursors(call& c);
 
 // streams.cpp
 void get_stream(call& c);

@@ -93,11 +93,7 @@ struct page_reader {
                   std::string_view encoded) const {
     fields.clear();
     if (!proglog) {
-      using stored = v1::StoredRecord;
-      put_number(fields, stored::kOffsetFieldNumber, pages.next().value());
-      put_number(fields, stored::kTimestampMsFieldNumber,
-                 static_cast<std::uint64_t>(frame.timestamp_ms));
-      put_bytes(fields, stored::kRecordFieldNumber, encoded);
+      put_stored_record(fields, pages.next(), frame.timestamp_ms, encoded);
       put_bytes(out, v1::ReadResponse::kRecordsFieldNumber, fields);
       return true;
     }
@@ -140,13 +136,10 @@ status at_most(std::string_view field, std::uint64_t value, std::uint64_t most) 
 
 void start_reading(call& c, bool follows) {
   v1::ReadRequest asked;
-  if (!c.parse(c.take(), asked) || !c.use_stream(asked.stream()) ||
-      !c.check(at_most("limit", asked.limit(), k_read_limit_max)) ||
-      !c.check(at_most("max_bytes", asked.max_bytes(), k_read_bytes_max)) ||
-      !c.check(at_most("wait_ms", asked.wait_ms(), follows ? 0 : k_read_wait_ms_max))) {
-    return;
-  }
+  if (!c.parse(c.take(), asked) || !c.use_stream(asked.stream())) return;
   records_query request{c.stream};
+  if (!take_amounts(c, {asked.limit(), asked.max_bytes(), asked.wait_ms()}, follows, request.page))
+    return;
   if (asked.has_offset()) request.page.start = record_offset(asked.offset());
   if (asked.has_time_ms()) request.page.start = start_at_time{asked.time_ms()};
   if (asked.latest() || asked.has_last()) request.page.start = start_before_end{asked.last()};
@@ -154,16 +147,30 @@ void start_reading(call& c, bool follows) {
   if (asked.has_cursor() && !c.check(check_stream_name(asked.cursor(), "cursor"))) return;
   request.may_be_missing = asked.may_be_missing();
   request.stream_id = asked.stream_id();
-  request.page.max_records = follows ? k_read_limit_max : k_read_limit_default;
-  if (asked.limit() != 0) request.page.max_records = asked.limit();
-  request.page.max_bytes = asked.max_bytes() != 0 ? asked.max_bytes() : k_read_bytes_default;
-  request.page.wait = std::chrono::milliseconds(asked.wait_ms());
   c.next = page_reader{
       .pages = {c, {request, asked.linearizable()}}, .wanted = request.page, .follows = follows};
   c.next(c);
 }
 
 }  // namespace
+
+bool take_amounts(call& c, read_amounts asked, bool follows, read_page& page) {
+  page.max_records = follows ? k_read_limit_max : k_read_limit_default;
+  if (asked.limit != 0) page.max_records = asked.limit;
+  page.max_bytes = asked.max_bytes != 0 ? asked.max_bytes : k_read_bytes_default;
+  page.wait = std::chrono::milliseconds(asked.wait_ms);
+  return c.check(at_most("limit", asked.limit, k_read_limit_max)) &&
+         c.check(at_most("max_bytes", asked.max_bytes, k_read_bytes_max)) &&
+         c.check(at_most("wait_ms", asked.wait_ms, follows ? 0 : k_read_wait_ms_max));
+}
+
+void put_stored_record(std::string& out, record_offset offset, unix_ms timestamp_ms,
+                       std::string_view record) {
+  using stored = v1::StoredRecord;
+  put_number(out, stored::kOffsetFieldNumber, offset.value());
+  put_number(out, stored::kTimestampMsFieldNumber, static_cast<std::uint64_t>(timestamp_ms));
+  put_bytes(out, stored::kRecordFieldNumber, record);
+}
 
 void consume(call& c) {
   start_consuming(c, false);

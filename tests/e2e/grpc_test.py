@@ -196,6 +196,8 @@ class Cairn(RpcCase):
                     self.refused("INVALID_ARGUMENT", channel.unary_unary(f"/{service.name}/{method.name}"), b"\xff")
             for details in ("google.rpc.ErrorInfo", "google.rpc.LocalizedMessage"):
                 self.assertTrue(ask(file_containing_symbol=details).HasField("file_descriptor_response"))
+            self.assertEqual(pool.FindMethodByName("cairn.v1.Consumers.GetSubscription").output_type.file.name,
+                             "proto/cairn/v1/subscription.proto")
             message = message_factory.MessageFactory(pool).GetPrototype
             append = pool.FindMethodByName("cairn.v1.Cairn.Append")
             answer = channel.unary_unary("/cairn.v1.Cairn/Append")(

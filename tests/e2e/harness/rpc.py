@@ -35,6 +35,7 @@ def generate(root, *names):
 
 log, log_stubs = generate(REPOSITORY / "tests/data", "proglog")
 api, api_stubs = generate(REPOSITORY, "proto/cairn/v1/api", "proto/cairn/v1/record")
+consumers, consumers_stubs = generate(REPOSITORY, "proto/cairn/v1/consumers_api", "proto/cairn/v1/subscription")
 rpc_status, _ = generate(REPOSITORY / "tests/data", "rpc_status")
 health, health_stubs = generate("/usr/share/grpc-proto/grpc/health/v1", "health")
 reflection, _ = generate("/usr/share/grpc-proto/grpc/reflection/v1", "reflection")
@@ -51,6 +52,7 @@ class Client:
                         else grpc.insecure_channel(node.ports["grpc"], options))
         self.log = log_stubs.LogStub(self.channel)
         self.cairn = api_stubs.CairnStub(self.channel)
+        self.consumers = consumers_stubs.ConsumersStub(self.channel)
         self.health = health_stubs.HealthStub(self.channel)
 
     def append(self, *records, metadata=None, timeout=30, **fields):

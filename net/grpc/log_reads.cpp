@@ -1,0 +1,126 @@
+// ReadLog and TailLog.
+#include "net/grpc/methods.hpp"
+#include "net/service/cursors.hpp"
+#include "net/service/follower.hpp"
+#include "net/service/names.hpp"
+#include "proto/cairn/v1/api.pb.h"
+
+#include <fmt/format.h>
+
+namespace cairn::net::rpc {
+namespace {
+
+/// Writes the fields of a LogRecord, and removes its record from `rest`. False if it is malformed.
+bool put_log_record(std::string& out, const record_frame& frame, std::uint32_t number,
+                    std::string_view& rest) {
+  using entry = v1::LogRecord;
+  put_number(out, entry::kPositionFieldNumber, frame.position.plus(number).value());
+  put_bytes(out, entry::kStreamFieldNumber, frame.stream);
+  if (frame.record_count > 0) {
+    const auto record = take_record(rest);
+    if (record) put_stored_record(out, frame.base_offset.plus(number), frame.timestamp_ms, *record);
+    return record.has_value();
+  }
+  std::vector<proto::command> event;
+  if (byte_span bytes = frame.payload.span(); !proto::next_write(bytes, event)) return false;
+  put_number(out, entry::kTimestampMsFieldNumber, static_cast<std::uint64_t>(frame.timestamp_ms));
+  if (const auto* const trim = event[0].as<proto::op::trim>()) {
+    put_number(out, entry::kTrimmedBeforeFieldNumber, trim->before_offset);
+  } else {
+    put_number(out, entry::kDeletedFieldNumber, 1);
+  }
+  return true;
+}
+
+/// Sends one page each time it is called. It lives in call::next.
+struct log_page_reader {
+  follower pages;
+  read_page wanted;  ///< the client's limits
+  bool follows = false;
+  bool first_page = true;
+
+  void operator()(call& c) {
+    if (!c.check(c.who.recheck())) return;
+    const auto wait = follows && !first_page ? c.service().limits.event_comment : wanted.wait;
+    const auto bytes = std::min(wanted.max_bytes, follows ? k_read_step_bytes : c.room_bytes());
+    c.waits = follows || wait.count() > 0;
+    pages.ask(wanted.max_records, bytes, wait, [this, &c](const outcome<read_reply>& got) {
+      if (const auto* const reply = std::get_if<read_reply>(&got)) return on_reply(c, *reply);
+      failure what = std::get<failure>(got);
+      what.position = pages.asked_at();
+      c.fail(what);
+    });
+  }
+
+  void on_reply(call& c, const read_reply& reply) {
+    std::string out;
+    if (!c.check(put_records(out, reply, std::min(wanted.max_bytes, c.room_bytes())))) return;
+    if (!std::exchange(first_page, false) && out.empty()) return;
+    put_number(out, v1::ReadLogResponse::kNextPositionFieldNumber, pages.next().value());
+    put_number(out, v1::ReadLogResponse::kEndPositionFieldNumber, pages.end().value());
+    c.send_encoded(std::move(out));
+    if (!follows) c.finish();
+  }
+
+  /// Advances `pages` to the first record that is left out, or to the end of the search.
+  status put_records(std::string& out, const read_reply& reply, std::uint64_t bytes_max) {
+    std::string fields;
+    std::uint32_t count = 0;
+    for (const record_frame& frame : reply.frames) {
+      std::string_view rest = frame.payload.text();
+      for (std::uint32_t i = 0; i < std::max(frame.record_count, 1U); ++i) {
+        pages.advance(frame.position.plus(i));
+        if (count++ == wanted.max_records) return {};
+        fields.clear();
+        if (!put_log_record(fields, frame, i, rest)) {
+          return error{errc::corruption,
+                       fmt::format("invalid record at position {}", pages.next().value())};
+        }
+        const std::size_t before = out.size();
+        put_bytes(out, v1::ReadLogResponse::kRecordsFieldNumber, fields);
+        if (before > 0 && out.size() > bytes_max) {
+          out.resize(before);
+          return {};
+        }
+      }
+    }
+    // Without frames, the follower has moved by itself, or keeps a start time.
+    if (!reply.frames.empty()) pages.advance(reply.searched_to);
+    return {};
+  }
+};
+
+void start_reading_log(call& c, bool follows) {
+  v1::ReadLogRequest asked;
+  if (!c.parse(c.take(), asked) || !c.check(check_prefix(asked.prefix()))) return;
+  log_query query{asked.prefix()};
+  if (!take_amounts(c, {asked.limit(), asked.max_bytes(), asked.wait_ms()}, follows, query.page))
+    return;
+  if (asked.has_position()) query.page.start = record_offset(asked.position());
+  if (asked.has_time_ms()) query.page.start = start_at_time{asked.time_ms()};
+  if (asked.latest()) query.page.start = start_before_end{};
+  if (asked.has_cursor()) query.page.start = start_at_cursor{asked.cursor()};
+  const auto question = std::make_shared<read_request>(read_request{query, asked.linearizable()});
+  const auto start = [&c, question, follows] {
+    c.next =
+        log_page_reader{.pages = {c, *question}, .wanted = *question->page(), .follows = follows};
+    c.next(c);
+  };
+  if (!asked.has_cursor()) {
+    if (c.check(c.who.require_all(action::read, asked.prefix()))) start();
+  } else if (c.check(check_stream_name(asked.cursor(), "cursor"))) {
+    start_at_log_cursor(c, asked.cursor(), *question, asked.has_prefix(), start);
+  }
+}
+
+}  // namespace
+
+void read_log(call& c) {
+  start_reading_log(c, false);
+}
+
+void tail_log(call& c) {
+  start_reading_log(c, true);
+}
+
+}  // namespace cairn::net::rpc
