@@ -17,6 +17,7 @@ from rig.clocks import Clocks
 from harness.case import REPOSITORY
 from harness.node import Node, cairn
 from harness.streams import Streams, path
+from harness.subscriptions import NEVER_MS, Subscription
 
 GOLDEN = REPOSITORY / "tests/data/golden"
 ARGS = ("--segment-bytes", "16KiB")
@@ -56,9 +57,46 @@ def write_all_commands(api, prefix):
     return [*(("GET", target, None, {}) for target in reads), *repeatable, ("POST", f"{durable}-fork", ["d"], {})]
 
 
-def write_and_restore(node, prefix):
-    """As write_all_commands(), and restores a copy of its streams."""
+def write_consumers(node, prefix):
+    """As write_all_commands(), for subscriptions and cursors on the log. Leaves a row in each lasting state."""
+    api, jobs = Streams(node), f"{prefix}/jobs/"
+    api.append_many({jobs + state: [0, 1] for state in ("done", "skipped", "parked", "delayed", "leased", "ready")})
+    work = Subscription(node, f"{prefix}-work").create(prefix=jobs)
+    leases = {one["stream"].removeprefix(jobs): one for one in work.pull(leases=6, records=2, worker="w")}
+    results = [{"stream": f"{prefix}/results", "records": [{"value": "r"}]}]
+    commit = ("POST", f"{work.path}/ack", {"acks": [{"lease": leases["done"]["lease"]}], "appends": results},
+              {"Idempotency-Key": f"{prefix}-ack"})
+    assert answer_to(api, *commit)["status"] == 201
+    assert not (work.ack(leases["skipped"], leases["parked"], action="dead", next_offset=1, error="poison") +
+                work.ack(leases["delayed"], action="retry", delay_ms=NEVER_MS, error="later") +
+                work.ack(leases["leased"], action="extend", lease_ms=2 * NEVER_MS) +
+                work.ack(leases["ready"], next_offset=1))
+    work.call("POST", "/resume", {"stream": jobs + "skipped", "skip": True})
+    work.call("PATCH", body={"max_attempts": 3})
+    work.wait_for(leased=1, delayed=1, parked=1, skipped=1, lag_records=6)
+
+    queue = Subscription(node, f"{prefix}-queue")
+    queue.create(stream=jobs + "done", order="none", dead_letter=f"{prefix}/dead")
+    queue.ack(queue.one(), action="dead", error="poison")
+    queue.call("PATCH", body={"paused": True})
+    queue.wait_for(dead=1, lag_records=1)
+    gone = Subscription(node, f"{prefix}-gone").create(prefix=jobs, **{"from": "latest"})
+    gone.call("DELETE", status=204)
+
+    cursor = f"/v1/log/cursors/{prefix}"
+    for name in (cursor, f"{cursor}-gone"):
+        api.call("PUT", name, {"position": api.log(jobs)[3]["position"], "prefix": jobs}, 200)
+    api.call("DELETE", f"{cursor}-gone", status=204)
+    reads = (work.path, f"{work.path}/pending", queue.path, gone.path, path(f"{prefix}/dead", "/records?from=0"),
+             cursor, f"{cursor}-gone", f"/v1/log/records?from=cursor:{prefix}")
+    return [*(("GET", target, None, {}) for target in reads), commit], leases["leased"]
+
+
+def write_and_restore(node, prefix, leases):
+    """As write_all_commands(), and restores a copy of its streams. Adds its open lease to `leases`."""
     requests = write_all_commands(Streams(node), prefix)
+    more, leases[prefix] = write_consumers(node, prefix)
+    requests += more
     with tempfile.TemporaryDirectory() as target:
         for words in (["backup", target], ["restore", target, "--as", f"copy/{prefix}"]):
             cairn("-s", "%s:%d" % node.http_address, *words, "--prefix", prefix, check=True)
@@ -75,17 +113,18 @@ def write_archive():
     """Each command occurs three times: cleaned, in a checkpoint, and only in the log of the killed node."""
     with tempfile.TemporaryDirectory() as name, Node(Path(name) / "data", args=ARGS).start() as node:
         folder, api = Path(name), Streams(node)
-        requests = write_and_restore(node, "cleaned")
+        leases = {}
+        requests = write_and_restore(node, "cleaned", leases)
         for _ in range(40):
             api.append("junk", "x" * 4000)
         api.call("DELETE", path("junk"), status=204)
         wait_until(lambda: not list(folder.rglob(f"{1:020}.store")), 60, "the cleaner")
-        requests += write_and_restore(node, "checkpoint")
+        requests += write_and_restore(node, "checkpoint", leases)
         for _ in range(40):
             api.append("filler", "y" * 4000)
         node.stop()
         api = Streams(node.start())
-        requests += write_and_restore(node, "log")
+        requests += write_and_restore(node, "log", leases)
         reads = ("/v1/log/records?from=0", "/v1/streams", "/v1/defaults")
         requests += [("GET", target, None, {}) for target in reads]
         answers = [(request, answer_to(api, *request)) for request in requests]
@@ -93,7 +132,11 @@ def write_archive():
             if isinstance(answer["body"], dict):
                 answer["body"].pop("next_position", None)
                 answer["body"].pop("end_position", None)
-        (folder / "answers.json").write_text(json.dumps({"time": int(time.time()), "answers": answers}, indent=1))
+                answer["body"].pop("lag_ms", None)
+                if "lag_records" in answer["body"]:  # a subscription passes the records of other streams by itself
+                    del answer["body"]["position"]
+        recorded = {"time": int(time.time()), "answers": answers, "leases": leases}
+        (folder / "answers.json").write_text(json.dumps(recorded, indent=1))
         version = api.get("/v1/cluster").get("cluster_version", 1)
         node.kill()
         assert not (missing := [kind for kind in KINDS if not list(folder.rglob(kind))]), missing
@@ -128,7 +171,21 @@ class Golden(Case):
                            now["members"][0]["max_cluster_version"], 60, "the cluster version rises")
                 if life == 1:
                     self.assertEqual(api.append("cleaned/plain", "more")["offset"], 6)
+                    self.check_subscriptions(node, recorded.get("leases", {}))
                 self.assertEqual(node.stop(), 0)
+
+    def check_subscriptions(self, node, leases):
+        """A new subscription gets the stored records, and the stored subscriptions go on."""
+        new, records = Subscription(node, "new").create(stream="cleaned/plain"), []
+        while got := new.pull(records=100):
+            records += got[0]["records"]
+            new.ack(*got)
+        self.assertEqual(records, Streams(node).get(path("cleaned/plain", "/records"))["records"])
+        for prefix, lease in leases.items():
+            work = Subscription(node, f"{prefix}-work")
+            self.assertEqual(work.ack(lease), [])
+            self.assertEqual(work.call("POST", "/resume", {}), {"resumed": 1})
+            self.assertEqual(work.drain(), {f"{prefix}/jobs/parked": [1], f"{prefix}/jobs/ready": [1]})
 
     def test_every_released_directory_gives_its_answers(self):
         archives = sorted(GOLDEN.glob("cluster_v*.tar.xz"))

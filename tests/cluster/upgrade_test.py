@@ -1,12 +1,14 @@
 #!/usr/bin/env python3
 """Rolling upgrades and rollbacks under load, and what is refused once the cluster version has risen.
 
-CAIRN_OLD_BIN_DIR   programs of cluster version OLD. Without it, this build is used, limited to that version.
+CAIRN_OLD_BIN_DIR   programs of an earlier release. Without it, this build is used, limited to the previous version.
 """
 
 import itertools
 import os
+import re
 import shutil
+import subprocess
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -16,20 +18,31 @@ from rig.cluster import Cluster, Member
 
 from harness.http import Http, NotSent, Unknown
 from harness.streams import Streams, path
+from harness.subscriptions import Subscription
 
-OLD, NEW = 2, 3
+
+def highest_version_of(folder):
+    """The default of --max-cluster-version. Programs of version 1 do not have the flag."""
+    usage = subprocess.run([f"{folder}/cairnd", "--help"], capture_output=True, text=True, check=True).stdout
+    found = re.search(r"--max-cluster-version N [^[]*\[(\d+)\]", usage)
+    return int(found[1]) if found else 1
+
+
+NEW = 4
 OLD_BIN_DIR = os.environ.get("CAIRN_OLD_BIN_DIR")
+OLD = highest_version_of(OLD_BIN_DIR) if OLD_BIN_DIR else NEW - 1
 APPENDS_PER_S = 50
 
 
 class Upgradable(Member):
     program = "old"  # or held, or new
+    held_at = OLD
 
     def command(self):
         command = super().command()
         if self.program == "old" and OLD_BIN_DIR:
             return [f"{OLD_BIN_DIR}/cairnd", *command[1:]]
-        return command if self.program == "new" else [*command, "--max-cluster-version", str(OLD)]
+        return command if self.program == "new" else [*command, "--max-cluster-version", str(self.held_at)]
 
     def version(self):
         answer = self.ask("/v1/cluster")
@@ -38,6 +51,11 @@ class Upgradable(Member):
     def allowed(self):
         members = (self.ask("/v1/cluster") or {}).get("members", [])
         return {member["id"]: member["max_cluster_version"] for member in members}
+
+
+def contents_of(folder):
+    """Without the lock file, which holds the id of the last process that started."""
+    return {file: hash(file.read_bytes()) for file in folder.rglob("*") if file.is_file() and file.name != "lock"}
 
 
 def append_on_schedule(addresses, stop):
@@ -106,6 +124,67 @@ class Upgrades(ClusterCase):
             self.assertEqual(sorted(Streams(node).values("timed")), list(range(len(took))))
         self.conclude()
 
+    def test_subscriptions_wait_for_version_4_and_then_deliver_older_records(self):
+        n1, n2, n3 = self.nodes
+        first = OLD if OLD_BIN_DIR else 2
+        stored = {"jobs/a": [], "jobs/b": []}
+
+        def change(node, program, held_at=first):
+            self.assertEqual(node.stop(), 0, node.output())
+            node.program, node.held_at = program, held_at
+            node.start()
+
+        def append_through(node):
+            values = {stream: [len(known)] for stream, known in stored.items()}
+            key = {"Idempotency-Key": f"k{len(stored['jobs/a'])}"}
+            body = {"appends": [{"stream": name, "records": [{"value": value}]} for name, [value] in values.items()]}
+            wait_until(lambda: Streams(node).call("POST", "/v1/append", body, **key).status == 201, 60,
+                       self.cluster.said)
+            for stream, known in stored.items():
+                known += values[stream]
+
+        def assert_refused(version, *nodes):
+            self.wait_version(version)
+            ack = {"acks": [{"lease": "x"}]}
+            for node, (method, target, body) in itertools.product(nodes, [
+                    ("PUT", "/v1/subscriptions/work", {"prefix": "jobs/"}),
+                    ("PATCH", "/v1/subscriptions/work", {"paused": True}),
+                    ("DELETE", "/v1/subscriptions/work", None),
+                    ("POST", "/v1/subscriptions/work/resume", {}),
+                    ("POST", "/v1/subscriptions/work/ack", ack),
+                    ("POST", "/v1/subscriptions/work/ack",
+                     {**ack, "appends": [{"stream": "jobs/a", "records": [{"value": "never"}]}]}),
+                    ("PUT", "/v1/log/cursors/view", {"position": 0}),
+                    ("DELETE", "/v1/log/cursors/view", None)]):
+                problem = Streams(node).call(method, target, body, 501)
+                self.assertEqual((problem["code"], problem["outcome"]), ("unsupported", "rejected"))
+                self.assertIn(f"needs cluster version 4, but the cluster has version {version}", problem["detail"])
+
+        for node in self.nodes:
+            node.held_at = first
+        self.cluster.start()
+        append_through(n1)
+        change(n1, "new")
+        change(n2, "new")
+        assert_refused(first, n1, n2)
+        append_through(n3)
+        change(n1, "old")  # it opens and applies all that the new programs have written
+        append_through(n1)
+        change(n1, "new")
+        change(n3, "held", 3)
+        assert_refused(3, *self.nodes)
+        append_through(n2)
+        change(n3, "new")
+        self.wait_version(NEW)
+        append_through(n3)
+        Subscription(n1).create(prefix="jobs/")
+        Subscription(n2).wait_for(lag_records=sum(map(len, stored.values())))
+        self.assertEqual(Subscription(n2).drain(), stored)
+        Streams(n3).call("PUT", "/v1/log/cursors/view", {"position": 0, "prefix": "jobs/a"}, 200)
+        page = Streams(n1).get("/v1/log/records?from=cursor:view&consistency=linearizable")
+        self.assertEqual([record["value"] for record in page["records"]], stored["jobs/a"])
+        self.assert_nobody_crashed(self.nodes)
+
     def test_an_absent_member_holds_the_version(self):
         n1, n2, n3 = self.nodes
         n2.program = n3.program = "new"
@@ -141,8 +220,10 @@ class Upgrades(ClusterCase):
 
         n3.stop()
         n3.program = "old"
+        files = contents_of(n3.directory)
         self.assertEqual(n3.spawn().wait(60), 1)
-        self.assertIn("version", n3.output())
+        self.assertIn("version" if OLD == 1 else f"has cluster version {NEW}", n3.output())
+        self.assertEqual(contents_of(n3.directory), files)
 
         # This directory missed the version change, so only the other members can refuse it.
         n3.directory = self.dir / "before"
