@@ -1,0 +1,62 @@
+import { fromApi } from "./json.js";
+import { Link } from "./link.js";
+import { Log } from "./log.js";
+import type { CallOptions, ClientOptions, QueryOptions } from "./options.js";
+import { type Append, encodeAppends, keyedCall, type Receipt, type WriteOptions } from "./records.js";
+import { Stream, type StreamInfo, type StreamSettings } from "./stream.js";
+import { Subscription, type SubscriptionInfo } from "./subscription.js";
+
+export interface LogCursorInfo {
+  name: string;
+  position: number;
+  prefix: string;
+  endPosition: number;
+  /** The age of the next record with the prefix. */
+  lagMs: number;
+}
+
+/** A client of one cluster. Share it between concurrent calls. It holds nothing that needs closing. */
+export class Cairn {
+  readonly #link: Link;
+
+  constructor(options: ClientOptions | string | readonly string[] = {}) {
+    const isAddress = typeof options === "string" || Array.isArray(options);
+    this.#link = new Link(isAddress ? { servers: options } : (options as ClientOptions));
+  }
+
+  stream<T = unknown>(name: string): Stream<T> {
+    return new Stream(this.#link, name);
+  }
+
+  log<T = unknown>(prefix?: string): Log<T> {
+    return new Log(this.#link, prefix);
+  }
+
+  subscription<T = unknown>(name: string): Subscription<T> {
+    return new Subscription(this.#link, name);
+  }
+
+  /** Appends to several streams, exactly once: all conditions hold and everything is stored, or nothing is. */
+  async appendAtomic(appends: readonly Append[], options: WriteOptions = {}): Promise<Receipt[]> {
+    const call = keyedCall("/v1/append", `{"appends":${encodeAppends(appends)}}`, options);
+    return (await this.#link.call<{ appends: object[] }>(call)).body.appends.map(fromApi<Receipt>);
+  }
+
+  /** In the order of their names. */
+  streams(options: QueryOptions & { prefix?: string } = {}): AsyncGenerator<StreamInfo, void> {
+    return this.#link.list("/v1/streams", "streams", { prefix: options.prefix, limit: 1000 }, options);
+  }
+
+  subscriptions(options: QueryOptions = {}): AsyncGenerator<SubscriptionInfo, void> {
+    return this.#link.list("/v1/subscriptions", "subscriptions", {}, options);
+  }
+
+  logCursors(options: QueryOptions = {}): AsyncGenerator<LogCursorInfo, void> {
+    return this.#link.list("/v1/log/cursors", "cursors", {}, options);
+  }
+
+  /** Replaces the settings that new streams with this prefix get. */
+  async setDefaults(prefix: string, settings: StreamSettings, options: CallOptions = {}): Promise<void> {
+    await this.#link.change("PUT", "/v1/defaults", { prefix, settings }, options);
+  }
+}

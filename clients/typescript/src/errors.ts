@@ -1,0 +1,71 @@
+/** `rejected`: not stored, and never will be. `unknown`: may be stored. */
+export type Outcome = "rejected" | "unknown";
+
+/** The codes that programs most often act on. Nodes have more. */
+export type ErrorCode =
+  | "already-exists"
+  | "expected-offset-missed"
+  | "forbidden"
+  | "invalid-argument"
+  | "key-reused"
+  | "lease-lost"
+  | "not-found"
+  | "offset-not-written"
+  | "offset-trimmed"
+  | "stream-deleted"
+  | "subscription-not-found"
+  | "too-large"
+  | "unauthenticated"
+  | "unavailable"
+  // These come from the client itself.
+  | "aborted"
+  | "bad-answer"
+  | "producer-stopped"
+  | "unreachable"
+  | (string & {});
+
+/** What a node tells about a refusal. */
+export interface Facts {
+  stream?: string;
+  offset?: number;
+  lowestOffset?: number;
+  nextOffset?: number;
+  position?: number;
+  retryAfterMs?: number;
+  requestId?: string;
+  [name: string]: unknown;
+}
+
+interface Details extends ErrorOptions {
+  status?: number;
+  outcome?: Outcome;
+  facts?: Facts;
+}
+
+/** A call failed. An argument that cannot even be sent is a TypeError or a RangeError instead. */
+export class CairnError extends Error {
+  override readonly name = "CairnError";
+  readonly code: ErrorCode;
+  /** The HTTP status, if there was an answer. */
+  readonly status: number | undefined;
+  /** Set for every write. It covers all attempts of the call. */
+  readonly outcome: Outcome | undefined;
+  readonly facts: Facts;
+
+  constructor(code: ErrorCode, message: string, details: Details = {}) {
+    super(message, details);
+    this.code = code;
+    this.status = details.status;
+    this.outcome = details.outcome;
+    this.facts = details.facts ?? {};
+  }
+}
+
+export function hasCode(error: unknown, code: ErrorCode): error is CairnError {
+  return error instanceof CairnError && error.code === code;
+}
+
+export function checkRange(name: string, value: number, least: number, most: number): void {
+  if (Number.isInteger(value) && value >= least && value <= most) return;
+  throw new RangeError(`${name} is ${value}: expected an integer from ${least} to ${most}`);
+}

@@ -1,0 +1,236 @@
+// Sends a call to one node after another, until it has an answer or may not be repeated.
+//
+// Invariant: once any attempt at a write may have been stored, the call does not fail as `rejected`,
+// unless a later answer proves that none was.
+import { CairnError, checkRange, type ErrorCode, type Facts, type Outcome } from "./errors.js";
+import { fromApi, parse, stringify, toApi } from "./json.js";
+import { type CallOptions, type ClientOptions, type QueryOptions, serversOf, tokenOf } from "./options.js";
+import { onAbort, sleep } from "./waiting.js";
+
+export type Query = Record<string, string | number | undefined>;
+
+export interface Call extends CallOptions {
+  method: string;
+  path: string;
+  query?: Query;
+  headers?: Record<string, string>;
+  body?: string | undefined;
+  /** Absent: the call only reads. `once`: a second attempt could do harm if the first one was stored. */
+  write?: "repeatable" | "once";
+  /** Refusals that prove that no earlier attempt was stored, and that none will be. */
+  settledBy?: ErrorCode[];
+  /** How long the node may hold the answer. */
+  waitMs?: number;
+  requestTimeoutMs?: number;
+  retryForMs?: number;
+  /** Ends the retries with the last error. Unlike `signal`, it lets the current attempt finish. */
+  stop?: AbortSignal;
+}
+
+export interface Answer<T> {
+  status: number;
+  headers: Headers;
+  body: T;
+  /** An earlier attempt may have been stored. */
+  repeated: boolean;
+}
+
+interface Failure {
+  code: ErrorCode;
+  message: string;
+  status?: number;
+  facts?: Facts;
+  cause?: unknown;
+  mayBeStored: boolean;
+  mayPass: boolean;
+}
+
+/** Nodes remember an idempotency key for ten minutes. A later retry could be stored again. */
+const DOUBT_MS_MAX = 9 * 60_000;
+/** The slowest upload that a node accepts. */
+const UPLOAD_BYTES_PER_MS = 64;
+const TIMER_MS_MAX = 2 ** 30;
+
+/** A name as one part of a path. fetch would resolve dots, and the call would hit something else. */
+export function escaped(name: string): string {
+  if (typeof name !== "string" || /^\.{0,2}$/.test(name)) throw new TypeError(`invalid name "${name}"`);
+  return encodeURIComponent(name);
+}
+
+function withoutAnswer(error: unknown): Failure {
+  // Only Node tells why. In a browser, every request that fails may have been sent.
+  const why = ((error as Error | undefined)?.cause ?? error) as { code?: string; syscall?: string; message?: string };
+  const unsent = /^(connect|getaddrinfo) |ECONNREFUSED|CONNECT_TIMEOUT|CERT|LEAF_SIGNATURE|WRONG_VERSION/;
+  const mayBeStored = !unsent.test(`${why?.syscall} ${why?.code}`);
+  return { code: "unreachable", message: why?.message || `${why?.code}`, cause: error, mayBeStored, mayPass: true };
+}
+
+function refusal(status: number, problem: Record<string, unknown> | undefined, text: string): Failure {
+  const mayPass = [408, 421, 429, 502, 503, 504].includes(status);
+  if (typeof problem?.code !== "string") {
+    const message = `status ${status}, but not an answer of Cairn: ${JSON.stringify(text.slice(0, 200))}`;
+    return { code: "bad-answer", message, status, mayBeStored: status < 400 || status >= 500, mayPass };
+  }
+  const common = ["type", "title", "status", "detail", "code", "outcome"];
+  const facts = fromApi<Facts>(Object.fromEntries(Object.entries(problem).filter(([name]) => !common.includes(name))));
+  const mayBeStored = problem.outcome ? problem.outcome !== "rejected" : status >= 500;
+  return { code: problem.code, message: String(problem.detail), status, facts, mayBeStored, mayPass };
+}
+
+function toError(failure: Failure, outcome: Outcome | undefined): CairnError {
+  const message = failure.message + (outcome === "unknown" ? " (the write may have been stored)" : "");
+  return new CairnError(failure.code, message, { ...failure, outcome });
+}
+
+export class Link {
+  readonly #options: ClientOptions;
+  readonly #servers: string[];
+  readonly #token: ClientOptions["token"];
+  #current = 0;
+  /** Of the first node that answered. Nodes of other clusters then answer 421. */
+  #cluster: string | null = null;
+
+  constructor(options: ClientOptions) {
+    checkRange("requestTimeoutMs", options.requestTimeoutMs ?? 1, 1, TIMER_MS_MAX);
+    if (options.retryForMs !== Infinity) checkRange("retryForMs", options.retryForMs ?? 0, 0, TIMER_MS_MAX);
+    this.#options = options;
+    this.#servers = serversOf(options);
+    this.#token = tokenOf(options);
+  }
+
+  get<T>(path: string, query: Query, options: QueryOptions, more?: Partial<Call>): Promise<Answer<T>> {
+    const consistency = options.stale ? undefined : "linearizable";
+    return this.call({ method: "GET", path, query: { ...query, consistency }, signal: options.signal, ...more });
+  }
+
+  /** The elements of `field` on all pages of a list. */
+  async *list<T>(path: string, field: string, query: Query, options: QueryOptions): AsyncGenerator<T, void> {
+    let after: string | undefined;
+    do {
+      const { body } = await this.get<Record<string, unknown>>(path, { ...query, after }, options);
+      for (const one of body[field] as unknown[]) yield fromApi<T>(one);
+      after = body.next as string | undefined;
+    } while (after);
+  }
+
+  /** A write without an idempotency key. Only PUT and PATCH are safe to repeat. */
+  async change<T>(method: string, path: string, body: object | undefined, { signal }: CallOptions): Promise<T> {
+    const write = method === "PUT" || method === "PATCH" ? "repeatable" : "once";
+    return fromApi((await this.call({ method, path, body: body && stringify(toApi(body)), write, signal })).body);
+  }
+
+  async call<T>(call: Call): Promise<Answer<T>> {
+    if (call.write === "once" && this.#servers.length > 1) await this.#findNode(call);
+    const retryForMs = call.retryForMs ?? this.#options.retryForMs ?? 30_000;
+    let failingSince: number | undefined;
+    let doubtSince: number | undefined;
+    const interrupted = (cause: unknown) => {
+      if (doubtSince === undefined) return cause;
+      const code = call.signal?.aborted ? "aborted" : "unreachable";
+      return toError({ code, message: String(cause), cause, mayBeStored: true, mayPass: false }, "unknown");
+    };
+    for (let count = 1; ; ++count) {
+      const node = this.#current;
+      const sentAt = Date.now();
+      let failure: Failure;
+      try {
+        const got = await this.#attempt<T>(this.#servers[node]!, call);
+        if ("body" in got) return { ...got, repeated: doubtSince !== undefined };
+        failure = got;
+      } catch (error) {
+        throw interrupted(error);
+      }
+      if (call.write && failure.mayBeStored) doubtSince ??= sentAt;
+      else if (call.settledBy?.includes(failure.code)) doubtSince = undefined;
+      if (call.signal?.aborted) throw interrupted(call.signal.reason);
+
+      const error = toError(failure, call.write && (doubtSince === undefined ? "rejected" : "unknown"));
+      const hasUntried = count < this.#servers.length;
+      if (!failure.mayPass && !(failure.code === "bad-answer" && hasUntried)) throw error;
+      // Calls that fail together move on by one node, not by one each.
+      if (failure.status !== 429 && node === this.#current) this.#current = (node + 1) % this.#servers.length;
+      failingSince ??= Date.now();
+      const leftMs = failingSince + retryForMs - Date.now();
+      if ((leftMs <= 0 && !hasUntried) || (call.write === "once" && doubtSince !== undefined)) throw error;
+      try {
+        this.#options.onRetry?.(error);
+      } catch (thrown) {
+        throw interrupted(thrown);
+      }
+      // Random, so that clients that failed together do not return together.
+      const backoffMs = Math.min(25 * 2 ** count, 1000) * (0.5 + Math.random() / 2);
+      const pauseMs = Math.max(hasUntried ? 0 : backoffMs, failure.facts?.retryAfterMs ?? 0);
+      await sleep(Math.min(pauseMs, Math.max(leftMs, 0)), call.signal ?? call.stop);
+      if (call.stop?.aborted || Date.now() - (doubtSince ?? Infinity) > DOUBT_MS_MAX) throw error;
+    }
+  }
+
+  /** Moves to a node that answers, so that a call with only one attempt does not spend it on a dead one. */
+  async #findNode({ signal }: CallOptions): Promise<void> {
+    try {
+      await this.call({ method: "GET", path: "/v1/streams", query: { limit: 1 }, signal });
+    } catch (error) {
+      if (!(error instanceof CairnError)) throw error;
+      if (error.code === "unreachable") throw new CairnError(error.code, error.message, { outcome: "rejected" });
+    }
+  }
+
+  async #headers(call: Call): Promise<Headers> {
+    const headers = new Headers({ Accept: "application/json" });
+    if (call.body !== undefined) headers.set("Content-Type", "application/json");
+    if (this.#cluster) headers.set("Cairn-Cluster", this.#cluster);
+    for (const [name, value] of Object.entries(call.headers ?? {})) headers.set(name, value);
+    const token = (typeof this.#token === "function" ? await this.#token() : this.#token)?.trim();
+    // Checked here, because the error of Headers would show the token.
+    if (token && !/^[!-~]+$/.test(token)) throw new TypeError("the token must be one line of ASCII without spaces");
+    if (token) headers.set("Authorization", `Bearer ${token}`);
+    return headers;
+  }
+
+  /** Throws only before it has sent anything. */
+  async #attempt<T>(server: string, call: Call): Promise<Omit<Answer<T>, "repeated"> | Failure> {
+    const given = Object.entries(call.query ?? {}).filter(([, value]) => value !== undefined);
+    const query = given.map(([name, value]) => `${name}=${encodeURIComponent(value!)}`).join("&");
+    const headers = await this.#headers(call);
+    call.signal?.throwIfAborted();
+
+    const timeoutMs = call.requestTimeoutMs ?? this.#options.requestTimeoutMs ?? 15_000;
+    const attempt = new AbortController();
+    const unwatch = onAbort(call.signal, () => attempt.abort());
+    const giveUpIn = (ms: number) => setTimeout(() => attempt.abort(new Error("no answer in time")), ms);
+    let timer = giveUpIn(timeoutMs + (call.waitMs ?? 0) + (call.body?.length ?? 0) / UPLOAD_BYTES_PER_MS);
+    let response: Response;
+    let text = "";
+    try {
+      const init = { method: call.method, headers, body: call.body, redirect: "manual", cache: "no-store" } as const;
+      const send = this.#options.fetch ?? fetch;
+      response = await send(server + call.path + (query && `?${query}`), { ...init, signal: attempt.signal });
+      const decoder = new TextDecoder();
+      const reader = response.body?.getReader();
+      for (let piece = await reader?.read(); piece?.value; piece = await reader?.read()) {
+        text += decoder.decode(piece.value, { stream: true });
+        clearTimeout(timer);
+        timer = giveUpIn(timeoutMs);
+      }
+    } catch (error) {
+      const failure = withoutAnswer(error);
+      return { ...failure, message: `cannot reach ${server}: ${failure.message}` };
+    } finally {
+      clearTimeout(timer);
+      unwatch();
+    }
+
+    let body: Record<string, unknown> | undefined;
+    try {
+      if (response.headers.has("Cairn-Node")) body = parse(text || "{}") as Record<string, unknown>;
+    } catch {
+      // Reported as a bad answer below.
+    }
+    if (!response.ok || !body) {
+      const failure = refusal(response.status, body, text);
+      return failure.facts ? failure : { ...failure, message: `${server}: ${failure.message}` };
+    }
+    this.#cluster ??= response.headers.get("Cairn-Cluster");
+    return { status: response.status, headers: response.headers, body: body as T };
+  }
+}

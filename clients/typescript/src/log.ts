@@ -1,0 +1,69 @@
+import { Cursor } from "./cursor.js";
+import { fromApi } from "./json.js";
+import { escaped, type Link } from "./link.js";
+import { type ReadOptions, readPages } from "./pages.js";
+import { decodeRecord, type StoredRecord } from "./records.js";
+
+export interface LogRecord<T = unknown> extends StoredRecord<T> {
+  /** The record's place in the log. Positions have gaps; continue at this one plus 1. */
+  position: number;
+  event?: undefined;
+}
+
+export interface LogEvent {
+  event: "deleted" | "trimmed";
+  stream: string;
+  position: number;
+  timestamp: Date;
+  /** Of a trim. */
+  beforeOffset?: number;
+}
+
+export interface LogReadOptions extends ReadOptions {
+  /** Also yield deletions and trims. */
+  events?: boolean;
+}
+
+/** The records of all streams whose names have a prefix, in commit order. */
+export class Log<T = unknown> {
+  readonly #link: Link;
+  readonly #prefix: string | undefined;
+
+  /** @internal */
+  constructor(link: Link, prefix: string | undefined) {
+    this.#link = link;
+    this.#prefix = prefix;
+  }
+
+  /** The records up to the end that the log has when the iteration starts. */
+  read(options?: LogReadOptions & { events?: false }): AsyncGenerator<LogRecord<T>, void>;
+  read(options: LogReadOptions): AsyncGenerator<LogRecord<T> | LogEvent, void>;
+  read(options: LogReadOptions = {}): AsyncGenerator<LogRecord<T> | LogEvent, void> {
+    return this.#records(options, false);
+  }
+
+  /** As read(), but waits for further records. Once it has started, it outlasts any outage. */
+  follow(options?: LogReadOptions & { events?: false }): AsyncGenerator<LogRecord<T>, void>;
+  follow(options: LogReadOptions): AsyncGenerator<LogRecord<T> | LogEvent, void>;
+  follow(options: LogReadOptions = {}): AsyncGenerator<LogRecord<T> | LogEvent, void> {
+    return this.#records(options, true);
+  }
+
+  async *#records(options: LogReadOptions, follows: boolean): AsyncGenerator<LogRecord<T> | LogEvent, void> {
+    const place = options.cursor === undefined ? undefined : await this.cursor(options.cursor).place(options);
+    yield* readPages(
+      this.#link,
+      { path: "/v1/log/records", query: { prefix: this.#prefix ?? place?.prefix }, follows },
+      { ...options, from: place?.next ?? options.from },
+      (item) => {
+        if (item.event) return options.events ? fromApi<LogEvent>(item) : undefined;
+        return Object.assign(decodeRecord<T>(item.stream, item), { position: item.position });
+      },
+    );
+  }
+
+  /** Setting the cursor also stores this prefix. A Log without a prefix reads with that of the cursor. */
+  cursor(name: string): Cursor {
+    return new Cursor(this.#link, `/v1/log/cursors/${escaped(name)}`, "position", this.#prefix);
+  }
+}

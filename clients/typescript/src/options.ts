@@ -1,0 +1,65 @@
+// The options of a client, and what the environment adds to them.
+import type { CairnError } from "./errors.js";
+
+export interface ClientOptions {
+  /**
+   * The nodes to use, as URLs or HOST[:PORT]; a string may have several, with commas between them.
+   * Default: CAIRN_SERVER, else the ports 8080 to 8083 of this machine; in a browser, the page's origin.
+   */
+  servers?: string | readonly string[] | undefined;
+  /** A bearer token, or a function that is asked before each request. Default: CAIRN_TOKEN_FILE, else CAIRN_TOKEN. */
+  token?: string | (() => string | Promise<string>) | undefined;
+  /** A call is repeated for this long after its first failure, if that is safe and may help. Default 30,000. */
+  retryForMs?: number;
+  /** An attempt fails after this long without progress. Default 15,000. */
+  requestTimeoutMs?: number;
+  /** Called before each retry. */
+  onRetry?: (error: CairnError) => void;
+  /** Replaces the global fetch, for example to present a client certificate. */
+  fetch?: (url: string, init: RequestInit) => Promise<Response>;
+}
+
+export interface CallOptions {
+  /** Ends the call with the signal's reason. A write that may be stored ends with the code `aborted` instead. */
+  signal?: AbortSignal | undefined;
+}
+
+export interface QueryOptions extends CallOptions {
+  /** Do not ask the leader first. This works without a quorum, but may miss the latest writes. */
+  stale?: boolean;
+}
+
+// Found at run time, so that bundlers for browsers see no import of Node's modules.
+interface NodeProcess {
+  env: Record<string, string | undefined>;
+  getBuiltinModule(name: "node:fs"): { readFileSync(path: string, encoding: "utf8"): string };
+}
+const host = globalThis as { process?: NodeProcess; location?: { origin: string } };
+const variable = (name: string) => host.process?.env?.[name] || undefined;
+
+export function tokenOf(options: ClientOptions): ClientOptions["token"] {
+  const file = variable("CAIRN_TOKEN_FILE");
+  if (options.token !== undefined || !file) return options.token ?? variable("CAIRN_TOKEN");
+  return () => host.process!.getBuiltinModule("node:fs").readFileSync(file, "utf8");
+}
+
+/** Base URLs without a final slash; at least one. */
+export function serversOf(options: ClientOptions): string[] {
+  const shared = options.servers === undefined ? variable("CAIRN_SERVER") : undefined;
+  const local = [8080, 8081, 8082, 8083].map((port) => `127.0.0.1:${port}`);
+  const given = options.servers ?? shared ?? host.location?.origin ?? local;
+  // Only an explicit http:// sends a token in plain text.
+  const scheme = tokenOf(options) || variable("CAIRN_CA") || variable("CAIRN_CERT") ? "https" : "http";
+  return (typeof given === "string" ? given : given.join()).split(",").map((part) => {
+    const text = part.trim();
+    const isUrl = text.includes("://");
+    const found = /^(https?:\/\/)?([\w.-]+|\[[\da-f:.]+\])(:\d+)?(\/[^?#]*)?$/i.exec(text);
+    // In CAIRN_SERVER a URL without a port means 8080 too, as it does for the cairn command.
+    const port = found?.[3] ?? (isUrl && !shared ? "" : ":8080");
+    try {
+      return new URL(`${found![1] ?? `${scheme}://`}${found![2]}${port}${found![4] ?? ""}`).href.replace(/\/+$/, "");
+    } catch {
+      throw new TypeError(`server "${text.replace(/[^/]*@/, "…@")}": expected http[s]://HOST:PORT`);
+    }
+  });
+}

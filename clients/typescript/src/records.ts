@@ -1,0 +1,123 @@
+// Records and appends, and their form in requests and answers.
+import { randomId, stringify } from "./json.js";
+import type { Call } from "./link.js";
+import type { CallOptions } from "./options.js";
+
+export interface RecordFields {
+  key?: string | undefined;
+  headers?: Record<string, string> | undefined;
+}
+
+export interface NewRecord<T = unknown> extends RecordFields {
+  /** A Uint8Array or an ArrayBuffer is stored as bytes, anything else as JSON. */
+  value: T;
+}
+
+/** `T` is your claim about the values. Nothing checks it. */
+export interface StoredRecord<T = unknown> {
+  stream: string;
+  offset: number;
+  timestamp: Date;
+  /** Bytes come as a Uint8Array, text as a string, and integers beyond 2^53 - 1 as bigints. */
+  value: T;
+  key?: string;
+  headers: Record<string, string>;
+  /** A key and headers that are not UTF-8. Only other clients can store them. */
+  binaryKey?: Uint8Array;
+  binaryHeaders?: Record<string, Uint8Array>;
+}
+
+/** One stream's part of an atomic append. */
+export interface Append {
+  stream: string;
+  /** May be empty, to check only `expectedOffset`. */
+  records: readonly NewRecord[];
+  /** Store only if this is the stream's next offset. */
+  expectedOffset?: number | undefined;
+}
+
+export interface WriteOptions extends CallOptions {
+  /** Makes it safe to repeat the call yourself, for example after a crash. Default: a random one. */
+  idempotencyKey?: string | undefined;
+}
+
+export interface Receipt {
+  stream: string;
+  /** Of the first record. */
+  offset: number;
+  count: number;
+  timestamp: Date;
+  position: number;
+}
+
+/** @internal */
+export interface ApiRecord {
+  offset: number;
+  timestamp: string;
+  value?: unknown;
+  value_base64?: string;
+  key?: string;
+  key_base64?: string;
+  headers?: Record<string, string>;
+  headers_base64?: Record<string, string>;
+}
+
+function toBase64(bytes: Uint8Array): string {
+  let text = "";
+  for (let at = 0; at < bytes.length; at += 8192) text += String.fromCharCode(...bytes.subarray(at, at + 8192));
+  return btoa(text);
+}
+
+function fromBase64(base64: string): Uint8Array {
+  const text = atob(base64);
+  return new Uint8Array(text.length).map((_, at) => text.charCodeAt(at));
+}
+
+/** @internal */
+export function encodeRecord({ value, key, headers }: NewRecord): string {
+  const data = value instanceof ArrayBuffer ? new Uint8Array(value) : value;
+  if (["undefined", "function", "symbol"].includes(typeof data)) {
+    throw new TypeError(`a record needs a value, but has one of the type ${typeof data}`);
+  }
+  if (!ArrayBuffer.isView(data)) return stringify({ value, key, headers });
+  const bytes = new Uint8Array(data.buffer, data.byteOffset, data.byteLength);
+  return stringify({ value_base64: toBase64(bytes), key, headers });
+}
+
+/** @internal */
+export function decodeRecord<T>(stream: string, given: ApiRecord): StoredRecord<T> {
+  const record: StoredRecord<T> = {
+    stream,
+    offset: given.offset,
+    timestamp: new Date(given.timestamp),
+    value: (given.value_base64 === undefined ? given.value : fromBase64(given.value_base64)) as T,
+    headers: given.headers ?? {},
+  };
+  if (given.key !== undefined) record.key = given.key;
+  if (given.key_base64 !== undefined) record.binaryKey = fromBase64(given.key_base64);
+  if (given.headers_base64) {
+    const all = Object.entries(given.headers_base64);
+    record.binaryHeaders = Object.fromEntries(all.map(([name, value]) => [name, fromBase64(value)]));
+  }
+  return record;
+}
+
+/** @internal */
+export function encodeAppends(appends: readonly Append[]): string {
+  const parts = appends.map(({ stream, expectedOffset, records, ...rest }) => {
+    // An ignored `expected_offset` would store without its condition.
+    const [unknown] = Object.keys(rest);
+    if (unknown) throw new TypeError(`an append has the unknown field "${unknown}"`);
+    const head = stringify({ stream: stream ?? "", expected_offset: expectedOffset }).slice(0, -1);
+    return `${head},"records":[${records.map(encodeRecord).join()}]}`;
+  });
+  return `[${parts.join()}]`;
+}
+
+/** @internal A POST that is stored at most once, however often it is sent. */
+export function keyedCall(path: string, body: string, options: WriteOptions): Call {
+  const headers = { "Idempotency-Key": options.idempotencyKey ?? randomId() };
+  // A node looks up the key before the condition, and remembers a missed condition with it.
+  const settledBy = ["expected-offset-missed"];
+  return { method: "POST", path, body, headers, write: "repeatable", settledBy, signal: options.signal };
+}

@@ -1,0 +1,147 @@
+import { Cursor } from "./cursor.js";
+import { fromApi } from "./json.js";
+import { escaped, type Link } from "./link.js";
+import type { CallOptions, QueryOptions } from "./options.js";
+import { type ReadOptions, readPages } from "./pages.js";
+import { Producer, type ProducerOptions } from "./producer.js";
+import { decodeRecord, encodeRecord, keyedCall } from "./records.js";
+import type { ApiRecord, NewRecord, Receipt, RecordFields, StoredRecord, WriteOptions } from "./records.js";
+
+/** 0 or null: no limit. */
+export interface StreamSettings {
+  retentionMs?: number | null;
+  retentionBytes?: number | null;
+  retentionRecords?: number | null;
+  /** Delete the stream after this time without an append. */
+  expireMs?: number | null;
+  maxRecordBytes?: number | null;
+}
+
+export interface StreamInfo {
+  stream: string;
+  streamId: number;
+  lowestOffset: number;
+  nextOffset: number;
+  bytes: number;
+  created: Date;
+  lastAppend: Date | null;
+  settings: StreamSettings;
+}
+
+export interface StreamRecord<T = unknown> extends StoredRecord<T> {
+  /** Differs from that of an earlier stream with this name. */
+  streamId: number;
+}
+
+export interface AppendOptions extends WriteOptions {
+  /** Store only if this is the stream's next offset. Else the error is `expected-offset-missed`. */
+  expectedOffset?: number | undefined;
+}
+
+export interface StreamReadOptions extends ReadOptions {
+  /** Fail with `stream-deleted` if the name now means another stream. Keep it with an offset that you save. */
+  streamId?: number | undefined;
+}
+
+/** A handle on a name. The first append creates the stream. */
+export class Stream<T = unknown> {
+  readonly name: string;
+  readonly #link: Link;
+  readonly #path: string;
+
+  /** @internal */
+  constructor(link: Link, name: string) {
+    this.name = name;
+    this.#link = link;
+    this.#path = `/v1/streams/${escaped(name)}`;
+  }
+
+  /** Stores one record, exactly once. It is durable when the promise resolves. */
+  append(value: T, options: AppendOptions & RecordFields = {}): Promise<Receipt> {
+    return this.appendBatch([{ value, key: options.key, headers: options.headers }], options);
+  }
+
+  /** Stores all of the records or none, exactly once. */
+  async appendBatch(records: readonly NewRecord<T>[], options: AppendOptions = {}): Promise<Receipt> {
+    return this.#storeBatch(records.map(encodeRecord), options);
+  }
+
+  /** As append(), but stores plain text instead of a JSON string. Only readers of the raw bytes see a difference. */
+  appendText(text: string, options: AppendOptions = {}): Promise<Receipt> {
+    return this.#store("text/plain", text, options);
+  }
+
+  #storeBatch(encoded: string[], options: AppendOptions): Promise<Receipt> {
+    return this.#store("application/vnd.cairn.records+json", `{"records":[${encoded.join()}]}`, options);
+  }
+
+  async #store(type: string, body: string, options: AppendOptions): Promise<Receipt> {
+    if (typeof body !== "string") throw new TypeError("the text is not a string");
+    const call = keyedCall(`${this.#path}/records`, body, options);
+    const headers: Record<string, string> = { ...call.headers, "Content-Type": type };
+    if (options.expectedOffset !== undefined) headers["Cairn-Expected-Offset"] = String(options.expectedOffset);
+    return fromApi((await this.#link.call({ ...call, headers })).body);
+  }
+
+  producer(options: ProducerOptions = {}): Producer<T> {
+    return new Producer((records) => this.#storeBatch(records, { signal: options.signal }), options);
+  }
+
+  async get(offset: number, options: QueryOptions = {}): Promise<StreamRecord<T>> {
+    const path = `${this.#path}/records/${escaped(String(offset))}`;
+    const { body, headers } = await this.#link.get<ApiRecord>(path, {}, options);
+    return { ...decodeRecord<T>(this.name, body), streamId: Number(headers.get("Cairn-Stream-Id")) };
+  }
+
+  /** The records up to the end that the stream has when the iteration starts. */
+  read(options: StreamReadOptions = {}): AsyncGenerator<StreamRecord<T>, void> {
+    return this.#records(options, false);
+  }
+
+  /** As read(), but waits for the stream and for further records. Once it has started, it outlasts any outage. */
+  follow(options: StreamReadOptions = {}): AsyncGenerator<StreamRecord<T>, void> {
+    return this.#records(options, true);
+  }
+
+  async *#records(options: StreamReadOptions, follows: boolean): AsyncGenerator<StreamRecord<T>, void> {
+    const place = options.cursor === undefined ? undefined : await this.cursor(options.cursor).place(options);
+    const query = { stream_id: options.streamId ?? place?.streamId, create: follows ? "wait" : undefined };
+    yield* readPages(
+      this.#link,
+      { path: `${this.#path}/records`, query, follows },
+      { ...options, from: place?.next ?? options.from },
+      (item, streamId) => Object.assign(decodeRecord<T>(this.name, item), { streamId }),
+    );
+  }
+
+  cursor(name: string): Cursor {
+    return new Cursor(this.#link, `${this.#path}/cursors/${escaped(name)}`, "offset");
+  }
+
+  cursors(options: QueryOptions = {}): AsyncGenerator<{ name: string; offset: number }, void> {
+    return this.#link.list(`${this.#path}/cursors`, "cursors", {}, options);
+  }
+
+  /** Also succeeds if the stream exists with the same settings. */
+  async create(settings: StreamSettings = {}, options: CallOptions = {}): Promise<void> {
+    await this.#link.change("PUT", this.#path, settings, options);
+  }
+
+  async describe(options: QueryOptions = {}): Promise<StreamInfo> {
+    return fromApi((await this.#link.get(this.#path, {}, options)).body);
+  }
+
+  /** Changes the given settings, and keeps the others. */
+  async update(settings: StreamSettings, options: CallOptions = {}): Promise<void> {
+    await this.#link.change("PATCH", this.#path, settings, options);
+  }
+
+  /** Removes the records below this offset. */
+  async trim(beforeOffset: number, options: CallOptions = {}): Promise<void> {
+    await this.#link.change("POST", `${this.#path}/trim`, { beforeOffset }, options);
+  }
+
+  async delete(options: CallOptions = {}): Promise<void> {
+    await this.#link.change("DELETE", this.#path, undefined, options);
+  }
+}

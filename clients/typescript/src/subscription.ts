@@ -1,0 +1,197 @@
+import { fromApi, stringify, toApi } from "./json.js";
+import { type Call, escaped, type Link } from "./link.js";
+import type { CallOptions, QueryOptions } from "./options.js";
+import { type ApiRecord, type Append, decodeRecord, encodeAppends, keyedCall } from "./records.js";
+import type { Receipt, WriteOptions } from "./records.js";
+import type { StreamRecord } from "./stream.js";
+import { type Handler, Worker, type WorkOptions } from "./worker.js";
+
+/** The settings that update() can change. */
+export interface SubscriptionChange {
+  leaseMs?: number;
+  maxAttempts?: number;
+  retryMs?: number;
+  retryMaxMs?: number;
+  /** The stream for records that have no attempt left. Null: park them until resume(). */
+  deadLetter?: string | null;
+  paused?: boolean;
+  webhook?: { url?: string; concurrency?: number; timeoutMs?: number } | null;
+}
+
+export type SubscriptionSettings = SubscriptionChange &
+  ({ stream: string; prefix?: undefined } | { prefix: string; stream?: undefined }) & {
+    from?: "earliest" | "latest";
+    /** `stream` (default): one lease for each stream at a time. `none`: a work queue. */
+    order?: "stream" | "none";
+  };
+
+export interface SubscriptionInfo {
+  name: string;
+  id: number;
+  settings: SubscriptionSettings & { leaseMs: number; maxAttempts: number; paused: boolean };
+  created: Date;
+  position: number;
+  /** The age of the oldest unfinished record. */
+  lagMs: number;
+  /** Null until they are counted. */
+  lagRecords: number | null;
+  oldest: { stream: string; offset: number; timestamp: Date } | null;
+  leased: number;
+  delayed: number;
+  parked: number;
+  done: number;
+  dead: number;
+  skipped: number;
+  expired: number;
+  blocked: boolean;
+  lastError: string | null;
+  lastErrorTime: Date | null;
+  /** Of the webhook; only from create() and update(). */
+  secret?: string;
+}
+
+export interface PullOptions extends CallOptions {
+  /** At most this many leases (default 1), each of at most `records` records (default 1). */
+  leases?: number;
+  records?: number;
+  /** How long to wait for a lease. Default 0, at most 60,000. */
+  waitMs?: number;
+  /** Shown by pending(). */
+  worker?: string | undefined;
+}
+
+export interface Lease<T = unknown> {
+  lease: string;
+  stream: string;
+  streamId: number;
+  /** How often the first record of the lease has been delivered, this time included. */
+  attempt: number;
+  expires: Date;
+  records: StreamRecord<T>[];
+}
+
+/** A Lease is an Ack too: all of its records are done. */
+export interface Ack {
+  lease: string;
+  action?: "done" | "retry" | "dead" | "extend";
+  /** The records before it are done. `retry` and `dead` are about the record here; `done` gives the rest back. */
+  nextOffset?: number;
+  /** With `retry`. */
+  delayMs?: number | undefined;
+  /** With `extend`. */
+  leaseMs?: number;
+  error?: string;
+}
+
+export interface AckOptions extends WriteOptions {
+  /** Stored in one step with the acks, or nothing happens. A lease that has ended is then the error `lease-lost`. */
+  appends?: readonly Append[] | undefined;
+}
+
+export interface AckResult {
+  /** Leases that had ended. */
+  lost: string[];
+  /** The call needed a retry, and its own first attempt may have ended the leases in `lost`. */
+  repeated: boolean;
+  /** One for each of `appends`. */
+  receipts: Receipt[];
+}
+
+/** Unfinished records of one stream. */
+export interface PendingRow {
+  stream: string;
+  offset: number;
+  endOffset: number;
+  state: "ready" | "leased" | "delayed" | "parked" | "dying";
+  attempt: number;
+  worker: string | null;
+  due: Date | null;
+  lastError: string | null;
+}
+
+/** A handle on a name. Workers share its records, in order for each stream. */
+export class Subscription<T = unknown> {
+  readonly name: string;
+  readonly #link: Link;
+  readonly #path: string;
+
+  /** @internal */
+  constructor(link: Link, name: string) {
+    this.name = name;
+    this.#link = link;
+    this.#path = `/v1/subscriptions/${escaped(name)}`;
+  }
+
+  /** Also succeeds if the subscription exists with the same settings. */
+  create(settings: SubscriptionSettings, options: CallOptions = {}): Promise<SubscriptionInfo> {
+    return this.#link.change("PUT", this.#path, settings, options);
+  }
+
+  async describe(options: QueryOptions = {}): Promise<SubscriptionInfo> {
+    return fromApi((await this.#link.get(this.#path, {}, options)).body);
+  }
+
+  update(settings: SubscriptionChange, options: CallOptions = {}): Promise<SubscriptionInfo> {
+    return this.#link.change("PATCH", this.#path, settings, options);
+  }
+
+  async delete(options: CallOptions = {}): Promise<void> {
+    await this.#link.change("DELETE", this.#path, undefined, options);
+  }
+
+  /**
+   * Calls `handler` for each record until `options.signal` aborts. Then it lets running handlers finish,
+   * gives back the records that it has not started, and resolves. Once it has started, it outlasts any
+   * outage. It rejects, after the same steps, if a node refuses to give it leases.
+   */
+  async work(handler: Handler<T>, options: WorkOptions = {}): Promise<void> {
+    return new Worker(this, handler, options).run();
+  }
+
+  /** Empty if the wait ends. If an answer is lost or aborted, its leases return when their time is over. */
+  pull(options: PullOptions = {}): Promise<Lease<T>[]> {
+    return this.pullWith(options, {});
+  }
+
+  /** @internal */
+  async pullWith({ signal, ...wanted }: PullOptions, more: Partial<Call>): Promise<Lease<T>[]> {
+    const request = { method: "POST", path: `${this.#path}/pull`, body: stringify(toApi(wanted)) };
+    const call = { ...request, waitMs: wanted.waitMs, signal, ...more };
+    const { body } = await this.#link.call<{ leases: { records: ApiRecord[] }[] }>(call);
+    return body.leases.map(({ records, ...rest }) => {
+      const lease = fromApi<Lease<T>>(rest);
+      const { stream, streamId } = lease;
+      return { ...lease, records: records.map((one) => Object.assign(decodeRecord<T>(stream, one), { streamId })) };
+    });
+  }
+
+  ack(acks: Ack | readonly Ack[], options: AckOptions = {}): Promise<AckResult> {
+    return this.ackWith(acks, options, {});
+  }
+
+  /** @internal */
+  async ackWith(acks: Ack | readonly Ack[], options: AckOptions, more: Partial<Call>): Promise<AckResult> {
+    const list = [acks].flat().map(({ lease, action, nextOffset, delayMs, leaseMs, error }) => {
+      return toApi({ lease, action, nextOffset, delayMs, leaseMs, error });
+    });
+    const { appends = [], signal } = options;
+    const path = `${this.#path}/ack`;
+    let call: Call = { method: "POST", path, body: stringify({ acks: list }), write: "repeatable", signal };
+    if (appends.length > 0) {
+      call = keyedCall(path, `{"acks":${stringify(list)},"appends":${encodeAppends(appends)}}`, options);
+      // Without records the key may not be kept, and the lease may have been ended by an earlier attempt.
+      if (appends.some((one) => one.records.length > 0)) call.settledBy?.push("lease-lost");
+    }
+    const { body, repeated } = await this.#link.call<{ lost?: string[]; appends?: object[] }>({ ...call, ...more });
+    return { lost: body.lost ?? [], repeated, receipts: (body.appends ?? []).map(fromApi<Receipt>) };
+  }
+
+  pending(options: QueryOptions & { state?: "leased" | "delayed" | "parked" } = {}): AsyncGenerator<PendingRow, void> {
+    return this.#link.list(`${this.#path}/pending`, "rows", { state: options.state, limit: 1000 }, options);
+  }
+
+  /** Tries parked records again, or skips them: those of one stream, or up to 1,000. Returns their number. */
+  async resume({ signal, ...which }: CallOptions & { stream?: string; skip?: boolean } = {}): Promise<number> {
+    return (await this.#link.change<{ resumed: number }>("POST", `${this.#path}/resume`, which, { signal })).resumed;
+  }
+}

@@ -1,0 +1,226 @@
+// The loop behind Subscription.work.
+//
+// Invariants: it holds at most `concurrency` leases, and renews each until its ack is answered. The
+// records of a lease run one after another, and its ack covers exactly those whose handler returned.
+import { CairnError, checkRange, hasCode } from "./errors.js";
+import type { Append } from "./records.js";
+import type { StreamRecord } from "./stream.js";
+import type { Ack, Lease, Subscription } from "./subscription.js";
+import { onAbort, sleep } from "./waiting.js";
+
+export interface Delivery {
+  /** How often the first record of the lease has been delivered, this time included. */
+  attempt: number;
+  /** Aborts if the lease is lost: another worker may have the record, and this one can commit nothing. */
+  signal: AbortSignal;
+}
+
+/** Appends that are stored in one step with the record's ack, and so exactly once. */
+export interface Result {
+  appends: readonly Append[];
+}
+
+/** If it throws, the record is tried again after the subscription's delay. See also RetryLater and GiveUp. */
+export type Handler<T = unknown> = (
+  record: StreamRecord<T>,
+  delivery: Delivery,
+) => Result | void | Promise<Result | void>;
+
+export interface WorkOptions {
+  /** Starts the shutdown. */
+  signal?: AbortSignal | undefined;
+  /** Handlers that run at once. Default 1, at most 1,000. */
+  concurrency?: number;
+  /** Records in a lease. Default 1. More need fewer requests, unless the handler returns appends. */
+  records?: number;
+  /** Shown by pending(). */
+  worker?: string;
+  /** Gets what handlers throw, lost leases and failed acks. Default: console.error. If it throws, work ends. */
+  onError?: (error: unknown, record?: StreamRecord) => void;
+}
+
+/** Throw it from a handler to choose the delay. It uses an attempt, like any error. */
+export class RetryLater extends Error {
+  override readonly name = "RetryLater";
+  readonly delayMs: number;
+
+  constructor(delayMs: number, message = "retry later", options?: ErrorOptions) {
+    super(message, options);
+    this.delayMs = Math.max(Math.ceil(delayMs), 0);
+  }
+}
+
+/** Throw it from a handler if no retry can help. The record becomes a dead letter, or is parked. */
+export class GiveUp extends Error {
+  override readonly name = "GiveUp";
+}
+
+interface Held {
+  lost: AbortController;
+  /** From here on, a renewal may find the lease ended by our own ack. */
+  acking: boolean;
+}
+
+/** Short, so that shutdown can wait for the answer. Aborting a pull could lose leases that were just granted. */
+const PULL_WAIT_MS = 1000;
+/** A tenth of the shortest lease. */
+const RENEW_CHECK_MS = 100;
+
+function appendsOf(result: unknown): readonly Append[] {
+  const first: unknown = Array.isArray(result) ? result[0] : result;
+  if (typeof first !== "object" || first === null) return [];
+  if ("stream" in first && "records" in first) throw new TypeError("a handler must return { appends: [...] }");
+  return (result as Partial<Result>).appends ?? [];
+}
+
+function textOf(error: unknown): string {
+  try {
+    // Nodes keep 512 bytes, and refuse half a surrogate pair.
+    return new TextDecoder().decode(new TextEncoder().encode(String(error).slice(0, 512)));
+  } catch {
+    return "an error without text";
+  }
+}
+
+/** @internal */
+export class Worker<T> {
+  readonly #subscription: Subscription<T>;
+  readonly #handler: Handler<T>;
+  readonly #options: WorkOptions;
+  readonly #held = new Map<string, Held>();
+  readonly #stop = new AbortController();
+  #failure: { error: unknown } | undefined;
+  #leaseMs = 0;
+  /** Records to ask for in a lease. */
+  #records: number;
+
+  constructor(subscription: Subscription<T>, handler: Handler<T>, options: WorkOptions) {
+    checkRange("concurrency", options.concurrency ?? 1, 1, 1000);
+    if (typeof handler !== "function") throw new TypeError("the handler is not a function");
+    this.#subscription = subscription;
+    this.#handler = handler;
+    this.#options = options;
+    this.#records = options.records ?? 1;
+  }
+
+  async run(): Promise<void> {
+    const stop = this.#stop.signal;
+    const unwatch = onAbort(this.#options.signal, () => this.#stop.abort());
+    const running = new Set<Promise<void>>();
+    const drained = new AbortController();
+    let renewing: Promise<void> | undefined;
+    let wake = () => {};
+    try {
+      await this.#learnLeaseMs(stop);
+      renewing = this.#renew(drained.signal);
+      while (!stop.aborted) {
+        const leases = (this.#options.concurrency ?? 1) - running.size;
+        if (leases === 0) {
+          await new Promise<void>((resolve) => (wake = resolve));
+          continue;
+        }
+        const wanted = { leases, records: this.#records, waitMs: PULL_WAIT_MS, worker: this.#options.worker };
+        for (const lease of await this.#subscription.pullWith(wanted, { retryForMs: Infinity, stop })) {
+          const task: Promise<void> = this.#hold(lease).then(() => {
+            running.delete(task);
+            wake();
+          });
+          running.add(task);
+        }
+      }
+    } catch (error) {
+      if (!stop.aborted) this.#fail(error);
+    }
+    await Promise.all(running);
+    drained.abort();
+    await renewing;
+    unwatch();
+    if (this.#failure) throw this.#failure.error;
+  }
+
+  #fail(error: unknown): void {
+    this.#failure ??= { error };
+    this.#stop.abort();
+  }
+
+  #report(error: unknown, record?: StreamRecord): void {
+    try {
+      const place = record ? `, ${record.stream} at ${record.offset}` : "";
+      if (this.#options.onError) this.#options.onError(error, record);
+      else console.error("%s", `subscription ${this.#subscription.name}${place}:`, error);
+    } catch (thrown) {
+      this.#fail(thrown);
+    }
+  }
+
+  // A lease's `expires` is of no use here: this machine's clock may differ from the cluster's.
+  async #learnLeaseMs(signal: AbortSignal): Promise<void> {
+    this.#leaseMs = (await this.#subscription.describe({ signal })).settings.leaseMs;
+  }
+
+  async #renew(signal: AbortSignal): Promise<void> {
+    for (let dueAt = 0; !signal.aborted; await sleep(RENEW_CHECK_MS, signal)) {
+      if (this.#held.size === 0) dueAt = performance.now() + this.#leaseMs / 4;
+      if (performance.now() < dueAt) continue;
+      const leaseMs = this.#leaseMs;
+      dueAt = performance.now() + leaseMs / 4;
+      const acks = Array.from(this.#held.keys(), (lease): Ack => ({ lease, action: "extend", leaseMs }));
+      try {
+        // A node that hangs must not use up the leases.
+        const requestTimeoutMs = Math.min(Math.max(leaseMs / 4, 1000), 15_000);
+        const { lost } = await this.#subscription.ackWith(acks, { signal }, { requestTimeoutMs });
+        for (const held of lost.map((lease) => this.#held.get(lease))) {
+          if (held?.acking === false) held.lost.abort(new CairnError("lease-lost", "the lease has ended"));
+        }
+      } catch (error) {
+        if (!signal.aborted) this.#report(error);
+      }
+    }
+  }
+
+  /** Never rejects. */
+  async #hold(lease: Lease<T>): Promise<void> {
+    const held = { lost: new AbortController(), acking: false };
+    this.#held.set(lease.lease, held);
+    try {
+      await this.#process(lease, held);
+    } catch (error) {
+      this.#report(error, lease.records[0]);
+      // The cause may be that someone has shortened the leases.
+      if (hasCode(error, "lease-lost")) await this.#learnLeaseMs(this.#stop.signal).catch(() => {});
+    }
+    this.#held.delete(lease.lease);
+  }
+
+  async #process({ lease, records, attempt }: Lease<T>, held: Held): Promise<void> {
+    const { signal } = held.lost;
+    const settle = async (ack: Omit<Ack, "lease">, appends?: readonly Append[]) => {
+      signal.throwIfAborted();
+      held.acking = true;
+      const { lost, repeated } = await this.#subscription.ack({ lease, ...ack }, { appends });
+      if (lost.length > 0 && !repeated) throw new CairnError("lease-lost", "the lease ended before its ack");
+    };
+    for (const [index, record] of records.entries()) {
+      signal.throwIfAborted();
+      if (this.#stop.signal.aborted) return settle({ nextOffset: record.offset });
+      try {
+        const appends = appendsOf(await this.#handler(record, { attempt, signal }));
+        if (appends.length === 0) continue;
+        // The next record's handler must see these appends. Their ack ends the lease and gives the
+        // rest back, so ask for less from now on.
+        this.#records = index + 1;
+        return await settle({ nextOffset: record.offset + 1 }, appends);
+      } catch (error) {
+        signal.throwIfAborted();
+        if (held.acking && error instanceof CairnError && (error.outcome === "unknown" || error.code === "lease-lost"))
+          throw error;
+        this.#report(error, record);
+        const action = error instanceof GiveUp ? "dead" : "retry";
+        const delayMs = error instanceof RetryLater ? error.delayMs : undefined;
+        return settle({ action, nextOffset: record.offset, delayMs, error: textOf(error) });
+      }
+    }
+    this.#records = Math.min(this.#records * 2, this.#options.records ?? 1);
+    return settle({});
+  }
+}

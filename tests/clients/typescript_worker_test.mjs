@@ -1,0 +1,192 @@
+// The TypeScript client's subscriptions and worker loop, against one node.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { dir, startNode, until } from "../ui/rig.mjs";
+import { all, batch, build, first, gate, lossy, range, values } from "./typescript_rig.mjs";
+
+const { Cairn, GiveUp, RetryLater } = await build(dir);
+const node = await startNode("n1");
+const cairn = new Cairn(node.url);
+
+/** A subscription over `streams` streams, each with the values 0 to `length` - 1. */
+async function filled(name, streams, length, settings) {
+  await cairn.appendAtomic(range(streams).map((n) => ({ stream: `${name}/${n}`, records: batch(range(length)) })));
+  await cairn.subscription(name).create({ prefix: `${name}/`, leaseMs: 600_000, retryMs: 1, ...settings });
+  return cairn.subscription(name);
+}
+
+const through = (fetch, { name }) => new Cairn({ servers: node.url, fetch }).subscription(name);
+const reaches = (subscription, field, count) => until(async () => (await subscription.describe())[field] === count);
+const output = (stream, value, expectedOffset) => ({ appends: [{ stream, expectedOffset, records: [{ value }] }] });
+
+function start(subscription, handler, options) {
+  const stop = new AbortController();
+  const errors = [];
+  const done = subscription.work(handler, { signal: stop.signal, onError: (error) => errors.push(error), ...options });
+  return { errors, stop: () => (stop.abort(), done) };
+}
+
+test("a subscription is managed, pulled and acknowledged by hand", async () => {
+  const jobs = await filled("hand", 1, 3, { deadLetter: "dead" });
+  const { settings } = await jobs.update({ deadLetter: null, maxAttempts: 1 });
+  assert.deepEqual([settings.deadLetter, settings.maxAttempts, settings.from], [null, 1, "earliest"]);
+  assert.deepEqual(await all(cairn.subscriptions(), (one) => one.name), ["hand"]);
+
+  const [lease] = await jobs.pull({ records: 5, waitMs: 60_000, worker: "me" });
+  assert.deepEqual(lease.records, await all(cairn.stream("hand/0").read()));
+  assert.deepEqual(await all(jobs.pending({ state: "leased" }), (row) => [row.worker, row.due]), [
+    ["me", lease.expires],
+  ]);
+  assert.deepEqual(await jobs.pull(), []);
+  await jobs.ack({ ...lease, action: "retry", nextOffset: 1, error: "no" });
+  assert.deepEqual(await all(jobs.pending({ state: "parked" }), (row) => [row.offset, row.lastError]), [[1, "no"]]);
+  assert.deepEqual(await jobs.ack([lease]), { lost: [lease.lease], repeated: false, receipts: [] });
+  const late = through(lossy(first(/ack/)), jobs).ack(lease, output("hand-out", 0));
+  await assert.rejects(late, { code: "lease-lost", outcome: "rejected" });
+  assert.equal(await jobs.resume({ stream: "hand/0", skip: true }), 1);
+
+  const [last] = await jobs.pull({ waitMs: 60_000 });
+  const { receipts } = await through(lossy(first(/ack/)), jobs).ack(last, output("hand-out", 2n ** 70n));
+  assert.deepEqual([receipts[0].offset, await values(cairn.stream("hand-out").read())], [0, [2n ** 70n]]);
+  await jobs.delete();
+  await assert.rejects(
+    jobs.work(() => {}),
+    { code: "subscription-not-found" },
+  );
+});
+
+test("a worker", { concurrency: true }, async (t) => {
+  const cases = [];
+  const it = (name, run) => cases.push(t.test(name, run));
+
+  it("runs handlers at once, in order for each stream, and commits their appends", async () => {
+    const jobs = await filled("order", 6, 5);
+    const together = gate();
+    let [running, most, acks] = [0, 0, 0];
+    const handler = async ({ stream, value }) => {
+      most = Math.max(most, ++running);
+      if (running === 4) together.open();
+      await together;
+      --running;
+      return output(`out-${stream}`, value, value);
+    };
+    const flaky = through(
+      lossy((url) => url.endsWith("/ack") && ++acks % 5 === 0),
+      jobs,
+    );
+    const worker = start(flaky, handler, { concurrency: 4, records: 3 });
+    await reaches(jobs, "done", 30);
+    await worker.stop();
+    assert.deepEqual([most, worker.errors], [4, []]);
+    for (const n of range(6)) assert.deepEqual(await values(cairn.stream(`out-order/${n}`).read()), range(5));
+  });
+
+  it("retries only the record that failed", async () => {
+    const jobs = await filled("poison", 1, 5, { maxAttempts: 2, deadLetter: "dead-poison" });
+    const seen = [];
+    const handler = ({ value }, { attempt }) => {
+      seen.push(`${value}.${attempt}`);
+      if (value === 1) throw new Error("😀".repeat(999));
+      if (value === 3) throw new GiveUp("hopeless");
+      return seen.length; // as arrow functions often do
+    };
+    const worker = start(jobs, handler, { records: 5 });
+    await reaches(jobs, "done", 3);
+    await worker.stop();
+    // An attempt is a delivery, and the first lease delivered all five.
+    assert.deepEqual([seen, worker.errors.length], [["0.1", "1.1", "1.2", "2.2", "3.2", "4.2"], 3]);
+    const dead = await all(cairn.stream("dead-poison").read(), (one) => one.headers["dead-error"].slice(0, 9));
+    assert.deepEqual(dead, ["Error: 😀", "GiveUp: h"]);
+  });
+
+  it("retries a record whose appends are refused, and obeys RetryLater", async () => {
+    const jobs = await filled("refused", 4, 2, { maxAttempts: 2 });
+    const results = [output("never", 1, 7), output("never", NaN), output("never", 1).appends];
+    const handler = ({ stream, value }) => {
+      if (value === 0) return;
+      return results[stream.at(-1)] ?? Promise.reject(new RetryLater(3_600_000));
+    };
+    const worker = start(jobs, handler, { concurrency: 4, records: 2 });
+    await Promise.all([reaches(jobs, "parked", 3), reaches(jobs, "done", 4)]);
+    await reaches(jobs, "delayed", 1);
+    await worker.stop();
+    const rows = await all(jobs.pending(), (row) => `${row.stream} ${row.offset} ${row.state} ${row.lastError}`);
+    assert.match(
+      rows.sort().join("\n"),
+      /0 1 parked .*7.*\n.*1 1 parked .*NaN.*\n.*2 1 parked .*appends.*\n.*3 1 delayed /,
+    );
+    await assert.rejects(cairn.stream("never").describe(), { code: "not-found" });
+  });
+
+  it("renews a lease while the handler runs, also during shutdown", async () => {
+    const jobs = await filled("slow", 1, 1, { leaseMs: 12_000 });
+    const [started, finish] = [gate(), gate()];
+    const worker = start(jobs, () => (started.open(), finish));
+    await started;
+    const due = async () => (await all(jobs.pending()))[0].due;
+    const before = await due();
+    const stopped = worker.stop();
+    await until(async () => (await due()) > before);
+    finish.open();
+    await stopped;
+    assert.deepEqual([(await jobs.describe()).done, worker.errors], [1, []]);
+  });
+
+  it("tells a handler that its lease is lost, and commits nothing for it", async () => {
+    const jobs = await filled("fenced", 1, 1, { leaseMs: 1000, maxAttempts: 1000 });
+    let cut = true;
+    const cutOff = (url, init) =>
+      cut && url.endsWith("/ack") ? Promise.reject(new TypeError("cut")) : fetch(url, init);
+    const started = gate();
+    const handler = async (_, { signal }) => {
+      if (!cut) return output("out-fenced", "later");
+      started.open();
+      await until(() => signal.aborted);
+      return output("out-fenced", "first");
+    };
+    const worker = start(through(cutOff, jobs), handler);
+    await started;
+    await reaches(jobs, "leased", 0);
+    await jobs.update({ leaseMs: 600_000 });
+    cut = false;
+    await reaches(jobs, "done", 1);
+    await worker.stop();
+    assert.deepEqual(await values(cairn.stream("out-fenced").read()), ["later"]);
+    assert.deepEqual(
+      worker.errors.map((error) => error.code),
+      ["lease-lost"],
+    );
+  });
+
+  it("gives back at shutdown what it has not started, without using an attempt", async () => {
+    const jobs = await filled("drain", 1, 4);
+    const stop = new AbortController();
+    const seen = [];
+    const handler = ({ value }) => void (seen.push(value) === 2 && stop.abort());
+    await jobs.work(handler, { records: 4, signal: stop.signal });
+    // This one is stopped while the answer to its pull is on the way.
+    const late = new AbortController();
+    const stopping = through(
+      lossy((url) => url.endsWith("/pull") && late.abort()),
+      jobs,
+    );
+    await stopping.work(handler, { records: 4, signal: late.signal });
+    const [lease] = await jobs.pull({ records: 4, waitMs: 60_000 });
+    assert.deepEqual([seen, lease.attempt, lease.records.map((one) => one.value)], [[0, 1], 1, [2, 3]]);
+  });
+
+  it("ends with an error when its subscription is deleted, or onError throws", async () => {
+    const jobs = await filled("ended", 1, 1);
+    const onError = (error) => assert.fail(error);
+    await assert.rejects(
+      jobs.work(() => Promise.reject(new Error("fatal")), { onError }),
+      /fatal/,
+    );
+    await assert.rejects(
+      jobs.work(() => jobs.delete(), { onError() {} }),
+      { code: "subscription-not-found" },
+    );
+  });
+
+  await Promise.all(cases);
+});
