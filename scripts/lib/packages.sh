@@ -15,10 +15,11 @@ readonly packages_test=(
   python3-grpcio python3-protobuf protobuf-compiler-grpc python3-hpack chromium nghttp2-client wrk
   curl jq openssl procps e2fsprogs btrfs-progs mount clang-format-14 git
   iproute2 iptables util-linux libnetfilter-queue-dev
+  python3-httpx python3-pip python3-setuptools python3-venv python3-wheel
 )
-# For scripts/lint. The other linters come from fetch_linters (linters.sh).
+# For scripts/lint. The other linters come from fetch_linters (linters.sh). mypy needs the types of httpx.
 readonly packages_lint=(
-  clang-tidy-16 mypy shellcheck
+  clang-tidy-16 mypy shellcheck python3-httpx
 )
 # For the preset asan. 16 is the first clang with std::source_location.
 readonly packages_clang=(

@@ -1,0 +1,20 @@
+"""Client for Cairn, a replicated log. Start with `Client`, or with `AsyncClient` under asyncio."""
+
+from ._blocking import Client, Producer
+from ._client import AsyncClient
+from ._errors import (
+    ConditionFailed, Conflict, Error, Forbidden, InvalidRequest, LeaseLost, NotFound, OffsetNotWritten, OffsetTrimmed,
+    OutcomeUnknown, ProducerFailed, StreamDeleted, TooLarge, Unauthenticated, Unavailable,
+)
+from ._info import LogCursor, OldestRecord, PendingRow, Stream, StreamSettings, Subscription, SubscriptionSettings
+from ._producer import AsyncProducer
+from ._records import Ack, Append, Job, Lease, LogRecord, Message, Receipt, Record
+from ._worker import GiveUp, Retry
+
+__all__ = [
+    "Ack", "Append", "AsyncClient", "AsyncProducer", "Client", "ConditionFailed", "Conflict", "Error", "Forbidden",
+    "GiveUp", "InvalidRequest", "Job", "Lease", "LeaseLost", "LogCursor", "LogRecord", "Message", "NotFound",
+    "OffsetNotWritten", "OffsetTrimmed", "OldestRecord", "OutcomeUnknown", "PendingRow", "Producer", "ProducerFailed",
+    "Receipt", "Record", "Retry", "Stream", "StreamDeleted", "StreamSettings", "Subscription", "SubscriptionSettings",
+    "TooLarge", "Unauthenticated", "Unavailable",
+]

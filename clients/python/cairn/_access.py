@@ -1,0 +1,76 @@
+"""Addresses and credentials, from arguments or from the variables that the `cairn` command reads."""
+
+import codecs
+import os
+import re
+import ssl
+from collections.abc import Sequence
+from pathlib import Path
+
+File = str | os.PathLike[str] | None
+
+DEFAULT_SERVERS = "127.0.0.1:8080,127.0.0.1:8081,127.0.0.1:8082,127.0.0.1:8083"
+_SERVER = re.compile(r"(?:(https?)://)?([\w.-]+|\[[0-9a-f:.]+\])(?::(\d{1,5}))?/?", re.ASCII | re.IGNORECASE)
+
+
+def _url_of(server: str, tls: bool) -> str:
+    found = _SERVER.fullmatch(server.strip())
+    if not found or not 0 < int(found[3] or 8080) < 65536:
+        raise ValueError(f"invalid server {server!r}: expected http[s]://HOST:PORT")
+    return f"{(found[1] or ('https' if tls else 'http')).lower()}://{found[2]}:{found[3] or 8080}"
+
+
+def _path_of(file: File, variable: str) -> Path | None:
+    name = os.environ.get(variable) if file is None else file
+    return Path(name).absolute() if name else None
+
+
+class Access:
+    """Raises ValueError or OSError at once if an address or a file is unusable."""
+
+    def __init__(self, servers: str | Sequence[str] | None, token: str | None, token_file: File, ca: File, cert: File,
+                 key: File) -> None:
+        self.token = os.environ.get("CAIRN_TOKEN", "") if token is None else token
+        # An argument overrides the variables, whichever of the two forms they have.
+        self._token_file = _path_of(token_file or (None if token is None else ""), "CAIRN_TOKEN_FILE")
+        self._ca, self._cert = _path_of(ca, "CAIRN_CA"), _path_of(cert, "CAIRN_CERT")
+        self._key = _path_of(key, "CAIRN_KEY")
+        if servers is None:
+            servers = os.environ.get("CAIRN_SERVER") or DEFAULT_SERVERS
+        tls = bool(self.token or self._token_file or self._ca or self._cert)
+        self.urls = [_url_of(one, tls) for one in (servers.split(",") if isinstance(servers, str) else servers)]
+        if not self.urls:
+            raise ValueError("no server is given")
+        self._loaded: list[bytes] | None = None
+        self._load()
+
+    def renew(self) -> bool:
+        """Reads the files again. True if they have changed."""
+        try:
+            return self._load()
+        except (OSError, ValueError):  # they may be half written
+            return False
+
+    def _load(self) -> bool:
+        contents = [file.read_bytes() if file else b"" for file in (self._token_file, self._ca, self._cert, self._key)]
+        if contents == self._loaded:
+            return False
+        encoding = "utf-16" if contents[0].startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)) else "utf-8-sig"
+        token = (contents[0].decode(encoding, "replace") if self._token_file else self.token).strip()
+        if (token or self._token_file) and not re.fullmatch(r"[!-~]+", token):
+            raise ValueError(f"{self._token_file or 'token'}: expected one bearer token, in ASCII without spaces")
+        self.tls = self._context()
+        self.token, self._loaded = token, contents
+        return True
+
+    def _context(self) -> ssl.SSLContext:
+        if not any(url.startswith("https:") for url in self.urls):
+            return ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)  # unused, and saves loading the system's CAs
+        loading = self._ca
+        try:
+            context = ssl.create_default_context(cafile=self._ca)
+            if loading := self._cert:
+                context.load_cert_chain(loading, self._key)
+        except ssl.SSLError as error:
+            raise ValueError(f"{loading}: expected PEM, and for a client's certificate its key: {error}") from error
+        return context

@@ -1,0 +1,52 @@
+"""Appending, pulling and acknowledging: the calls that the client shares with its producers and workers."""
+
+from collections.abc import Iterable, Sequence
+from datetime import datetime
+
+from ._info import build
+from ._json import encode, given
+from ._link import Call, Link, segment, store
+from ._records import Ack, Append, Job, Lease, Receipt, content_of, encode_appends
+
+_ERROR_CHARACTERS_MAX = 512  # the nodes keep no more
+
+
+def subscription_path(name: str) -> str:
+    return f"/v1/subscriptions/{segment(name)}"
+
+
+async def append(link: Link, appends: Iterable[Append], idempotency_key: str | None = None) -> list[Receipt]:
+    answer = await link.run(store("/v1/append", b'{"appends":%b}' % encode_appends(appends), idempotency_key))
+    return [build(Receipt, receipt) for receipt in answer.json["appends"]]
+
+
+async def pull(link: Link, name: str, leases: int, records: int, wait_ms: int, worker: str | None,
+               retry_for: float | None = None) -> list[Lease]:
+    body = encode(given(leases=leases, records=records, wait_ms=wait_ms, worker=worker))
+    call = Call("POST", subscription_path(name) + "/pull", body, wait_s=max(wait_ms, 0) / 1000, retry_for=retry_for)
+    return [Lease(one["lease"], one["stream"], one["attempt"], datetime.fromisoformat(one["expires"]),
+                  [Job(*content_of(one["stream"], job), one["stream_id"], one["attempt"]) for job in one["records"]])
+            for one in (await link.run(call)).json["leases"]]
+
+
+def _encode_acks(acks: Sequence[Ack]) -> bytes:
+    return encode([given(lease=ack.lease.id, action=ack.action, next_offset=ack.next_offset, delay_ms=ack.delay_ms,
+                         error=ack.error and ack.error[:_ERROR_CHARACTERS_MAX].encode(errors="replace").decode(),
+                         lease_ms=ack.lease_ms) for ack in acks])
+
+
+async def ack(link: Link, name: str, acks: Sequence[Ack], attempt_s: float | None = None) -> list[Lease]:
+    """Returns the leases that are lost."""
+    body = b'{"acks":%b}' % _encode_acks(acks)
+    call = Call("POST", subscription_path(name) + "/ack", body, kind="repeatable", timeout=attempt_s)
+    lost = set((await link.run(call)).json["lost"])
+    return [one.lease for one in acks if one.lease.id in lost]
+
+
+async def ack_and_append(link: Link, name: str, acks: Sequence[Ack], appends: Sequence[Append],
+                         idempotency_key: str | None = None) -> list[Receipt]:
+    if not appends:
+        raise ValueError("appends is empty: use ack()")
+    body = b'{"acks":%b,"appends":%b}' % (_encode_acks(acks), encode_appends(appends))
+    answer = await link.run(store(subscription_path(name) + "/ack", body, idempotency_key))
+    return [build(Receipt, receipt) for receipt in answer.json["appends"]]

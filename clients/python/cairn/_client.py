@@ -1,0 +1,252 @@
+"""The calls of the API. The blocking client runs these same methods."""
+
+import asyncio
+import inspect
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Mapping, Sequence
+from typing import Literal, Self
+
+from . import _calls
+from ._access import Access, File
+from ._calls import subscription_path
+from ._info import LogCursor, PendingRow, Stream, Subscription, build
+from ._link import Link, change, get
+from ._producer import AsyncProducer
+from ._reading import Listing, LogReader, Start, StreamReader, log_cursor_path, move_cursor, stream_path
+from ._records import Ack, Append, Job, Lease, LogRecord, Message, Receipt, Record
+from ._worker import Result, Worker
+
+
+def _acks_of(acks: Lease | Ack | Iterable[Lease | Ack]) -> list[Ack]:
+    return [one if isinstance(one, Ack) else Ack(one) for one in (acks if isinstance(acks, Iterable) else [acks])]
+
+
+class AsyncClient:
+    """A client of one cluster, for asyncio. Tasks may share it. A write that is cancelled may be stored."""
+
+    def __init__(self, servers: str | Sequence[str] | None = None, *, token: str | None = None,
+                 token_file: File = None, ca: File = None, cert: File = None, key: File = None,
+                 timeout: float = 15, retry_for: float = 30) -> None:
+        """`servers` are the nodes to fail over between. It and the credentials default to the CAIRN_ variables.
+
+        An attempt fails after `timeout` seconds without progress. A call is repeated for `retry_for` seconds.
+        """
+        self._link = Link(Access(servers, token, token_file, ca, cert, key), timeout, retry_for)
+        self._producers: set[AsyncProducer] = set()
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()
+
+    async def close(self) -> None:
+        """Closes the producers, and then the connections. Calls that are still running fail."""
+        try:
+            results = await asyncio.gather(*(one.close() for one in list(self._producers)), return_exceptions=True)
+        finally:
+            await self._link.close()
+        for result in results:
+            if result is not None:
+                raise result
+
+    # Appending
+
+    async def append(self, stream: str, value: object, *, key: str | None = None,
+                     headers: Mapping[str, str] | None = None, expected_offset: int | None = None,
+                     idempotency_key: str | None = None) -> Receipt:
+        """Stores one record, once: bytes, or anything that `json` encodes. It is durable when this returns.
+
+        Raises ConditionFailed unless the record gets `expected_offset`. With your own `idempotency_key`, you can
+        repeat the call, even from another process.
+        """
+        return await self.append_batch(stream, [Message(value, key, headers)], expected_offset=expected_offset,
+                                       idempotency_key=idempotency_key)
+
+    async def append_batch(self, stream: str, values: Iterable[object], *, expected_offset: int | None = None,
+                           idempotency_key: str | None = None) -> Receipt:
+        """Stores a record for each value or `Message`: all of them, or none."""
+        part = Append(stream, *batch_of(values), expected_offset=expected_offset)
+        return (await _calls.append(self._link, [part], idempotency_key))[0]
+
+    async def append_atomic(self, appends: Iterable[Append], *, idempotency_key: str | None = None) -> list[Receipt]:
+        """Appends to up to 1,000 streams, each named once. If a condition fails, nothing is stored."""
+        return await _calls.append(self._link, appends, idempotency_key)
+
+    def producer(self) -> AsyncProducer:
+        """A producer that batches single records, for any streams."""
+        return AsyncProducer(self._link, self._producers)
+
+    # Reading
+
+    def read(self, stream: str, start: Start = "earliest", *, limit: int | None = None, cursor: str | None = None,
+             stream_id: int | None = None) -> AsyncIterator[Record]:
+        """The records from `start` to the end that the stream has when the iteration begins.
+
+        `start` is an offset, a time, or -N for the last N records. With `cursor`, the read begins at that cursor if it
+        exists, and saves it each time the loop has finished a page, and at the end. After a crash or a `break`, up to
+        1,000 records come again. With `stream_id`, another stream of this name raises StreamDeleted.
+        """
+        return StreamReader(self._link, stream, start, limit, cursor, stream_id, follows=False)
+
+    def follow(self, stream: str, start: Start = "earliest", *, limit: int | None = None, cursor: str | None = None,
+               stream_id: int | None = None) -> AsyncIterator[Record]:
+        """Like `read`, but waits for new records, and for the stream to exist. Once begun, it outlasts any outage."""
+        return StreamReader(self._link, stream, start, limit, cursor, stream_id, follows=True)
+
+    def read_log(self, prefix: str | None = None, start: Start = "earliest", *, limit: int | None = None,
+                 cursor: str | None = None, events: bool = False) -> AsyncIterator[LogRecord]:
+        """Like `read`, for all streams with `prefix`, in commit order. A number in `start` is a position.
+
+        With `events`, deletions and trims are included.
+        """
+        return LogReader(self._link, prefix, start, limit, cursor, events, follows=False)
+
+    def follow_log(self, prefix: str | None = None, start: Start = "earliest", *, limit: int | None = None,
+                   cursor: str | None = None, events: bool = False) -> AsyncIterator[LogRecord]:
+        """Like `read_log`, but waits for new records. Once begun, it outlasts any outage."""
+        return LogReader(self._link, prefix, start, limit, cursor, events, follows=True)
+
+    # Streams
+
+    def streams(self, prefix: str = "") -> AsyncIterator[Stream]:
+        """In the order of their names."""
+        return Listing(self._link, Stream, "/v1/streams", "streams", prefix=prefix or None)
+
+    async def stream(self, stream: str) -> Stream:
+        return build(Stream, (await self._link.run(get(stream_path(stream)))).json)
+
+    async def create_stream(self, stream: str, *, retention_ms: int | None = None, retention_bytes: int | None = None,
+                            retention_records: int | None = None, expire_ms: int | None = None,
+                            max_record_bytes: int | None = None) -> None:
+        """Raises Conflict if the stream exists with other settings. An append also creates its stream."""
+        await self._link.run(change(
+            "PUT", stream_path(stream), retention_ms=retention_ms, retention_bytes=retention_bytes,
+            retention_records=retention_records, expire_ms=expire_ms, max_record_bytes=max_record_bytes))
+
+    async def update_stream(self, stream: str, *, retention_ms: int | None = None, retention_bytes: int | None = None,
+                            retention_records: int | None = None, expire_ms: int | None = None,
+                            max_record_bytes: int | None = None) -> None:
+        """Changes the settings that are given. 0 removes a limit."""
+        await self._link.run(change(
+            "PATCH", stream_path(stream), retention_ms=retention_ms, retention_bytes=retention_bytes,
+            retention_records=retention_records, expire_ms=expire_ms, max_record_bytes=max_record_bytes))
+
+    async def trim_stream(self, stream: str, before_offset: int) -> None:
+        await self._link.run(change("POST", stream_path(stream) + "/trim", before_offset=before_offset))
+
+    async def delete_stream(self, stream: str) -> None:
+        await self._link.run(change("DELETE", stream_path(stream)))
+
+    # Cursors
+
+    async def cursors(self, stream: str) -> dict[str, int]:
+        """The offset of each cursor, by its name."""
+        answer = await self._link.run(get(stream_path(stream) + "/cursors"))
+        return {cursor["name"]: cursor["offset"] for cursor in answer.json["cursors"]}
+
+    async def cursor(self, stream: str, name: str) -> int:
+        """The next offset that the cursor's reader gets."""
+        return int((await self._link.run(get(stream_path(stream, name)))).json["offset"])
+
+    async def set_cursor(self, stream: str, name: str, offset: int, *, expected: int | None = None) -> None:
+        """With `expected`, raises ConditionFailed unless the cursor is there."""
+        call = change("PUT", stream_path(stream, name), offset=offset, expected=expected)
+        await move_cursor(self._link, call, "offset", offset)
+
+    async def delete_cursor(self, stream: str, name: str) -> None:
+        await self._link.run(change("DELETE", stream_path(stream, name)))
+
+    def log_cursors(self) -> AsyncIterator[LogCursor]:
+        return Listing(self._link, LogCursor, "/v1/log/cursors", "cursors")
+
+    async def log_cursor(self, name: str) -> LogCursor:
+        return build(LogCursor, (await self._link.run(get(log_cursor_path(name)))).json)
+
+    async def set_log_cursor(self, name: str, position: int, *, prefix: str | None = None,
+                             expected: int | None = None) -> None:
+        """To continue after a record, give its position plus 1. Without `prefix`, the cursor keeps its own."""
+        call = change("PUT", log_cursor_path(name), position=position, prefix=prefix, expected=expected)
+        await move_cursor(self._link, call, "position", position)
+
+    async def delete_log_cursor(self, name: str) -> None:
+        await self._link.run(change("DELETE", log_cursor_path(name)))
+
+    # Subscriptions
+
+    def subscriptions(self) -> AsyncIterator[Subscription]:
+        return Listing(self._link, Subscription, "/v1/subscriptions", "subscriptions")
+
+    async def subscription(self, name: str) -> Subscription:
+        return build(Subscription, (await self._link.run(get(subscription_path(name)))).json)
+
+    async def create_subscription(
+            self, name: str, *, prefix: str | None = None, stream: str | None = None,
+            start: Literal["earliest", "latest"] | None = None, order: Literal["stream", "none"] | None = None,
+            lease_ms: int | None = None, max_attempts: int | None = None, retry_ms: int | None = None,
+            retry_max_ms: int | None = None, dead_letter: str | None = None, paused: bool | None = None,
+            webhook: Mapping[str, object] | None = None) -> Subscription:
+        """Give `prefix` or `stream`. Raises Conflict if the subscription exists with other settings."""
+        answer = await self._link.run(change(
+            "PUT", subscription_path(name), prefix=prefix, stream=stream, order=order, lease_ms=lease_ms,
+            max_attempts=max_attempts, retry_ms=retry_ms, retry_max_ms=retry_max_ms, dead_letter=dead_letter,
+            paused=paused, webhook=None if webhook is None else dict(webhook), **{"from": start}))
+        return build(Subscription, answer.json)
+
+    async def update_subscription(
+            self, name: str, *, lease_ms: int | None = None, max_attempts: int | None = None,
+            retry_ms: int | None = None, retry_max_ms: int | None = None, dead_letter: str | None = None,
+            paused: bool | None = None, webhook: Mapping[str, object] | None = None) -> Subscription:
+        """Changes the settings that are given. An empty `dead_letter` or `webhook` removes it."""
+        answer = await self._link.run(change(
+            "PATCH", subscription_path(name), lease_ms=lease_ms, max_attempts=max_attempts, retry_ms=retry_ms,
+            retry_max_ms=retry_max_ms, dead_letter=dead_letter, paused=paused,
+            webhook=None if webhook is None else dict(webhook)))
+        return build(Subscription, answer.json)
+
+    async def delete_subscription(self, name: str) -> None:
+        await self._link.run(change("DELETE", subscription_path(name)))
+
+    def pending(self, subscription: str,
+                state: Literal["leased", "delayed", "parked"] | None = None) -> AsyncIterator[PendingRow]:
+        return Listing(self._link, PendingRow, subscription_path(subscription) + "/pending", "rows", state=state)
+
+    async def resume(self, subscription: str, stream: str | None = None, *, skip: bool = False) -> int:
+        """Tries up to 1,000 parked records again, or skips them. Returns their number."""
+        call = change("POST", subscription_path(subscription) + "/resume", stream=stream, skip=skip)
+        return int((await self._link.run(call)).json["resumed"])
+
+    async def pull(self, subscription: str, *, leases: int = 1, records: int = 1, wait_ms: int = 0,
+                   worker: str | None = None) -> list[Lease]:
+        """Up to `leases` leases of up to `records` records each. `work` does this for you."""
+        return await _calls.pull(self._link, subscription, leases, records, wait_ms, worker)
+
+    async def ack(self, subscription: str, acks: Lease | Ack | Iterable[Lease | Ack]) -> list[Lease]:
+        """A plain lease is done. Returns the leases that had ended, perhaps by an earlier attempt of this call."""
+        return await _calls.ack(self._link, subscription, _acks_of(acks))
+
+    async def ack_and_append(self, subscription: str, acks: Lease | Ack | Iterable[Lease | Ack],
+                             appends: Iterable[Append], *, idempotency_key: str | None = None) -> list[Receipt]:
+        """Commits the acks and the appends together. After LeaseLost or ConditionFailed, nothing has changed."""
+        return await _calls.ack_and_append(self._link, subscription, _acks_of(acks), list(appends), idempotency_key)
+
+    async def work(self, subscription: str, handler: Callable[[Job], Awaitable[Result]], *, concurrency: int = 8,
+                   batch: int = 1, worker: str | None = None, until_idle: bool = False,
+                   stop: asyncio.Event | None = None) -> None:
+        """Calls `handler` for each record, in up to `concurrency` tasks, with up to `batch` records in each lease.
+
+        The appends that a handler returns commit with its ack. An exception retries its record. Leases are renewed.
+        When `stop` is set or the task is cancelled, running handlers finish, and all other records are given back.
+        With `until_idle`, it also returns when all records are done or parked. Once begun, it outlasts any outage.
+        """
+        async def handle(job: Job) -> object:
+            result = handler(job)
+            return await result if inspect.isawaitable(result) else result
+
+        await Worker(self._link, subscription, handle, concurrency, batch, worker, until_idle,
+                     (stop or asyncio.Event()).is_set).run()
+
+
+def batch_of(values: Iterable[object]) -> list[object]:
+    if isinstance(values, (str, bytes, bytearray, Mapping)):
+        raise TypeError(f"expected several values, not one {type(values).__name__}: use append()")
+    return list(values)

@@ -1,0 +1,236 @@
+"""Sends each call to a node that works, repeats it where that is safe, and keeps track of whether it may be stored."""
+
+import asyncio
+import itertools
+import logging
+import random
+import re
+import secrets
+import ssl
+import time
+from dataclasses import dataclass, field
+from typing import Any, Literal, NoReturn
+from urllib.parse import quote, urlencode
+
+import httpx
+
+from ._access import Access
+from ._errors import (
+    ConditionFailed, Error, LeaseLost, OutcomeUnknown, TooLarge, Unauthenticated, Unavailable, error_of,
+)
+from ._json import decode, encode, given
+
+log = logging.getLogger("cairn")
+
+BODY_BYTES_MAX = 16 << 20
+_CONNECT_TIMEOUT_S = 3.0
+# The nodes may forget an idempotency key after 10 minutes. A later retry could store the append again.
+_DOUBT_S_MAX = 480.0
+
+
+def segment(name: str) -> str:
+    """A name as one part of a path."""
+    if name in ("", ".", ".."):  # httpx would resolve them, and so address something else
+        raise ValueError(f"invalid name {name!r}")
+    return quote(name, safe="")
+
+
+@dataclass
+class Call:
+    method: str
+    path: str
+    body: bytes = b""
+    query: dict[str, object] = field(default_factory=dict)
+    #: A "read" changes nothing that the caller needs to know of. A write is "repeatable", or sent at most "once".
+    kind: Literal["read", "repeatable", "once"] = "read"
+    idempotency_key: str | None = None
+    wait_s: float = 0  #: how long the node may hold the answer
+    timeout: float | None = None  #: overrides the client's, as does `retry_for`
+    retry_for: float | None = None
+    in_doubt: bool = False  #: an attempt may have been stored
+
+
+def get(path: str, **query: object) -> Call:
+    """Linearizable, so that it sees all earlier writes on any node, and a node that is cut off refuses it."""
+    return Call("GET", path, query=given(consistency="linearizable", **query))
+
+
+def change(method: str, path: str, **fields: object) -> Call:
+    """A second DELETE or POST could hit a new stream of that name, or skip a second record. So they are sent once."""
+    body = b"" if method == "DELETE" else encode(given(**fields))
+    return Call(method, path, body, kind="repeatable" if method in ("PUT", "PATCH") else "once")
+
+
+def store(path: str, body: bytes, idempotency_key: str | None) -> Call:
+    """A request with appends, which its key makes safe to repeat."""
+    if idempotency_key is not None and not re.fullmatch(r"[!-~]{1,255}", idempotency_key):
+        raise ValueError(f"invalid idempotency key {idempotency_key!r}: expected 1 to 255 ASCII characters, no spaces")
+    return Call("POST", path, body, kind="repeatable", idempotency_key=idempotency_key or secrets.token_hex(16))
+
+
+@dataclass(frozen=True)
+class Answer:
+    status: int
+    headers: httpx.Headers
+    json: Any
+
+
+class _Unusable(Unavailable):
+    """This address will not work by itself: its certificate is refused, or it is not a node of our cluster."""
+
+
+def _describe(error: BaseException) -> tuple[str, bool]:
+    """The innermost reason, and whether it is a certificate that we refuse."""
+    while inner := error.__cause__ or error.__context__:
+        if isinstance(error, (ssl.SSLError, httpx.TimeoutException)):
+            break
+        error = inner
+    return str(error) or type(error).__name__, isinstance(error, ssl.SSLCertVerificationError)
+
+
+class Link:
+    """Belongs to one event loop at a time. In another loop, as after a fork, it opens new connections."""
+
+    def __init__(self, access: Access, timeout: float, retry_for: float) -> None:
+        self.timeout = timeout
+        self._access = access
+        self._retry_for = retry_for
+        self._current = 0  # index of the address in use
+        self._cluster: str | None = None  # its id; None until a node has answered
+        self._loop: asyncio.AbstractEventLoop | None = None
+        self._pools: list[httpx.AsyncClient] = []  # the last is in use; others have old certificates
+        self._pool_tls: ssl.SSLContext | None = None
+        self._requests: set[asyncio.Task[httpx.Response]] = set()
+        self._closed = False
+
+    async def close(self) -> None:
+        self._closed = True
+        if self._loop is asyncio.get_running_loop():
+            for request in self._requests:
+                request.cancel()
+            if self._requests:
+                await asyncio.wait(self._requests, timeout=1)
+            while self._pools:
+                await self._pools.pop().aclose()
+
+    async def run(self, call: Call) -> Answer:
+        """Tries every address at least once, and then goes on for `retry_for` while that may help."""
+        if len(call.body) > BODY_BYTES_MAX:  # a node would close the connection, which leaves the outcome in doubt
+            self._fail(call, TooLarge(f"the request has {len(call.body)} bytes; the limit is {BODY_BYTES_MAX}"))
+        urls = self._access.urls
+        patience = self._retry_for if call.retry_for is None else call.retry_for
+        failing_since, unusable, reasons = None, set(), {}
+        for count in itertools.count(1):
+            index = self._current
+            try:
+                return await self._attempt(urls[index], call)
+            except Error as raised:
+                error = raised
+            renewed = (isinstance(error, Unauthenticated) or error.status is None) and self._access.renew()
+            if not (renewed or isinstance(error, Unavailable)):
+                self._fail(call, error)
+            if self._current == index and error.status != 429:
+                self._current = (index + 1) % len(urls)
+            if call.in_doubt and call.kind == "once":
+                self._fail(call, error)
+            if isinstance(error, _Unusable) and not renewed:
+                unusable.add(index)
+            reasons[index] = f"{urls[index]}: {error}"
+            rounds, rest = divmod(count, len(urls))
+            if failing_since is None:
+                failing_since = time.monotonic()
+            left = failing_since + (min(patience, _DOUBT_S_MAX) if call.in_doubt else patience) - time.monotonic()
+            if len(unusable) == len(urls) or (rounds > 0 and left <= 0 and not renewed):
+                self._fail(call, Unavailable("; ".join(reasons.values()), error.facts))
+            if rest == 0 and rounds % 30 == 2:
+                log.warning("retrying %s %s: %s", call.method, call.path, "; ".join(reasons.values()))
+            if rest == 0 or error.status == 429:
+                # Random, so that clients that failed together do not return together.
+                pause = min(0.05 * 2 ** min(rounds, 5), 1) * random.uniform(0.5, 1)
+                await asyncio.sleep(min(max(pause, error.facts.get("retry_after_ms", 0) / 1000), left))
+        raise AssertionError("the loop has no end")
+
+    @staticmethod
+    def _fail(call: Call, error: Error) -> NoReturn:
+        # A node looks up the key before the lease and the conditions. So these two settle all earlier attempts.
+        settled = call.idempotency_key is not None and isinstance(error, (ConditionFailed, LeaseLost))
+        if call.in_doubt and not settled:
+            error = OutcomeUnknown(f"the write may be stored: {error}", error.facts)
+        if call.kind != "read":
+            error.outcome = "unknown" if isinstance(error, OutcomeUnknown) else "rejected"
+        error.idempotency_key = call.idempotency_key
+        raise error
+
+    async def _attempt(self, url: str, call: Call) -> Answer:
+        if self._cluster is None:  # no write goes to an address before we know which cluster is ours
+            await self._exchange(url, Call("GET", "/v1/cluster", timeout=call.timeout))
+        response = await self._exchange(url, call)
+        status = response.status_code
+        try:
+            document = decode(response.content) if response.content else {}
+        except ValueError:
+            call.in_doubt |= call.kind != "read"
+            raise Error(f"{url} answered {status} without JSON: {response.text[:200]!r}") from None
+        if status < 300:
+            return Answer(status, response.headers, document)
+        outcome = document.get("outcome", "unknown" if status >= 500 else "rejected")
+        call.in_doubt |= call.kind != "read" and outcome == "unknown"
+        raise error_of({"detail": f"HTTP {status}", **document, "status": status})
+
+    async def _exchange(self, url: str, call: Call) -> httpx.Response:
+        """Returns only a response of a node of our cluster."""
+        writes = call.kind != "read"
+        request = self._start(url, call)
+        try:
+            # In its own task, because the libraries below httpx can swallow a cancellation while they connect.
+            await asyncio.wait([request])
+        except asyncio.CancelledError:
+            call.in_doubt |= writes
+            request.cancel()
+            raise
+        if request.cancelled() or request.exception():
+            # Not only httpx's own errors: older versions let those of ssl and anyio through.
+            error = asyncio.CancelledError() if request.cancelled() else request.exception()
+            assert error is not None
+            reason, untrusted = _describe(error)
+            call.in_doubt |= writes and not (untrusted or isinstance(error, (httpx.ConnectError, httpx.ConnectTimeout)))
+            if self._closed:
+                self._fail(call, Error("the client is closed"))
+            raise _Unusable(reason) if untrusted else Unavailable(reason)
+        response = request.result()
+        status = response.status_code
+        if status == 421:
+            raise _Unusable("the node belongs to another cluster")
+        if "Cairn-Node" not in response.headers:
+            call.in_doubt |= writes and not 400 <= status < 500
+            reason = f"HTTP {status}, not from a Cairn node: {response.text[:200]!r}"
+            raise Unavailable(reason) if status in (408, 429, 502, 503, 504) else _Unusable(reason)
+        self._cluster = self._cluster or response.headers.get("Cairn-Cluster")
+        return response
+
+    def _start(self, url: str, call: Call) -> asyncio.Task[httpx.Response]:
+        if self._closed:
+            self._fail(call, Error("the client is closed"))
+        if self._loop is not asyncio.get_running_loop():
+            self._loop, self._pools, self._requests = asyncio.get_running_loop(), [], set()
+        if not self._pools or self._pool_tls is not self._access.tls:
+            self._pool_tls = self._access.tls
+            # No limit, so that waiting reads never hold up an ack. No proxy variables, as in the `cairn` command.
+            limits = httpx.Limits(max_connections=None, max_keepalive_connections=64)
+            self._pools.append(httpx.AsyncClient(verify=self._pool_tls, limits=limits, trust_env=False))
+        headers = {"Accept": "application/json", "Content-Type": call.body and "application/json",
+                   "Authorization": self._access.token and f"Bearer {self._access.token}",
+                   "Cairn-Cluster": self._cluster, "Idempotency-Key": call.idempotency_key}
+        timeout = call.timeout or self.timeout
+        request = asyncio.create_task(self._pools[-1].request(
+            call.method, url + call.path + ("?" + urlencode(call.query, quote_via=quote) if call.query else ""),
+            content=call.body, headers={name: str(value) for name, value in headers.items() if value},
+            timeout=httpx.Timeout(timeout + call.wait_s, connect=min(timeout, _CONNECT_TIMEOUT_S))))
+        self._requests.add(request)
+        request.add_done_callback(self._forget)
+        return request
+
+    def _forget(self, request: asyncio.Task[httpx.Response]) -> None:
+        self._requests.discard(request)
+        if not request.cancelled():
+            request.exception()  # asyncio would log it if the caller has left

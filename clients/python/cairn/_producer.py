@@ -1,0 +1,133 @@
+"""Batches single records. One batch is in flight while the next one fills, so an idle producer adds no delay."""
+
+import asyncio
+import threading
+from collections import deque
+from collections.abc import Mapping
+from typing import Self
+
+from . import _calls
+from ._errors import Error, ProducerFailed
+from ._link import Link, log
+from ._records import Append, encode_record
+
+_BATCH_BYTES_MAX = 1 << 20
+_BATCH_RECORDS_MAX = 10_000
+_BATCH_STREAMS_MAX = 1000
+_QUEUE_BYTES_MAX = 4 << 20
+
+
+class AsyncProducer:
+    """Stores records in the order of `send`, each once. Get one from `AsyncClient.producer`.
+
+    A record is durable only after `flush` or `close`. If a batch fails, nothing after it is sent, and all later calls
+    raise ProducerFailed.
+    """
+
+    def __init__(self, link: Link, registry: set["AsyncProducer"]) -> None:
+        self.stored = 0  #: records so far
+        self._link, self._registry = link, registry
+        self._lock = threading.Lock()  # the blocking producer queues on its caller's thread
+        self._queue: deque[tuple[str, bytes]] = deque()
+        self._queued_bytes = 0
+        self._accepted = 0
+        self._sending = False  # true from the first queued record until the queue is empty again
+        self._sender: asyncio.Task[None] | None = None
+        self._progress = asyncio.Event()
+        self._failure: ProducerFailed | None = None
+        self._closed = False
+        registry.add(self)
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()
+
+    async def send(self, stream: str, value: object, *, key: str | None = None,
+                   headers: Mapping[str, str] | None = None) -> None:
+        """Queues a record. Waits while 4 MiB are queued."""
+        record = encode_record(value, key, headers)
+        while not self._offer(asyncio.get_running_loop(), stream, record):
+            await self._wait_for_room()
+
+    async def flush(self) -> None:
+        """Waits until all records sent so far are stored."""
+        wanted = self._accepted
+        while self.stored < wanted:
+            await self._wait_for_batch()
+
+    async def close(self) -> None:
+        """Flushes, and takes no more records."""
+        with self._lock:
+            self._closed = True
+        self._registry.discard(self)
+        await self.flush()
+
+    def _offer(self, loop: asyncio.AbstractEventLoop, stream: str, record: bytes) -> bool:
+        """False if the queue is full. Any thread may call this."""
+        with self._lock:
+            if self._failure:
+                raise self._failure
+            if self._closed:
+                raise Error("the producer is closed")
+            if self._queued_bytes >= _QUEUE_BYTES_MAX:
+                return False
+            self._queue.append((stream, record))
+            self._queued_bytes += len(record)
+            self._accepted += 1
+            if not self._sending:
+                self._sending = True
+                loop.call_soon_threadsafe(self._start_sender)
+            return True
+
+    async def _wait_for_room(self) -> None:
+        while self._queued_bytes >= _QUEUE_BYTES_MAX:
+            await self._wait_for_batch()
+
+    async def _wait_for_batch(self) -> None:
+        if self._failure:
+            raise self._failure
+        await self._progress.wait()
+
+    def _start_sender(self) -> None:
+        self._sender = asyncio.create_task(self._send_all())
+
+    def _take_batch(self) -> tuple[list[Append], int]:
+        parts: dict[str, Append] = {}
+        count = size = 0
+        with self._lock:
+            while self._queue and count < _BATCH_RECORDS_MAX and len(parts) < _BATCH_STREAMS_MAX:
+                if count > 0 and size + len(self._queue[0][1]) > _BATCH_BYTES_MAX:
+                    break
+                stream, record = self._queue.popleft()
+                if stream not in parts:
+                    parts[stream] = Append(stream)
+                parts[stream].encoded.append(record)
+                count, size = count + 1, size + len(record)
+            self._queued_bytes -= size
+            self._sending = count > 0
+        return list(parts.values()), count
+
+    async def _send_all(self) -> None:
+        count = 0
+        try:
+            while (batch := self._take_batch())[1]:
+                count = batch[1]
+                await _calls.append(self._link, batch[0])
+                self.stored += count
+                self._progress.set()
+                self._progress.clear()
+        except (Exception, asyncio.CancelledError) as error:
+            self._stop(error, count)
+
+    def _stop(self, cause: BaseException, count: int) -> None:
+        rejected = isinstance(cause, (ValueError, TypeError)) or getattr(cause, "outcome", None) == "rejected"
+        unknown = 0 if rejected else count
+        failure = ProducerFailed(f"the first {self.stored} records are stored, and {unknown} more may be: "
+                                 f"{str(cause) or type(cause).__name__}", getattr(cause, "facts", None))
+        failure.stored, failure.unknown, failure.__cause__ = self.stored, unknown, cause
+        failure.outcome = "rejected" if rejected else "unknown"
+        log.error("a producer has stopped: %s", failure)  # its owner may not call again for a long time
+        self._failure = failure
+        self._progress.set()

@@ -1,0 +1,200 @@
+"""Iterators over pages. They are classes and not generators, so that they can go on after an error or a timeout."""
+
+import math
+from abc import ABC, abstractmethod
+from collections import deque
+from collections.abc import AsyncIterator
+from datetime import datetime
+from typing import Any, Literal, TypeVar
+
+from ._errors import NotFound, OutcomeUnknown
+from ._info import build
+from ._json import given
+from ._link import Call, Link, change, get, segment
+from ._records import LogRecord, Record, content_of
+
+T = TypeVar("T")
+R = TypeVar("R", Record, LogRecord)
+Start = int | datetime | Literal["earliest", "latest"]
+
+_PAGE_ITEMS = 1000
+_WAIT_S = 10
+# Saving a cursor takes a position itself. So a reader that finds nothing saves only after so many.
+_UNSAVED_POSITIONS_MAX = 100_000
+
+
+def stream_path(stream: str, cursor: str | None = None) -> str:
+    return f"/v1/streams/{segment(stream)}" + ("" if cursor is None else f"/cursors/{segment(cursor)}")
+
+
+def log_cursor_path(name: str) -> str:
+    return f"/v1/log/cursors/{segment(name)}"
+
+
+async def move_cursor(link: Link, call: Call, unit: str, place: int) -> None:
+    try:
+        await link.run(call)
+    except OutcomeUnknown as error:
+        if error.status != 412 or error.facts.get(unit) != place:  # else an earlier attempt has moved it
+            raise
+
+
+class Paged(AsyncIterator[T], ABC):
+    def __init__(self, link: Link) -> None:
+        self.ready: deque[T] = deque()
+        self._link = link
+
+    @abstractmethod
+    async def fetch(self) -> bool:
+        """Adds a page, which may be empty, to `ready`. False at the end. Call it only when `ready` is empty."""
+
+    async def __anext__(self) -> T:
+        while not self.ready:
+            if not await self.fetch():
+                raise StopAsyncIteration
+        return self.ready.popleft()
+
+
+class Listing(Paged[T]):
+    def __init__(self, link: Link, kind: type[T], path: str, member: str, **query: object) -> None:
+        super().__init__(link)
+        self._kind, self._member = kind, member
+        self._call: Call | None = get(path, limit=_PAGE_ITEMS, **query)
+
+    async def fetch(self) -> bool:
+        if self._call is None:
+            return False
+        page = (await self._link.run(self._call)).json
+        self.ready.extend(build(self._kind, item) for item in page[self._member])
+        self._call.query["after"] = page.get("next")
+        if not page.get("next"):
+            self._call = None
+        return True
+
+
+class _Reader(Paged[R]):
+    """A place is an offset or a position, as `_unit` says."""
+
+    _unit: str
+
+    def __init__(self, link: Link, start: Start, limit: int | None, cursor_path: str | None, follows: bool) -> None:
+        super().__init__(link)
+        self._start, self._cursor_path, self._follows = start, cursor_path, follows
+        self._left = math.inf if limit is None else limit
+        self._next: int | None = None  # the first page settles it, so that "latest" means one place on all nodes
+        self._end = math.inf
+        self._saved: int | None = None  # where the cursor is; None if there is none
+        self._unsaved = False  # records have been handed out since
+        self._saving: Call | None = None
+
+    @abstractmethod
+    def _request(self, **query: object) -> Call: ...
+
+    @abstractmethod
+    def _take_page(self, page: dict[str, Any]) -> list[R]: ...
+
+    @abstractmethod
+    def _take_cursor(self, cursor: dict[str, Any], stream_id: int) -> None: ...
+
+    @abstractmethod
+    def _cursor_fields(self) -> dict[str, object] | None:
+        """None if the cursor cannot exist yet."""
+
+    async def fetch(self) -> bool:
+        assert not self.ready, "the cursor would pass records that the caller has not seen"
+        if self._cursor_path and self._next is None:
+            await self._load_cursor(self._cursor_path)
+        elif self._saved is not None and self._next is not None:
+            if self._unsaved or self._next > self._saved + _UNSAVED_POSITIONS_MAX:
+                await self._save_cursor(self._next)
+        if self._left <= 0 or (self._next is not None and self._next >= self._end):
+            return False
+        page = (await self._link.run(self._next_request())).json
+        records = self._take_page(page)
+        if self._cursor_path and self._saved is None and self._cursor_fields() is not None:
+            # Create it before the caller gets a record, so that every later move has a condition.
+            await self._save_cursor(getattr(records[0], self._unit) if records else page[f"next_{self._unit}"])
+        if not self._follows:
+            self._end = min(self._end, page[f"end_{self._unit}"])
+        self._next = min(page[f"next_{self._unit}"], self._end)
+        since = self._start if isinstance(self._start, datetime) else None  # it may lie in the future
+        self.ready.extend(record for record in records if getattr(record, self._unit) < self._end
+                          and (since is None or record.timestamp.timestamp() >= since.timestamp()))
+        self._left -= len(self.ready)
+        self._unsaved = bool(page["records"])
+        return True
+
+    def _next_request(self) -> Call:
+        start = self._start if self._next is None else self._next
+        where = given(from_time=int(start.timestamp() * 1000)) if isinstance(start, datetime) else {"from": start}
+        waits = self._follows and self._next is not None
+        call = self._request(limit=min(self._left, _PAGE_ITEMS), wait_ms=_WAIT_S * 1000 if waits else 0, **where)
+        if waits:
+            call.wait_s, call.retry_for = _WAIT_S, math.inf
+        return call
+
+    async def _load_cursor(self, path: str) -> None:
+        try:
+            answer = await self._link.run(get(path))
+        except NotFound:
+            return
+        self._take_cursor(answer.json, int(answer.headers.get("Cairn-Stream-Id", 0)))
+        self._start = self._saved = answer.json[self._unit]
+
+    async def _save_cursor(self, place: int) -> None:
+        path, fields = self._cursor_path, self._cursor_fields()
+        assert path is not None and fields is not None
+        # The condition exposes a second reader, and a stream that was deleted and created again.
+        if self._saving is None or self._saved is None:  # else a cancelled attempt is in doubt, and goes on
+            self._saving = change("PUT", path, expected=self._saved, **{self._unit: place}, **fields)
+        if self._follows:
+            self._saving.retry_for = math.inf
+        await move_cursor(self._link, self._saving, self._unit, place)
+        self._saved, self._unsaved, self._saving = place, False, None
+
+
+class StreamReader(_Reader[Record]):
+    _unit = "offset"
+
+    def __init__(self, link: Link, stream: str, start: Start, limit: int | None, cursor: str | None,
+                 stream_id: int | None, follows: bool) -> None:
+        super().__init__(link, start, limit, None if cursor is None else stream_path(stream, cursor), follows)
+        self._stream, self._path, self._stream_id = stream, stream_path(stream) + "/records", stream_id
+
+    def _request(self, **query: object) -> Call:
+        create = "wait" if self._follows and not self._stream_id else None
+        return get(self._path, stream_id=self._stream_id or None, create=create, **query)
+
+    def _take_page(self, page: dict[str, Any]) -> list[Record]:
+        self._stream_id = stream_id = page["stream_id"]
+        return [Record(*content_of(self._stream, record), stream_id) for record in page["records"]]
+
+    def _take_cursor(self, cursor: dict[str, Any], stream_id: int) -> None:
+        self._stream_id = self._stream_id or stream_id
+
+    def _cursor_fields(self) -> dict[str, object] | None:
+        return {} if self._stream_id else None
+
+
+class LogReader(_Reader[LogRecord]):
+    _unit = "position"
+
+    def __init__(self, link: Link, prefix: str | None, start: Start, limit: int | None, cursor: str | None,
+                 events: bool, follows: bool) -> None:
+        super().__init__(link, start, limit, None if cursor is None else log_cursor_path(cursor), follows)
+        self._prefix, self._events = prefix, events
+
+    def _request(self, **query: object) -> Call:
+        return get("/v1/log/records", prefix=self._prefix or None, **query)
+
+    def _take_page(self, page: dict[str, Any]) -> list[LogRecord]:
+        return [LogRecord(*content_of(record["stream"], record), record["position"], record.get("event"))
+                for record in page["records"] if self._events or "event" not in record]
+
+    def _take_cursor(self, cursor: dict[str, Any], stream_id: int) -> None:
+        if self._prefix not in (None, cursor["prefix"]):
+            raise ValueError(f"cursor {cursor['name']!r} has the prefix {cursor['prefix']!r}, not {self._prefix!r}")
+        self._prefix = cursor["prefix"]
+
+    def _cursor_fields(self) -> dict[str, object]:
+        return {"prefix": self._prefix or ""}

@@ -1,0 +1,130 @@
+"""Records on their way to a node and back."""
+
+from base64 import b64decode, b64encode
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
+from datetime import datetime
+from typing import Any, Literal
+
+from ._json import encode, given
+
+
+@dataclass(frozen=True, slots=True)
+class Message:
+    """A value with a key or headers, for a batch."""
+
+    value: object
+    key: str | None = None
+    headers: Mapping[str, str] | None = None
+
+
+def encode_record(value: object, key: str | None = None, headers: Mapping[str, str] | None = None) -> bytes:
+    if isinstance(value, Message):
+        return encode_record(value.value, value.key if key is None else key, headers or value.headers)
+    fields = given(key=key, headers=dict(headers) if headers else None)
+    if isinstance(value, (bytes, bytearray, memoryview)):
+        fields["value_base64"] = b64encode(value).decode()
+    else:
+        fields["value"] = value
+    return encode(fields)
+
+
+class Append:
+    """One stream's part of an atomic append. Each value, or `Message`, becomes a record.
+
+    Without values, it only checks `expected_offset`. The values are encoded at once.
+    """
+
+    def __init__(self, stream: str, *values: object, expected_offset: int | None = None) -> None:
+        self.stream = stream
+        self.expected_offset = expected_offset
+        self.encoded = [encode_record(value) for value in values]
+
+    def __repr__(self) -> str:
+        return f"<Append of {len(self.encoded)} records to {self.stream!r}>"
+
+
+def encode_appends(appends: Iterable[Append]) -> bytes:
+    heads = ((encode(given(stream=one.stream, expected_offset=one.expected_offset)), one) for one in appends)
+    return b"[%b]" % b",".join(b'%b,"records":[%b]}' % (head[:-1], b",".join(one.encoded)) for head, one in heads)
+
+
+@dataclass(frozen=True, slots=True)
+class Receipt:
+    """`count` records are stored from `offset` on. `position` is the first one's place in the log."""
+
+    stream: str
+    offset: int
+    count: int
+    timestamp: datetime
+    position: int
+
+    @property
+    def next_offset(self) -> int:
+        return self.offset + self.count
+
+
+@dataclass(frozen=True, slots=True)
+class _Content:
+    stream: str
+    offset: int
+    timestamp: datetime
+    value: Any  #: bytes, str or decoded JSON
+    key: str | bytes | None  #: bytes only if it is not UTF-8, and likewise the headers
+    headers: dict[str, str | bytes]
+
+
+@dataclass(frozen=True, slots=True)
+class Record(_Content):
+    """`stream_id` tells the stream from an earlier or later one with the same name."""
+
+    stream_id: int
+
+
+@dataclass(frozen=True, slots=True)
+class Job(Record):
+    """A record that a subscription delivers. `attempt` is that of its lease, and starts at 1."""
+
+    attempt: int
+
+
+@dataclass(frozen=True, slots=True)
+class LogRecord(_Content):
+    """A record of the whole log, or an `event`. An event has no value; after a trim, `offset` is the lowest left."""
+
+    position: int
+    event: Literal["deleted", "trimmed"] | None
+
+
+def content_of(stream: str, record: dict[str, Any]) -> tuple[str, int, datetime, Any, Any, dict[str, Any]]:
+    """The fields of `_Content`."""
+    value = b64decode(record["value_base64"]) if "value_base64" in record else record.get("value")
+    key = b64decode(record["key_base64"]) if "key_base64" in record else record.get("key")
+    headers = record.get("headers", {})
+    for name, text in record.get("headers_base64", {}).items():
+        headers[name] = b64decode(text)
+    offset = record.get("offset", record.get("before_offset", 0))
+    return stream, offset, datetime.fromisoformat(record["timestamp"]), value, key, headers
+
+
+@dataclass(frozen=True, slots=True)
+class Lease:
+    """Consecutive records of one stream, which no other worker gets until the lease ends."""
+
+    id: str
+    stream: str
+    attempt: int
+    expires: datetime
+    records: list[Job]
+
+
+@dataclass(frozen=True, slots=True)
+class Ack:
+    """What happens to a lease. The records before `next_offset` are done; "retry" and "dead" apply to the one there."""
+
+    lease: Lease
+    action: Literal["done", "retry", "dead", "extend"] = "done"
+    next_offset: int | None = None
+    error: str | None = None
+    delay_ms: int | None = None  #: with "retry"
+    lease_ms: int | None = None  #: with "extend"

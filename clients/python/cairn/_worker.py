@@ -1,0 +1,220 @@
+"""The worker loop: pulls as many leases as it has free handlers, renews them, and acknowledges them."""
+
+import asyncio
+import os
+import socket
+import time
+from collections.abc import Awaitable, Callable, Iterable
+from dataclasses import dataclass
+
+from . import _calls
+from ._errors import Error, LeaseLost, Unavailable
+from ._info import PendingRow
+from ._link import Link, get, log
+from ._reading import Listing
+from ._records import Ack, Append, Job, Lease
+
+Result = Append | Iterable[Append] | None
+
+# A pull is never cancelled: its leases could be on their way, and would each lose an attempt. So it must be short.
+_PULL_WAIT_MS = 1000
+_IDLE_WAIT_MS = 100
+_CONCURRENCY_MAX = 1000  # the leases of one pull, and the acks of one request
+_APPENDS_BYTES_MAX = 4 << 20
+
+
+class Retry(Exception):
+    """Raise it in a handler to choose the delay before the next attempt."""
+
+    def __init__(self, reason: str = "", *, delay_ms: int | None = None) -> None:
+        super().__init__(reason)
+        self.delay_ms = None if delay_ms is None else max(round(delay_ms), 0)
+
+
+class GiveUp(Exception):
+    """Raise it in a handler if no attempt can succeed. The record is parked, or becomes a dead letter, at once."""
+
+
+def appends_of(result: object) -> list[Append]:
+    appends = [] if result is None else list(result) if isinstance(result, Iterable) else [result]
+    if isinstance(result, (str, bytes, dict)) or not all(isinstance(one, Append) for one in appends):
+        raise TypeError(f"a handler must return None, an Append or several, not {type(result).__name__}")
+    return appends
+
+
+def _merged(appends: list[Append]) -> list[Append]:
+    """One part for each stream, with the same effect as the appends one after the other."""
+    parts: dict[str, Append] = {}
+    for one in appends:
+        part = parts.setdefault(one.stream, Append(one.stream))
+        if one.expected_offset is not None:
+            first = one.expected_offset - len(part.encoded)
+            if first < 0 or part.expected_offset not in (None, first):
+                raise ValueError(f"the appends to {one.stream!r} cannot all have their expected_offset")
+            part.expected_offset = first
+        part.encoded += one.encoded
+    return [part for part in parts.values() if part.encoded or part.expected_offset is not None]
+
+
+def _failure(lease: Lease, job: Job, error: BaseException) -> Ack:
+    planned = isinstance(error, (Retry, GiveUp))
+    text = str(error) if planned and str(error) else f"{type(error).__name__}: {error}".removesuffix(": ")
+    log.warning("%s offset %d failed in attempt %d: %r", job.stream, job.offset, job.attempt, text,
+                exc_info=None if planned else error)
+    return Ack(lease, "dead" if isinstance(error, GiveUp) else "retry", job.offset, text,
+               error.delay_ms if isinstance(error, Retry) else None)
+
+
+@dataclass
+class _Held:
+    lease: Lease
+    renewed: float
+    lost: bool = False
+
+
+class Worker:
+    """One call of `work`. `stopping` must not block."""
+
+    def __init__(self, link: Link, subscription: str, handler: Callable[[Job], Awaitable[object]], concurrency: int,
+                 batch: int, name: str | None, until_idle: bool, stopping: Callable[[], bool]) -> None:
+        if not 1 <= concurrency <= _CONCURRENCY_MAX:
+            raise ValueError(f"concurrency is {concurrency}: expected 1 to {_CONCURRENCY_MAX}")
+        self._link, self._subscription, self._handler = link, subscription, handler
+        self._path = _calls.subscription_path(subscription)
+        self._concurrency, self._batch, self._until_idle, self._asked_to_stop = concurrency, batch, until_idle, stopping
+        self._name = name or f"{socket.gethostname()[:100]}:{os.getpid()}"
+        self._held: dict[asyncio.Task[None], _Held] = {}
+        self._lease_s = 0.0  # from the settings, because our clock may differ from the cluster's
+        self._draining = False
+
+    async def run(self) -> None:
+        """The first cancellation drains, and the second one abandons the leases."""
+        await self._read_settings()
+        main = asyncio.create_task(self._work_and_drain())
+        renewer = asyncio.create_task(self._renew())
+        try:
+            await asyncio.shield(main)
+        except asyncio.CancelledError:
+            self._draining = True
+            await main
+            raise
+        finally:
+            for task in (renewer, *self._held):
+                task.cancel()
+
+    def _stopping(self) -> bool:
+        return self._draining or self._asked_to_stop()
+
+    async def _read_settings(self) -> None:
+        self._lease_s = (await self._link.run(get(self._path))).json["settings"]["lease_ms"] / 1000
+
+    async def _work_and_drain(self) -> None:
+        failure = None
+        try:
+            await self._pull_until_stopped()
+        except Exception as error:
+            failure = error
+        self._draining = True
+        if self._held:
+            await asyncio.wait(self._held)
+        if failure:
+            raise failure
+
+    async def _pull_until_stopped(self) -> None:
+        outage = empty = False
+        while not self._stopping():
+            if len(self._held) >= self._concurrency:
+                await asyncio.wait(self._held, return_when=asyncio.FIRST_COMPLETED)
+                continue
+            try:
+                settled = self._until_idle and empty and not self._held and await self._all_parked()
+                wait_ms = _IDLE_WAIT_MS if self._until_idle else _PULL_WAIT_MS
+                leases = await _calls.pull(self._link, self._subscription, self._concurrency - len(self._held),
+                                           self._batch, wait_ms, self._name, retry_for=0)
+            except Unavailable as error:
+                if not outage:
+                    log.warning("cannot pull from %s; retrying: %s", self._subscription, error)
+                outage = True
+                await asyncio.sleep(0.5)
+                continue
+            outage, empty = False, not leases
+            if settled and empty:
+                return
+            for lease in leases:
+                held = _Held(lease, time.monotonic())
+                task = asyncio.create_task(self._serve(held))
+                self._held[task] = held
+                task.add_done_callback(self._held.pop)
+
+    async def _all_parked(self) -> bool:
+        about = (await self._link.run(get(self._path))).json
+        if about["leased"] or about["delayed"] or about["lag_records"] is None:
+            return False
+        # Only the lag shows a record on its way to the dead letters, and those that wait behind it.
+        rows = Listing(self._link, PendingRow, self._path + "/pending", "rows", state="parked")
+        parked = sum([row.end_offset - row.offset async for row in rows])
+        return bool(about["blocked"] or about["lag_records"] <= parked)
+
+    async def _renew(self) -> None:
+        while True:
+            await asyncio.sleep(min(self._lease_s / 4, 1))
+            now = time.monotonic()
+            due = [held for held in self._held.values() if not held.lost and now - held.renewed >= self._lease_s / 4]
+            if not due:
+                continue
+            try:  # A node that hangs must not use up the lease.
+                lost = await _calls.ack(self._link, self._subscription, [Ack(held.lease, "extend") for held in due],
+                                        attempt_s=min(max(self._lease_s / 4, 2), self._link.timeout))
+            except Error as error:
+                log.warning("cannot renew leases of %s: %s", self._subscription, error)
+                continue
+            lost_ids = {lease.id for lease in lost}
+            for held in due:
+                held.renewed, held.lost = now, held.lease.id in lost_ids
+
+    async def _serve(self, held: _Held) -> None:
+        lease = held.lease
+        ack, results = await self._handle(held)
+        try:
+            if held.lost or not await self._commit(ack, results):
+                log.warning("the lease on %s from offset %d had ended", lease.stream, lease.records[0].offset)
+                await self._read_settings()  # lease_ms may be shorter now
+        except Error as error:
+            log.warning("cannot acknowledge %s from offset %d: %s", lease.stream, lease.records[0].offset, error)
+
+    async def _handle(self, held: _Held) -> tuple[Ack, dict[int, list[Append]]]:
+        """Runs the handler on one record after the other. Returns the ack, and the appends by offset."""
+        results: dict[int, list[Append]] = {}
+        size, conditional = 0, False
+        for job in held.lease.records:
+            # A handler that sets conditions reads what it appends to. So the next one must see those appends.
+            if self._stopping() or held.lost or conditional or size > _APPENDS_BYTES_MAX:
+                return Ack(held.lease, next_offset=job.offset), results  # gives the rest back
+            try:
+                appends = appends_of(await self._handler(job))
+            except (Exception, asyncio.CancelledError) as error:
+                if (task := asyncio.current_task()) and task.cancelling():
+                    raise
+                return _failure(held.lease, job, error), results
+            if appends:
+                results[job.offset] = appends
+                size += sum(len(record) for one in appends for record in one.encoded)
+                conditional = any(one.expected_offset is not None for one in appends)
+        return Ack(held.lease), results
+
+    async def _commit(self, ack: Ack, results: dict[int, list[Append]]) -> bool:
+        """False if the lease has ended."""
+        try:
+            if appends := _merged([one for some in results.values() for one in some]):
+                await _calls.ack_and_append(self._link, self._subscription, [ack], appends)
+                return True
+        except LeaseLost:
+            return False
+        except (Error, ValueError, TypeError) as error:
+            if isinstance(error, Error) and (error.outcome == "unknown" or isinstance(error, Unavailable)):
+                raise
+            text = f"the handler's appends were refused: {error}"
+            log.warning("%s from offset %d: %s", ack.lease.stream, min(results), text)
+            # If several records may be the cause, blame none. The subscription then delivers them one at a time.
+            ack = Ack(ack.lease, "retry", min(results) if len(results) == 1 else None, text)
+        return not await _calls.ack(self._link, self._subscription, [ack])

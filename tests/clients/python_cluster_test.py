@@ -1,0 +1,108 @@
+"""The Python client on three nodes, while leaders are killed."""
+
+from python_support import LIMIT_S, SMALL, Background, values
+
+import asyncio
+import itertools
+import threading
+from collections import defaultdict
+
+import cairn
+from harness.case import Case, main, wait_until
+from rig.cluster import Cluster
+
+STREAMS = 5
+
+
+def by_stream(pairs):
+    found = defaultdict(list)
+    for stream, value in pairs:
+        found[stream].append(value)
+    return found
+
+
+class Failover(Case):
+    def test_appends_follows_and_work_happen_once_and_in_order(self):
+        cluster = self.enterContext(Cluster(self.dir, args=SMALL)).start()
+        # Each client begins at the leader, so that the kill breaks its connections too.
+        servers = [node.http for node in (cluster.wait_leader(), *cluster.followers())]
+        client = self.enterContext(cairn.Client(servers, retry_for=LIMIT_S))
+        client.create_subscription("copy", prefix="in/", lease_ms=2000, retry_ms=10, max_attempts=1000)
+        enough, stop = threading.Event(), threading.Event()
+        self.addCleanup(enough.set)
+        self.addCleanup(stop.set)
+        sent, followed, logged, worked = [], [], [], []
+
+        def append():
+            for n in itertools.takewhile(lambda _: not enough.is_set(), itertools.count()):
+                self.assertEqual(client.append("in/single", n, expected_offset=n if n % 2 else None).offset, n)
+                sent.append(("in/single", n))
+
+        def produce():
+            with client.producer() as producer:
+                for n in itertools.takewhile(lambda _: not enough.is_set(), itertools.count()):
+                    producer.send(f"in/{n % STREAMS}", n)
+                    sent.append((f"in/{n % STREAMS}", n))
+                    if n % 7 == 0:
+                        producer.flush()
+
+        def copy(job):
+            worked.append(job)
+            return cairn.Append(f"out/{job.stream}", job.value)
+
+        async def follow_and_work():
+            async def handle(job):
+                return copy(job)
+            async with cairn.AsyncClient(servers, retry_for=LIMIT_S) as other:
+                worker = asyncio.create_task(other.work("copy", handle, batch=20, concurrency=2))
+                async for record in other.follow_log("in/", cursor="log"):
+                    if record.value == "end":
+                        break
+                    logged.append((record.stream, record.value))
+                worker.cancel()
+                await asyncio.wait([worker])
+
+        def follow():
+            for record in itertools.takewhile(lambda one: one.value != "end", client.follow("in/single", cursor="c")):
+                followed.append(record.value)
+
+        writers = [Background(append), Background(produce)]
+        readers = [Background(follow), Background(asyncio.run, follow_and_work()),
+                   Background(client.work, "copy", copy, batch=20, concurrency=2, stop=stop)]
+
+        def wait_for_progress():
+            marks = [(one, len(one) + 10) for one in (sent, followed, logged, worked)]
+            wait_until(lambda: any(not one.is_alive() and not one.result() for one in writers + readers) or
+                       all(len(one) >= mark for one, mark in marks), LIMIT_S, cluster.said)
+        for _ in range(2):
+            wait_for_progress()
+            leader = cluster.wait_leader()
+            leader.kill()
+            cluster.wait_leader(but=leader)
+            wait_for_progress()
+            cluster.restart(leader)
+        enough.set()
+        for writer in writers:
+            writer.result()
+        client.append("in/single", "end")
+        stop.set()
+        for reader in readers:
+            reader.result()
+        Background(client.work, "copy", copy, batch=1000, until_idle=True).result()
+
+        wanted = by_stream(sent)
+        self.assertEqual((followed, by_stream(logged)), (wanted["in/single"], wanted))
+        wanted["in/single"].append("end")
+        for prefix in ("", "out/"):
+            self.assertEqual({stream: values(client.read(prefix + stream)) for stream in wanted}, wanted)
+        self.note(f"{len(sent) + 1} records, {len(worked)} handler calls")
+
+        # A node that hangs still accepts connections.
+        hung = cluster.followers()[0]
+        hung.pause()
+        with cairn.Client([hung.http, *servers], timeout=1, retry_for=LIMIT_S) as other:
+            self.assertEqual(other.append("after", 1).offset, 0)
+
+
+if __name__ == "__main__":
+    main()

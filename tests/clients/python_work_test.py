@@ -1,0 +1,207 @@
+"""Subscriptions and the worker loop of the Python client, against one node."""
+
+from python_support import LIMIT_S, Background, NodeCase, environment, values, within_limit
+
+import asyncio
+import signal
+import subprocess
+import sys
+import threading
+from datetime import datetime, timedelta, timezone
+
+import cairn
+from cairn import Ack, Append
+from harness.case import main, wait_until
+
+
+class Work(NodeCase):
+    def subscribe(self, records, **settings):
+        self.source, self.out = self.name + "/in", self.name + "/out"
+        self.client.append_batch(self.source, records)
+        return self.client.create_subscription(self.name, prefix=self.source, **{"retry_ms": 1, **settings})
+
+    def work(self, handler, **options):
+        within_limit(self.client.work, self.name, handler, until_idle=True, **options)
+
+    def rows(self, state=None):
+        return [(row.offset, row.state, row.attempt, row.last_error) for row in self.client.pending(self.name, state)]
+
+    def assert_only_the_first_is_used(self):
+        self.assertEqual((values(self.client.read(self.out)), self.rows()), ([0], []))
+        [lease] = self.client.pull(self.name, wait_ms=60_000)
+        self.assertEqual((lease.records[0].offset, lease.attempt), (1, 1))
+
+    def test_manage_pull_and_ack(self):
+        made = self.subscribe(range(4), dead_letter="dead", order="stream", start="earliest")
+        self.assertEqual((made.settings.prefix, made.settings.dead_letter), (self.source, "dead"))
+        self.assertIsNone(self.client.update_subscription(self.name, dead_letter="").settings.dead_letter)
+        self.assertIn(made.id, [one.id for one in self.client.subscriptions()])
+        self.assertRaises(cairn.Conflict, self.client.create_subscription, self.name, stream="x")
+
+        [lease] = self.client.pull(self.name, records=3, wait_ms=60_000, worker="me")
+        self.assertEqual((values(lease.records), lease.attempt), ([0, 1, 2], 1))
+        self.assertEqual([row.worker for row in self.client.pending(self.name, "leased")], ["me"])
+        self.assertRaises(cairn.ConditionFailed, self.client.ack_and_append, self.name, lease,
+                          [Append(self.out, 1, expected_offset=1)])
+        self.assertEqual(self.client.ack(self.name, Ack(lease, "dead", next_offset=2, error="bad")), [])
+        self.assertEqual(self.client.ack(self.name, [lease]), [lease])
+        self.assertRaises(cairn.LeaseLost, self.client.ack_and_append, self.name, lease, [Append(self.out, 1)])
+        self.assertEqual(self.rows("parked"), [(2, "parked", 1, "bad")])
+        self.assertEqual(self.client.resume(self.name, skip=True), 1)
+        about = self.client.subscription(self.name)
+        self.assertEqual((about.done, about.skipped, about.oldest.offset), (2, 1, 3))
+        self.client.delete_subscription(self.name)
+        self.assertRaises(cairn.NotFound, self.client.pull, self.name)
+
+    def test_streams_run_at_once_and_each_in_order(self):
+        self.subscribe(range(5))
+        self.client.append_atomic(Append(f"{self.source}/{n}", *range(5)) for n in range(3))
+        all_four = threading.Barrier(4, timeout=LIMIT_S)
+
+        def handle(job):
+            if job.offset == 0:
+                all_four.wait()
+            yield Append(self.out + job.stream, job.value)
+            yield Append(self.out + job.stream, -job.value)
+        self.work(handle, concurrency=4, batch=3)
+        results = [values(self.client.read(one.stream)) for one in self.client.streams(self.out)]
+        self.assertEqual(results, [[0, 0, 1, -1, 2, -2, 3, -3, 4, -4]] * 4)
+
+    def test_a_failure_in_a_batch_hits_only_its_record(self):
+        self.subscribe(range(5), max_attempts=2, dead_letter=self.name + "/dead")
+        calls = []
+
+        def handle(job):
+            calls.append(job.value)
+            return Append(self.out, 10 // (job.value - 2))
+        self.work(handle, batch=5)
+        self.assertEqual(calls, [0, 1, 2, 2, 3, 4])
+        self.assertEqual(values(self.client.read(self.out)), [-5, -10, 10, 5])
+        [dead] = self.client.read(self.name + "/dead")
+        self.assertEqual(dead.value, 2)
+        self.assertRegex(dead.headers["dead-error"], "^ZeroDivisionError: ")
+
+    def test_until_idle_waits_for_the_records_behind_dead_letters(self):
+        self.subscribe(range(3), dead_letter=self.name + "/dead", max_attempts=1, paused=True)
+        worker = Background(self.work, lambda job: 1 // 0)
+        self.client.update_subscription(self.name, paused=False)
+        worker.result()
+        self.assertEqual(values(self.client.read(self.name + "/dead")), [0, 1, 2])
+
+    def test_refused_appends_hit_only_their_record(self):
+        self.subscribe(range(4), max_attempts=1)
+        self.work(lambda job: Append("bad name" if job.value == 2 else self.out, job.value), batch=4)
+        self.assertEqual(values(self.client.read(self.out)), [0, 1])
+        [(offset, state, _, error)] = self.rows()
+        self.assertEqual((offset, state), (2, "parked"))
+        self.assertRegex(error, "appends were refused.*name")
+
+    def test_a_handler_with_conditions_sees_the_appends_before_it(self):
+        self.subscribe([1, 2, 3], max_attempts=1)
+        self.client.append(self.out, 0)
+
+        def add(job):
+            [last] = self.client.read(self.out, -1)
+            return Append(self.out, last.value + job.value, expected_offset=last.offset + 1)
+        self.work(add, batch=3)
+        self.assertEqual(values(self.client.read(self.out)), [0, 1, 3, 6])
+
+    def test_no_handler_breaks_the_loop(self):
+        failures = [cairn.GiveUp("never"), SystemExit(1), StopIteration(), ValueError("\udc80" + "x" * 10**5), None]
+        self.subscribe(range(len(failures)), order="none", max_attempts=2)
+
+        def handle(job):
+            if failures[job.value]:
+                raise failures[job.value]
+            return {"not": "an Append"}
+        self.work(handle)
+        rows = sorted(self.rows("parked"))
+        self.assertEqual([row[2] for row in rows], [1, 2, 2, 2, 2])
+        for row, text in zip(rows, ["^never$", "SystemExit", "StopIteration", "xxx", "must return"], strict=True):
+            self.assertRegex(row[3], text)
+        self.assertRaisesRegex(TypeError, "AsyncClient", self.client.work, self.name, asyncio.sleep)
+
+    def test_retry_chooses_its_delay(self):
+        self.subscribe([1])
+        stop = threading.Event()
+
+        def handle(job):
+            stop.set()
+            raise cairn.Retry("later", delay_ms=86_400_000)
+        self.work(handle, stop=stop)
+        [row] = self.client.pending(self.name, "delayed")
+        self.assertGreater(row.due, datetime.now(timezone.utc) + timedelta(hours=23))
+
+    def test_a_lease_is_renewed_while_its_handler_runs(self):
+        self.subscribe([1], lease_ms=8000)
+        dues = set()
+
+        def handle(job):
+            wait_until(lambda: dues.update(row.due for row in self.client.pending(self.name)) or len(dues) > 1,
+                       LIMIT_S, "a renewal")
+            return Append(self.out, job.attempt)
+        self.work(handle)
+        self.assertEqual(values(self.client.read(self.out)), [1])
+
+    def test_stop_finishes_the_running_record_and_gives_the_rest_back(self):
+        self.subscribe(range(3))
+        stop = threading.Event()
+        self.work(lambda job: stop.set() or Append(self.out, job.value), batch=3, stop=stop)
+        self.assert_only_the_first_is_used()
+
+    def test_a_lease_that_arrives_after_stop_goes_back(self):
+        self.subscribe([0], max_attempts=1)
+        stop = threading.Event()
+        worker = Background(self.client.work, self.name, lambda job: Append(self.out, job.value), stop=stop)
+        within_limit(next, self.client.follow(self.out))
+        stop.set()
+        self.client.append(self.source, 1)  # usually answers the pull that is waiting
+        worker.result()
+        self.assert_only_the_first_is_used()
+
+    def test_a_deleted_subscription_ends_the_worker(self):
+        self.subscribe([1])
+        with self.assertRaises(cairn.NotFound):
+            self.work(lambda job: self.client.delete_subscription(self.name) or Append(self.out, 1))
+        self.assertRaises(cairn.NotFound, self.client.stream, self.out)
+
+    def test_cancelling_drains(self):
+        self.subscribe(range(3))
+
+        async def run():
+            async def handle(job):
+                worker.cancel()
+                await client.stream(self.source)
+                return Append(self.out, job.value)
+            async with cairn.AsyncClient(self.node.url) as client:
+                worker = asyncio.create_task(client.work(self.name, handle, batch=3, concurrency=1))
+                await asyncio.wait([worker])
+                self.assertTrue(worker.cancelled())
+        within_limit(asyncio.run, run())
+        self.assert_only_the_first_is_used()
+
+    def test_signals_drain(self):
+        self.subscribe(range(10_000))
+        program = f"""if True:
+            import signal, cairn
+            signal.signal(signal.SIGINT, signal.default_int_handler)  # a shell's background jobs ignore it
+            def handle(job):
+                print(job.value, flush=True)
+                return cairn.Append({self.out!r}, job.value)
+            cairn.Client().work({self.name!r}, handle, concurrency=1)"""
+        handled = []
+        for number, code in ((signal.SIGTERM, 0), (signal.SIGINT, -signal.SIGINT)):
+            with subprocess.Popen([sys.executable, "-c", program], env=environment(self.node.url), text=True,
+                                  stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as process:
+                try:
+                    handled.append(int(within_limit(process.stdout.readline)))
+                    process.send_signal(number)
+                    self.assertEqual(process.wait(LIMIT_S), code)
+                    handled += map(int, process.stdout)
+                finally:
+                    process.kill()
+            self.assertEqual((values(self.client.read(self.out)), self.rows("leased")), (handled, []))
+
+
+if __name__ == "__main__":
+    main()
