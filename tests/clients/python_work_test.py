@@ -99,12 +99,14 @@ class Work(NodeCase):
     def test_a_handler_with_conditions_sees_the_appends_before_it(self):
         self.subscribe([1, 2, 3], max_attempts=1)
         self.client.append(self.out, 0)
+        seen = []
 
         def add(job):
             [last] = self.client.read(self.out, -1)
+            seen.append(last.value)
             return Append(self.out, last.value + job.value, expected_offset=last.offset + 1)
         self.work(add, batch=3)
-        self.assertEqual(values(self.client.read(self.out)), [0, 1, 3, 6])
+        self.assertEqual((seen, values(self.client.read(self.out))), ([0, 1, 3], [0, 1, 3, 6]))
 
     def test_no_handler_breaks_the_loop(self):
         failures = [cairn.GiveUp("never"), SystemExit(1), StopIteration(), ValueError("\udc80" + "x" * 10**5), None]
