@@ -35,6 +35,12 @@ const json::array& array_of(const json::object& object, std::string_view name) {
   return value != nullptr && value->is_array() ? value->get_array() : k_none;
 }
 
+const json::object& object_of(const json::object& object, std::string_view name) {
+  static const json::object k_none;
+  const auto* value = object.if_contains(name);
+  return value != nullptr && value->is_object() ? value->get_object() : k_none;
+}
+
 std::string server_problem::sentence() const {
   std::string text = detail.empty() ? title : detail;
   if (text.empty()) text = "no reason given";
@@ -80,7 +86,8 @@ server_problem to_problem(const http_answer& answer) {
 
 errc errc_of(std::string_view code) {
   // Callers of this library tell 401 and 403 by the status; their code stays `internal`.
-  for (std::uint32_t number = 1; errc(number) != errc::unauthenticated; ++number) {
+  for (std::uint32_t number = 1; number <= UINT8_MAX; ++number) {
+    if (errc(number) >= errc::unauthenticated && errc(number) <= errc::timeout) continue;
     if (const auto one = cairn::errc_of(number); to_string(one) == code) return one;
   }
   return errc::internal;

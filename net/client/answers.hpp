@@ -16,6 +16,8 @@ namespace cairn::net {
                                                      std::string_view name);
 [[nodiscard]] const boost::json::array& array_of(const boost::json::object& object,
                                                  std::string_view name);
+[[nodiscard]] const boost::json::object& object_of(const boost::json::object& object,
+                                                   std::string_view name);
 
 /// Converts a response other than 2xx. Without a problem document it uses the status and the start
 /// of the body.

@@ -1,7 +1,7 @@
 #include "net/client/log_client.hpp"
 
 #include "net/client/answers.hpp"
-#include "net/client/cluster_link.hpp"
+#include "net/client/calls.hpp"
 #include "net/client/record_json.hpp"
 
 #include <algorithm>
@@ -16,39 +16,8 @@ constexpr std::size_t k_numbered_streams_max = 10'000;
 constexpr std::chrono::seconds k_event_silence{15};  // nodes send a comment this often
 constexpr std::string_view k_linearizable = "&consistency=linearizable";
 
-std::string random_producer_id() {
-  std::random_device random;
-  return fmt::format("{:08x}{:08x}{:08x}{:08x}", random(), random(), random(), random());
-}
-
-error invalid_answer(cluster_link& link, const http_answer& answer, bool of_write = false) {
-  return link.fail(
-      {client_phase::garbled, std::nullopt, of_write},
-      {errc::corruption, "invalid response from the node: " + answer.body.substr(0, 200)});
-}
-
 node_choice reader_of(const cluster_link& link) {
   return link.options().spread_reads ? node_choice::follower : node_choice::named;
-}
-
-result<http_answer> ask(cluster_link& link, node_choice to, std::string target) {
-  cluster_call call{.request = {.target = std::move(target)}, .to = to};
-  return link.run(call);
-}
-
-// Only PUT and PATCH are idempotent, so only they are retried after an unknown outcome.
-result<http_answer> tell_leader(cluster_link& link, std::string_view method, std::string target,
-                                const boost::json::value& body = {}) {
-  const auto text = body.is_null() ? std::string() : boost::json::serialize(body);
-  cluster_call call{
-      .request = {method, std::move(target), {}, text.empty() ? "" : "application/json", text},
-      .to = node_choice::leader,
-      .repeatable = method == "PUT" || method == "PATCH"};
-  return link.run(call);
-}
-
-status without_answer(const result<http_answer>& answer) {
-  return answer ? status() : answer.error();
 }
 
 boost::json::object settings_object(const setting_values& settings) {
@@ -157,15 +126,6 @@ cluster_call call_to_append(const append_call& append, const std::optional<produ
   return call;
 }
 
-result<receipt> take_receipt(cluster_link& link, const http_answer& answer,
-                             const boost::json::object& told) {
-  const auto offset = number_of(told, "offset");
-  const auto count = number_of(told, "count");
-  if (!offset || !count) return invalid_answer(link, answer, true);
-  link.saw_term(number_of(told, "term").value_or(0));
-  return receipt{*offset, *count, answer.replayed};
-}
-
 result<receipt> run_append(cluster_link& link, cluster_call& call) {
   const auto answer = link.run(call);
   if (!answer) return answer.error();
@@ -184,7 +144,7 @@ result<std::unique_ptr<log_client>> log_client::open(client_options options) {
 }
 
 log_client::log_client(std::unique_ptr<cluster_link> link)
-    : link_(std::move(link)), producer_id_(random_producer_id()) {}
+    : link_(std::move(link)), producer_id_(random_identity()) {}
 log_client::~log_client() = default;
 
 result<receipt> log_client::append(const append_call& call) {
@@ -221,46 +181,14 @@ result<receipt> log_client::append(const append_call& call) {
 
 result<std::vector<receipt>> log_client::append_many(const std::vector<append_part>& parts,
                                                      std::string_view idempotency_key) {
-  std::string body = R"({"appends":[)";
-  for (const append_part& part : parts) {
-    if (&part != parts.data()) body += ',';
-    body += R"({"stream":)" + boost::json::serialize(boost::json::string_view(part.stream));
-    if (part.expected_offset)
-      body += fmt::format(R"(,"expected_offset":{})", *part.expected_offset);
-    body += R"(,"records":[)";
-    for (const client_record& record : part.records) {
-      const auto object = to_record_object(record);
-      if (!object)
-        return link_->fail({}, {object.code(), part.stream + ": " + object.error().detail});
-      body.append(&record == part.records.data() ? "" : ",").append(*object);
-    }
-    body += "]}";
-  }
-  return append_many_json(body += "]}", idempotency_key);
+  const auto appends = appends_array(*link_, parts);
+  if (!appends) return appends.error();
+  return append_many_json(R"({"appends":)" + *appends + '}', idempotency_key);
 }
 
 result<std::vector<receipt>> log_client::append_many_json(std::string_view body,
                                                           std::string_view idempotency_key) {
-  const auto key = idempotency_key.empty() ? random_producer_id() : std::string(idempotency_key);
-  if (key.find_first_of("\r\n") != key.npos) {
-    return link_->fail({}, {errc::invalid_argument, fmt::format("line break in '{}'", key)});
-  }
-  cluster_call call{
-      .request = {"POST", "/v1/append", {{"Idempotency-Key", key}}, "application/json", body},
-      .to = node_choice::leader};
-  auto answer = link_->run(call);
-  if (!answer) return answer.error();
-  if (idempotency_key.empty()) answer->replayed = false;
-  const auto document = answer_object(answer->body);
-  std::vector<receipt> receipts;
-  for (const auto& told : array_of(document, "appends")) {
-    if (!told.is_object()) return invalid_answer(*link_, *answer, true);
-    const auto one = take_receipt(*link_, *answer, told.get_object());
-    if (!one) return one.error();
-    receipts.push_back(*one);
-  }
-  if (receipts.empty()) return invalid_answer(*link_, *answer, true);
-  return receipts;
+  return post_appends(*link_, "/v1/append", body, idempotency_key);
 }
 
 // As JSON, because NDJSON cannot say how far the node has searched.

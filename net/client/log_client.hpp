@@ -105,6 +105,21 @@ struct listed_streams {
   std::string next;  ///< `after` for the next page; empty on the last
 };
 
+/// The place of a reader of the whole log. Pass `prefix` and `position` to read_log().
+struct log_cursor_summary {
+  std::string name;
+  std::uint64_t position = 0;
+  std::string prefix;
+  std::uint64_t lag_ms = 0;  ///< the age of the next record with the prefix
+  std::string json;          ///< the complete response
+};
+
+struct log_cursor_change {
+  std::uint64_t position = 0;
+  std::optional<std::string> prefix{};      ///< not set: it keeps its prefix; a new one gets ""
+  std::optional<std::uint64_t> expected{};  ///< the position that it must hold now
+};
+
 /// Not thread-safe: use one for each thread. Views in arguments are used only during the call.
 ///
 /// Errors of all calls: unavailable (no complete response in time, or interrupted), corruption
@@ -166,6 +181,14 @@ public:
                     std::optional<std::uint64_t> expected = {});
   status remove_cursor(std::string_view stream, std::string_view name);
 
+  /// All cursors on the whole log that the caller may read, in name order.
+  result<std::vector<log_cursor_summary>> log_cursors();
+  /// not_found: no such cursor.
+  result<log_cursor_summary> log_cursor(std::string_view name);
+  /// Creates or moves the cursor. expected_offset_missed: it does not hold `expected`.
+  status set_log_cursor(std::string_view name, const log_cursor_change& change);
+  status remove_log_cursor(std::string_view name);
+
   /// Any other request of the HTTP API, to the first node that answers; `target` must be escaped.
   /// They return the body of the response. A change has an optional JSON body, and is not repeated
   /// after an unknown outcome.
@@ -185,6 +208,8 @@ public:
   [[nodiscard]] const std::string& producer_id() const { return producer_id_; }
 
 private:
+  friend class subscription;
+
   explicit log_client(std::unique_ptr<cluster_link> link);
 
   std::unique_ptr<cluster_link> link_;
