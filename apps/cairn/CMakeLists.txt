@@ -4,6 +4,11 @@ cairn_library(cli_base
     visible_text.cpp
   DEPS cairn::net_client cairn::net_compression cairn::net_explain cairn::net_records cairn::storage)
 
+# The parts of `cairn work` and `cairn subscriptions` that need no parser of options.
+cairn_library(cli_consumers
+  SRCS consumers/job.cpp consumers/job_process.cpp consumers/subscription_text.cpp consumers/worker.cpp
+  DEPS cairn::cli_base cairn::json Threads::Threads)
+
 # The commands are a library, so that tests can link them.
 cairn_library(cli
   SRCS append_advice.cpp append_command.cpp append_session.cpp backup_commands.cpp bench_command.cpp
@@ -11,8 +16,9 @@ cairn_library(cli
     log_level_command.cpp numbers.cpp progress_bar.cpp read_command.cpp ready_command.cpp
     record_printer.cpp recorder_command.cpp removal.cpp replay_command.cpp replay_printer.cpp
     screen.cpp sim_command.cpp streams_command.cpp suggestion.cpp verify_command.cpp
-  DEPS cairn::backup cairn::cli_base cairn::first_release_data cairn::json cairn::proto cairn::recorder
-    cairn::sim simdjson::simdjson CLI11::CLI11
+    consumers/cursors_command.cpp consumers/subscriptions_command.cpp consumers/work_command.cpp
+  DEPS cairn::backup cairn::cli_base cairn::cli_consumers cairn::first_release_data cairn::json
+    cairn::proto cairn::recorder cairn::sim simdjson::simdjson CLI11::CLI11
   PCH <fmt/format.h> <memory> <string> <vector>)
 
 # apps/console and apps/doctor depend on the library, and add their commands to the program.

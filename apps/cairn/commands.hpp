@@ -13,6 +13,12 @@ void add_append_command(CLI::App& app, const global_options& global, int& code);
 void add_read_command(CLI::App& app, const global_options& global, int& code);
 void add_tail_command(CLI::App& app, const global_options& global, int& code);
 void add_streams_command(CLI::App& app, const global_options& global, int& code);
+/// Below `cairn streams`.
+void add_cursors_command(CLI::App& streams, const global_options& global, int& code);
+void add_subscriptions_command(CLI::App& app, const global_options& global, int& code);
+/// `words`: the whole command line.
+void add_work_command(CLI::App& app, const global_options& global, int& code,
+                      std::vector<std::string> words);
 void add_backup_commands(CLI::App& app, const global_options& global, int& code);
 void add_log_level_command(CLI::App& app, const global_options& global, int& code);
 void add_doctor_command(CLI::App& app, const global_options& global, int& code);

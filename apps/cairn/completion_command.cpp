@@ -71,6 +71,8 @@ std::vector<std::string> completions(const CLI::App& root, const std::vector<std
   for (std::size_t i = 0; i + 1 < words.size(); ++i) {
     if (waiting != nullptr) {
       waiting = nullptr;
+    } else if (words[i] == "--") {
+      return {};  // operands, such as the command of `cairn work`
     } else if (words[i].starts_with('-')) {
       waiting = waits_for_value(root, *app, words[i]);
     } else {

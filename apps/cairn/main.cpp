@@ -160,6 +160,8 @@ int main(int argc, char** argv) {
   add_read_command(app, global, code);
   add_tail_command(app, global, code);
   add_streams_command(app, global, code);
+  add_subscriptions_command(app, global, code);
+  add_work_command(app, global, code, {argv, argv + argc});
   add_backup_commands(app, global, code);
   add_log_level_command(app, global, code);
   add_doctor_command(app, global, code);

@@ -1,6 +1,7 @@
 // cairn read and cairn tail.
 #include "apps/cairn/choice.hpp"
 #include "apps/cairn/commands.hpp"
+#include "apps/cairn/consumers/flags.hpp"
 #include "apps/cairn/numbers.hpp"
 #include "apps/cairn/progress_bar.hpp"
 #include "apps/cairn/read_start.hpp"
@@ -24,7 +25,8 @@ struct read_options {
   std::string from = "earliest";
   std::string from_time;
   bool all = false;
-  std::string prefix;
+  std::optional<std::string> prefix;
+  std::string cursor;
   bool follow = false;
   std::uint64_t limit = k_no_limit;
   print_format format = print_format::ndjson;
@@ -101,21 +103,87 @@ private:
   bool without_leader_ = false;
 };
 
-int read_whole_log(net::log_client& client, const read_options& options,
-                   const net::read_from& start, const global_options& global) {
+// This client ignores signals, so that a cursor is saved after Ctrl-C.
+std::unique_ptr<net::log_client> open_saver(const net::log_client& reader,
+                                            const global_options& global) {
+  auto patient = client_options_of(global);
+  patient.cluster_id = reader.cluster_id();
+  patient.retry_for = std::max(patient.retry_for, patient.resume_for);
+  patient.interrupted = nullptr;
+  patient.on_retry = [](const error&) { return !interrupted().load(); };
+  return open_client(std::move(patient));
+}
+
+struct log_place {
+  net::read_from from;
+  std::string prefix;
+};
+
+// A cursor brings its prefix, unless --prefix is given.
+result<log_place> place_in_log(net::log_client& client, const read_options& options,
+                               const start_option& start) {
+  if (!start.cursor.empty()) {
+    const auto cursor = client.log_cursor(start.cursor);
+    if (!cursor) return cursor.error();
+    return log_place{{cursor->position}, options.prefix.value_or(cursor->prefix)};
+  }
+  const auto from = start_in_log(client, start);
+  if (!from) return from.error();
+  return log_place{*from, options.prefix.value_or("")};
+}
+
+result<log_place> open_log_cursor(net::log_client& client, const read_options& options,
+                                  const start_option& start) {
+  const auto cursor = client.log_cursor(options.cursor);
+  if (cursor) {
+    if (options.prefix.value_or(cursor->prefix) == cursor->prefix)
+      return log_place{{cursor->position}, cursor->prefix};
+    // It would move past records that were not printed.
+    return error{errc::invalid_argument,
+                 fmt::format("the cursor {} is for the prefix '{}': leave out --prefix",
+                             cursor->name, cursor->prefix)};
+  }
+  if (cursor.code() != errc::not_found) return cursor.error();
+  const auto place = place_in_log(client, options, start);
+  if (!place) return place.error();
+  const auto position = position_in_log(client, place->prefix, {place->from});
+  if (!position) return position.error();
+  if (auto good = client.set_log_cursor(options.cursor, {*position, place->prefix}); !good)
+    return good.error();
+  return log_place{{*position}, place->prefix};
+}
+
+// With --cursor it prints a page and then moves the cursor, so a crash repeats at most one page.
+int read_whole_log(net::log_client& client, const read_options& options, const start_option& given,
+                   const global_options& global) {
+  const auto place =
+      (options.cursor.empty() ? place_in_log : open_log_cursor)(client, options, given);
+  if (!place) return report_failure(client, place.error(), global);
+  const net::read_from& start = place->from;
+  const auto saver = options.cursor.empty() ? nullptr : open_saver(client, global);
+  if (!options.cursor.empty() && !saver) return exit_usage;
+  auto saved = start.offset;
   output out;
   record_printer printer(options.format, out);
-  if (options.follow) end_without_reader();
+  // A reader that leaves after its N records must not end this before the cursor is saved.
+  if (options.follow && (!saver || options.limit == k_no_limit)) end_without_reader();
   net::read_call call{.from = start, .linearizable = true};
   std::optional<std::uint64_t> end;
   for (auto left = options.limit; left > 0;) {
     call.limit = std::min(left, k_page_records);
-    const auto page = client.read_log(options.prefix, call, [&](const net::stored_record& record) {
+    const auto page = client.read_log(place->prefix, call, [&](const net::stored_record& record) {
       printer.print(record);
       return true;
     });
     out.flush();
     if (!page) return report_failure(client, page.error(), global);
+    // A move takes a position itself, so an idle follower must not move after every wait.
+    if (saver && (page->count > 0 || !options.follow)) {
+      const net::log_cursor_change move{.position = page->next_position, .expected = saved};
+      if (auto moved = saver->set_log_cursor(options.cursor, move); !moved)
+        return report_failure(*saver, moved.error(), global);
+      saved = page->next_position;
+    }
     left -= std::min(left, page->count);
     if (!end) end = page->end_position;
     if (!options.follow && page->next_position >= end) break;
@@ -141,10 +209,9 @@ int run_read(const read_options& options, const global_options& global) {
   }
   auto client = open_client(global);
   if (!client) return exit_usage;
-  const auto start = options.all ? start_in_log(*client, *given)
-                                 : start_in_stream(*client, options.stream, *given);
+  if (options.all) return read_whole_log(*client, options, *given, global);
+  const auto start = start_in_stream(*client, options.stream, *given);
   if (!start) return report_failure(*client, start.error(), global);
-  if (options.all) return read_whole_log(*client, options, *start, global);
   return reading(*client, global, options.format).run(options.stream, *start, options.limit);
 }
 
@@ -200,13 +267,7 @@ int tail_cursor(net::log_client& client, const tail_options& options, const star
                 const global_options& global) {
   const auto opened = open_cursor(client, options, start);
   if (!opened) return report_tail_failure(client, opened.error(), options, global);
-  // This client ignores signals, so that the cursor is saved after Ctrl-C.
-  auto patient = client_options_of(global);
-  patient.cluster_id = client.cluster_id();
-  patient.retry_for = std::max(patient.retry_for, patient.resume_for);
-  patient.interrupted = nullptr;
-  patient.on_retry = [](const error&) { return !interrupted().load(); };
-  const auto saver = open_client(std::move(patient));
+  const auto saver = open_saver(client, global);
   if (!saver) return exit_usage;
   output out;
   record_printer printer(options.format, out);
@@ -298,7 +359,15 @@ void add_read_command(CLI::App& app, const global_options& global, int& code) {
   auto* all = command->add_flag("--all", options->all,
                                 "Read all streams instead of --stream, in commit order, with "
                                 "deletions and trims. --from is then a position");
-  command->add_option("--prefix", options->prefix, "Only streams that start with this")->needs(all);
+  add_text_option(*command, "--prefix", options->prefix,
+                  "Only streams that start with this. Default: the prefix of the cursor, if any")
+      ->needs(all);
+  command
+      ->add_option("--cursor", options->cursor,
+                   "Start at this cursor on the whole log, and move it past the printed records, "
+                   "as 'cairn tail --cursor' does for one stream")
+      ->option_text("NAME")
+      ->needs(all);
   command->add_flag("--follow,-f", options->follow, "Wait for new records; needs --all");
   add_format(*command, options->format);
   command->footer(
@@ -307,6 +376,7 @@ void add_read_command(CLI::App& app, const global_options& global, int& code) {
       "  cairn read --from -10\n"
       "  cairn read --from-time 2026-11-22T21:00:00Z --format raw > values.ndjson\n"
       "  cairn read --all --prefix orders/ -f\n"
+      "  cairn read --all --prefix orders/ --cursor totals\n"
       "  cairn read | jq .value.MESSAGE\n");
   command->callback([options, &global, &code] { code = run_read(*options, global); });
 }

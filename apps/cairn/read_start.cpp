@@ -129,11 +129,14 @@ result<net::read_from> offset_in_stream(net::log_client& client, const std::stri
 }
 
 result<net::read_from> start_in_log(net::log_client& client, const start_option& start) {
-  if (!start.before_end && start.cursor.empty()) return start.from;
-  const std::string from =
-      start.before_end ? fmt::format("-{}", *start.before_end) : "cursor:" + start.cursor;
-  const auto page =
-      client.get("/v1/log/records?limit=1&consistency=linearizable&from=" + net::url_escaped(from));
+  if (!start.cursor.empty()) {
+    const auto cursor = client.log_cursor(start.cursor);
+    if (!cursor) return cursor.error();
+    return net::read_from{cursor->position};
+  }
+  if (!start.before_end) return start.from;
+  const auto page = client.get(
+      fmt::format("/v1/log/records?limit=1&consistency=linearizable&from=-{}", *start.before_end));
   if (!page) return page.error();
   net::stored_record record;
   status parsed;
@@ -146,6 +149,21 @@ result<net::read_from> start_in_log(net::log_client& client, const start_option&
   if (!net::parse_log_page(*page, take_first, record.position, end) || !parsed)
     return error{errc::corruption, "invalid response from the node: " + page->substr(0, 200)};
   return net::read_from{record.position};
+}
+
+result<std::uint64_t> position_in_log(net::log_client& client, std::string_view prefix,
+                                      const start_option& start) {
+  const auto from = start_in_log(client, start);
+  if (!from) return from.error();
+  if (from->offset) return *from->offset;
+  std::optional<std::uint64_t> first;
+  const auto page = client.read_log(prefix, {.from = *from, .limit = 1, .linearizable = true},
+                                    [&](const net::stored_record& record) {
+                                      first = record.position;
+                                      return true;
+                                    });
+  if (!page) return page.error();
+  return first.value_or(page->next_position);
 }
 
 }  // namespace cairn::cli

@@ -41,4 +41,9 @@ struct start_option {
 [[nodiscard]] result<net::read_from> start_in_log(net::log_client& client,
                                                   const start_option& start);
 
+/// Like start_in_log(), but always a position. No record with `prefix` is between it and `start`.
+[[nodiscard]] result<std::uint64_t> position_in_log(net::log_client& client,
+                                                    std::string_view prefix,
+                                                    const start_option& start);
+
 }  // namespace cairn::cli

@@ -23,7 +23,6 @@ struct streams_options {
   net::setting_values settings;
   bool clear = false;
   bool confirmed = false;
-  std::string deleted_cursor;
   std::uint64_t before_offset = 0;
 };
 
@@ -91,28 +90,6 @@ result<std::string> describe_stream(net::log_client& client, const streams_optio
   if (!stream->settings.empty()) fmt::print("settings\n");
   for (const auto& [name, value] : stream->settings)
     fmt::print("  {:<20} {}\n", name, value > 0U ? std::to_string(*value) : "no limit");
-  return std::string();
-}
-
-result<std::string> list_cursors(net::log_client& client, const streams_options& options) {
-  if (const auto& name = options.deleted_cursor; !name.empty()) {
-    if (auto done = client.remove_cursor(options.stream, name); !done) return done.error();
-    return fmt::format("The cursor {} was deleted.", name);
-  }
-  const auto cursors = client.cursors(options.stream);
-  if (!cursors) return cursors.error();
-  if (options.output == "json") {
-    std::string members;
-    for (const auto& [name, offset] : *cursors) {
-      net::append_json_string(members += members.empty() ? "" : ",", name);
-      members += fmt::format(":{}", offset);
-    }
-    fmt::print("{{{}}}\n", members);
-    return std::string();
-  }
-  fmt::print("{:<32} {:>14}\n", "CURSOR", "OFFSET");
-  for (const auto& [name, offset] : *cursors)
-    fmt::print("{:<32} {:>14}\n", name, offset);
   return std::string();
 }
 
@@ -239,8 +216,7 @@ void add_streams_command(CLI::App& app, const global_options& global, int& code)
                    "-o json | jq -r '.streams[].stream'");
   auto& describe = add("describe", describe_stream, "Show offsets, size and settings of a stream",
                        "default -o json | jq .next_offset");
-  auto& cursors =
-      add("cursors", list_cursors, "List the cursors of a stream, or delete one", "orders");
+  add_cursors_command(*streams, global, code);
   auto& create = add("create", create_stream, "Create a stream with the given settings",
                      "orders --retention-ms 30d");
   auto& set = add("set", set_stream, "Change a stream's settings; 'none' clears a setting",
@@ -253,17 +229,14 @@ void add_streams_command(CLI::App& app, const global_options& global, int& code)
   auto& remove =
       add("delete", delete_stream, "Delete a stream with its records and cursors", "orders");
   add_list_options(list, options->list);
-  cursors.add_option("--delete", options->deleted_cursor,
-                     "Delete this cursor, for example if its records have expired");
   defaults.add_flag("--clear", options->clear, "Remove the defaults of this prefix");
-  for (auto* command : {&describe, &cursors})
-    command->add_option("STREAM", options->stream, "The stream")->capture_default_str();
+  describe.add_option("STREAM", options->stream, "The stream")->capture_default_str();
   defaults.add_option("PREFIX", options->list.prefix, "Prefix of the stream names")->required();
   for (auto* command : {&create, &set, &trim, &remove})
     command->add_option("STREAM", options->stream, "The stream")->required();
   for (auto* command : {&create, &set, &defaults})
     add_settings(*command, *options);
-  for (auto* command : {&list, &describe, &cursors})
+  for (auto* command : {&list, &describe})
     add_output_option(*command, options->output);
   trim.add_option("--before-offset,--before", options->before_offset, "The first offset to keep")
       ->transform(whole_number(0))

@@ -1,0 +1,133 @@
+// cairn streams cursors: those of a stream, and with --all those of the whole log.
+#include "apps/cairn/commands.hpp"
+#include "apps/cairn/consumers/flags.hpp"
+#include "apps/cairn/read_start.hpp"
+#include "net/records/record_format.hpp"
+
+#include <fmt/format.h>
+
+namespace cairn::cli {
+
+namespace {
+
+struct cursors_options {
+  std::string stream = "default";
+  bool all = false;
+  std::string output = "table";
+  std::string deleted;
+  std::string moved;
+  std::string to = "earliest";
+  std::optional<std::string> prefix;
+};
+
+status print_stream_cursors(net::log_client& client, const cursors_options& options) {
+  const auto cursors = client.cursors(options.stream);
+  if (!cursors) return cursors.error();
+  if (options.output == "json") {
+    std::string members;
+    for (const auto& [name, offset] : *cursors) {
+      net::append_json_string(members += members.empty() ? "" : ",", name);
+      members += fmt::format(":{}", offset);
+    }
+    fmt::print("{{{}}}\n", members);
+    return {};
+  }
+  fmt::print("{:<32} {:>14}\n", "CURSOR", "OFFSET");
+  for (const auto& [name, offset] : *cursors)
+    fmt::print("{:<32} {:>14}\n", name, offset);
+  return {};
+}
+
+status print_log_cursors(net::log_client& client, const cursors_options& options) {
+  const auto cursors = client.log_cursors();
+  if (!cursors) return cursors.error();
+  if (options.output == "json") {
+    std::string members;
+    for (const auto& one : *cursors) {
+      net::append_json_string(members += members.empty() ? "" : ",", one.name);
+      members += ':' + one.json;
+    }
+    fmt::print("{{{}}}\n", members);
+    return {};
+  }
+  constexpr std::string_view k_row = "{:<32} {:>14} {:>10}  {}\n";
+  fmt::print(k_row, "CURSOR", "POSITION", "LAG", "STREAMS");
+  for (const auto& one : *cursors)
+    fmt::print(k_row, one.name, one.position, duration_text(one.lag_ms), one.prefix + "*");
+  return {};
+}
+
+/// Returns what to tell the user.
+result<std::string> set_any_cursor(net::log_client& client, const cursors_options& options,
+                                   const start_option& to) {
+  if (options.all) {
+    const auto position = position_in_log(client, options.prefix.value_or(""), to);
+    if (!position) return position.error();
+    if (auto done = client.set_log_cursor(options.moved, {*position, options.prefix}); !done)
+      return done.error();
+    return fmt::format("The cursor {} is at position {}.", options.moved, *position);
+  }
+  const auto place = offset_in_stream(client, options.stream, to);
+  if (!place) return place.error();
+  const std::uint64_t offset = place->offset.value_or(0);
+  if (auto done = client.set_cursor(options.stream, options.moved, offset); !done)
+    return done.error();
+  return fmt::format("The cursor {} is at offset {}.", options.moved, offset);
+}
+
+int run_cursors(const cursors_options& options, const global_options& global) {
+  const auto to = parse_start_option(options.to, {});
+  if (!to) {
+    print_error("--to" + to.error().detail.substr(std::string_view("--from").size()));
+    return exit_usage;
+  }
+  const auto client = open_client(global);
+  if (!client) return exit_usage;
+  status done;
+  std::string told;
+  if (!options.moved.empty()) {
+    const auto set = set_any_cursor(*client, options, *to);
+    if (!set) return report_failure(*client, set.error(), global);
+    told = *set;
+  } else if (!options.deleted.empty()) {
+    done = options.all ? client->remove_log_cursor(options.deleted)
+                       : client->remove_cursor(options.stream, options.deleted);
+    told = fmt::format("The cursor {} was deleted.", options.deleted);
+  } else {
+    done = (options.all ? print_log_cursors : print_stream_cursors)(*client, options);
+  }
+  if (!done) return report_failure(*client, done.error(), global);
+  if (!told.empty() && !global.quiet) fmt::print("{}\n", told);
+  return exit_ok;
+}
+
+}  // namespace
+
+void add_cursors_command(CLI::App& streams, const global_options& global, int& code) {
+  auto options = std::make_shared<cursors_options>();
+  auto* command = streams.add_subcommand(
+      "cursors", "List the cursors of a stream or of the whole log, or set or delete one");
+  auto* stream =
+      command->add_option("STREAM", options->stream, "The stream")->capture_default_str();
+  auto* all = command->add_flag("--all", options->all, "The cursors of 'cairn read --all' instead")
+                  ->excludes(stream);
+  auto* deleted = command->add_option(
+      "--delete", options->deleted, "Delete this cursor, for example if its records have expired");
+  auto* set =
+      command->add_option("--set", options->moved, "Create or move this cursor")->excludes(deleted);
+  set->needs(command->add_option("--to", options->to, "Its place, like --from of 'cairn read'")
+                 ->needs(set));
+  add_text_option(*command, "--prefix", options->prefix,
+                  "Its reader gets only the streams that start with this")
+      ->needs(set)
+      ->needs(all);
+  add_json_options(*command, options->output);
+  command->footer(
+      "Examples:\n"
+      "  cairn streams cursors orders\n"
+      "  cairn streams cursors orders --set billing --to 2026-11-22\n"
+      "  cairn streams cursors --all --set totals --to earliest --prefix orders/\n");
+  command->callback([options, &global, &code] { code = run_cursors(*options, global); });
+}
+
+}  // namespace cairn::cli

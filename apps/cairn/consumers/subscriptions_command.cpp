@@ -1,0 +1,267 @@
+// cairn subscriptions.
+#include "apps/cairn/commands.hpp"
+#include "apps/cairn/consumers/flags.hpp"
+#include "apps/cairn/consumers/subscription_text.hpp"
+#include "apps/cairn/numbers.hpp"
+#include "apps/cairn/removal.hpp"
+#include "apps/cairn/visible_text.hpp"
+
+#include <algorithm>
+#include <fmt/format.h>
+#include <utility>
+
+namespace cairn::cli {
+
+namespace {
+
+struct subscriptions_options {
+  std::string name;
+  std::string output = "table";
+  net::subscription_settings settings;
+  bool confirmed = false;
+  std::string state;
+  std::uint64_t limit = UINT64_MAX;
+  net::resume_call resume;
+};
+
+/// One run of a subcommand. Each function returns the exit code.
+class subscriptions_run {
+public:
+  subscriptions_run(net::log_client& client, const subscriptions_options& options,
+                    const global_options& global)
+      : client_(client), named_(client, options.name), options_(options), global_(global) {}
+
+  int list() {
+    const auto all = net::subscription::list(client_);
+    if (!all) return failed(all.error());
+    std::string text = as_json() ? R"({"subscriptions":[)" : subscription_heading();
+    const char* comma = "";
+    for (const auto& one : *all)
+      text += as_json() ? std::exchange(comma, ",") + one.json : subscription_line(one);
+    print_visibly(stdout, as_json() ? text + "]}\n" : text);
+    return exit_ok;
+  }
+
+  int describe() {
+    const auto about = named_.describe();
+    if (!about) return failed(about.error());
+    print_visibly(stdout, as_json() ? about->json + "\n" : subscription_page(*about));
+    return exit_ok;
+  }
+
+  int create() {
+    if (options_.settings.stream.has_value() == options_.settings.prefix.has_value()) {
+      print_error("give either --stream or --prefix; --prefix '' selects all streams");
+      return exit_usage;
+    }
+    const auto about = named_.create(options_.settings);
+    return changed(about,
+                   about && about->created ? "was created." : "already exists with these settings.",
+                   true);
+  }
+
+  int set() {
+    const net::subscription_settings& to = options_.settings;
+    if (!to.lease_ms && !to.max_attempts && !to.retry_ms && !to.retry_max_ms && !to.dead_letter &&
+        !to.paused && !to.webhook.url && !to.webhook.concurrency && !to.webhook.timeout_ms) {
+      print_error("missing setting: see cairn subscriptions set --help");
+      return exit_usage;
+    }
+    return changed(named_.configure(to), "has the new settings.", to.webhook.url.has_value());
+  }
+
+  int pause() { return changed(named_.configure({.paused = true}), "is paused.", false); }
+  int unpause() { return changed(named_.configure({.paused = false}), "is not paused.", false); }
+
+  int remove() {
+    const auto about = named_.describe();
+    if (!about) return failed(about.error());
+    const std::string left = about->lag_records ? count_of(*about->lag_records, "unfinished record")
+                                                : "its unfinished records";
+    if (!agrees(
+            fmt::format("This deletes {}, and forgets its position and {}.", about->name, left)))
+      return declined();
+    if (const status removed = named_.remove(); !removed) return failed(removed.error());
+    return tell(options_.name + " was deleted.");
+  }
+
+  // Prints row by row, because there may be 100,000.
+  int pending() {
+    const std::string heading = as_json() ? R"({"rows":[)" : pending_heading();
+    std::uint64_t count = 0;
+    const status listed = named_.pending(options_.state, [&](const net::pending_row& row) {
+      print_visibly(stdout, count == 0 ? heading : as_json() ? "," : "");
+      print_visibly(stdout, as_json() ? row.json : pending_line(row));
+      return ++count < options_.limit;
+    });
+    if (!listed) return failed(listed.error());
+    fmt::print("{}{}", count == 0 ? heading : "", as_json() ? "]}\n" : "");
+    return exit_ok;
+  }
+
+  int resume() {
+    const net::resume_call& call = options_.resume;
+    const auto about = named_.describe();
+    if (!about) return failed(about.error());
+    if (call.skip && about->parked > 0) {
+      const auto which = call.stream ? "the parked records of " + *call.stream
+                                     : count_of(about->parked, "parked record");
+      if (!agrees(fmt::format("{} will never deliver {}.", about->name, which))) return declined();
+    }
+    // A call takes 1,000 rows. Workers may park more meanwhile, so `parked` ends the loop.
+    constexpr std::uint64_t k_rows_of_a_call = 1000;
+    std::uint64_t total = 0;
+    for (bool more = true; more && total < about->parked;) {
+      const auto rows = named_.resume(call);
+      if (!rows) return failed(rows.error());
+      total += *rows;
+      more = *rows >= k_rows_of_a_call;
+    }
+    if (about->settings.paused == true)
+      print_error(fmt::format("{0} is paused: run 'cairn subscriptions unpause {0}'", about->name));
+    if (!as_json())
+      return tell(fmt::format("{} {}.", call.skip ? "Skipped" : "Resumed",
+                              count_of(total, "parked record")));
+    fmt::print("{{\"resumed\":{}}}\n", total);
+    return exit_ok;
+  }
+
+private:
+  [[nodiscard]] bool as_json() const { return options_.output == "json"; }
+  [[nodiscard]] int failed(const error& why) const { return report_failure(client_, why, global_); }
+
+  [[nodiscard]] bool agrees(const std::string& question) const {
+    return options_.confirmed || user_agrees(question);
+  }
+  static int declined() {
+    print_error("nothing was changed");
+    return interrupted().load() ? exit_interrupted : exit_failed;
+  }
+
+  [[nodiscard]] int tell(const std::string& sentence) const {
+    if (!global_.quiet) print_visibly(stdout, sentence + "\n");
+    return exit_ok;
+  }
+
+  [[nodiscard]] int changed(const result<net::subscription_summary>& about, std::string_view how,
+                            bool shows_secret) const {
+    if (!about) return failed(about.error());
+    if (as_json()) {
+      print_visibly(stdout, about->json + "\n");
+      return exit_ok;
+    }
+    const int code = tell(fmt::format("{} {}", about->name, how));
+    // Even with --quiet, because `describe` does not show it.
+    if (shows_secret && !about->secret.empty())
+      print_visibly(stdout, fmt::format("Webhook secret: {}\n", about->secret));
+    return code;
+  }
+
+  net::log_client& client_;
+  net::subscription named_;
+  const subscriptions_options& options_;
+  const global_options& global_;
+};
+
+void add_either(CLI::App& command, const std::string& flag, std::optional<bool>& into,
+                const std::string& yes, const std::string& no, const std::string& help) {
+  const auto take = [&into, yes](const std::string& word) { into = word == yes; };
+  command.add_option_function<std::string>(flag, take, help)
+      ->check(CLI::IsMember(std::vector<std::string>{yes, no}));
+}
+
+void add_fixed_settings(CLI::App& command, net::subscription_settings& to) {
+  add_text_option(command, "--stream", to.stream, "Deliver the records of this stream");
+  add_text_option(command, "--prefix", to.prefix, "Or those of all streams that start with this");
+  add_either(command, "--from", to.from_latest, "latest", "earliest",
+             "latest: only records that are appended from now on [earliest]");
+  add_either(command, "--order", to.ordered, "stream", "none",
+             "none: workers may have several records of one stream at a time [stream]");
+}
+
+void add_changeable_settings(CLI::App& command, net::subscription_settings& to) {
+  const auto add_count = [&](const char* flag, std::optional<std::uint64_t>& into,
+                             const char* help) {
+    command.add_option(flag, into, help)->transform(whole_number(1))->option_text("COUNT");
+  };
+  const auto add_clearable = [&](const char* flag, std::optional<std::string>& into,
+                                 const char* kind, const char* help) {
+    const auto take = [&into](const std::string& word) { into = word == "none" ? "" : word; };
+    command.add_option_function<std::string>(flag, take, help)->option_text(kind);
+  };
+  add_time_option(command, "--lease-ms", to.lease_ms,
+                  "Deliver a record again if its worker is silent for this long: milliseconds, or "
+                  "30s, 5m, 12h. At first 30s");
+  add_count("--max-attempts", to.max_attempts, "Give a record up after this many. At first 10");
+  add_time_option(command, "--retry-ms", to.retry_ms,
+                  "The delay before the first retry; it then doubles. At first 1s");
+  add_time_option(command, "--retry-max-ms", to.retry_max_ms, "The longest delay. At first 10m");
+  add_clearable("--dead-letter", to.dead_letter, "STREAM",
+                "Copy a record that is given up to this stream, and go on. 'none', as at first: "
+                "park the record, so that its stream waits");
+  command.add_flag_function(
+      "--paused", [&to](std::int64_t count) { to.paused = count > 0; },
+      "Deliver nothing; --paused=false ends that");
+  add_clearable("--webhook", to.webhook.url, "URL",
+                "Post each record to this URL, instead of letting workers pull; 'none' ends that");
+  add_count("--webhook-concurrency", to.webhook.concurrency, "Requests at a time. At first 16");
+  add_time_option(command, "--webhook-timeout-ms", to.webhook.timeout_ms,
+                  "The time for one request. At first 15s");
+}
+
+}  // namespace
+
+void add_subscriptions_command(CLI::App& app, const global_options& global, int& code) {
+  using run = subscriptions_run;
+  auto* group =
+      app.add_subcommand("subscriptions", "Share records between workers, and watch them");
+  group->require_subcommand(1);
+  group->footer(
+      "Examples:\n"
+      "  cairn subscriptions create mailer --prefix orders/\n"
+      "  cairn work mailer -- ./send-mail\n"
+      "  cairn subscriptions pending mailer --state parked\n");
+  auto options = std::make_shared<subscriptions_options>();
+  const auto add = [&](const char* name, int (run::*action)(), const char* help,
+                       const char* example) -> CLI::App& {
+    auto* command = group->add_subcommand(name, help);
+    command->footer(fmt::format("Example:\n  cairn subscriptions {} {}\n", name, example));
+    if (action != &run::list) add_subscription_operand(*command, options->name);
+    if (action != &run::remove) add_json_options(*command, options->output);
+    command->callback([options, action, &global, &code] {
+      const auto client = open_client(global);
+      code = client ? (run(*client, *options, global).*action)() : exit_usage;
+    });
+    return *command;
+  };
+  add("list", &run::list, "List subscriptions with their lag",
+      "-o json | jq -r '.subscriptions[].name'");
+  add("describe", &run::describe, "Show progress and settings of a subscription",
+      "mailer -o json | jq .lag_ms");
+  auto& create = add("create", &run::create, "Create a subscription to a stream or a prefix",
+                     "mailer --prefix orders/ --dead-letter dead/mailer");
+  auto& set = add("set", &run::set, "Change a subscription's settings",
+                  "mailer --lease-ms 2m --dead-letter none");
+  add("pause", &run::pause, "Deliver no more records; running work can finish", "mailer");
+  add("unpause", &run::unpause, "Deliver records again after a pause", "mailer");
+  auto& remove = add("delete", &run::remove, "Delete a subscription; its streams stay", "mailer");
+  auto& pending =
+      add("pending", &run::pending, "List leased, delayed and parked records, with errors",
+          "mailer --state parked");
+  auto& resume = add("resume", &run::resume, "Try parked records again, or skip them",
+                     "mailer --stream orders/7 --skip");
+  add_fixed_settings(create, options->settings);
+  for (auto* command : {&create, &set})
+    add_changeable_settings(*command, options->settings);
+  pending.add_option("--state", options->state, "Only rows in this state")
+      ->check(CLI::IsMember({"leased", "delayed", "parked"}));
+  pending.add_option("--limit,-n", options->limit, "Maximum number of rows")
+      ->transform(whole_number(1))
+      ->option_text("COUNT [all]");
+  add_text_option(resume, "--stream", options->resume.stream, "Only this stream");
+  resume.add_flag("--skip", options->resume.skip, "Drop the parked records, and go on after them");
+  for (auto* command : {&remove, &resume})
+    command->add_flag("--yes,-y", options->confirmed, "Do not ask before dropping records");
+}
+
+}  // namespace cairn::cli
