@@ -14,6 +14,7 @@ cairn_library(node
     cairnd/node_parts.cpp
     cairnd/node_lifecycle.cpp
     cairnd/node_security.cpp
+    cairnd/node_webhooks.cpp
     cairnd/recover_command.cpp
     cairnd/service_manager.cpp
     cairnd/stopped_node.cpp
@@ -44,7 +45,7 @@ cairn_library(node
     node/node_repair.cpp
     node/recorder_dumps.cpp
     cairnd/backup_schedule.cpp
-  DEPS cairn::actors cairn::cluster_actors cairn::inspect_actor cairn::net
+  DEPS cairn::actors cairn::cluster_actors cairn::inspect_actor cairn::net cairn::net_webhook
     cairn::backup cairn::first_release_data cairn::peer_hub CLI11::CLI11
     tomlplusplus::tomlplusplus spdlog::spdlog
     prometheus-cpp::core

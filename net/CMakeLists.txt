@@ -21,6 +21,7 @@ add_subdirectory(text)
 add_subdirectory(tls)
 add_subdirectory(trace)
 add_subdirectory(ui)
+add_subdirectory(webhook)
 
 # openapi.json is embedded, so a node needs no file to serve it.
 set(openapi_source ${CMAKE_CURRENT_BINARY_DIR}/openapi_text.cpp)

@@ -42,7 +42,7 @@ ROOMS = [
     "actors/peer/", "actors/", "actors/events/", "actors/log/", "actors/cluster/", "actors/inspect/", "actors/node/",
     "net/", "net/text/", "net/compression/", "net/outbound/", "net/records/", "net/tls/", "net/auth/",
     "net/peer/", "net/client/", "net/trace/", "net/explain/", "net/ui/",
-    "net/service/", "net/loop/", "net/http/", "net/http/durable/", "net/http/api/", "net/grpc/",
+    "net/service/", "net/webhook/", "net/loop/", "net/http/", "net/http/durable/", "net/http/api/", "net/grpc/",
     "apps/backup/", "apps/first_release_data/",
     "apps/logging/", "apps/config/", "apps/metrics/", "apps/peer/", "apps/node/", "apps/gateway/", "apps/cairnd/",
     "apps/sim/", "apps/cairn/", "apps/console/", "apps/doctor/",

@@ -12,6 +12,8 @@ constexpr std::uint64_t k_node_files = 128;
 constexpr std::uint64_t k_files_per_segment = 2;
 /// Sealed segments get 1/16 of all descriptors, and so do health probes.
 constexpr std::uint64_t k_small_share = 16;
+/// A socket, and while it connects a second one, or what a name lookup needs.
+constexpr std::uint64_t k_files_per_webhook = 4;
 
 }  // namespace
 
@@ -27,8 +29,11 @@ status fit_to_open_files(node_config& config, std::uint64_t open_files_max) {
   segments = static_cast<std::uint32_t>(std::min<std::uint64_t>(segments, share));
   auto& http = config.http_limits;
   http.overflow_connections = std::min<std::uint64_t>(http.overflow_connections, share);
-  const std::uint64_t kept =
-      k_node_files + k_files_per_segment * segments + http.overflow_connections;
+  auto& webhooks = config.webhooks.connections_max;
+  webhooks = std::min<std::uint64_t>(webhooks, (open_files_max - k_node_files) / k_small_share);
+  const std::uint64_t kept = k_node_files + k_files_per_segment * segments +
+                             http.overflow_connections +
+                             (config.webhooks.allow.empty() ? 0 : k_files_per_webhook * webhooks);
   http.max_connections = std::min<std::uint64_t>(http.max_connections, open_files_max - kept);
   return {};
 }

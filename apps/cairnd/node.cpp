@@ -10,6 +10,7 @@
 #include "apps/cairnd/node_lifecycle.hpp"
 #include "apps/cairnd/node_parts.hpp"
 #include "apps/cairnd/node_security.hpp"
+#include "apps/cairnd/node_webhooks.hpp"
 #include "apps/cairnd/service_manager.hpp"
 #include "apps/config/version.hpp"
 #include "apps/gateway/actor_backend.hpp"
@@ -192,6 +193,7 @@ struct running_node {
   /// Idempotent.
   void stop() {
     backups = {};
+    webhooks = {};
     migrated_start = {};
     grpc = {};
     gateway.reset();
@@ -228,6 +230,7 @@ struct running_node {
   std::unique_ptr<net::gateway> gateway;
   net::gateway_port grpc;  ///< bound early, because its port is part of the member's address
   std::jthread backups;
+  std::jthread webhooks;
   std::jthread migrated_start;
   bool ports_written = false;
 };
@@ -305,6 +308,7 @@ status start_gateway(running_node& node, const data_directory& data) {
   auto http = gateway_of(node.config, node.registry);
   http.tls = node.security.tls;
   http.keeper = node.security.keeper;
+  http.webhooks = node.security.webhooks;
   http.cluster_id = node.cluster_id;
   http.excluded = {node.actors->cluster_view(), &node.actors->cluster_view()->unready};
   if (const auto& endpoint = node.config.trace_endpoint) {
@@ -393,12 +397,14 @@ int end_node(running_node& node, const data_directory& data) {
   const auto begun = clock::now();
   node.lifecycle.stopping(failure);
   node.backups.request_stop();
+  node.webhooks.request_stop();
   node.migrated_start = {};
   if (!failure) depart_from_cluster(node.config, *node.actors);
   const auto drain = failure ? k_fenced_drain_ms : k_drain_ms;
   const auto drained = clock::now() + drain;
   node.gateway->stop(drain);
   if (node.tracer) node.tracer->stop(std::min(drained, clock::now() + k_last_traces_ms));
+  if (!failure) node.webhooks = {};  // it has given its leases back meanwhile
   data.remove_ports();
   if (failure) {
     report_recorder_dump(node.config.data_dir, node.actors->recorder(), *failure);
@@ -465,7 +471,10 @@ int serve(running_node& node, data_directory& data) {
   const auto took = std::chrono::duration_cast<milliseconds>(clock::now() - node.begun);
   node.lifecycle.serving(config.scheme(), *node.http->get(), member.self.peer, config.data_dir,
                          took.count());
-  while (node.end.wait_for_wake(k_look_ms)) {
+  const auto push = [&node] {
+    keep_pushing(node.webhooks, node.config, node.security.webhooks, *node.backend, *node.registry);
+  };
+  for (push(); node.end.wait_for_wake(k_look_ms); push()) {
     node.lifecycle.check_readiness(node.backend->unready_reasons());
     node.lifecycle.check_connections(node.gateway->connections(),
                                      config.http_limits.max_connections);
@@ -504,7 +513,7 @@ int run_node(const node_config& wanted, decltype(net::rpc::grpc_protocol)& grpc)
   }
   running_node node(config, lines);
   auto security = start_security(config, *node.registry, node.events);
-  if (!security) return failed("cannot set up TLS and authentication", security.error());
+  if (!security) return failed("cannot set up security", security.error());
   node.security = *std::move(security);
 
   const bool joins = !config.join.empty() || config.wait_to_be_added;
@@ -527,6 +536,10 @@ int run_node(const node_config& wanted, decltype(net::rpc::grpc_protocol)& grpc)
         .say("ignoring --join: node {} is already a member of cluster {}", config.node_id,
              identity.cluster_id);
   }
+  const auto alone = [&node] { return node.actors->cluster_view()->get()->members.size() < 2; };
+  if (auto key = use_own_webhook_key(config, node.security.webhooks.get(), *node.env, *data, alone);
+      !key)
+    return failed("cannot set up webhooks", key.error());
   node.cluster_id->set(identity.cluster_id);
   node.cluster_version = identity.cluster_version;
   auto hub =

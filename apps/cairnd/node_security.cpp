@@ -1,7 +1,9 @@
 #include "apps/cairnd/node_security.hpp"
 
 #include "net/metric_family.hpp"
+#include "net/tls/pem.hpp"
 #include "net/tls/public_certificate.hpp"
+#include "storage/base/invalid.hpp"
 #include "storage/base/log_line.hpp"
 
 #include <algorithm>
@@ -60,6 +62,28 @@ void collect_expiry(const net::tls_material& material, metric_families& to) {
     add_sample(family, {{"certificate", "public"}}, static_cast<double>(other->expires_s()));
 }
 
+/// A wrong path should stop the start, not look like an outage of all receivers.
+status check_webhook_ca(const std::string& path) {
+  if (path.empty()) return {};
+  const auto text = net::read_small_file(path);
+  if (!text) return text.error();
+  // libcurl reads the file itself, and takes neither DER nor UTF-16.
+  if (net::parse_certificates(*text) && text->find("-----BEGIN ") != std::string::npos) return {};
+  return invalid("--webhook-ca {}: expected certificates as PEM in ASCII", path);
+}
+
+/// Null if webhooks are off.
+result<std::shared_ptr<net::webhook::rules>> open_webhook_rules(const net::webhook::config& config,
+                                                                std::vector<reloadable>& parts) {
+  if (config.allow.empty()) return std::shared_ptr<net::webhook::rules>();
+  if (auto usable = check_webhook_ca(config.ca_file); !usable) return usable.error();
+  auto rules = std::make_shared<net::webhook::rules>(config);
+  if (config.key_file.empty()) return rules;
+  if (auto loaded = rules->reload_keys(); !loaded) return loaded.error();
+  parts.push_back({"webhook keys", [rules] { return rules->reload_keys(); }});
+  return rules;
+}
+
 }  // namespace
 
 result<node_security> start_security(const node_config& config, node_registry& registry,
@@ -90,6 +114,9 @@ result<node_security> start_security(const node_config& config, node_registry& r
                  {}, static_cast<double>(keeper->refusals()));
     });
   }
+  auto webhooks = open_webhook_rules(config.webhooks, parts);
+  if (!webhooks) return webhooks.error();
+  made.webhooks = *std::move(webhooks);
   if (config.has_auth() && !config.has_tls()) {
     log_warning(log_component::node)
         .say(

@@ -9,6 +9,7 @@
 #include "net/limits.hpp"
 #include "net/tls/credentials.hpp"
 #include "net/trace/tracer.hpp"
+#include "net/webhook/config.hpp"
 #include "proto/cluster_version.hpp"
 #include "storage/base/result.hpp"
 #include "storage/log/segmented_log.hpp"
@@ -79,6 +80,7 @@ struct node_config {
   double trace_sample = 0.01;
 
   backup_config backup;
+  net::webhook::config webhooks;
 
   std::string log_level = "info";   ///< see parse_log_levels()
   std::string log_format = "text";  ///< text or json

@@ -375,6 +375,27 @@ std::vector<node_option> backup_options() {
   };
 }
 
+std::vector<node_option> webhook_options() {
+  return {
+      {"webhook-allow", "HOST[,...]", "",
+       "turn on webhooks to these hosts: names, *.DOMAIN, * or IP addresses, each with an optional "
+       ":PORT, and networks such as 10.0.0.0/8. A name may lead to a private address only if that "
+       "is listed too",
+       parsed(
+           net::webhook::allow_list::parse,
+           [](node_config & c) -> auto& { return c.webhooks.allow; })},
+      {"webhook-key-file", "FILE", "",
+       "the key from which the secrets of webhooks are derived, such as the output of 'openssl "
+       "rand -hex 32'; the same on all nodes. A cluster of one node makes its own by default",
+       parsed(
+           any_text, [](node_config & c) -> auto& { return c.webhooks.key_file; })},
+      {"webhook-ca", "FILE", "",
+       "CA certificates (PEM) for the receivers of webhooks; default: the system's",
+       parsed(
+           any_text, [](node_config & c) -> auto& { return c.webhooks.ca_file; })},
+  };
+}
+
 result<std::string> checked_log_levels(const std::string& text) {
   if (auto levels = parse_log_levels(text); !levels) return levels.error();
   return text;
@@ -449,7 +470,7 @@ const std::vector<node_option>& node_options() {
     std::vector<node_option> all;
     for (auto group :
          {identity_options(), tls_options(), auth_options(), web_options(), cluster_options(),
-          log_options(), limit_options(), trace_options(), backup_options()}) {
+          log_options(), limit_options(), trace_options(), backup_options(), webhook_options()}) {
       all.insert(all.end(), group.begin(), group.end());
     }
     return all;

@@ -1,3 +1,7 @@
 cairn_test(outbound_tests
   SRCS outbound_test.cpp
   DEPS cairn::net_outbound SANITIZE address LABELS unit TIMEOUT 120)
+
+cairn_test(webhook_tests
+  SRCS webhook_test.cpp
+  DEPS cairn::net_webhook_core SANITIZE address LABELS unit)

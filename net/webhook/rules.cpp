@@ -1,0 +1,60 @@
+#include "net/webhook/rules.hpp"
+
+#include "storage/base/invalid.hpp"
+#include "storage/base/log_line.hpp"
+
+namespace cairn::net::webhook {
+
+status rules::take_keys(std::string_view file) {
+  auto keys = parse_keys(file);
+  if (!keys) return invalid("the webhook key file {}: {}", key_file_, keys.error().detail);
+  std::string fingerprints;
+  for (const std::string& key : *keys)
+    fingerprints += (fingerprints.empty() ? "" : ", ") + fingerprint_of(key);
+  log_info(log_component::node)
+      .say("the webhook keys in {} have the fingerprints {}", key_file_, fingerprints);
+  if (std::ranges::any_of(*keys, [](const auto& key) { return key.size() < k_good_key_bytes; })) {
+    log_warning(log_component::node)
+        .say(
+            "{} has a webhook key of less than {} bytes. Whoever guesses it can forge signatures. "
+            "Make one with 'openssl rand -hex 32'.",
+            key_file_, k_good_key_bytes);
+  }
+  keys_.set(*std::move(keys));
+  return {};
+}
+
+result<bool> rules::reload_keys() {
+  return watched_.poll([this](const auto& contents) { return take_keys(contents[0]); });
+}
+
+status rules::use_own_key(const std::string& path, std::function<bool()> is_alone) {
+  key_file_ = path;
+  is_alone_ = std::move(is_alone);
+  const auto file = read_small_file(path);
+  return file ? take_keys(*file) : file.error();
+}
+
+status rules::check_url(const std::string& url) const {
+  if (is_alone_ && !is_alone_()) {
+    return invalid(
+        "webhook: all nodes of a cluster need the same --webhook-key-file; to keep the present "
+        "secrets, use copies of webhook.key from the first node's data directory");
+  }
+  const auto where = allow.check_url(url);
+  return where ? status() : invalid("webhook.url: {}", where.error().detail);
+}
+
+std::string rules::secret_for(std::string_view salt) const {
+  return secret_text(derive_secret(keys_.get()->at(0), salt));
+}
+
+std::string rules::sign(std::string_view salt, const signed_content& content) const {
+  const auto keys = keys_.get();
+  std::string all;
+  for (const std::string& key : *keys)
+    all += (all.empty() ? "" : " ") + signature_of(derive_secret(key, salt), content);
+  return all;
+}
+
+}  // namespace cairn::net::webhook
