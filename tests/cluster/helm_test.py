@@ -86,7 +86,7 @@ class Chart(Case):
 
     def test_an_upgrade_that_reuses_older_values_renders_the_same(self):
         later = ("env envFrom volumes volumeMounts serviceAccount service startupProbe livenessProbe readinessProbe "
-                 "auth.issuer auth.audience tls.publicSecretName").split()
+                 "auth.issuer auth.audience tls.publicSecretName webhooks").split()
         objects = render(*TLS, "--set", ",".join(f"{name}=null" for name in later))
         self.assertEqual(objects, render(*TLS))
         _, container = pod_of(objects)
@@ -109,6 +109,14 @@ class Chart(Case):
         existing = render("--set", "serviceAccount.name=ours")
         self.assertEqual(pod_of(existing)[0]["serviceAccountName"], "ours")
         self.assertNotIn("ServiceAccount/ours", existing)
+
+    def test_webhooks_get_their_hosts_and_their_key(self):
+        spec, container = pod_of(render(*example(self.dir, "keySecret")))
+        self.assertIn("--webhook-allow=hooks.example.com,*.shop.svc.cluster.local,10.96.0.0/12", container["args"])
+        [volume] = [one for one in spec["volumes"] if one.get("secret", {}).get("secretName") == "cairn-webhooks"]
+        [mount] = [one for one in container["volumeMounts"] if one["name"] == volume["name"]]
+        self.assertIn(f"--webhook-key-file={mount['mountPath']}/key", container["args"])
+        self.assertIn("webhooks.keySecret", helm("template", ".", "--set", "webhooks.allow={a.example}").stderr)
 
     def test_outside_clients_reach_the_client_ports_and_never_the_peer_port(self):
         outside = (*example(self.dir, "LoadBalancer"), "--set", "tls.issuerRef.name=ca,hosts={log.example,192.0.2.1}")

@@ -56,6 +56,13 @@ auth:
   issuer: ""
   audience: ""
 
+# See docs/webhooks.md. They are off while "allow" is empty.
+webhooks:
+  # Hosts that may receive them. For a Service, list its name and the network of its address.
+  allow: []
+  # A Secret with the key file under the name "key". Changes need no restart.
+  keySecret: ""
+
 # Pod anti-affinity. false lets pods share a machine; if that machine fails, the cluster may lose its majority.
 separateMachines: true
 nodeSelector: {}

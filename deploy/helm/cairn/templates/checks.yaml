@@ -40,6 +40,9 @@
 {{- if and (.serviceAccount).annotations (not .serviceAccount.create) }}
 {{- fail "serviceAccount.annotations needs serviceAccount.create=true" }}
 {{- end }}
+{{- if and (.webhooks).allow (not .webhooks.keySecret) }}
+{{- fail "webhooks.allow needs webhooks.keySecret: kubectl create secret generic NAME --from-literal=key=$(openssl rand -hex 32)" }}
+{{- end }}
 {{- range .env }}
 {{- if eq .name "CAIRN_ALLOWED_HOSTS" }}
 {{- fail "env: the chart overrides CAIRN_ALLOWED_HOSTS; list the names in hosts" }}
@@ -52,6 +55,9 @@
 {{- end }}
 {{- end }}
 {{- $volumes := list "data" "config" "tls" "public-tls" }}
+{{- if (.webhooks).allow }}
+{{- $volumes = append $volumes "webhook-key" }}
+{{- end }}
 {{- range .volumes }}
 {{- if has .name $volumes }}
 {{- fail (printf "volumes: the name %s is taken" .name) }}

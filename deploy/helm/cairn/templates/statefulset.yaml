@@ -80,6 +80,10 @@ spec:
             {{- else }}
             - --insecure
             {{- end }}
+            {{- with (.Values.webhooks).allow }}
+            - {{ print "--webhook-allow=" (join "," .) | quote }}
+            - --webhook-key-file=/etc/cairn-webhook-key/key
+            {{- end }}
             {{- range .Values.args }}
             - {{ quote . }}
             {{- end }}
@@ -141,6 +145,9 @@ spec:
             {{- if .Values.tls.publicSecretName }}
             - { name: public-tls, mountPath: /etc/cairn-public-tls, readOnly: true }
             {{- end }}
+            {{- if (.Values.webhooks).allow }}
+            - { name: webhook-key, mountPath: /etc/cairn-webhook-key, readOnly: true }
+            {{- end }}
             {{- range .Values.volumeMounts }}
             - {{ toJson . }}
             {{- end }}
@@ -151,6 +158,9 @@ spec:
         {{- end }}
         {{- with .Values.tls.publicSecretName }}
         - { name: public-tls, secret: { secretName: {{ quote . }}, defaultMode: 288 } }
+        {{- end }}
+        {{- if (.Values.webhooks).allow }}
+        - { name: webhook-key, secret: { secretName: {{ quote .Values.webhooks.keySecret }}, defaultMode: 288 } }
         {{- end }}
         {{- range .Values.volumes }}
         - {{ toJson . }}
