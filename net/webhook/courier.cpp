@@ -66,6 +66,7 @@ courier::courier(depot& shared, const v1::Subscription& about)
 }
 
 courier::~courier() {
+  end_pull();
   retire();
 }
 
@@ -105,7 +106,8 @@ void courier::take_settings(const v1::Subscription& about) {
 
 void courier::retire() {
   retired_ = true;
-  end_pull();
+  // A pull goes on. If it were cancelled, the node could stop before its leases are given back.
+  if (asked_ == 0) reader_.cancel();
   while (!sent_.empty()) {
     const delivery ended = remove(sent_.begin()->first);
     give_back(ended.lease, ended.offset);

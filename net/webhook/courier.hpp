@@ -50,7 +50,7 @@ public:
   std::chrono::duration<double> finish(std::uint64_t post, const verdict& how);
 
   /// It is retired, and has nothing left to write.
-  [[nodiscard]] bool is_finished() const { return retired_ && !has_writes(); }
+  [[nodiscard]] bool is_finished() const { return retired_ && asked_ == 0 && !has_writes(); }
   /// This node may not deliver its records.
   [[nodiscard]] bool is_refused() const { return !retired_ && !refusal_.empty(); }
 

@@ -188,6 +188,18 @@ class Deliveries(WebhookCase):
         self.restart()  # gives the leases back
         self.wait(done=20, parked=0)
 
+    def test_a_stop_during_pulls_leaves_no_lease_behind(self):
+        receiver = self.receiver()
+        names = [f"s{n}" for n in range(8)]
+        self.api.append_many({"a": list(range(50))})
+        for name in names:
+            self.subscribe(receiver, name, prefix="a", max_attempts=1, lease_ms=600_000)
+        for count in (20, 100, 200):
+            receiver.wait(count)
+            self.restart()
+        for name in names:
+            self.wait(name, done=50)
+
     def test_large_records_wait_for_memory_and_hold_up_no_other_subscription(self):
         answer = threading.Event()
         slow = self.enterContext(Receiver(lambda _: answer.wait(PATIENCE_S) and 204)).start()
