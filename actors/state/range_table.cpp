@@ -33,6 +33,7 @@ void range_table::unlink(const range& r) {
 void range_table::put(range r) {
   const auto known = ranges_.find(r.id);
   CAIRN_CHECK((known == ranges_.end()) == (r.id == 0), "range {} is not in this table", r.id);
+  if (r.id != 0) ledger_.touched.push_back(r.id);
   if (r.id != 0) unlink(*known->second);
   if (r.next >= r.end) {
     if (r.id == 0) return;
@@ -43,6 +44,7 @@ void range_table::put(range r) {
   }
   if (r.id == 0) {
     r.id = ++ledger_.last_id;
+    ledger_.touched.push_back(r.id);
     changed_.insert(r.id);
     return restore(std::move(r));
   }

@@ -40,6 +40,7 @@ struct range_ledger {
   std::uint64_t saved_id = 0;  ///< no checkpoint has a range with a higher id
   std::size_t count = 0;
   std::vector<std::uint64_t> removed{};  ///< saved ranges, since the last checkpoint
+  std::vector<std::uint64_t> touched{};  ///< changed or removed; the ledger's owner empties it
 };
 
 /// Pure. Owner: one thread at a time. A pointer to a range is valid until the range is removed.
