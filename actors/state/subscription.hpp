@@ -85,6 +85,14 @@ public:
 
   void take_changes(state_rows& to, bool all);
   void restore(range r) { ranges_.restore(std::move(r)); }
+  /// For the restore of a backup: replaces its row, and adds ranges.
+  /// @pre the row has the same selector, and the ranges are valid and have no id.
+  void take_restored(v1::SubscriptionRow row, std::vector<range> more) {
+    row_ = std::move(row);
+    appends_seen_ = appends_.records;
+    for (range& r : more)
+      ranges_.put(std::move(r));
+  }
   /// Call it before the subscription is destroyed.
   void clear() { ranges_.clear(); }
 
