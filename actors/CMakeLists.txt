@@ -13,6 +13,7 @@ cairn_library(streams
     state/stream_retention.cpp
     state/stream_room.cpp
     state/stream_rows.cpp
+    state/subscription_backup.cpp
     state/subscription_rows.cpp
     state/subscription_table.cpp
     streams/applied_streams.cpp

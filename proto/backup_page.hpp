@@ -46,9 +46,11 @@ struct backup_page {
   /// The positions that the runs cover, or during which the streams were read.
   std::uint64_t begin = 0;
   std::uint64_t end = 0;
-  std::uint64_t cleaned_to = 0;  ///< dead records below this position may be missing
-  unix_ms time_ms = 0;           ///< of the log at `end`; only with streams
-  std::uint64_t next_id = 0;     ///< where the list of streams continues; 0: it is complete
+  /// With runs: dead records below this position may be missing. With streams: how many
+  /// subscriptions and cursors the log has at `end`.
+  std::uint64_t cleaned_to = 0;
+  unix_ms time_ms = 0;        ///< of the log at `end`; only with streams
+  std::uint64_t next_id = 0;  ///< where the list of streams continues; 0: it is complete
   std::uint64_t last_stream_id = 0;
   std::uint64_t streams_max = 0;
   std::vector<std::pair<std::string, stream_settings>> defaults{};

@@ -17,6 +17,12 @@ append_outcome log_cursor_table::apply(const v1::ConsumerCommand& c, subject_id 
     return {.code = errc::unavailable,
             .detail = fmt::format("cursor '{}' has just got another prefix; try again", c.name())};
   }
+  if (found != cursors_.end() && c.cursor().restores() &&
+      (found->second.position != c.cursor().change().position() ||
+       found->second.prefix != c.cursor().change().prefix())) {
+    return {.code = errc::already_exists,
+            .detail = fmt::format("cannot restore cursor '{}': it already exists", c.name())};
+  }
   if (!c.cursor().has_change()) {
     if (found == cursors_.end())
       return {.code = errc::not_found, .detail = missing_log_cursor(c.name()).detail};
@@ -25,7 +31,9 @@ append_outcome log_cursor_table::apply(const v1::ConsumerCommand& c, subject_id 
     cursors_.erase(found);
     return {};
   }
-  append_outcome outcome = set(c.name(), c.cursor().change(), who, position);
+  // Like restored streams, a restored cursor counts towards nobody's share.
+  const subject_id owner = c.cursor().restores() ? k_no_subject : who;
+  append_outcome outcome = set(c.name(), c.cursor().change(), owner, position);
   if (outcome.code != errc::none) return outcome;
   answer.mutable_cursor()->set_name(c.name());
   answer.mutable_cursor()->set_position(cursors_.at(c.name()).position);

@@ -52,6 +52,7 @@ bool subscription_table::restore(row_subkind subkind, std::uint64_t number, cons
 // Rows come in any order, so a range can join its subscription only now. Checksums rule out a range
 // without its subscription or stream, but the other functions rely on that.
 void subscription_table::finish_restore(const stream_state& streams) {
+  journal_from_ = streams.applied().next_position.value();
   for (auto& [id, r] : std::exchange(restored_, {})) {
     const auto owner = by_id_.find(id);
     const stream_state::stream* const s = streams.find(r.stream);

@@ -46,14 +46,31 @@ subscription* subscription_table::lookup(const subscription_key& key) const {
 append_outcome subscription_table::apply(const ConsumerCommand& c, subject_id who,
                                          const consumer_step& at, changes& changed) {
   if (c.has_create()) return create(c, who, at);
+  if (c.has_restore()) {
+    if (const status done = take_restore(c, at); !done) {
+      return {.code = done.code(),
+              .detail = fmt::format("cannot restore subscription '{}': {}", c.name(),
+                                    done.error().detail)};
+    }
+    note_touched(c.id(), at.position);
+    changed.push_back(proto::change_hash_of(c.name()));
+    return {};
+  }
   subscription* const s = lookup({c.name(), c.id()});
   if (s == nullptr) return outcome_of(missing_subscription({c.name()}));
+  const std::uint64_t id = s->id;
   if (c.has_remove()) {
     changed.push_back(proto::change_hash_of(c.name()));
     remove(*s);
+    note_touched(id, at.position);
     return {};
   }
+  if (restoring_.contains(id) && !c.has_tick()) {
+    return {.code = errc::unavailable,
+            .detail = fmt::format("subscription '{}' is being restored", c.name())};
+  }
   if (const status done = run(*s, c, at); !done) return outcome_of(done);
+  note_touched(id, at.position);
   file(*s);
   if (c.has_change() || s->is_behind() || s->ranges().first(v1::PendingRow::READY) != nullptr)
     changed.push_back(proto::change_hash_of(c.name()));
@@ -128,6 +145,7 @@ subscription& subscription_table::add(std::uint64_t id, v1::SubscriptionRow row)
   selector_index::group& group = selectors_.of(row.settings());
   group.members.insert(id);
   shares_.add(row.owner());
+  if (row.restoring()) restoring_.insert(id);
   std::unique_ptr<subscription>& s = by_name_[row.name()];
   CAIRN_CHECK(!s && !by_id_.contains(id), "subscription '{}' is added twice", row.name());
   s = std::make_unique<subscription>(id, std::move(row), group.appends, ledger_);
@@ -143,6 +161,7 @@ void subscription_table::remove(subscription& s) {
   by_name_.erase(row.name());
   by_id_.erase(id);
   with_chores_.erase(id);
+  restoring_.erase(id);
   selectors_.remove(row.settings(), id);
   shares_.remove(row.owner());
   removed_.push_back(id);
@@ -200,6 +219,7 @@ void subscription_table::removed(std::string_view stream, std::uint64_t stream_i
       changed.push_back(proto::change_hash_of(s.name()));
     }
   });
+  ledger_.touched.clear();  // a backup learns of trims and deletions from the log
 }
 
 subscription_chores subscription_table::find_chores(unix_ms log_ms, const lease_grace& grace) {

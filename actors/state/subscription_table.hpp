@@ -6,6 +6,8 @@
 #include "actors/state/subscription_chores.hpp"
 #include "storage/base/shared_limit.hpp"
 
+#include <deque>
+
 namespace cairn::actors {
 
 /// The error for a key that names no subscription.
@@ -42,6 +44,19 @@ public:
   /// For the leader: what is due at this log time. Returns it again until it is done.
   [[nodiscard]] subscription_chores find_chores(unix_ms log_ms, const lease_grace& grace);
 
+  /// How far a backup has read the ranges. It means the same on every replica.
+  struct backup_place {
+    std::uint64_t since = UINT64_MAX;  ///< it has seen the changes below this position
+    /// It has the ranges before this one.
+    std::uint64_t subscription = 0;
+    std::uint64_t time_ms = 0;
+    std::uint64_t range = 0;
+  };
+  /// Adds a bounded number of changed and further ranges to `to`, and moves `place`. True: the
+  /// backup now has all ranges as they are at `log_end`, except for the effects of removed().
+  [[nodiscard]] bool save_ranges(backup_place& place, std::uint64_t log_end,
+                                 v1::SavedConsumers& to) const;
+
   // subscription_rows.cpp. See the functions of stream_state with the same names.
   void take_changes(state_rows& to, bool all);
   /// False: the subkind is not one of this table's. Fails `from` if the body is malformed.
@@ -50,6 +65,12 @@ public:
   void finish_restore(const stream_state& streams);
 
 private:
+  struct range_change {
+    std::uint64_t position = 0;
+    std::uint64_t subscription = 0;
+    std::uint64_t range = 0;
+  };
+
   [[nodiscard]] subscription* lookup(const subscription_key& key) const;
   [[nodiscard]] append_outcome create(const v1::ConsumerCommand& c, subject_id who,
                                       const consumer_step& at);
@@ -61,17 +82,26 @@ private:
   /// Brings the indexes up to date after a change.
   void file(subscription& s);
 
+  // subscription_backup.cpp
+  /// Puts the ranges that the command at `position` has touched into the journal.
+  void note_touched(std::uint64_t id, std::uint64_t position);
+  /// Changes nothing if it fails.
+  [[nodiscard]] status take_restore(const v1::ConsumerCommand& c, const consumer_step& at);
+
   // The first two outlive the subscriptions.
   range_ledger ledger_;
   selector_index selectors_;
   by_name by_name_;
   std::map<std::uint64_t, subscription*> by_id_;
   shared_limit shares_{"subscriptions"};
+  std::set<std::uint64_t> restoring_;  // their rows say so
 
   // Not part of the replicated state.
   std::set<std::uint64_t> with_chores_;  // these, and no others, may have something due
   std::vector<std::uint64_t> removed_;   // since the last checkpoint
   std::vector<std::pair<std::uint64_t, range>> restored_;  // with their subscription
+  std::deque<range_change> journal_;  // by position; has all changes from journal_from_ on
+  std::uint64_t journal_from_ = 0;
 };
 
 }  // namespace cairn::actors

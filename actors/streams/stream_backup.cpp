@@ -1,19 +1,71 @@
-// Reads the pages of a backup (proto/backup_page.hpp): the list of streams, and their runs.
+// Reads the pages of a backup (proto/backup_page.hpp): the list of streams, their consumers, and
+// their runs.
+#include "actors/state/log_cursor_table.hpp"
+#include "actors/state/subscription_table.hpp"
 #include "actors/streams/run_search.hpp"
-#include "proto/backup_page.hpp"
+#include "proto/saved_consumers.hpp"
+#include "storage/base/invalid.hpp"
+
+#include <charconv>
 
 namespace cairn::actors {
 namespace {
 
 using storage::run;
 
+using backup_place = subscription_table::backup_place;
+
+result<backup_place> parse_place(std::string_view text) {
+  backup_place place;
+  if (text.empty() || text == proto::k_consumers_start || text == proto::k_consumers_without_ranges)
+    return place;
+  const char* next = text.data();
+  const char* const last = next + text.size();
+  for (auto* const field : {&place.since, &place.subscription, &place.time_ms, &place.range}) {
+    const auto [rest, failure] = std::from_chars(next, last, *field);
+    if (failure != std::errc{} || (field == &place.range ? rest != last : rest == last))
+      return invalid("consumers: expected 'start', or the place that the previous page names");
+    next = std::min(rest, last - 1) + 1;
+  }
+  return place;
+}
+
+/// Without a `place`, it leaves out the ranges.
+v1::SavedConsumers save_consumers(const stream_state& state, backup_place* place) {
+  const std::uint64_t log_end = state.applied().next_position.value();
+  v1::SavedConsumers saved;
+  if (place != nullptr && !state.subscriptions().save_ranges(*place, log_end, saved)) {
+    saved.set_next(fmt::format("{}-{}-{}-{}", place->since, place->subscription, place->time_ms,
+                               place->range));
+    return saved;
+  }
+  for (const auto& [name, s] : state.subscriptions().all()) {
+    v1::SubscriptionRow& row = *saved.add_subscriptions() = s->saved();
+    row.set_id(s->id);
+    if (!s->is_behind()) row.set_position(log_end);
+  }
+  for (const auto& [name, cursor] : state.log_cursors().all()) {
+    v1::LogCursorRow& row = *saved.add_cursors();
+    row.set_name(name);
+    row.set_position(cursor.position);
+    row.set_prefix(cursor.prefix);
+  }
+  return saved;
+}
+
 class page_reader : run_search {
 public:
   page_reader(const applied_streams& streams, const storage::log_reader& log, read_outcome& out)
       : run_search(false, out), streams_(streams), log_(log) {}
 
-  // Lists streams by id, so that those created during the backup come at the end.
+  // Lists streams by id, so that those created during the backup come at the end. The consumers
+  // are read together with the last streams, so both are of one position.
   status save(const saved_streams_query& query, proto::backup_page& page) {
+    const std::string_view prefix = proto::prefix_and_place(query).first;
+    const std::string_view asked = proto::prefix_and_place(query).second;
+    auto place = parse_place(asked);
+    if (!place) return place.error();
+    std::optional<v1::SavedConsumers> consumers;
     std::uint64_t id = query.from;
     std::uint64_t missing = 0;  // ids in a row without a stream
     std::vector<stream_view> views;
@@ -31,7 +83,7 @@ public:
         for (const auto end = id + k_look_rows; id < end && has_room(); ++id) {
           const auto* const s = state.find(id);
           missing = s == nullptr ? missing + 1 : 0;
-          if (s == nullptr || !is_saved(*s, query.prefix)) continue;
+          if (s == nullptr || !is_saved(*s, prefix)) continue;
           views.push_back(view_of(state, *s, tables));
           page.streams.push_back({views.back().info, id, s->durable ? s->durable->last_seq : "",
                                   state.cursors(*s, {})});
@@ -43,8 +95,13 @@ public:
           missing = 0;
         }
         page.next_id = id > page.last_stream_id ? 0 : id;
+        page.cleaned_to = state.subscriptions().all().size() + state.log_cursors().all().size();
+        if (page.next_id != 0 || asked.empty()) return;
+        consumers =
+            save_consumers(state, asked == proto::k_consumers_without_ranges ? nullptr : &*place);
       });
     }
+    if (consumers) proto::attach(page, *consumers);
     for (std::size_t i = 0; i < views.size(); ++i) {
       if (auto found = find_lowest(views[i]); !found) return found;
       static_cast<stream_info&>(page.streams[i]) = std::move(views[i].info);

@@ -44,7 +44,7 @@ public:
     made_.prefix = prefix;
   }
 
-  result<manifest> run(bool full) {
+  result<taken_backup> run(bool full) {
     status done = list();
     if (done) done = start(full);
     if (done) done = copy();
@@ -156,8 +156,11 @@ private:
     lists_.clear();
     listed_.clear();
     made_.taken_ms = wall_clock_ms();
-    return cluster_.list_streams(made_.prefix, [this](proto::backup_page& page) {
+    bool was_empty = false;
+    const auto take = [&](proto::backup_page& page) {
       if (lists_.empty()) listed_from_ = page.begin;
+      if (std::exchange(was_empty, page.streams.empty() && page.defaults.empty()))
+        lists_.pop_back();
       made_.position = page.end;
       made_.log_ms = page.time_ms;
       for (const proto::saved_stream& s : page.streams) {
@@ -166,7 +169,13 @@ private:
       }
       lists_.push_back(shared_bytes::from(proto::encode_page(page)));
       return pace_.pass(page);
-    });
+    };
+    auto found = cluster_.list_all(made_.prefix, proto::k_consumers_start, take);
+    if (!found) return found.error();
+    consumers_ = *std::move(found);
+    made_.partial = consumers_.limit_to(made_.prefix);
+    made_.consumers = consumers_.names();
+    return {};
   }
 
   [[nodiscard]] bool is_live(const proto::saved_run& r) const {
@@ -275,13 +284,15 @@ private:
       if (!written) return written.error();
       made_.streams.push_back(*written);
     }
-    return {};
+    const proto::backup_page last = *proto::decode_page(lists_.back());
+    return consumer_count(last) == 0 ? status() : consumers_.write(to_, made_, last);
   }
 
   const cluster_access& cluster_;
   target& to_;
   pacer& pace_;
-  manifest made_;
+  taken_backup made_;
+  saved_consumers consumers_;
   std::uint64_t last_position_ = 0;  // of the previous backup
   stream_trails trails_;
   std::vector<shared_bytes> lists_;  // encoded, which takes a fifth of the memory
@@ -311,6 +322,40 @@ status read_pages(const cluster_access& cluster, Query query, std::uint64_t end,
 
 status cluster_access::list_streams(const std::string& prefix, const page_handler& take) const {
   return read_pages(*this, saved_streams_query{prefix}, 0, &proto::backup_page::next_id, take);
+}
+
+// Only a node that has consumers is asked for them, so this works with every release.
+result<saved_consumers> cluster_access::list_all(const std::string& prefix, std::string_view place,
+                                                 const page_handler& take) const {
+  // Fifty times as many as the most ranges need.
+  constexpr int k_pages_max = 6000;
+  std::uint64_t from = 0;
+  bool has_consumers = false;
+  const status listed = list_streams(prefix, [&](proto::backup_page& page) {
+    from = page.last_stream_id + 1;
+    has_consumers = consumer_count(page) > 0;
+    return take(page);
+  });
+  if (!listed) return listed.error();
+  saved_consumers found;
+  std::string next(has_consumers ? place : "");
+  for (int pages = 0; !next.empty(); ++pages) {
+    if (pages == k_pages_max)
+      return error{errc::unavailable,
+                   "subscriptions changed faster than the backup could read them; try again"};
+    const auto bytes =
+        read({.what = proto::query_with_consumers(prefix, from, next), .linearizable = true});
+    if (!bytes) return bytes.error();
+    auto page = proto::decode_page(*bytes);
+    if (!page) return page.error();
+    from = page->next_id != 0 ? page->next_id : page->last_stream_id + 1;
+    auto continues = page->next_id != 0 ? result<std::string>(next) : found.take(*page);
+    if (!continues) return continues.error();
+    next = *std::move(continues);
+    page->runs.clear();
+    if (auto taken = take(*page); !taken) return taken.error();
+  }
+  return found;
 }
 
 status cluster_access::read_runs(const std::string& prefix, std::uint64_t from, std::uint64_t to,
@@ -367,8 +412,8 @@ status check_owner(const manifest& newest, const std::string& cluster_id,
                            ours ? streams(prefix) : "cluster " + cluster_id)};
 }
 
-result<manifest> take_backup(const cluster_access& cluster, target& to, const std::string& prefix,
-                             bool full, pacer& pace) {
+result<taken_backup> take_backup(const cluster_access& cluster, target& to,
+                                 const std::string& prefix, bool full, pacer& pace) {
   return backing_up(cluster, to, prefix, pace).run(full);
 }
 

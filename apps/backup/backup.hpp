@@ -1,7 +1,7 @@
 // Takes a backup of a running cluster. docs/adr/0060-backups.md.
 #pragma once
 
-#include "apps/backup/archive.hpp"
+#include "apps/backup/consumers.hpp"
 #include "proto/command.hpp"
 #include "storage/base/read.hpp"
 
@@ -19,6 +19,11 @@ struct cluster_access {
 
   /// Passes on the pages of all streams with the prefix.
   status list_streams(const std::string& prefix, const page_handler& take) const;
+  /// Likewise, and returns all subscriptions and cursors on the log as they are at the end of the
+  /// last page. `place`: proto::k_consumers_start or proto::k_consumers_without_ranges.
+  /// unavailable: they change faster than they are read.
+  result<saved_consumers> list_all(const std::string& prefix, std::string_view place,
+                                   const page_handler& take) const;
   /// Passes on the pages of runs in the positions [from, to).
   status read_runs(const std::string& prefix, std::uint64_t from, std::uint64_t to,
                    const page_handler& take) const;
@@ -57,14 +62,19 @@ using stream_trails = std::unordered_map<std::uint64_t, stream_trail>;
 status check_owner(const manifest& newest, const std::string& cluster_id,
                    const std::string& prefix);
 
-/// Adds a backup of the streams with the prefix. Reuses the pieces of an interrupted backup and,
-/// unless `full`, those of the newest backup. With `full`, it has no dead record from before the
-/// newest backup. Blocks. invalid_argument: see check_owner(), or the target has records that the
-/// log has lost; unavailable: records were removed faster than they were copied; errors of cluster
-/// and target.
+struct taken_backup : manifest {
+  consumer_names consumers;
+  consumer_names partial;  ///< left out, because they also read streams without the prefix
+};
+
+/// Adds a backup of the streams with the prefix, and of their consumers. Reuses the pieces of an
+/// interrupted backup and, unless `full`, those of the newest backup. With `full`, it has no dead
+/// record from before the newest backup. Blocks. invalid_argument: see check_owner(), or the target
+/// has records that the log has lost; unavailable: records were removed faster than they were
+/// copied; errors of cluster and target.
 /// @pre the target is locked.
-result<manifest> take_backup(const cluster_access& cluster, target& to, const std::string& prefix,
-                             bool full, pacer& pace);
+result<taken_backup> take_backup(const cluster_access& cluster, target& to,
+                                 const std::string& prefix, bool full, pacer& pace);
 
 [[nodiscard]] unix_ms wall_clock_ms();
 

@@ -1,6 +1,7 @@
 // A restore keeps its progress in the cluster: it marks each unfinished stream with a cursor.
 #include "apps/backup/restore.hpp"
 
+#include "apps/backup/consumer_restore.hpp"
 #include "proto/lost_records.hpp"
 #include "storage/base/checksum.hpp"
 #include "storage/base/text.hpp"
@@ -93,7 +94,8 @@ public:
     if (done) done = look();
     if (done) done = leave_out_existing();
     if (done && !options_.dry_run) done = check_times();
-    if (done && !options_.dry_run) done = write(from);
+    if (done) done = choose_consumers(cluster_, options_, plan_, summary_.consumers);
+    if (done) done = options_.dry_run ? add_consumers() : write(from);
     if (!done) return done.error();
     for (const auto& [id, s] : plan_.streams) {
       summary_.streams.insert(s.name);
@@ -119,6 +121,7 @@ private:
     if (done) done = fill(from);
     if (done) done = look();
     if (done) done = compare(first_position);
+    if (done) done = add_consumers();  // while the marks make a repeated restore resume
     if (done) done = finish();
     if (!done)
       return error{
@@ -142,16 +145,20 @@ private:
 
   status look() {
     present_.clear();
-    return cluster_.list_streams(prefix_, [this](proto::backup_page& page) {
+    others_.clear();
+    const bool has_consumers = !plan_.consumers.names().empty();
+    return cluster_.list_streams(prefix_, [&](proto::backup_page& page) {
       end_position_ = page.end;
       last_id_ = page.last_stream_id;
       log_ms_ = page.time_ms;
       for (const auto& [name, settings] : page.defaults)
         has_defaults_.insert(name);
       for (const proto::saved_stream& s : page.streams) {
+        const std::string_view mark = mark_of(s);
+        if (has_consumers && mark != mark_ && s.bounds.lowest != s.bounds.next)
+          others_.insert(s.name);
         const auto found = ids_.find(s.name);
         if (found == ids_.end()) continue;
-        const std::string_view mark = mark_of(s);
         present_[found->second] = {s.id, s.bounds, s.created_ms, mark == mark_};
         resumes_ |= mark == mark_;
         if (!mark.empty() && mark != mark_)
@@ -248,6 +255,10 @@ private:
   status fill(target& from) {
     page_sender to(cluster_, restore_step::fill);
     std::uint64_t sent_at_bytes = pace_.bytes;
+    for (const auto& [name, row] : plan_.consumers.subscriptions)
+      positions_.want(row.position());
+    for (const auto& [name, row] : plan_.consumers.cursors)
+      positions_.want(row.position());
     const status read = read_planned(from, plan_, pace_, [&](proto::saved_run& r) -> status {
       add_to_digest(digests_[r.stream], r);
       const proto::saved_stream& s = plan_.streams.at(r.stream);
@@ -255,24 +266,30 @@ private:
       const auto age_ms = static_cast<unix_ms>(s.settings.retention_ms);
       if (age_ms != 0 && r.time_ms + age_ms < log_ms_) summary_.expiring.insert(s.name);
       const existing& there = present_[r.stream];
+      r.stream = there.id;
+      positions_.pass_saved(r);
       if (r.offset + r.count <= there.bounds.next.value()) return {};
       // A small run keeps its whole piece in memory.
       if (pace_.bytes - sent_at_bytes > 16 * proto::k_page_bytes) {
         sent_at_bytes = pace_.bytes;
         if (auto sent = to.send(); !sent) return sent;
       }
-      r.stream = there.id;
       return to.add(std::move(r));
     });
     return read ? to.finish() : read;
   }
 
   status compare(std::uint64_t first_position) {
-    std::unordered_map<std::uint64_t, std::uint64_t> stored;
+    std::unordered_map<std::uint64_t, std::uint64_t> stored;  // digests, by id in the cluster
+    for (const auto& [id, s] : plan_.streams)
+      stored[present_[id].id] = 0;
     const status read =
         cluster_.read_runs(prefix_, first_position, end_position_, [&](proto::backup_page& page) {
           for (const proto::saved_run& r : page.runs) {
-            if (r.count > 0) add_to_digest(stored[r.stream], r);
+            const auto digest = stored.find(r.stream);
+            if (r.count == 0 || digest == stored.end()) continue;
+            add_to_digest(digest->second, r);
+            positions_.pass_stored(r);
           }
           return pace_.pass(page);
         });
@@ -287,6 +304,12 @@ private:
                                  s.name)};
     }
     return {};
+  }
+
+  status add_consumers() {
+    const filled_cluster filled{positions_, end_position_, others_,
+                                [this](std::uint64_t id) { return present_[id].id; }};
+    return restore_consumers(cluster_, plan_, filled, options_.dry_run, summary_.consumers);
   }
 
   status finish() {
@@ -304,6 +327,7 @@ private:
   pacer& pace_;
   const std::string prefix_;  // in the cluster
   std::string mark_;
+  position_map positions_;
   // These use the stream ids of the backup.
   std::unordered_map<std::string, std::uint64_t> ids_;
   std::unordered_map<std::uint64_t, existing> present_;
@@ -313,6 +337,7 @@ private:
   std::uint64_t last_id_ = 0;
   unix_ms log_ms_ = 0;
   name_set has_defaults_;
+  name_set others_;  // see filled_cluster
   bool resumes_ = false;
   restore_summary summary_;
 };

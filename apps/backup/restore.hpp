@@ -4,11 +4,7 @@
 
 #include "apps/backup/backup.hpp"
 
-#include <set>
-
 namespace cairn::backup {
-
-using name_set = std::set<std::string>;
 
 /// At most one is set. None: the newest backup.
 struct restore_point {
@@ -28,6 +24,11 @@ struct restore_plan {
   bool may_lack_streams = false;
   name_set unfinished;   ///< left out, because they were being restored at the point
   name_set maybe_empty;  ///< left out; at the point they had no records, or did not exist yet
+  /// Those of the last backup that is not after the point, and the `unplaced`.
+  saved_consumers consumers;
+  std::optional<std::uint64_t> consumers_from;  ///< that backup, if it is before the point
+  consumer_names unplaced;                      ///< only the backup after the point has them
+  std::uint64_t unsaved_consumers = 0;          ///< how many; an older release has taken the backup
 };
 
 /// Plans for the streams with the prefix. not_found: no backup covers the point; invalid_argument:
@@ -45,10 +46,22 @@ struct restore_options {
   bool skip_existing = false;
   bool no_retention = false;  ///< drops the settings that remove records or streams
   bool clamp_times = false;   ///< times in the future become the time of the restore
+  bool no_consumers = false;  ///< restores no subscriptions or cursors on the log
   bool dry_run = false;       ///< changes nothing, and only fills the summary
 };
 
+struct consumer_summary {
+  consumer_names restored;
+  consumer_names rewound;  ///< those of `restored` that start at the beginning of the log
+  name_set webhooks;       ///< those of `restored` that have one
+  // Left out:
+  consumer_names existing;
+  consumer_names partial;   ///< they also read streams without the prefix
+  consumer_names unwanted;  ///< because of `no_consumers` or `as`
+};
+
 struct restore_summary {
+  consumer_summary consumers;
   name_set streams;
   std::uint64_t records = 0;
   name_set skipped;   ///< they already exist
@@ -59,10 +72,10 @@ struct restore_summary {
   name_set defaults;  ///< prefixes that had no defaults; added unless `skip_existing`
 };
 
-/// Creates the streams, fills them, compares them with the backup, and then opens them for appends.
-/// The same call resumes after an interruption. already_exists, invalid_argument (times in the
-/// future): nothing was changed; corruption: damage, or the comparison failed; errors of the
-/// cluster.
+/// Creates the streams, fills them, compares them with the backup, adds their consumers, and then
+/// opens them for appends. The same call resumes after an interruption. already_exists,
+/// invalid_argument (times in the future): nothing was changed; corruption: damage, or the
+/// comparison failed; errors of the cluster.
 result<restore_summary> restore(const cluster_access& cluster, target& from, restore_plan plan,
                                 const restore_options& options, pacer& pace);
 

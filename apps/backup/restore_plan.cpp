@@ -29,7 +29,10 @@ status load_streams(target& from, const manifest& backup, restore_plan& to) {
     std::ranges::move(page.defaults, std::back_inserter(to.cluster.defaults));
     to.cluster.streams_max = page.streams_max;
     to.cluster.last_stream_id = page.last_stream_id;
-    return status();
+    to.unsaved_consumers = consumer_count(page);
+    if (page.runs.empty()) return status();
+    const auto taken = to.consumers.take(page);
+    return taken ? status() : taken.error();
   });
 }
 
@@ -73,6 +76,7 @@ public:
         lost_until_ms_ = std::max(lost_until_ms_, some.time_ms);
     }
     choose_streams();
+    choose_consumers(earlier.number);
     return {};
   }
 
@@ -192,6 +196,21 @@ private:
         cursor.offset = std::min(cursor.offset, s.bounds.next);
       plan_.streams.erase(std::exchange(ids[s.name], id));  // deleted, but the event was cleaned
       plan_.streams.emplace(id, std::move(s));
+    }
+  }
+
+  /// No backup shows what was acknowledged between two of them. With the consumers of the earlier
+  /// one, those records are delivered again, and none is lost.
+  void choose_consumers(std::uint64_t earlier) {
+    const saved_consumers later = std::exchange(plan_.consumers, std::move(base_.consumers));
+    if (!plan_.consumers.names().empty()) plan_.consumers_from = earlier;
+    for (const auto& [name, row] : later.subscriptions) {
+      if (row.created_ms() <= end_ms_.value_or(plan_.source.log_ms) + (point_.time_ms ? 0 : 1) &&
+          plan_.consumers.subscriptions.emplace(name, row).second)
+        plan_.unplaced.subscriptions.insert(name);
+    }
+    for (const auto& [name, row] : later.cursors) {
+      if (plan_.consumers.cursors.emplace(name, row).second) plan_.unplaced.cursors.insert(name);
     }
   }
 

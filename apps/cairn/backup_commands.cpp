@@ -34,6 +34,21 @@ std::string some_names(const backup::name_set& names) {
       shown < std::ssize(names) ? fmt::format(" and {} more", std::ssize(names) - shown) : "");
 }
 
+/// Such as "2 subscriptions ('a', 'b') and 1 cursor on the log ('c')".
+std::string consumers_text(const backup::consumer_names& names) {
+  const backup::name_set& subscriptions = names.subscriptions;
+  std::string text;
+  if (!subscriptions.empty()) {
+    text = fmt::format("{} ({})", count_of(subscriptions.size(), "subscription"),
+                       some_names(subscriptions));
+  }
+  if (names.cursors.empty()) return text;
+  return fmt::format("{}{}{} on the log ({})", text, text.empty() ? "" : " and ",
+                     count_of(names.cursors.size(), "cursor"), some_names(names.cursors));
+}
+
+constexpr std::string_view k_wider_consumers = "left out, for reading streams without the prefix";
+
 /// The target with its absolute path. Refuses names that are probably mistyped commands.
 result<std::string> full_target_name(const std::string& target, bool creates) {
   if (target == "-") return std::string("standard output");
@@ -57,6 +72,17 @@ result<std::string> full_target_name(const std::string& target, bool creates) {
               word)};
   }
   return path;
+}
+
+std::string page_url(const read_request& request) {
+  if (const auto* const runs = request.as<saved_runs_query>())
+    return fmt::format("/v1/backup/records?to={}&from={}&prefix={}", runs->to, runs->from,
+                       net::url_escaped(runs->prefix));
+  const auto& query = std::get<saved_streams_query>(request.what);
+  const auto [prefix, place] = proto::prefix_and_place(query);
+  return fmt::format("/v1/backup/streams?from={}&prefix={}{}{}", query.from,
+                     net::url_escaped(prefix),
+                     place.empty() ? "" : "&consumers=", net::url_escaped(place));
 }
 
 /// One run of a command.
@@ -103,6 +129,8 @@ public:
                     made->number, target_name_, count_of(made->record_count, "record"),
                     count_of(made->stream_count, "stream"), made->position, bytes_text(pace_.bytes),
                     bar_.elapsed_s()));
+    say("saved", made->consumers);
+    warn(std::string(k_wider_consumers), made->partial);
     if (made->stream_count == 0)
       warn(fmt::format("no stream name starts with '{}'", flags_.prefix));
     warn_if_ahead(*made);
@@ -128,6 +156,8 @@ public:
       expected_bytes_ = pace_.bytes + total_bytes(plan->source.records);
       const status read = read_planned(*target_, *plan, pace_, [](auto&) { return status(); });
       if (read) say(fmt::format("backup {} is complete and undamaged", number));
+      if (read) say("it has", plan->consumers.names());
+      warn_if_unsaved(*plan);
       warn_if_ahead(plan->source);
       return read;
     });
@@ -174,9 +204,12 @@ public:
     say(fmt::format("using backup {}, before position {}", plan->source.number, position));
     expected_bytes_ = pace_.bytes + 2 * total_bytes(plan->source.records);  // write, then compare
     const bool exact = is_exact(*plan);
+    const std::optional<std::uint64_t> consumers_from = plan->consumers_from;
+    warn_if_unsaved(*plan);
     const auto done = backup::restore(cluster_, *target_, *std::move(plan), flags_, pace_);
     if (!done) return done.error();
     const status reported = report(*done);
+    report(done->consumers, consumers_from);
     if (!exact) warn("the result may be incomplete; see the warnings above");
     return reported;
   }
@@ -234,9 +267,36 @@ private:
                    fmt::format("did not restore {}: the name of a deleted stream is reserved while "
                                "it has forks. Use --as",
                                some_names(done.reserved))};
-    if (done.streams.empty() && !done.lacking.empty())
+    if (done.streams.empty() && done.consumers.restored.empty() && !done.lacking.empty())
       return error{errc::already_exists, "nothing was restored: all streams already exist"};
     return {};
+  }
+
+  void report(const backup::consumer_summary& done, std::optional<std::uint64_t> older_backup) {
+    say(flags_.dry_run ? "would restore" : "restored", done.restored);
+    say(flags_.no_consumers ? "left out" : "because of --as, left out", done.unwanted);
+    warn(std::string(k_wider_consumers), done.partial);
+    warn("these already exist and are not changed, so restored records are new to them",
+         done.existing);
+    warn(
+        "these cannot keep their place, and start at the beginning of the log (subscriptions "
+        "are paused)",
+        done.rewound);
+    warn("webhooks are paused (set paused to false when no other cluster sends them)",
+         done.webhooks);
+    if (older_backup && !done.restored.empty())
+      warn(fmt::format(
+          "subscriptions and cursors on the log are as of backup {}; records that were finished "
+          "after it are delivered again",
+          *older_backup));
+  }
+
+  void warn_if_unsaved(const backup::restore_plan& plan) {
+    if (plan.unsaved_consumers > 0)
+      warn(fmt::format(
+          "an older release took this backup, and did not save the subscriptions and cursors on "
+          "the log (there were {})",
+          plan.unsaved_consumers));
   }
 
   /// Prints even with --quiet.
@@ -247,6 +307,14 @@ private:
 
   void warn(const std::string& line, const backup::name_set& names) {
     if (!names.empty()) warn(line + ": " + some_names(names));
+  }
+
+  void warn(const std::string& line, const backup::consumer_names& names) {
+    if (!names.empty()) warn(line + ": " + consumers_text(names));
+  }
+
+  void say(const std::string& line, const backup::consumer_names& names) {
+    if (!names.empty()) say(line + " " + consumers_text(names));
   }
 
   void warn_if_ahead(const backup::manifest& m) {
@@ -304,16 +372,7 @@ private:
     if (cluster_.id.empty())
       return error{errc::unavailable, link_->latest_server() + " is not a member of a cluster"};
     cluster_.read = [this](const read_request& request) -> result<shared_bytes> {
-      const auto target = [](std::string_view what, const auto& query) {
-        return fmt::format("/v1/backup/{}from={}&prefix={}", what, query.from,
-                           net::url_escaped(query.prefix));
-      };
-      const auto* const runs = request.as<saved_runs_query>();
-      net::cluster_call call{
-          {.target = runs != nullptr
-                         ? target(fmt::format("records?to={}&", runs->to), *runs)
-                         : target("streams?", std::get<saved_streams_query>(request.what))},
-          net::node_choice::follower};
+      net::cluster_call call{{.target = page_url(request)}, net::node_choice::follower};
       auto answer = ask(call);
       if (!answer) return answer.error();
       return shared_bytes::from(std::move(answer->body));
@@ -385,6 +444,8 @@ void add_restore_flags(CLI::App& command, backup_flags& flags) {
                    "Skip streams that already exist, and restore the others");
   command.add_flag("--no-retention", flags.no_retention,
                    "Drop the streams' retention and expiry, so that old records stay");
+  command.add_flag("--no-consumers", flags.no_consumers,
+                   "Do not restore subscriptions and cursors on the log");
   command.add_flag("--accept-gaps", flags.accept_gaps,
                    "Restore a point between backups even if it may be inexact");
   command.add_flag("--clamp-times", flags.clamp_times,

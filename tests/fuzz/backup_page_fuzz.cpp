@@ -10,6 +10,11 @@ extern "C" int backup_page_fuzz(const std::uint8_t* data, std::size_t size) {
   const auto again = proto::decode_page({nullptr, as_byte_span(bytes)});
   CAIRN_CHECK(again.ok() && proto::encode_page(*again) == bytes, "a page changes in a round trip");
   CAIRN_CHECK(again->positions() == page->positions(), "a page changes its size in the log");
+  if (backup::saved_consumers consumers; consumers.take(*page)) {
+    const backup::consumer_names wider = consumers.limit_to("a");
+    for (const std::string& name : wider.subscriptions)
+      CAIRN_CHECK(!consumers.subscriptions.contains(name), "a subscription is kept and left out");
+  }
   backup::stream_trail trail;
   for (proto::saved_run& rest : page->runs) {
     trail.follow(rest);

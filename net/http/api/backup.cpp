@@ -1,8 +1,8 @@
 // Exports and imports the pages of `cairn backup` and `cairn restore`.
 #include "net/http/api/handlers.hpp"
 #include "net/service/names.hpp"
-#include "proto/backup_page.hpp"
 #include "proto/record_codec.hpp"
+#include "proto/saved_consumers.hpp"
 #include "storage/base/text.hpp"
 
 #include <fmt/format.h>
@@ -11,7 +11,6 @@ namespace cairn::net {
 namespace {
 
 std::optional<problem> check_page(const proto::backup_page& page) {
-  if (page.step == proto::restore_step::none) return bad_argument("the page has no restore step");
   for (const auto& [prefix, settings] : page.defaults) {
     if (auto wrong = check_prefix(prefix)) return wrong;
   }
@@ -33,6 +32,41 @@ std::optional<problem> check_page(const proto::backup_page& page) {
   return std::nullopt;
 }
 
+/// Checks the names and sizes. Applying checks the rest.
+std::optional<problem> check_consumer(const v1::ConsumerCommand& c) {
+  constexpr std::size_t k_salt_bytes_max = 64;
+  constexpr std::size_t k_url_bytes_max = 8192;
+  if (c.cursor().restores() && c.cursor().has_change()) {
+    if (auto wrong = check_stream_name(c.name(), "cursor")) return wrong;
+    return check_prefix(c.cursor().change().prefix());
+  }
+  if (!c.has_restore()) return bad_argument("the page restores no subscription or cursor");
+  if (!c.restore().has_subscription()) return std::nullopt;
+  const v1::SubscriptionSettings& settings = c.restore().subscription().settings();
+  auto wrong = check_stream_name(c.name(), "subscription");
+  if (!wrong && settings.has_stream()) wrong = check_stream_name(settings.stream());
+  if (!wrong) wrong = check_prefix(settings.prefix());
+  if (!wrong && !settings.dead_letter().empty())
+    wrong = check_stream_name(settings.dead_letter(), "dead_letter stream");
+  const std::string& url = settings.webhook().url();
+  if (!wrong && (c.restore().subscription().salt().size() > k_salt_bytes_max ||
+                 url != clean_text(url, k_url_bytes_max)))
+    return bad_argument(fmt::format("subscription '{}' has an invalid webhook", c.name()));
+  return wrong;
+}
+
+// Not a restore command, because a consumer command needs the cluster version that can apply it.
+void restore_consumer(exchange& x, const proto::backup_page& page) {
+  if (page.runs.empty()) return x.fail(bad_argument("the page has no restore step"));
+  auto given = proto::attached<v1::ConsumerCommand>(page);
+  if (!given) return x.fail(bad_argument(given.error().detail));
+  if (auto wrong = check_consumer(*given)) return x.fail(*wrong);
+  given->DiscardUnknownFields();
+  const std::string body = given->SerializeAsString();
+  proto::command c{.what = proto::op::consumer{body}};
+  x.write({&c, 1}, [&x](const append_receipt&) { x.answer(204, {}, {}); });
+}
+
 }  // namespace
 
 std::optional<problem> check_backup(exchange& x, check_input& in) {
@@ -45,7 +79,9 @@ std::optional<problem> check_backup(exchange& x, check_input& in) {
   if (auto wrong = records ? in.query.take_number("to", from, k_setting_max, to) : std::nullopt)
     return wrong;
   const std::string prefix(in.query.take("prefix").value_or(""));
-  x.parameters.read = {.what = saved_streams_query{prefix, from}, .linearizable = true};
+  const std::string place(records ? "" : in.query.take("consumers").value_or(""));
+  x.parameters.read = {.what = proto::query_with_consumers(prefix, from, place),
+                       .linearizable = true};
   if (records) x.parameters.read.what = saved_runs_query{prefix, from, to};
   return check_prefix(prefix);
 }
@@ -65,6 +101,7 @@ std::optional<problem> check_restore(exchange& x, check_input&) {
 void run_restore(exchange& x, const request_head&, std::string_view body) {
   const auto page = proto::decode_page({nullptr, as_byte_span(body)});
   if (!page) return x.fail(bad_argument(page.error().detail));
+  if (page->step == proto::restore_step::none) return restore_consumer(x, *page);
   if (auto wrong = check_page(*page)) return x.fail(*wrong);
   proto::command c{.what = proto::op::restore{as_byte_span(body),
                                               static_cast<std::uint32_t>(page->positions())}};

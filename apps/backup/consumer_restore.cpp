@@ -1,0 +1,176 @@
+#include "apps/backup/consumer_restore.hpp"
+
+#include "storage/base/checksum.hpp"
+
+#include <fmt/format.h>
+
+namespace cairn::backup {
+namespace {
+
+status send_consumer(const cluster_access& cluster, const v1::ConsumerCommand& c) {
+  proto::backup_page page;
+  proto::attach(page, c);
+  return cluster.write(proto::encode_page(page));
+}
+
+bool has_name_with(const name_set& names, const std::string& prefix) {
+  const auto first = names.lower_bound(prefix);
+  return first != names.end() && first->starts_with(prefix);
+}
+
+/// The ranges of each subscription, with the cluster's stream ids and only the restored records.
+std::map<std::uint64_t, std::vector<v1::RangeRow>> restored_ranges(const restore_plan& plan,
+                                                                   const filled_cluster& filled) {
+  std::map<std::uint64_t, std::vector<v1::RangeRow>> all;
+  for (auto [id, row] : plan.consumers.ranges) {
+    const auto stream = plan.streams.find(row.stream_id());
+    if (stream == plan.streams.end()) continue;
+    const log_range& bounds = stream->second.bounds;
+    if (row.next() < bounds.lowest.value()) {  // what had failed is gone
+      row.set_next(bounds.lowest.value());
+      row.clear_state();
+      row.clear_rank();
+      row.clear_attempt();
+      row.clear_error();
+    }
+    row.set_end(std::min(row.end(), bounds.next.value()));
+    row.set_stream_id(filled.id_of(row.stream_id()));
+    row.clear_id();
+    if (row.next() < row.end()) all[row.subscription()].push_back(std::move(row));
+  }
+  for (auto& [id, rows] : all) {
+    std::ranges::sort(rows, {}, [](const auto& r) { return std::pair(r.stream_id(), r.next()); });
+  }
+  return all;
+}
+
+/// `c` has everything but the ranges.
+status send_subscription(const cluster_access& cluster, v1::ConsumerCommand c,
+                         std::span<const v1::RangeRow> rows) {
+  v1::ConsumerCommand::Restore& part = *c.mutable_restore();
+  part.set_first(true);
+  for (auto next = rows.begin(); !part.has_total(); part.set_first(false)) {
+    part.clear_ranges();
+    for (; next != rows.end() && part.ranges_size() < proto::k_import_ranges_max; ++next)
+      *part.add_ranges() = *next;
+    if (next == rows.end()) part.set_total(rows.size());
+    if (auto sent = send_consumer(cluster, c); !sent) return sent;
+  }
+  return {};
+}
+
+status restore_subscriptions(const cluster_access& cluster, const restore_plan& plan,
+                             const filled_cluster& filled, bool dry_run,
+                             consumer_summary& summary) {
+  auto ranges = restored_ranges(plan, filled);
+  for (const auto& [name, saved] : plan.consumers.subscriptions) {
+    const v1::SubscriptionSettings& settings = saved.settings();
+    // Its position would pass over the records of those streams.
+    const bool reads_others = settings.has_prefix()
+                                  ? has_name_with(filled.others, settings.prefix())
+                                  : filled.others.contains(settings.stream());
+    const bool rewinds = reads_others || !filled.positions.keeps_order() || saved.restoring() ||
+                         plan.unplaced.subscriptions.contains(name);
+    summary.restored.subscriptions.insert(name);
+    if (rewinds) summary.rewound.subscriptions.insert(name);
+    if (settings.has_webhook()) summary.webhooks.insert(name);
+    if (dry_run) continue;
+    v1::ConsumerCommand c = proto::command_for({name, saved.id()});
+    v1::SubscriptionRow& row = *c.mutable_restore()->mutable_subscription() = saved;
+    if (rewinds) {
+      row.set_position(0);
+      ranges.erase(saved.id());
+      c.mutable_restore()->set_pause_reason(
+          "paused by a restore, which could not keep its place; set paused to false to deliver "
+          "all its records again");
+    } else {
+      row.set_position(filled.positions.translate(saved.position(), filled.end_position));
+    }
+    if (auto sent = send_subscription(cluster, std::move(c), ranges[saved.id()]); !sent)
+      return sent;
+  }
+  return {};
+}
+
+}  // namespace
+
+void position_map::tally::add(const proto::saved_run& r) {
+  const std::array facts{r.stream, r.offset, r.count};
+  digest = checksum64(byte_span(std::as_bytes(std::span(facts))), digest);
+  records += r.count;
+}
+
+void position_map::pass_saved(const proto::saved_run& r) {
+  const auto reached = records_before_.lower_bound(std::max(passed_, r.position + r.count));
+  for (auto wanted = records_before_.lower_bound(passed_); wanted != reached; ++wanted) {
+    wanted->second = saved_.records + wanted->first - std::min(wanted->first, r.position);
+    positions_.emplace(wanted->second, 0);
+  }
+  passed_ = std::max(passed_, r.position + r.count);
+  saved_.add(r);
+}
+
+void position_map::pass_stored(const proto::saved_run& r) {
+  const auto reached = positions_.lower_bound(stored_.records + r.count);
+  for (auto wanted = positions_.lower_bound(stored_.records); wanted != reached; ++wanted)
+    wanted->second = r.position + wanted->first - stored_.records;
+  stored_.add(r);
+}
+
+std::uint64_t position_map::translate(std::uint64_t position, std::uint64_t end) const {
+  CAIRN_CHECK(keeps_order(), "position {} has no equal among records in another order", position);
+  const std::uint64_t records = records_before_.at(position);
+  return records == k_all ? end : positions_.at(records);
+}
+
+status choose_consumers(const cluster_access& cluster, const restore_options& options,
+                        restore_plan& plan, consumer_summary& summary) {
+  summary.partial = plan.consumers.limit_to(options.prefix);
+  if (options.no_consumers || options.as.value_or(options.prefix) != options.prefix)
+    summary.unwanted = std::exchange(plan.consumers, {}).names();
+  if (plan.consumers.names().empty()) return {};
+  v1::ConsumerCommand nothing;
+  nothing.mutable_restore();
+  if (auto able = options.dry_run ? status() : send_consumer(cluster, nothing); !able) {
+    return error{able.code(),
+                 fmt::format("{}\n  Nothing was restored. The backup has subscriptions or cursors "
+                             "on the log, which need cluster version 4. To restore only the "
+                             "streams, add --no-consumers.",
+                             able.error().detail)};
+  }
+  const auto ignore = [](const proto::backup_page&) { return status(); };
+  const auto there = cluster.list_all(options.prefix, proto::k_consumers_without_ranges, ignore);
+  if (!there) return there.error();
+  for (const auto& [name, row] : there->subscriptions) {
+    const auto saved = plan.consumers.subscriptions.find(name);
+    if (saved == plan.consumers.subscriptions.end() ||
+        (row.restoring() && row.id() == saved->second.id()))
+      continue;
+    plan.consumers.subscriptions.erase(saved);
+    summary.existing.subscriptions.insert(name);
+  }
+  for (const auto& [name, row] : there->cursors) {
+    if (plan.consumers.cursors.erase(name) > 0) summary.existing.cursors.insert(name);
+  }
+  return {};
+}
+
+status restore_consumers(const cluster_access& cluster, const restore_plan& plan,
+                         const filled_cluster& filled, bool dry_run, consumer_summary& summary) {
+  for (const auto& [name, saved] : plan.consumers.cursors) {
+    const bool rewinds = has_name_with(filled.others, saved.prefix()) ||
+                         !filled.positions.keeps_order() || plan.unplaced.cursors.contains(name);
+    summary.restored.cursors.insert(name);
+    if (rewinds) summary.rewound.cursors.insert(name);
+    if (dry_run) continue;
+    v1::ConsumerCommand c = proto::command_for({name});
+    c.mutable_cursor()->set_restores(true);
+    c.mutable_cursor()->mutable_change()->set_prefix(saved.prefix());
+    c.mutable_cursor()->mutable_change()->set_position(
+        rewinds ? 0 : filled.positions.translate(saved.position(), filled.end_position));
+    if (auto sent = send_consumer(cluster, c); !sent) return sent;
+  }
+  return restore_subscriptions(cluster, plan, filled, dry_run, summary);
+}
+
+}  // namespace cairn::backup

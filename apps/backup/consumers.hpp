@@ -1,0 +1,44 @@
+// The subscriptions and cursors on the log, as a backup has them. docs/formats/backup.md.
+#pragma once
+
+#include "apps/backup/archive.hpp"
+#include "proto/saved_consumers.hpp"
+
+#include <map>
+#include <set>
+
+namespace cairn::backup {
+
+using name_set = std::set<std::string>;
+
+struct consumer_names {
+  name_set subscriptions;
+  name_set cursors;
+
+  [[nodiscard]] bool empty() const { return subscriptions.empty() && cursors.empty(); }
+};
+
+/// One thread.
+struct saved_consumers {
+  std::map<std::string, v1::SubscriptionRow> subscriptions;
+  std::map<std::string, v1::LogCursorRow> cursors;
+  /// By id. They may still hold records that were trimmed or deleted.
+  std::map<std::uint64_t, v1::RangeRow> ranges;
+
+  /// Takes the part that is attached to a page with streams, and returns where the list continues.
+  /// corruption.
+  result<std::string> take(const proto::backup_page& page);
+  /// Keeps those that read only streams with the prefix. Returns the others that read some of them.
+  consumer_names limit_to(std::string_view prefix);
+  [[nodiscard]] consumer_names names() const;
+  /// Adds them to a backup as pieces with the header of `last`, the last page of its streams.
+  /// Blocks, and may fail with the errors of the target.
+  status write(target& to, manifest& backup, const proto::backup_page& last) const;
+};
+
+/// How many subscriptions and cursors the log had at the end of a page with streams.
+[[nodiscard]] inline std::uint64_t consumer_count(const proto::backup_page& page) {
+  return page.cleaned_to;
+}
+
+}  // namespace cairn::backup

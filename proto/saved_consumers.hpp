@@ -1,0 +1,49 @@
+// How subscriptions and cursors on the log travel in the pages of a backup. Thread-safe.
+// See docs/formats/backup.md.
+#pragma once
+
+#include "proto/backup_page.hpp"
+#include "proto/subscriptions.hpp"
+#include "storage/base/read.hpp"
+
+namespace cairn::proto {
+
+/// Places in the list of consumers. Each answer names the next place.
+inline constexpr std::string_view k_consumers_start = "start";
+inline constexpr std::string_view k_consumers_without_ranges = "names";
+
+/// One restore command has no more ranges, so that applying it is quick.
+inline constexpr int k_import_ranges_max = 2048;
+
+/// Asks for the streams from the id `from` on, and then for the consumers at `place`. The place
+/// follows the prefix after a zero byte, which no prefix has.
+[[nodiscard]] inline saved_streams_query query_with_consumers(const std::string& prefix,
+                                                              std::uint64_t from,
+                                                              std::string_view place) {
+  return {place.empty() ? prefix : prefix + '\0' + std::string(place), from};
+}
+
+/// The query's prefix and place. The place is empty if it asks only for streams.
+[[nodiscard]] inline std::pair<std::string_view, std::string_view> prefix_and_place(
+    const saved_streams_query& query) {
+  const std::string_view both = query.prefix;
+  const std::size_t zero = both.find('\0');
+  return {both.substr(0, zero), zero == std::string_view::npos ? "" : both.substr(zero + 1)};
+}
+
+/// Adds a message to a page without records, as a run. Releases without consumers ignore that.
+inline void attach(backup_page& to, const google::protobuf::MessageLite& message) {
+  to.runs.push_back({.bytes = shared_bytes::from(message.SerializeAsString())});
+}
+
+/// corruption: the page has no such message.
+template <class Message>
+[[nodiscard]] result<Message> attached(const backup_page& page) {
+  Message message;
+  if (page.runs.size() != 1 || page.runs[0].count != 0 ||
+      !message.ParseFromString(std::string(page.runs[0].bytes.text())))
+    return error{errc::corruption, "malformed subscriptions or cursors in a page of a backup"};
+  return message;
+}
+
+}  // namespace cairn::proto
