@@ -42,5 +42,19 @@ test("the console asks for a token and shows only what that may see", () =>
     await sees(page, "[role=alert]", /bob.*observe/);
     await page.goto(`${node.url}/ui/`);
     await sees(page, "td a", "default");
-    assert.deepEqual(await page.locator("td a, nav a").allTextContents(), ["Streams", "default"]);
+    assert.deepEqual(await page.locator("td a, nav a").allTextContents(), ["Streams", "Consumers", "default"]);
+
+    await page.getByRole("link", { name: "Consumers" }).click();
+    await sees(page, "h1", "There are no subscriptions that you may see.");
+    for (const stream of ["default", "secret"]) {
+      const headers = { Authorization: `Bearer ${admin}` };
+      const made = await page.request.put(`${node.url}/v1/subscriptions/of-${stream}`, { headers, data: { stream } });
+      assert.equal(made.status(), 201);
+    }
+    await sees(page, "h1", "1 subscription.");
+    await page.getByRole("link", { name: "of-default" }).click();
+    await click(page, "Pause");
+    await sees(page, "[role=alert]", /bob.*manage/);
+    await page.goto(`${node.url}/ui/#/consumers/of-secret`);
+    await sees(page, "[role=alert]", /bob.*read/);
   }));

@@ -53,6 +53,9 @@ void append_explanation(std::string& out, const std::string& via, const cluster_
   const bool bad = std::ranges::count(findings, console::weight::bad, &console::finding::how) > 0;
   member(out, "severity", console::weight_name(bad ? console::weight::bad : console::weight::good));
   member(out, "removed", console::via_was_removed(seen));
+  // The browser console compares it with the lag of each subscription.
+  if (leader != nullptr && leader->log && leader->log->retention_ms() != 0)
+    member(out, "retention_ms", leader->log->retention_ms());
   list_member(out, "lagging", console::lagging_in(seen),
               [&](const std::string& node) { append_json_string(out, node); });
   list_member(out, "findings", findings, [&](const console::finding& one) {

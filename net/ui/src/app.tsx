@@ -2,6 +2,8 @@
 import { render } from "preact";
 import { useLayoutEffect } from "preact/hooks";
 import { lost, unauthenticated, unknownName } from "./api";
+import { Consumers } from "./consumers/list";
+import { SubscriptionPage } from "./consumers/subscription";
 import { Header, Notice } from "./header";
 import { useCalm, useField } from "./hooks";
 import { explanation, mayObserve, refusal, signIn, start } from "./live";
@@ -61,11 +63,14 @@ const UnknownName = () => (
 
 function Page({ path }: { path: string }) {
   const stream = /^\/streams\/(.+)/.exec(path);
+  const subscription = /^\/consumers\/(.+)/.exec(path);
   const actor = /^\/actors\/([^/]+)\/(\d+)$/.exec(path);
   const Known = PAGES.get(path);
   if (unknownName.value) return <UnknownName />;
   if (unauthenticated.value) return <SignIn />;
   if (stream) return <StreamPage name={stream[1]} />;
+  if (subscription) return <SubscriptionPage name={subscription[1]} />;
+  if (path === "/consumers") return <Consumers />;
   if (path === "/streams" || (path === "/" && !mayObserve.value)) return <Streams />;
   if (!mayObserve.value)
     return (

@@ -8,10 +8,17 @@ import { explanation, mayObserve, nodes, now, pageVersion, signIn } from "./live
 import { go, route, withQuery } from "./route";
 import { letterKeys, token, utc } from "./settings";
 
-const PAGES = Object.entries({ Overview: "/", Streams: "/streams", Log: "/log", Nodes: "/nodes", Actors: "/actors" });
+const PAGES = Object.entries({
+  Overview: "/",
+  Streams: "/streams",
+  Consumers: "/consumers",
+  Log: "/log",
+  Nodes: "/nodes",
+  Actors: "/actors",
+});
 const KEYS = {
   "/": "find a stream",
-  "g, then o s l n a": "go to a page",
+  "g, then o s c l n a": "go to a page",
   "j k": "next and previous record",
   "Enter Esc": "open and close",
   t: "go to an offset or a time",
@@ -85,11 +92,13 @@ export function Header() {
     <header>
       <Mark />
       <nav aria-label="Pages">
-        {PAGES.filter(([name]) => mayObserve.value || name === "Streams").map(([name, path]) => (
-          <a href={`#${path}`} aria-current={path === here ? "page" : undefined}>
-            {name}
-          </a>
-        ))}
+        {PAGES.filter(([name]) => mayObserve.value || name === "Streams" || name === "Consumers").map(
+          ([name, path]) => (
+            <a href={`#${path}`} aria-current={path === here ? "page" : undefined}>
+              {name}
+            </a>
+          ),
+        )}
       </nav>
       <Find />
       <span class="mute">

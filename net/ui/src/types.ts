@@ -8,6 +8,7 @@ export type Explanation = {
   leader: string | null;
   removed?: boolean;
   lagging?: string[];
+  retention_ms?: number;
   findings: Finding[];
 };
 export type NodeEvent = Record<"id" | "time" | "node" | "kind" | "severity" | "text", string>;

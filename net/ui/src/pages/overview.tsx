@@ -16,7 +16,7 @@ const sentences = (findings: Finding[]) => told(findings.map((one) => `${one.tex
 function Verdict({ empty }: { empty: boolean }) {
   const { headline = "", leader, findings = [] } = explanation.value ?? {};
   const bad = findings.filter((one) => one.severity === "bad");
-  const notes = findings.filter((one) => one.topic === "nodes");
+  const notes = findings.filter((one) => one.topic === "nodes" || one.topic === "subscriptions");
   const about = (topic: string) => findings.filter((one) => one.topic === topic);
   // One cause shows under several topics. The first says enough.
   const topic = (bad.find((one) => one.topic !== "election") ?? bad[0])?.topic;
@@ -47,7 +47,12 @@ function Verdict({ empty }: { empty: boolean }) {
       {headline ? (
         <p class="lead">
           {!topic && !notes.length && "Nothing is wrong. "}
-          {sentences(shown)} <a href="#/nodes">{leader ? `Why does ${leader} lead?` : "See the nodes"}</a>
+          {sentences(shown)}{" "}
+          {shown.some((one) => one.topic === "subscriptions") ? (
+            <a href="#/consumers">See the consumers</a>
+          ) : (
+            <a href="#/nodes">{leader ? `Why does ${leader} lead?` : "See the nodes"}</a>
+          )}
         </p>
       ) : (
         <Pending />

@@ -40,7 +40,7 @@ const reigns = computed(() => {
 });
 
 /** `scale` maps a value to 0..1. `at` is the second whose values stand at the right. */
-function Plot({
+export function Plot({
   lines,
   ticks,
   scale,

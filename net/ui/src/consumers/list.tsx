@@ -1,0 +1,185 @@
+// The Consumers page: one tab for each kind of consumer.
+import type { ComponentChildren } from "preact";
+import { useLayoutEffect, useRef } from "preact/hooks";
+import { curl, get, streamPath, withJson, type Call } from "../api";
+import { age, count, counted } from "../format";
+import { useLoad } from "../hooks";
+import { Command, Headline, Num, Pending, Table, Wrong } from "../parts";
+import { route, withQuery } from "../route";
+import { token } from "../settings";
+import { noteLag, POLL_MS, Trend } from "./lag";
+import { isExpiring, lagKey, PAGE_ROWS, Pager, RecordLink, Selection, subscriptionPath } from "./parts";
+import type { LogCursor, Page, StreamCursor, Subscription } from "./types";
+
+const TABS = [
+  { kind: undefined, title: "Subscriptions", List: Subscriptions },
+  { kind: "log-cursors", title: "Log cursors", List: LogCursors },
+  { kind: "stream-cursors", title: "Stream cursors", List: StreamCursors },
+];
+
+type ListProps<Member extends string, T> = {
+  path: string;
+  member: Member;
+  noun: string;
+  lead: string;
+  keyOf: (one: T) => string;
+  /** The columns for the lag come after the first one. */
+  heads: string[];
+  cells: (one: T) => ComponentChildren[];
+  needsAttention?: (one: T) => boolean;
+  /** Creates the first one. */
+  example: Call;
+};
+
+/** One page of consumers of one kind, with their lag. */
+function Listing<Member extends string, T extends { lag_ms: number }>(kind: ListProps<Member, T>) {
+  const { after, kind: shown } = route.value.query;
+  const { data, problem } = useLoad(withQuery(kind.path, { after, limit: PAGE_ROWS }), POLL_MS, async (path, stop) => {
+    const page = await get<Page<Member, T>>(path, stop);
+    for (const one of page[kind.member]) noteLag(kind.keyOf(one), one.lag_ms);
+    return page;
+  });
+  const all: T[] = data?.[kind.member] ?? [];
+  const whole = !after && !data?.next;
+  const troubled = all.filter((one) => kind.needsAttention?.(one)).length;
+  const lag = Math.max(0, ...all.map((one) => one.lag_ms));
+  const rows = all.map((one) => {
+    const [name, ...rest] = kind.cells(one);
+    const behind = (
+      <span class="lag">
+        {one.lag_ms ? age(one.lag_ms) : "none"}
+        <Trend of={kind.keyOf(one)} />
+      </span>
+    );
+    return [name, behind, ...rest];
+  });
+  return (
+    <>
+      <Headline>
+        {!data ? (
+          "Consumers"
+        ) : whole && !all.length ? (
+          `There are no ${kind.noun}s${token.value ? " that you may see" : " yet"}.`
+        ) : (
+          <>
+            {counted(all.length, kind.noun)}
+            {!whole && " on this page"}.{" "}
+            {troubled ? (
+              <span class="warn">{`${count(troubled)} ${troubled === 1 ? "needs" : "need"} attention.`}</span>
+            ) : lag ? (
+              `The longest lag is ${age(lag)}.`
+            ) : (
+              "Nothing is waiting."
+            )}
+          </>
+        )}
+      </Headline>
+      <p class="lead">{kind.lead}</p>
+      <nav class="tabs" aria-label="Kinds of consumers">
+        {TABS.map((tab) => (
+          <a href={withQuery("#/consumers", { kind: tab.kind })} aria-current={tab.kind === shown || undefined}>
+            {tab.title}
+          </a>
+        ))}
+      </nav>
+      {!data ? (
+        <Pending problem={problem} />
+      ) : (
+        <div class="consumers">
+          <Wrong problem={problem} />
+          {whole && !all.length ? (
+            <div class="slim">
+              <p>Create one like this:</p>
+              <Command text={curl(kind.example)} />
+            </div>
+          ) : (
+            <Table heads={[kind.heads[0], "Lag", ...kind.heads.slice(1)]} narrow={3} rows={rows} />
+          )}
+        </div>
+      )}
+      <Pager next={data?.next} />
+    </>
+  );
+}
+
+function Subscriptions() {
+  const troublesOf = (one: Subscription) =>
+    [
+      isExpiring(one) && "may lose records",
+      one.blocked && "blocked",
+      one.parked > 0 && `${count(one.parked)} parked`,
+    ].filter(Boolean);
+  function stateOf(one: Subscription) {
+    const paused = one.settings.paused && "paused";
+    const troubles = troublesOf(one);
+    if (troubles.length) return <span class="warn">{[...troubles, paused].filter(Boolean).join(", ")}</span>;
+    return paused || (one.leased ? "working" : one.delayed ? "retrying" : one.lag_ms ? "waiting" : "caught up");
+  }
+  return (
+    <Listing<"subscriptions", Subscription>
+      path="/v1/subscriptions"
+      member="subscriptions"
+      noun="subscription"
+      lead="A subscription shares records between workers. Its lag is the age of its oldest unfinished record."
+      keyOf={lagKey}
+      heads={["Name", "State", "Streams", "Oldest unfinished record", ">Unfinished", ">Done"]}
+      cells={(one) => [
+        <a href={`#/consumers/${one.name}`}>{one.name}</a>,
+        stateOf(one),
+        <Selection {...one.settings} />,
+        one.oldest ? <RecordLink {...one.oldest} /> : "–",
+        <Num n={one.lag_records ?? undefined} />,
+        <Num n={one.done} />,
+      ]}
+      needsAttention={(one) => troublesOf(one).length > 0}
+      example={withJson("PUT", subscriptionPath("mailer"), { prefix: "orders/" })}
+    />
+  );
+}
+
+function LogCursors() {
+  return (
+    <Listing<"cursors", LogCursor>
+      path="/v1/log/cursors"
+      member="cursors"
+      noun="log cursor"
+      lead="A cursor on the log keeps the place of one reader of many streams. Its lag is the age of its next record."
+      keyOf={(one) => `log ${one.name}`}
+      heads={["Name", "Streams", ">Position", ">End of the log"]}
+      cells={(one) => [
+        one.name,
+        <Selection prefix={one.prefix} />,
+        <Num n={one.position} />,
+        <Num n={one.end_position} />,
+      ]}
+      example={withJson("PUT", "/v1/log/cursors/totals", { position: 0, prefix: "orders/" })}
+    />
+  );
+}
+
+function StreamCursors() {
+  return (
+    <Listing<"cursors", StreamCursor>
+      path="/v1/cursors"
+      member="cursors"
+      noun="stream cursor"
+      lead="A cursor of a stream keeps the place of one reader of it. Its lag is the age of its next record."
+      keyOf={(one) => `stream ${one.stream} ${one.name}`}
+      heads={["Name", "Next record", ">Records behind"]}
+      cells={(one) => [one.name, <RecordLink {...one} />, <Num n={Math.max(0, one.next_offset - one.offset)} />]}
+      example={withJson("PUT", `${streamPath("default")}/cursors/reader`, { offset: 0 })}
+    />
+  );
+}
+
+export function Consumers() {
+  const { kind } = route.value.query;
+  const tab = TABS.find((one) => one.kind === kind);
+  const shown = useRef(kind);
+  // Each list has its own tabs, so the one that had the focus is gone.
+  useLayoutEffect(() => {
+    if (shown.current !== kind) document.querySelector<HTMLElement>(".tabs [aria-current]")?.focus();
+    shown.current = kind;
+  }, [kind]);
+  return tab ? <tab.List /> : <Headline>There are no consumers of the kind {kind}.</Headline>;
+}

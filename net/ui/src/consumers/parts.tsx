@@ -1,0 +1,47 @@
+// What the list of consumers and the page of one subscription share.
+import { explanation } from "../live";
+import { Num } from "../parts";
+import { route, withQuery } from "../route";
+import type { Settings, Subscription } from "./types";
+
+export const PAGE_ROWS = 50;
+/** As in docs/alerts.yml. */
+const EXPIRING_SHARE = 0.8;
+
+export const subscriptionPath = (name: string) => `/v1/subscriptions/${encodeURIComponent(name)}`;
+/** The id keeps it apart from an earlier subscription with its name. */
+export const lagKey = ({ id, name }: Subscription) => `subscription ${name} ${id}`;
+
+/** The shorter of the stream's retention and that of the whole log, which needs `observe`. Infinity: there is none. */
+export const retentionOf = ({ oldest }: Subscription) =>
+  Math.min(oldest?.retention_ms || Infinity, explanation.value?.retention_ms || Infinity);
+export const isExpiring = (one: Subscription) => one.lag_ms > EXPIRING_SHARE * retentionOf(one);
+
+export const RecordLink = ({ stream, offset }: { stream: string; offset: number }) => (
+  <a href={withQuery(`#/streams/${stream}`, { offset })}>
+    {stream} at <Num n={offset} />
+  </a>
+);
+
+export const Selection = ({ stream, prefix }: Partial<Pick<Settings, "stream" | "prefix">>) =>
+  stream ? (
+    <a href={`#/streams/${stream}`}>{stream}</a>
+  ) : (
+    <a href={withQuery("#/streams", { prefix: prefix ?? "" })}>{prefix ? `${prefix}…` : "all streams"}</a>
+  );
+
+/** Links to the first and the next page of the list that the URL shows. */
+export function Pager({ next }: { next?: string }) {
+  const { path, query } = route.value;
+  const at = (after?: string) => withQuery(`#${path}`, { ...query, after });
+  return (
+    <p class="actions">
+      {query.after && <a href={at()}>First page</a>}
+      {next && (
+        <a href={at(next)} onClick={() => document.querySelector(".tabs")?.scrollIntoView({ block: "nearest" })}>
+          Next page
+        </a>
+      )}
+    </p>
+  );
+}

@@ -1,0 +1,32 @@
+// What the pages use of proto/cairn/v1/subscription.proto.
+
+export type Settings = Record<"lease_ms" | "max_attempts" | "retry_ms" | "retry_max_ms", number> & {
+  stream: string | null;
+  prefix: string | null;
+  from: string;
+  order: "stream" | "none";
+  dead_letter: string | null;
+  paused: boolean;
+  webhook: { url: string; concurrency: number; timeout_ms: number } | null;
+};
+export type RowState = "parked" | "delayed" | "leased";
+export type Subscription = Record<"id" | "lag_ms" | RowState | "done" | "dead" | "skipped" | "expired", number> & {
+  name: string;
+  settings: Settings;
+  /** Null until they are counted. */
+  lag_records: number | null;
+  oldest: { stream: string; offset: number; timestamp: string; retention_ms: number | null } | null;
+  blocked: boolean;
+  last_error: string | null;
+  last_error_time: string | null;
+};
+export type Row = Record<"offset" | "end_offset" | "attempt", number> & {
+  stream: string;
+  worker: string | null;
+  due: string | null;
+  last_error: string | null;
+};
+export type LogCursor = Record<"position" | "end_position" | "lag_ms", number> & { name: string; prefix: string };
+export type StreamCursor = Record<"offset" | "next_offset" | "lag_ms", number> & { stream: string; name: string };
+/** One page of a list. `next` is the `after` of the following one. */
+export type Page<Member extends string, T> = Record<Member, T[]> & { next?: string };
