@@ -50,7 +50,7 @@ groups:
         annotations:
           summary: "fdatasync on {{ $labels.instance }} takes {{ $value }} s"
       - alert: CairnAppendsRefused
-        expr: sum by (instance, code) (rate(cairn_log_append_failures_total{code!~"expected-offset-missed|not-found|already-exists|key-reused|sequence-.*|producer-fenced"}[5m])) > 0
+        expr: sum by (instance, code) (rate(cairn_log_append_failures_total{code!~"expected-offset-missed|not-found|already-exists|key-reused|sequence-.*|producer-fenced|lease-lost|subscription-.*|stream-.*|content-type-mismatch"}[5m])) > 0
         for: 1m
         labels: {severity: warning}
         annotations:
@@ -86,6 +86,33 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} finds no recent backup in its target"
           what_to_do: "Look for 'backup to' in the node's log, or run 'cairn backup TARGET' to see the error (docs/backup.md)."
+      # Only the leader's values count: a follower that is cut off shows a lag that does not exist.
+      - alert: CairnSubscriptionNearRetention
+        expr: max without (instance, pod) (cairn_subscription_lag_seconds / cairn_subscription_retention_seconds and on (job, instance) cairn_raft_leads == 1) > 0.8
+        labels: {severity: critical}
+        annotations:
+          summary: "The oldest unfinished record of {{ $labels.subscription }} has used {{ $value | humanizePercentage }} of its retention"
+          what_to_do: "Start or add workers, retry its parked records, or raise the retention."
+      - alert: CairnSubscriptionMissedRecords
+        expr: max without (instance, pod, outcome) (increase(cairn_subscription_records_total{outcome="expired"}[15m]) and on (job, instance) cairn_raft_leads == 1) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Records were removed before {{ $labels.subscription }} had finished them"
+          what_to_do: "Unless a stream was trimmed or deleted on purpose, add workers or raise the retention."
+      - alert: CairnSubscriptionBlocked
+        expr: max without (instance, pod) (cairn_subscription_blocked and on (job, instance) cairn_raft_leads == 1) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.subscription }} has reached the limit of unfinished rows, and takes no further streams"
+          what_to_do: "Fix its workers, then retry or skip its parked records."
+      - alert: CairnSubscriptionParked
+        expr: max without (instance, pod, state) (cairn_subscription_rows{state="parked"} and on (job, instance) cairn_raft_leads == 1) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.subscription }} has {{ $value }} parked records"
+          what_to_do: "See the errors on the Consumers page of the browser console, then retry or skip them."
       - alert: CairnDescriptorsRunOut
         expr: process_open_fds{job="cairn"} / process_max_fds{job="cairn"} > 0.8
         labels: {severity: warning}

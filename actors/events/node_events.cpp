@@ -18,7 +18,8 @@ void cut(std::string& text, std::size_t& room) {
 }  // namespace
 
 std::string_view to_string(event_kind kind) {
-  static_assert(proto::k_event_kinds.size() == static_cast<std::size_t>(event_kind::recorder) + 1);
+  static_assert(proto::k_event_kinds.size() ==
+                static_cast<std::size_t>(event_kind::subscription) + 1);
   return proto::k_event_kinds.at(static_cast<std::size_t>(kind));
 }
 

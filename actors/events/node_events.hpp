@@ -31,6 +31,7 @@ enum class event_kind : std::uint8_t {
   disk,          ///< full or not; damage found or repaired
   fault,         ///< failures: fenced log, corruption, restarted actor
   recorder,      ///< an operator fetched the recording
+  subscription,  ///< blocked by the limit of rows, or no longer
 };
 [[nodiscard]] std::string_view to_string(event_kind kind);
 

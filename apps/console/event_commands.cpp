@@ -296,7 +296,8 @@ void add_event_commands(std::vector<command>& to) {
   to.push_back({"events",
                 "recent events of all nodes, such as elections and faults",
                 "Sorted by time, in UTC by each node's own clock. Kinds: node, election, leader, "
-                "membership, reachability, link, segment, backpressure, disk, fault, recorder. "
+                "membership, reachability, link, segment, backpressure, disk, fault, recorder, "
+                "subscription. "
                 "Routine events about segments are hidden unless you use --all or --kind. GET "
                 "/v1/events provides the same events over HTTP.",
                 {},

@@ -113,7 +113,7 @@ void collect_events(const node_metric_sources& from, metric_families& to) {
                          "Events of this node (see GET /v1/events), by kind and severity",
                          MetricType::Counter);
   using actors::event_kind;
-  for (auto kind = event_kind::node; kind <= event_kind::recorder;
+  for (auto kind = event_kind::node; kind <= event_kind::subscription;
        kind = static_cast<event_kind>(static_cast<int>(kind) + 1)) {
     for (const auto severity : {actors::event_severity::info, actors::event_severity::warning,
                                 actors::event_severity::error}) {

@@ -19,6 +19,7 @@ struct process_sources {
   std::shared_ptr<const latest<std::string>>
       http;  ///< where clients reach it; empty until the gateway listens
   unix_ms started_ms = 0;
+  std::shared_ptr<const latest<v1::SubscriptionHealth>> subscriptions{};  ///< may be null
   std::function<std::uint32_t()> observers;  ///< number of linked consoles
 };
 

@@ -225,6 +225,7 @@ std::string headline(const situation& seen, const std::vector<finding>& findings
   if (wrong(k_topic_replicas)) return leads + ". A connection loses messages.";
   if (wrong(k_topic_election)) return leads + ". Check the latest elections.";
   if (wrong(k_topic_nodes)) return leads + ". A node needs attention.";
+  if (wrong(k_topic_subscriptions)) return leads + ". A subscription needs attention.";
   if (others.empty()) return leads + ", as the only node.";
   return leads + ", " + names_and_verb(others, "follows.", "follow.");
 }
@@ -245,6 +246,7 @@ std::vector<finding> explain(const situation& seen) {
   explain_election(seen, into);
   explain_replicas(seen, into);
   explain_writes(seen, into);
+  explain_subscriptions(seen, into);
   explain_nodes(seen, into);
   return into;
 }

@@ -283,6 +283,23 @@ TEST_CASE_FIXTURE(explained, "explain: silent nodes, full disks and recent fault
   show("nodes");
 }
 
+TEST_CASE_FIXTURE(explained,
+                  "explain: subscriptions that need attention, as the leader sees them") {
+  const auto health = from_text<v1::SubscriptionHealth>(R"(count: 9
+    expiring { worst { name: "mailer" lag_ms: 3300000 retention_ms: 3600000 } more: 2 }
+    blocked { worst { name: "billing" } }
+    parked { worst { name: "billing" parked: 100000 } worst { name: "mailer" parked: 1 }
+             more: 1 })");
+  *node(seen, "n1").facts.mutable_subscriptions() = health;
+  CHECK_FALSE(anything_bad(seen));
+  v1::SubscriptionHealth& known = *node(seen, "n2").facts.mutable_subscriptions();
+  *known.mutable_parked() = health.parked();
+  CHECK_FALSE(anything_bad(seen));
+  known = health;
+  out.add(headline(seen, explain(seen)));
+  show("subscriptions");
+}
+
 TEST_CASE("explain: empty answers are tolerated") {
   situation nothing;
   CHECK(!explain(nothing).empty());

@@ -1,0 +1,54 @@
+// Watches the subscriptions for operators: their metrics, the input of `explain`, and an event when
+// one is blocked. Finding a lag may need the disk, so a background search does it, and scrapes and
+// questions read its latest result.
+#pragma once
+
+#include "apps/metrics/node_metrics.hpp"
+#include "proto/cairn/v1/subscription.pb.h"
+#include "storage/base/latest.hpp"
+
+#include <atomic>
+#include <set>
+#include <thread>
+
+namespace cairn::apps {
+
+/// Owner: one thread. Must outlive the last scrape. Its destructor waits for a running search.
+class subscription_watch {
+public:
+  /// `retention_ms`: the node's limit for the age of all records; 0: none.
+  explicit subscription_watch(std::uint64_t retention_ms) : retention_ms_(retention_ms) {}
+
+  /// The result of the latest search. Thread-safe.
+  const std::shared_ptr<latest<v1::SubscriptionHealth>> health =
+      std::make_shared<latest<v1::SubscriptionHealth>>();
+
+  /// Registers the cairn_subscription_* metrics. Call it once, when the log is open.
+  void start(node_registry& registry, node_metric_sources from);
+  /// Starts a search if one is due. Never waits for the disk. Call it about once a second.
+  /// @pre start() was called.
+  void tick();
+
+private:
+  struct lag {
+    std::uint64_t ms = 0;
+    std::uint64_t retention_ms = 0;  ///< 0: none
+  };
+  /// By the id of the subscription. One whose search has failed is missing.
+  using lags = std::map<std::uint64_t, lag>;
+  using subscriptions = std::vector<v1::Subscription>;
+
+  void collect(metric_families& to) const;
+  void search(const std::stop_token& stop);
+  [[nodiscard]] std::optional<lag> find_lag(const v1::Subscription& about) const;
+  void report_blocked(const subscriptions& all);
+
+  const std::uint64_t retention_ms_;
+  node_metric_sources from_;
+  latest<lags> lags_;
+  std::atomic<std::uint64_t> due_ns_ = 0;  // of the next search; the maximum while one runs
+  std::set<std::uint64_t> reported_;       // as blocked. Owner: the search
+  std::jthread search_;                    // last, so that it ends first
+};
+
+}  // namespace cairn::apps

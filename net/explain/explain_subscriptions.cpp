@@ -1,0 +1,46 @@
+// Sentences about subscriptions that need attention.
+#include "net/explain/explain.hpp"
+#include "net/explain/human.hpp"
+
+#include <fmt/format.h>
+
+namespace cairn::console {
+
+void explain_subscriptions(const situation& seen, std::vector<finding>& into) {
+  // The copy of a follower may be old, and then shows a lag that does not exist.
+  const node_view* const leader = leader_in(seen);
+  if (leader == nullptr) return;
+  const v1::SubscriptionHealth& health = leader->facts.subscriptions();
+  const auto add_rest = [&](const v1::SubscriptionHealth::Cases& cases, weight how) {
+    if (cases.more() == 0) return;
+    into.push_back(
+        {k_topic_subscriptions, how,
+         fmt::format("The same is true of {}.", count_of(cases.more(), "other subscription"))});
+  };
+  for (const auto& one : health.expiring().worst()) {
+    into.push_back(
+        {k_topic_subscriptions, weight::bad,
+         fmt::format("Subscription {} may lose records: it is {} behind, and they expire after {}.",
+                     one.name(), duration_text(one.lag_ms()), duration_text(one.retention_ms())),
+         "Start or add workers, retry its parked records, or raise the retention."});
+  }
+  add_rest(health.expiring(), weight::bad);
+  for (const auto& one : health.blocked().worst()) {
+    into.push_back({k_topic_subscriptions, weight::bad,
+                    fmt::format("Subscription {} has reached the limit of unfinished rows, and "
+                                "takes no further streams.",
+                                one.name()),
+                    "Fix its workers, then retry or skip its parked records."});
+  }
+  add_rest(health.blocked(), weight::bad);
+  for (const auto& one : health.parked().worst()) {
+    into.push_back({k_topic_subscriptions, weight::note,
+                    fmt::format("Subscription {} has given up on {}.", one.name(),
+                                count_of(one.parked(), "parked record")),
+                    "See the errors on the Consumers page of the browser console, then retry or "
+                    "skip them."});
+  }
+  add_rest(health.parked(), weight::note);
+}
+
+}  // namespace cairn::console
