@@ -4,7 +4,9 @@
 `golden_test.py --write` adds the archive for the cluster version of the programs in CAIRN_BIN_DIR.
 """
 
+import contextlib
 import json
+import socket
 import sys
 import tarfile
 import tempfile
@@ -92,11 +94,35 @@ def write_consumers(node, prefix):
     return [*(("GET", target, None, {}) for target in reads), commit], leases["leased"]
 
 
+def restore_consumers(node, name):
+    """As write_all_commands(), for the commands that restore a subscription and a cursor on the log."""
+    api, cursor = Streams(node), f"/v1/log/cursors/{name}"
+    receipt = api.append_many({name: [0, 1, 2]})["appends"][0]
+    work = Subscription(node, name).create(stream=name)
+    work.ack(work.one(records=3), action="dead", next_offset=1, error="poison")
+    api.call("PUT", cursor, {"position": receipt["position"] + 1, "prefix": name}, 200)
+    with tempfile.TemporaryDirectory() as target:
+        cairn("-s", "%s:%d" % node.http_address, "backup", target, "--prefix", name, check=True)
+        for one in (work.path, cursor, path(name)):
+            api.call("DELETE", one, status=204)
+        cairn("-s", "%s:%d" % node.http_address, "restore", target, "--prefix", name, check=True)
+    work.wait_for(parked=1, lag_records=2)
+    reads = (work.path, f"{work.path}/pending", cursor, f"/v1/log/records?from=cursor:{name}")
+    return [("GET", target, None, {}) for target in reads]
+
+
+def write_webhook(node, name):
+    """As write_all_commands(). The webhook is paused and has no records, so it never sends."""
+    receiver = node.args[node.args.index("--webhook-allow") + 1]
+    hook = Subscription(node, name).create(stream=name, paused=True, webhook={"url": f"http://{receiver}/"})
+    return [("PATCH", hook.path, {}, {})]  # shows the secret
+
+
 def write_and_restore(node, prefix, leases):
     """As write_all_commands(), and restores a copy of its streams. Adds its open lease to `leases`."""
     requests = write_all_commands(Streams(node), prefix)
     more, leases[prefix] = write_consumers(node, prefix)
-    requests += more
+    requests += more + restore_consumers(node, f"restored-{prefix}") + write_webhook(node, f"hook-{prefix}")
     with tempfile.TemporaryDirectory() as target:
         for words in (["backup", target], ["restore", target, "--as", f"copy/{prefix}"]):
             cairn("-s", "%s:%d" % node.http_address, *words, "--prefix", prefix, check=True)
@@ -109,11 +135,20 @@ def answer_to(api, method, target, body, headers):
     return {"status": response.status, "body": response.json() if response.status < 300 else None}
 
 
+@contextlib.contextmanager
+def node_in(folder, **options):
+    """A node that allows webhooks to a port of this test. Its key never changes, so neither may their secrets."""
+    with socket.create_server(("127.0.0.1", 0)) as receiver:
+        (folder / "key").write_text("the key of the golden data directories")
+        args = (*ARGS, "--webhook-allow", "%s:%d" % receiver.getsockname(), "--webhook-key-file", str(folder / "key"))
+        with Node(folder / "data", args=args, **options) as node:
+            yield node
+
+
 def write_archive():
     """Each command occurs three times: cleaned, in a checkpoint, and only in the log of the killed node."""
-    with tempfile.TemporaryDirectory() as name, Node(Path(name) / "data", args=ARGS).start() as node:
-        folder, api = Path(name), Streams(node)
-        leases = {}
+    with tempfile.TemporaryDirectory() as name, node_in(Path(name)) as node:
+        folder, api, leases = Path(name), Streams(node.start()), {}
         requests = write_and_restore(node, "cleaned", leases)
         for _ in range(40):
             api.append("junk", "x" * 4000)
@@ -135,6 +170,8 @@ def write_archive():
                 answer["body"].pop("lag_ms", None)
                 if "lag_records" in answer["body"]:  # a subscription passes the records of other streams by itself
                     del answer["body"]["position"]
+                if "secret" in answer["body"]:  # a later run allows another port, and its leader reports that
+                    del answer["body"]["last_error"], answer["body"]["last_error_time"]
         recorded = {"time": int(time.time()), "answers": answers, "leases": leases}
         (folder / "answers.json").write_text(json.dumps(recorded, indent=1))
         version = api.get("/v1/cluster").get("cluster_version", 1)
@@ -159,7 +196,7 @@ class Golden(Case):
         recorded = json.loads((folder / "answers.json").read_text())
         clocks = Clocks(folder)  # otherwise keys, events and records would have expired
         clocks.write("n1", f"{recorded['time'] + 2 - int(time.time()):+}s")
-        with Node(folder / "data", args=ARGS, env=clocks.environment("n1")) as node:
+        with node_in(folder, env=clocks.environment("n1")) as node:
             for life in range(2):  # the second run reads what this build has added
                 verified = cairn("verify", node.directory)
                 self.assertEqual(verified.returncode, 0, verified.stdout + verified.stderr)
