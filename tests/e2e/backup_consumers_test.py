@@ -181,7 +181,7 @@ class AtTheEndOfABackup(Case):
         self.cairn("backup", self.target)
         api = self.cluster()
         api.append_many({f"busy/{i}": range(9) for i in range(20)})
-        with running(lambda own=Streams(self.node): own.append("busy/0", 0)):
+        with running(lambda: api.append("busy/0", 0)):
             self.restore()
         self.assert_populated(api)
 
