@@ -112,6 +112,8 @@ def throughput() -> None:
         cluster = stack.enter_context(clusters.running(options, Cairn, options.bin / "cairnd", 3))
         load(cluster, "--work", "batch", "--name", "jobs", "--records-a-request", 100,
              "--limit", options.records // 100, connections=4, seconds=600)
+        load(cluster, "--work", "batch", "--name", "batch/", "--streams", options.records // 100,
+             "--records-a-request", 100, "--limit", options.records // 100, connections=4, seconds=600)
         fill_streams(cluster)
         time.sleep(3 * options.seconds)  # for the checkpoints
         memory(cluster)
@@ -124,8 +126,13 @@ def throughput() -> None:
                 return cairn_work(cluster, batch, stream="jobs", order="none")
             if nats:
                 compare({f"NATS, {batch} a pull": lambda: nats_work(nats, batch), "Cairn": one_stream})
-            compare({f"one stream, {batch} a pull": one_stream,
-                     f"{options.records:,} streams": lambda: cairn_work(cluster, batch, "--streams", 2, prefix="user/")})
+            cases = {f"one stream, {batch} a pull": one_stream}
+            if batch > 1:
+                cases[f"{options.records // 100:,} streams, one lease of {batch}"] = \
+                    lambda: cairn_work(cluster, batch, prefix="batch/")
+            cases[f"{options.records:,} streams, {batch} leases of one"] = \
+                lambda: cairn_work(cluster, batch, "--streams", 2, prefix="user/")
+            compare(cases)
         of_batches(1)
         of_batches(100)
 

@@ -196,7 +196,7 @@ void append_cors_lines(std::string& out, std::string_view origin) {
       "\r\nVary: Origin\r\n"
       "Access-Control-Expose-Headers: Location, Retry-After, Allow, WWW-Authenticate, Cairn-Node, "
       "Cairn-Next-Offset, Cairn-Next-Position, Cairn-End-Position, Cairn-Replayed, "
-      "Cairn-Stream-Id, Link, traceparent\r\n";
+      "Cairn-Stream-Id, Cairn-Cluster, Link, traceparent\r\n";
 }
 
 void append_durable_lines(std::string& out, bool cross_origin) {

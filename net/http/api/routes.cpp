@@ -8,91 +8,97 @@
 #include <array>
 
 namespace cairn::net {
+namespace route_table {
+
+using enum http_method;
+using enum permission;
+namespace op = proto::op;
+
+// tidy-ok: a table, not a function
+constexpr auto k_routes = std::to_array<route>({
+    {get, "/v1/streams/{stream}/records", read, check_read_range, run_read_range, k_pipelined},
+    {post, "/v1/streams/{stream}/records", append, check_append, run_append,
+     k_pipelined | k_any_body},
+    {get, "/v1/streams/{stream}/records/{offset}", read, check_read_record, run_read_record,
+     k_pipelined},
+    {get, "/", read, check_proglog_consume, run_proglog_consume, k_pipelined | k_names_log},
+    {post, "/", append, check_proglog_produce, run_proglog_produce, k_pipelined | k_names_log},
+    {post, "/v1/append", subject, check_append_many, run_append_many, k_pipelined},
+    {get, "/v1/log/records", subject, check_read_log, run_read_range},
+    {post, "/v1/subscriptions/{name}/pull", subject, check_consumer_change, run_pull},
+    {post, "/v1/subscriptions/{name}/ack", subject, check_ack, run_ack},
+
+    {get, "/v1/stream/{path}", read, check_durable_read, run_durable_read, k_durable},
+    {post, "/v1/stream/{path}", append, check_durable_write, run_durable_write,
+     k_durable | k_any_body},
+    {put, "/v1/stream/{path}", manage, check_durable_write, run_durable_write,
+     k_durable | k_any_body},
+    {del, "/v1/stream/{path}", manage, check_durable_write, run_durable_delete, k_durable},
+
+    {get, "/v1/streams", subject, check_list_streams, run_describe_streams},
+    {get, "/v1/streams/{stream}", read, check_stream, run_describe_streams},
+    {put, "/v1/streams/{stream}", manage, check_change_stream, run_change<op::create>},
+    {patch, "/v1/streams/{stream}", manage, check_change_stream, run_change<op::configure>},
+    {del, "/v1/streams/{stream}", manage, check_change_stream, run_change<op::remove>},
+    {post, "/v1/streams/{stream}/trim", manage, check_change_stream, run_change<op::trim>},
+    {get, "/v1/streams/{stream}/cursors", read, check_cursors, run_describe_streams},
+    {get, "/v1/streams/{stream}/cursors/{name}", read, check_cursors, run_describe_streams},
+    {put, "/v1/streams/{stream}/cursors/{name}", read, check_change_stream,
+     run_change<op::set_cursor>},
+    {del, "/v1/streams/{stream}/cursors/{name}", read, check_change_stream,
+     run_change<op::remove_cursor>},
+    {get, "/v1/defaults", subject, check_list_defaults, run_describe_streams},
+    {put, "/v1/defaults", subject, check_change_stream, run_change<op::set_defaults>},
+    {put, "/v1/limits", admin, check_change_stream, run_change<op::set_streams_max>},
+    {get, "/v1/backup/streams", admin, check_backup, run_backup},
+    {get, "/v1/backup/records", admin, check_backup, run_backup},
+    {post, "/v1/restore", admin, check_restore, run_restore, k_any_body},
+
+    {get, "/v1/subscriptions", subject, check_consumers, run_describe_subscriptions},
+    {get, "/v1/subscriptions/{name}", subject, check_consumers, run_describe_subscriptions},
+    {put, "/v1/subscriptions/{name}", subject, check_consumer_change, run_define_subscription},
+    {patch, "/v1/subscriptions/{name}", subject, check_consumer_change, run_define_subscription},
+    {del, "/v1/subscriptions/{name}", subject, check_consumer_change, run_remove_subscription},
+    {get, "/v1/subscriptions/{name}/pending", subject, check_pending, run_pending},
+    {post, "/v1/subscriptions/{name}/resume", subject, check_consumer_change, run_resume},
+    {get, "/v1/log/cursors", subject, check_consumers, run_describe_log_cursors},
+    {get, "/v1/log/cursors/{name}", subject, check_consumers, run_describe_log_cursors},
+    {put, "/v1/log/cursors/{name}", subject, check_consumer_change, run_set_log_cursor},
+    {del, "/v1/log/cursors/{name}", subject, check_consumer_change, run_remove_log_cursor},
+    {get, "/v1/cursors", subject, check_consumers, run_list_stream_cursors},
+
+    // Every client needs the members to find the cluster.
+    {get, "/v1/cluster", subject, check_inspection, run_describe_cluster},
+    {post, "/v1/cluster/members", admin, check_change_with_body, run_add_member},
+    {del, "/v1/cluster/members/{id}", admin, check_remove_member, run_remove_member},
+    {get, "/v1/log", observe, check_json_only, run_describe_log},
+    {post, "/v1/log/leader", admin, check_change_with_body, run_move_leader},
+    {get, "/v1/log/raft", observe, check_inspection, run_describe_raft},
+
+    {get, "/v1/actors", observe, check_inspection, run_list_actors},
+    {get, "/v1/actors/{id}", observe, check_actor, run_describe_actor},
+    {get, "/v1/node", observe, check_inspection, run_describe_node},
+    {get, "/v1/log-levels", observe, check_inspection, run_show_log_levels},
+    {put, "/v1/log-levels/{component}", admin, check_set_log_level, run_set_log_level},
+    {get, "/v1/recorder", observe, check_recorder, run_recorder},
+    {get, "/v1/events", observe, check_events, run_events},
+    {get, "/v1/explain", observe, check_json_only, run_explain},
+    {get, "/v1/samples", observe, check_samples, run_samples},
+    {post, "/v1/trace", admin, check_trace, run_trace},
+    {get, "/metrics", observe, check_metrics, run_metrics, k_vital},
+
+    {get, "/livez", open, check_health, run_livez, k_vital},
+    {get, "/readyz", open, check_health, run_readyz, k_vital},
+    {get, "/openapi.json", open, check_json_only, run_openapi},
+    {get, "/ui/", open, check_ui, run_ui},
+    {get, "/ui/{file}", open, check_ui, run_ui},
+    {get, "/ui", open, check_ui, run_ui_without_slash},
+});
+
+}  // namespace route_table
 
 std::span<const route> all_routes() {
-  using enum http_method;
-  using enum permission;
-  namespace op = proto::op;
-  static constexpr auto k_routes = std::to_array<route>({
-      {get, "/v1/streams/{stream}/records", read, check_read_range, run_read_range, k_pipelined},
-      {post, "/v1/streams/{stream}/records", append, check_append, run_append,
-       k_pipelined | k_any_body},
-      {get, "/v1/streams/{stream}/records/{offset}", read, check_read_record, run_read_record,
-       k_pipelined},
-      {get, "/", read, check_proglog_consume, run_proglog_consume, k_pipelined | k_names_log},
-      {post, "/", append, check_proglog_produce, run_proglog_produce, k_pipelined | k_names_log},
-      {post, "/v1/append", subject, check_append_many, run_append_many, k_pipelined},
-      {get, "/v1/log/records", subject, check_read_log, run_read_range},
-      {post, "/v1/subscriptions/{name}/pull", subject, check_consumer_change, run_pull},
-      {post, "/v1/subscriptions/{name}/ack", subject, check_ack, run_ack},
-
-      {get, "/v1/stream/{path}", read, check_durable_read, run_durable_read, k_durable},
-      {post, "/v1/stream/{path}", append, check_durable_write, run_durable_write,
-       k_durable | k_any_body},
-      {put, "/v1/stream/{path}", manage, check_durable_write, run_durable_write,
-       k_durable | k_any_body},
-      {del, "/v1/stream/{path}", manage, check_durable_write, run_durable_delete, k_durable},
-
-      {get, "/v1/streams", subject, check_list_streams, run_describe_streams},
-      {get, "/v1/streams/{stream}", read, check_stream, run_describe_streams},
-      {put, "/v1/streams/{stream}", manage, check_change_stream, run_change<op::create>},
-      {patch, "/v1/streams/{stream}", manage, check_change_stream, run_change<op::configure>},
-      {del, "/v1/streams/{stream}", manage, check_change_stream, run_change<op::remove>},
-      {post, "/v1/streams/{stream}/trim", manage, check_change_stream, run_change<op::trim>},
-      {get, "/v1/streams/{stream}/cursors", read, check_cursors, run_describe_streams},
-      {get, "/v1/streams/{stream}/cursors/{name}", read, check_cursors, run_describe_streams},
-      {put, "/v1/streams/{stream}/cursors/{name}", read, check_change_stream,
-       run_change<op::set_cursor>},
-      {del, "/v1/streams/{stream}/cursors/{name}", read, check_change_stream,
-       run_change<op::remove_cursor>},
-      {get, "/v1/defaults", subject, check_list_defaults, run_describe_streams},
-      {put, "/v1/defaults", subject, check_change_stream, run_change<op::set_defaults>},
-      {put, "/v1/limits", admin, check_change_stream, run_change<op::set_streams_max>},
-      {get, "/v1/backup/streams", admin, check_backup, run_backup},
-      {get, "/v1/backup/records", admin, check_backup, run_backup},
-      {post, "/v1/restore", admin, check_restore, run_restore, k_any_body},
-
-      {get, "/v1/subscriptions", subject, check_consumers, run_describe_subscriptions},
-      {get, "/v1/subscriptions/{name}", subject, check_consumers, run_describe_subscriptions},
-      {put, "/v1/subscriptions/{name}", subject, check_consumer_change, run_define_subscription},
-      {patch, "/v1/subscriptions/{name}", subject, check_consumer_change, run_define_subscription},
-      {del, "/v1/subscriptions/{name}", subject, check_consumer_change, run_remove_subscription},
-      {get, "/v1/subscriptions/{name}/pending", subject, check_pending, run_pending},
-      {post, "/v1/subscriptions/{name}/resume", subject, check_consumer_change, run_resume},
-      {get, "/v1/log/cursors", subject, check_consumers, run_describe_log_cursors},
-      {get, "/v1/log/cursors/{name}", subject, check_consumers, run_describe_log_cursors},
-      {put, "/v1/log/cursors/{name}", subject, check_consumer_change, run_set_log_cursor},
-      {del, "/v1/log/cursors/{name}", subject, check_consumer_change, run_remove_log_cursor},
-      {get, "/v1/cursors", subject, check_consumers, run_list_stream_cursors},
-
-      // Every client needs the members to find the cluster.
-      {get, "/v1/cluster", subject, check_inspection, run_describe_cluster},
-      {post, "/v1/cluster/members", admin, check_change_with_body, run_add_member},
-      {del, "/v1/cluster/members/{id}", admin, check_remove_member, run_remove_member},
-      {get, "/v1/log", observe, check_json_only, run_describe_log},
-      {post, "/v1/log/leader", admin, check_change_with_body, run_move_leader},
-      {get, "/v1/log/raft", observe, check_inspection, run_describe_raft},
-
-      {get, "/v1/actors", observe, check_inspection, run_list_actors},
-      {get, "/v1/actors/{id}", observe, check_actor, run_describe_actor},
-      {get, "/v1/node", observe, check_inspection, run_describe_node},
-      {get, "/v1/log-levels", observe, check_inspection, run_show_log_levels},
-      {put, "/v1/log-levels/{component}", admin, check_set_log_level, run_set_log_level},
-      {get, "/v1/recorder", observe, check_recorder, run_recorder},
-      {get, "/v1/events", observe, check_events, run_events},
-      {get, "/v1/explain", observe, check_json_only, run_explain},
-      {get, "/v1/samples", observe, check_samples, run_samples},
-      {post, "/v1/trace", admin, check_trace, run_trace},
-      {get, "/metrics", observe, check_metrics, run_metrics, k_vital},
-
-      {get, "/livez", open, check_health, run_livez, k_vital},
-      {get, "/readyz", open, check_health, run_readyz, k_vital},
-      {get, "/openapi.json", open, check_json_only, run_openapi},
-      {get, "/ui/", open, check_ui, run_ui},
-      {get, "/ui/{file}", open, check_ui, run_ui},
-      {get, "/ui", open, check_ui, run_ui_without_slash},
-  });
-  return k_routes;
+  return route_table::k_routes;
 }
 
 }  // namespace cairn::net
