@@ -38,6 +38,7 @@ cairn_library(node
     metrics/node_sampler.cpp
     metrics/process_facts.cpp
     metrics/process_metrics.cpp
+    metrics/subscription_watch.cpp
     node/data_directory.cpp
     node/directory_copies.cpp
     node/inspect_hooks.cpp

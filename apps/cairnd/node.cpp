@@ -20,6 +20,7 @@
 #include "apps/metrics/node_metrics.hpp"
 #include "apps/metrics/node_sampler.hpp"
 #include "apps/metrics/process_facts.hpp"
+#include "apps/metrics/subscription_watch.hpp"
 #include "apps/node/data_directory.hpp"
 #include "apps/node/inspect_hooks.hpp"
 #include "apps/node/node_actors.hpp"
@@ -219,6 +220,7 @@ struct running_node {
       std::make_shared<cairn::actors::node_events>(*env, env->random_u64());
   std::shared_ptr<node_registry> registry = std::make_shared<node_registry>();
   std::shared_ptr<node_sampler> sampler = std::make_shared<node_sampler>();
+  subscription_watch subscriptions{config.retention.ms};
   node_lifecycle lifecycle{events, config.node_id, std::string(k_version)};
   node_security security;
   std::unique_ptr<node_peer_hub> hub;
@@ -251,6 +253,7 @@ actors::inspect_actor_config inspect_of(const running_node& node,
        .grpc = to_text(node.config.grpc),
        .http = node.http,
        .started_ms = node.started_ms,
+       .subscriptions = node.subscriptions.health,
        .observers = [hub = node.hub.get()] {
          const auto links = hub->links();
          return static_cast<std::uint32_t>(std::count_if(
@@ -462,6 +465,7 @@ int serve(running_node& node, data_directory& data) {
                              .system = &node.system});
   add_node_metrics(*node.registry, *node.sampler->sources.get());
   add_node_log_metrics(*node.registry, node.log);
+  node.subscriptions.start(*node.registry, *node.sampler->sources.get());
   node.migrated_start = share_migrated_start(*node.env, data, *node.backend);
   if (!config.backup.target.empty())
     node.backups =
@@ -475,6 +479,7 @@ int serve(running_node& node, data_directory& data) {
     keep_pushing(node.webhooks, node.config, node.security.webhooks, *node.backend, *node.registry);
   };
   for (push(); node.end.wait_for_wake(k_look_ms); push()) {
+    node.subscriptions.tick();
     node.lifecycle.check_readiness(node.backend->unready_reasons());
     node.lifecycle.check_connections(node.gateway->connections(),
                                      config.http_limits.max_connections);
