@@ -4,6 +4,8 @@ cairn_library(history_checker SRCS history_checker.cpp DEPS fmt::fmt)
 # Whole clusters in one thread (docs/simulation.md).
 cairn_library(sim
   SRCS
+    delivery_checker.cpp
+    delivery_leases.cpp
     durable_log.cpp
     model.cpp
     model_durable.cpp
@@ -23,5 +25,7 @@ cairn_library(sim
     world_rot.cpp
     world_retention.cpp
     world_streams.cpp
+    world_subscriptions.cpp
+    world_workers.cpp
   DEPS
     cairn::history_checker cairn::proto cairn::raft cairn::replica cairn::sim_env cairn::storage cairn::wire)

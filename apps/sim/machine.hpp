@@ -5,6 +5,7 @@
 #include "actors/replica/log_repair.hpp"
 #include "actors/replica/log_store.hpp"
 #include "actors/replica/replica.hpp"
+#include "apps/sim/consumer_port.hpp"
 #include "apps/sim/durable_log.hpp"
 #include "storage/sim/sim_env.hpp"
 #include "storage/sim/sim_random.hpp"
@@ -77,6 +78,7 @@ struct machine {
   dead_watch dead;
   std::unique_ptr<actors::log_repair> repair;  // null in runs without rot
   std::unique_ptr<actors::read_scheduler> reads;
+  std::unique_ptr<consumer_port> consumers;  // null in runs without workers
   std::uint64_t read_alarm_ns = UINT64_MAX;  // the earliest that is set
   actors::log_observer read_observer;
   raft::core_status status;  // after the last drive

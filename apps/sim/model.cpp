@@ -63,6 +63,11 @@ void model::append(const std::vector<proto::command>& write, std::uint64_t posit
                                 (found == ids_.end() ? 0 : streams_[found->second].records.size());
   });
   if (!missed && std::ranges::any_of(write, &proto::command::stripped)) return;
+  if (const auto dead = ids_.find(std::string(k_dead_stream));
+      write[0].stream == k_dead_stream && dead != ids_.end()) {
+    const std::uint64_t limit = streams_[dead->second].settings.max_record_bytes;
+    if (limit != 0 && proto::largest_record_bytes(write[0].body().records) > limit) return;
+  }
   const bool takes_key =
       rules_ < proto::k_cluster_version_safeguards ||
       std::ranges::any_of(write, [](const proto::command& part) { return part.body().count > 0; });
@@ -73,8 +78,8 @@ void model::append(const std::vector<proto::command>& write, std::uint64_t posit
     if (part.body().records.empty()) ++position;
     for (const std::uint64_t value : decode_records(part.body().records)) {
       stream& s = open(part.stream, time_ms);
-      s.records.push_back(by_value_[value] = {std::string(part.stream), s.records.size(),
-                                              position++, value, time_ms});
+      s.records.push_back({std::string(part.stream), s.records.size(), position++, value, time_ms});
+      if (part.stream != k_dead_stream) by_value_[value] = s.records.back();
       s.active_ms = time_ms;
       expire(s);
     }

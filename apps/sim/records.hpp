@@ -10,6 +10,10 @@
 namespace cairn::sim {
 
 inline constexpr std::size_t k_record_bytes_min = 16;
+/// Takes the dead letters of all subscriptions.
+inline constexpr std::string_view k_dead_stream = "dead";
+/// Stands for a dead letter that only points to its record. Clients' values start at 1.
+inline constexpr std::uint64_t k_pointer_value = 0;
 
 /// One record of `size_bytes` (at least k_record_bytes_min) for each value.
 [[nodiscard]] inline shared_bytes encode_records(const std::vector<std::uint64_t>& values,
@@ -28,6 +32,10 @@ inline constexpr std::size_t k_record_bytes_min = 16;
   std::vector<std::uint64_t> values;
   proto::batch_reader reader(bytes);
   for (proto::record_view record; reader.next(record);) {
+    if (record.kind == proto::value_kind::json) {
+      values.push_back(k_pointer_value);
+      continue;
+    }
     const byte_span value = record.value;
     if (value.size() < k_record_bytes_min ||
         as_text(value).find_first_not_of(as_text(value)[0], 8) != std::string_view::npos)

@@ -173,6 +173,17 @@ void make_sick_members(swarm& s, testing::sim_random& random) {
   }
 }
 
+// Likewise. A run without workers is the same as before they were drawn.
+void draw_workers(swarm& s, testing::sim_random& random) {
+  if (random.coin()) return;
+  dice d(random);
+  s.workers = d.between(1, 3);
+  s.subscriptions = d.between(1, 3);
+  s.subscribe_ms = d.between(200, 1000);
+  s.work_ms = s.workers * d.between(100, 600);
+  s.poison_one_in = random.one_in(4) ? 0 : d.between(20, 200);
+}
+
 }  // namespace
 
 swarm swarm::draw(testing::sim_random& random, std::uint64_t nodes) {
@@ -189,6 +200,7 @@ swarm swarm::draw(testing::sim_random& random, std::uint64_t nodes) {
   draw_streams(s, random);
   make_sick_members(s, random);
   s.file_rot_ms = dice(random).sometimes(3, 50, 2000);
+  draw_workers(s, random);
   return s;
 }
 
@@ -234,6 +246,10 @@ std::string swarm::text() const {
       clients, think_ms, client_timeout_ms, batch_records_max, record_bytes_max,
       conditional_percent, read_percent, linearizable_percent, leader_percent, identity_percent,
       give_up_percent, streams);
+  if (workers != 0) {
+    text += fmt::format("\nworkers {} think {} ms subscriptions {} managed {} ms poison 1 in {}",
+                        workers, work_ms, subscriptions, subscribe_ms, poison_one_in);
+  }
   return text;
 }
 

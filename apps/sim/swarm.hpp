@@ -77,6 +77,12 @@ struct swarm {
   std::uint64_t linearizable_percent = 50;  ///< of reads
   std::uint64_t leader_percent = 50;        ///< of calls go to the leader, others anywhere
 
+  std::uint64_t workers = 0;        ///< 0: there are no subscriptions
+  std::uint64_t subscriptions = 1;  ///< at most
+  std::uint64_t subscribe_ms = 0;   ///< a subscription or a cursor on the log is managed
+  std::uint64_t work_ms = 200;      ///< between two pulls of a worker, at most
+  std::uint64_t poison_one_in = 0;  ///< one of this many records always fails; 0: none
+
   bool small_windows = false;      ///< messages and windows of a few entries
   std::uint64_t append_bytes = 0;  ///< limit per message, with small_windows
   std::uint64_t segment_bytes = 16 * 1024;

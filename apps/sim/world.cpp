@@ -31,6 +31,7 @@ world::world(std::uint64_t seed, const swarm& config)
   }
   // Membership changes are not combined with permanent damage to a minority.
   flips_max_ = config.member_ms == 0 ? (config.voters - 1) / 2 : 0;
+  if (config.workers != 0) checker_ = std::make_unique<delivery_checker>(model_);
 }
 
 world::~world() = default;
@@ -143,11 +144,14 @@ run_report world::run() {
   plan(fault_kind::large_loss, swarm_.large_loss_ms);
   plan(fault_kind::durable, swarm_.durable_ms);
   plan_small_disks();
+  plan(fault_kind::subscribe, checker_ ? swarm_.subscribe_ms : 0);
+  restart_workers();
   const std::uint64_t fault_end_ns = swarm_.fault_ms * k_ns_per_ms;
   while (failure_.empty() && time_.run_one(fault_end_ns)) {
   }
   if (failure_.empty()) calm_down();
   if (failure_.empty()) wait_for_agreement();
+  if (failure_.empty()) drain_subscriptions();
   if (failure_.empty()) wait_for_expiry();
   if (failure_.empty()) check_answers();
   if (failure_.empty()) check_disks();
@@ -167,6 +171,7 @@ run_report world::run() {
     report.reads_ok += calls.reads.size();
   report.leaders = truth_.leader_count();
   report.restarts = restarts_;
+  if (checker_) report.deliveries = checker_->counts();
   for (const attempts& tried : attempts_) {
     const append_call& append = tried.parts[0].second;
     if (append.fate == append_fate::failed) ++report.appends_failed;
@@ -179,6 +184,7 @@ run_report world::run() {
 void world::calm_down() {
   note(k_world, "faults stop");
   faults_ = false;
+  phase_ = work_phase::stopped;  // until the group agrees
   swarm_.disk_delay_us = std::min<std::uint64_t>(swarm_.disk_delay_us, 3000);
   swarm_.down_ms = 1;
   ++cut_number_;
@@ -303,6 +309,11 @@ std::string world::states() const {
                           peer.match.value(), peer.next.value(), static_cast<int>(peer.state),
                           peer.window_bytes);
     }
+  }
+  if (!checker_) return text;
+  for (const auto& [name, s] : checker_->subscriptions().all()) {
+    text += fmt::format("{} rows {} behind {}\n", s->describe(0).ShortDebugString(),
+                        s->ranges().size(), s->is_behind());
   }
   return text;
 }

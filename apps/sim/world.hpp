@@ -6,6 +6,7 @@
 // within bounded time. The guarantees of truth.hpp are checked all the time, those of
 // history_checker.hpp at the end.
 
+#include "apps/sim/delivery_checker.hpp"
 #include "apps/sim/history.hpp"
 #include "apps/sim/machine.hpp"
 #include "apps/sim/model.hpp"
@@ -39,6 +40,7 @@ struct run_report {
   std::uint64_t reads_ok = 0;
   std::uint64_t leaders = 0;  ///< terms that had a leader
   std::uint64_t restarts = 0;
+  delivery_counts deliveries;
   std::string last_events;  ///< only after a violation
 };
 
@@ -75,7 +77,28 @@ private:
     transfer,
     trim,
     manage,
-    durable
+    durable,
+    subscribe
+  };
+  /// How the workers behave.
+  enum class work_phase : std::uint8_t {
+    wild,     // while there are faults
+    careful,  // they fail only on poison
+    cured,    // they never fail
+    stopped
+  };
+  struct worker {
+    std::uint64_t turn = 0;  // counts its pulls; events of an earlier one are dropped
+    std::uint64_t machine = 0;
+    request_id pull = 0;  // 0: none is open
+  };
+  /// Acks as they are sent, perhaps several times.
+  struct sent_acks {
+    v1::ConsumerCommand acks;
+    std::uint64_t value = 0;  // of the record that is appended with them; 0: none
+    bool has_key = false;
+    std::optional<record_offset> expected{};
+    std::uint64_t repeats = 0;
   };
   /// A call that a client waits for.
   struct open_call {
@@ -175,6 +198,26 @@ private:
   void use_durable_stream();
   void check_durable_streams(std::uint64_t index);
 
+  // world_subscriptions.cpp
+  void manage_subscription();
+  void send_about_subscription(const v1::ConsumerCommand& c);
+  void check_deliveries(std::uint64_t index);
+  void check_sleeping_pulls(std::uint64_t index);
+  void drain_subscriptions();
+  void wait_until_drained();
+  void check_no_lag(std::uint64_t index);
+
+  // world_workers.cpp
+  void restart_workers();
+  void pull_soon(std::uint64_t id);
+  [[nodiscard]] std::uint64_t machine_for_worker();
+  void pull(std::uint64_t id);
+  void work_on(const subscription_key& from, const leases& got);
+  [[nodiscard]] v1::Ack ack_for(const leased_records& lease);
+  void send_acks(const sent_acks& sent, std::uint64_t delay_ns);
+  void acks_ended(std::uint64_t index, sent_acks sent, const append_outcome& outcome);
+  void take_consumer_outcomes(std::uint64_t index, const append_outcomes& outcomes);
+
   // world_faults.cpp
   void plan(fault_kind kind, std::uint64_t interval_ms);
   void happen(fault_kind kind);
@@ -272,6 +315,9 @@ private:
   std::vector<attempts> attempts_;
   std::map<std::pair<log_index, term_id>, raft::entry> written_;  // by any node
   model model_;
+  std::unique_ptr<delivery_checker> checker_;  // null in runs without workers
+  std::vector<worker> workers_;
+  work_phase phase_ = work_phase::wild;
   record_offset acknowledged_;
   std::uint64_t cleanings_ = 0;
   std::uint64_t copies_ = 0;

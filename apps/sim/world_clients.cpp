@@ -142,6 +142,8 @@ void world::end_calls_of(std::uint64_t index) {
 
 void world::take_outcomes(std::uint64_t index, const actors::client_outcomes& answer) {
   if (answer.client == k_operator) return;
+  if (answer.client == consumer_port::k_client)
+    return take_consumer_outcomes(index, answer.outcomes);
   for (const append_outcome& outcome : answer.outcomes.items) {
     note(index, "answers an append: id, code, offset", outcome.id,
          static_cast<std::uint64_t>(outcome.code), outcome.offset.value());

@@ -103,6 +103,7 @@ void world::carry_out(std::uint64_t index, actors::replica_effects& out) {
     take_outcomes(index, answer);
   for (const actors::barrier_answer& answer : out.barriers)
     take_barrier(index, answer);
+  if (m.consumers && !out.chores.due.empty()) m.consumers->chores.run(out.chores);
   if (!out.advanced.empty()) m.reads->log_grew();
   drive_reads(index);
   check_waiting_reads(index);
@@ -257,6 +258,10 @@ void world::start(std::uint64_t index) {
       std::make_unique<actors::replica>(config, boot, m.random, std::move(streams->unapplied));
   m.reads = std::make_unique<actors::read_scheduler>(m.store->streams(), m.store->reader(),
                                                      m.store->admission(), m.read_observer);
+  if (checker_) {  // every drive also drives the reads
+    m.consumers = std::make_unique<consumer_port>(*m.replica, *m.reads, time_,
+                                                  [this, index] { drive_soon(index); });
+  }
   set_clocks(m);
   m.status = m.replica->core().status();
   m.status.commit = boot.start.index;  // so that a single voter's commits at start are checked
@@ -296,6 +301,7 @@ void world::end(std::uint64_t index, testing::crash_keep keep) {
   flip_rot(m);  // the repair at startup is not simulated
   m.rot.clear();
   m.disk.crash(keep);
+  m.consumers.reset();
   m.reads.reset();
   m.read_alarm_ns = UINT64_MAX;
   m.repair.reset();

@@ -82,6 +82,8 @@ void world::pass_on(std::uint64_t index, std::uint64_t call, actors::ask_leader 
 void world::take_barrier(std::uint64_t index, const actors::barrier_answer& answer) {
   note(index, "answers a barrier: id, code, end", answer.id,
        static_cast<std::uint64_t>(answer.code), answer.end.value());
+  if (answer.id > consumer_port::k_ids_from)
+    return machines_[index]->reads->confirmed(answer.id, answer);
   const auto found = calls_.find(answer.id);
   if (found == calls_.end() || found->second.append || found->second.machine != index)
     return fail(index, fmt::format("read {} was answered twice", answer.id));
@@ -119,7 +121,7 @@ void world::pass_on(std::uint64_t index, std::uint64_t call, actors::repair_step
   note(index, "a read needs a repair: id, of the table", call, question.of_table);
   if (!question.of_table && !m.flipped && m.rot.empty() && !m.rotten_tables)
     return fail(index, "a read found damage on a good disk");
-  calls_.at(call).may_fail = true;
+  if (call < consumer_port::k_ids_from) calls_.at(call).may_fail = true;
   if (m.repair) m.repair->look(question.wanted.again);
   await_repair(index, call, question);
 }
@@ -155,6 +157,7 @@ void world::check_waiting_reads(std::uint64_t index) {
   const machine& m = *machines_[index];
   // A copied state is visible before the replica knows of it.
   if (m.store->streams()->summary().applied.next_position > m.replica->range().next) return;
+  if (m.consumers) check_sleeping_pulls(index);
   for (const auto& [call, open] : calls_) {
     if (open.machine == index && m.reads->is_waiting(call) && !ready_streams(open).empty())
       return fail(index, fmt::format("read {} still waits, although its stream has changed", call));
@@ -164,6 +167,7 @@ void world::check_waiting_reads(std::uint64_t index) {
 void world::finish_read(std::uint64_t index, std::uint64_t call, const actors::read_outcome& got) {
   note(index, "answers a read: id, code, frames", call, static_cast<std::uint64_t>(got.code),
        got.reply.frames.size());
+  if (call > consumer_port::k_ids_from) return machines_[index]->consumers->take(call, got);
   const auto found = calls_.find(call);
   if (found == calls_.end()) return fail(index, fmt::format("read {} was answered twice", call));
   open_call& open = found->second;

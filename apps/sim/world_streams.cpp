@@ -109,8 +109,9 @@ void world::follow_commits(std::uint64_t index) {
     const raft::entry e = written_.at({next, truth_.term_of(next)});
     if (e.kind == raft::entry_kind::control)
       check_control(index, actors::decode_control(e).value());
-    model_.apply(e);
+    checker_ ? checker_->apply(e) : model_.apply(e);
   }
+  check_deliveries(index);
   if (machines_[index]->store->streams()->summary().applied.entry.index > truth_.committed())
     fail(index, "has applied an uncommitted entry");
   if (swarm_.durable_ms != 0) check_durable_streams(index);

@@ -49,6 +49,7 @@ TEST_CASE("cluster: all invariants hold for every seed") {
   std::uint64_t replays = 0;
   std::uint64_t cleanings = 0;
   std::uint64_t copies = 0;
+  std::array<std::uint64_t, 6> deliveries{};
   for (std::uint64_t seed = only != 0 ? only : 1; seed <= last; ++seed) {
     const sim::seed_result result = sim::run_seed(seed);
     appends += result.report.appends_ok;
@@ -57,27 +58,38 @@ TEST_CASE("cluster: all invariants hold for every seed") {
     replays += result.report.replays;
     cleanings += result.report.cleanings;
     copies += result.report.copies;
+    const sim::delivery_counts& d = result.report.deliveries;
+    std::ranges::transform(
+        deliveries,
+        std::array{d.done, d.dead_letters, d.resumed, d.timeouts, d.lost_acks, d.appends},
+        deliveries.begin(), std::plus());
     CHECK_MESSAGE(result.ok(), sim::failure_text(seed, 0, result));
   }
   MESSAGE(
       fmt::format("{} acknowledged appends, {} of them replayed, {} leaders, {} restarts, {} "
                   "cleanings, {} copies",
                   appends, replays, leaders, restarts, cleanings, copies));
+  MESSAGE(fmt::format("done, dead letters, resumed, timeouts, lost acks, acks with appends: {}",
+                      fmt::join(deliveries, ", ")));
   // A run without activity proves nothing.
   CHECK(appends > 100);
   CHECK(leaders > 1);
   if (only == 0) CHECK(replays > 0);
   if (only == 0) CHECK(std::min(cleanings, copies) > 0);
+  if (only == 0) CHECK(std::ranges::min(deliveries) > 0);
 }
 
 TEST_CASE("cluster: a seed that failed once does not fail again") {
   for (const std::uint64_t seed : seeds_that_failed()) {
     const sim::seed_result result = sim::run_seed(seed);
     CHECK_MESSAGE(result.ok(), sim::failure_text(seed, 0, result));
-    if (result.config.durable_ms == 0) continue;
-    // Older seeds failed without these clients.
-    const auto plain = sim::run_seed(seed, 0, [](sim::swarm& s) { s.durable_ms = 0; });
-    CHECK_MESSAGE(plain.ok(), sim::failure_text(seed, 0, plain));
+    // Older seeds failed without workers, and the oldest also without Durable Streams.
+    sim::swarm older = result.config;
+    for (std::uint64_t* const clients : {&older.workers, &older.durable_ms}) {
+      if (std::exchange(*clients, 0) == 0) continue;
+      const auto plain = sim::run_seed(seed, 0, [&older](sim::swarm& s) { s = older; });
+      CHECK_MESSAGE(plain.ok(), sim::failure_text(seed, 0, plain));
+    }
   }
 }
 

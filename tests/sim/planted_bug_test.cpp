@@ -36,7 +36,7 @@ void calm(sim::swarm& s) {
   s.power_cut_ms = s.kill_ms = s.pause_ms = s.partition_ms = s.isolate_ms = s.clog_ms = 0;
   s.sync_error_ms = s.disk_full_ms = s.disk_hang_ms = s.bit_flip_ms = s.clock_jump_ms = 0;
   s.member_ms = s.transfer_ms = s.trim_ms = s.coup_percent = s.identity_percent = 0;
-  s.rot_ms = s.manage_ms = s.durable_ms = 0;
+  s.rot_ms = s.manage_ms = s.durable_ms = s.workers = 0;
   s.small_disks = s.failed_copy_percent = s.whole_streams = 0;
   s.net = calm_swarm.net;
   s.disk_delay_us = calm_swarm.disk_delay_us;
@@ -185,6 +185,38 @@ TEST_CASE("planted bug 64: the run table is off by one") {
 
 TEST_CASE("planted bug 65: the cleaner drops a live run") {
   must_be_found(65, 20, changing_streams);
+}
+
+void busy_workers(sim::swarm& s) {
+  calm(s);
+  s.nodes = s.voters = 3;
+  s.streams = s.lasting_streams = 2;
+  s.workers = 3;
+  s.subscriptions = 1;
+  s.subscribe_ms = 500;
+  s.work_ms = 100;
+  s.leader_percent = 0;
+  s.net.delay_jitter_ns = 20 * sim::k_ns_per_ms;
+}
+
+TEST_CASE("planted bug 66: an advance from an old position delivers finished records again") {
+  must_be_found(66, 20, busy_workers);
+}
+
+TEST_CASE("planted bug 67: new records of a stream overtake its unfinished ones") {
+  must_be_found(67, 20, busy_workers);
+}
+
+TEST_CASE("planted bug 68: a late ack ends the lease of the next worker") {
+  must_be_found(68, 20, busy_workers);
+}
+
+TEST_CASE("planted bug 69: an ack finishes a record that was never delivered") {
+  must_be_found(69, 20, busy_workers);
+}
+
+TEST_CASE("planted bug 70: the appends of an ack are stored although its lease is lost") {
+  must_be_found(70, 20, busy_workers);
 }
 
 }  // namespace cairn::testing

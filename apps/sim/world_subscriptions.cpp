@@ -1,0 +1,151 @@
+// The operator of subscriptions, and the checks that need a node or the end of the faults.
+#include "apps/sim/records.hpp"
+#include "apps/sim/world.hpp"
+
+#include <fmt/format.h>
+
+namespace cairn::sim {
+namespace {
+
+/// After the faults, a record is finished or parked at least this often. It is shorter than the
+/// wait of the last pulls, so a pull that sleeps while there is work fails the run.
+constexpr std::uint64_t k_progress_ns = 30 * k_ns_per_s;
+
+void draw_changeable(v1::SubscriptionSettings& to, testing::sim_random& random) {
+  to.set_lease_ms(1000 + 500 * random.below(4));
+  to.set_max_attempts(1 + random.below(3));
+  to.set_retry_ms(50 * random.below(4));
+  to.set_retry_max_ms(100 * random.below(5));
+  to.set_dead_letter(random.coin() ? std::string(k_dead_stream) : "");
+}
+
+v1::ConsumerCommand::Cursor draw_cursor(std::uint64_t end, testing::sim_random& random) {
+  v1::ConsumerCommand::Cursor cursor;
+  if (random.one_in(4)) return cursor;
+  v1::LogCursorChange& to = *cursor.mutable_change();
+  to.set_position(random.one_in(4) ? end + random.below(8) : random.below(2));
+  if (random.coin()) to.set_expected(random.below(2));
+  if (random.coin()) to.set_prefix("s/");
+  return cursor;
+}
+
+}  // namespace
+
+void world::manage_subscription() {
+  const std::string name = fmt::format("sub/{}", random_.below(swarm_.subscriptions));
+  const actors::subscription* const known = checker_->subscriptions().find({name});
+  v1::ConsumerCommand c = proto::command_for({name, known && random_.coin() ? known->id : 0});
+  const std::uint64_t choice = random_.below(16);
+  if (known == nullptr || choice == 0) {
+    c.clear_id();
+    v1::SubscriptionSettings& settings = *c.mutable_create()->mutable_settings();
+    draw_changeable(settings, random_);
+    settings.set_prefix(std::array{"", "", "s/", "s/1", "d", "def"}[random_.below(6)]);
+    if (random_.one_in(3)) {
+      settings.clear_prefix();
+      settings.set_stream(stream_name(random_.below(swarm_.streams)));
+    }
+    if (random_.one_in(3)) settings.set_from(v1::SubscriptionSettings::LATEST);
+    if (random_.one_in(3)) settings.set_order(v1::SubscriptionSettings::NONE);
+  } else if (known->settings().paused() || choice == 1) {
+    c.mutable_change()->mutable_settings()->set_paused(!known->settings().paused());
+  } else if (choice == 2) {
+    c.mutable_remove();
+  } else if (choice < 5) {
+    draw_changeable(*c.mutable_change()->mutable_settings(), random_);
+  } else if (choice == 5) {  // dead letters fit, fit only as pointers, or are refused
+    settings_change limit;
+    limit[4] = std::array<std::uint64_t, 3>{0, 200, 20}[random_.below(3)];
+    return send_as_operator({.stream = k_dead_stream, .what = proto::op::configure{limit}});
+  } else if (choice < 9) {
+    *c.mutable_cursor() = draw_cursor(truth_.end().value(), random_);
+  } else {
+    c.mutable_resume()->set_skip(random_.coin());
+    if (random_.one_in(3))
+      c.mutable_resume()->set_stream(stream_name(random_.below(swarm_.streams)));
+  }
+  send_about_subscription(c);
+}
+
+void world::send_about_subscription(const v1::ConsumerCommand& c) {
+  const std::string body = c.SerializeAsString();
+  send_as_operator({.what = proto::op::consumer{body}, .subject = random_.below(3)});
+}
+
+void world::check_deliveries(std::uint64_t index) {
+  if (checker_ && !checker_->broken().empty()) fail(index, checker_->broken());
+}
+
+void world::check_sleeping_pulls(std::uint64_t index) {
+  const machine& m = *machines_[index];
+  for (const subscription_key& key : m.consumers->sleeping()) {
+    m.store->streams()->with_state([&](const actors::stream_state& state, const auto&) {
+      const actors::subscription* const s = state.subscriptions().find(key);
+      if (s == nullptr || (!s->settings().paused() &&
+                           (s->is_behind() || !s->ranges().in(v1::PendingRow::READY).empty())))
+        fail(index, fmt::format("a pull of {} sleeps, although it has changed", key.name));
+    });
+  }
+}
+
+// First the poison stays. Then it is cured, and the operator resumes what is parked.
+void world::drain_subscriptions() {
+  if (!checker_) return;
+  for (const work_phase phase : {work_phase::careful, work_phase::cured}) {
+    phase_ = phase;
+    note(k_world, "workers drain: phase", static_cast<std::uint64_t>(phase));
+    if (phase == work_phase::careful) restart_workers();
+    wait_until_drained();
+    if (!failure_.empty()) return;
+  }
+  for (const raft::node_id node : machines_[*leader()]->replica->members().members())
+    check_no_lag(node.value() - 1);
+  phase_ = work_phase::stopped;
+  restart_workers();
+}
+
+void world::wait_until_drained() {
+  const bool cured = phase_ == work_phase::cured;
+  std::uint64_t end_ns = time_.now_ns() + k_progress_ns;
+  std::uint64_t look_ns = 0;
+  std::uint64_t nudge_ns = 0;
+  std::uint64_t progress = 0;
+  while (failure_.empty()) {
+    if (!time_.run_one(end_ns)) return fail(k_world, "liveness: a subscription does not drain");
+    if (time_.now_ns() < look_ns) continue;
+    look_ns = time_.now_ns() + 20 * k_ns_per_ms;
+    const bool drained = checker_->is_drained(!cured);
+    check_deliveries(k_world);
+    if (drained && (!cured || (calls_.empty() && converged()))) return;
+    const bool nudges = time_.now_ns() >= nudge_ns;
+    if (nudges) nudge_ns = time_.now_ns() + 500 * k_ns_per_ms;
+    std::uint64_t ended = 0;
+    for (const auto& [name, s] : checker_->subscriptions().all()) {
+      const v1::Subscription about = s->describe(0);
+      ended += about.done() + about.dead() + about.expired() + (cured ? 0 : about.parked());
+      v1::ConsumerCommand c = proto::command_for({name});
+      if (cured && about.parked() > 0) c.mutable_resume();
+      if (s->settings().paused()) c.mutable_change()->mutable_settings()->set_paused(false);
+      if (nudges && (c.has_resume() || c.has_change())) send_about_subscription(c);
+    }
+    if (ended > progress) end_ns = time_.now_ns() + k_progress_ns;
+    progress = std::max(progress, ended);
+  }
+}
+
+void world::check_no_lag(std::uint64_t index) {
+  machine& m = *machines_[index];
+  if (m.ruined) return;
+  const actors::stream_reader reader(m.store->streams(), m.store->reader());
+  const auto got = reader.read({.what = subscriptions_query{}, .now_ms = true_ms()}, false);
+  if (got.code != errc::none) return fail(index, "cannot list subscriptions: " + got.detail);
+  const auto& found = got.reply.consumers->subscriptions().subscriptions();
+  if (static_cast<std::size_t>(found.size()) != checker_->subscriptions().all().size())
+    return fail(index, "its subscriptions differ from the model");
+  for (const v1::Subscription& about : found) {
+    if (!about.has_lag_records() || about.lag_records() + about.lag_ms() != 0 || about.has_oldest())
+      fail(index, "a drained subscription lags: " + about.ShortDebugString());
+  }
+}
+
+}  // namespace cairn::sim
