@@ -181,7 +181,7 @@ void draw_workers(swarm& s, testing::sim_random& random) {
   s.subscriptions = d.between(1, 3);
   s.subscribe_ms = d.between(200, 1000);
   s.work_ms = s.workers * d.between(100, 600);
-  s.poison_one_in = random.one_in(4) ? 0 : d.between(20, 200);
+  s.poison_one_in = random.one_in(4) ? 0 : d.between(10, 100);
 }
 
 }  // namespace

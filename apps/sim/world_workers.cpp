@@ -28,7 +28,7 @@ void world::pull_soon(std::uint64_t id) {
     on_machine(w.machine, 0, [pull = w.pull](machine& m) { m.consumers->pulls.cancel(pull); });
     w.pull = 0;
   }
-  const std::uint64_t think_ms = phase_ == work_phase::wild ? swarm_.work_ms : 1;
+  const std::uint64_t think_ms = phase_ == work_phase::wild ? swarm_.work_ms : 10;
   time_.after(1 + random_.below(think_ms * k_ns_per_ms), [this, id, turn = ++w.turn] {
     if (failure_.empty() && phase_ != work_phase::stopped && workers_[id].turn == turn) pull(id);
   });
@@ -49,8 +49,8 @@ void world::pull(std::uint64_t id) {
   request.from.name = fmt::format("sub/{}", (wild ? random_.next() : id) % swarm_.subscriptions);
   request.worker = fmt::format("w{}", id);
   const actors::subscription* const known = checker_->subscriptions().find(request.from);
-  if (known == nullptr && !wild) return;
-  if (known == nullptr && !random_.one_in(10)) return pull_soon(id);
+  // A creation may still be on its way, even after the faults.
+  if (known == nullptr && !(wild && random_.one_in(10))) return pull_soon(id);
   if (known != nullptr && random_.coin()) request.from.id = known->id;
   if (wild) {
     request.leases = static_cast<std::uint32_t>(1 + random_.below(6));
