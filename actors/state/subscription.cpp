@@ -101,11 +101,15 @@ void subscription::move_to(std::uint64_t position, const consumer_step& at) {
 
 void subscription::advance(const v1::Advance& by, const consumer_step& at) {
   if (!is_behind() || (by.from() != position() && !planted(66))) return;
+  // Since the scan, leases or other subscriptions may have taken the room. The sender scans again.
+  const auto new_ranges = std::ranges::count_if(
+      by.records(), [this](const auto& records) { return range_before(records) == nullptr; });
+  if (static_cast<std::size_t>(new_ranges) > ranges_.room()) return;
   for (const v1::Advance::Records& records : by.records()) {
     const stream_state::stream* const s = at.streams.find(records.stream_id());
-    if (s == nullptr || records.offset() > s->next_offset ||
+    if (s == nullptr || !proto::selects(settings(), s->name) || records.offset() > s->next_offset ||
         records.count() > s->next_offset - records.offset())
-      continue;  // deleted since the scan
+      continue;  // deleted since the scan, or the command is wrong
     add_records(records);
     row_.set_unscanned(
         static_cast<std::int64_t>(static_cast<std::uint64_t>(row_.unscanned()) - records.count()));
@@ -113,13 +117,18 @@ void subscription::advance(const v1::Advance& by, const consumer_step& at) {
   move_to(by.to(), at);
 }
 
-void subscription::add_records(const v1::Advance::Records& records) {
-  const std::uint64_t end = records.offset() + records.count();
+const range* subscription::range_before(const v1::Advance::Records& records) const {
   const range* const last = ranges_.last_of(records.stream_id());
   const bool joins = last != nullptr && (keeps_order() ? !planted(67)
                                                        : last->state == v1::PendingRow::READY &&
                                                              last->end == records.offset());
-  if (!joins) {
+  return joins ? last : nullptr;
+}
+
+void subscription::add_records(const v1::Advance::Records& records) {
+  const std::uint64_t end = records.offset() + records.count();
+  const range* const last = range_before(records);
+  if (last == nullptr) {
     return make_ready({.stream = records.stream_id(),
                        .next = records.offset(),
                        .end = end,

@@ -107,9 +107,13 @@ private:
   };
 
   void move_to(std::uint64_t position, const consumer_step& at);
+  /// The range that these records would extend. Null: they need a new one.
+  [[nodiscard]] const range* range_before(const v1::Advance::Records& records) const;
   void add_records(const v1::Advance::Records& records);
   /// Takes the records before `offset` out of `r`. Returns how many.
   static std::uint64_t pass(range& r, std::uint64_t offset);
+  /// Takes the records that the stream is known to have lost out of `r`. False: there are none.
+  bool pass_removed(range& r, const consumer_step& at);
   /// Stores `r` behind the other ready ranges.
   void make_ready(range r);
   void note_error(std::string_view error, const consumer_step& at);

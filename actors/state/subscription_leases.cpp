@@ -33,6 +33,12 @@ std::uint64_t delivered_end(const range& r, const proto::lease_id& lease) {
 
 }  // namespace
 
+bool subscription::pass_removed(range& r, const consumer_step& at) {
+  const std::uint64_t gone = pass(r, at.streams.floor_of(*at.streams.find(r.stream)).offset);
+  row_.set_expired(row_.expired() + gone);
+  return gone > 0;
+}
+
 void subscription::split(range& r, std::uint64_t offset) {
   if (keeps_order() || offset >= r.end || ranges_.room() == 0) return;
   range rest = r;
@@ -71,12 +77,11 @@ void subscription::lease(const v1::ConsumerCommand::Lease& wanted, const consume
         static_cast<std::uint32_t>(at.answer.leases_size()) >= wanted.leases())
       return;
     range r = *ready;
-    const stream_state::stream& s = *at.streams.find(r.stream);
-    if (const std::uint64_t gone = pass(r, at.streams.floor_of(s).offset); gone > 0) {
-      row_.set_expired(row_.expired() + gone);
+    if (pass_removed(r, at)) {
       ranges_.put(std::move(r));
       continue;
     }
+    const stream_state::stream& s = *at.streams.find(r.stream);
     // The state knows only the average size. The node that answers gives back what does not fit.
     const std::uint64_t average = std::max<std::uint64_t>(s.total_bytes / s.next_offset, 1);
     const std::uint64_t fitting = (proto::k_pull_bytes_max - record_bytes + average - 1) / average;
@@ -198,6 +203,8 @@ void subscription::fail(range r, const failed_lease& how, const consumer_step& a
   r.lease = r.lease_end = 0;
   r.error = proto::short_error(how.error);
   note_error(r.error, at);
+  // A record that was trimmed during its lease must not delay or park the rest.
+  if (pass_removed(r, at)) return make_ready(std::move(r));
   const bool blamed = how.named || how.end == r.next + 1;
   if (blamed) split(r, r.next + 1);
   if (how.gives_up || (blamed && r.attempt >= settings().max_attempts()))

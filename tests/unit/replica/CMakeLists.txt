@@ -2,6 +2,7 @@ cairn_test(replica_tests
   SRCS
     append_test.cpp
     append_times_test.cpp
+    chore_test.cpp
     entry_times_test.cpp
     forward_test.cpp
     log_clock_test.cpp

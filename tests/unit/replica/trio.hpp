@@ -83,6 +83,7 @@ struct replica_host {
   void keep(actors::replica_effects& out) {
     if (out.publish) published = *out.publish;
     if (out.copy) copies.push_back(*out.copy);
+    chores.insert(chores.end(), out.chores.due.begin(), out.chores.due.end());
     for (auto& m : out.messages)
       messages.push_back(std::move(m));
     for (auto& a : out.appends)
@@ -137,6 +138,7 @@ struct replica_host {
   std::vector<actors::request_answer> requests;
   record_offset published;
   std::vector<actors::copy_wanted> copies;
+  std::vector<actors::subscription_chore> chores;
   unix_ms clock_error_ms = 0;
   bool disk_full = false;
   int changes_of_full = 0;

@@ -131,7 +131,7 @@ TEST_CASE("command: a cut write, an unknown kind or flag, and a bad ignored fiel
   const auto with_byte = [&removal](std::size_t at, char value) {
     return std::string(removal).replace(at, 1, 1, value);
   };
-  CHECK_FALSE(is_write(with_byte(2, 12)));
+  CHECK_FALSE(is_write(with_byte(2, std::variant_size_v<proto::operation>)));
   CHECK_FALSE(is_write(with_byte(3, 64)));
   CHECK_FALSE(is_write(with_byte(3, 1) + removal));  // only appends can be parts of a write
   for (const std::uint64_t setting : {k_setting_max, k_setting_max + 1}) {
