@@ -4,7 +4,6 @@
 
 #include "proto/backup_page.hpp"
 #include "proto/subscriptions.hpp"
-#include "storage/base/read.hpp"
 
 namespace cairn::proto {
 
@@ -14,22 +13,6 @@ inline constexpr std::string_view k_consumers_without_ranges = "names";
 
 /// One restore command has no more ranges, so that applying it is quick.
 inline constexpr int k_import_ranges_max = 2048;
-
-/// Asks for the streams from the id `from` on, and then for the consumers at `place`. The place
-/// follows the prefix after a zero byte, which no prefix has.
-[[nodiscard]] inline saved_streams_query query_with_consumers(const std::string& prefix,
-                                                              std::uint64_t from,
-                                                              std::string_view place) {
-  return {place.empty() ? prefix : prefix + '\0' + std::string(place), from};
-}
-
-/// The query's prefix and place. The place is empty if it asks only for streams.
-[[nodiscard]] inline std::pair<std::string_view, std::string_view> prefix_and_place(
-    const saved_streams_query& query) {
-  const std::string_view both = query.prefix;
-  const std::size_t zero = both.find('\0');
-  return {both.substr(0, zero), zero == std::string_view::npos ? "" : both.substr(zero + 1)};
-}
 
 /// Adds a message to a page without records, as a run. Releases without consumers ignore that.
 inline void attach(backup_page& to, const google::protobuf::MessageLite& message) {

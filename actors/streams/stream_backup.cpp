@@ -61,8 +61,8 @@ public:
   // Lists streams by id, so that those created during the backup come at the end. The consumers
   // are read together with the last streams, so both are of one position.
   status save(const saved_streams_query& query, proto::backup_page& page) {
-    const std::string_view prefix = proto::prefix_and_place(query).first;
-    const std::string_view asked = proto::prefix_and_place(query).second;
+    const std::string_view prefix = query.prefix;
+    const std::string_view asked = query.consumers;
     auto place = parse_place(asked);
     if (!place) return place.error();
     std::optional<v1::SavedConsumers> consumers;

@@ -344,7 +344,7 @@ result<saved_consumers> cluster_access::list_all(const std::string& prefix, std:
       return error{errc::unavailable,
                    "subscriptions changed faster than the backup could read them; try again"};
     const auto bytes =
-        read({.what = proto::query_with_consumers(prefix, from, next), .linearizable = true});
+        read({.what = saved_streams_query{prefix, from, next}, .linearizable = true});
     if (!bytes) return bytes.error();
     auto page = proto::decode_page(*bytes);
     if (!page) return page.error();

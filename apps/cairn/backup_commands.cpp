@@ -79,10 +79,9 @@ std::string page_url(const read_request& request) {
     return fmt::format("/v1/backup/records?to={}&from={}&prefix={}", runs->to, runs->from,
                        net::url_escaped(runs->prefix));
   const auto& query = std::get<saved_streams_query>(request.what);
-  const auto [prefix, place] = proto::prefix_and_place(query);
-  return fmt::format("/v1/backup/streams?from={}&prefix={}{}{}", query.from,
-                     net::url_escaped(prefix),
-                     place.empty() ? "" : "&consumers=", net::url_escaped(place));
+  return fmt::format(
+      "/v1/backup/streams?from={}&prefix={}{}{}", query.from, net::url_escaped(query.prefix),
+      query.consumers.empty() ? "" : "&consumers=", net::url_escaped(query.consumers));
 }
 
 /// One run of a command.

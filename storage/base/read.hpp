@@ -125,6 +125,8 @@ struct defaults_query {
 struct saved_streams_query {
   std::string prefix{};
   std::uint64_t from = 0;  ///< a stream id
+  /// After the last stream, the consumers at this place (proto/saved_consumers.hpp). Empty: none.
+  std::string consumers{};
   bool operator==(const saved_streams_query&) const = default;
 };
 

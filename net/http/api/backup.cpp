@@ -80,8 +80,7 @@ std::optional<problem> check_backup(exchange& x, check_input& in) {
     return wrong;
   const std::string prefix(in.query.take("prefix").value_or(""));
   const std::string place(records ? "" : in.query.take("consumers").value_or(""));
-  x.parameters.read = {.what = proto::query_with_consumers(prefix, from, place),
-                       .linearizable = true};
+  x.parameters.read = {.what = saved_streams_query{prefix, from, place}, .linearizable = true};
   if (records) x.parameters.read.what = saved_runs_query{prefix, from, to};
   return check_prefix(prefix);
 }
