@@ -63,20 +63,12 @@ void collect_expiry(const net::tls_material& material, metric_families& to) {
 }
 
 /// A wrong path should stop the start, not look like an outage of all receivers.
-status check_webhook_ca(const std::string& path) {
-  if (path.empty()) return {};
-  const auto text = net::read_small_file(path);
-  if (!text) return text.error();
-  // libcurl reads the file itself, and takes neither DER nor UTF-16.
-  if (net::parse_certificates(*text) && text->find("-----BEGIN ") != std::string::npos) return {};
-  return invalid("--webhook-ca {}: expected certificates as PEM in ASCII", path);
-}
-
 /// Null if webhooks are off.
 result<std::shared_ptr<net::webhook::rules>> open_webhook_rules(const net::webhook::config& config,
                                                                 std::vector<reloadable>& parts) {
   if (config.allow.empty()) return std::shared_ptr<net::webhook::rules>();
-  if (auto usable = check_webhook_ca(config.ca_file); !usable) return usable.error();
+  if (auto usable = net::check_ca_file(config.ca_file); !usable)
+    return invalid("--webhook-ca: {}", usable.error().detail);
   auto rules = std::make_shared<net::webhook::rules>(config);
   if (config.key_file.empty()) return rules;
   if (auto loaded = rules->reload_keys(); !loaded) return loaded.error();

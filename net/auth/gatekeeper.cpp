@@ -55,18 +55,6 @@ std::string_view bearer_token_of(std::string_view authorization) {
   return iequals(scheme, "Bearer") ? trimmed(authorization.substr(scheme.size())) : "";
 }
 
-/// A wrong path should stop the start, not look like an outage of the provider.
-status check_ca_file(const std::string& path) {
-  if (path.empty()) return {};
-  const auto text = read_small_file(path);
-  if (!text) return text.error();
-  const auto all = parse_certificates(*text);
-  if (!all) return error{errc::invalid_argument, path + ": " + all.error().detail};
-  if (text->find("-----BEGIN ") != std::string::npos) return {};
-  // libcurl reads the file itself, and is stricter than we are.
-  return error{errc::invalid_argument, path + ": expected PEM in ASCII, not DER or UTF-16"};
-}
-
 /// Google issues tokens under both spellings.
 std::string_view canonical_issuer(std::string_view issuer) {
   return issuer == "accounts.google.com" ? "https://accounts.google.com" : issuer;

@@ -3,6 +3,7 @@
 #include "net/text/base64.hpp"
 #include "net/text/saved_text.hpp"
 #include "net/text/scan.hpp"
+#include "net/tls/watched_files.hpp"
 #include "storage/base/invalid.hpp"
 
 #include <algorithm>
@@ -95,6 +96,17 @@ bool order_chain(certificate_list& chain, const EVP_PKEY& key) {
     });
   }
   return true;
+}
+
+status check_ca_file(const std::string& path) {
+  if (path.empty()) return {};
+  const auto text = read_small_file(path);
+  if (!text) return text.error();
+  const auto all = parse_certificates(*text);
+  if (!all) return error{errc::invalid_argument, path + ": " + all.error().detail};
+  if (text->find("-----BEGIN ") != std::string::npos) return {};
+  // libcurl reads the file itself, and is stricter than we are.
+  return error{errc::invalid_argument, path + ": expected PEM in ASCII, not DER or UTF-16"};
 }
 
 }  // namespace cairn::net

@@ -18,6 +18,9 @@ struct certified_key {
 
 /// At least one. Fails if any is damaged.
 [[nodiscard]] result<certificate_list> parse_certificates(std::string_view file);
+/// Checks a file of CAs that libcurl will read, so that a mistake stops the start instead of
+/// looking like an outage. An empty path is valid.
+[[nodiscard]] status check_ca_file(const std::string& path);
 /// The first private key. Fails if it needs a password.
 [[nodiscard]] result<owned_key> parse_private_key(std::string_view file);
 
