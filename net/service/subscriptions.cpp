@@ -66,6 +66,8 @@ void send_definition(request& from, const v1::ConsumerCommand& c, defined_subscr
   send_command(from, c,
                [&from, creates = c.has_create(), done = std::move(done)](
                    const v1::ConsumerAnswer& answer, bool existed) {
+                 // It is stored, whatever ends the request from here on.
+                 from.outcome = write_outcome::unknown;
                  from.read(
                      {subscriptions_query{answer.subscription().name()}},
                      [&from, about = answer.subscription(), created = creates && !existed,
