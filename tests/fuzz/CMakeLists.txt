@@ -64,5 +64,6 @@ cairn_fuzzer(run_table DEPS cairn::storage cairn::sim_env)
 cairn_fuzzer(s3_answer DEPS cairn::s3)
 cairn_fuzzer(stream_state DEPS cairn::streams)
 cairn_fuzzer(subscriptions DEPS cairn::streams)
+cairn_fuzzer(webhook_settings DEPS cairn::net_webhook_core)
 
 set_source_files_properties(fuzzers.cpp PROPERTIES COMPILE_DEFINITIONS "CAIRN_FUZZERS=${fuzzers}")

@@ -1,5 +1,6 @@
 // What a node, or something that is not one, answers to a client. Cutting the bytes anywhere must
-// not change the result.
+// not change the result. The bytes are also read as the body of a pull.
+#include "net/client/lease_json.hpp"
 #include "net/client/response_reader.hpp"
 #include "storage/base/check.hpp"
 
@@ -45,6 +46,8 @@ extern "C" int http_response_fuzz(const std::uint8_t* data, std::size_t size) {
   const std::string_view bytes(reinterpret_cast<const char*>(data), size);
   CAIRN_CHECK(read(bytes, bytes.size()) == read(bytes, 1),
               "in packets of one byte, the answer differs");
+  for (const lease& one : parse_leases(bytes).value_or(std::vector<lease>()))
+    CAIRN_CHECK(!one.id.empty() && !one.records.empty(), "a lease is empty");
   return 0;
 }
 
