@@ -8,6 +8,9 @@ namespace {
 constexpr std::uint64_t k_kept_bytes_max = 16 * k_mib_bytes;
 /// Short, because the records may expire meanwhile.
 constexpr std::uint64_t k_kept_ns = 250'000'000;
+/// What an answer adds to each record and lease, at most. gRPC clients refuse more than 4 MiB.
+constexpr std::uint64_t k_record_framing_bytes = 32;
+constexpr std::uint64_t k_lease_framing_bytes = 1024;
 
 /// Removes records from the front of a frame. @pre it has that many, in that many bytes.
 void drop_front(record_frame& frame, std::uint32_t records, std::size_t bytes) {
@@ -127,7 +130,9 @@ void lease_reader::deliver(reading& job, std::vector<record_frame> frames) {
     std::size_t bytes = 0;
     while (count < wanted && records.skip(1)) {
       const std::size_t longer = frame.payload.size() - records.rest().size();
-      job.is_full = job.bytes + longer > proto::k_pull_bytes_max;
+      const std::uint64_t framing =
+          (count + 1) * k_record_framing_bytes + (job.delivered.size() + 1) * k_lease_framing_bytes;
+      job.is_full = job.bytes + longer + framing > proto::k_pull_bytes_max;
       if (job.is_full && job.bytes + bytes > 0) break;
       ++count;
       bytes = longer;
@@ -136,7 +141,7 @@ void lease_reader::deliver(reading& job, std::vector<record_frame> frames) {
     record_frame& taken = lease.frames.emplace_back(frame);
     taken.record_count = count;
     taken.payload = shared_bytes::copy_of(frame.payload.span().first(bytes));  // frees a long run
-    job.bytes += bytes;
+    job.bytes += bytes + count * k_record_framing_bytes;
     next += count;
     drop_front(frame, count, bytes);
     if (const auto kept = kept_.find(grant.stream_id());

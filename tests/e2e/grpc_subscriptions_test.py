@@ -134,6 +134,21 @@ class Consumers(RpcCase):
         self.assertEqual(self.node.stop(), 0)
         self.assertEqual(self.refused("UNAVAILABLE", next, waiting)["detail"], "the node is stopping")
 
+    def test_a_full_pull_fits_the_limit_of_clients(self):
+        streams = [f"jobs/{number:0507}" for number in range(100)]
+        value = b'"%s"' % (b"x" * 200)
+        self.client.cairn.AppendMany(api.AppendManyRequest(appends=[append_to(one, *[value] * 210) for one in streams]))
+        self.calls.create(prefix="jobs/")
+        found, sizes = {}, []
+        while (got := self.calls.Pull(name="work", options={"leases": 1000, "records": 1000})).leases:
+            sizes.append(got.ByteSize())
+            for lease in got.leases:
+                self.assertEqual(lease.attempt, 1)
+                found.setdefault(lease.stream, []).extend(one.offset for one in lease.records)
+            self.assertEqual(self.calls.ack(*got.leases).lost, [])
+        self.assertEqual(found, {stream: list(range(210)) for stream in streams})
+        self.assertTrue(3 * MIB < sizes[0] <= 4 * MIB, sizes)
+
     def test_bad_requests_are_refused_with_their_cause(self):
         calls = self.calls
         calls.create(prefix="jobs/")
