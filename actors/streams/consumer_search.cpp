@@ -100,7 +100,10 @@ status consumer_search::find_work(const work_query& query) {
     work.set_counts_records(!s.keeps_order());
     work.set_ready(s.keeps_order() ? s.ranges().in(v1::PendingRow::READY).size()
                                    : s.ranges().ready_records());
-    if (s.is_behind() && work.ready() < (s.keeps_order() ? query.leases : query.records)) {
+    // Records that are not scanned yet can fill a lease too, but that must not pile up ranges.
+    const bool wants_records = s.ranges().ready_records() < query.records &&
+                               (!s.keeps_order() || work.ready() < k_advance_streams_max);
+    if (s.is_behind() && (wants_records || (s.keeps_order() && work.ready() < query.leases))) {
       key.id = s.id;
       settings = s.settings();
       where = {s.position(), s.match_end()};

@@ -1,6 +1,7 @@
 #include "actors/subscriptions/dead_letters.hpp"
 
 #include "proto/record_codec.hpp"
+#include "storage/base/text.hpp"
 
 #include <fmt/format.h>
 
@@ -13,7 +14,6 @@ constexpr int k_letters_at_once = 16;
 /// it.
 constexpr std::size_t k_copied_bytes_max = 15 * k_mib_bytes;
 constexpr std::size_t k_copied_headers_max = 64;
-constexpr std::string_view k_dead_prefix = "dead-";
 
 /// The record with headers that say where it is from. Without a record, or if that cannot take the
 /// headers, a pointer to it.
@@ -30,8 +30,8 @@ proto::encoded_records letter_for(const std::string& subscription, const v1::Gra
   if (record != nullptr) {
     // A dead letter that dies again names only its last origin.
     for (const proto::header_view& header : record->headers) {
-      const bool replaced = header.name.starts_with(k_dead_prefix) &&
-                            std::ranges::count(origin, header.name, &proto::header_view::name) > 0;
+      const bool replaced = std::ranges::any_of(
+          origin, [&](const proto::header_view& own) { return iequals(own.name, header.name); });
       if (!replaced) headers.push_back(header);
     }
   }

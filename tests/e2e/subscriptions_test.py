@@ -110,6 +110,12 @@ class Leasing(OneNode):
         self.assertEqual(self.work.drain(), {"o/1": [2]})
         self.work.wait_for(lag_ms=0, lag_records=0, done=5, oldest=None, position=self.end_of_log())
 
+    def test_a_lease_takes_the_records_that_came_after_the_last_pull(self):
+        self.api.append_many({"a": [0, 1]})
+        self.work.ack(self.work.create(prefix="").one())
+        self.api.append_many({"a": [2, 3]})
+        self.assertEqual(places(self.work.pull(records=10)), [("a", [1, 2, 3])])
+
     def test_a_work_queue_shares_one_stream(self):
         self.api.append_many({"jobs": list(range(5)), "jobs2": [0]})
         self.work.create(stream="jobs", order="none")
