@@ -277,6 +277,37 @@ test("one signal ends many followers, without a warning", async () => {
   assert.deepEqual([await followers, warnings], [range(12).map(() => ({ status: "rejected", reason: "enough" })), []]);
 });
 
+test("unknown options are refused, and nothing is stored", async () => {
+  const stream = cairn.stream("strict");
+  const jobs = cairn.subscription("strict");
+  await stream.append(0, { key: "k" });
+  const wrong = { expected_offset: 99 };
+  const calls = [
+    () => stream.append(1, wrong),
+    () => stream.appendBatch(batch([1]), wrong),
+    () => stream.appendBatch([{ value: 1, ...wrong }]),
+    () => stream.appendText("1", wrong),
+    () => stream.producer(wrong),
+    () => stream.producer().send(1, wrong),
+    () => stream.cursor("c").set(1, wrong),
+    () => stream.delete(wrong),
+    () => all(stream.read(wrong)),
+    () => all(cairn.log().read(wrong)),
+    () => cairn.streams(wrong),
+    () => cairn.appendAtomic([{ stream: "strict", records: batch([1]) }], wrong),
+    () => jobs.ack({ lease: "1", ...wrong }),
+    () => jobs.ack({ lease: "1" }, wrong),
+    () => jobs.pending(wrong),
+    () => jobs.work(() => {}, wrong),
+    () => through(fetch, wrong),
+  ];
+  for (const call of calls) await assert.rejects(async () => call(), /TypeError.*"expected_offset"/, String(call));
+  await assert.rejects(stream.append(1, 99), TypeError);
+  await assert.rejects(stream.appendText("1", { key: "k" }), /unknown field "key"/);
+  await stream.appendBatch(await all(stream.read()));
+  assert.deepEqual(await all(stream.read(), (one) => one.key), ["k", "k"]);
+});
+
 test("cursors keep a place in a stream and in the log", async () => {
   const stream = cairn.stream("kept/a");
   const big = "x".repeat(700_000);

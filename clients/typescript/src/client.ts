@@ -1,3 +1,4 @@
+import { checkFields } from "./errors.js";
 import { fromApi } from "./json.js";
 import { Link } from "./link.js";
 import { Log } from "./log.js";
@@ -38,12 +39,14 @@ export class Cairn {
 
   /** Appends to several streams, exactly once: all conditions hold and everything is stored, or nothing is. */
   async appendAtomic(appends: readonly Append[], options: WriteOptions = {}): Promise<Receipt[]> {
+    checkFields("options", options, ["signal", "idempotencyKey"]);
     const call = keyedCall("/v1/append", `{"appends":${encodeAppends(appends)}}`, options);
     return (await this.#link.call<{ appends: object[] }>(call)).body.appends.map(fromApi<Receipt>);
   }
 
   /** In the order of their names. */
   streams(options: QueryOptions & { prefix?: string } = {}): AsyncGenerator<StreamInfo, void> {
+    checkFields("options", options, ["signal", "stale", "prefix"]);
     return this.#link.list("/v1/streams", "streams", { prefix: options.prefix, limit: 1000 }, options);
   }
 

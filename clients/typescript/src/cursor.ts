@@ -1,4 +1,4 @@
-import { hasCode } from "./errors.js";
+import { checkFields, hasCode } from "./errors.js";
 import { fromApi } from "./json.js";
 import type { Link } from "./link.js";
 import type { CallOptions, QueryOptions } from "./options.js";
@@ -32,9 +32,10 @@ export class Cursor {
 
   /** With `expected`, fails with `expected-offset-missed` if the cursor is elsewhere. */
   async set(next: number, options: CallOptions & { expected?: number | undefined } = {}): Promise<void> {
+    checkFields("options", options, ["signal", "expected"]);
     const body = { [this.#unit]: next, prefix: this.#prefix, expected: options.expected };
     try {
-      await this.#link.change("PUT", this.#path, body, options);
+      await this.#link.change("PUT", this.#path, body, { signal: options.signal });
     } catch (error) {
       // The condition may have failed because an earlier attempt succeeded.
       const inDoubt = hasCode(error, "expected-offset-missed") && error.outcome === "unknown";

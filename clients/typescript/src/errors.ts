@@ -69,3 +69,10 @@ export function checkRange(name: string, value: number, least: number, most: num
   if (Number.isInteger(value) && value >= least && value <= most) return;
   throw new RangeError(`${name} is ${value}: expected an integer from ${least} to ${most}`);
 }
+
+/** An ignored field, such as `expected_offset`, would lose a condition or a setting. */
+export function checkFields(what: string, given: object, known: readonly string[]): void {
+  if (typeof given !== "object") throw new TypeError(`${what}: expected an object, not a ${typeof given}`);
+  const unknown = Object.keys(given).find((name) => !known.includes(name));
+  if (unknown !== undefined) throw new TypeError(`${what}: unknown field "${unknown}"`);
+}

@@ -2,7 +2,7 @@
 //
 // Invariant: once any attempt at a write may have been stored, the call does not fail as `rejected`,
 // unless a later answer proves that none was.
-import { CairnError, checkRange, type ErrorCode, type Facts, type Outcome } from "./errors.js";
+import { CairnError, checkFields, checkRange, type ErrorCode, type Facts, type Outcome } from "./errors.js";
 import { fromApi, parse, stringify, toApi } from "./json.js";
 import { type CallOptions, type ClientOptions, type QueryOptions, serversOf, tokenOf } from "./options.js";
 import { onAbort, sleep } from "./waiting.js";
@@ -91,6 +91,7 @@ export class Link {
   #cluster: string | null = null;
 
   constructor(options: ClientOptions) {
+    checkFields("options", options, ["servers", "token", "retryForMs", "requestTimeoutMs", "onRetry", "fetch"]);
     checkRange("requestTimeoutMs", options.requestTimeoutMs ?? 1, 1, TIMER_MS_MAX);
     if (options.retryForMs !== Infinity) checkRange("retryForMs", options.retryForMs ?? 0, 0, TIMER_MS_MAX);
     this.#options = options;
@@ -114,7 +115,9 @@ export class Link {
   }
 
   /** A write without an idempotency key. Only PUT and PATCH are safe to repeat. */
-  async change<T>(method: string, path: string, body: object | undefined, { signal }: CallOptions): Promise<T> {
+  async change<T>(method: string, path: string, body: object | undefined, options: CallOptions): Promise<T> {
+    checkFields("options", options, ["signal"]);
+    const { signal } = options;
     const write = method === "PUT" || method === "PATCH" ? "repeatable" : "once";
     return fromApi((await this.call({ method, path, body: body && stringify(toApi(body)), write, signal })).body);
   }

@@ -1,7 +1,8 @@
 import { Cursor } from "./cursor.js";
+import { checkFields } from "./errors.js";
 import { fromApi } from "./json.js";
 import { escaped, type Link } from "./link.js";
-import { type ReadOptions, readPages } from "./pages.js";
+import { READ_OPTIONS, type ReadOptions, readPages } from "./pages.js";
 import { decodeRecord, type StoredRecord } from "./records.js";
 
 export interface LogRecord<T = unknown> extends StoredRecord<T> {
@@ -50,6 +51,7 @@ export class Log<T = unknown> {
   }
 
   async *#records(options: LogReadOptions, follows: boolean): AsyncGenerator<LogRecord<T> | LogEvent, void> {
+    checkFields("options", options, [...READ_OPTIONS, "events"]);
     const place = options.cursor === undefined ? undefined : await this.cursor(options.cursor).place(options);
     yield* readPages(
       this.#link,

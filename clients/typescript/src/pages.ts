@@ -20,6 +20,9 @@ export interface ReadOptions extends QueryOptions {
 }
 
 /** @internal */
+export const READ_OPTIONS = ["signal", "stale", "from", "cursor", "limit"];
+
+/** @internal */
 export interface Item extends ApiRecord {
   stream: string;
   position: number;

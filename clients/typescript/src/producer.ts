@@ -1,4 +1,4 @@
-import { CairnError, checkRange } from "./errors.js";
+import { CairnError, checkFields, checkRange } from "./errors.js";
 import type { CallOptions } from "./options.js";
 import { encodeRecord, type Receipt, type RecordFields } from "./records.js";
 import { sleep } from "./waiting.js";
@@ -39,6 +39,7 @@ export class Producer<T = unknown> {
 
   /** @internal */
   constructor(store: (records: string[]) => Promise<Receipt>, options: ProducerOptions) {
+    checkFields("options", options, ["signal", "batchRecords", "lingerMs", "queueBytes"]);
     const { batchRecords = 10_000, lingerMs = 0, queueBytes = 16 << 20 } = options;
     checkRange("batchRecords", batchRecords, 1, 100_000);
     checkRange("lingerMs", lingerMs, 0, 3_600_000);
@@ -78,8 +79,9 @@ export class Producer<T = unknown> {
     if (this.#failure) throw this.#failure.error;
   }
 
-  #enqueue(value: T, { key, headers }: RecordFields): Batch {
-    const record = encodeRecord({ value, key, headers });
+  #enqueue(value: T, fields: RecordFields): Batch {
+    checkFields("options", fields, ["key", "headers"]);
+    const record = encodeRecord({ value, key: fields.key, headers: fields.headers });
     let batch = this.#open;
     if (!batch || batch.records.length >= this.#limits.batchRecords || batch.size + record.length > BATCH_SIZE) {
       const previous = this.#queue.at(-1);

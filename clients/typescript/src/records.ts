@@ -1,4 +1,5 @@
 // Records and appends, and their form in requests and answers.
+import { checkFields } from "./errors.js";
 import { randomId, stringify } from "./json.js";
 import type { Call } from "./link.js";
 import type { CallOptions } from "./options.js";
@@ -73,8 +74,14 @@ function fromBase64(base64: string): Uint8Array {
   return new Uint8Array(text.length).map((_, at) => text.charCodeAt(at));
 }
 
+/** A record that was read may be appended as it is. */
+const READ_FIELDS = ["stream", "streamId", "offset", "position", "timestamp", "binaryKey", "binaryHeaders"];
+const RECORD_FIELDS = ["value", "key", "headers", ...READ_FIELDS];
+
 /** @internal */
-export function encodeRecord({ value, key, headers }: NewRecord): string {
+export function encodeRecord(record: NewRecord): string {
+  checkFields("a record", record, RECORD_FIELDS);
+  const { value, key, headers } = record;
   const data = value instanceof ArrayBuffer ? new Uint8Array(value) : value;
   if (["undefined", "function", "symbol"].includes(typeof data)) {
     throw new TypeError(`a record needs a value, but has one of the type ${typeof data}`);
@@ -104,10 +111,9 @@ export function decodeRecord<T>(stream: string, given: ApiRecord): StoredRecord<
 
 /** @internal */
 export function encodeAppends(appends: readonly Append[]): string {
-  const parts = appends.map(({ stream, expectedOffset, records, ...rest }) => {
-    // An ignored `expected_offset` would store without its condition.
-    const [unknown] = Object.keys(rest);
-    if (unknown) throw new TypeError(`an append has the unknown field "${unknown}"`);
+  const parts = appends.map((append) => {
+    checkFields("an append", append, ["stream", "expectedOffset", "records"]);
+    const { stream, expectedOffset, records } = append;
     const head = stringify({ stream: stream ?? "", expected_offset: expectedOffset }).slice(0, -1);
     return `${head},"records":[${records.map(encodeRecord).join()}]}`;
   });

@@ -1,8 +1,9 @@
 import { Cursor } from "./cursor.js";
+import { checkFields } from "./errors.js";
 import { fromApi } from "./json.js";
 import { escaped, type Link } from "./link.js";
 import type { CallOptions, QueryOptions } from "./options.js";
-import { type ReadOptions, readPages } from "./pages.js";
+import { READ_OPTIONS, type ReadOptions, readPages } from "./pages.js";
 import { Producer, type ProducerOptions } from "./producer.js";
 import { decodeRecord, encodeRecord, keyedCall } from "./records.js";
 import type { ApiRecord, NewRecord, Receipt, RecordFields, StoredRecord, WriteOptions } from "./records.js";
@@ -43,6 +44,8 @@ export interface StreamReadOptions extends ReadOptions {
   streamId?: number | undefined;
 }
 
+const APPEND_OPTIONS = ["signal", "idempotencyKey", "expectedOffset"];
+
 /** A handle on a name. The first append creates the stream. */
 export class Stream<T = unknown> {
   readonly name: string;
@@ -57,8 +60,10 @@ export class Stream<T = unknown> {
   }
 
   /** Stores one record, exactly once. It is durable when the promise resolves. */
-  append(value: T, options: AppendOptions & RecordFields = {}): Promise<Receipt> {
-    return this.appendBatch([{ value, key: options.key, headers: options.headers }], options);
+  async append(value: T, options: AppendOptions & RecordFields = {}): Promise<Receipt> {
+    checkFields("options", options, [...APPEND_OPTIONS, "key", "headers"]);
+    const { key, headers, ...rest } = options;
+    return this.appendBatch([{ value, key, headers }], rest);
   }
 
   /** Stores all of the records or none, exactly once. */
@@ -77,6 +82,7 @@ export class Stream<T = unknown> {
 
   async #store(type: string, body: string, options: AppendOptions): Promise<Receipt> {
     if (typeof body !== "string") throw new TypeError("the text is not a string");
+    checkFields("options", options, APPEND_OPTIONS);
     const call = keyedCall(`${this.#path}/records`, body, options);
     const headers: Record<string, string> = { ...call.headers, "Content-Type": type };
     if (options.expectedOffset !== undefined) headers["Cairn-Expected-Offset"] = String(options.expectedOffset);
@@ -104,6 +110,7 @@ export class Stream<T = unknown> {
   }
 
   async *#records(options: StreamReadOptions, follows: boolean): AsyncGenerator<StreamRecord<T>, void> {
+    checkFields("options", options, [...READ_OPTIONS, "streamId"]);
     const place = options.cursor === undefined ? undefined : await this.cursor(options.cursor).place(options);
     const query = { stream_id: options.streamId ?? place?.streamId, create: follows ? "wait" : undefined };
     yield* readPages(

@@ -1,3 +1,4 @@
+import { checkFields } from "./errors.js";
 import { fromApi, stringify, toApi } from "./json.js";
 import { type Call, escaped, type Link } from "./link.js";
 import type { CallOptions, QueryOptions } from "./options.js";
@@ -83,6 +84,9 @@ export interface Ack {
   error?: string;
 }
 
+const LEASE_FIELDS = ["lease", "stream", "streamId", "attempt", "expires", "records"];
+const ACK_FIELDS = [...LEASE_FIELDS, "action", "nextOffset", "delayMs", "leaseMs", "error"];
+
 export interface AckOptions extends WriteOptions {
   /** Stored in one step with the acks, or nothing happens. A lease that has ended is then the error `lease-lost`. */
   appends?: readonly Append[] | undefined;
@@ -159,9 +163,10 @@ export class Subscription<T = unknown> {
     const call = { ...request, waitMs: wanted.waitMs, signal, ...more };
     const { body } = await this.#link.call<{ leases: { records: ApiRecord[] }[] }>(call);
     return body.leases.map(({ records, ...rest }) => {
-      const lease = fromApi<Lease<T>>(rest);
-      const { stream, streamId } = lease;
-      return { ...lease, records: records.map((one) => Object.assign(decodeRecord<T>(stream, one), { streamId })) };
+      // Only these fields: ack() would refuse one that a newer node adds.
+      const { lease, stream, streamId, attempt, expires } = fromApi<Lease<T>>(rest);
+      const decoded = records.map((one) => Object.assign(decodeRecord<T>(stream, one), { streamId }));
+      return { lease, stream, streamId, attempt, expires, records: decoded };
     });
   }
 
@@ -171,7 +176,10 @@ export class Subscription<T = unknown> {
 
   /** @internal */
   async ackWith(acks: Ack | readonly Ack[], options: AckOptions, more: Partial<Call>): Promise<AckResult> {
-    const list = [acks].flat().map(({ lease, action, nextOffset, delayMs, leaseMs, error }) => {
+    checkFields("options", options, ["signal", "idempotencyKey", "appends"]);
+    const list = [acks].flat().map((ack) => {
+      checkFields("an ack", ack, ACK_FIELDS);
+      const { lease, action, nextOffset, delayMs, leaseMs, error } = ack;
       return toApi({ lease, action, nextOffset, delayMs, leaseMs, error });
     });
     const { appends = [], signal } = options;
@@ -187,6 +195,7 @@ export class Subscription<T = unknown> {
   }
 
   pending(options: QueryOptions & { state?: "leased" | "delayed" | "parked" } = {}): AsyncGenerator<PendingRow, void> {
+    checkFields("options", options, ["signal", "stale", "state"]);
     return this.#link.list(`${this.#path}/pending`, "rows", { state: options.state, limit: 1000 }, options);
   }
 

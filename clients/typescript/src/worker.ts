@@ -2,7 +2,7 @@
 //
 // Invariants: it holds at most `concurrency` leases, and renews each until its ack is answered. The
 // records of a lease run one after another, and its ack covers exactly those whose handler returned.
-import { CairnError, checkRange, hasCode } from "./errors.js";
+import { CairnError, checkFields, checkRange, hasCode } from "./errors.js";
 import type { Append } from "./records.js";
 import type { StreamRecord } from "./stream.js";
 import type { Ack, Lease, Subscription } from "./subscription.js";
@@ -95,6 +95,7 @@ export class Worker<T> {
   #records: number;
 
   constructor(subscription: Subscription<T>, handler: Handler<T>, options: WorkOptions) {
+    checkFields("options", options, ["signal", "concurrency", "records", "worker", "onError"]);
     checkRange("concurrency", options.concurrency ?? 1, 1, 1000);
     if (typeof handler !== "function") throw new TypeError("the handler is not a function");
     this.#subscription = subscription;
