@@ -123,6 +123,13 @@ class Work(NodeCase):
             self.assertRegex(row[3], text)
         self.assertRaisesRegex(TypeError, "AsyncClient", self.client.work, self.name, asyncio.sleep)
 
+    def test_appends_of_the_wrong_shape_fail_the_record(self):
+        one = cairn.Append(self.name + "-out", 1)
+        results = [{"appends": [one]}, [{"stream": "out", "value": 1}], ("out", 1), [[one]], cairn.Message(1)]
+        self.subscribe(range(len(results)), order="none", max_attempts=1)
+        self.work(lambda job: results[job.value])
+        self.assertEqual(["must return" in row[3] for row in self.rows("parked")], [True] * len(results))
+
     def test_retry_chooses_its_delay(self):
         self.subscribe([1])
         stop = threading.Event()

@@ -118,6 +118,34 @@ test("a worker", { concurrency: true }, async (t) => {
     await assert.rejects(cairn.stream("never").describe(), { code: "not-found" });
   });
 
+  it("fails a record whose appends have the wrong shape, and ignores unrelated results", async () => {
+    const stream = cairn.stream("shape-other");
+    const one = { stream: "shape-out", records: batch([1]) };
+    const wrong = [
+      { appends: one },
+      { append: [one] },
+      { stream: "shape-out", value: 1 },
+      { appends: [one], expectedOffset: 9 },
+      [null, one],
+      [{ appends: [one] }],
+    ];
+    const receipt = await stream.append(1);
+    const unrelated = [receipt, [receipt], stream, await stream.get(0), { records: [1] }, { appends: [] }, null];
+    const results = [...wrong, ...unrelated];
+    const jobs = await filled("shape", 1, results.length, { order: "none", maxAttempts: 1 });
+    const worker = start(jobs, ({ value }) => results[value]);
+    await Promise.all([reaches(jobs, "parked", wrong.length), reaches(jobs, "done", unrelated.length)]);
+    await worker.stop();
+    const rows = await all(jobs.pending(), (row) => `${row.offset} ${row.lastError.split(":")[0]}`);
+    assert.deepEqual(rows.sort(), Array.from(wrong.keys(), (n) => `${n} TypeError`));
+    await assert.rejects(jobs.ack({ lease: "1" }, { appends: one }), /TypeError: appends/);
+    await assert.rejects(cairn.stream("shape-out").describe(), { code: "not-found" });
+  });
+
+  it("refuses a RetryLater without a delay", () => {
+    for (const delay of ["busy", undefined, NaN, Infinity]) assert.throws(() => new RetryLater(delay), TypeError);
+  });
+
   it("renews a lease while the handler runs, also during shutdown", async () => {
     const jobs = await filled("slow", 1, 1, { leaseMs: 12_000 });
     const [started, finish] = [gate(), gate()];

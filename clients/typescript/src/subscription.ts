@@ -183,6 +183,7 @@ export class Subscription<T = unknown> {
       return toApi({ lease, action, nextOffset, delayMs, leaseMs, error });
     });
     const { appends = [], signal } = options;
+    if (!Array.isArray(options.appends ?? [])) throw new TypeError("appends is not an array");
     const path = `${this.#path}/ack`;
     let call: Call = { method: "POST", path, body: stringify({ acks: list }), write: "repeatable", signal };
     if (appends.length > 0) {

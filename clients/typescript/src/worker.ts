@@ -46,6 +46,7 @@ export class RetryLater extends Error {
 
   constructor(delayMs: number, message = "retry later", options?: ErrorOptions) {
     super(message, options);
+    if (!Number.isFinite(delayMs)) throw new TypeError(`delayMs is ${delayMs}: expected a number of milliseconds`);
     this.delayMs = Math.max(Math.ceil(delayMs), 0);
   }
 }
@@ -66,11 +67,24 @@ const PULL_WAIT_MS = 1000;
 /** A tenth of the shortest lease. */
 const RENEW_CHECK_MS = 100;
 
+const isObject = (value: unknown): value is Record<string, unknown> => typeof value === "object" && value !== null;
+
+/** False for what a handler may return by chance, such as a receipt, a stream or a record that it has read. */
+function isMeantAsAppend(value: unknown): boolean {
+  if (!isObject(value)) return false;
+  if ("appends" in value || isObject(value.append)) return true;
+  if ("offset" in value && value.timestamp instanceof Date) return false;
+  return "stream" in value && ["records", "record", "values", "value"].some((name) => name in value);
+}
+
 function appendsOf(result: unknown): readonly Append[] {
-  const first: unknown = Array.isArray(result) ? result[0] : result;
-  if (typeof first !== "object" || first === null) return [];
-  if ("stream" in first && "records" in first) throw new TypeError("a handler must return { appends: [...] }");
-  return (result as Partial<Result>).appends ?? [];
+  if (isObject(result) && "appends" in result) {
+    checkFields("a handler's result", result, ["appends"]);
+    const appends = result.appends ?? [];
+    if (Array.isArray(appends)) return appends as Append[];
+  }
+  if (![result].flat(2).some(isMeantAsAppend)) return [];
+  throw new TypeError("a handler must return { appends: [{ stream, records: [{ value }] }] }");
 }
 
 function textOf(error: unknown): string {
