@@ -325,6 +325,8 @@ test("cursors keep a place in a stream and in the log", async () => {
     assert.deepEqual(await all(source.read({ cursor: "team/c" }), (one) => one.offset), [1, 2, 3]);
   }
   assert.deepEqual(await all(cairn.log().read({ cursor: "team/c" }), (one) => one.offset), [1, 2, 3]);
+  for (const prefix of ["other/", ""])
+    await assert.rejects(all(cairn.log(prefix).read({ cursor: "team/c" })), /TypeError.*has the prefix "kept\/"/);
   assert.deepEqual(await all(stream.cursors(), (one) => [one.name, one.offset]), [["team/c", 1]]);
   assert.deepEqual(await all(cairn.logCursors(), (one) => [one.name, one.prefix]), [["team/c", "kept/"]]);
   for (const source of [stream, cairn.log()]) {

@@ -53,6 +53,9 @@ export class Log<T = unknown> {
   async *#records(options: LogReadOptions, follows: boolean): AsyncGenerator<LogRecord<T> | LogEvent, void> {
     checkFields("options", options, [...READ_OPTIONS, "events"]);
     const place = options.cursor === undefined ? undefined : await this.cursor(options.cursor).place(options);
+    if (place && this.#prefix !== undefined && place.prefix !== this.#prefix) {
+      throw new TypeError(`cursor "${options.cursor}" has the prefix "${place.prefix}", not "${this.#prefix}"`);
+    }
     yield* readPages(
       this.#link,
       { path: "/v1/log/records", query: { prefix: this.#prefix ?? place?.prefix }, follows },
