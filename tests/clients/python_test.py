@@ -16,6 +16,7 @@ from unittest import mock
 
 import cairn
 from cairn import Append, Message
+from cairn._access import Access
 from harness.case import main, wait_until
 from harness.node import Node
 from harness.secure import Certs, SecureCase
@@ -93,8 +94,15 @@ class Appending(NodeCase):
                 append(self.name, "x" * size)
             self.assertEqual(caught.exception.outcome, "rejected")
         self.assertRaises(cairn.NotFound, self.client.stream, self.name)
-        for server in ("", "a:0", "a:70000", "ftp://a", "http://a/path", "a:1,,b:2"):
+        for server in ("", "a:0", "a:70000", "ftp://a", "http://a/path?x", "a:1,,b:2"):
             self.assertRaisesRegex(ValueError, "invalid server", cairn.Client, server)
+
+    def test_a_url_keeps_its_path_and_the_port_of_its_scheme(self):
+        urls = {"a": "http://a:8080", "http://a/": "http://a:80", "HTTPS://a/Log/": "https://a:443/Log",
+                "[::1]:5/x/y": "http://[::1]:5/x/y"}
+        self.assertEqual(Access(list(urls), None, None, None, None, None).urls, list(urls.values()))
+        with cairn.Client(self.node.url + "/cairn/") as client:  # the node itself serves nothing there
+            self.assertRaisesRegex(cairn.Error, "/cairn/v1/", client.append, self.name, 1)
 
     def test_a_batch_may_come_from_a_read(self):
         self.client.append_batch(self.name, range(3))

@@ -115,7 +115,7 @@ test("addresses and tokens come from the options, then from the environment", as
   }
   const local = range(4).map((n) => `http://127.0.0.1:${8080 + n}`);
   assert.deepEqual(await asked({}), local);
-  const listed = ["http://a:8080", "https://b:8080", "http://[::1]:5"];
+  const listed = ["http://a:8080", "https://b", "http://[::1]:5"];
   assert.deepEqual(await asked({ CAIRN_SERVER: "a, https://b/,[::1]:5" }), listed);
   assert.deepEqual(await asked({ CAIRN_SERVER: "a" }, { servers: "https://b/cairn/" }), ["https://b/cairn"]);
   assert.deepEqual(await asked({ CAIRN_SERVER: "a", CAIRN_TOKEN: "t" }), ["https://a:8080 Bearer t"]);

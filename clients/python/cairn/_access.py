@@ -10,14 +10,18 @@ from pathlib import Path
 File = str | os.PathLike[str] | None
 
 DEFAULT_SERVERS = "127.0.0.1:8080,127.0.0.1:8081,127.0.0.1:8082,127.0.0.1:8083"
-_SERVER = re.compile(r"(?:(https?)://)?([\w.-]+|\[[0-9a-f:.]+\])(?::(\d{1,5}))?/?", re.ASCII | re.IGNORECASE)
+_SERVER = re.compile(r"(?:(https?)://)?([\w.-]+|\[[0-9a-f:.]+\])(?::(\d{1,5}))?(/[^?#\s]*)?",
+                     re.ASCII | re.IGNORECASE)
 
 
 def _url_of(server: str, tls: bool) -> str:
+    """A URL without a port has that of its scheme, and a bare host has 8080."""
     found = _SERVER.fullmatch(server.strip())
     if not found or not 0 < int(found[3] or 8080) < 65536:
-        raise ValueError(f"invalid server {server!r}: expected http[s]://HOST:PORT")
-    return f"{(found[1] or ('https' if tls else 'http')).lower()}://{found[2]}:{found[3] or 8080}"
+        raise ValueError(f"invalid server {server!r}: expected http[s]://HOST[:PORT][/PATH]")
+    scheme = (found[1] or ("https" if tls else "http")).lower()
+    port = found[3] or ({"http": 80, "https": 443}[scheme] if found[1] else 8080)
+    return f"{scheme}://{found[2]}:{port}{(found[4] or '').rstrip('/')}"
 
 
 def _path_of(file: File, variable: str) -> Path | None:

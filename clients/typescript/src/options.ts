@@ -45,21 +45,19 @@ export function tokenOf(options: ClientOptions): ClientOptions["token"] {
 
 /** Base URLs without a final slash; at least one. */
 export function serversOf(options: ClientOptions): string[] {
-  const shared = options.servers === undefined ? variable("CAIRN_SERVER") : undefined;
   const local = [8080, 8081, 8082, 8083].map((port) => `127.0.0.1:${port}`);
-  const given = options.servers ?? shared ?? host.location?.origin ?? local;
+  const given = options.servers ?? variable("CAIRN_SERVER") ?? host.location?.origin ?? local;
   // Only an explicit http:// sends a token in plain text.
   const scheme = tokenOf(options) || variable("CAIRN_CA") || variable("CAIRN_CERT") ? "https" : "http";
   return (typeof given === "string" ? given : given.join()).split(",").map((part) => {
     const text = part.trim();
     const isUrl = text.includes("://");
     const found = /^(https?:\/\/)?([\w.-]+|\[[\da-f:.]+\])(:\d+)?(\/[^?#]*)?$/i.exec(text);
-    // In CAIRN_SERVER a URL without a port means 8080 too, as it does for the cairn command.
-    const port = found?.[3] ?? (isUrl && !shared ? "" : ":8080");
+    const port = found?.[3] ?? (isUrl ? "" : ":8080");
     try {
       return new URL(`${found![1] ?? `${scheme}://`}${found![2]}${port}${found![4] ?? ""}`).href.replace(/\/+$/, "");
     } catch {
-      throw new TypeError(`server "${text.replace(/[^/]*@/, "…@")}": expected http[s]://HOST:PORT`);
+      throw new TypeError(`server "${text.replace(/[^/]*@/, "…@")}": expected http[s]://HOST[:PORT][/PATH]`);
     }
   });
 }
