@@ -40,13 +40,13 @@ class Docs(Case):
             if next_language == "text":
                 self.assertEqual(done.stdout, output)
 
-    def test_readme_of_the_project(self):
+    def test_other_pages_leave_the_names_of_the_tutorial_alone(self):
+        for page in ("README.md", "clients/python/README.md", "clients/typescript/README.md", "docs/webhooks.md"):
+            self.assertNotRegex((REPOSITORY / page).read_text(), r'orders/|(\("|subscriptions/)mailer', page)
+
+    def test_the_readmes_and_then_the_tutorial_on_one_node(self):
         self.run_examples(REPOSITORY / "README.md")
-
-    def test_readme_of_the_client(self):
         self.run_examples(CLIENT / "README.md")
-
-    def test_tutorial(self):
         commands = 0
         for language, text in blocks_of(REPOSITORY / "docs/tutorial.md"):
             if language == "python":
