@@ -249,7 +249,7 @@ test("a follower waits for its stream, misses nothing after `latest`, and sees a
     const waits = gate();
     const loses = first(/wait_ms=[1-9]/);
     const watched = through((url, init) => (/wait_ms=[1-9]/.test(url) && waits.open(), lossy(loses)(url, init)));
-    const records = watched[kind](stream.name).follow({ from: "latest", events: true });
+    const records = watched[kind](stream.name).follow({ from: "latest", ...(kind === "log" && { events: true }) });
     const next = records.next();
     await waits;
     await stream.append("a");

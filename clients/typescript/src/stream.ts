@@ -62,8 +62,8 @@ export class Stream<T = unknown> {
   /** Stores one record, exactly once. It is durable when the promise resolves. */
   async append(value: T, options: AppendOptions & RecordFields = {}): Promise<Receipt> {
     checkFields("options", options, [...APPEND_OPTIONS, "key", "headers"]);
-    const { key, headers, ...rest } = options;
-    return this.appendBatch([{ value, key, headers }], rest);
+    const { key, headers, signal, idempotencyKey, expectedOffset } = options;
+    return this.appendBatch([{ value, key, headers }], { signal, idempotencyKey, expectedOffset });
   }
 
   /** Stores all of the records or none, exactly once. */
