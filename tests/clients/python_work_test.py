@@ -131,6 +131,7 @@ class Work(NodeCase):
         self.assertEqual(["must return" in row[3] for row in self.rows("parked")], [True] * len(results))
 
     def test_retry_chooses_its_delay(self):
+        self.assertEqual(cairn.Retry(delay_ms=10**12).delay_ms, 30 * 86_400_000)
         self.subscribe([1])
         stop = threading.Event()
 

@@ -104,7 +104,7 @@ test("a worker", { concurrency: true }, async (t) => {
     const results = [output("never", 1, 7), output("never", NaN), output("never", 1).appends];
     const handler = ({ stream, value }) => {
       if (value === 0) return;
-      return results[stream.at(-1)] ?? Promise.reject(new RetryLater(3_600_000));
+      return results[stream.at(-1)] ?? Promise.reject(new RetryLater(1e12));
     };
     const worker = start(jobs, handler, { concurrency: 4, records: 2 });
     await Promise.all([reaches(jobs, "parked", 3), reaches(jobs, "done", 4)]);

@@ -21,14 +21,15 @@ _PULL_WAIT_MS = 1000
 _IDLE_WAIT_MS = 100
 _CONCURRENCY_MAX = 1000  # the leases of one pull, and the acks of one request
 _APPENDS_BYTES_MAX = 4 << 20
+_DELAY_MS_MAX = 30 * 86_400_000  # nodes refuse an ack with a longer delay
 
 
 class Retry(Exception):
-    """Raise it in a handler to choose the delay before the next attempt."""
+    """Raise it in a handler to choose the delay before the next attempt, up to 30 days."""
 
     def __init__(self, reason: str = "", *, delay_ms: int | None = None) -> None:
         super().__init__(reason)
-        self.delay_ms = None if delay_ms is None else max(round(delay_ms), 0)
+        self.delay_ms = None if delay_ms is None else min(max(round(delay_ms), 0), _DELAY_MS_MAX)
 
 
 class GiveUp(Exception):

@@ -39,7 +39,10 @@ export interface WorkOptions {
   onError?: (error: unknown, record?: StreamRecord) => void;
 }
 
-/** Throw it from a handler to choose the delay. It uses an attempt, like any error. */
+/** Nodes refuse an ack with a longer delay. */
+const DELAY_MS_MAX = 30 * 86_400_000;
+
+/** Throw it from a handler to choose the delay, up to 30 days. It uses an attempt, like any error. */
 export class RetryLater extends Error {
   override readonly name = "RetryLater";
   readonly delayMs: number;
@@ -47,7 +50,7 @@ export class RetryLater extends Error {
   constructor(delayMs: number, message = "retry later", options?: ErrorOptions) {
     super(message, options);
     if (!Number.isFinite(delayMs)) throw new TypeError(`delayMs is ${delayMs}: expected a number of milliseconds`);
-    this.delayMs = Math.max(Math.ceil(delayMs), 0);
+    this.delayMs = Math.min(Math.max(Math.ceil(delayMs), 0), DELAY_MS_MAX);
   }
 }
 
