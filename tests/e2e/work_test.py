@@ -90,8 +90,8 @@ class OneNode(WorkCase):
         self.store({"jobs/1": [{"value": "$(touch x)"}, {"value": 2**70},
                                {"value_base64": base64.b64encode(binary).decode()}, {"value": 'a"b'},
                                {"value": 5, "headers": {"h": "v"}}, 6]})
-        self.assertEqual(self.work("-n", 3, "--", "cat").stdout, b'"$(touch x)"\n%d\n' % 2**70 + binary)
-        self.assertEqual(self.work("-n", 1, "--format", "text", "--", "cat").stdout, b'a"b\n')
+        self.assertEqual(self.work("-n", 3, "--", "cat").stdout, b'$(touch x)\n%d\n' % 2**70 + binary)
+        self.assertEqual(self.work("-n", 1, "--format", "raw", "--", "cat").stdout, b'"a\\"b"\n')
         record = json.loads(self.work("-n", 1, "--format", "ndjson", "--", "cat").stdout)
         self.assertEqual(record["headers"], {"h": "v"})
         words = ["[a,b]", "[]", "", "--", "--help", "-s", "read", "++", "*", "$HOME"]
@@ -134,7 +134,7 @@ class OneNode(WorkCase):
         for _ in range(3):
             self.store({"jobs/1": [{"value": "x" * 900_000}]})
         self.work("-n", 1, "--", "true")
-        self.assertEqual(self.work("-n", 1, "--", "wc", "-c").stdout, b"900003\n")
+        self.assertEqual(self.work("-n", 1, "--", "wc", "-c").stdout, b"900001\n")
         self.work(*self.shell(f"({HOLD}) >/dev/null &"))
         self.assertEqual(self.counts("s", "done"), (3,))
 

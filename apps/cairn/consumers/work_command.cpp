@@ -51,11 +51,11 @@ void add_work_command(CLI::App& app, const global_options& global, int& code,
                   "Stop a command after this long, and count that as a failure");
   command
       ->add_option("--format", options->format,
-                   "The command's input. raw: the value as stored. text: as raw, but JSON strings "
-                   "are decoded. ndjson: the record object, with key and headers")
+                   "The command's input. text: the value, without quotes if it is a string. raw: "
+                   "strings and text stay JSON. ndjson: the record object, with key and headers")
       ->transform(choice_of<job_format>(
           {{"raw", job_format::raw}, {"text", job_format::text}, {"ndjson", job_format::ndjson}}))
-      ->option_text("raw|text|ndjson [raw]");
+      ->option_text("text|raw|ndjson [text]");
   command->add_option("--worker", options->worker, "The name to show with leases [HOST:PID]");
   command->footer(
       "The command gets the record on its standard input, and the variables CAIRN_WORK_STREAM,\n"

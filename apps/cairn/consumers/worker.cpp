@@ -215,7 +215,7 @@ private:
       return subscription().ack({{lease.id, net::ack_action::extend}});
     });
     if (!got || got->lost.empty()) return true;
-    say(place + ": the lease was lost while the command runs; the record may run again");
+    say(place + ": the lease was lost while the command was running; the record may run again");
     return false;
   }
 

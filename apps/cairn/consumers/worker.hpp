@@ -21,7 +21,7 @@ struct work_options {
   std::optional<std::uint64_t> count;  ///< of runs, whether they succeed or not
   bool until_empty = false;
   std::optional<std::uint64_t> max_time_ms;
-  job_format format = job_format::raw;
+  job_format format = job_format::text;
   std::string worker;  ///< empty: HOST:PID
 };
 
