@@ -14,8 +14,9 @@ append_outcome log_cursor_table::apply(const v1::ConsumerCommand& c, subject_id 
   // The sender's permission was checked for the prefix that its node has seen.
   if (found != cursors_.end() && c.cursor().has_checked_prefix() &&
       c.cursor().checked_prefix() != found->second.prefix) {
-    return {.code = errc::unavailable,
-            .detail = fmt::format("cursor '{}' has just got another prefix; try again", c.name())};
+    return {
+        .code = errc::unavailable,
+        .detail = fmt::format("the prefix of cursor '{}' has just changed; try again", c.name())};
   }
   if (found != cursors_.end() && c.cursor().restores() &&
       (found->second.position != c.cursor().change().position() ||

@@ -47,7 +47,8 @@ std::string consumers_text(const backup::consumer_names& names) {
                      count_of(names.cursors.size(), "cursor"), some_names(names.cursors));
 }
 
-constexpr std::string_view k_wider_consumers = "left out, for reading streams without the prefix";
+constexpr std::string_view k_wider_consumers =
+    "left out, because they select streams outside --prefix";
 
 /// The target with its absolute path. Refuses names that are probably mistyped commands.
 result<std::string> full_target_name(const std::string& target, bool creates) {
@@ -449,7 +450,7 @@ void add_restore_flags(CLI::App& command, backup_flags& flags) {
                    "Restore a point between backups even if it may be inexact");
   command.add_flag("--clamp-times", flags.clamp_times,
                    "Replace timestamps in the future with the time of the restore");
-  command.add_flag("--dry-run", flags.dry_run, "Only list the streams that would be restored");
+  command.add_flag("--dry-run", flags.dry_run, "Only list what would be restored");
   add_rate_flag(command, flags);
 }
 
@@ -490,9 +491,9 @@ void add_backup_commands(CLI::App& app, const global_options& global, int& code)
       ->transform(whole_number(1))
       ->required();
   prune->add_flag("--yes,-y", pruning->confirmed, "Do not ask before removing backups");
-  const auto [restore, restoring] =
-      add(app, "restore", "Add the streams of a backup to a new or running cluster",
-          &backup_job::restore);
+  const auto [restore, restoring] = add(
+      app, "restore", "Add the streams and subscriptions of a backup to a new or running cluster",
+      &backup_job::restore);
   add_restore_flags(*restore, *restoring);
   restore->footer(
       "The same command resumes an interrupted restore. Set --rate if the cluster is in "

@@ -296,7 +296,15 @@ std::optional<failure> caller::require_all(action what, std::string_view prefix)
 }
 
 std::optional<failure> caller::require_some(action what) {
-  return may_some(what, {}) ? std::nullopt : require_all(what, {});
+  if (may_some(what, {})) return std::nullopt;
+  auto refused = require_all(what, {});
+  // Naming all streams would make an administrator grant too much.
+  if (refused && refused->denied) {
+    refused->detail = fmt::format("'{}' lacks the permission '{}': it has it for no stream",
+                                  refused->denied->subject, refused->denied->action);
+    refused->denied->prefix.reset();
+  }
+  return refused;
 }
 
 void caller::audit(std::string_view text) const {

@@ -110,7 +110,7 @@ struct poster::posting {
     if (refusal && code == CURLE_COULDNT_CONNECT) why = *refusal;
     if (read_bytes > k_read_bytes_max)
       why = {errc::too_large,
-             fmt::format("the answer has over {} bytes of fields", k_read_bytes_max)};
+             fmt::format("the answer has over {} bytes of headers", k_read_bytes_max)};
     why.detail = fmt::format("{}: {}", where.origin(), why.detail);
     return {id, std::move(why), connected && code != CURLE_COULDNT_RESOLVE_HOST};
   }

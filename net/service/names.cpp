@@ -18,8 +18,9 @@ std::optional<failure> check_stream_name(std::string_view name, std::string_view
 
 std::optional<failure> check_prefix(std::string_view prefix, std::string_view what) {
   if (is_stream_name(prefix) || is_stream_name(std::string(prefix) + 'a')) return std::nullopt;
-  return bad_argument(
-      fmt::format("invalid {} '{}': no valid name starts with it", what, prefix.substr(0, 80)));
+  return bad_argument(fmt::format("invalid {} '{}': no valid name starts with it{}", what,
+                                  prefix.substr(0, 80),
+                                  prefix.ends_with('*') ? "; leave out the *" : ""));
 }
 
 std::optional<failure> check_node_id(std::string_view field, std::string_view text) {

@@ -101,7 +101,8 @@ void courier::take_settings(const v1::Subscription& about) {
   log_warning(log_component::node)
       .sparsely()
       .field("subscription", about.name())
-      .say("subscription {} has a webhook, but {}. Its records wait.", about.name(), refusal);
+      .say("subscription {} cannot use its webhook, so its records wait: {}", about.name(),
+           refusal);
 }
 
 void courier::retire() {

@@ -109,7 +109,9 @@ void add_cursors_command(CLI::App& streams, const global_options& global, int& c
       "cursors", "List the cursors of a stream or of the whole log, or set or delete one");
   auto* stream =
       command->add_option("STREAM", options->stream, "The stream")->capture_default_str();
-  auto* all = command->add_flag("--all", options->all, "The cursors of 'cairn read --all' instead")
+  auto* all = command
+                  ->add_flag("--all", options->all,
+                             "Use the cursors on the whole log, not those of a stream")
                   ->excludes(stream);
   auto* deleted = command->add_option(
       "--delete", options->deleted, "Delete this cursor, for example if its records have expired");

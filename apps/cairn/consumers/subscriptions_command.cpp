@@ -71,7 +71,7 @@ public:
   }
 
   int pause() { return changed(named_.configure({.paused = true}), "is paused.", false); }
-  int unpause() { return changed(named_.configure({.paused = false}), "is not paused.", false); }
+  int unpause() { return changed(named_.configure({.paused = false}), "was unpaused.", false); }
 
   int remove() {
     const auto about = named_.describe();
@@ -172,7 +172,8 @@ void add_either(CLI::App& command, const std::string& flag, std::optional<bool>&
 
 void add_fixed_settings(CLI::App& command, net::subscription_settings& to) {
   add_text_option(command, "--stream", to.stream, "Deliver the records of this stream");
-  add_text_option(command, "--prefix", to.prefix, "Or those of all streams that start with this");
+  add_text_option(command, "--prefix", to.prefix,
+                  "Deliver the records of all streams with this prefix");
   add_either(command, "--from", to.from_latest, "latest", "earliest",
              "latest: only records that are appended from now on [earliest]");
   add_either(command, "--order", to.ordered, "stream", "none",
@@ -191,22 +192,24 @@ void add_changeable_settings(CLI::App& command, net::subscription_settings& to) 
   };
   add_time_option(command, "--lease-ms", to.lease_ms,
                   "Deliver a record again if its worker is silent for this long: milliseconds, or "
-                  "30s, 5m, 12h. At first 30s");
-  add_count("--max-attempts", to.max_attempts, "Give a record up after this many. At first 10");
+                  "30s, 5m, 12h (default: 30s)");
+  add_count("--max-attempts", to.max_attempts,
+            "Give up on a record after this many attempts (default: 10)");
   add_time_option(command, "--retry-ms", to.retry_ms,
-                  "The delay before the first retry; it then doubles. At first 1s");
-  add_time_option(command, "--retry-max-ms", to.retry_max_ms, "The longest delay. At first 10m");
+                  "The delay before the first retry; it then doubles (default: 1s)");
+  add_time_option(command, "--retry-max-ms", to.retry_max_ms, "The longest delay (default: 10m)");
   add_clearable("--dead-letter", to.dead_letter, "STREAM",
-                "Copy a record that is given up to this stream, and go on. 'none', as at first: "
-                "park the record, so that its stream waits");
+                "After the last attempt, copy the record to this stream. 'none' (default): park "
+                "it, so that its stream waits");
   command.add_flag_function(
       "--paused", [&to](std::int64_t count) { to.paused = count > 0; },
-      "Deliver nothing; --paused=false ends that");
-  add_clearable("--webhook", to.webhook.url, "URL",
-                "Post each record to this URL, instead of letting workers pull; 'none' ends that");
-  add_count("--webhook-concurrency", to.webhook.concurrency, "Requests at a time. At first 16");
+      "Deliver nothing; --paused=false continues");
+  add_clearable(
+      "--webhook", to.webhook.url, "URL",
+      "Post each record to this URL, instead of letting workers pull; 'none' removes the webhook");
+  add_count("--webhook-concurrency", to.webhook.concurrency, "Requests at a time (default: 16)");
   add_time_option(command, "--webhook-timeout-ms", to.webhook.timeout_ms,
-                  "The time for one request. At first 15s");
+                  "The time for one request (default: 15s)");
 }
 
 }  // namespace
