@@ -10,7 +10,8 @@
 
 namespace cairn::proto {
 
-// Applying depends on these, so changing one needs a new cluster version.
+// Applying depends on these, on the default settings and on check_settings(). So changing one needs
+// a new cluster version, and a tighter limit must still accept what is stored.
 inline constexpr std::size_t k_subscriptions_max = 1000;
 inline constexpr std::size_t k_log_cursors_max = 10'000;
 /// Rows of one subscription, and of all together. Each may have the last number in any case.
@@ -19,16 +20,16 @@ inline constexpr std::size_t k_cluster_ranges_max = 1'000'000;
 inline constexpr std::size_t k_ranges_guaranteed = 1000;
 inline constexpr std::size_t k_resumed_max = 1000;
 inline constexpr std::uint64_t k_pull_bytes_max = 4 * k_mib_bytes;
-
-// Limits of requests.
-inline constexpr std::uint64_t k_pull_leases_max = 1000;  ///< also the acks of one request
-inline constexpr std::uint64_t k_lease_records_max = 10'000;
 inline constexpr std::uint64_t k_lease_ms_min = 1000;
 inline constexpr std::uint64_t k_lease_ms_max = 12 * 3'600'000;
 inline constexpr std::uint64_t k_delay_ms_max = std::uint64_t{30} * 86'400'000;
 inline constexpr std::uint64_t k_attempts_max = 1'000'000;
-inline constexpr std::size_t k_worker_bytes_max = 128;
 inline constexpr std::size_t k_error_bytes_max = 512;  ///< longer errors are cut
+
+// Limits of requests.
+inline constexpr std::uint64_t k_pull_leases_max = 1000;  ///< also the acks of one request
+inline constexpr std::uint64_t k_lease_records_max = 10'000;
+inline constexpr std::size_t k_worker_bytes_max = 128;
 
 /// `settings` with every field of `change` that is set. An empty dead letter or webhook removes it.
 [[nodiscard]] v1::SubscriptionSettings changed_settings(v1::SubscriptionSettings settings,

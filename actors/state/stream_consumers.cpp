@@ -36,9 +36,9 @@ std::optional<append_outcome> stream_state::refuse_acks(std::string_view body) c
 // Acks keep a promise: without them, finished work would be repeated.
 room_use stream_state::use_of_consumer(std::string_view body) const {
   const v1::ConsumerCommand c = consumer_command(body);
-  if (c.has_acknowledge())
-    return subscriptions_->holds_any(c) ? room_use::promise : room_use::minor;
-  return c.has_remove() ? room_use::minor : room_use::ordinary;
+  if (c.has_acknowledge()) return subscriptions_->ends_any(c) ? room_use::promise : room_use::minor;
+  const bool removes = c.has_remove() || (c.has_cursor() && !c.cursor().has_change());
+  return removes || c.has_change() ? room_use::minor : room_use::ordinary;
 }
 
 }  // namespace cairn::actors

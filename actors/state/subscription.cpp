@@ -46,7 +46,8 @@ v1::Subscription subscription::describe(std::uint64_t log_end) const {
     about.set_lag_records(ranges_.records() +
                           static_cast<std::uint64_t>(std::max<std::int64_t>(unscanned(), 0)));
   }
-  about.set_leased(ranges_.in(v1::PendingRow::LEASED).size());
+  about.set_leased(ranges_.in(v1::PendingRow::LEASED).size() +
+                   ranges_.in(v1::PendingRow::DYING).size());
   about.set_delayed(ranges_.in(v1::PendingRow::DELAYED).size());
   about.set_parked(ranges_.in(v1::PendingRow::PARKED).size());
   about.set_done(row_.done());

@@ -14,10 +14,13 @@ namespace {
 
 using v1::PendingRow;
 
+// Applying depends on these, so changing one needs a new cluster version.
+
 /// One command looks at no more ranges, so that it does not delay the appends behind it.
 constexpr std::size_t k_step_ranges_max = 4096;
 /// An answer may have to travel to another node. It takes no more grants beyond this size.
 constexpr std::size_t k_answer_bytes_max = 128 * k_kib_bytes;
+constexpr std::size_t k_grant_bytes = 48;  // without the name of its stream
 constexpr std::size_t k_dying_at_once = 100;
 
 /// Differs between clusters too, so that a lease does not outlive a restore.
@@ -93,7 +96,8 @@ void subscription::lease(const v1::ConsumerCommand::Lease& wanted, const consume
     r.state = PendingRow::LEASED;
     r.worker = wanted.worker();
     ++r.attempt;
-    answer_bytes += (*at.answer.add_leases() = grant(r, count, due_ms, at)).ByteSizeLong();
+    *at.answer.add_leases() = grant(r, count, due_ms, at);
+    answer_bytes += k_grant_bytes + s.name.size();
     record_bytes += count * average;
     ranges_.put(std::move(r));
   }
@@ -114,8 +118,10 @@ status subscription::check(const v1::ConsumerCommand::Acknowledge& acks) const {
     const std::uint64_t last =
         delivered_end(*r, *proto::lease_id::parse(ack.lease())) - (needs_record ? 1 : 0);
     if (ack.next_offset() < r->next || ack.next_offset() > last) {
-      return invalid("acks[{}].next_offset: {} is outside the lease; expected {} to {}", i,
-                     ack.next_offset(), r->next, last);
+      return invalid(
+          "acks[{}].next_offset: {} is outside the lease; expected {} to {}. Nothing was "
+          "acknowledged",
+          i, ack.next_offset(), r->next, last);
     }
   }
   return {};
@@ -225,6 +231,7 @@ void subscription::give_up(range r, const consumer_step& at) {
     given.set_error(r.error);
     *at.answer.add_dying() = std::move(given);
     at.answer.set_dead_letter(settings().dead_letter());
+    at.answer.set_owner(row_.owner());
     at.answer.mutable_subscription()->set_name(name());
     at.answer.mutable_subscription()->set_id(id);
   }

@@ -22,6 +22,22 @@ bool has_selected_stream(const stream_state& streams, const v1::SubscriptionSett
   return first != streams.streams().end() && (*first)->name.starts_with(selector);
 }
 
+/// The name of a setting. Empty: they are equal.
+std::string_view first_difference(const v1::SubscriptionSettings& a,
+                                  const v1::SubscriptionSettings& b) {
+  if (a.has_prefix() != b.has_prefix() || proto::selector_of(a) != proto::selector_of(b))
+    return b.has_prefix() ? "prefix" : "stream";
+  if (a.from() != b.from()) return "from";
+  if (a.order() != b.order()) return "order";
+  if (a.lease_ms() != b.lease_ms()) return "lease_ms";
+  if (a.max_attempts() != b.max_attempts()) return "max_attempts";
+  if (a.retry_ms() != b.retry_ms()) return "retry_ms";
+  if (a.retry_max_ms() != b.retry_max_ms()) return "retry_max_ms";
+  if (a.dead_letter() != b.dead_letter()) return "dead_letter";
+  if (a.paused() != b.paused()) return "paused";
+  return a.webhook().SerializeAsString() != b.webhook().SerializeAsString() ? "webhook" : "";
+}
+
 }  // namespace
 
 error missing_subscription(const subscription_key& key) {
@@ -77,8 +93,34 @@ append_outcome subscription_table::apply(const ConsumerCommand& c, subject_id wh
   return {};
 }
 
+status subscription_table::check_no_loop(const v1::SubscriptionSettings& selection,
+                                         const std::string& dead_letter) {
+  if (dead_letter.empty() || proto::selects(selection, dead_letter))
+    return {};  // see check_settings()
+  std::set<std::string_view> reached{dead_letter};
+  for (std::vector<std::string_view> open{dead_letter}; !open.empty();) {
+    const std::string_view stream = open.back();
+    open.pop_back();
+    if (proto::selects(selection, stream)) {
+      return invalid(
+          "dead_letter: other subscriptions would send the dead letters in '{}' back to '{}', "
+          "which this one selects",
+          dead_letter, stream);
+    }
+    selectors_.for_each(stream, [&](const selector_index::group& group) {
+      for (const std::uint64_t id : group.members) {
+        const std::string& next = by_id_.at(id)->settings().dead_letter();
+        if (!next.empty() && reached.insert(next).second) open.push_back(next);
+      }
+    });
+  }
+  return {};
+}
+
 status subscription_table::run(subscription& s, const ConsumerCommand& c, const consumer_step& at) {
   if (c.has_change()) {
+    if (auto good = check_no_loop(s.settings(), c.change().settings().dead_letter()); !good)
+      return good;
     if (auto done = s.change(c.change(), at); !done) return done;
     *at.answer.mutable_subscription() = s.describe(at.position);
   } else if (c.has_lease()) {
@@ -108,14 +150,20 @@ append_outcome subscription_table::create(const ConsumerCommand& c, subject_id w
       proto::changed_settings(proto::default_settings(), c.create().settings());
   if (const status good = proto::check_settings(settings); !good) return outcome_of(good);
   if (const subscription* const known = lookup({c.name()})) {
-    if (known->settings().SerializeAsString() != settings.SerializeAsString()) {
+    // Workers create their subscription when they start, and a pause must not stop that.
+    if (!c.create().settings().has_paused())
+      row.mutable_settings()->set_paused(known->settings().paused());
+    if (const auto other = first_difference(known->settings(), settings); !other.empty()) {
       return {
           .code = errc::already_exists,
-          .detail = fmt::format("subscription '{}' already exists with other settings", c.name())};
+          .detail = fmt::format("subscription '{}' already exists with other settings: {} differs",
+                                c.name(), other)};
     }
     *at.answer.mutable_subscription() = known->describe(at.position);
     return {.replayed = true};
   }
+  if (const status good = check_no_loop(settings, settings.dead_letter()); !good)
+    return outcome_of(good);
   if (by_id_.size() >= proto::k_subscriptions_max) {
     return {.code = errc::limit_reached,
             .detail = fmt::format("the cluster allows {} subscriptions; delete some",
@@ -186,10 +234,10 @@ status subscription_table::check_all_held(const ConsumerCommand& c) const {
   return s->check(c.acknowledge());
 }
 
-bool subscription_table::holds_any(const ConsumerCommand& c) const {
+bool subscription_table::ends_any(const ConsumerCommand& c) const {
   const subscription* const s = lookup({c.name(), c.id()});
   return s != nullptr && std::ranges::any_of(c.acknowledge().acks(), [s](const v1::Ack& ack) {
-           return s->held_by(ack) != nullptr;
+           return ack.action() != v1::Ack::EXTEND && s->held_by(ack) != nullptr;
          });
 }
 

@@ -31,8 +31,8 @@ public:
                                      const consumer_step& at, changes& changed);
   /// For acks that come with appends: fails as apply() would, or with lease_lost if any is lost.
   [[nodiscard]] status check_all_held(const v1::ConsumerCommand& c) const;
-  /// True if the command ends or extends a lease that exists.
-  [[nodiscard]] bool holds_any(const v1::ConsumerCommand& c) const;
+  /// True if the command ends a lease that exists.
+  [[nodiscard]] bool ends_any(const v1::ConsumerCommand& c) const;
 
   /// `count` records of the stream are stored from `position` on.
   void stored(std::string_view stream, std::uint64_t position, std::uint64_t count,
@@ -74,8 +74,11 @@ private:
   [[nodiscard]] subscription* lookup(const subscription_key& key) const;
   [[nodiscard]] append_outcome create(const v1::ConsumerCommand& c, subject_id who,
                                       const consumer_step& at);
-  [[nodiscard]] static status run(subscription& s, const v1::ConsumerCommand& c,
-                                  const consumer_step& at);
+  /// Fails if the records in `dead_letter` could come back to a subscription with this selection,
+  /// as the dead letters of other subscriptions.
+  [[nodiscard]] status check_no_loop(const v1::SubscriptionSettings& selection,
+                                     const std::string& dead_letter);
+  [[nodiscard]] status run(subscription& s, const v1::ConsumerCommand& c, const consumer_step& at);
   /// @pre its id and name are new.
   subscription& add(std::uint64_t id, v1::SubscriptionRow row);
   void remove(subscription& s);

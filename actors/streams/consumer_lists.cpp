@@ -39,14 +39,20 @@ void fill_page(const Map& all, const consumer_page& page, List& list, Add add) {
   }
 }
 
+/// A record that is being copied to the dead-letter stream is leased to a node.
+range_state shown_state(range_state state) {
+  return state == v1::PendingRow::DYING ? v1::PendingRow::LEASED : state;
+}
+
 v1::PendingRow pending_row(const stream_state& state, const range& r) {
   v1::PendingRow row;
   row.set_stream(state.find(r.stream)->name);
   row.set_offset(r.next);
   row.set_end_offset(r.lease != 0 ? r.lease_end : r.end);
-  row.set_state(r.state);
+  row.set_state(shown_state(r.state));
   row.set_attempt(r.attempt);
   if (!r.worker.empty()) row.set_worker(r.worker);
+  if (r.state == v1::PendingRow::DYING) row.set_worker("(dead letter)");
   if (r.state != v1::PendingRow::PARKED) row.set_due_ms(static_cast<unix_ms>(r.rank));
   if (!r.error.empty()) row.set_last_error(r.error);
   return row;
@@ -168,10 +174,11 @@ status consumer_search::list_pending(const pending_query& query) {
   v1::PendingList& list = *reply_.mutable_pending();
   return with_subscription(query.of, [&](const stream_state& state, const subscription& s) {
     std::string last;
-    for (const range_state wanted :
-         {v1::PendingRow::PARKED, v1::PendingRow::DELAYED, v1::PendingRow::LEASED}) {
+    for (const range_state wanted : {v1::PendingRow::PARKED, v1::PendingRow::DELAYED,
+                                     v1::PendingRow::LEASED, v1::PendingRow::DYING}) {
       const auto number = static_cast<std::uint64_t>(wanted);
-      if (number < first_state || (query.state != 0 && query.state != wanted)) continue;
+      if (number < first_state || (query.state != 0 && query.state != shown_state(wanted)))
+        continue;
       const range_table::queue& queue = s.ranges().in(wanted);
       for (auto it = number == first_state ? queue.upper_bound(after) : queue.begin();
            it != queue.end(); ++it) {

@@ -100,10 +100,9 @@ status consumer_search::find_work(const work_query& query) {
     work.set_counts_records(!s.keeps_order());
     work.set_ready(s.keeps_order() ? s.ranges().in(v1::PendingRow::READY).size()
                                    : s.ranges().ready_records());
-    // Records that are not scanned yet can fill a lease too, but that must not pile up ranges.
-    const bool wants_records = s.ranges().ready_records() < query.records &&
-                               (!s.keeps_order() || work.ready() < k_advance_streams_max);
-    if (s.is_behind() && (wants_records || (s.keeps_order() && work.ready() < query.leases))) {
+    // Scans even if enough is ready, or a stream that is always ready would keep new ones out.
+    const std::uint64_t enough = std::max<std::uint64_t>(query.leases, k_advance_streams_max);
+    if (s.is_behind() && s.ranges().in(v1::PendingRow::READY).size() < enough) {
       key.id = s.id;
       settings = s.settings();
       where = {s.position(), s.match_end()};

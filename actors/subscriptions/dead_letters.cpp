@@ -51,10 +51,11 @@ proto::encoded_records letter_for(const std::string& subscription, const v1::Gra
 }
 
 /// True if the same append would be refused again.
-bool is_refusal(errc code) {
+bool is_refusal(const append_outcome& outcome) {
+  const errc code = outcome.code;
+  if (code == errc::overloaded) return outcome.index != log_index{};  // a share, not a full queue
   return code != errc::none && code != errc::lease_lost && code != errc::subscription_not_found &&
-         code != errc::overloaded && code != errc::unavailable && code != errc::disk_full &&
-         code != errc::outcome_unknown;
+         code != errc::unavailable && code != errc::disk_full && code != errc::outcome_unknown;
 }
 
 class letter_writer : public std::enable_shared_from_this<letter_writer> {
@@ -104,10 +105,11 @@ private:
     log_.write(
         {.stream = answer_.dead_letter(),
          .what = proto::op::append{letter.payload.span(), letter.record_count},
+         .subject = answer_.owner(),
          .acks = acks},
         [self = shared_from_this(), &grant, copies = record != nullptr](const auto& outcome) {
           if (outcome.code == errc::too_large && copies) return self->store(grant, nullptr);
-          if (!is_refusal(outcome.code)) return self->one_ended();
+          if (!is_refusal(outcome)) return self->one_ended();
           v1::Ack ack = ack_of(grant, v1::Ack::DEAD);
           ack.set_error(proto::short_error(
               fmt::format("cannot store the dead letter: {}. The record failed with: {}",

@@ -28,7 +28,6 @@ void dispatcher::enter(request_id id) {
   l.waiting.insert(id);
   l.by_due.emplace(p.due_ns, id);
   l.leases += p.request.leases;
-  l.records += std::uint64_t{p.request.leases} * p.request.records;
   if (l.look != 0 && p.due_ns < l.look_due_ns) log_.cancel(std::exchange(l.look, 0));
   drive(key);
 }
@@ -38,7 +37,6 @@ void dispatcher::leave(line& l, request_id id) {
   const open_pull& p = pulls_.at(id);
   l.by_due.erase({p.due_ns, id});
   l.leases -= p.request.leases;
-  l.records -= std::uint64_t{p.request.leases} * p.request.records;
 }
 
 void dispatcher::drive(const line_key& key) {
@@ -59,7 +57,7 @@ void dispatcher::look(const line_key& key, line& l) {
   // This node may be behind, so only the leader can say that there is nothing.
   const bool confirms = l.found_nothing && due_ns <= now_ns;
   l.look_due_ns = due_ns;
-  l.look = log_.read({work_query{key.first, key.second, l.leases, l.records, wait}, confirms},
+  l.look = log_.read({work_query{key.first, key.second, l.leases, wait}, confirms},
                      [this, key, confirms, now_ns](const read_outcome& got) {
                        take_look(key, got, confirms ? std::optional(now_ns) : std::nullopt);
                        answer_all();

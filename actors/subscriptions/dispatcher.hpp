@@ -46,8 +46,7 @@ private:
     std::set<request_id> waiting;  // served in this order
     std::set<std::pair<std::uint64_t, request_id>> by_due;
     std::uint64_t leases = 0;  // wanted by `waiting`
-    std::uint64_t records = 0;
-    std::uint64_t ready = 0;  // what the last look has seen, less what has been asked for since
+    std::uint64_t ready = 0;   // what the last look has seen, less what has been asked for since
     bool counts_records = false;
     std::size_t writes = 0;
     request_id look = 0;  // 0: none is in flight

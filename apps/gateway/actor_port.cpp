@@ -185,6 +185,7 @@ void actor_port::receive_appends(append_outcomes& outcomes) {
       const bool told = outcome.code == errc::sequence_gap ||
                         (outcome.code == errc::sequence_too_old && outcome.expected_seq > 0);
       if (told) failure.expected_seq = outcome.expected_seq;
+      failure.entry = outcome.index;
       failure.durable = outcome.durable;
       done(std::move(failure));
     }
@@ -204,6 +205,12 @@ void actor_port::writer_down() {
 
 request_id actor_port::pull(pull_request request, net::completion<leases> done) {
   const auto id = next_id_++;
+  // A follower could still get leases from the leader, but neither apply nor deliver them.
+  if (backend_.actors().has_log() && backend_.actors().admission()->disk_full()) {
+    return fail_later(
+        id, std::move(done),
+        make_failure(errc::disk_full, "this node's disk is full, so it gives out no leases"));
+  }
   consumers_->pull(id, std::move(request), std::move(done));
   return id;
 }

@@ -50,13 +50,14 @@ void port_consumers::cancel(request_id id) {
 }
 
 void port_consumers::write(proto::command c, std::function<void(append_outcome)> done) {
-  port_.submit({&c, 1}, std::chrono::steady_clock::now() + net::k_pull_write_time,
-               [done = std::move(done)](net::outcome<net::append_receipt> got) {
-                 auto* const failed = std::get_if<net::failure>(&got);
-                 if (failed == nullptr)
-                   return done(std::move(static_cast<append_outcome&>(std::get<0>(got))));
-                 done({.code = failed->code, .detail = std::move(failed->detail)});
-               });
+  port_.submit(
+      {&c, 1}, std::chrono::steady_clock::now() + net::k_pull_write_time,
+      [done = std::move(done)](net::outcome<net::append_receipt> got) {
+        auto* const failed = std::get_if<net::failure>(&got);
+        if (failed == nullptr)
+          return done(std::move(static_cast<append_outcome&>(std::get<0>(got))));
+        done({.code = failed->code, .detail = std::move(failed->detail), .index = failed->entry});
+      });
 }
 
 std::uint64_t port_consumers::now_ns() const {

@@ -16,10 +16,9 @@ constexpr std::size_t k_acks_bytes_max = 4 * k_mib_bytes;
 
 template <class Request>
 bool take_page(call& c, const Request& asked, consumer_page& page) {
-  constexpr std::uint64_t k_limit_max = 1000;
   page.after = asked.after();
-  if (asked.limit() != 0) page.limit = asked.limit();
-  return c.check(proto::check_range("limit", page.limit, 1, k_limit_max));
+  if (asked.limit() != 0) page.limit = std::min<std::uint32_t>(asked.limit(), k_consumers_page_max);
+  return c.check(proto::check_range("limit", asked.limit(), 0, k_read_limit_max));
 }
 
 template <class Query, class Lister>

@@ -38,6 +38,7 @@ struct failure {
   std::optional<std::uint64_t> expected_seq{};  ///< the producer's expected sequence number
   std::optional<record_offset> next_offset{};   ///< the actual one, if expected_offset_missed
   std::optional<std::size_t> part{};            ///< which of several appends failed
+  log_index entry{};                            ///< of a write that was refused when it was applied
   durable_outcome durable{};
   std::string stream{};                     ///< empty: it is not about one stream
   std::optional<record_offset> offset{};    ///< where a read began, or where a cursor is

@@ -130,7 +130,7 @@ v1::ConsumerCommand command_of(const subscription_key& key, const v1::AckList& a
     v1::Ack& ack = *c.mutable_acknowledge()->add_acks() = given;
     const auto lease = proto::lease_id::parse(given.lease());
     ack.set_lease(lease ? lease->text() : "");
-    ack.set_error(proto::short_error(given.error()));
+    ack.set_error(given.action() == v1::Ack::EXTEND ? "" : proto::short_error(given.error()));
   }
   return c;
 }

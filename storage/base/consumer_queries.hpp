@@ -12,6 +12,9 @@
 
 namespace cairn {
 
+/// A page has no more entries, because each may need a search for its lag.
+inline constexpr std::uint64_t k_consumers_page_max = 1000;
+
 /// Names one subscription.
 struct subscription_key {
   std::string name{};
@@ -49,8 +52,7 @@ struct pending_query {
 struct work_query {
   subscription_key of{};
   bool pushes = false;
-  std::uint64_t leases = 1;   ///< wanted by all waiting pulls; with fewer ready, it scans the log
-  std::uint64_t records = 1;  ///< likewise
+  std::uint64_t leases = 1;           ///< wanted by all waiting pulls
   std::chrono::milliseconds wait{0};  ///< for work, if there is none
   bool operator==(const work_query&) const = default;
 };

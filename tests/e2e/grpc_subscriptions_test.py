@@ -158,7 +158,7 @@ class Consumers(RpcCase):
                 ("cursor", calls.ReadLog, {"cursor": ""}),
                 ("prefix", calls.ReadLog, {"prefix": "a b"}),
                 ("limit", calls.ReadLog, {"limit": 10_001}),
-                ("limit", calls.ListLogCursors, {"limit": 1001}),
+                ("limit", calls.ListLogCursors, {"limit": 10001}),
                 ("position", calls.SetLogCursor, {"name": "c"}),
                 ("order: unknown value 7", calls.create, {"name": "new", "prefix": "", "order": 7}),
                 ("from: unknown value 7", calls.create, {"name": "new", "prefix": "", "from": 7}),

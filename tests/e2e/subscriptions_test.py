@@ -7,15 +7,9 @@ from concurrent.futures import ThreadPoolExecutor
 
 from harness.case import Case, main, wait_until
 from harness.http import EventStream
-from harness.mounts import tmpfs
 from harness.node import Node
-from harness.secure import SecureCase, bearer
 from harness.streams import Streams, path
-from harness.subscriptions import NEVER_MS, PATIENCE_S, Subscription, places
-
-
-def result(value, stream="results", **more):
-    return [{"stream": stream, "records": [{"value": value}], **more}]
+from harness.subscriptions import NEVER_MS, PATIENCE_S, Subscription, places, result
 
 
 class OneNode(Case):
@@ -43,7 +37,14 @@ class Managing(OneNode):
             "max_attempts": 10, "retry_ms": 1000, "retry_max_ms": 600000, "dead_letter": None, "paused": False,
             "webhook": None})
         self.work.call("PUT", "", created["settings"], 200)
-        self.work.call("PUT", "", {"prefix": "orders/", "lease_ms": 5000}, 409)
+        for other in ({"prefix": "o"}, {"from": "latest"}, {"order": "none"}, {"lease_ms": 5000}, {"max_attempts": 1},
+                      {"retry_ms": 1}, {"retry_max_ms": 1}, {"dead_letter": "dead"}, {"paused": True}):
+            refusal = self.work.call("PUT", "", {"prefix": "orders/", **other}, 409)
+            self.assertIn(f"{next(iter(other))} differs", refusal["detail"])
+        self.work.call("PATCH", "", {"paused": True})
+        self.assertTrue(self.work.call("PUT", "", {"prefix": "orders/"}, 200)["settings"]["paused"])
+        self.work.call("PUT", "", {"prefix": "orders/", "paused": False}, 409)
+        self.work.call("PATCH", "", {"paused": False})
         for fixed in ({"prefix": "orders/"}, {"stream": "a"}, {"from": "latest"}, {"order": "none"}):
             self.assertIn(*fixed, self.work.call("PATCH", "", fixed, 400)["detail"])
         self.work.call("PATCH", "", {"dead_letter": "orders/dead"}, 400)
@@ -53,13 +54,20 @@ class Managing(OneNode):
             Subscription(self.node, name).create(stream="s")
         page = self.api.get("/v1/subscriptions?limit=2")
         self.assertEqual([one["name"] for one in page["subscriptions"]], ["a/b", "work"])
-        page = self.api.get(f"/v1/subscriptions?after={page['next']}")
+        page = self.api.get(f"/v1/subscriptions?limit=10000&after={page['next']}")
         self.assertEqual(([one["name"] for one in page["subscriptions"]], "next" in page), (["z"], False))
         self.work.call("DELETE", status=204)
         for method, rest, body in (("GET", "", None), ("DELETE", "", None), ("PATCH", "", {}), ("POST", "/pull", {}),
                                    ("POST", "/resume", {}), ("GET", "/pending", None),
                                    ("POST", "/ack", {"acks": [{"lease": "x"}]})):
             self.assertEqual(self.work.call(method, rest, body, 404)["code"], "subscription-not-found")
+
+    def test_dead_letters_cannot_go_round_in_a_circle(self):
+        self.work.create(prefix="a/", dead_letter="b/dead")
+        Subscription(self.node, "b").create(prefix="b/", dead_letter="c")
+        last = Subscription(self.node, "c").create(400, stream="c", dead_letter="a/again").create(stream="c")
+        self.assertIn("back to 'c'", last.call("PATCH", "", {"dead_letter": "a/again"}, 400)["detail"])
+        last.call("PATCH", "", {"dead_letter": "d"})
 
     def test_bad_requests_name_their_field(self):
         for field, body in (("prefix", {}), ("prefix", {"prefix": "a", "stream": "a"}), ("prefix", {"prefix": "a b"}),
@@ -115,6 +123,14 @@ class Leasing(OneNode):
         self.work.ack(self.work.create(prefix="").one())
         self.api.append_many({"a": [2, 3]})
         self.assertEqual(places(self.work.pull(records=10)), [("a", [1, 2, 3])])
+
+    def test_a_stream_that_is_always_ready_does_not_keep_a_new_one_out(self):
+        self.api.append_many({"busy": list(range(100))})
+        self.work.ack(self.work.create(prefix="").one())
+        self.api.append_many({"new": [0]})
+        for stream in ("busy", "new", "busy"):
+            lease = self.work.one()
+            self.assertEqual((lease["stream"], self.work.ack(lease)), (stream, []))
 
     def test_a_work_queue_shares_one_stream(self):
         self.api.append_many({"jobs": list(range(5)), "jobs2": [0]})
@@ -363,60 +379,6 @@ class LogCursors(OneNode):
             page = self.api.get(f"/v1/cursors?limit=1&after={page['next']}")
             found += [(one["stream"], one["name"], one["next_offset"]) for one in page["cursors"]]
         self.assertEqual(found, [("b", "y.1", 2), ("b", "z", 2), ("a", "x", 1)])
-
-
-class Permissions(SecureCase):
-    def test_every_route_needs_its_permission_on_the_whole_prefix(self):
-        self.certs.add_to_policy("p, owner, o/**, read", "p, owner, o/**, manage", "p, worker, o/**, read",
-                                 "p, worker, results, append", "p, other, o/1, read", "p, other, x/**, read")
-        node = self.start()
-        admin = Streams(node)
-        admin.append_many({"o/1": [1]})
-        tokens = {name: bearer(self.certs.token(name)) for name in ("owner", "worker", "other")}
-        owner, worker, other = (Subscription(node, **token) for token in tokens.values())
-        owner.create(403, prefix="o")
-        owner.create(403, prefix="o/", dead_letter="dead")
-        worker.create(403, prefix="o/")
-        owner.create(prefix="o/")
-        lease = worker.one()
-        changes = [("PATCH", "", {}), ("DELETE", "", None), ("POST", "/resume", {})]
-        for request in changes:
-            worker.call(*request, 403)
-        for request in [*changes, ("GET", "", None), ("GET", "/pending", None), ("POST", "/pull", {}),
-                        ("POST", "/ack", {"acks": [{"lease": lease["lease"]}]})]:
-            other.call(*request, 403)
-        worker.commit(lease, result(1, "elsewhere"), 403)
-        worker.commit(lease, result(1))
-
-        cursor = "/v1/log/cursors/view"
-        admin.call("PUT", cursor, {"position": 0}, 403, **tokens["worker"])
-        admin.call("PUT", cursor, {"position": 0, "prefix": "o/"}, 200, **tokens["worker"])
-        admin.call("PUT", cursor, {"position": 0, "prefix": "x/"}, 403, **tokens["other"])
-        admin.call("DELETE", cursor, None, 403, **tokens["other"])
-        admin.get("/v1/log/records?from=cursor:view", 403, **tokens["other"])
-        admin.get("/v1/log/records?from=cursor:view&prefix=", 403, **tokens["worker"])
-        admin.get("/v1/log/records?from=cursor:view", **tokens["worker"])
-        admin.call("PUT", path("results", "/cursors/c"), {"offset": 0}, 200)
-        for target, field, seen in (("/v1/subscriptions", "subscriptions", 1), ("/v1/log/cursors", "cursors", 1),
-                                    ("/v1/cursors", "cursors", 0)):
-            self.assertEqual([len(admin.get(target, **tokens[name])[field]) for name in ("worker", "other")], [seen, 0])
-
-
-class FullDisk(Case):
-    def test_acks_still_work(self):
-        with tmpfs(self.dir / "disk", 24), Node(self.dir / "disk" / "n1", args=["--segment-bytes", "1MiB"],
-                                                log=self.dir / "n1.log").start() as node:
-            api = Streams(node)
-            api.append_many({f"a/{n}": [n] for n in range(20)})
-            work = Subscription(node).create(prefix="a/")
-            leases = work.pull(leases=19)
-            for size in (100_000, 2000, 1):
-                while api.append("junk", "x" * size, None).status == 201:
-                    pass
-            self.assertEqual(work.commit(leases[0], result("x" * 1000), 503)["code"], "disk-full")
-            for lease in leases:
-                self.assertEqual(work.ack(lease), [])
-            work.wait_for(done=19)
 
 
 if __name__ == "__main__":

@@ -100,6 +100,14 @@ class Deliveries(WebhookCase):
         self.wait(done=1, parked=0)
         self.assertEqual(receiver.seen(), [("s/1", 0, 1)] * 5)
 
+    def test_a_record_that_always_looks_like_an_outage_holds_up_only_its_stream(self):
+        receiver = self.enterContext(Receiver(lambda request: 504 if request.json["stream"] == "s/bad" else 204)).start()
+        self.subscribe(receiver, retry_max_ms=10)
+        self.api.append("s/bad", 1)
+        receiver.wait(3)
+        self.api.append_many({f"s/{n}": [n] for n in range(5)})
+        self.wait(done=5, lag_records=1)
+
     def test_retry_after_delays_a_record_or_the_whole_subscription(self):
         receiver = self.receiver((500, {"Retry-After": 3600}), (429, {"Retry-After": 3600}))
         self.subscribe(receiver)

@@ -8,9 +8,6 @@
 namespace cairn::net {
 namespace {
 
-/// Each entry of these lists may need a search for its lag.
-constexpr std::uint64_t k_consumers_limit_max = 1000;
-
 void answer_message(exchange& x, int status, const google::protobuf::Message& message) {
   std::string out;
   append_message(out, message);
@@ -27,9 +24,9 @@ bool read_body(exchange& x, std::string_view body, google::protobuf::Message& to
 
 std::optional<problem> take_page(exchange& x, query_reader& query) {
   std::uint64_t limit = k_read_limit_default;
-  if (auto wrong = query.take_number("limit", 1, k_consumers_limit_max, limit)) return wrong;
+  if (auto wrong = query.take_number("limit", 1, k_read_limit_max, limit)) return wrong;
   x.parameters.consumers = {std::string(query.take("after").value_or("")),
-                            static_cast<std::uint32_t>(limit)};
+                            static_cast<std::uint32_t>(std::min(limit, k_consumers_page_max))};
   return std::nullopt;
 }
 

@@ -58,6 +58,15 @@ REQUESTS = [
     (200, "GET /v1/streams?delimiter=/"), (200, "GET /v1/streams?limit=1"), (200, "GET /v1/streams/{stream}"),
     (200, "PUT /v1/streams/{stream}/cursors/{name}", '{"offset":1}', JSON),
     (412, "PUT /v1/streams/{stream}/cursors/{name}", '{"offset":2,"expected":0}', JSON),
+    (200, "GET /v1/cursors"), (200, "PUT /v1/log/cursors/{name}", '{"position":0,"prefix":"a/"}', JSON),
+    (412, "PUT /v1/log/cursors/{name}", '{"position":1,"expected":1}', JSON),
+    (200, "GET /v1/log/cursors"), (200, "GET /v1/log/cursors/{name}"), (204, "DELETE /v1/log/cursors/{name}"),
+    (201, "PUT /v1/subscriptions/{name}", '{"prefix":"a/","lease_ms":999999}', JSON),
+    (200, "PATCH /v1/subscriptions/{name}", '{"dead_letter":"dead"}', JSON),
+    (200, "POST /v1/subscriptions/{name}/pull", '{"wait_ms":30000,"worker":"w"}', JSON),
+    (200, "POST /v1/subscriptions/{name}/ack", '{"acks":[{"lease":"x"}]}', JSON),
+    (200, "GET /v1/subscriptions/{name}/pending?state=leased"), (200, "POST /v1/subscriptions/{name}/resume", "{}", JSON),
+    (200, "GET /v1/subscriptions"), (200, "GET /v1/subscriptions/{name}"), (204, "DELETE /v1/subscriptions/{name}"),
     (200, "GET /v1/streams/{stream}/cursors"), (200, "GET /v1/streams/{stream}/cursors/{name}"),
     (204, "DELETE /v1/streams/{stream}/cursors/{name}"),
     (200, "POST /v1/streams/{stream}/trim", '{"before_offset":1}', JSON),
@@ -84,6 +93,8 @@ COMMANDS = [
     "read --log default", "read -l default", "tail --log default", "tail -l default", "read", "tail",
     "logs list -o json", "logs list --output json", "logs describe default -o json", "logs describe --output json",
     "streams list -o json", "streams describe -o json", "cluster members -o json", "cluster log -o json",
+    "subscriptions create work --stream default -o json", "subscriptions list -o json",
+    "subscriptions pending work -o json", "subscriptions resume work -o json", "subscriptions delete work --yes",
     "cluster transfer-leader n1 --log default", "log-level -o json",
     "bench read --log default -c 1 -b 1 -d 0.1 --warm-up 0 -o json",
     "bench read -l default -c 1 -b 1 -d 0.1 --warm-up 0 -o json",
@@ -200,7 +211,7 @@ def command_facts(node, line):
     done = cairn("--server", node.url, *words, input=b'{"a":1}\n')
     if done.returncode != 0:
         return
-    names = words[:2] if words[0] in ("logs", "streams", "cluster") else words[:1]
+    names = words[:2] if words[0] in ("logs", "streams", "cluster", "subscriptions") else words[:1]
     for count in range(len(names)):
         yield "command cairn " + " ".join(names[:count + 1]), "exists"
     yield from (("command cairn " + " ".join(names), word) for word in words if word.startswith("-"))

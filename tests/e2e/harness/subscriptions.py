@@ -14,6 +14,10 @@ def places(leases):
     return sorted((lease["stream"], [record["offset"] for record in lease["records"]]) for lease in leases)
 
 
+def result(value, stream="results", **more):
+    return [{"stream": stream, "records": [{"value": value}], **more}]
+
+
 class Subscription:
     """One subscription, through its own connection to one node."""
 
