@@ -24,8 +24,9 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, str(Path(__file__).resolve().parent / "compare"))
 
 import clusters
-from clusters import HOST, STREAM, Cairn, Cluster, Nats, Trouble, http_json, nats_request
+from clusters import HOST, STREAM, Cairn, Nats, Trouble, http_json, nats_request
 
+Cluster = Cairn | Nats
 WORKERS = 64
 NAMES = (f"work{n}" for n in itertools.count())
 
@@ -40,7 +41,8 @@ def port_of(cluster: Cluster) -> int:
 
 def load(cluster: Cluster, *arguments: object, connections: int = WORKERS, seconds: float = 0) -> float:
     """Returns records per second."""
-    command = [options.bin / "compare_load", "--peer", cluster.kind, "--connections", connections,
+    peer = "nats" if isinstance(cluster, Nats) else "cairn"
+    command = [options.bin / "compare_load", "--peer", peer, "--connections", connections,
                "--address", f"{HOST}:{port_of(cluster)}", "--seconds", seconds or options.seconds, *arguments]
     found = json.loads(subprocess.run(list(map(str, command)), check=True, stdout=subprocess.PIPE).stdout)
     if found["refusals"]:
@@ -170,7 +172,7 @@ def latency() -> None:
                 answer(worker)
             append, total = statistics.median(alone), statistics.median(totals)
             show(f"from an append's answer to a waiting worker, on {where}",
-                 f"{statistics.median(t - a for t, a in zip(totals, appends)) / append:.2f} appends of "
+                 f"{statistics.median(t - a for t, a in zip(totals, appends, strict=True)) / append:.2f} appends of "
                  f"{1e6 * append:.0f} us; from its request {total / append:.2f}")
 
 

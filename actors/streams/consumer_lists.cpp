@@ -139,7 +139,7 @@ status consumer_search::find_lag(v1::Subscription& about) {
 status consumer_search::list_subscriptions(const subscriptions_query& query) {
   if (cached_only_ && query.with_lag) return error{errc::would_block, "finding a lag may be slow"};
   v1::SubscriptionList& list = *reply_.mutable_subscriptions();
-  const status found = streams_.with_state([&](const stream_state& state, const auto&) -> status {
+  status found = streams_.with_state([&](const stream_state& state, const auto&) -> status {
     const auto add = [&](const subscription& s) {
       *list.add_subscriptions() = s.describe(state.applied().next_position.value());
       return true;
@@ -197,7 +197,7 @@ status consumer_search::list_pending(const pending_query& query) {
 status consumer_search::list_log_cursors(const log_cursors_query& query) {
   if (cached_only_ && query.with_lag) return error{errc::would_block, "finding a lag may be slow"};
   v1::LogCursorList& list = *reply_.mutable_log_cursors();
-  const status found = streams_.with_state([&](const stream_state& state, const auto&) -> status {
+  status found = streams_.with_state([&](const stream_state& state, const auto&) -> status {
     const auto add = [&](const std::string& name, const log_cursor_table::cursor& known) {
       if (!is_shown(query.page, known.prefix, true)) return false;
       v1::LogCursor& cursor = *list.add_cursors();

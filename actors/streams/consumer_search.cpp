@@ -95,7 +95,7 @@ status consumer_search::find_work(const work_query& query) {
   subscription_key key = query.of;
   v1::SubscriptionSettings settings;
   stretch where;
-  const status found = with_subscription(key, [&](const stream_state&, const subscription& s) {
+  status found = with_subscription(key, [&](const stream_state&, const subscription& s) {
     if (auto good = check_puller(s, query.pushes); !good || s.settings().paused()) return good;
     work.set_counts_records(!s.keeps_order());
     work.set_ready(s.keeps_order() ? s.ranges().in(v1::PendingRow::READY).size()
@@ -111,7 +111,7 @@ status consumer_search::find_work(const work_query& query) {
   });
   if (!found || where.from == where.end) return found;
   const record_offset seen = out_.applied_to;
-  const status advanced = find_advance(key, settings, where, work);
+  status advanced = find_advance(key, settings, where, work);
   out_.applied_to = seen;  // a read that waits must not miss what was applied meanwhile
   return advanced;
 }
@@ -162,7 +162,7 @@ status consumer_search::count_backlog(const backlog_query& query) {
   v1::SubscriptionSettings settings;
   stretch where{query.from, query.end};
   std::uint64_t stream_end = UINT64_MAX;
-  const status found = with_subscription(query.of, [&](const stream_state& state, const auto& s) {
+  status found = with_subscription(query.of, [&](const stream_state& state, const auto& s) {
     settings = s.settings();
     if (query.end != 0) return status();
     where = {s.position(), state.applied().next_position.value()};
