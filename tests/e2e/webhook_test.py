@@ -101,7 +101,7 @@ class Deliveries(WebhookCase):
         self.assertEqual(receiver.seen(), [("s/1", 0, 1)] * 5)
 
     def test_a_record_that_always_looks_like_an_outage_holds_up_only_its_stream(self):
-        receiver = self.enterContext(Receiver(lambda request: 504 if request.json["stream"] == "s/bad" else 204)).start()
+        receiver = self.enterContext(Receiver(lambda got: 504 if got.json["stream"] == "s/bad" else 204)).start()
         self.subscribe(receiver, retry_max_ms=10)
         self.api.append("s/bad", 1)
         receiver.wait(3)
