@@ -86,13 +86,15 @@ class Case(BackupCase):
     def restore(self, *flags, code=0):
         return self.cairn("restore", self.target, *flags, code=code).stderr.decode()
 
-    def assert_populated(self, api):
+    def assert_populated(self, api, delay_has_passed=False):
+        delayed = [] if delay_has_passed else [("in/delayed", 0, 1, "later")]
+        self.work().wait_for(lag_records=8, leased=0, done=1, delayed=len(delayed))
         self.assertEqual([(row["stream"], row["offset"], row["attempt"], row["last_error"])
                           for state in ("parked", "delayed") for row in self.work().pending(state)],
-                         [("in/parked", 0, 1, "poison"), ("in/delayed", 0, 1, "later")])
-        self.work().wait_for(lag_records=8, leased=0, done=1)
+                         [("in/parked", 0, 1, "poison"), *delayed])
         self.assertEqual(unread(api, "view"), [8, 9])
-        self.assertEqual(self.work().drain(), {"in/leased": [5, 6], "in/done": [7, 8, 9]})
+        due = {"in/delayed": [4]} if delay_has_passed else {}
+        self.assertEqual(self.work().drain(), {"in/leased": [5, 6], "in/done": [7, 8, 9], **due})
 
 
 class AtTheEndOfABackup(Case):
@@ -173,7 +175,7 @@ class AtTheEndOfABackup(Case):
         self.target.mkdir()
         subprocess.run(["tar", "-xf", REPOSITORY / "tests/data/golden/backup_consumers.tar.gz", "-C", self.target],
                        check=True)
-        self.assert_populated(self.restored())
+        self.assert_populated(self.restored(), delay_has_passed=True)
 
     def test_a_running_cluster_gives_other_ids_and_positions(self):
         self.cluster()

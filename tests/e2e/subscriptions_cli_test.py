@@ -35,7 +35,8 @@ class Subscriptions(ConsumerCase):
                   "--dead-letter", "dead/mail", "--paused"]
         self.assertIn(b"was created", self.cairn(*create).stdout)
         self.assertIn(b"already exists", self.cairn(*create).stdout)
-        self.cairn(*create[:-1], code=FAILED)
+        self.assertIn(b"already exists", self.cairn(*create[:-1]).stdout)
+        self.assertIn(b"paused differs", self.cairn(*create[:-1], "--paused=false", code=FAILED).stderr)
         wanted = {"stream": None, "prefix": "orders/", "from": "latest", "order": "none", "lease_ms": 120_000,
                   "max_attempts": 1000, "retry_ms": 250, "retry_max_ms": 3_600_000, "dead_letter": "dead/mail",
                   "paused": True, "webhook": None}
