@@ -6,6 +6,7 @@ add_subdirectory(fuzz)
 add_subdirectory(e2e)
 add_subdirectory(ui)
 add_subdirectory(clients)
+add_subdirectory(kafka)
 add_subdirectory(cluster)
 
 # ctest does not run compose/compose_test.py, package/machines_test.py and package/roots_test.py,

@@ -122,3 +122,15 @@ fetch_syslog_ng() {
     lacking "could not fetch syslog-ng" "the test that needs it is skipped"
   fi
 }
+
+# For the test of the Kafka port: rsyslog with its Kafka module. The package kcat brings librdkafka.
+fetch_rsyslog() {
+  local dir=$cairn_cache/rsyslog start=$SECONDS
+  if [ -x "$dir/usr/sbin/rsyslogd" ]; then
+    note "rsyslog in $dir"
+  elif unpack_packages bookworm "$dir" rsyslog rsyslog-kafka libestr0 libfastjson4 liblognorm5; then
+    note "rsyslog is in $dir ($(elapsed "$start"))"
+  else
+    lacking "could not fetch rsyslog" "the test that needs it is skipped"
+  fi
+}

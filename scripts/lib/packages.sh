@@ -4,7 +4,7 @@
 # To compile, package and run the node.
 readonly packages_build=(
   g++ cmake ninja-build ccache mold pkg-config python3 dpkg-dev file
-  libssl-dev libcurl4-openssl-dev libpugixml-dev libzstd-dev zlib1g-dev
+  libssl-dev libcurl4-openssl-dev libpugixml-dev libzstd-dev zlib1g-dev liblz4-dev libsnappy-dev
   libprotobuf-dev protobuf-compiler libnghttp2-dev
   libfmt-dev libspdlog-dev libcli11-dev libtomlplusplus-dev libsimdjson-dev
   libxxhash-dev prometheus-cpp-dev libedit-dev
@@ -16,6 +16,7 @@ readonly packages_test=(
   curl jq openssl procps e2fsprogs btrfs-progs mount clang-format-14 git
   iproute2 iptables util-linux libnetfilter-queue-dev
   python3-httpx python3-pip python3-setuptools python3-venv python3-wheel
+  kcat python3-confluent-kafka python3-kafka python3-lz4 python3-snappy python3-zstandard
 )
 # For scripts/lint. The other linters come from fetch_linters (linters.sh). mypy needs the types of httpx.
 readonly packages_lint=(
