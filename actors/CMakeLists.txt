@@ -2,6 +2,8 @@
 cairn_library(streams
   SRCS
     state/first_release_rules.cpp
+    state/group_table.cpp
+    state/identity_batches.cpp
     state/identity_table.cpp
     state/log_cursor_table.cpp
     state/producer_fences.cpp
@@ -9,16 +11,20 @@ cairn_library(streams
     state/row_owners.cpp
     state/stream_consumers.cpp
     state/stream_durable.cpp
+    state/stream_groups.cpp
     state/stream_import.cpp
     state/stream_retention.cpp
     state/stream_room.cpp
     state/stream_rows.cpp
+    state/stream_topics.cpp
     state/subscription_backup.cpp
     state/subscription_rows.cpp
     state/subscription_table.cpp
+    state/topic_table.cpp
     streams/applied_streams.cpp
     streams/consumer_lists.cpp
     streams/consumer_search.cpp
+    streams/kafka_lists.cpp
     streams/run_search.cpp
     streams/stream_backup.cpp
     streams/stream_copy.cpp

@@ -24,6 +24,7 @@ cairn_library(node
     gateway/actor_backend.cpp
     gateway/actor_port.cpp
     gateway/actor_port_cluster.cpp
+    gateway/actor_port_groups.cpp
     gateway/actor_port_reads.cpp
     gateway/port_consumers.cpp
     logging/last_words.cpp

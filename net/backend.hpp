@@ -7,6 +7,7 @@
 // The backend calls the port's `wake` function, from any thread, when a completion arrives at an
 // empty port.
 
+#include "net/brokers.hpp"
 #include "net/service/failure.hpp"
 #include "proto/cluster_context.hpp"
 #include "proto/command.hpp"
@@ -26,6 +27,8 @@
 #include <vector>
 
 namespace cairn::v1 {
+class GroupAnswer;
+class GroupCall;
 class InspectAnswer;
 class InspectRequest;
 }  // namespace cairn::v1
@@ -98,6 +101,9 @@ struct inspect_answer {
   shared_bytes body{};                            ///< the flight recording, if requested
 };
 
+/// Never null.
+using group_answer = std::shared_ptr<const v1::GroupAnswer>;
+
 /// A gateway thread's connection to the node. All calls come from that thread. Every accepted
 /// request is completed exactly once, inside poll(), unless it was cancelled; none is completed
 /// inside the call that makes it.
@@ -106,7 +112,8 @@ public:
   virtual ~backend_port() = default;
 
   /// Submits one command, or several appends atomically (proto::encode_write). Copies the data that
-  /// `parts` point to. The node sets `may_create`. Completes when the write is durable on a
+  /// `parts` point to. The node may clear `may_create`, and removes a topic with all partitions.
+  /// Completes when the write is durable on a
   /// majority and applied. Fails with overloaded, unavailable, disk_full, outcome_unknown, or the
   /// error from applying it. After the deadline it fails with outcome_unknown, or with unavailable
   /// if it has not begun. A duplicate gets the outcome of the original. A write with acks
@@ -125,6 +132,11 @@ public:
   /// Offers this port for the leader's work on subscriptions, such as ending leases. The node needs
   /// one. From now on the owner must call poll() and flush() even without requests of its own.
   virtual void accept_chores() = 0;
+
+  /// Asks this node's coordinator of consumer groups. A join or sync may wait for other members,
+  /// up to their rebalance timeout. Refusals are part of the answer. Error: unavailable.
+  virtual request_id coordinate(std::shared_ptr<const v1::GroupCall> call,
+                                completion<group_answer> done) = 0;
 
   virtual request_id describe_log(completion<log_description> done) = 0;
   /// Asks this node, or the member that the question names. Fills in its `id`, `forwarded` and
@@ -172,6 +184,11 @@ public:
 
   /// For the Cairn-Next-Offset header; nullopt if this node does not know the stream. Cheap.
   [[nodiscard]] virtual std::optional<record_offset> next_offset(std::string_view stream) const = 0;
+
+  /// The topic whose partition 0 has this name or id; nullopt if this node does not know it. Cheap.
+  [[nodiscard]] virtual std::optional<topic_info> topic_of(std::string_view stream) const = 0;
+  [[nodiscard]] virtual std::optional<topic_info> topic_of(std::uint64_t stream_id) const = 0;
+  [[nodiscard]] virtual broker_list brokers() const = 0;
 };
 
 }  // namespace cairn::net

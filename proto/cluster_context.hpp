@@ -21,6 +21,7 @@ struct cluster_member {
   std::string http;     ///< for clients; empty: none
   std::string grpc;     ///< for clients; empty: none
   std::string zone;
+  std::vector<std::string> kafka{};  ///< for clients, one for each listener
 
   bool operator==(const cluster_member&) const = default;
 };
@@ -47,6 +48,8 @@ inline constexpr std::size_t k_node_id_bytes_max = 64;
 inline constexpr std::size_t k_id_bytes_max = 64;        // cluster and data ids
 inline constexpr std::size_t k_address_bytes_max = 128;  // host and port
 inline constexpr std::size_t k_zone_bytes_max = 64;
+inline constexpr std::size_t k_kafka_listeners_max = 4;
+inline constexpr std::size_t k_kafka_address_bytes_max = 261;  // the longest host name, and a port
 inline constexpr std::size_t k_context_members_max = 128;
 
 /// Checks the limits above. Names must not be empty, and numbers must ascend from 1 and stay below

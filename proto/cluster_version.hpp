@@ -14,7 +14,9 @@ inline constexpr std::uint32_t k_cluster_version_restore = 2;
 inline constexpr std::uint32_t k_cluster_version_safeguards = 3;
 /// Allows subscriptions, and cursors on the whole log.
 inline constexpr std::uint32_t k_cluster_version_consumers = 4;
+/// Allows what Kafka clients write: topics, groups, their producers, and new fields in records.
+inline constexpr std::uint32_t k_cluster_version_kafka = 5;
 /// This program supports all versions up to this one.
-inline constexpr std::uint32_t k_cluster_version_max = 4;
+inline constexpr std::uint32_t k_cluster_version_max = 5;
 
 }  // namespace cairn::proto

@@ -21,10 +21,17 @@ constexpr unsigned k_has_durable = 32;
 constexpr unsigned k_has_subject = 64;
 constexpr unsigned k_forgets_refusal = 128;
 constexpr unsigned k_has_acks = 256;
-constexpr unsigned k_flags_end = 512;
+constexpr unsigned k_is_batch = 512;
+constexpr unsigned k_continues = 1024;
+constexpr unsigned k_flags_end = 2048;
 
 constexpr std::uint64_t k_append_kind = operation(op::append{}).index();
 constexpr std::uint64_t k_restore_kind = operation(op::restore{}).index();
+constexpr std::uint64_t k_remove_topic_kind = operation(op::remove_topic{}).index();
+
+bool has_body(std::uint64_t kind) {
+  return kind == k_append_kind || kind == k_restore_kind || kind == k_remove_topic_kind;
+}
 
 /// On disk, all kinds without a body have these fields. A kind ignores those that it does not use,
 /// and they are not always empty.
@@ -44,6 +51,7 @@ arguments arguments_of(const command& c) {
   if (const auto* o = c.as<op::set_defaults>()) return {.settings = o->settings};
   if (const auto* o = c.as<op::set_streams_max>()) return {.number = o->streams_max};
   if (const auto* o = c.as<op::consumer>()) return {.cursor = o->body};
+  if (const auto* o = c.as<op::kafka>()) return {.cursor = o->body};
   return {};
 }
 
@@ -58,13 +66,16 @@ operation operation_of(std::uint64_t kind, const arguments& a) {
                                   op::set_defaults{a.settings},
                                   op::set_streams_max{a.number},
                                   op::renew{},
-                                  op::consumer{a.cursor}};
+                                  op::consumer{a.cursor},
+                                  op::kafka{a.cursor}};
   const auto* const found = std::ranges::find(candidates, kind, &operation::index);
   CAIRN_CHECK(found != std::end(candidates), "commands of kind {} have no arguments", kind);
   return *found;
 }
 
 std::uint64_t body_hash_of(std::span<const command> parts) {
+  if (const auto& who = parts.front().identity; who && who->batch)
+    return who->seq << 32U | parts.front().body().count;
   if (std::ranges::any_of(parts, &command::stripped)) return parts.front().body_hash;
   const std::string_view acks = parts.front().acks;
   std::uint64_t hash = acks.empty() ? 0 : checksum64(as_byte_span(acks));
@@ -80,7 +91,9 @@ void put_command(std::string& to, const command& c, bool more, std::uint64_t bod
                   (c.expected ? k_has_expected : 0) | (c.identity ? k_has_identity : 0) |
                   (producer ? k_has_producer : 0) | (c.durable ? k_has_durable : 0) |
                   (c.subject != 0 ? k_has_subject : 0) |
-                  (c.forgets_refusal ? k_forgets_refusal : 0) | (c.acks.empty() ? 0 : k_has_acks));
+                  (c.forgets_refusal ? k_forgets_refusal : 0) | (c.acks.empty() ? 0 : k_has_acks) |
+                  (producer && c.identity->batch ? k_is_batch : 0) |
+                  (producer && c.identity->continues ? k_continues : 0));
   put_text(to, c.stream);
   if (c.expected) put_numbers(to, c.expected->value());
   if (c.identity) {
@@ -91,8 +104,7 @@ void put_command(std::string& to, const command& c, bool more, std::uint64_t bod
   if (c.durable) put_durable_write(to, *c.durable);
   if (c.subject != 0) put_fixed(to, c.subject);
   if (!c.acks.empty()) put_text(to, c.acks);
-  if (c.is<op::append>() || c.is<op::restore>())
-    return put_numbers(to, c.body().count, c.body().records.size());
+  if (has_body(c.what.index())) return put_numbers(to, c.body().count, c.body().records.size());
   const arguments given = arguments_of(c);
   put_text(to, given.cursor);
   put_numbers(to, given.number);
@@ -118,18 +130,26 @@ bool take_command(varint_reader& from, command& c, bool& more) {
     if (c.identity->producer) header.numbers(c.identity->epoch, c.identity->seq);
     if (std::max(c.identity->epoch, c.identity->seq) >= k_sequence_limit) return false;
   }
+  if ((flags & (k_is_batch | k_continues)) != 0) {
+    if (!c.identity || !c.identity->producer || c.identity->seq >= k_batch_sequence_limit ||
+        (flags & (k_is_batch | k_has_more | k_has_durable)) != k_is_batch)
+      return false;
+    c.identity->batch = true;
+    c.identity->continues = (flags & k_continues) != 0;
+  }
   if ((flags & k_has_durable) != 0) c.durable = take_durable_write(header);
   if ((flags & k_has_subject) != 0) c.subject = header.fixed<std::uint64_t>();
   if ((flags & k_has_acks) != 0) {
     c.acks = header.text();
     if (c.acks.empty() || kind != k_append_kind || c.durable) return false;
   }
-  if (kind == k_append_kind || kind == k_restore_kind) {
+  if (has_body(kind)) {
     const auto count = static_cast<std::uint32_t>(header.number());
     const byte_span body = as_byte_span(from.bytes(header.number()));
     if (!body.empty() && (count == 0 || count > body.size())) return false;
     c.what = op::append{body, count};
     if (kind == k_restore_kind) c.what = op::restore{body, count};
+    if (kind == k_remove_topic_kind) c.what = op::remove_topic{body, count};
   } else {
     arguments given{header.text(), header.number()};
     for (auto& value : given.settings) {

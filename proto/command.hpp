@@ -18,6 +18,11 @@ namespace cairn::proto {
 
 /// Producer epochs and sequence numbers are below this, so adding one never overflows.
 inline constexpr std::uint64_t k_sequence_limit = std::uint64_t{1} << 63;
+/// Kafka's sequence numbers wrap here.
+inline constexpr std::uint64_t k_batch_sequence_limit = std::uint64_t{1} << 31;
+[[nodiscard]] constexpr std::uint64_t sequence_after(std::uint64_t seq, std::uint64_t records) {
+  return (seq + records) % k_batch_sequence_limit;
+}
 /// Streams in one atomic append.
 inline constexpr std::size_t k_parts_max = 1000;
 
@@ -27,6 +32,11 @@ struct append_identity {
   bool producer = false;  ///< false: `epoch` and `seq` are 0
   std::uint64_t epoch = 0;
   std::uint64_t seq = 0;
+  /// The producer is a Kafka client: `seq` is the number of the first record, and the body does not
+  /// matter. Only in a write of one append, and from k_cluster_version_kafka.
+  bool batch = false;
+  /// With `batch`: an earlier batch may be missing, so an unknown producer must not start here.
+  bool continues = false;
 
   bool operator==(const append_identity&) const = default;
 };
@@ -81,12 +91,22 @@ struct restore {
 struct consumer {
   std::string_view body{};  ///< cairn.v1.ConsumerCommand
 };
+/// About a Kafka topic or consumer group. From k_cluster_version_kafka.
+struct kafka {
+  std::string_view body{};  ///< cairn.v1.KafkaCommand
+};
+/// Removes all partitions of the topic `command::stream`. From k_cluster_version_kafka.
+struct remove_topic {
+  byte_span removals{};  ///< proto::removals_of()
+  std::uint32_t partitions = 0;
+};
 }  // namespace op
 
 /// The index is the kind's number on disk.
-using operation = std::variant<op::append, op::create, op::configure, op::remove, op::expire,
-                               op::trim, op::set_cursor, op::remove_cursor, op::set_defaults,
-                               op::set_streams_max, op::renew, op::restore, op::consumer>;
+using operation =
+    std::variant<op::append, op::create, op::configure, op::remove, op::expire, op::trim,
+                 op::set_cursor, op::remove_cursor, op::set_defaults, op::set_streams_max,
+                 op::renew, op::restore, op::consumer, op::kafka, op::remove_topic>;
 
 /// What a request of the Durable Streams protocol adds to its command.
 struct durable_write {
@@ -133,9 +153,11 @@ struct command {
   [[nodiscard]] const Op* as() const {
     return std::get_if<Op>(&what);
   }
-  /// What follows the header: the records of an append, the page of a restore, or nothing.
+  /// What follows the header: the records of an append, the page of a restore, the removals of a
+  /// topic, or nothing.
   [[nodiscard]] op::append body() const {
     if (const auto* append = as<op::append>()) return *append;
+    if (const auto* topic = as<op::remove_topic>()) return {topic->removals, topic->partitions};
     const auto* restore = as<op::restore>();
     return restore != nullptr ? op::append{restore->page, restore->positions} : op::append{};
   }

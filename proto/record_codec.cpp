@@ -26,6 +26,9 @@ constexpr std::uint32_t k_record_key_tag = length_tag(2);
 constexpr std::uint32_t k_record_headers_tag = length_tag(3);
 constexpr std::uint32_t k_record_kind_tag = 4U << 3 | WireFormatLite::WIRETYPE_VARINT;
 constexpr std::uint32_t k_record_content_type_tag = length_tag(5);
+constexpr std::uint32_t k_record_time_tag = 6U << 3 | WireFormatLite::WIRETYPE_VARINT;
+constexpr std::uint32_t k_record_tombstone_tag = 7U << 3 | WireFormatLite::WIRETYPE_VARINT;
+constexpr std::uint32_t k_header_null_tag = 3U << 3 | WireFormatLite::WIRETYPE_VARINT;
 constexpr std::uint32_t k_header_name_tag = length_tag(1);
 constexpr std::uint32_t k_header_value_tag = length_tag(2);
 constexpr std::size_t k_tag_bytes = 1;
@@ -59,7 +62,8 @@ std::uint8_t* write_optional_field(std::uint8_t* to, std::uint32_t tag, byte_spa
 }
 
 std::size_t header_bytes(const header_view& header) {
-  return optional_field_bytes(header.name.size()) + optional_field_bytes(header.value.size());
+  return optional_field_bytes(header.name.size()) + optional_field_bytes(header.value.size()) +
+         (header.is_null ? k_tag_bytes + 1 : 0);
 }
 
 std::size_t record_bytes(const new_record& record) {
@@ -68,6 +72,9 @@ std::size_t record_bytes(const new_record& record) {
   for (const auto& header : record.headers)
     size += length_prefixed_bytes(header_bytes(header));
   if (record.kind != value_kind::json) size += k_tag_bytes + 1;
+  if (const auto time_ms = record.producer_time_ms)
+    size += k_tag_bytes + WireFormatLite::SInt64Size(*time_ms);
+  if (record.tombstone) size += k_tag_bytes + 1;
   return size + optional_field_bytes(record.content_type.size());
 }
 
@@ -75,6 +82,11 @@ std::uint8_t* write_kind(std::uint8_t* to, value_kind kind) {
   if (kind == value_kind::json) return to;
   to = CodedOutputStream::WriteTagToArray(k_record_kind_tag, to);
   return CodedOutputStream::WriteVarint32ToArray(static_cast<std::uint32_t>(kind), to);
+}
+
+std::uint8_t* write_number(std::uint8_t* to, std::uint32_t tag, std::uint64_t number) {
+  return CodedOutputStream::WriteVarint64ToArray(number,
+                                                 CodedOutputStream::WriteTagToArray(tag, to));
 }
 
 // ---- decoding
@@ -123,6 +135,13 @@ public:
   }
 
   bool varint(std::uint64_t& out) { return in_.ReadVarint64(&out); }
+
+  bool flag(bool& out) {
+    std::uint64_t number = 0;
+    const bool good = varint(number);
+    out = number != 0;
+    return good;
+  }
 
   // Skips the value of an unknown field.
   bool skip_field(std::uint32_t tag) {
@@ -189,6 +208,9 @@ bool decode_header(byte_span encoded, header_view& header) {
         break;
       case k_header_value_tag:
         good = in.block(header.value);
+        break;
+      case k_header_null_tag:
+        good = in.flag(header.is_null);
         break;
       default:
         good = in.skip_field(tag);
@@ -274,9 +296,13 @@ void batch_encoder::append(const new_record& record) {
     to = write_tag(to, k_record_headers_tag, header_bytes(header));
     to = write_optional_field(to, k_header_name_tag, as_byte_span(header.name));
     to = write_optional_field(to, k_header_value_tag, header.value);
+    if (header.is_null) to = write_number(to, k_header_null_tag, 1);
   }
   to = write_kind(to, record.kind);
   to = write_optional_field(to, k_record_content_type_tag, as_byte_span(record.content_type));
+  if (const auto time_ms = record.producer_time_ms)
+    to = write_number(to, k_record_time_tag, WireFormatLite::ZigZagEncode64(*time_ms));
+  if (record.tombstone) to = write_number(to, k_record_tombstone_tag, 1);
   CAIRN_CHECK(reinterpret_cast<std::byte*>(to) == buffer_.get() + size_,
               "record size mispredicted");
   ++record_count_;
@@ -379,6 +405,15 @@ bool decode_record(byte_span encoded, record_view& record) {
       }
       case k_record_content_type_tag:
         good = in.utf8_block(record.content_type);
+        break;
+      case k_record_time_tag: {
+        std::uint64_t number = 0;
+        good = in.varint(number);
+        record.producer_time_ms = WireFormatLite::ZigZagDecode64(number);
+        break;
+      }
+      case k_record_tombstone_tag:
+        good = in.flag(record.tombstone);
         break;
       default:
         good = in.skip_field(tag);

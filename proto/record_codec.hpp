@@ -26,6 +26,7 @@ enum class value_kind : std::uint8_t { json = 0, text = 1, bytes = 2 };
 struct header_view {
   std::string_view name;
   byte_span value;
+  bool is_null = false;  ///< from a Kafka client; the value is empty
 };
 
 /// The headers of an encoded record, read on the fly in their order. Valid as long as the batch is.
@@ -78,6 +79,8 @@ struct record_view {
   header_range headers;
   value_kind kind = value_kind::json;
   std::string_view content_type;  ///< empty: the usual one of `kind`, see usual_content_type()
+  std::optional<std::int64_t> producer_time_ms{};  ///< from a Kafka client; any number
+  bool tombstone = false;                          ///< its value was null, and is empty
 };
 
 /// One record to be encoded.
@@ -86,7 +89,9 @@ struct new_record {
   std::optional<byte_span> key;
   std::span<const header_view> headers;
   value_kind kind = value_kind::json;
-  std::string_view content_type;  ///< empty: the usual one of `kind`
+  std::string_view content_type;                   ///< empty: the usual one of `kind`
+  std::optional<std::int64_t> producer_time_ms{};  ///< from a Kafka client; any number
+  bool tombstone = false;                          ///< its value was null, and is empty
 };
 
 /// application/json, text/plain or application/octet-stream.

@@ -38,11 +38,12 @@ ROOMS = [
     "storage/objects/", "storage/sim/",
     "proto/",
     "actors/raft/", "actors/swim/", "actors/recorder/", "actors/wire/", "actors/state/", "actors/streams/",
-    "actors/replica/", "actors/reads/", "actors/subscriptions/",
+    "actors/replica/", "actors/reads/", "actors/subscriptions/", "actors/groups/",
     "actors/peer/", "actors/", "actors/events/", "actors/log/", "actors/cluster/", "actors/inspect/", "actors/node/",
     "net/", "net/text/", "net/compression/", "net/outbound/", "net/records/", "net/tls/", "net/auth/",
     "net/peer/", "net/client/", "net/trace/", "net/explain/", "net/ui/",
     "net/service/", "net/webhook/", "net/loop/", "net/http/", "net/http/durable/", "net/http/api/", "net/grpc/",
+    "net/kafka/", "net/kafka/api/",
     "apps/backup/", "apps/first_release_data/",
     "apps/logging/", "apps/config/", "apps/metrics/", "apps/peer/", "apps/node/", "apps/gateway/", "apps/cairnd/",
     "apps/sim/", "apps/cairn/", "apps/console/", "apps/doctor/",
@@ -51,7 +52,7 @@ ROOMS = [
 # The node's interface and net/auth return the service's error type, so it stands with the files in net/.
 ROOM_OF_FILE = {"net/service/failure.hpp": "net/"}
 # Protocols do not know each other, and reach the node only through the service.
-PROTOCOLS = ["net/http/", "net/grpc/"]
+PROTOCOLS = ["net/http/", "net/grpc/", "net/kafka/"]
 PORT_USERS = ["net/backend.hpp", "net/service/", "net/trace/"]
 PORT = re.compile(r"\b(backend_port|open_port)\b")
 
@@ -66,6 +67,8 @@ LIBRARIES = {
     "pugixml": ["pugixml.hpp"],
     "zlib": ["zlib.h"],
     "zstd": ["zstd.h", "zstd_errors.h"],
+    "lz4": ["lz4frame.h"],
+    "snappy": ["snappy.h"],
     "simdjson": ["simdjson"],
     "fmt": ["fmt/"],
     "spdlog": ["spdlog/"],
@@ -82,7 +85,8 @@ LIBRARIES = {
               "signal.h", "dirent.h", "endian.h", "byteswap.h", "netdb.h", "termios.h", "spawn.h", "dlfcn.h",
               "sched.h", "ftw.h", "glob.h", "pwd.h", "mntent.h", "execinfo.h", "malloc.h", "limits.h", "ifaddrs.h",
               "langinfo.h",
-              "stdlib.h", "string.h", "time.h", "errno.h", "stdio.h", "stdint.h", "immintrin.h", "getopt.h"],
+              "stdlib.h", "string.h", "time.h", "errno.h", "stdio.h", "stdint.h", "immintrin.h", "arm_acle.h",
+              "getopt.h"],
 }
 EVERYTHING = list(LIBRARIES)
 
@@ -102,7 +106,7 @@ ALLOWED = {
     "actors/reads/": ["fmt"],
     "actors/subscriptions/": ["fmt"],
     "actors/": ["caf", "fmt", "posix"],
-    "net/compression/": ["fmt", "zlib", "zstd"],
+    "net/compression/": ["fmt", "zlib", "zstd", "lz4", "snappy"],
     "net/outbound/": ["fmt", "curl", "posix"],
     "net/": ["boost", "openssl", "simdjson", "fmt", "protobuf", "nghttp2", "prometheus", "posix"],
     "apps/sim/": ["fmt"],

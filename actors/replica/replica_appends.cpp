@@ -40,7 +40,7 @@ void replica::wait(waiting_item item) {
   const proto::command& c = write_[0];
   item.needs_reserve = false;
   item.needs_time = !c.is<op::remove>() && !c.is<op::trim>() && !c.is<op::set_cursor>() &&
-                    !c.is<op::remove_cursor>();
+                    !c.is<op::remove_cursor>() && !c.is<op::remove_topic>();
   if (item.needs_time && clock_.is_missing())
     return refuse(item, errc::unavailable, std::string(log_clock::k_not_set));
   if (c.is<op::renew>()) streams_->note_read(c.stream, settled_time());  // it may not be written

@@ -93,13 +93,15 @@ void replica::watch_expiry() {
   if (waiting_.size() + open_items_ >= config_.forwarded_items_max / 8) return;
   if (now_ns < no_expiry_until_ns_) return;
   const unix_ms leads_since_ms = time.settled_ms - static_cast<unix_ms>(led_ns / 1'000'000);
-  for (const auto& [stream, due_ms] : streams_->take_expired(time, leads_since_ms)) {
-    const proto::command expire{.stream = stream,
-                                .what = proto::op::expire{static_cast<std::uint64_t>(due_ms)}};
-    append_item item = proto::encode_write({&expire, 1});
+  const auto submit = [this](const proto::command& c) {
+    append_item item = proto::encode_write({&c, 1});
     item.deadline_ns = now_.monotonic_ns + hold_ns();
     wait({{}, std::move(item)});
-  }
+  };
+  for (const auto& [stream, due_ms] : streams_->take_expired(time, leads_since_ms))
+    submit({.stream = stream, .what = proto::op::expire{static_cast<std::uint64_t>(due_ms)}});
+  for (const std::string& body : streams_->take_expired_groups(time))
+    submit({.what = proto::op::kafka{body}});
 }
 
 // Workers could not renew their leases during an election or a pause, so leases get that time

@@ -98,6 +98,23 @@ append_outcome identity_table::replay(const receipt& r, const proto::command& fi
           .position = record_offset(r.position)};
 }
 
+append_outcome identity_table::gap(std::uint64_t next_seq) {
+  return {
+      .code = errc::sequence_gap,
+      .detail = fmt::format("expected sequence number {} for this producer and epoch", next_seq),
+      .expected_seq = next_seq};
+}
+
+append_outcome identity_table::too_old(std::uint64_t next_seq) {
+  return {.code = errc::sequence_too_old,
+          .detail = "this append was probably stored, but its receipt has expired",
+          .expected_seq = next_seq};
+}
+
+append_outcome identity_table::fenced() {
+  return {.code = errc::producer_fenced, .detail = "a newer epoch of this producer has begun"};
+}
+
 std::optional<append_outcome> identity_table::judge(std::span<const proto::command> write,
                                                     std::uint64_t stream_id) const {
   return write[0].identity->producer ? judge_producer(write, stream_id)
@@ -139,21 +156,13 @@ std::optional<identity_table::producer_facts> identity_table::find_producer(
 std::optional<append_outcome> identity_table::judge_producer(std::span<const proto::command> write,
                                                              std::uint64_t stream_id) const {
   const proto::append_identity who = write[0].identity.value();
-  const auto gap = [](std::uint64_t next) {
-    return append_outcome{
-        .code = errc::sequence_gap,
-        .detail = fmt::format("expected sequence number {} for this producer and epoch", next),
-        .expected_seq = next};
-  };
   const auto known = find_producer(write[0]);
   if (!known || has_ended(known->fence.stream_id, stream_id))
     return who.seq > k_first_seq_max ? gap(0) : admit_producer(write, false);
   const auto& [fence, recent] = *known;
   if (who.epoch > fence.epoch)
     return who.seq > k_first_seq_max ? gap(0) : admit_producer(write, recent != nullptr);
-  if (who.epoch < fence.epoch)
-    return append_outcome{.code = errc::producer_fenced,
-                          .detail = "a newer epoch of this producer has begun"};
+  if (who.epoch < fence.epoch) return fenced();
   if (who.seq > fence.last_seq + 1) return gap(fence.last_seq + 1);
   if (who.seq == fence.last_seq + 1) return admit_producer(write, recent != nullptr);
 
@@ -165,9 +174,7 @@ std::optional<append_outcome> identity_table::judge_producer(std::span<const pro
       outcome.other_offsets.emplace_back(other.offset);
     if (outcome.code != errc::none || parts.size() == write.size()) return outcome;
   }
-  return append_outcome{.code = errc::sequence_too_old,
-                        .detail = "this append was probably stored, but its receipt has expired",
-                        .expected_seq = fence.last_seq + 1};
+  return too_old(fence.last_seq + 1);
 }
 
 std::optional<append_outcome> identity_table::admit_producer(std::span<const proto::command> write,
@@ -233,10 +240,13 @@ void identity_table::remember(std::span<const proto::command> write, std::uint64
   producers_.splice(producers_.end(), producers_, found->second);
   producer& p = producers_.back();
   if (!added) count_out(p);
-  if (who.epoch != p.epoch || who.seq != p.last_seq + 1) p.writes.clear();
+  const std::uint64_t next_seq = who.batch ? proto::sequence_after(p.last_seq, 1) : p.last_seq + 1;
+  // The receipts of a batch in a deleted stream would match its successor's numbers.
+  const bool is_stale = who.batch && !p.writes.empty() && p.last().stream_id != stream_id;
+  if (who.epoch != p.epoch || who.seq != next_seq || is_stale) p.writes.clear();
   if (p.writes.size() >= k_producer_writes) p.writes.erase(p.writes.begin());
   p.epoch = who.epoch;
-  p.last_seq = who.seq;
+  p.last_seq = who.batch ? proto::sequence_after(who.seq, first.body().count - 1) : who.seq;
   auto& parts = p.writes.emplace_back();
   for (std::size_t part = 0; part <= outcome.other_offsets.size(); ++part)
     parts.push_back(receipt_of(part));

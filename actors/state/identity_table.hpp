@@ -35,6 +35,10 @@ public:
   /// lowest id of its streams; 0: none exists.
   [[nodiscard]] std::optional<append_outcome> judge(std::span<const proto::command> write,
                                                     std::uint64_t stream_id) const;
+  /// The same for a Kafka producer, whose stream exists. `stream_is_new`: it never had a record.
+  [[nodiscard]] std::optional<append_outcome> judge_batch(std::span<const proto::command> write,
+                                                          std::uint64_t stream_id,
+                                                          bool stream_is_new) const;
   /// Keeps the outcome of a new write that was stored, or has missed its condition. `stream_id` is
   /// the highest id of its streams; 0: the first does not exist.
   void remember(std::span<const proto::command> write, std::uint64_t stream_id,
@@ -110,6 +114,9 @@ private:
   /// A write that can store nothing is safe to repeat.
   [[nodiscard]] bool takes_no_key(std::span<const proto::command> write) const;
   [[nodiscard]] static append_outcome replay(const receipt& r, const proto::command& first);
+  [[nodiscard]] static append_outcome gap(std::uint64_t next_seq);
+  [[nodiscard]] static append_outcome too_old(std::uint64_t next_seq);
+  [[nodiscard]] static append_outcome fenced();
   [[nodiscard]] const receipt* find_key(const hash128& name) const;
   void index_key(const receipt& r);
   void forget_oldest_key();

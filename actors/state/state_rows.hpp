@@ -27,6 +27,9 @@ enum class row_subkind : std::uint8_t {
   range = 11,
   range_counter = 12,
   log_cursor = 13,
+  topic = 14,
+  group = 15,
+  commit = 16,
 };
 inline constexpr unsigned k_row_subkind_bits = 8;
 

@@ -1,6 +1,8 @@
 // Applies the commands that are not appends.
+#include "actors/state/group_table.hpp"
 #include "actors/state/stream_state.hpp"
 #include "actors/state/subscription_table.hpp"
+#include "actors/state/topic_table.hpp"
 #include "storage/base/planted_bug.hpp"
 
 #include <fmt/format.h>
@@ -9,13 +11,6 @@ namespace cairn::actors {
 namespace {
 
 namespace op = proto::op;
-
-stream_settings changed_by(const settings_change& change, stream_settings settings) {
-  for (std::size_t i = 0; i < change.size(); ++i) {
-    if (change[i]) settings.*k_stream_settings[i].value = *change[i];
-  }
-  return settings;
-}
 
 /// True if `create` asks for these settings. A stream without a record limit is described with the
 /// node's limit, so both count as the same.
@@ -71,6 +66,8 @@ append_outcome stream_state::set_defaults(const proto::command& c) {
 append_outcome stream_state::manage(const proto::command& c, const context& at) {
   if (c.is<op::restore>()) return import_page(at);
   if (const auto* consumer = c.as<op::consumer>()) return apply_consumer(consumer->body, at);
+  if (const auto* kafka = c.as<op::kafka>()) return apply_kafka(kafka->body, at);
+  if (c.is<op::remove_topic>()) return remove_topic(c, at);
   if (const auto* limit = c.as<op::set_streams_max>()) {
     streams_max_ = limit->streams_max;
     return {};
@@ -95,6 +92,7 @@ append_outcome stream_state::manage_stream(stream& s, const proto::command& c, c
   if (removes && s.name == k_default_stream)
     return {.code = errc::invalid_argument,
             .detail = "the stream 'default' cannot be deleted or expire; trim it instead"};
+  if (auto refused = refuse_partition(s, c)) return *std::move(refused);
   if (const auto* wanted = c.as<op::create>()) {
     if (asks_for(*wanted, defaults_for(s.name), s.settings()) ||
         asks_for(*wanted, {}, s.settings()))
@@ -109,7 +107,8 @@ append_outcome stream_state::manage_stream(stream& s, const proto::command& c, c
   }
   if (const auto* change = c.as<op::configure>()) {
     if (changed_by(change->settings, s.settings()) == s.settings()) return {};
-    configure(s, changed_by(change->settings, s.settings()));
+    for (stream* const partition : partitions_of(s))
+      configure(*partition, changed_by(change->settings, partition->settings()));
   } else if (const auto* trim = c.as<op::trim>()) {
     if (trim->before_offset > s.next_offset) return beyond_end(s, trim->before_offset);
     // This abandons its restore, as deleting does for other streams.
@@ -156,7 +155,9 @@ void stream_state::remove(stream& s, const context& at) {
        it = cursors_.erase(it)) {
     changed_cursors_[it->second.row] = nullptr;
     own_cursor(id, it->second.row, k_no_subject);
+    groups_->cursor_removed(it->second.row);
   }
+  topics_->remove(id);
   if (s.durable) remove_durable(s);
   if (!held_.contains(id)) stream_owners_.set(id, k_no_subject);
   queue_expiry(s, 0);
@@ -174,6 +175,7 @@ append_outcome stream_state::remove_cursor(stream& s, std::string_view name) {
             .detail = fmt::format("stream '{}' has no cursor '{}'", s.name, name)};
   changed_cursors_[found->second.row] = nullptr;
   own_cursor(s.id, found->second.row, k_no_subject);
+  groups_->cursor_removed(found->second.row);
   cursors_.erase(found);
   --s.cursor_count;
   return {};
@@ -193,18 +195,20 @@ append_outcome stream_state::set_cursor(stream& s, const op::set_cursor& to,
             .offset = now};
   }
   if (to.offset > s.next_offset) return beyond_end(s, to.offset);
-  if (!exists && (s.cursor_count >= k_stream_cursors_max || cursors_.size() >= k_cursors_max)) {
-    return {.code = errc::limit_reached,
-            .detail = fmt::format("too many cursors: the limit is {} per stream and {} in total",
-                                  k_stream_cursors_max, k_cursors_max)};
-  }
   const subject_id who = write_[0].subject;
   if (auto refused = exists ? std::nullopt : refuse_cursor(s, who)) return *std::move(refused);
-  put_cursor(s, to.name, record_offset(to.offset), who);
+  groups_->cursor_moved(put_cursor(s, to.name, record_offset(to.offset), who),
+                        applied_.timestamp_ms);
   return {.offset = record_offset(to.offset)};
 }
 
 std::optional<append_outcome> stream_state::refuse_cursor(const stream& s, subject_id who) const {
+  if (s.cursor_count >= k_stream_cursors_max || cursors_.size() >= k_cursors_max) {
+    return append_outcome{
+        .code = errc::limit_reached,
+        .detail = fmt::format("too many cursors: the limit is {} per stream and {} in total",
+                              k_stream_cursors_max, k_cursors_max)};
+  }
   if (auto refused = over_share(cursor_owners_.shares(), who, 1, cursors_.size(), k_cursors_max))
     return refused;
   return over_share(stream_cursor_shares_, subject_in(s.id, who), 1, s.cursor_count,
@@ -222,8 +226,8 @@ void stream_state::own_cursor(std::uint64_t stream_id, std::uint64_t row, subjec
   stream_cursor_shares_.add(subject_in(stream_id, cursor_owners_.of(row)));
 }
 
-void stream_state::put_cursor(stream& s, std::string_view name, record_offset offset,
-                              subject_id owner) {
+std::uint64_t stream_state::put_cursor(stream& s, std::string_view name, record_offset offset,
+                                       subject_id owner) {
   const auto [found, added] = cursors_.try_emplace({s.id, std::string(name)});
   if (added) {
     found->second.row = ++last_cursor_row_;
@@ -232,6 +236,7 @@ void stream_state::put_cursor(stream& s, std::string_view name, record_offset of
   }
   found->second.offset = offset;
   changed_cursors_[found->second.row] = &*found;
+  return found->second.row;
 }
 
 std::vector<cursor_info> stream_state::cursors(const stream& of, const std::string& name) const {

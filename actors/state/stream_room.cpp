@@ -45,14 +45,17 @@ bool stream_state::tightens_much(const stream& s, const settings_change& change)
 room_use stream_state::use_of(const proto::command& c) const {
   namespace op = proto::op;
   if (const auto* const consumer = c.as<op::consumer>()) return use_of_consumer(consumer->body);
+  if (const auto* const kafka = c.as<op::kafka>()) return use_of_kafka(kafka->body);
   const stream* const s = find(c.stream);
   if (c.is<op::renew>()) {
     const bool has_ttl = s != nullptr && s->durable && s->durable->expiry.ttl_s;
     return has_ttl ? room_use::promise : room_use::ordinary;
   }
-  if (!c.is<op::remove>() && !c.is<op::expire>() && !c.is<op::trim>() && !c.is<op::configure>())
+  if (!c.is<op::remove>() && !c.is<op::expire>() && !c.is<op::trim>() && !c.is<op::configure>() &&
+      !c.is<op::remove_topic>())
     return room_use::ordinary;
   if (s == nullptr) return room_use::minor;
+  if (refuse_partition(*s, c)) return room_use::minor;
   bool frees = s->name != k_default_stream;
   if (const auto* const expire = c.as<op::expire>()) {
     const auto due_ms = static_cast<std::uint64_t>(expiry_of(*s));
@@ -60,7 +63,8 @@ room_use stream_state::use_of(const proto::command& c) const {
   } else if (const auto* const trim = c.as<op::trim>()) {
     frees = frees_much(*s, {.offset = trim->before_offset});
   } else if (c.is<op::configure>()) {
-    frees = tightens_much(*s, c.settings());
+    frees = std::ranges::any_of(
+        partitions_of(*s), [&](const stream* one) { return tightens_much(*one, c.settings()); });
   }
   return frees ? room_use::frees : room_use::minor;
 }

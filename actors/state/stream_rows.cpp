@@ -1,7 +1,9 @@
 // Saves and restores the state as rows. See docs/formats/streams.md.
+#include "actors/state/group_table.hpp"
 #include "actors/state/log_cursor_table.hpp"
 #include "actors/state/stream_state.hpp"
 #include "actors/state/subscription_table.hpp"
+#include "actors/state/topic_table.hpp"
 #include "proto/cairn/v1/state.pb.h"
 
 #include <fmt/format.h>
@@ -62,6 +64,8 @@ state_rows stream_state::take_changes(bool all) {
   identities_.take_changes(rows, all);
   subscriptions_->take_changes(rows, all);
   log_cursors_->take_changes(rows, all);
+  topics_->take_changes(rows, all);
+  groups_->take_changes(rows, all);
   take_held(rows, all);
   for (row_owners* const owners : {&stream_owners_, &cursor_owners_, &defaults_owners_})
     owners->take_changes(rows, all);
@@ -146,7 +150,9 @@ status stream_state::restore_other(std::uint64_t number, varint_reader& from) {
   } else if (const std::uint64_t row = number >> k_row_subkind_bits;
              !restore_shares(subkind, row, body, from) &&
              !subscriptions_->restore(subkind, row, body, from) &&
-             !log_cursors_->restore(subkind, row, body, from)) {
+             !log_cursors_->restore(subkind, row, body, from) &&
+             !topics_->restore(subkind, row, body, from) &&
+             !groups_->restore(subkind, row, body, from)) {
     return newer("a row of subkind", static_cast<unsigned>(subkind));
   }
   return from.ok() && from.empty() ? status() : error{errc::corruption, "malformed row"};
@@ -201,6 +207,7 @@ void stream_state::finish_restore() {
   identities_.use_rules(rules_);
   identities_.finish_restore();
   subscriptions_->finish_restore(*this);
+  finish_restore_groups();
 }
 
 }  // namespace cairn::actors

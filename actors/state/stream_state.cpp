@@ -1,8 +1,10 @@
 // Applies entries and their appends.
 #include "actors/state/stream_state.hpp"
 
+#include "actors/state/group_table.hpp"
 #include "actors/state/log_cursor_table.hpp"
 #include "actors/state/subscription_table.hpp"
+#include "actors/state/topic_table.hpp"
 #include "proto/first_release_append.hpp"
 #include "storage/base/planted_bug.hpp"
 
@@ -19,7 +21,9 @@ std::size_t stream_state::name_hash::operator()(name_of of) const {
 stream_state::stream_state(const identity_limits& limits)
     : identities_(limits),
       subscriptions_(std::make_unique<subscription_table>()),
-      log_cursors_(std::make_unique<log_cursor_table>()) {
+      log_cursors_(std::make_unique<log_cursor_table>()),
+      topics_(std::make_unique<topic_table>()),
+      groups_(std::make_unique<group_table>()) {
   create(k_default_stream, {});
 }
 
@@ -121,6 +125,10 @@ status stream_state::apply(const raft::entry& e, applied_entry& out) {
 std::optional<append_outcome> stream_state::judge_identity(
     std::span<const proto::command> write) const {
   if (!write[0].identity || planted(53)) return std::nullopt;
+  if (write[0].identity->batch) {
+    const stream* const s = find(write[0].stream);
+    return s == nullptr ? std::nullopt : identities_.judge_batch(write, s->id, s->next_offset == 0);
+  }
   std::uint64_t oldest_id = 0;
   for (const proto::command& part : write) {
     const stream* const s = find(part.stream);
@@ -179,7 +187,10 @@ append_outcome stream_state::check_append() {
     if (s == nullptr && part.body().count > 0) {
       if (!part.may_create)
         return {.code = errc::not_found,
-                .detail = fmt::format("stream '{}' does not exist; create it first", part.stream),
+                .detail = fmt::format("stream '{}' does not exist; {}", part.stream,
+                                      first_partition_of(part.stream) == part.stream
+                                          ? "create it first"
+                                          : "only a Kafka client can add partitions"),
                 .part = i};
       ++created;
     }

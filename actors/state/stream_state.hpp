@@ -1,6 +1,6 @@
-// The state built from committed entries: streams, cursors, subscriptions, defaults, keys and
-// producers. It depends on the log alone, so every replica gives a write the same outcome.
-// docs/adr/0040-streams.md.
+// The state built from committed entries: streams, cursors, subscriptions, topics, groups,
+// defaults, keys and producers. It depends on the log alone, so every replica gives a write the
+// same outcome. docs/adr/0040-streams.md.
 //
 // Retention is computed on demand: floor_of() says which runs of a stream are live, and nothing
 // happens when one expires.
@@ -12,15 +12,26 @@
 #include "actors/state/room_use.hpp"
 #include "proto/backup_page.hpp"
 #include "storage/base/result.hpp"
+#include "storage/base/topic.hpp"
 #include "storage/runs/run.hpp"
 
 #include <boost/unordered/unordered_flat_map.hpp>
 #include <memory>
 
+namespace cairn::v1 {
+class KafkaAnswer;
+class KafkaCommand_Commit;
+class KafkaCommand_RemoveGroup;
+class KafkaCommand_Store;
+class KafkaCommand_Topic;
+}  // namespace cairn::v1
+
 namespace cairn::actors {
 
+class group_table;
 class log_cursor_table;
 class subscription_table;
+class topic_table;
 
 /// The result of applying one entry.
 struct applied_entry {
@@ -135,6 +146,12 @@ public:
   [[nodiscard]] const subscription_table& subscriptions() const { return *subscriptions_; }
   /// Only for subscription_table::find_chores().
   [[nodiscard]] subscription_table& subscriptions() { return *subscriptions_; }
+  [[nodiscard]] const topic_table& topics() const { return *topics_; }
+  /// The topic whose partition 0 is this stream.
+  [[nodiscard]] topic_info topic_of(const stream& first) const;
+  [[nodiscard]] const group_table& groups() const { return *groups_; }
+  /// Only for group_table::take_expired().
+  [[nodiscard]] group_table& groups() { return *groups_; }
   [[nodiscard]] const identity_table& identities() const { return identities_; }
 
   /// Where the live records start. Never falls.
@@ -217,8 +234,9 @@ private:
   [[nodiscard]] append_outcome remove_cursor(stream& s, std::string_view name);
   void configure(stream& s, const stream_settings& settings);
   void remove(stream& s, const context& at);
-  void put_cursor(stream& s, std::string_view name, record_offset offset,
-                  subject_id owner = k_no_subject);
+  /// Returns the number of its row.
+  std::uint64_t put_cursor(stream& s, std::string_view name, record_offset offset,
+                           subject_id owner = k_no_subject);
   void add_event(const stream& s, const context& at);
 
   // stream_consumers.cpp
@@ -226,6 +244,29 @@ private:
   /// Why the acks of an append would fail; nothing if they would not.
   [[nodiscard]] std::optional<append_outcome> refuse_acks(std::string_view body) const;
   [[nodiscard]] room_use use_of_consumer(std::string_view body) const;
+
+  // stream_topics.cpp
+  [[nodiscard]] append_outcome apply_kafka(std::string_view body, const context& at);
+  [[nodiscard]] room_use use_of_kafka(std::string_view body) const;
+  /// In the order of their numbers, starting with `first`.
+  [[nodiscard]] std::vector<stream*> partitions_of(const stream& first) const;
+  /// Why a command about one stream would break up its topic; nothing if it would not.
+  [[nodiscard]] std::optional<append_outcome> refuse_partition(const stream& s,
+                                                               const proto::command& c) const;
+  [[nodiscard]] std::optional<append_outcome> refuse_topic(const v1::KafkaCommand_Topic& to,
+                                                           const topic_info& now) const;
+  [[nodiscard]] append_outcome put_topic(const v1::KafkaCommand_Topic& to, bool creates,
+                                         const context& at);
+  [[nodiscard]] append_outcome remove_topic(const proto::command& c, const context& at);
+
+  // stream_groups.cpp
+  [[nodiscard]] append_outcome store_group(const v1::KafkaCommand_Store& c, const context& at,
+                                           v1::KafkaAnswer& answer);
+  [[nodiscard]] append_outcome commit_offsets(const v1::KafkaCommand_Commit& c, const context& at,
+                                              v1::KafkaAnswer& answer);
+  [[nodiscard]] append_outcome remove_group(const v1::KafkaCommand_RemoveGroup& c,
+                                            v1::KafkaAnswer& answer);
+  void finish_restore_groups();
 
   // stream_import.cpp
   [[nodiscard]] append_outcome import_page(const context& at);
@@ -291,6 +332,8 @@ private:
   identity_table identities_;
   std::unique_ptr<subscription_table> subscriptions_;               // not null
   std::unique_ptr<log_cursor_table> log_cursors_;                   // likewise
+  std::unique_ptr<topic_table> topics_;                             // likewise
+  std::unique_ptr<group_table> groups_;                             // likewise
   row_owners stream_owners_{row_subkind::stream_owner, "streams"};  // held names too
   row_owners cursor_owners_{row_subkind::cursor_owner, "cursors"};
   shared_limit stream_cursor_shares_{"cursors of this stream"};

@@ -1,5 +1,6 @@
 #include "actors/streams/applied_streams.hpp"
 
+#include "actors/state/group_table.hpp"
 #include "actors/state/stream_state.hpp"
 #include "actors/state/subscription_table.hpp"
 
@@ -80,6 +81,11 @@ std::vector<expired_stream> applied_streams::take_expired(const expiry_time& now
   return state_->take_expired(now, leads_since_ms);
 }
 
+std::vector<std::string> applied_streams::take_expired_groups(const expiry_time& now) {
+  const std::lock_guard lock(mutex_);
+  return state_->groups().take_expired(now);
+}
+
 void applied_streams::note_read(std::string_view stream, unix_ms settled_ms) {
   const std::lock_guard lock(mutex_);
   state_->note_read(stream, settled_ms);
@@ -113,6 +119,18 @@ std::optional<record_offset> applied_streams::next_offset(std::string_view strea
   const std::lock_guard lock(mutex_);
   const auto* const found = state_->find(stream);
   return found == nullptr ? std::nullopt : std::optional(record_offset(found->next_offset));
+}
+
+std::optional<topic_info> applied_streams::topic_of(std::string_view stream) const {
+  const std::lock_guard lock(mutex_);
+  const auto* const found = state_->find(stream);
+  return found == nullptr ? std::nullopt : std::optional(state_->topic_of(*found));
+}
+
+std::optional<topic_info> applied_streams::topic_of(std::uint64_t stream_id) const {
+  const std::lock_guard lock(mutex_);
+  const auto* const found = state_->find(stream_id);
+  return found == nullptr ? std::nullopt : std::optional(state_->topic_of(*found));
 }
 
 stream_settings applied_streams::settings_for(std::string_view stream) const {

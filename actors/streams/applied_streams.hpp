@@ -81,6 +81,8 @@ public:
   [[nodiscard]] bool wants_time(const expiry_time& now) const;
   [[nodiscard]] std::vector<expired_stream> take_expired(const expiry_time& now,
                                                          unix_ms leads_since_ms);
+  /// See group_table::take_expired().
+  [[nodiscard]] std::vector<std::string> take_expired_groups(const expiry_time& now);
   void note_read(std::string_view stream, unix_ms settled_ms);
   [[nodiscard]] subscription_chores find_chores(unix_ms log_ms, const lease_grace& grace);
 
@@ -95,6 +97,9 @@ public:
   [[nodiscard]] std::shared_ptr<const run_tables> tables() const;
   [[nodiscard]] streams_summary summary() const;
   [[nodiscard]] std::optional<record_offset> next_offset(std::string_view stream) const;
+  /// The topic whose partition 0 has this name or id. Nothing: there is no such stream.
+  [[nodiscard]] std::optional<topic_info> topic_of(std::string_view stream) const;
+  [[nodiscard]] std::optional<topic_info> topic_of(std::uint64_t stream_id) const;
   /// The stream's settings, or those that it would get if it were created now.
   [[nodiscard]] stream_settings settings_for(std::string_view stream) const;
   /// std::hash of the names of the streams that have changed at or after `position`. Advances

@@ -16,6 +16,8 @@ constexpr std::size_t k_slow_scan_runs = 256 * k_look_rows;
 
 std::optional<status> consumer_search::answer(const read_request& request) {
   now_ms_ = static_cast<std::uint64_t>(std::max<unix_ms>(request.now_ms, 0));
+  if (const auto* query = request.as<topics_query>()) return list_topics(*query);
+  if (const auto* query = request.as<groups_query>()) return list_groups(*query);
   std::optional<status> done;
   if (const auto* query = request.as<work_query>()) done = find_work(*query);
   if (const auto* query = request.as<backlog_query>()) done = count_backlog(*query);

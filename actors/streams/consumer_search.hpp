@@ -1,9 +1,10 @@
-// Answers the queries of storage/base/consumer_queries.hpp. Reads run tables, but never records.
-// Private to this folder.
+// Answers the queries of storage/base/consumer_queries.hpp and topic.hpp. Reads run tables, but
+// never records. Private to this folder.
 #pragma once
 
 #include "actors/state/subscription_table.hpp"
 #include "actors/streams/run_search.hpp"
+#include "proto/topics.hpp"
 
 namespace cairn::actors {
 
@@ -67,6 +68,11 @@ private:
   status list_pending(const pending_query& query);
   status list_log_cursors(const log_cursors_query& query);
   status list_stream_cursors(const stream_cursors_query& query);
+
+  // kafka_lists.cpp
+  status list_topics(const topics_query& query);
+  status list_groups(const groups_query& query);
+  status add_offsets(const groups_query& query, v1::StoredGroup& about);
 
   const applied_streams& streams_;
   v1::ConsumerReply reply_;

@@ -212,16 +212,22 @@ private:
       return error{errc::too_large, fmt::format("a set of {} streams is over the limit of {}",
                                                 query.places.size(), set_query::k_places_max)};
     }
-    streams_.with_state([&](const stream_state& state, const auto&) {
-      out_.applied_to = state.applied().next_position;
-      for (std::size_t i = 0; i < query.places.size(); ++i) {
+    std::size_t i = 0;
+    const auto look = [&](const stream_state& state, const auto&) {
+      if (i == 0) out_.applied_to = state.applied().next_position;
+      for (const auto end = std::min(i + k_look_rows, query.places.size()); i < end; ++i) {
         const stream_place& place = query.places[i];
         const auto* const s = state.find(place.stream);
+        log_range& bounds = reply_.ends.emplace_back();
+        if (s != nullptr)
+          bounds = {record_offset(state.floor_of(*s).offset), record_offset(s->next_offset)};
         const bool replaced = place.stream_id != 0 && (s == nullptr || s->id != place.stream_id);
-        if (replaced || place.offset.value() != (s == nullptr ? 0 : s->next_offset))
-          reply_.ready.push_back(i);
+        if (replaced || place.offset != bounds.next) reply_.ready.push_back(i);
       }
-    });
+      return i < query.places.size();
+    };
+    while (streams_.with_state(look)) {
+    }
     return {};
   }
 

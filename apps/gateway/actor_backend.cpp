@@ -1,5 +1,6 @@
 #include "apps/gateway/actor_backend.hpp"
 
+#include "actors/cluster/coordinator_choice.hpp"
 #include "apps/gateway/actor_port.hpp"
 
 #include <fmt/format.h>
@@ -36,6 +37,30 @@ std::uint64_t actor_backend::max_record_bytes(std::string_view stream) const {
 
 std::optional<record_offset> actor_backend::next_offset(std::string_view stream) const {
   return actors_.has_log() ? actors_.streams()->next_offset(stream) : std::nullopt;
+}
+
+std::optional<topic_info> actor_backend::topic_of(std::string_view stream) const {
+  return actors_.has_log() ? actors_.streams()->topic_of(stream) : std::nullopt;
+}
+
+std::optional<topic_info> actor_backend::topic_of(std::uint64_t stream_id) const {
+  return actors_.has_log() ? actors_.streams()->topic_of(stream_id) : std::nullopt;
+}
+
+net::broker_list actor_backend::brokers() const {
+  if (!actors_.has_log()) return {};
+  const auto cluster = actors_.cluster_view()->get();
+  const std::uint64_t leader = actors_.raft_view()->get()->lead.leader.value();
+  net::broker_list all{.cluster_id = cluster->cluster_id, .members = {}, .self = cluster->number};
+  for (const auto& one : cluster->members) {
+    all.members.push_back({one.number, one.kafka, one.zone, one.role == "voter", one.linked});
+    if (one.number == leader && one.linked) all.leader = leader;
+  }
+  all.coordinator = actors::coordinator_of(*cluster, all.leader);
+  const status allowed =
+      actors_.cluster_view()->require_version(proto::k_cluster_version_kafka, "the Kafka port");
+  if (!allowed) all.unsupported = allowed.error().detail;
+  return all;
 }
 
 }  // namespace cairn::apps

@@ -27,6 +27,9 @@ public:
   [[nodiscard]] std::vector<std::string> unready_reasons() const override;
   [[nodiscard]] std::uint64_t max_record_bytes(std::string_view stream) const override;
   [[nodiscard]] std::optional<record_offset> next_offset(std::string_view stream) const override;
+  [[nodiscard]] std::optional<topic_info> topic_of(std::string_view stream) const override;
+  [[nodiscard]] std::optional<topic_info> topic_of(std::uint64_t stream_id) const override;
+  [[nodiscard]] net::broker_list brokers() const override;
 
   /// Node id of the leader; empty: unknown.
   [[nodiscard]] std::string leader() const { return actors_.raft_view()->get()->leader; }

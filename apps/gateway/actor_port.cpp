@@ -5,6 +5,7 @@
 #include "apps/gateway/port_consumers.hpp"
 #include "apps/gateway/port_failure.hpp"
 #include "proto/cluster_version.hpp"
+#include "proto/topics.hpp"
 #include "storage/segment/frame.hpp"
 
 #include <algorithm>
@@ -101,17 +102,32 @@ bool actor_port::writes_subject(const proto::command& c) {
   namespace op = proto::op;
   allows_subjects_ = allows_subjects_ || backend_.actors().cluster_view()->get()->version >=
                                              proto::k_cluster_version_safeguards;
-  return allows_subjects_ && (c.is<op::append>() || c.is<op::create>() || c.is<op::set_cursor>() ||
-                              c.is<op::set_defaults>() || c.is<op::consumer>());
+  return allows_subjects_ &&
+         (c.is<op::append>() || c.is<op::create>() || c.is<op::set_cursor>() ||
+          c.is<op::set_defaults>() || c.is<op::consumer>() || c.is<op::kafka>());
 }
 
 status actor_port::check_version(const proto::command& c) const {
   const actors::cluster_view& cluster = *backend_.actors().cluster_view();
   if (c.is<proto::op::restore>())
     return cluster.require_version(proto::k_cluster_version_restore, "restoring a backup");
+  if (c.is<proto::op::kafka>() || (c.identity && c.identity->batch))
+    return cluster.require_version(proto::k_cluster_version_kafka, "the Kafka port");
   if (!c.is<proto::op::consumer>() && c.acks.empty()) return {};
   return cluster.require_version(proto::k_cluster_version_consumers,
                                  "a subscription or a cursor on the log");
+}
+
+append_item actor_port::encode(std::span<const proto::command> parts) const {
+  const proto::command& c = parts[0];
+  const auto topic =
+      c.is<proto::op::remove>() && !c.durable ? backend_.topic_of(c.stream) : std::nullopt;
+  if (!topic || topic->partitions == 1) return proto::encode_write(parts);
+  const std::string removals = proto::removals_of(c.stream, topic->partitions);
+  const proto::command all{
+      .stream = c.stream,
+      .what = proto::op::remove_topic{as_byte_span(removals), topic->partitions}};
+  return proto::encode_write({&all, 1});
 }
 
 request_id actor_port::write(std::span<proto::command> parts, net::steady_time deadline,
@@ -124,8 +140,17 @@ request_id actor_port::write(std::span<proto::command> parts, net::steady_time d
 request_id actor_port::submit(std::span<proto::command> parts, net::steady_time deadline,
                               net::completion<net::append_receipt> done) {
   const auto id = next_id_++;
-  for (proto::command& part : parts)
-    part.may_create = backend_.settings().auto_create;
+  for (proto::command& part : parts) {
+    const bool is_partition = first_partition_of(part.stream) != part.stream;
+    part.may_create = part.may_create && backend_.settings().auto_create && !is_partition;
+    if (!is_partition || !(part.is<proto::op::create>() || (part.durable && part.durable->creates)))
+      continue;
+    return fail_later(
+        id, std::move(done),
+        net::bad_argument(fmt::format(
+            "cannot create the stream '{}': names with '~' are for the partitions of Kafka topics",
+            part.stream)));
+  }
   if (auto* const create = std::get_if<proto::op::create>(&parts[0].what))
     create->node_record_bytes = backend_.settings().max_record_bytes;
   const subject_id who = parts[0].subject;
@@ -133,7 +158,7 @@ request_id actor_port::submit(std::span<proto::command> parts, net::steady_time 
     parts[0].subject = k_no_subject;
     parts[0].forgets_refusal = false;
   }
-  append_item item = proto::encode_write(parts);
+  append_item item = encode(parts);
   const status allowed = backend_.actors().has_log() ? check_version(parts[0]) : status();
   if (auto refused = allowed ? admit(id, who, item.payload.size())
                              : make_failure(allowed.code(), allowed.error().detail)) {

@@ -35,6 +35,8 @@ public:
   request_id read(read_request request, net::completion<read_reply> done) override;
   request_id pull(pull_request request, net::completion<leases> done) override;
   void accept_chores() override;
+  request_id coordinate(std::shared_ptr<const v1::GroupCall> call,
+                        net::completion<net::group_answer> done) override;
   request_id describe_log(net::completion<net::log_description> done) override;
   request_id inspect(v1::InspectRequest question, std::chrono::milliseconds deadline,
                      net::completion<net::inspect_answer> done) override;
@@ -85,6 +87,8 @@ private:
                                                   std::uint64_t bytes);
   [[nodiscard]] bool writes_subject(const proto::command& c);
   [[nodiscard]] status check_version(const proto::command& c) const;
+  /// Encodes a write. Turns the removal of a topic's first partition into that of all.
+  [[nodiscard]] append_item encode(std::span<const proto::command> parts) const;
 
   // Reads (actor_port_reads.cpp).
   void run_reads();

@@ -323,6 +323,11 @@ bool caller::may_all(action what, std::string_view prefix) const {
   return !state_ || (state_->standing && state_->standing->rights.decide_all(what, prefix).allowed);
 }
 
+std::optional<std::int64_t> caller::token_expires_s() const {
+  if (!state_ || !state_->standing || state_->standing->token.empty()) return std::nullopt;
+  return state_->standing->claims.expires_s;
+}
+
 caller caller::snapshot() const {
   caller copy;
   if (state_) copy.state_ = std::make_shared<state>(*state_);

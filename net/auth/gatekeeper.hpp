@@ -90,6 +90,8 @@ public:
   [[nodiscard]] std::string private_hash(std::string_view text) const;
   /// Empty while authentication is off.
   [[nodiscard]] std::string_view subject() const;
+  /// When its token expires, in seconds since the epoch. Nothing: it has no token.
+  [[nodiscard]] std::optional<std::int64_t> token_expires_s() const;
   /// The same on all nodes. k_no_subject if subject() is empty.
   [[nodiscard]] subject_id id() const;
 

@@ -4,6 +4,7 @@
 #include "net/auth/policy_rows.hpp"
 #include "net/text/scan.hpp"
 #include "storage/base/text.hpp"
+#include "storage/base/topic.hpp"
 
 #include <algorithm>
 #include <array>
@@ -130,7 +131,7 @@ std::size_t subject_rights::line_for_all(action what, bool deny, std::string_vie
 }
 
 policy_verdict subject_rights::decide(action what, std::string_view stream) const {
-  if (!is_about_streams(what)) stream = {};
+  stream = is_about_streams(what) ? first_partition_of(stream) : std::string_view();
   if (const auto line = line_for(what, true, stream, false)) return {false, line};
   const auto line = line_for(what, false, stream, false);
   return {line != 0, line};

@@ -1,6 +1,7 @@
 #include "net/service/names.hpp"
 
 #include "net/text/scan.hpp"
+#include "storage/base/topic.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>
@@ -8,7 +9,7 @@
 namespace cairn::net {
 
 std::optional<failure> check_stream_name(std::string_view name, std::string_view what) {
-  if (is_stream_name(name)) return std::nullopt;
+  if (is_stream_name(what == "stream" ? first_partition_of(name) : name)) return std::nullopt;
   return bad_argument(
       fmt::format("invalid {} name '{}': expected 1 to {} characters from "
                   "A-Z a-z 0-9 . _ - / : @ + =; it must not start with '_', and no part between "

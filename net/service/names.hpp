@@ -5,7 +5,7 @@
 
 namespace cairn::net {
 
-/// A stream or cursor name. `what` appears in the message.
+/// A stream or cursor name. `what` appears in the message. Only a "stream" may be a partition.
 [[nodiscard]] std::optional<failure> check_stream_name(std::string_view name,
                                                        std::string_view what = "stream");
 /// Fails unless a valid name can start with `prefix`.

@@ -47,8 +47,10 @@ void request::submit(cluster_change change, completion<cluster_changed> done) {
 void request::submit(read_request question, completion<read_reply> done) {
   steady_time until = service_->now + service_->limits.read_deadline;
   const read_page* const page = question.page();
-  if (page != nullptr) until += page->wait;
-  if ((waits || (page != nullptr && page->wait.count() > 0)) && !may_wait()) return;
+  std::chrono::milliseconds wait = page != nullptr ? page->wait : std::chrono::milliseconds(0);
+  if (const auto* const set = question.as<set_query>()) wait = set->wait;
+  until += wait;
+  if ((waits || wait.count() > 0) && !may_wait()) return;
   await(service_->port_->read(std::move(question), std::move(done)), until);
 }
 

@@ -98,6 +98,14 @@ public:
   void pull(pull_request wanted, Done done) {
     submit(std::move(wanted), settling<leases>(std::move(done)));
   }
+  /// `wait`: how long the call may wait for other members. It then counts as a waiting reader.
+  template <class Done>
+  void coordinate(std::shared_ptr<const v1::GroupCall> call, std::chrono::milliseconds wait,
+                  Done done) {
+    if (wait.count() > 0 && !may_wait()) return;
+    await(service_->port_->coordinate(std::move(call), settling<group_answer>(std::move(done))),
+          service_->now + wait + service_->limits.read_deadline);
+  }
   template <class Done>
   void describe_log(Done done) {
     await(service_->port_->describe_log(settling<log_description>(std::move(done))),

@@ -97,7 +97,7 @@ std::optional<failure> check_command(const proto::command& c) {
   if (const auto* cursor = c.as<op::remove_cursor>())
     return check_stream_name(cursor->name, "cursor");
   if (c.is<op::trim>() && c.stream == proto::k_trace_stream) return std::nullopt;
-  return check_prefix(c.stream);
+  return check_prefix(c.is<op::set_defaults>() ? c.stream : first_partition_of(c.stream));
 }
 
 void change_members(request& from, cluster_change change,

@@ -49,7 +49,8 @@ struct append_outcome {
   std::uint32_t part = 0;          ///< index of the failed append in a multi-stream write
   std::vector<record_offset> other_offsets{};  ///< of the appends after the first
   durable_outcome durable{};
-  std::string answer{};  ///< cairn.v1.ConsumerAnswer, to a consumer command or to acks
+  std::string
+      answer{};  ///< cairn.v1.ConsumerAnswer, to a consumer command or to acks; or KafkaAnswer
 };
 
 struct append_outcomes {

@@ -3,6 +3,7 @@
 
 #include "storage/base/consumer_queries.hpp"
 #include "storage/base/stream.hpp"
+#include "storage/base/topic.hpp"
 
 #include <chrono>
 #include <functional>
@@ -14,7 +15,8 @@ namespace cairn {
 
 namespace v1 {
 class ConsumerReply;
-}
+class StoredGroups;
+}  // namespace v1
 
 /// At the lowest offset kept.
 struct start_earliest {
@@ -78,7 +80,7 @@ struct stream_place {
 
 /// Which streams of a set have something to read: see read_reply::ready. Reads no records.
 struct set_query {
-  static constexpr std::size_t k_places_max = 1024;  ///< more fail with too_large
+  static constexpr std::size_t k_places_max = 65536;  ///< more fail with too_large
   std::vector<stream_place> places{};
   std::chrono::milliseconds wait{0};  ///< for any of them, if none is ready yet
   bool operator==(const set_query&) const = default;
@@ -141,7 +143,8 @@ struct saved_runs_query {
 struct read_request {
   std::variant<records_query, log_query, stream_query, list_query, cursors_query, defaults_query,
                saved_streams_query, saved_runs_query, set_query, subscriptions_query, pending_query,
-               work_query, backlog_query, log_cursors_query, stream_cursors_query>
+               work_query, backlog_query, log_cursors_query, stream_cursors_query, topics_query,
+               groups_query>
       what{};
   bool linearizable = false;  ///< learn the end from the leader first
   unix_ms now_ms = 0;         ///< the log's time, for lags. The node sets it if wants_time()
@@ -153,7 +156,7 @@ struct read_request {
   }
   [[nodiscard]] bool wants_time() const {
     return as<subscriptions_query>() != nullptr || as<log_cursors_query>() != nullptr ||
-           as<stream_cursors_query>() != nullptr;
+           as<stream_cursors_query>() != nullptr || as<groups_query>() != nullptr;
   }
   /// Null: it asks for no records.
   [[nodiscard]] read_page* page() {
@@ -193,6 +196,10 @@ struct read_reply {
   /// behind.
   std::vector<std::size_t> ready{};
   std::shared_ptr<const v1::ConsumerReply> consumers{};  ///< see consumer_queries.hpp
+  /// With set_query: the bounds of each place's stream. Its lowest offset may be higher.
+  std::vector<log_range> ends{};
+  std::vector<topic_info> topics{};  ///< see topic.hpp; `resume_after` is set if some are left out
+  std::shared_ptr<const v1::StoredGroups> kafka_groups{};
 };
 
 struct segment_info {

@@ -44,6 +44,14 @@ inline constexpr std::uint64_t k_setting_max = (std::uint64_t{1} << 53) - 1;
 /// New values for some settings, in the order of k_stream_settings.
 using settings_change = std::array<std::optional<std::uint64_t>, k_stream_settings.size()>;
 
+[[nodiscard]] inline stream_settings changed_by(const settings_change& change,
+                                                stream_settings settings) {
+  for (std::size_t i = 0; i < change.size(); ++i) {
+    if (change[i]) settings.*k_stream_settings[i].value = *change[i];
+  }
+  return settings;
+}
+
 struct stream_info {
   std::string name;
   log_range bounds;

@@ -44,6 +44,10 @@ public:
   [[nodiscard]] std::vector<std::string> unready_reasons() const override;
   [[nodiscard]] std::uint64_t max_record_bytes(std::string_view stream) const override;
   [[nodiscard]] std::optional<record_offset> next_offset(std::string_view log) const override;
+  // Kafka's port is tested with real nodes.
+  [[nodiscard]] std::optional<topic_info> topic_of(std::string_view) const override { return {}; }
+  [[nodiscard]] std::optional<topic_info> topic_of(std::uint64_t) const override { return {}; }
+  [[nodiscard]] net::broker_list brokers() const override { return {}; }
 
   // --- for tests ---------------------------------------------------------------------------------
   /// Appends one frame of JSON records, as another client would; wakes waiting reads.

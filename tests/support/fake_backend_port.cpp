@@ -65,6 +65,10 @@ public:
     return answer(outcome<leases>(net::failure{errc::unsupported, "no subscriptions"}), done);
   }
   void accept_chores() override {}
+  request_id coordinate(std::shared_ptr<const v1::GroupCall>,
+                        completion<net::group_answer> done) override {
+    return answer(outcome<net::group_answer>(net::failure{errc::unavailable, "no groups"}), done);
+  }
 
   request_id describe_log(completion<net::log_description> done) override {
     return answer(outcome<net::log_description>(describe()), done);

@@ -1,0 +1,32 @@
+// The rules for Kafka's producers, whose numbers count records. See docs/kafka.md.
+#include "actors/state/identity_table.hpp"
+
+namespace cairn::actors {
+
+std::optional<append_outcome> identity_table::judge_batch(std::span<const proto::command> write,
+                                                          std::uint64_t stream_id,
+                                                          bool stream_is_new) const {
+  const proto::command& batch = write[0];
+  const proto::append_identity who = batch.identity.value_or(proto::append_identity{});
+  const auto known = find_producer(batch);
+  if (!known || known->fence.stream_id != stream_id) {
+    // It may have been forgotten, and then goes on anywhere.
+    const bool may_start = who.seq == 0 || (!stream_is_new && !who.continues);
+    return may_start ? admit_producer(write, false) : gap(0);
+  }
+  const auto& [fence, recent] = *known;
+  if (who.epoch < fence.epoch) return fenced();
+  if (who.epoch > fence.epoch)
+    return who.seq == 0 ? admit_producer(write, recent != nullptr) : gap(0);
+  for (std::size_t i = recent == nullptr ? 0 : recent->writes.size(); i-- > 0;) {
+    if (const receipt& r = recent->writes[i].front(); r.body_hash == batch.body_hash)
+      return replay(r, batch);
+  }
+  const std::uint64_t next = proto::sequence_after(fence.last_seq, 1);
+  if (who.seq == next) return admit_producer(write, recent != nullptr);
+  if (recent == nullptr && proto::sequence_after(who.seq, batch.body().count) == next)
+    return too_old(next);
+  return gap(next);
+}
+
+}  // namespace cairn::actors

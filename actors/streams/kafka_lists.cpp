@@ -1,0 +1,160 @@
+// Lists Kafka topics, and describes consumer groups with their lag.
+#include "actors/state/group_table.hpp"
+#include "actors/state/topic_table.hpp"
+#include "actors/streams/consumer_search.hpp"
+
+namespace cairn::actors {
+namespace {
+
+/// The first name after `stream` that can be a topic's, as far as `stream` tells. A character that
+/// Kafka does not allow rules out all names that are the same up to it.
+std::string next_candidate(std::string_view stream) {
+  const std::string_view topic = proto::topic_of_stream(stream);
+  const auto* const bad = std::ranges::find_if_not(topic, proto::is_topic_character);
+  if (bad == topic.end()) return std::string(stream) + '\x01';
+  const std::string start(stream.data(), bad + 1);
+  if (start == proto::k_reserved_topic_prefix && stream < start + '_') return start + '_';
+  return start + '\x7f';  // no name has this character
+}
+
+bool is_listed(const topics_query& query, std::string_view stream) {
+  return !stream.starts_with('_') && proto::is_kafka_topic_name(proto::topic_of_stream(stream)) &&
+         (!query.shown || (*query.shown)(stream, false));
+}
+
+v1::StoredGroup described_group(const group_table::group& g, groups_query::depth wanted) {
+  v1::StoredGroup about;
+  const v1::Generation& generation = g.row.generation();
+  about.set_id(g.row.id());
+  about.set_used_ms(g.row.used_ms());
+  about.set_member_count(static_cast<std::uint32_t>(generation.members_size()));
+  v1::Generation& shown = *about.mutable_generation();
+  shown.set_number(generation.number());
+  shown.set_protocol_type(generation.protocol_type());
+  shown.set_protocol(generation.protocol());
+  shown.set_leader(generation.leader());
+  if (wanted != groups_query::depth::lag) return about;
+  for (const v1::GroupMember& member : generation.members())
+    (*shown.add_members() = member).clear_protocols();
+  return about;
+}
+
+}  // namespace
+
+status consumer_search::list_topics(const topics_query& query) {
+  if (cached_only_) return error{errc::would_block, "listing topics may be slow"};
+  std::vector<topic_info>& topics = out_.reply.topics;
+  std::string from;
+  const auto add_streams = [&](const stream_state& state, const auto&) {
+    for (std::size_t i = 0; i < k_look_rows; ++i) {
+      const auto found = state.streams().lower_bound(std::string_view(from));
+      if (found == state.streams().end()) return false;
+      if (is_listed(query, (*found)->name)) topics.push_back(state.topic_of(**found));
+      from = next_candidate((*found)->name);
+    }
+    return true;
+  };
+  while (topics.size() <= topics_query::k_streams_max && streams_.with_state(add_streams)) {
+  }
+  if (topics.size() <= topics_query::k_streams_max) return {};
+
+  topics.clear();
+  out_.reply.resume_after = from;
+  std::uint64_t after = 0;
+  const auto add_rows = [&](const stream_state& state, const auto&) {
+    auto it = state.topics().all().upper_bound(after);
+    for (std::size_t i = 0; i < k_look_rows; ++i, ++it) {
+      if (it == state.topics().all().end() || topics.size() == topics_query::k_topics_max)
+        return false;
+      after = it->first;
+      const auto* const s = state.find(after);
+      if (s != nullptr && is_listed(query, s->name)) topics.push_back(state.topic_of(*s));
+    }
+    return true;
+  };
+  while (streams_.with_state(add_rows)) {
+  }
+  return {};
+}
+
+status consumer_search::add_offsets(const groups_query& query, v1::StoredGroup& about) {
+  const std::string name = proto::cursor_of_group(about.id());
+  std::vector<std::uint64_t> streams;
+  status found = streams_.with_state([&](const stream_state& state, const auto&) -> status {
+    std::vector<const stream_state::stream*> wanted;
+    const group_table::group* const g = state.groups().find(about.id());
+    if (query.streams) {
+      for (const std::string& stream : *query.streams)
+        wanted.push_back(state.find(stream));
+    } else if (g != nullptr) {
+      for (const std::uint64_t row : g->cursors)
+        wanted.push_back(state.find(state.groups().commit_of(row)->stream_id()));
+    }
+    for (const auto* const s : wanted) {
+      if (s == nullptr || (query.page.shown && !(*query.page.shown)(s->name, false))) continue;
+      // Its cursors come last, and "no commit" would make a consumer start again.
+      if (s->importing)
+        return error{errc::unavailable, fmt::format("stream '{}' is being restored", s->name)};
+      const auto cursor = state.all_cursors().find({s->id, name});
+      if (cursor == state.all_cursors().end()) continue;
+      v1::StoredGroup::Offset& one = *about.add_offsets();
+      one.set_stream(s->name);
+      one.set_offset(cursor->second.offset.value());
+      one.set_next_offset(s->next_offset);
+      if (const auto* const commit = state.groups().commit_of(cursor->second.row))
+        one.set_text(commit->text());
+      streams.push_back(s->id);
+    }
+    return {};
+  });
+  if (!found || query.wanted != groups_query::depth::lag) return found;
+  auto stream = streams.begin();
+  for (v1::StoredGroup::Offset& one : *about.mutable_offsets()) {
+    const std::uint64_t id = *stream++;
+    if (one.offset() >= one.next_offset()) continue;
+    const auto oldest = first_live(id, one.offset(), one.next_offset());
+    if (!oldest) return oldest.error();
+    one.set_lag_ms(age_ms(*oldest));
+    if (const auto& record = *oldest) one.set_lag_records(one.next_offset() - record->offset);
+  }
+  return {};
+}
+
+status consumer_search::list_groups(const groups_query& query) {
+  constexpr std::size_t k_page_bytes = 4 * k_mib_bytes;
+  const bool has_offsets = query.wanted != groups_query::depth::names;
+  if (cached_only_ && (query.id.empty() || query.wanted == groups_query::depth::lag))
+    return error{errc::would_block, "describing groups may be slow"};
+  const auto list = std::make_shared<v1::StoredGroups>();
+  out_.reply.kafka_groups = list;
+  if (!query.id.empty()) {
+    v1::StoredGroup& about = *list->add_groups();
+    about.set_id(query.id);
+    streams_.with_state([&](const stream_state& state, const auto&) {
+      if (const auto* const g = state.groups().find(query.id))
+        about = described_group(*g, query.wanted);
+    });
+    return has_offsets ? add_offsets(query, about) : status();
+  }
+  std::string after = query.page.after;
+  for (std::size_t bytes = 0;;) {
+    auto about = streams_.with_state([&](const stream_state& state, const auto&) {
+      const auto next = state.groups().all().upper_bound(after);
+      if (next == state.groups().all().end()) return v1::StoredGroup();
+      return described_group(next->second, query.wanted);
+    });
+    if (about.id().empty()) return {};
+    if (list->groups().size() >= std::int64_t{query.page.limit} || bytes >= k_page_bytes) {
+      list->set_next(after);
+      return {};
+    }
+    after = about.id();
+    if (query.page.shown && !(*query.page.shown)(proto::permission_of_group(after), false))
+      continue;
+    if (auto added = has_offsets ? add_offsets(query, about) : status(); !added) return added;
+    bytes += about.ByteSizeLong();
+    *list->add_groups() = std::move(about);
+  }
+}
+
+}  // namespace cairn::actors

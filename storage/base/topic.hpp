@@ -1,0 +1,70 @@
+// Kafka topics as streams, and the reads about topics and consumer groups. Partition 0 of the topic
+// T is the stream T, and partition N is the stream T~N. See docs/adr/0080-kafka.md.
+#pragma once
+
+#include "storage/base/consumer_queries.hpp"
+#include "storage/base/stream.hpp"
+
+#include <algorithm>
+#include <vector>
+
+namespace cairn {
+
+namespace v1 {
+class TopicRow;
+}
+
+inline constexpr std::uint32_t k_partitions_max = 10'000;
+inline constexpr char k_partition_mark = '~';
+
+[[nodiscard]] inline std::string partition_stream(std::string_view first, std::uint32_t partition) {
+  std::string name(first);
+  if (partition != 0) name += k_partition_mark + std::to_string(partition);
+  return name;
+}
+
+/// T for a name that partition_stream() makes of T, and any other name unchanged.
+[[nodiscard]] inline std::string_view first_partition_of(std::string_view stream) {
+  const std::size_t mark = stream.rfind(k_partition_mark);
+  if (mark == std::string_view::npos) return stream;
+  static_assert(k_partitions_max == 10'000, "a number has up to four digits");
+  const std::string_view number = stream.substr(mark + 1);
+  const bool fits = !number.empty() && number.size() <= 4 && number.front() != '0' &&
+                    std::ranges::all_of(number, [](char c) { return c >= '0' && c <= '9'; });
+  return fits ? stream.substr(0, mark) : stream;
+}
+
+struct topic_info {
+  std::string stream{};  ///< of partition 0
+  std::uint64_t id = 0;  ///< of that stream
+  std::uint32_t partitions = 1;
+  stream_settings settings{};
+  std::shared_ptr<const v1::TopicRow> row{};  ///< null: no Kafka client has created or changed it
+};
+
+/// The streams whose names Kafka allows, in read_reply::topics. If there are more than
+/// k_streams_max, only those with a row, and no more than k_topics_max of them.
+struct topics_query {
+  static constexpr std::size_t k_streams_max = 50'000;
+  static constexpr std::size_t k_topics_max = 200'000;
+  std::shared_ptr<const consumer_page::filter> shown{};  ///< called on any thread; null: all
+  bool operator==(const topics_query&) const = default;
+};
+
+/// Consumer groups as they are stored, by id, in read_reply::kafka_groups. `page.shown` is asked
+/// about each stream, and about the proto::permission_of_group() of each listed group.
+struct groups_query {
+  enum class depth : std::uint8_t {
+    names,    ///< without members and offsets
+    offsets,  ///< without members
+    lag,      ///< everything, but the protocols of members
+  };
+  std::string id{};  ///< empty: all. Else the reply has this group, even if it is not stored
+  /// With `id`: the streams whose offsets are wanted. Nothing: those that the group has committed.
+  std::optional<std::vector<std::string>> streams{};
+  depth wanted = depth::lag;
+  consumer_page page{};
+  bool operator==(const groups_query&) const = default;
+};
+
+}  // namespace cairn
