@@ -39,7 +39,8 @@ ROOMS = [
     "proto/",
     "actors/raft/", "actors/swim/", "actors/recorder/", "actors/wire/", "actors/state/", "actors/streams/",
     "actors/replica/", "actors/reads/", "actors/subscriptions/", "actors/groups/",
-    "actors/peer/", "actors/", "actors/events/", "actors/log/", "actors/cluster/", "actors/inspect/", "actors/node/",
+    "actors/peer/", "actors/", "actors/events/", "actors/log/", "actors/cluster/", "actors/inspect/",
+    "actors/coordinator/", "actors/node/",
     "net/", "net/text/", "net/compression/", "net/outbound/", "net/records/", "net/tls/", "net/auth/",
     "net/peer/", "net/client/", "net/trace/", "net/explain/", "net/ui/",
     "net/service/", "net/webhook/", "net/loop/", "net/http/", "net/http/durable/", "net/http/api/", "net/grpc/",
@@ -105,6 +106,7 @@ ALLOWED = {
     "actors/replica/": ["fmt"],
     "actors/reads/": ["fmt"],
     "actors/subscriptions/": ["fmt"],
+    "actors/groups/": ["fmt"],
     "actors/": ["caf", "fmt", "posix"],
     "net/compression/": ["fmt", "zlib", "zstd", "lz4", "snappy"],
     "net/outbound/": ["fmt", "curl", "posix"],
@@ -116,7 +118,7 @@ ALLOWED = {
 }
 
 # The cores are pure: no clock, thread, file, lock or random device.
-PURE = ["actors/raft/", "actors/swim/", "actors/state/", "actors/reads/"]
+PURE = ("actors/raft/", "actors/swim/", "actors/state/", "actors/reads/", "actors/groups/")
 PURE_HEADERS = {"thread", "mutex", "shared_mutex", "condition_variable", "fstream", "iostream", "filesystem", "future",
                 "atomic", "cstdio", "semaphore", "stop_token"}
 PURE_OURS = {"storage/base/log_line.hpp"}
@@ -165,8 +167,8 @@ def check_include(root, path, layer, quote, header):
             return "include project headers with quotes"
         if not GENERATED.search(header) and not (root / header).is_file():
             return "no such file, relative to the repository root"
-        if layer in PURE and header in PURE_OURS:
-            return f"{layer} is pure: return a notice instead of logging"
+        if path.startswith(PURE) and header in PURE_OURS:
+            return f"this folder is pure: return a notice instead of logging"
         same = target == layer
         allowed = OURS[layer]
         if not same and target not in allowed and not any(header.startswith(a) for a in allowed):
@@ -178,8 +180,8 @@ def check_include(root, path, layer, quote, header):
             return f"{ROOMS[here]} comes before {ROOMS[there]}"
         return None
     if standard(header):
-        if layer in PURE and header in PURE_HEADERS:
-            return f"{layer} is pure: no clock, thread, file or lock"
+        if path.startswith(PURE) and header in PURE_HEADERS:
+            return f"this folder is pure: no clock, thread, file or lock"
         return None
     if header.startswith("boost/beast") and layer == "net/" and not path.startswith(("net/http/", "net/client/")):
         return "only net/http and net/client know HTTP"
@@ -210,8 +212,8 @@ def check(root):
                     reason = check_include(root, path, layer, *found.groups())
                     if reason:
                         problems.append(f"{path}:{number}: {found.group(2)}: {reason}")
-                elif layer in PURE and PURE_CALLS.search(line.split("//")[0]):
-                    problems.append(f"{path}:{number}: {layer} is pure: {line.strip()}")
+                elif path.startswith(PURE) and PURE_CALLS.search(line.split("//")[0]):
+                    problems.append(f"{path}:{number}: this folder is pure: {line.strip()}")
                 elif layer == "net/" and not path.startswith(tuple(PORT_USERS)) and PORT.search(line.split("//")[0]):
                     problems.append(f"{path}:{number}: call the node through net/service: {line.strip()}")
     return problems
@@ -233,6 +235,7 @@ SELF_TEST = [
     ("actors/raft/bad_log.cpp", '#include "storage/base/log_line.hpp"\n', "is pure"),
     ("storage/base/log_line.hpp", "#include <string>\n", None),
     ("actors/raft/bad_clock.cpp", "auto t = std::chrono::steady_clock::now();\n", "is pure"),
+    ("actors/groups/bad_thread.cpp", "#include <mutex>\n", "is pure"),
     ("net/backend.hpp", '#include "storage/base/ids.hpp"\n', None),
     ("net/session.cpp", '#include "net/backend.hpp"\n#include <boost/asio.hpp>\n', None),
     ("net/service/failure.hpp", "#include <string>\n", None),
