@@ -1,0 +1,239 @@
+// Stores, tenures and limits. The numbers are Kafka's error codes.
+#include "tests/unit/groups/group_rig.hpp"
+
+namespace cairn::testing {
+
+TEST_CASE("coordinator: an empty group is stored, dropped, and read again when it is needed") {
+  group_rig rig;
+  consumer a{"a"};
+  CHECK(rig.describe().state() == v1::GROUP_DEAD);
+  rig.stabilise({&a});
+  v1::GroupCall list;
+  list.mutable_list();
+  CHECK(rig.answer(rig.send(list)).groups(0).protocol_type() == "consumer");
+  rig.holds_log = true;
+  const auto leave = rig.leave({a});
+  CHECK(rig.waits(leave));
+  rig.end_store();
+  rig.holds_log = false;
+  CHECK(rig.answer(leave).left(0) == 0);
+  CHECK(rig.stored().members().empty());
+  CHECK(rig.describe().state() == v1::GROUP_EMPTY);
+  CHECK(rig.describe().generation().protocol_type() == "consumer");
+  CHECK(rig.answer(rig.send(list)).groups().empty());
+  CHECK(rig.check_commit({"x"}) == 0);
+  CHECK(rig.check_commit(a) == 25);
+  CHECK(rig.core.group_count() == 0);
+  CHECK_FALSE(rig.core.next_deadline_ms());
+
+  consumer b{.name = "b", .type = "connect"};
+  rig.stabilise({&b});
+  CHECK(b.generation == 3);
+  rig.leave({b});
+  v1::KafkaCommand remove;
+  remove.mutable_remove_group()->set_group("g");
+  CHECK(rig.apply(remove) == 0);
+  CHECK(rig.describe().state() == v1::GROUP_DEAD);
+}
+
+TEST_CASE("coordinator: after a failed store the group rebalances, and the store cannot win") {
+  group_rig rig;
+  consumer a{"a"};
+  rig.join_all({&a});
+  rig.holds_log = true;
+  const auto sync = rig.sync(a, {&a});
+  const append_item late = rig.end_store(errc::outcome_unknown);
+  CHECK(rig.error(sync) == 15);
+  rig.holds_log = false;
+  rig.stabilise({&a});
+  rig.apply(late);
+  CHECK(rig.stored().number() == 2);
+}
+
+TEST_CASE("coordinator: a late store cannot bring back the former id of a static member") {
+  group_rig rig;
+  consumer a{.name = "a", .instance = "pod"};
+  rig.stabilise({&a});
+  rig.holds_log = true;
+  rig.join({.name = "a", .instance = "pod"});
+  const auto join = rig.join({.name = "a", .instance = "pod"});
+  const append_item late = rig.end_store(errc::outcome_unknown);
+  rig.holds_log = false;
+  rig.joined(a, join);
+  rig.sync(a, {&a});
+  rig.apply(late);
+  CHECK(rig.stored().members(0).id() == a.id);
+}
+
+TEST_CASE("coordinator: the store of an earlier generation does not answer the syncs of a later") {
+  group_rig rig;
+  consumer a{"a"};
+  consumer b{"b"};
+  rig.join_all({&a});
+  rig.holds_log = true;
+  const auto first = rig.sync(a, {&a});
+  rig.join_all({&b, &a});
+  CHECK(rig.error(first) == 27);
+  const auto second = rig.sync(a, {&a, &b});
+  SUBCASE("stored") {
+    rig.end_store();
+  }
+  SUBCASE("failed") {
+    rig.end_store(errc::disk_full);
+  }
+  CHECK(rig.waits(second));
+  rig.end_store();
+  CHECK(rig.error(second) == 0);
+  CHECK(rig.stored().members_size() == 2);
+}
+
+TEST_CASE("coordinator: it stores an empty group until this node's state shows it") {
+  group_rig rig;
+  consumer a{"a"};
+  rig.stabilise({&a});
+  rig.holds_log = true;
+  const auto leave = rig.leave({a});
+  SUBCASE("the store fails") {
+    rig.end_store(errc::disk_full);
+    CHECK(rig.error(leave) == 15);
+  }
+  SUBCASE("a follower has not applied it yet") {
+    rig.core.store_ended({.id = rig.stores.at(0).id});
+    rig.stores.clear();
+  }
+  CHECK(rig.heartbeat(a) == 25);
+  rig.wait(500);
+  rig.end_store();
+  CHECK(rig.stored().members().empty());
+  CHECK(rig.core.group_count() == 0);
+}
+
+TEST_CASE("coordinator: it goes on above a generation that a restore has stored") {
+  group_rig rig;
+  consumer a{"a"};
+  rig.join_all({&a});
+  v1::KafkaCommand restore;
+  restore.mutable_store()->set_group("g");
+  restore.mutable_store()->mutable_generation()->set_number(40);
+  CHECK(rig.apply(restore) == 0);
+  CHECK(rig.error(rig.sync(a, {&a})) == 27);
+  rig.stabilise({&a});
+  CHECK(rig.stored().number() == 41);
+}
+
+TEST_CASE("coordinator: a failover causes no rebalance, and dead members still time out") {
+  group_rig rig;
+  consumer a{"a"};
+  consumer b{.name = "b", .instance = "pod"};
+  consumer dead{.name = "dead", .group = "h"};
+  rig.stabilise({&a, &b});
+  rig.stabilise({&dead});
+  rig.wait(9000);
+  rig.new_term();
+  rig.wait(9000);
+  CHECK(rig.heartbeat(a) == 0);
+  CHECK(rig.answer(rig.sync(b)).assignment() == "b");
+  CHECK(rig.stored("h").members_size() == 1);
+  rig.wait(1000);
+  CHECK(rig.stored("h").members().empty());
+  CHECK(rig.answer(rig.join({.name = "b", .instance = "pod"})).member() != b.id);
+  CHECK(rig.heartbeat(a) == 0);
+}
+
+TEST_CASE("coordinator: waiting calls are sent away when the tenure ends") {
+  group_rig rig;
+  consumer a{"a"};
+  consumer last{.name = "last", .group = "h"};
+  rig.join_all({&a});
+  rig.stabilise({&last});
+  rig.holds_log = true;
+  const std::array calls{rig.sync(a, {&a}), rig.leave({last}),
+                         rig.join({.name = "b", .group = "i"})};
+  rig.new_term(groups::seat::other);
+  for (const auto call : calls)
+    CHECK(rig.error(call) == 16);
+  rig.end_store();
+  CHECK(rig.state.groups().find("g") == nullptr);
+  CHECK(rig.heartbeat(a) == 16);
+  CHECK_FALSE(rig.core.next_deadline_ms());
+  CHECK_FALSE(rig.barrier);
+  rig.new_term(groups::seat::nobody);
+  CHECK(rig.heartbeat(a) == 15);
+}
+
+TEST_CASE("coordinator: calls wait for the barrier of their own tenure") {
+  group_rig rig({.held_calls_max = 1});
+  consumer a{"a"};
+  rig.stabilise({&a});
+  rig.holds_log = true;
+  rig.new_term();
+  const std::uint64_t earlier = rig.barrier.value();
+  rig.new_term();
+  auto sync = rig.sync(a);
+  CHECK(rig.heartbeat(a) == 15);
+  rig.core.barrier_ended(earlier, true);
+  rig.run();
+  CHECK(rig.waits(sync));
+  rig.core.barrier_ended(std::exchange(rig.barrier, {}).value(), false);
+  rig.wait(500);
+  CHECK(rig.error(sync) == 15);
+  sync = rig.sync(a);
+  rig.holds_log = false;
+  rig.run();
+  CHECK(rig.answer(sync).assignment() == "a");
+}
+
+TEST_CASE("coordinator: it refuses bad ids and timeouts, and keeps nothing of them") {
+  group_rig rig;
+  CHECK(rig.error(rig.join({.name = "a", .session_ms = 999})) == 26);
+  CHECK(rig.error(rig.join({.name = "a", .session_ms = 1'800'001})) == 26);
+  CHECK(rig.error(rig.join({.name = "a", .group = ""})) == 24);
+  CHECK(rig.error(rig.join({.name = "a", .group = std::string(501, 'x')})) == 24);
+  CHECK(rig.error(rig.join({.name = "a", .id = "invented"})) == 25);
+  CHECK(rig.core.bytes() == 0);
+  consumer odd{.name = std::string(30'000, '\xc3'), .session_ms = 1000, .rebalance_ms = -1};
+  rig.stabilise({&odd});
+  CHECK(odd.id.size() < 200);
+  CHECK(odd.id.find('\xc3') == std::string::npos);
+  CHECK(rig.stored().members(0).rebalance_timeout_ms() == 1000);
+}
+
+TEST_CASE("coordinator: a group has limits for its members, pending ids and bytes") {
+  group_rig rig({.members_max = 2, .group_bytes_max = 10'000});
+  consumer a{"a"};
+  rig.stabilise({&a});
+  CHECK(rig.error(rig.join({.name = "b", .metadata = std::string(9000, 'x')})) == 81);
+  CHECK(rig.error(rig.join({.name = "b", .needs_id = true})) == 79);
+  CHECK(rig.error(rig.join({.name = "c", .needs_id = true})) == 81);
+  CHECK(rig.error(rig.join({"c"})) == 81);
+  consumer grown = a;
+  grown.metadata.resize(9000);
+  CHECK(rig.error(rig.join(grown)) == 81);
+  CHECK(rig.heartbeat(a) == 0);
+  const auto join = rig.join(a);
+  rig.wait(10'000);
+  rig.joined(a, join);
+  a.name.resize(9000);  // its assignment
+  CHECK(rig.error(rig.sync(a, {&a})) == 81);
+  CHECK(rig.stored().number() == 1);
+}
+
+TEST_CASE("coordinator: one subject cannot take the memory of all") {
+  group_rig rig({.bytes_max = 100'000});
+  const auto fill = [&rig](subject_id who) {
+    int groups = 0;
+    while (rig.waits(
+        rig.join({.name = "a", .group = fmt::format("{}", rig.last_call), .subject = who})))
+      ++groups;
+    CHECK(rig.error(rig.last_call) == 81);
+    return groups;
+  };
+  CHECK(fill(1) > 20);
+  CHECK(fill(2) > 0);
+  fill(k_no_subject);
+  CHECK(rig.core.bytes() <= 100'000);
+  rig.wait(20'000);
+  CHECK(rig.core.bytes() == 0);
+}
+
+}  // namespace cairn::testing
