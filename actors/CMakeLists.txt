@@ -91,6 +91,7 @@ cairn_library(actors
       <fmt/format.h> <map> <string> <vector>)
 
 add_subdirectory(cluster)
+add_subdirectory(coordinator)
 add_subdirectory(groups)
 add_subdirectory(inspect)
 add_subdirectory(raft)

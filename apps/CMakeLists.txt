@@ -48,6 +48,7 @@ cairn_library(node
     node/recorder_dumps.cpp
     cairnd/backup_schedule.cpp
   DEPS cairn::actors cairn::cluster_actors cairn::inspect_actor cairn::net cairn::net_webhook
+    cairn::coordinator_actor
     cairn::backup cairn::first_release_data cairn::peer_hub CLI11::CLI11
     tomlplusplus::tomlplusplus spdlog::spdlog
     prometheus-cpp::core

@@ -3,6 +3,7 @@
 #include "actors/cluster/cluster_actor.hpp"
 #include "actors/cluster/membership_actor.hpp"
 #include "actors/cluster/roster.hpp"
+#include "actors/coordinator/coordinator_actor.hpp"
 #include "actors/inspect/trace_actor.hpp"
 #include "actors/log/log_actor.hpp"
 #include "actors/log/maintenance_actor.hpp"
@@ -238,6 +239,7 @@ void node_actors::spawn(std::unique_ptr<actors::log_store> store, raft::boot_sta
     spawn_cluster();
     spawn_membership();
   }
+  spawn_coordinator();
   spawn_tracer();
   if (!config_.detached) return;
   // Once the LogActor answers, reads can find its segments.
@@ -338,6 +340,17 @@ void node_actors::spawn_membership() {
   introduce(membership_, "membership", "membership");
 }
 
+void node_actors::spawn_coordinator() {
+  coordinator_ = system_.spawn<actors::coordinator_actor>(
+      actors::coordinator_actor_config{.env = &env_,
+                                       .parent = node_.id(),
+                                       .number = member_.self.number,
+                                       .raft = raft_,
+                                       .admission = admission_,
+                                       .streams = streams_});
+  introduce(coordinator_, "coordinator", "coordinator");
+}
+
 void node_actors::spawn_inspect() {
   auto& inspect = config_.inspect;
   inspect.env = &env_;
@@ -399,8 +412,8 @@ status node_actors::stop(std::chrono::milliseconds deadline) {
   if (has_log_ && outcome) outcome = close(streams_actor_, deadline);
   end_join();
   // Stop the root first, or it would treat the exit of the others as a failure.
-  for (const auto& actor : {node_, cluster_, membership_, inspect_, tracer_, raft_, log_,
-                            maintenance_, repair_, streams_actor_}) {
+  for (const auto& actor : {node_, cluster_, membership_, coordinator_, inspect_, tracer_, raft_,
+                            log_, maintenance_, repair_, streams_actor_}) {
     if (actor) caf::anon_send_exit(actor, caf::exit_reason::user_shutdown);
   }
   for (const auto& reader : readers_) {

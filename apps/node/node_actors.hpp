@@ -116,6 +116,8 @@ public:
   [[nodiscard]] const caf::actor& writer() const { return raft_; }
   /// The ClusterActor, which accepts membership changes; null without a hub.
   [[nodiscard]] const caf::actor& cluster() const { return cluster_; }
+  /// The CoordinatorActor, which serves consumer groups.
+  [[nodiscard]] const caf::actor& coordinator() const { return coordinator_; }
   [[nodiscard]] const caf::actor& repair() const { return repair_; }
   [[nodiscard]] const caf::actor& streams_actor() const { return streams_actor_; }
   [[nodiscard]] const caf::actor& log() const { return log_; }
@@ -163,6 +165,7 @@ private:
                   std::vector<raft::entry> unapplied);
   void spawn_cluster();
   void spawn_membership();
+  void spawn_coordinator();
   void spawn_inspect();
   void spawn_tracer();
   void end_join();
@@ -184,6 +187,7 @@ private:
   caf::actor raft_;
   caf::actor cluster_;
   caf::actor membership_;
+  caf::actor coordinator_;
   caf::actor inspect_;
   caf::actor tracer_;
   std::shared_ptr<actors::flight_recorder> recorder_;

@@ -1,0 +1,4 @@
+# Runs actors/groups in a node.
+cairn_library(coordinator_actor
+  SRCS coordinator_actor.cpp
+  DEPS cairn::actors cairn::cluster cairn::groups)
