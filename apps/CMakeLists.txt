@@ -7,6 +7,7 @@ cairn_library(peer_hub
 cairn_library(node
   SRCS
     cairnd/accept_loss_command.cpp
+    cairnd/client_ports.cpp
     cairnd/end_signal.cpp
     cairnd/file_shares.cpp
     cairnd/first_release_start.cpp

@@ -19,6 +19,8 @@ void to_wire(const cluster_member& from, cairn::v1::ClusterMember& to) {
   to.set_http(from.http);
   to.set_grpc(from.grpc);
   to.set_zone(from.zone);
+  for (const auto& address : from.kafka)
+    to.add_kafka(address);
 }
 
 void to_wire(const cluster_context& from, cairn::v1::ClusterContext& to) {
@@ -36,7 +38,8 @@ cluster_member from_wire(const cairn::v1::ClusterMember& from) {
           .peer = from.peer(),
           .http = from.http(),
           .grpc = from.grpc(),
-          .zone = from.zone()};
+          .zone = from.zone(),
+          .kafka = {from.kafka().begin(), from.kafka().end()}};
 }
 
 result<cluster_context> from_wire(const cairn::v1::ClusterContext& from) {
@@ -86,6 +89,14 @@ status validate(const cluster_member& member) {
                               check_text("http", member.http, k_address_bytes_max, false),
                               check_text("grpc", member.grpc, k_address_bytes_max, false),
                               check_text("zone", member.zone, k_zone_bytes_max, false)}) {
+    if (!checked) return in_member(checked);
+  }
+  if (member.kafka.size() > k_kafka_listeners_max) {
+    return in_member(
+        invalid("kafka has {} addresses, at most {}", member.kafka.size(), k_kafka_listeners_max));
+  }
+  for (const auto& address : member.kafka) {
+    const auto checked = check_text("kafka", address, k_kafka_address_bytes_max, true);
     if (!checked) return in_member(checked);
   }
   return {};

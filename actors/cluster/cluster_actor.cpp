@@ -95,7 +95,8 @@ void cluster_state::tick() {
       leaderless_since_ns_ != 0 && now_ns() >= leaderless_since_ns_ + to_ns(config_.leaderless);
   if (lonely) use_hints(true);
   tell_member();
-  if ((!announced_ || lonely) && !announcing_ && now_ns() >= next_announce_ns_) announce();
+  const bool due = !announced_ || lonely || kafka_addresses_lost();
+  if (due && !announcing_ && now_ns() >= next_announce_ns_) announce();
   promote_learners();
   tick_version();
 }

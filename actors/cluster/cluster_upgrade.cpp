@@ -20,6 +20,14 @@ std::uint32_t cluster_state::common_version(
   return common;
 }
 
+// An older leader ignores them in an announcement, and drops those of all members whenever it
+// changes the configuration. Announcing them again is of no use while one may be the leader.
+bool cluster_state::kafka_addresses_lost() const {
+  if (version_ < proto::k_cluster_version_kafka) return false;
+  const auto* const known = context_.by_number(config_.self.number);
+  return known != nullptr && known->kafka != config_.self.kafka;
+}
+
 void cluster_state::tick_version() {
   if (context_.version > version_) {
     self_->request(config_.raft, caf::infinite, ask_raft{})

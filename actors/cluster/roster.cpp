@@ -89,7 +89,8 @@ std::optional<error> check_newcomer(const raft::configuration& config,
 }
 
 bool same_place(const cluster_member& a, const cluster_member& b) {
-  return a.peer == b.peer && a.http == b.http && a.grpc == b.grpc && a.zone == b.zone;
+  return a.peer == b.peer && a.http == b.http && a.grpc == b.grpc && a.zone == b.zone &&
+         a.kafka == b.kafka;
 }
 
 }  // namespace

@@ -50,6 +50,7 @@ void fill_members(const cluster_report& cluster, const membership_report& gossip
     }
     one.set_http(member.http);
     one.set_grpc(member.grpc);
+    one.mutable_kafka()->Assign(member.kafka.begin(), member.kafka.end());
     one.set_peer(member.peer);
     one.set_zone(member.zone);
   }

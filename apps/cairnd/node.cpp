@@ -116,24 +116,6 @@ node_actors_config actors_config(const node_config& config, const data_directory
   return out;
 }
 
-status write_ports(const data_directory& data, const node_config& config, std::uint16_t http_port,
-                   const node_peer_hub& hub) {
-  auto told = data.write_ports({.http = to_text({config.http.host, http_port}),
-                                .grpc = to_text(config.grpc),
-                                .peer = to_text({config.peer.host, hub.port()}),
-                                .process_id = static_cast<std::uint64_t>(getpid())});
-  if (!told) {
-    log_warning(log_component::node)
-        .sparsely()
-        .say(
-            "cannot write ports.json: {}. The node keeps serving and retries every second; scripts "
-            "that wait for this file will not find it. Check the permissions and free space of the "
-            "data directory.",
-            told.error().detail);
-  }
-  return told;
-}
-
 /// Exits without running destructors, for when other threads are stuck or in an unknown state.
 [[noreturn]] void end_process(node_log& log, int code) {
   log.flush();
@@ -196,7 +178,7 @@ struct running_node {
     backups = {};
     webhooks = {};
     migrated_start = {};
-    grpc = {};
+    ports = {};
     gateway.reset();
     tracer.reset();
     if (actors) (void)actors->stop(k_close_ms);
@@ -230,7 +212,7 @@ struct running_node {
   std::optional<actor_backend> backend;
   std::optional<net::append_tracer> tracer;
   std::unique_ptr<net::gateway> gateway;
-  net::gateway_port grpc;  ///< bound early, because its port is part of the member's address
+  client_ports ports;
   std::jthread backups;
   std::jthread webhooks;
   std::jthread migrated_start;
@@ -327,17 +309,16 @@ status start_gateway(running_node& node, const data_directory& data) {
       addresses.push_back(member.http);
     return addresses;
   };
-  const auto socket = net::listening_socket::open(node.config.http.host, node.config.http.port);
-  if (!socket) return socket.error();
-  auto gateway = net::gateway::start(
-      std::move(http), *node.backend,
-      {{*socket, net::http_protocol(net::routes_of_all_releases(), std::move(web), *node.registry)},
-       node.grpc});
+  auto ports = node.ports.with_http(
+      node.config,
+      net::http_protocol(net::routes_of_all_releases(), std::move(web), *node.registry));
+  if (!ports) return ports.error();
+  auto gateway = net::gateway::start(std::move(http), *node.backend, *std::move(ports));
   if (!gateway) return gateway.error();
   node.gateway = *std::move(gateway);
-  log_info(log_component::node).say("gRPC at {}", to_text(node.config.grpc));
+  log_ports(node.config);
   node.http->set(to_text(http_address(node)));
-  node.ports_written = write_ports(data, node.config, node.gateway->port(), *node.hub).ok();
+  node.ports_written = write_ports(data, node.config, node.gateway->port(), node.hub->port());
   notify_service_manager();
   return {};
 }
@@ -484,7 +465,7 @@ int serve(running_node& node, data_directory& data) {
     node.lifecycle.check_connections(node.gateway->connections(),
                                      config.http_limits.max_connections);
     if (!node.ports_written) {
-      node.ports_written = write_ports(data, config, node.gateway->port(), *node.hub).ok();
+      node.ports_written = write_ports(data, config, node.gateway->port(), node.hub->port());
     }
     if (node.has_entries) remember_log_begun(data);
     remember_version(node, data);
@@ -494,7 +475,7 @@ int serve(running_node& node, data_directory& data) {
 
 }  // namespace
 
-int run_node(const node_config& wanted, decltype(net::rpc::grpc_protocol)& grpc) {
+int run_node(const node_config& wanted, const client_protocols& protocols) {
   node_config config = wanted;
   const auto levels = parse_log_levels(config.log_level);
   if (!levels) return k_exit_bad_configuration;  // checked by read_command_line()
@@ -551,10 +532,10 @@ int run_node(const node_config& wanted, decltype(net::rpc::grpc_protocol)& grpc)
       start_hub(config, *data, node.cluster_id, node.registry, node.security, node.cluster_version);
   if (!hub) return failed("cannot listen for other nodes (--peer)", hub.error());
   node.hub = *std::move(hub);
-  const auto socket = net::listening_socket::open(config.grpc.host, config.grpc.port);
-  if (!socket) return failed("cannot serve gRPC (--grpc)", socket.error());
-  node.grpc = {*socket, grpc(config.grpc_compat == "proglog")};
-  config.grpc.port = node.grpc.socket->port();
+  if (auto bound = node.ports.bind_grpc(config, protocols); !bound)
+    return failed("cannot serve gRPC (--grpc)", bound.error());
+  if (auto bound = node.ports.bind_kafka(config, protocols); !bound)
+    return failed("cannot serve Kafka clients (--kafka)", bound.error());
   const int code = serve(node, *data);
   node.stop();  // while the data directory is still locked
   remember_version(node, *data);

@@ -1,8 +1,8 @@
 #pragma once
 // Runs a node from start to shutdown.
 
+#include "apps/cairnd/client_ports.hpp"
 #include "apps/config/node_config.hpp"
-#include "net/grpc/server.hpp"
 
 namespace cairn::apps {
 
@@ -13,8 +13,7 @@ inline constexpr int k_exit_bad_configuration = 2;
 
 /// Starts the node, serves until a signal or a failed log stops it, shuts down and returns the exit
 /// code. Call it from the main thread before any other thread exists. It ends the process itself if
-/// a thread is stuck in the kernel, for example on a disk that hangs. `grpc` is a
-/// parameter so that only cairnd links with gRPC.
-[[nodiscard]] int run_node(const node_config& config, decltype(net::rpc::grpc_protocol)& grpc);
+/// a thread is stuck in the kernel, for example on a disk that hangs.
+[[nodiscard]] int run_node(const node_config& config, const client_protocols& protocols);
 
 }  // namespace cairn::apps

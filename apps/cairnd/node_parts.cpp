@@ -15,7 +15,8 @@ proto::cluster_member member_of(const node_config& config, const data_directory&
       .peer = hub.address(),
       .http = http.port == 0 ? "" : advertised(config, http),  // announced later: serves_clients
       .grpc = advertised(config, config.grpc),
-      .zone = config.zone};
+      .zone = config.zone,
+      .kafka = advertised_kafka(config)};
 }
 
 net::gateway_config gateway_of(const node_config& config,
@@ -37,6 +38,7 @@ v1::MemberState member_state_of(const proto::cluster_member& self) {
   out.set_peer(self.peer);
   out.set_http(self.http);
   out.set_grpc(self.grpc);
+  out.mutable_kafka()->Assign(self.kafka.begin(), self.kafka.end());
   out.set_version(std::string(k_version));
   out.set_zone(self.zone);
   return out;

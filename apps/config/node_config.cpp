@@ -151,8 +151,11 @@ status check_security(const node_config& config) {
     return bad("--auth-policy", "needs --auth-jwks, or TLS with client certificates");
   }
   if (config.insecure || (tls && config.has_auth())) return {};
-  for (const auto& [flag, address] :
-       {std::pair{"--http ", config.http}, {"--grpc ", config.grpc}, {"--peer ", config.peer}}) {
+  std::vector<std::pair<const char*, listen_address>> listeners{
+      {"--http ", config.http}, {"--grpc ", config.grpc}, {"--peer ", config.peer}};
+  for (const auto& address : config.kafka.listeners)
+    listeners.emplace_back("--kafka ", address);
+  for (const auto& [flag, address] : listeners) {
     if (is_loopback(address)) continue;
     return bad(flag + to_text(address),
                fmt::format("other machines can reach this address, so it needs TLS and "
@@ -160,6 +163,23 @@ status check_security(const node_config& config) {
                            "then add --certs-dir certs (see docs/security.md). If you trust "
                            "everyone on the network, add --insecure instead",
                            config.node_id));
+  }
+  return {};
+}
+
+status check_kafka(const node_config& config) {
+  const kafka_config& kafka = config.kafka;
+  if (!kafka.advertise.empty()) {
+    if (kafka.advertise.size() == kafka.listeners.size()) return {};
+    return bad("--kafka and --kafka-advertise",
+               fmt::format("give them in pairs, or leave out --kafka-advertise; found {} and {}",
+                           kafka.listeners.size(), kafka.advertise.size()));
+  }
+  for (const auto& address : kafka.listeners) {
+    if (!config.advertise_host.empty() || !is_wildcard(address)) continue;
+    return bad("--kafka " + to_text(address),
+               "Kafka clients are told where to connect, and cannot connect to this address: add "
+               "--kafka-advertise HOST:PORT or --advertise-host");
   }
   return {};
 }
@@ -179,6 +199,7 @@ status check_together(const node_config& config) {
     return bad("--peer " + to_text(config.peer),
                "other nodes cannot connect to this address: add --advertise-host");
   }
+  if (auto done = check_kafka(config); !done) return done;
   return check_security(config);
 }
 
@@ -187,6 +208,16 @@ status check_together(const node_config& config) {
 std::string advertised(const node_config& config, listen_address address) {
   if (!config.advertise_host.empty()) address.host = config.advertise_host;
   return to_text(address);
+}
+
+std::vector<std::string> advertised_kafka(const node_config& config) {
+  std::vector<std::string> addresses;
+  for (const auto& address : config.kafka.advertise)
+    addresses.push_back(to_text(address));
+  if (!addresses.empty()) return addresses;
+  for (const auto& address : config.kafka.listeners)
+    addresses.push_back(advertised(config, address));
+  return addresses;
 }
 
 config_sources config_sources::of_process() {

@@ -41,12 +41,19 @@ struct backup_config {
   std::uint64_t rate_bytes = 100 * k_mib_bytes;
 };
 
+struct kafka_config {
+  std::vector<listen_address> listeners;  ///< empty: no Kafka port
+  std::vector<listen_address> advertise;  ///< empty, or one for each listener; hosts may be names
+  std::uint32_t partitions = 1;           ///< of topics that are created without a number
+};
+
 struct node_config {
   std::string node_id = "n1";
   std::string data_dir = "./data";
   listen_address http{"127.0.0.1", 8080};
   listen_address grpc{"127.0.0.1", 9080};
   listen_address peer{"127.0.0.1", 7080};
+  kafka_config kafka;
   std::string advertise_host;  ///< name or IP address; empty: each listener's own
   std::string zone;
   bool bootstrap = false;
@@ -92,6 +99,8 @@ struct node_config {
 
 /// The address that this node announces for `address`, on which it listens.
 [[nodiscard]] std::string advertised(const node_config& config, listen_address address);
+/// The addresses that Kafka clients are told for this node, one for each listener.
+[[nodiscard]] std::vector<std::string> advertised_kafka(const node_config& config);
 
 /// Run with `config`, or, if `text` is set (--help, --version), print it and exit with 0.
 struct command_line {

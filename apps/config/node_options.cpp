@@ -4,7 +4,10 @@
 #include "apps/config/config_values.hpp"
 #include "apps/logging/log_format.hpp"
 #include "net/outbound/url.hpp"
+#include "proto/cluster_context.hpp"
+#include "storage/base/invalid.hpp"
 #include "storage/base/text.hpp"
+#include "storage/base/topic.hpp"
 
 #include <algorithm>
 #include <cctype>
@@ -176,6 +179,48 @@ std::vector<node_option> identity_options() {
   };
 }
 
+result<listen_address> parse_advertised(const std::string& text) {
+  auto address = parse_peer_address(text);
+  if (!address) return address;
+  const auto host = parse_reachable_host(address->host);
+  if (!host)
+    return invalid("'{}': expected a host name or IP address that clients can reach", text);
+  address->host = *host;
+  return address;
+}
+
+/// An empty text means none, so that a flag or a variable can turn off what the file turns on.
+template <class Parse>
+status set_kafka_addresses(const std::string& text, Parse parse, std::vector<listen_address>& out) {
+  out.clear();
+  if (text.empty()) return {};
+  if (auto done = parse_list(text, parse, out); !done) return done;
+  if (out.size() <= proto::k_kafka_listeners_max) return {};
+  return invalid("{} addresses, at most {}", out.size(), proto::k_kafka_listeners_max);
+}
+
+std::vector<node_option> kafka_options() {
+  return {
+      {"kafka", "ADDR:PORT[,...]", "",
+       "listen here for Kafka clients, such as 127.0.0.1:9092; off unless given. Port 0 picks a "
+       "free port. Repeat it for clients that know the nodes by different addresses, in the same "
+       "order on all nodes",
+       [](node_config& config, const std::string& text) {
+         return set_kafka_addresses(text, parse_address, config.kafka.listeners);
+       }},
+      {"kafka-advertise", "HOST:PORT[,...]", "",
+       "the address that Kafka clients are told to use for this node, one for each --kafka; "
+       "default: the address of --kafka, with --advertise-host",
+       [](node_config& config, const std::string& text) {
+         return set_kafka_addresses(text, parse_advertised, config.kafka.advertise);
+       }},
+      {"kafka-partitions", "N", "1", "partitions of a Kafka topic that is created without a number",
+       parsed(
+           number(1, k_partitions_max),
+           [](node_config & c) -> auto& { return c.kafka.partitions; })},
+  };
+}
+
 result<net::client_certs> parse_client_certs(const std::string& text) {
   if (text == "off") return net::client_certs::off;
   if (text == "optional") return net::client_certs::optional;
@@ -214,15 +259,15 @@ std::vector<node_option> tls_options() {
        parsed(
            any_text, [](node_config & c) -> auto& { return c.tls.key_file; })},
       {"tls-public-cert", "FILE", "",
-       "a second certificate with its chain (PEM), such as one from a public CA. HTTP and gRPC "
-       "clients get it if they ask for a host that it names",
+       "a second certificate with its chain (PEM), such as one from a public CA. Clients "
+       "get it if they ask for a host that it names",
        parsed(
            any_text, [](node_config & c) -> auto& { return c.tls.public_cert_file; })},
       {"tls-public-key", "FILE", "", "private key of --tls-public-cert (PEM)",
        parsed(
            any_text, [](node_config & c) -> auto& { return c.tls.public_key_file; })},
       {"tls-client-certs", "MODE", "optional",
-       "certificates of HTTP and gRPC clients: off, optional or required. Nodes always need one",
+       "certificates of clients: off, optional or required. Nodes always need one",
        parsed(
            parse_client_certs, [](node_config & c) -> auto& { return c.tls.clients; })},
   };
@@ -403,12 +448,12 @@ result<std::string> checked_log_levels(const std::string& text) {
 
 std::vector<node_option> limit_options() {
   return {
-      {"http-threads", "N", "2", "threads that serve HTTP and gRPC clients",
+      {"http-threads", "N", "2", "threads that serve HTTP, gRPC and Kafka clients",
        parsed(
            number(1, 64), [](node_config & c) -> auto& { return c.http_threads; })},
       {"long-poll-ms", "TIME", "20s", "how long a long poll at /v1/stream/ waits, at most 60s",
        set_long_poll},
-      {"max-connections", "N", "10000", "HTTP and gRPC connections served at a time",
+      {"max-connections", "N", "10000", "HTTP, gRPC and Kafka connections served at a time",
        parsed(
            number(1, 1'000'000),
            [](node_config & c) -> auto& { return c.http_limits.max_connections; })},
@@ -468,9 +513,9 @@ std::string node_option::key() const {
 const std::vector<node_option>& node_options() {
   static const std::vector<node_option> options = [] {
     std::vector<node_option> all;
-    for (auto group :
-         {identity_options(), tls_options(), auth_options(), web_options(), cluster_options(),
-          log_options(), limit_options(), trace_options(), backup_options(), webhook_options()}) {
+    for (auto group : {identity_options(), kafka_options(), tls_options(), auth_options(),
+                       web_options(), cluster_options(), log_options(), limit_options(),
+                       trace_options(), backup_options(), webhook_options()}) {
       all.insert(all.end(), group.begin(), group.end());
     }
     return all;

@@ -225,9 +225,10 @@ status data_directory::write_ports(const listening_ports& ports) const {
   const auto field = [](const std::string& address) {
     return address.empty() ? std::string("null") : "\"" + address + "\"";
   };
+  const auto kafka = ports.kafka.empty() ? "" : "\"kafka\":" + field(ports.kafka) + ",";
   const auto text =
-      fmt::format("{{\"http\":{},\"grpc\":{},\"peer\":{},\"pid\":{}}}\n", field(ports.http),
-                  field(ports.grpc), field(ports.peer), ports.process_id);
+      fmt::format("{{\"http\":{},\"grpc\":{},{}\"peer\":{},\"pid\":{}}}\n", field(ports.http),
+                  field(ports.grpc), kafka, field(ports.peer), ports.process_id);
   CAIRN_CHECK(text.size() <= k_ports_bytes_max, "ports.json would have {} bytes", text.size());
   const auto room = path_ + k_ports_room_name;
   auto file = open_or_create(*env_, room);

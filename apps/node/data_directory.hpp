@@ -47,6 +47,7 @@ struct listening_ports {
   std::string grpc;
   std::string peer;
   std::uint64_t process_id = 0;
+  std::string kafka{};  ///< the first listener
 };
 
 class data_directory {

@@ -18,7 +18,8 @@ cluster_member member(std::uint64_t number, const std::string& id) {
           .peer = "127.0.0.1:7080",
           .http = "127.0.0.1:8080",
           .grpc = "",
-          .zone = "east"};
+          .zone = "east",
+          .kafka = {"localhost:9092", id + ":19092"}};
 }
 
 cluster_context context() {
@@ -59,6 +60,9 @@ TEST_CASE("cluster context: a field out of range is named") {
   CHECK(says(refused([](auto& c) { c.members[0].node_id.clear(); }), "node_id"));
   CHECK(says(refused([](auto& c) { c.members[0].peer.clear(); }), "member n1: peer"));
   CHECK(says(refused([](auto& c) { c.members[0].zone = "a\nb"; }), "zone"));
+  CHECK(says(refused([](auto& c) { c.members[0].kafka[1].clear(); }), "member n1: kafka"));
+  CHECK(says(refused([](auto& c) { c.members[0].kafka[1].assign(262, 'x'); }), "at most 261"));
+  CHECK(says(refused([](auto& c) { c.members[0].kafka.assign(5, "a:1"); }), "at most 4"));
   CHECK(testing::mentions(refused([](auto& c) { c.members[0].http.assign(200, 'x'); }).detail,
                           {"http", "200"}));
   CHECK(says(refused([](auto& c) {

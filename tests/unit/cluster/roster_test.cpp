@@ -114,6 +114,21 @@ TEST_CASE("roster: new addresses keep number and role, of voters and of learners
   }
 }
 
+TEST_CASE("roster: a member gains, changes and loses its Kafka addresses") {
+  using addresses = std::vector<std::string>;
+  auto config = of_three();
+  auto member = *context_of(config)->by_number(2);
+  for (const auto& kafka : {addresses{"a:1", "b:2"}, addresses{"b:2", "a:1"}, addresses{}}) {
+    member.kafka = kafka;
+    const auto admitted = admit(config, member, k_cluster);
+    REQUIRE(admitted.ok());
+    REQUIRE(admitted->needed);
+    config = carried_out(config, admitted->change);
+    CHECK(*context_of(config)->by_number(2) == member);
+    CHECK_FALSE(admit(config, member, k_cluster)->needed);
+  }
+}
+
 TEST_CASE("roster: a wiped node under its old id is refused, with what to do") {
   const auto refused = admit(of_three(), node("n2", "another-disk"), "");
   REQUIRE_FALSE(refused.ok());

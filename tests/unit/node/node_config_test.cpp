@@ -188,6 +188,47 @@ TEST_CASE("node config: the advertised address is reachable by others") {
   CHECK(advertised(v6->config, {"::", 80}) == "[fd00::1]:80");
 }
 
+TEST_CASE("node config: Kafka clients are told one address for each listener") {
+  using addresses = std::vector<std::string>;
+  fake_sources sources;
+  const auto told = [&](const std::vector<std::string>& arguments) {
+    const auto line = sources.read(arguments);
+    REQUIRE(line.ok());
+    return advertised_kafka(line->config);
+  };
+  CHECK(told({}).empty());
+  CHECK(told({"--kafka", "[::1]:9092"}) == addresses{"[::1]:9092"});
+  CHECK(told({"--kafka", "0.0.0.0:1,0.0.0.0:2", "--advertise-host", "a", "--insecure"}) ==
+        addresses{"a:1", "a:2"});
+  CHECK(told({"--kafka", "0.0.0.0:1", "--kafka-advertise", "A.example:3", "--kafka", "0.0.0.0:2",
+              "--kafka-advertise", "[::1]:4", "--advertise-host", "b", "--insecure"}) ==
+        addresses{"a.example:3", "[::1]:4"});
+  sources.files["c"] = "kafka = ['127.0.0.1:1', '127.0.0.1:2']\nkafka_partitions = 12\n";
+  CHECK(told({"--config", "c"}) == addresses{"127.0.0.1:1", "127.0.0.1:2"});
+  CHECK(sources.read({"--config", "c"})->config.kafka.partitions == 12);
+  sources.variables["CAIRN_KAFKA_ADVERTISE"] = "a:1,b:2";
+  CHECK(told({"--config", "c"}) == addresses{"a:1", "b:2"});
+  sources.variables = {{"CAIRN_KAFKA", ""}};
+  CHECK(told({"--config", "c"}).empty());
+}
+
+TEST_CASE("node config: a Kafka port that clients cannot use, or that is not safe, is refused") {
+  const auto says = [](const std::vector<std::string>& arguments, const std::string& part) {
+    return contains(fake_sources{}.complaint(arguments), part);
+  };
+  const std::string own = "127.0.0.1:9092";
+  CHECK(says({"--kafka", "0.0.0.0:9092", "--insecure"}, "add --kafka-advertise"));
+  CHECK(says({"--kafka", own, "--kafka", "10.0.0.1:1"}, "--kafka 10.0.0.1:1: other machines"));
+  CHECK(says({"--kafka", "localhost:9092"}, "expected IP:PORT"));
+  CHECK(says({"--kafka", "[::1]:1,[::1]:2,[::1]:3,[::1]:4,[::1]:5"}, "at most 4"));
+  CHECK(says({"--kafka-advertise", "a:1"}, "found 0 and 1"));
+  CHECK(says({"--kafka", own, "--kafka", own, "--kafka-advertise", "a:1"}, "found 2 and 1"));
+  for (const char* bad : {"0.0.0.0:1", "[::]:1", "a", "a:0", "PLAINTEXT://a:1"})
+    CHECK(says({"--kafka", own, "--kafka-advertise", bad}, "--kafka-advertise: '"));
+  for (const char* bad : {"0", "10001"})
+    CHECK(says({"--kafka-partitions", bad}, "from 1 to 10000"));
+}
+
 TEST_CASE("node config: an election takes at least four heartbeats") {
   const fake_sources sources;
   const auto line = sources.read({"--heartbeat-ms", "20", "--election-ms", "1s"});
