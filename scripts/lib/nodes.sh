@@ -1,12 +1,13 @@
 # shellcheck shell=bash disable=SC2154
 # The nodes of scripts/up: one directory each, with a log and a process id. Needs common.sh, and from the sourcing
-# script: data_dir, nodes, program, http_first, grpc_first, peer_first, again.
+# script: data_dir, nodes, program, http_first, grpc_first, peer_first, kafka_first, no_kafka, again.
 
 readonly host=127.0.0.1
 readonly ready_timeout_s=60 down_timeout_s=15
 
 node_dir() { echo "$data_dir/n$1"; }
 http_port() { echo $((http_first + $1 - 1)); }
+kafka_port() { echo $((kafka_first + $1 - 1)); }
 peer_address() { echo "$host:$((peer_first + $1 - 1))"; }
 
 # The highest number of a node with one of these files in its directory; 0 when there is none.
@@ -50,8 +51,35 @@ http_get() { # NUMBER PATH
 
 port_taken() { (exec 3<>"/dev/tcp/$host/$1") 2>/dev/null; }
 
+# Prints where a running node serves Kafka clients, or nothing if it does not.
+kafka_address() { # NUMBER
+  sed -nE 's/.*"kafka":"([^"]*)".*/\1/p' "$(node_dir "$1")/ports.json" 2>/dev/null || true
+}
+
+# Prints why the nodes that are not running must start without Kafka, or nothing. It decides for all of them at once,
+# because clients work best if every node has the port.
+kafka_obstacle() {
+  local number port first remedy="stop the nodes, and give another first port as the fourth number of --ports"
+  if all_run; then return; fi
+  for number in $(seq "$nodes"); do
+    if [ -n "$(node_pid "$number")" ]; then
+      [ -z "$(kafka_address "$number")" ] || continue
+      echo "n$number is running without it. To turn it on, stop the nodes and start them again" && return
+    fi
+    port=$(kafka_port "$number")
+    for first in "$http_first" "$grpc_first" "$peer_first"; do
+      if [ "$port" -ge "$first" ] && [ "$port" -lt $((first + nodes)) ]; then
+        echo "port $port is one of the nodes' other ports. To turn it on, $remedy" && return
+      fi
+    done
+    if port_taken "$port"; then
+      echo "port $port is in use by another process. To turn it on, $remedy" && return
+    fi
+  done
+}
+
 start_node() { # NUMBER
-  local number=$1 dir begin others=() other
+  local number=$1 dir begin others=() other kafka=
   dir=$(node_dir "$number")
   if [ -n "$(node_pid "$number")" ]; then
     note "n$number is already running, and keeps its settings until $again --down"
@@ -71,10 +99,12 @@ start_node() { # NUMBER
     begin=(--join "$(IFS=, && echo "${others[*]}")")
   fi
   mkdir -p "$dir"
+  # A variable and not a flag, because --bin may name an older cairnd, which would refuse the flag.
+  [ -n "$no_kafka" ] || kafka=$host:$(kafka_port "$number")
   # A separate session keeps the node running after Ctrl-C, or after this terminal is closed.
-  setsid "$program" --node-id "n$number" --data-dir "$dir" --http "$host:$(http_port "$number")" \
-    --grpc "$host:$((grpc_first + number - 1))" --peer "$(peer_address "$number")" "${begin[@]}" \
-    >>"$dir/cairnd.log" 2>&1 </dev/null &
+  CAIRN_KAFKA=$kafka setsid "$program" --node-id "n$number" --data-dir "$dir" \
+    --http "$host:$(http_port "$number")" --grpc "$host:$((grpc_first + number - 1))" \
+    --peer "$(peer_address "$number")" "${begin[@]}" >>"$dir/cairnd.log" 2>&1 </dev/null &
   echo "$!" >"$dir/cairnd.pid"
   disown "$!"
 }

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """scripts/up as a new user runs it: start, status, kill a node, start again, stop. Uses free ports."""
 
+import json
 import os
 import re
 import signal
@@ -35,11 +36,12 @@ def free_block(count):
 class Up(Case):
     def setUp(self):
         super().setUp()
-        self.first = free_block(27)
+        self.first = free_block(36)
+        self.kafka_first = self.first + 27
         self.addCleanup(self.end_all)
 
     def up(self, *arguments):
-        ports = f"{self.first},{self.first + 9},{self.first + 18}"
+        ports = f"{self.first},{self.first + 9},{self.first + 18},{self.kafka_first}"
         command = [UP, "--data", self.dir / "up", "--ports", ports, *arguments]
         if "--down" not in arguments and "--status" not in arguments:
             command += ["--bin", bin_dir()]
@@ -71,6 +73,14 @@ class Up(Case):
         os.kill(pid, signal.SIGKILL)
         wait_until(lambda: not alive(pid), 10, f"process {pid} is gone")
 
+    def brokers(self):
+        """The Kafka addresses of each member, as the first node knows them."""
+        with Http(("127.0.0.1", self.first)) as http:
+            return [member["kafka"] for member in http.get("/v1/cluster").json()["members"]]
+
+    def kafka_of(self, number):
+        return json.loads((self.dir / "up" / f"n{number}" / "ports.json").read_text()).get("kafka")
+
     def ran_well(self, ran):
         self.assertEqual(ran.returncode, 0, ran.stdout + ran.stderr)
         return ran.stdout
@@ -90,12 +100,16 @@ class Up(Case):
     def test_three_nodes_survive_the_loss_of_one_and_take_it_back(self):
         tour = self.ran_well(self.up())
         self.assertEqual(len(re.findall(r"/readyz: 200", tour)), 3, tour)
+        brokers = [f"127.0.0.1:{self.kafka_first + n}" for n in range(3)]
+        self.assertIn(f"kcat -b {','.join(brokers)} ", tour)
+        self.assertEqual(self.brokers(), [[one] for one in brokers])
         self.assertEqual(self.append(2, "by the second")["replicas"], 3)
         self.kill(1)
         self.assertEqual(self.up("--status").returncode, 3)
         second = self.append(3, "while the first is dead")
         self.assertEqual(second["offset"], 1)
-        self.ran_well(self.up())
+        self.assertNotIn("without Kafka", self.ran_well(self.up()))
+        self.assertEqual(self.kafka_of(1), brokers[0])
         wait_until(lambda: self.read(1, 1) == "while the first is dead", 30, "the first node has what it missed")
         refused = self.up("--nodes", "1")
         self.assertEqual(refused.returncode, 1)
@@ -103,6 +117,20 @@ class Up(Case):
         self.ran_well(self.up("--down"))
         self.ran_well(self.up())
         self.assertEqual(self.append(1, "after a restart of all")["offset"], 2)
+
+    def test_all_nodes_start_without_kafka_if_one_of_its_ports_is_taken(self):
+        with socket.create_server(("127.0.0.1", self.kafka_first + 1)):
+            tour = self.ran_well(self.up("--nodes", "2"))
+        self.assertIn(f"without Kafka: port {self.kafka_first + 1} is in use", tour)
+        self.assertNotIn("kcat", tour)
+        self.assertEqual([self.kafka_of(1), self.kafka_of(2)], [None, None])
+        self.kill(2)
+        self.assertIn("without Kafka: n1 is running without it", self.ran_well(self.up("--nodes", "2")))
+        self.assertIsNone(self.kafka_of(2))
+
+    def test_kafka_gives_way_to_the_other_ports_of_the_nodes(self):
+        self.kafka_first = self.first + 9
+        self.assertIn(f"without Kafka: port {self.kafka_first} is one of", self.ran_well(self.up("--nodes", "1")))
 
     def test_a_taken_port_and_bad_arguments_are_named(self):
         with socket.socket() as taken:
