@@ -33,12 +33,14 @@ proto::encoded_records letter_for(const std::string& subscription, const v1::Gra
       const bool replaced = std::ranges::any_of(
           origin, [&](const proto::header_view& own) { return iequals(own.name, header.name); });
       if (!replaced) headers.push_back(header);
+      if (headers.size() > k_copied_headers_max) break;
     }
   }
   headers.insert(headers.end(), origin.begin(), origin.end());
   proto::batch_encoder encoder;
   if (record != nullptr) {
-    encoder.append({record->value, record->key, headers, record->kind, record->content_type});
+    encoder.append({record->value, record->key, headers, record->kind, record->content_type,
+                    record->producer_time_ms, record->tombstone});
     if (headers.size() <= k_copied_headers_max && encoder.size_bytes() <= k_copied_bytes_max)
       return encoder.finish();
     return letter_for(subscription, grant, nullptr);

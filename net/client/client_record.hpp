@@ -27,6 +27,10 @@ struct stored_record : client_record {
   std::uint64_t position = 0;
   /// Empty for a record. "deleted", or "trimmed" with `offset` as the first one that is kept.
   std::string event;
+  // Only in records from Kafka clients. `headers` has the last value of each name, unless that is
+  // null; `json` has all of them in `header_list`.
+  bool tombstone = false;            ///< its value was null; `value` is empty, and not JSON
+  std::string producer_timestamp{};  ///< RFC 3339; empty: none, or not a date
 };
 
 }  // namespace cairn::net

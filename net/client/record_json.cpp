@@ -42,6 +42,8 @@ bool take_member(std::string_view name, ondemand::value value, stored_record& in
   if (name == "event") return take_string(value, false, into.event);
   if (name == "offset" || name == "before_offset") return !value.get_uint64().get(into.offset);
   if (name == "timestamp") return take_string(value, false, into.timestamp);
+  if (name == "producer_timestamp") return take_string(value, false, into.producer_timestamp);
+  if (name == "tombstone") return !value.get_bool().get(into.tombstone);
   if (name == "key") return take_string(value, is_base64, into.key.emplace());
   if (name == "headers") return take_headers(value, is_base64, into);
   if (name != "value") return true;
@@ -98,6 +100,8 @@ status parse_record_object(std::string_view line, stored_record& into) {
   into.offset = 0;
   into.timestamp.clear();
   into.event.clear();
+  into.tombstone = false;
+  into.producer_timestamp.clear();
   into.key.reset();
   into.headers.clear();
   ondemand::document document;
@@ -115,6 +119,7 @@ status parse_record_object(std::string_view line, stored_record& into) {
     has_offset = has_offset || name == "offset";
   }
   into.json.resize(line.size());
+  if (into.tombstone) into.is_json = false;
   if (!has_offset && into.event.empty()) return broken();
   return {};
 }

@@ -72,7 +72,7 @@ void produce_arrived(call& c, bool then_finish) {
 }
 
 // Encodes the records again, so that only checked fields are stored, and a retry over HTTP has the
-// same bytes.
+// same bytes. The producer's time of a copied record is left out, like its time in the log.
 status add_records(const call& c, std::string_view message, proto::batch_encoder& to) {
   std::vector<proto::header_view> headers;
   const auto path = [&] { return fmt::format("records[{}]", to.record_count()); };
@@ -86,9 +86,13 @@ status add_records(const call& c, std::string_view message, proto::batch_encoder
     if (!proto::decode_record(as_byte_span(*field.first), sent)) {
       return in_field(path(), invalid("invalid cairn.v1.Record"));
     }
+    if (sent.tombstone)
+      return in_field(path(), invalid("tombstone: only Kafka clients can store a null value"));
     headers.clear();
     for (const proto::header_view& header : sent.headers) {
       if (headers.size() > k_record_headers_max) break;  // check_record() reports it
+      if (header.is_null)
+        return in_field(path(), invalid("is_null: only Kafka clients can store a null header"));
       headers.push_back(header);
     }
     if (sent.content_type == proto::usual_content_type(sent.kind)) sent.content_type = {};

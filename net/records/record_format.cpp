@@ -5,7 +5,9 @@
 #include "storage/base/text.hpp"
 
 #include <algorithm>
+#include <boost/container/small_vector.hpp>
 #include <cstring>
+#include <tuple>
 
 namespace cairn::net {
 
@@ -39,27 +41,92 @@ void append_key(std::string& out, byte_span key) {
   }
 }
 
+struct shown_header {
+  proto::header_view header;
+  bool is_text = false;
+  bool is_replaced = false;  ///< a later header has the same name
+};
+constexpr std::size_t k_usual_headers = 16;
+using shown_headers = boost::container::small_vector<shown_header, k_usual_headers>;
+
+// Sorts, because a Kafka record may have very many headers.
+void mark_replaced(shown_headers& all) {
+  boost::container::small_vector<shown_header*, k_usual_headers> by_name;
+  for (shown_header& one : all)
+    by_name.push_back(&one);
+  std::ranges::sort(by_name, {},
+                    [](shown_header* one) { return std::tuple(one->header.name, one); });
+  for (std::size_t i = 1; i < by_name.size(); ++i)
+    by_name[i - 1]->is_replaced = by_name[i - 1]->header.name == by_name[i]->header.name;
+}
+
+void append_header_value(std::string& out, const shown_header& one) {
+  if (one.header.is_null) {
+    out += "null";
+  } else if (one.is_text) {
+    append_json_string(out, as_text(one.header.value));
+  } else {
+    append_base64_string(out, one.header.value);
+  }
+}
+
 // Writes only the headers with UTF-8 values, or only the others.
-void append_headers(std::string& out, const proto::header_range& headers, bool utf8) {
+void append_header_object(std::string& out, const shown_headers& all, bool utf8) {
   bool first = true;
-  for (auto header = headers.begin(); header != proto::header_range::end(); ++header) {
-    if (is_utf8(as_text(header->value)) != utf8) continue;
+  for (const shown_header& one : all) {
+    if (one.is_text != utf8 || one.is_replaced || one.header.is_null) continue;
     if (first) out += utf8 ? ",\"headers\":{" : ",\"headers_base64\":{";
     if (!first) out += ',';
     first = false;
-    append_json_string(out, header->name);
+    append_json_string(out, one.header.name);
     out += ':';
-    if (utf8) {
-      append_json_string(out, as_text(header->value));
-    } else {
-      append_base64_string(out, header->value);
-    }
+    append_header_value(out, one);
   }
   if (!first) out += '}';
 }
 
+void append_headers(std::string& out, const proto::header_range& headers) {
+  shown_headers all;
+  all.reserve(headers.size());
+  for (const proto::header_view& header : headers)
+    all.push_back({header, header.is_null || is_utf8(as_text(header.value))});
+  mark_replaced(all);
+  append_header_object(out, all, true);
+  const auto is_in_object = [](const shown_header& one) {
+    return one.is_text && !one.is_replaced && !one.header.is_null;
+  };
+  if (std::ranges::all_of(all, is_in_object)) return;
+  append_header_object(out, all, false);
+  out += ",\"header_list\":[";
+  for (const shown_header& one : all) {
+    out += "{\"name\":";
+    append_json_string(out, one.header.name);
+    out += one.is_text ? ",\"value\":" : ",\"value_base64\":";
+    append_header_value(out, one);
+    out += "},";
+  }
+  out.back() = ']';
+}
+
+void append_producer_time(std::string& out, std::int64_t time_ms) {
+  constexpr std::int64_t k_no_time = -1;                         // in Kafka's protocol
+  constexpr std::int64_t k_first_date_ms = -62'167'219'200'000;  // 0000-01-01T00:00:00.000Z
+  constexpr std::int64_t k_last_date_ms = 253'402'300'799'999;   // 9999-12-31T23:59:59.999Z
+  if (time_ms == k_no_time) return;
+  if (time_ms < k_first_date_ms || time_ms > k_last_date_ms) {
+    out += ",\"producer_timestamp_ms\":";
+    out += std::to_string(time_ms);
+    return;
+  }
+  out += ",\"producer_timestamp\":\"";
+  append_utc(out, time_ms);
+  out += '"';
+}
+
 void append_value(std::string& out, const proto::record_view& record) {
-  if (record.kind == proto::value_kind::json) {
+  if (record.tombstone) {
+    out += ",\"tombstone\":true";
+  } else if (record.kind == proto::value_kind::json) {
     out += ",\"value\":";
     append_on_one_line(out, as_text(record.value));
   } else if (record.kind == proto::value_kind::text && is_utf8(as_text(record.value))) {
@@ -89,11 +156,9 @@ void record_formatter::append_json(std::string& out, record_offset offset, unix_
   out += ",\"timestamp\":\"";
   append_timestamp(out, timestamp_ms);
   out += '"';
+  if (record.producer_time_ms) append_producer_time(out, *record.producer_time_ms);
   if (record.key) append_key(out, *record.key);
-  if (!record.headers.empty()) {
-    append_headers(out, record.headers, true);
-    append_headers(out, record.headers, false);
-  }
+  if (!record.headers.empty()) append_headers(out, record.headers);
   append_value(out, record);
   out += '}';
 }

@@ -104,6 +104,15 @@ class Cairn(RpcCase):
         self.assertEqual([one.stream for one in client.cairn.ListStreams(api.ListStreamsRequest()).streams],
                          ["default"])
 
+    def test_an_append_cannot_store_what_only_kafka_has(self):
+        client = self.start()
+        for field, record in (("tombstone", {"kind": BYTES, "tombstone": True}),
+                              ("is_null", {"value": b"1", "headers": [{"name": "a", "is_null": True}]})):
+            self.assertIn(field, self.refused("INVALID_ARGUMENT", client.append, record)["detail"])
+        client.append({"value": b"1", "producer_time_ms": 5})
+        stored, = client.read().records
+        self.assertEqual((stored.record.value, stored.record.HasField("producer_time_ms")), (b"1", False))
+
     def test_streams_and_cursors(self):
         cairn = self.start().cairn
         cairn.SetDefaults(api.SettingsRequest(stream="a/", settings={"expire_ms": 900_000}))

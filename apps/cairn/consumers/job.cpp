@@ -35,6 +35,7 @@ std::vector<std::string> job_environment(std::vector<std::string> inherited,
   add("OFFSET", record.offset);
   add("ATTEMPT", lease.attempt);
   add("TIMESTAMP", record.timestamp);
+  if (record.tombstone) add("TOMBSTONE", 1);
   if (!record.key || record.key->size() > k_job_key_bytes_max) return inherited;
   if (record.key->find('\0') == std::string::npos) {
     add("KEY", *record.key);

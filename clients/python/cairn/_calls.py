@@ -6,7 +6,7 @@ from datetime import datetime
 from ._info import build
 from ._json import encode, given
 from ._link import Call, Link, segment, store
-from ._records import Ack, Append, Job, Lease, Receipt, content_of, encode_appends
+from ._records import Ack, Append, Job, Lease, Receipt, content_of, encode_appends, kafka_fields_of
 
 _ERROR_CHARACTERS_MAX = 512  # the nodes keep no more
 
@@ -25,7 +25,8 @@ async def pull(link: Link, name: str, leases: int, records: int, wait_ms: int, w
     body = encode(given(leases=leases, records=records, wait_ms=wait_ms, worker=worker))
     call = Call("POST", subscription_path(name) + "/pull", body, wait_s=max(wait_ms, 0) / 1000, retry_for=retry_for)
     return [Lease(one["lease"], one["stream"], one["attempt"], datetime.fromisoformat(one["expires"]),
-                  [Job(*content_of(one["stream"], job), one["stream_id"], one["attempt"]) for job in one["records"]])
+                  [Job(*content_of(one["stream"], job), one["stream_id"], one["attempt"], **kafka_fields_of(job))
+                   for job in one["records"]])
             for one in (await link.run(call)).json["leases"]]
 
 

@@ -11,7 +11,7 @@ from ._errors import NotFound, OutcomeUnknown
 from ._info import build
 from ._json import given
 from ._link import Call, Link, change, get, segment
-from ._records import LogRecord, Record, content_of
+from ._records import LogRecord, Record, content_of, kafka_fields_of
 
 T = TypeVar("T")
 R = TypeVar("R", Record, LogRecord)
@@ -167,7 +167,8 @@ class StreamReader(_Reader[Record]):
 
     def _take_page(self, page: dict[str, Any]) -> list[Record]:
         self._stream_id = stream_id = page["stream_id"]
-        return [Record(*content_of(self._stream, record), stream_id) for record in page["records"]]
+        return [Record(*content_of(self._stream, record), stream_id, **kafka_fields_of(record))
+                for record in page["records"]]
 
     def _take_cursor(self, cursor: dict[str, Any], stream_id: int) -> None:
         self._stream_id = self._stream_id or stream_id
@@ -188,7 +189,8 @@ class LogReader(_Reader[LogRecord]):
         return get("/v1/log/records", prefix=self._prefix or None, **query)
 
     def _take_page(self, page: dict[str, Any]) -> list[LogRecord]:
-        return [LogRecord(*content_of(record["stream"], record), record["position"], record.get("event"))
+        return [LogRecord(*content_of(record["stream"], record), record["position"], record.get("event"),
+                          **kafka_fields_of(record))
                 for record in page["records"] if self._events or "event" not in record]
 
     def _take_cursor(self, cursor: dict[str, Any], stream_id: int) -> None:

@@ -2,7 +2,7 @@
 
 from base64 import b64decode, b64encode
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Any, Literal
 
@@ -72,6 +72,11 @@ class _Content:
     value: Any  #: bytes, str or decoded JSON
     key: str | bytes | None  #: bytes only if it is not UTF-8, and likewise the headers
     headers: dict[str, str | bytes]
+    # Only Kafka clients store what follows.
+    tombstone: bool = field(default=False, kw_only=True)  #: its value is null, and `value` is None
+    producer_timestamp: datetime | None = field(default=None, kw_only=True)  #: None also outside the years 1 to 9999
+    #: All headers in order, if `headers` does not have them all as text. There, the last one of a name counts.
+    header_list: list[tuple[str, str | bytes | None]] | None = field(default=None, kw_only=True)
 
 
 @dataclass(frozen=True, slots=True)
@@ -96,9 +101,25 @@ class LogRecord(_Content):
     event: Literal["deleted", "trimmed"] | None
 
 
+def _value_of(item: dict[str, Any]) -> Any:
+    return b64decode(item["value_base64"]) if "value_base64" in item else item.get("value")
+
+
+def kafka_fields_of(record: dict[str, Any]) -> dict[str, Any]:
+    """The keyword fields of `_Content`, as far as the record has them."""
+    fields: dict[str, Any] = {}
+    if "tombstone" in record:
+        fields["tombstone"] = record["tombstone"]
+    if "producer_timestamp" in record and not record["producer_timestamp"].startswith("0000"):
+        fields["producer_timestamp"] = datetime.fromisoformat(record["producer_timestamp"])
+    if "header_list" in record:
+        fields["header_list"] = [(one["name"], _value_of(one)) for one in record["header_list"]]
+    return fields
+
+
 def content_of(stream: str, record: dict[str, Any]) -> tuple[str, int, datetime, Any, Any, dict[str, Any]]:
-    """The fields of `_Content`."""
-    value = b64decode(record["value_base64"]) if "value_base64" in record else record.get("value")
+    """The positional fields of `_Content`."""
+    value = _value_of(record)
     key = b64decode(record["key_base64"]) if "key_base64" in record else record.get("key")
     headers = record.get("headers", {})
     for name, text in record.get("headers_base64", {}).items():

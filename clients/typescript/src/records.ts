@@ -26,6 +26,12 @@ export interface StoredRecord<T = unknown> {
   /** A key and headers that are not UTF-8. Only other clients can store them. */
   binaryKey?: Uint8Array;
   binaryHeaders?: Record<string, Uint8Array>;
+  /** A Kafka client has stored a null value. `value` is undefined. */
+  tombstone?: true;
+  /** The time that a Kafka client has given it, if that is in the years 0 to 9999. */
+  producerTimestamp?: Date;
+  /** All headers in order, if `headers` does not have them all. There, the last one of a name counts. */
+  headerList?: { name: string; value: string | Uint8Array | null }[];
 }
 
 /** One stream's part of an atomic append. */
@@ -61,6 +67,9 @@ export interface ApiRecord {
   key_base64?: string;
   headers?: Record<string, string>;
   headers_base64?: Record<string, string>;
+  header_list?: { name: string; value?: string | null; value_base64?: string }[];
+  tombstone?: boolean;
+  producer_timestamp?: string;
 }
 
 function toBase64(bytes: Uint8Array): string {
@@ -76,12 +85,14 @@ function fromBase64(base64: string): Uint8Array {
 
 /** A record that was read may be appended as it is. */
 const READ_FIELDS = ["stream", "streamId", "offset", "position", "timestamp", "binaryKey", "binaryHeaders"];
-const RECORD_FIELDS = ["value", "key", "headers", ...READ_FIELDS];
+const KAFKA_FIELDS = ["tombstone", "producerTimestamp", "headerList"];
+const RECORD_FIELDS = ["value", "key", "headers", ...READ_FIELDS, ...KAFKA_FIELDS];
 
 /** @internal */
 export function encodeRecord(record: NewRecord): string {
   checkFields("a record", record, RECORD_FIELDS);
   const { value, key, headers } = record;
+  if (value === undefined && "tombstone" in record) throw new TypeError("only Kafka clients can store a tombstone");
   const data = value instanceof ArrayBuffer ? new Uint8Array(value) : value;
   if (["undefined", "function", "symbol"].includes(typeof data)) {
     throw new TypeError(`a record needs a value, but has one of the type ${typeof data}`);
@@ -105,6 +116,14 @@ export function decodeRecord<T>(stream: string, given: ApiRecord): StoredRecord<
   if (given.headers_base64) {
     const all = Object.entries(given.headers_base64);
     record.binaryHeaders = Object.fromEntries(all.map(([name, value]) => [name, fromBase64(value)]));
+  }
+  if (given.tombstone) record.tombstone = true;
+  if (given.producer_timestamp) record.producerTimestamp = new Date(given.producer_timestamp);
+  if (given.header_list) {
+    record.headerList = given.header_list.map(({ name, value = null, value_base64: base64 }) => ({
+      name,
+      value: base64 === undefined ? value : fromBase64(base64),
+    }));
   }
   return record;
 }

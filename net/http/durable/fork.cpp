@@ -92,7 +92,8 @@ void fork_copy::copy(proto::record_view record) {
   std::vector<proto::header_view> headers;
   for (const proto::header_view& header : record.headers)
     headers.push_back(header);
-  to_.append({record.value, record.key, headers, record.kind, record.content_type});
+  to_.append({record.value, record.key, headers, record.kind, record.content_type,
+              record.producer_time_ms, record.tombstone});
   next_ = next_.next();
 }
 

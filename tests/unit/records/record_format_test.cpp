@@ -5,6 +5,8 @@
 #include <boost/json/parse.hpp>
 #include <boost/json/value.hpp>
 #include <doctest/doctest.h>
+#include <limits>
+#include <map>
 #include <rapidcheck.h>
 #include <string>
 #include <vector>
@@ -70,16 +72,63 @@ TEST_CASE("record object: key and headers, as base64 where they are not UTF-8") 
   auto record = value_of("1");
   record.key = as_byte_span("k");
   record.headers = headers;
-  CHECK(json_of(record) == k_head +
-                               ",\"key\":\"k\",\"headers\":{\"a\":\"1\",\"c\":\"\\\"\"},"
-                               "\"headers_base64\":{\"b\":\"/w==\"},\"value\":1}");
+  CHECK(json_of(record) ==
+        k_head +
+            ",\"key\":\"k\",\"headers\":{\"a\":\"1\",\"c\":\"\\\"\"},"
+            "\"headers_base64\":{\"b\":\"/w==\"},"
+            R"("header_list":[{"name":"a","value":"1"},{"name":"b","value_base64":"/w=="},)"
+            R"({"name":"c","value":"\""}],"value":1})");
   record.key = as_byte_span("\x80");
   record.headers = {headers.data() + 1, 1};
-  CHECK(json_of(record) ==
-        k_head + ",\"key_base64\":\"gA==\",\"headers_base64\":{\"b\":\"/w==\"},\"value\":1}");
+  CHECK(json_of(record) == k_head +
+                               ",\"key_base64\":\"gA==\",\"headers_base64\":{\"b\":\"/w==\"},"
+                               R"("header_list":[{"name":"b","value_base64":"/w=="}],"value":1})");
   record.key = as_byte_span("");
   record.headers = {};
   CHECK(json_of(record) == k_head + ",\"key\":\"\",\"value\":1}");
+}
+
+TEST_CASE("record object: a tombstone has no value, whatever its kind") {
+  for (const auto kind :
+       {proto::value_kind::json, proto::value_kind::text, proto::value_kind::bytes}) {
+    auto record = value_of("", kind);
+    record.tombstone = true;
+    CHECK(json_of(record) == k_head + R"(,"tombstone":true})");
+  }
+}
+
+TEST_CASE("record object: a producer's time is a date, or else a number") {
+  const std::map<std::int64_t, std::string> shown{
+      {-1, ""},
+      {0, R"(,"producer_timestamp":"1970-01-01T00:00:00.000Z")"},
+      {-2, R"(,"producer_timestamp":"1969-12-31T23:59:59.998Z")"},
+      {-62'167'219'200'000, R"(,"producer_timestamp":"0000-01-01T00:00:00.000Z")"},
+      {-62'167'219'200'001, R"(,"producer_timestamp_ms":-62167219200001)"},
+      {253'402'300'799'999, R"(,"producer_timestamp":"9999-12-31T23:59:59.999Z")"},
+      {253'402'300'800'000, R"(,"producer_timestamp_ms":253402300800000)"},
+      {std::numeric_limits<std::int64_t>::min(),
+       R"(,"producer_timestamp_ms":-9223372036854775808)"}};
+  auto record = value_of("1");
+  for (const auto& one : shown) {
+    record.producer_time_ms = one.first;
+    CHECK(json_of(record) == k_head + one.second + R"(,"value":1})");
+  }
+}
+
+TEST_CASE("record object: the last header of a name counts, and the list has all") {
+  const std::vector<proto::header_view> headers{
+      {"a", as_byte_span("\xff")}, {"", as_byte_span("")}, {"n", as_byte_span("1")},
+      {"a", as_byte_span("2")},    {"n", {}, true},        {"A\"\n", as_byte_span("3")}};
+  auto record = value_of("1");
+  record.headers = headers;
+  CHECK(json_of(record) ==
+        k_head + R"(,"headers":{"":"","a":"2","A\"\n":"3"},"header_list":[)"
+                 R"({"name":"a","value_base64":"/w=="},{"name":"","value":""},)"
+                 R"({"name":"n","value":"1"},{"name":"a","value":"2"},)"
+                 R"({"name":"n","value":null},{"name":"A\"\n","value":"3"}],"value":1})");
+  const std::vector<proto::header_view> cased{{"a", as_byte_span("1")}, {"A", as_byte_span("2")}};
+  record.headers = cased;
+  CHECK(json_of(record) == k_head + R"(,"headers":{"a":"1","A":"2"},"value":1})");
 }
 
 TEST_CASE("record event: offset as id, object as data, one line each") {
