@@ -41,15 +41,15 @@ cairn_library(net_http
 
 # The service, the loop and the HTTP server read the same large headers, so they are one unit.
 cairn_library(net
-  SRCS service/client_limit.cpp service/cursors.cpp service/names.cpp service/request.cpp
-    service/subscriptions.cpp service/writes.cpp
+  SRCS service/client_limit.cpp service/cursors.cpp service/groups.cpp service/names.cpp
+    service/request.cpp service/subscriptions.cpp service/writes.cpp
     loop/client_connection.cpp loop/event_loop.cpp loop/gateway.cpp loop/listener.cpp
     http/dispatch.cpp http/exchange.cpp http/http_metrics.cpp http/request_log.cpp
     http/session.cpp http/session_read.cpp http/session_write.cpp http/worker.cpp
     http/durable/fields.cpp http/durable/fork.cpp http/durable/reader.cpp http/durable/writer.cpp
     http/api/append.cpp http/api/append_identity.cpp http/api/backup.cpp http/api/change.cpp
     http/api/describe.cpp http/api/events.cpp http/api/explain.cpp http/api/health.cpp
-    http/api/consumers.cpp http/api/first_release_routes.cpp
+    http/api/consumers.cpp http/api/first_release_routes.cpp http/api/groups.cpp
     http/api/inspect.cpp http/api/inspect_json.cpp http/api/log_levels.cpp
     http/api/node_event_stream.cpp http/api/read.cpp http/api/record_response.cpp
     http/api/recorder.cpp http/api/routes.cpp http/api/streams.cpp http/api/ui.cpp ${openapi_source}

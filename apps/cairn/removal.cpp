@@ -5,6 +5,7 @@
 #include "apps/cairn/visible_text.hpp"
 #include "net/client/server_address.hpp"
 #include "net/text/rfc3339.hpp"
+#include "storage/base/topic.hpp"
 
 #include <algorithm>
 #include <cctype>
@@ -23,12 +24,13 @@ struct stream_extent {
   std::uint64_t next_offset = 0;
   std::uint64_t bytes = 0;
   std::uint64_t idle_ms = 0;
+  std::uint32_t partitions = 1;  // of the Kafka topic that starts with this stream
 
   [[nodiscard]] std::uint64_t count() const { return next_offset - lowest_offset; }
 };
 
 struct removal_forecast {
-  stream_extent before;
+  stream_extent before;  // with several partitions, the offsets are sums
   std::uint64_t count = 0;
   std::uint64_t count_by_size = 0;  // an estimate, because records differ in size
   bool deletes = false;
@@ -53,8 +55,11 @@ result<stream_extent> extent_of(net::log_client& client, const std::string& stre
   for (const char* name : {"created", "last_append"})
     active_ms = std::max(active_ms, net::parse_time(net::text_of(told, name)).value_or(0));
   const std::uint64_t now_ms = wall_clock_ms();
+  const std::uint64_t partitions = std::clamp<std::uint64_t>(
+      net::number_of(told, "partitions").value_or(1), 1, k_partitions_max);
   return stream_extent{*lowest, next.value_or(0), net::number_of(told, "bytes").value_or(0),
-                       now_ms - std::min(now_ms, static_cast<std::uint64_t>(active_ms))};
+                       now_ms - std::min(now_ms, static_cast<std::uint64_t>(active_ms)),
+                       static_cast<std::uint32_t>(partitions)};
 }
 
 /// 0: the change sets no such limit.
@@ -69,7 +74,7 @@ bool may_remove(const removal& change) {
          std::ranges::any_of(names, [&](const char* name) { return new_limit(change, name) > 0; });
 }
 
-result<removal_forecast> forecast_of(net::log_client& client, const removal& change) {
+result<removal_forecast> forecast_of_stream(net::log_client& client, const removal& change) {
   const auto now = extent_of(client, change.stream);
   if (!now) return now.error();
   removal_forecast made{.before = *now, .deletes = change.deletes};
@@ -106,10 +111,42 @@ result<removal_forecast> forecast_of(net::log_client& client, const removal& cha
   return made;
 }
 
+// A trim concerns one stream; settings and deletions concern all partitions of a topic.
+result<removal_forecast> forecast_of(net::log_client& client, const removal& change) {
+  auto all = forecast_of_stream(client, change);
+  if (!all) return all;
+  if (change.before_offset) all->before.partitions = 1;
+  removal part = change;
+  for (std::uint32_t i = 1; i < all->before.partitions; ++i) {
+    part.stream = partition_stream(change.stream, i);
+    const auto one = forecast_of_stream(client, part);
+    if (!one) return one.error();
+    all->before.lowest_offset += one->before.lowest_offset;
+    all->before.next_offset += one->before.next_offset;
+    all->count += one->count;
+    all->count_by_size += one->count_by_size;
+    if (all->cause.empty()) all->cause = one->cause;
+  }
+  return all;
+}
+
+result<std::uint64_t> sum_of_lowest_offsets(net::log_client& client, const std::string& stream,
+                                            std::uint32_t partitions) {
+  std::uint64_t sum = 0;
+  for (std::uint32_t i = 0; i < partitions; ++i) {
+    const auto now = extent_of(client, partition_stream(stream, i));
+    if (!now) return now.error();
+    sum += now->lowest_offset;
+  }
+  return sum;
+}
+
 std::string removal_text(const removal& change, const removal_forecast& forecast,
                          std::uint64_t count) {
   const std::uint64_t total = std::max(count, forecast.before.count());
-  return fmt::format("{} of {} from {}{}", count_of(count, "record"), count_text(total),
+  const std::uint32_t partitions = forecast.before.partitions;
+  return fmt::format("{} of {} from {}{}{}", count_of(count, "record"), count_text(total),
+                     partitions > 1 ? fmt::format("the {} partitions of ", partitions) : "",
                      change.stream, forecast.cause.empty() ? "" : ": " + forecast.cause);
 }
 
@@ -132,10 +169,9 @@ void say_removed(net::log_client& client, const removal& change,
   // Expiry by age can be late, so the forecast counts too.
   std::uint64_t count = forecast.count;
   if (forecast.count_by_size > 0 && !forecast.deletes) {
-    const auto after = extent_of(client, change.stream);
+    const auto after = sum_of_lowest_offsets(client, change.stream, forecast.before.partitions);
     const std::uint64_t lowest = forecast.before.lowest_offset;
-    count = std::max(count, after ? after->lowest_offset - std::min(after->lowest_offset, lowest)
-                                  : forecast.count_by_size);
+    count = std::max(count, after ? *after - std::min(*after, lowest) : forecast.count_by_size);
   }
   print_visibly(stderr, fmt::format("Removed {}.\n", removal_text(change, forecast, count)));
 }

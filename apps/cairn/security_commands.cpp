@@ -11,6 +11,7 @@
 #include "net/tls/watched_files.hpp"
 #include "storage/base/amount.hpp"
 #include "storage/base/text.hpp"
+#include "storage/base/topic.hpp"
 #include "storage/files/write_all.hpp"
 
 #include <cstring>
@@ -195,7 +196,8 @@ result<int> run_tokens_create(const security_flags& flags) {
 result<int> run_auth_can(const security_flags& flags) {
   const auto what = net::parse_action(flags.action);
   if (!what) return what.error();
-  if (net::is_about_streams(*what) && !flags.prefix && !net::is_stream_name(flags.stream)) {
+  if (net::is_about_streams(*what) && !flags.prefix &&
+      !net::is_stream_name(first_partition_of(flags.stream))) {
     return error{errc::invalid_argument,
                  flags.stream.empty() ? fmt::format("the action '{}' needs a STREAM", flags.action)
                                       : fmt::format("'{}': expected a stream name", flags.stream)};

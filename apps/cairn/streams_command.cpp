@@ -3,6 +3,7 @@
 #include "apps/cairn/numbers.hpp"
 #include "apps/cairn/removal.hpp"
 #include "apps/cairn/visible_text.hpp"
+#include "net/client/answers.hpp"
 #include "net/client/server_address.hpp"
 #include "net/records/record_format.hpp"
 #include "storage/base/amount.hpp"
@@ -85,6 +86,8 @@ result<std::string> describe_stream(net::log_client& client, const streams_optio
   fmt::print("lowest offset   {}\n", stream->lowest_offset);
   fmt::print("next offset     {}\n", stream->next_offset);
   fmt::print("bytes           {} ({})\n", stream->bytes, bytes_text(stream->bytes));
+  if (const auto count = net::number_of(net::answer_object(stream->json), "partitions"))
+    fmt::print("partitions      {} (this is the first)\n", *count);
   if (!stream->created.empty()) fmt::print("created         {}\n", stream->created);
   if (!stream->last_append.empty()) fmt::print("last append     {}\n", stream->last_append);
   if (!stream->settings.empty()) fmt::print("settings\n");

@@ -1,6 +1,7 @@
 // Methods that describe or change streams and cursors.
 #include "net/grpc/methods.hpp"
 #include "net/service/catalog.hpp"
+#include "net/service/groups.hpp"
 #include "net/service/names.hpp"
 #include "net/service/writes.hpp"
 #include "proto/cairn/v1/api.pb.h"
@@ -81,7 +82,7 @@ void get_stream(call& c) {
 
 void list_streams(call& c) {
   v1::ListStreamsRequest asked;
-  if (!c.parse(c.take(), asked) || !c.check(check_prefix(asked.prefix()))) return;
+  if (!c.parse(c.take(), asked) || !c.check(check_list_prefix(asked.prefix()))) return;
   if (asked.limit() > k_read_limit_max)
     return c.fail(bad_argument(fmt::format("limit: must be at most {}", k_read_limit_max)));
   list_query list{.prefix = asked.prefix(),

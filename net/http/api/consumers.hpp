@@ -1,4 +1,4 @@
-// The handlers of /v1/subscriptions, /v1/log/cursors and /v1/cursors. See handlers.hpp.
+// The handlers of /v1/subscriptions, /v1/log/cursors, /v1/cursors and /v1/groups. See handlers.hpp.
 #pragma once
 
 #include "net/http/api/handlers.hpp"
@@ -24,5 +24,8 @@ void run_describe_log_cursors(exchange& x, const request_head& head, std::string
 void run_set_log_cursor(exchange& x, const request_head& head, std::string_view body);
 void run_remove_log_cursor(exchange& x, const request_head& head, std::string_view body);
 void run_list_stream_cursors(exchange& x, const request_head& head, std::string_view body);
+
+std::optional<problem> check_groups(exchange& x, check_input& in);
+void run_describe_groups(exchange& x, const request_head& head, std::string_view body);
 
 }  // namespace cairn::net

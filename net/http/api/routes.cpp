@@ -66,6 +66,8 @@ constexpr auto k_routes = std::to_array<route>({
     {put, "/v1/log/cursors/{name}", subject, check_consumer_change, run_set_log_cursor},
     {del, "/v1/log/cursors/{name}", subject, check_consumer_change, run_remove_log_cursor},
     {get, "/v1/cursors", subject, check_consumers, run_list_stream_cursors},
+    {get, "/v1/groups", subject, check_groups, run_describe_groups},
+    {get, "/v1/groups/{id}", subject, check_groups, run_describe_groups},
 
     // Every client needs the members to find the cluster.
     {get, "/v1/cluster", subject, check_inspection, run_describe_cluster},

@@ -3,6 +3,7 @@
 #include "net/http/api/json_members.hpp"
 #include "net/records/stream_bodies.hpp"
 #include "net/service/catalog.hpp"
+#include "net/service/groups.hpp"
 #include "net/service/names.hpp"
 #include "net/service/writes.hpp"
 
@@ -19,7 +20,8 @@ void append_settings(std::string& out, const stream_settings& settings) {
   out += '}';
 }
 
-void append_stream(std::string& out, const stream_info& stream, const backend& node) {
+void append_stream(std::string& out, const stream_info& stream, const backend& node,
+                   std::uint32_t partitions = 1) {
   out += '{';
   member(out, "stream", stream.name);
   member(out, "stream_id", stream.stream_id);
@@ -28,6 +30,7 @@ void append_stream(std::string& out, const stream_info& stream, const backend& n
   member(out, "bytes", stream.bytes);
   time_member(out, "created", stream.created_ms);
   time_member(out, "last_append", stream.last_append_ms);
+  if (partitions > 1) member(out, "partitions", partitions);
   if (!stream.durable.content_type.empty()) {
     member(out, "content_type", stream.durable.content_type);
     member(out, "closed", stream.durable.closed);
@@ -50,7 +53,9 @@ void append_cursor(std::string& out, std::string_view stream, const cursor_info&
 std::string reply_json(const read_request& asked, const read_reply& reply, const backend& node) {
   std::string out;
   if (asked.as<stream_query>() != nullptr) {
-    append_stream(out, reply.streams.at(0), node);
+    const stream_info& stream = reply.streams.at(0);
+    const auto topic = node.topic_of(stream.stream_id);
+    append_stream(out, stream, node, topic ? topic->partitions : 1);
   } else if (const auto* list = asked.as<list_query>()) {
     out += '{';
     if (list->grouped)
@@ -146,7 +151,7 @@ std::optional<problem> check_list_streams(exchange& x, check_input& in) {
   std::uint64_t limit = k_read_limit_default;
   if (auto wrong = in.query.take_number("limit", 1, k_read_limit_max, limit)) return wrong;
   list.max_names = static_cast<std::uint32_t>(limit);
-  return check_prefix(list.prefix);
+  return check_list_prefix(list.prefix);
 }
 
 std::optional<problem> check_list_defaults(exchange& x, check_input& in) {

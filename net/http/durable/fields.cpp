@@ -3,6 +3,7 @@
 #include "net/text/rfc3339.hpp"
 #include "net/text/scan.hpp"
 #include "storage/base/text.hpp"
+#include "storage/base/topic.hpp"
 
 #include <fmt/format.h>
 
@@ -74,7 +75,7 @@ void take_creation_fields(durable_field_reader& from, durable_fields& to) {
   if (!source && !offset && !sub_offset) return;
   from.expect(source && source->starts_with(k_durable_root) &&
                   percent_decode(source->substr(k_durable_root.size()), to.source) &&
-                  is_stream_name(to.source),
+                  is_stream_name(first_partition_of(to.source)),
               "Stream-Forked-From", "/v1/stream/NAME");
   to.sub_offset = sub_offset.value_or(0);
   to.fork_offset = durable_offset::parse(offset.value_or(""));

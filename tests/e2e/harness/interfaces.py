@@ -68,6 +68,7 @@ REQUESTS = [
     (200, "GET /v1/subscriptions/{name}/pending?state=leased"),
     (200, "POST /v1/subscriptions/{name}/resume", "{}", JSON),
     (200, "GET /v1/subscriptions"), (200, "GET /v1/subscriptions/{name}"), (204, "DELETE /v1/subscriptions/{name}"),
+    (200, "GET /v1/groups?details=true&limit=9"),
     (200, "GET /v1/streams/{stream}/cursors"), (200, "GET /v1/streams/{stream}/cursors/{name}"),
     (204, "DELETE /v1/streams/{stream}/cursors/{name}"),
     (200, "POST /v1/streams/{stream}/trim", '{"before_offset":1}', JSON),
