@@ -33,6 +33,7 @@ cairn_library(node
     logging/log_level_hook.cpp
     logging/node_log.cpp
     metrics/first_release_metrics.cpp
+    metrics/group_metrics.cpp
     metrics/log_metrics.cpp
     metrics/metric_families.cpp
     metrics/node_log_metrics.cpp

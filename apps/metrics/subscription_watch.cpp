@@ -57,6 +57,7 @@ void subscription_watch::start(node_registry& registry, node_metric_sources from
   CAIRN_CHECK(from_.env == nullptr, "the watch was started twice");
   from_ = std::move(from);
   registry.add_source([this](metric_families& to) { collect(to); });
+  registry.add_source([this](metric_families& to) { groups_.collect(to); });
 }
 
 void subscription_watch::tick() {
@@ -67,10 +68,11 @@ void subscription_watch::tick() {
   const bool none = from_.streams->with_state([](const actors::stream_state& state, const auto&) {
     return state.subscriptions().all().empty();
   });
-  if (none && health->get()->count() == 0) return;
+  if (none && health->get()->count() == 0 && !groups_.needs_search(from_)) return;
   due_ns_ = UINT64_MAX;
   search_ = std::jthread([this, begun_ns](const std::stop_token& stop) {
     search(stop);
+    groups_.search(from_, stop);
     const std::uint64_t ended_ns = from_.env->monotonic_ns();
     due_ns_ =
         ended_ns + std::min(k_search_pause_factor * (ended_ns - begun_ns), k_search_pause_ns_max);

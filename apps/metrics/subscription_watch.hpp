@@ -1,8 +1,9 @@
 // Watches the subscriptions for operators: their metrics, the input of `explain`, and an event when
 // one is blocked. Finding a lag may need the disk, so a background search does it, and scrapes and
-// questions read its latest result.
+// questions read its latest result. The same search serves the metrics of consumer groups.
 #pragma once
 
+#include "apps/metrics/group_metrics.hpp"
 #include "apps/metrics/node_metrics.hpp"
 #include "proto/cairn/v1/subscription.pb.h"
 #include "storage/base/latest.hpp"
@@ -23,7 +24,7 @@ public:
   const std::shared_ptr<latest<v1::SubscriptionHealth>> health =
       std::make_shared<latest<v1::SubscriptionHealth>>();
 
-  /// Registers the cairn_subscription_* metrics. Call it once, when the log is open.
+  /// Registers the metrics. Call it once, when the log is open.
   void start(node_registry& registry, node_metric_sources from);
   /// Starts a search if one is due. Never waits for the disk. Call it about once a second.
   /// @pre start() was called.
@@ -46,6 +47,7 @@ private:
   const std::uint64_t retention_ms_;
   node_metric_sources from_;
   latest<lags> lags_;
+  group_metrics groups_;
   std::atomic<std::uint64_t> due_ns_ = 0;  // of the next search; the maximum while one runs
   std::set<std::uint64_t> reported_;       // as blocked. Owner: the search
   std::jthread search_;                    // last, so that it ends first
