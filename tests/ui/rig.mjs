@@ -39,6 +39,15 @@ export async function until(condition, waitMs = WAIT_MS) {
 export const cairn = (...words) =>
   execFileSync(`${bin}/cairn`, words, { cwd: dir, env: {}, stdio: "pipe" }).toString().trim();
 
+/** Runs kcat to its end. The node needs the flag --kafka. */
+export const kcat = (node, words, input = "") =>
+  execFileSync("/usr/bin/kcat", ["-b", node.kafka, ...words], {
+    input,
+    env: {},
+    stdio: "pipe",
+    timeout: 4 * WAIT_MS,
+  }).toString();
+
 /** Starts a program that writes to `id`.log. */
 export function launch(id, program, words, env = {}) {
   const log = fs.openSync(`${dir}/${id}.log`, "a");
@@ -79,7 +88,7 @@ export async function startNode(id, ...flags) {
     append(name, Array.from({ length }, (_, n) => `${JSON.stringify(make(n))}\n`).join(""), {
       "Content-Type": "application/x-ndjson",
     });
-  return { id, url, peer, ask, append, fill, kill: (signal = "SIGKILL") => child.kill(signal) };
+  return { id, url, peer, kafka: ports.kafka, ask, append, fill, kill: (signal = "SIGKILL") => child.kill(signal) };
 }
 
 export async function startCluster() {

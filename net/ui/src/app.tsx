@@ -2,6 +2,7 @@
 import { render } from "preact";
 import { useLayoutEffect } from "preact/hooks";
 import { lost, unauthenticated, unknownName } from "./api";
+import { GroupPage } from "./consumers/group";
 import { Consumers } from "./consumers/list";
 import { SubscriptionPage } from "./consumers/subscription";
 import { Header, Notice } from "./header";
@@ -64,12 +65,14 @@ const UnknownName = () => (
 function Page({ path }: { path: string }) {
   const stream = /^\/streams\/(.+)/.exec(path);
   const subscription = /^\/consumers\/(.+)/.exec(path);
+  const group = /^\/groups\/(.+)/.exec(path);
   const actor = /^\/actors\/([^/]+)\/(\d+)$/.exec(path);
   const Known = PAGES.get(path);
   if (unknownName.value) return <UnknownName />;
   if (unauthenticated.value) return <SignIn />;
   if (stream) return <StreamPage name={stream[1]} />;
   if (subscription) return <SubscriptionPage name={subscription[1]} />;
+  if (group) return <GroupPage cursor={group[1]} />;
   if (path === "/consumers") return <Consumers />;
   if (path === "/streams" || (path === "/" && !mayObserve.value)) return <Streams />;
   if (!mayObserve.value)

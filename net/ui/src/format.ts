@@ -34,11 +34,8 @@ function zoned(time: string | number) {
   const date = new Date(time);
   return new Date(+date - (utc.value ? 0 : date.getTimezoneOffset() * 6e4));
 }
-export const clock = (time: string | number, length = 12) =>
-  zoned(time)
-    .toISOString()
-    .slice(11, 11 + length);
-export const day = (time: string | number) => zoned(time).toUTCString().slice(5, 16).replace(/^0/, "");
+export const clock = (time: string | number, length = 12) => zoned(time).toISOString().split("T")[1].slice(0, length);
+export const day = (time: string | number) => zoned(time).toUTCString().slice(5, -13).replace(/^0/, "");
 /** With the date, unless it is today. */
 export const moment = (time: string | number, length = 8) =>
   (day(time) === day(Date.now()) ? "" : `${day(time)}, `) + clock(time, length);

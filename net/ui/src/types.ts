@@ -38,6 +38,8 @@ export type Stream = {
   last_append: string | null;
   settings: Record<string, number>;
   // Only for Durable Streams.
+  /** Of the Kafka topic that starts with this stream, if it has several. */
+  partitions?: number;
   content_type?: string;
   closed?: boolean;
   ttl_ms?: number;

@@ -1,18 +1,20 @@
 // The Consumers page: one tab for each kind of consumer.
 import type { ComponentChildren } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
-import { curl, get, streamPath, withJson, type Call } from "../api";
+import { curl, get, streamPath, withJson } from "../api";
 import { age, count, counted } from "../format";
 import { useLoad } from "../hooks";
 import { Command, Headline, Num, Pending, Table, Wrong } from "../parts";
 import { route, withQuery } from "../route";
 import { token } from "../settings";
+import { GroupLink, groupKey, GROUPS } from "./group";
 import { noteLag, POLL_MS, Trend } from "./lag";
 import { isExpiring, lagKey, PAGE_ROWS, Pager, RecordLink, Selection, subscriptionPath } from "./parts";
-import type { LogCursor, Page, StreamCursor, Subscription } from "./types";
+import type { Group, LogCursor, Page, StreamCursor, Subscription } from "./types";
 
 const TABS = [
   { kind: undefined, title: "Subscriptions", List: Subscriptions },
+  { kind: "groups", title: "Kafka groups", List: Groups },
   { kind: "log-cursors", title: "Log cursors", List: LogCursors },
   { kind: "stream-cursors", title: "Stream cursors", List: StreamCursors },
 ];
@@ -27,8 +29,8 @@ type ListProps<Member extends string, T> = {
   heads: string[];
   cells: (one: T) => ComponentChildren[];
   needsAttention?: (one: T) => boolean;
-  /** Creates the first one. */
-  example: Call;
+  /** A command that creates the first one. */
+  example: string;
 };
 
 /** One page of consumers of one kind, with their lag. */
@@ -90,7 +92,7 @@ function Listing<Member extends string, T extends { lag_ms: number }>(kind: List
           {whole && !all.length ? (
             <div class="slim">
               <p>Create one like this:</p>
-              <Command text={curl(kind.example)} />
+              <Command text={kind.example} />
             </div>
           ) : (
             <Table heads={[kind.heads[0], "Lag", ...kind.heads.slice(1)]} narrow={3} rows={rows} />
@@ -132,7 +134,27 @@ function Subscriptions() {
         <Num n={one.done} />,
       ]}
       needsAttention={(one) => troublesOf(one).length > 0}
-      example={withJson("PUT", subscriptionPath("mailer"), { prefix: "orders/" })}
+      example={curl(withJson("PUT", subscriptionPath("mailer"), { prefix: "orders/" }))}
+    />
+  );
+}
+
+function Groups() {
+  return (
+    <Listing<"groups", Group>
+      path={GROUPS}
+      member="groups"
+      noun="Kafka group"
+      lead="A group shares partitions between Kafka consumers. Its lag is the age of the oldest record after its committed offsets."
+      keyOf={groupKey}
+      heads={["Group", ">Records behind", ">Members", ">Partitions"]}
+      cells={(one) => [
+        <GroupLink {...one} />,
+        <Num n={one.lag_records} />,
+        <Num n={one.members.length} />,
+        <Num n={one.offsets.length} />,
+      ]}
+      example="kcat -b KAFKA_ADDRESS -G readers -X auto.offset.reset=earliest default"
     />
   );
 }
@@ -152,12 +174,22 @@ function LogCursors() {
         <Num n={one.position} />,
         <Num n={one.end_position} />,
       ]}
-      example={withJson("PUT", "/v1/log/cursors/totals", { position: 0, prefix: "orders/" })}
+      example={curl(withJson("PUT", "/v1/log/cursors/totals", { position: 0, prefix: "orders/" }))}
     />
   );
 }
 
 function StreamCursors() {
+  // A committed offset is a cursor too, and must not look like a second consumer.
+  const named = useLoad<Page<"groups", Pick<Group, "id" | "cursor">>>(
+    withQuery(GROUPS, { details: "false", limit: 1000 }),
+    5 * POLL_MS,
+  );
+  const groups = new Map(named.data?.groups.map((one) => [one.cursor, one]));
+  function nameOf({ name }: StreamCursor) {
+    const group = groups.get(name);
+    return group ? [<span class="mute">Kafka group </span>, <GroupLink {...group} />] : name;
+  }
   return (
     <Listing<"cursors", StreamCursor>
       path="/v1/cursors"
@@ -166,8 +198,8 @@ function StreamCursors() {
       lead="A cursor of a stream keeps the place of one reader of it. Its lag is the age of its next record."
       keyOf={(one) => `stream ${one.stream} ${one.name}`}
       heads={["Name", "Next record", ">Records behind"]}
-      cells={(one) => [one.name, <RecordLink {...one} />, <Num n={Math.max(0, one.next_offset - one.offset)} />]}
-      example={withJson("PUT", `${streamPath("default")}/cursors/reader`, { offset: 0 })}
+      cells={(one) => [nameOf(one), <RecordLink {...one} />, <Num n={Math.max(0, one.next_offset - one.offset)} />]}
+      example={curl(withJson("PUT", `${streamPath("default")}/cursors/reader`, { offset: 0 }))}
     />
   );
 }

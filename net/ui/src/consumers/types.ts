@@ -1,4 +1,4 @@
-// What the pages use of proto/cairn/v1/subscription.proto.
+// What the pages use of proto/cairn/v1/subscription.proto, and of /v1/groups.
 
 export type Settings = Record<"lease_ms" | "max_attempts" | "retry_ms" | "retry_max_ms", number> & {
   stream: string | null;
@@ -28,5 +28,15 @@ export type Row = Record<"offset" | "end_offset" | "attempt", number> & {
 };
 export type LogCursor = Record<"position" | "end_position" | "lag_ms", number> & { name: string; prefix: string };
 export type StreamCursor = Record<"offset" | "next_offset" | "lag_ms", number> & { stream: string; name: string };
+/** A consumer group of Kafka clients. `cursor` is its id in the characters that names allow. */
+export type Group = Record<"generation" | "lag_records" | "lag_ms", number> &
+  Record<"id" | "cursor" | "protocol_type" | "protocol", string> & {
+    state: "stable" | "empty";
+    members: (Record<"id" | "client_id" | "client_host", string> & { instance_id?: string })[];
+    offsets: (Record<"offset" | "next_offset" | "lag_records" | "lag_ms", number> & {
+      stream: string;
+      text?: string;
+    })[];
+  };
 /** One page of a list. `next` is the `after` of the following one. */
 export type Page<Member extends string, T> = Record<Member, T[]> & { next?: string };

@@ -3,9 +3,9 @@ import { useLayoutEffect, useState } from "preact/hooks";
 import { durablePath, streamPath, withJson } from "../api";
 import { amount, counted, duration, moment, parseAmount, size, SIZES, TIMES, type Units } from "../format";
 import { useAction, useField, useLoad } from "../hooks";
-import { Change, Num, Table, Wrong } from "../parts";
-import { change, go } from "../route";
-import type { Cursors, Stream } from "../types";
+import { Change, Num, Pending, Table, Wrong } from "../parts";
+import { change, go, withQuery } from "../route";
+import type { Cursors, Stream, StreamList } from "../types";
 import { fields } from "./json";
 import { locate, readRows, recordsPath } from "./records";
 
@@ -154,6 +154,9 @@ export function Settings({ stream, done }: Props) {
             {Number.isNaN(changes[name]) && <span class="warn">Expected something like {example}.</span>}
           </label>
         ))}
+        {stream.partitions && (
+          <p>These settings apply to each of the topic’s {counted(stream.partitions, "partition")}.</p>
+        )}
         {expiryOf(stream) && <p>{expiryOf(stream)} These settings cannot extend that.</p>}
         {removes && <p class="warn">Records over the new limit will be deleted permanently.</p>}
       </Change>
@@ -174,19 +177,29 @@ export const Close = ({ stream, done }: Props) => (
 
 export function Delete({ stream }: { stream: Stream }) {
   const [typed, bound] = useField();
-  const records = counted(stream.next_offset - stream.lowest_offset, "record");
+  const others = useLoad<StreamList>(
+    stream.partitions ? withQuery("/v1/streams", { prefix: `${stream.stream}~`, limit: stream.partitions }) : undefined,
+  );
+  if (stream.partitions && !others.data) return <Pending problem={others.problem} />;
+  const all = [stream, ...(others.data?.streams ?? [])];
+  const total = (of: (one: Stream) => number) => all.reduce((sum, one) => sum + of(one), 0);
+  const records = counted(
+    total((one) => one.next_offset - one.lowest_offset),
+    "record",
+  );
+  const partitions = stream.partitions && counted(stream.partitions, "partition");
   return (
     <Change
       call={{ method: "DELETE", path: streamPath(stream.stream) }}
-      label={`Delete the stream and ${records}`}
+      label={`Delete ${partitions || "the stream"} and ${records}`}
       danger
       disabled={typed !== stream.stream}
       done={() => go("/streams")}
     >
       <p>
-        This deletes the stream, its settings, its cursors and{" "}
+        This deletes the {partitions ? `Kafka topic with all ${partitions}` : "stream"}, its settings, its cursors and{" "}
         <b>
-          {records}, {size(stream.bytes)}
+          {records}, {size(total((one) => one.bytes))}
         </b>
         . This cannot be undone.
       </p>

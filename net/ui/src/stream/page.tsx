@@ -15,6 +15,9 @@ import { locate, RATE_MAX, Records, ROWS_MAX } from "./records";
 
 type Props = { stream: Stream; records: Records };
 
+/** T for the partition T~N of a Kafka topic. */
+const topicOf = (name: string) => /^(.+)~\d+$/.exec(name)?.[1];
+
 function actionsOf({ stream: name, closed, content_type }: Stream) {
   if (name[0] === "_") return ["Trim"];
   const offered = {
@@ -22,13 +25,14 @@ function actionsOf({ stream: name, closed, content_type }: Stream) {
     Trim: true,
     Settings: true,
     Close: closed === false,
-    Delete: name !== "default",
+    Delete: name !== "default" && !topicOf(name),
   };
   return Object.entries(offered).flatMap(([action, on]) => (on ? [action] : []));
 }
 
 function Facts({ stream, growth }: { stream: Stream; growth: number }) {
   const { lowest_offset: lowest, next_offset: next, settings } = stream;
+  const topic = topicOf(stream.stream);
   return (
     <p class="facts">
       <b>{counted(next - lowest, "record")}</b>, <b>{size(stream.bytes)}</b>.
@@ -46,6 +50,16 @@ function Facts({ stream, growth }: { stream: Stream; growth: number }) {
           {lowest > 0 && "; older ones were trimmed"}.
         </>
       )}
+      {stream.partitions && [
+        " The first of ",
+        <a href={withQuery("#/streams", { prefix: stream.stream })}>{counted(stream.partitions, "partition")}</a>,
+        " of a Kafka topic.",
+      ]}
+      {topic && [
+        " A partition of the Kafka topic ",
+        <a href={`#/streams/${topic}`}>{topic}</a>,
+        ", where its settings are changed.",
+      ]}
       {settings.retention_ms > 0 && ` Records are kept for ${duration(settings.retention_ms)}.`}
       {stream.content_type &&
         ` ${stream.closed ? "A closed" : "An open"} stream of ${stream.content_type}. ${expiryOf(stream)}`}
@@ -219,9 +233,13 @@ function Missing({ name, reload }: { name: string; reload: () => void }) {
     <>
       <p class="lead">
         There is no stream {name}.{" "}
-        <button class="link" onClick={create.run}>
-          Create it
-        </button>
+        {topicOf(name) ? (
+          "Only Kafka clients create partitions"
+        ) : (
+          <button class="link" onClick={create.run}>
+            Create it
+          </button>
+        )}
         {similar.map(({ stream }, i) => [i ? ", " : ". Similar names: ", <a href={`#/streams/${stream}`}>{stream}</a>])}
       </p>
       <Wrong problem={create.problem} />

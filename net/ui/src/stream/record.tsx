@@ -1,7 +1,7 @@
 // One record, shown from its stored bytes.
 import { useMemo, useState } from "preact/hooks";
 import { curl, send, streamPath } from "../api";
-import { count, counted, size } from "../format";
+import { count, counted, moment, size } from "../format";
 import { useLoad } from "../hooks";
 import { Copy, Num, Pending, When } from "../parts";
 import { change } from "../route";
@@ -71,16 +71,41 @@ async function load(path: string, stop: AbortSignal) {
   return { parts, bytes, text, type: raw.headers.get("Content-Type") };
 }
 
-const headers = (json = "{}", note = "") =>
-  members(json).map(([name, value]) => (
-    <div>
-      <u>
-        {bare(name)}
-        {note}:
-      </u>{" "}
-      {bare(value)}
-    </div>
-  ));
+function Headers({ parts }: { parts: ReturnType<typeof partsOf> }) {
+  type Header = { name: string; value?: string | null; value_base64?: string };
+  const all = useMemo(
+    (): Header[] =>
+      parts.header_list
+        ? JSON.parse(parts.header_list)
+        : // Nodes of earlier releases send no list.
+          [
+            ["value", parts.headers],
+            ["value_base64", parts.headers_base64],
+          ].flatMap(([field, json = "{}"]) =>
+            members(json).map(([name, value]) => ({ name: JSON.parse(name), [field!]: JSON.parse(value) })),
+          ),
+    [parts],
+  );
+  const [limit, setLimit] = useState(FIRST_MEMBERS);
+  return (
+    <>
+      {all.slice(0, limit).map(({ name, value, value_base64 }) => (
+        <div>
+          <u>
+            <bdi>{name || '""'}</bdi>
+            {value_base64 !== undefined && " (base64)"}:
+          </u>{" "}
+          {value === null ? <u>null</u> : <bdi>{(value ?? value_base64) || '""'}</bdi>}
+        </div>
+      ))}
+      {all.length > limit && (
+        <button class="fold" onClick={() => setLimit(limit * 2 + FIRST_MEMBERS)}>
+          {count(all.length - limit)} more
+        </button>
+      )}
+    </>
+  );
+}
 
 function Stored({ name, offset }: { name: string; offset: number }) {
   const path = `${streamPath(name)}/records/${offset}`;
@@ -89,6 +114,7 @@ function Stored({ name, offset }: { name: string; offset: number }) {
   if (!data) return <Pending problem={problem} />;
   const { parts, bytes, text, type } = data;
   const key = parts.key ?? parts.key_base64;
+  const produced = parts.producer_timestamp && bare(parts.producer_timestamp);
   const cut = !whole && !!text && text.length > FIRST_LENGTH;
   return (
     <>
@@ -97,6 +123,18 @@ function Stored({ name, offset }: { name: string; offset: number }) {
         <dd>
           <When time={bare(parts.timestamp!)} length={12} />
         </dd>
+        {(produced || parts.producer_timestamp_ms) && (
+          <>
+            <dt>Producer’s time</dt>
+            <dd>
+              {produced ? (
+                <time dateTime={produced}>{moment(produced, 12)}</time>
+              ) : (
+                `${parts.producer_timestamp_ms} ms since 1970`
+              )}
+            </dd>
+          </>
+        )}
         {key && (
           <>
             <dt>Key</dt>
@@ -105,19 +143,16 @@ function Stored({ name, offset }: { name: string; offset: number }) {
             </dd>
           </>
         )}
-        {(parts.headers || parts.headers_base64) && (
+        {(parts.headers || parts.header_list || parts.headers_base64) && (
           <>
             <dt>Headers</dt>
             <dd>
-              {headers(parts.headers)}
-              {headers(parts.headers_base64, " (base64)")}
+              <Headers parts={parts} />
             </dd>
           </>
         )}
         <dt>Size</dt>
-        <dd>
-          {size(bytes.byteLength)}, {type}
-        </dd>
+        <dd>{parts.tombstone ? "No value: this is a tombstone" : `${size(bytes.byteLength)}, ${type}`}</dd>
       </dl>
       <div class="head">
         {text && <Copy text={text}>Copy value</Copy>}
@@ -125,7 +160,7 @@ function Stored({ name, offset }: { name: string; offset: number }) {
           Copy curl
         </Copy>
         <Copy text={location.href}>Copy link</Copy>
-        <button onClick={() => download(bytes, `${name}-${offset}`)}>Download</button>
+        {!parts.tombstone && <button onClick={() => download(bytes, `${name}-${offset}`)}>Download</button>}
         {cut && <button onClick={() => setWhole(true)}>Show all {size(bytes.byteLength)}</button>}
       </div>
       <pre class="stored">

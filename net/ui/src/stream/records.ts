@@ -12,7 +12,7 @@ export const RATE_MAX = 500;
 const PREVIEW_LENGTH = 2048;
 const PAGE_BYTES = 2 ** 21;
 
-/** `text` is the beginning of the value as JSON, or says that it is bytes. */
+/** `text` is the beginning of the value as JSON, or says that it is bytes or a tombstone. */
 export type Row = { offset: number; time: string; key: string; text: string; arrived?: number };
 
 export const partsOf = (line: string): Partial<Record<string, string>> =>
@@ -34,15 +34,17 @@ function filterFor(needle: string) {
     // Most records lack a word, and need not be taken apart.
     const all = line.toLowerCase() + (line.includes("\\") ? folded(line) : "");
     if (!words.every((word) => all.includes(word))) return false;
-    const { key = "", headers, value = "" } = partsOf(line);
-    return has(bare(key)) || has(headers) || has(value) || has(fields(value).flat().join(" "));
+    const { key = "", headers, header_list, value = "" } = partsOf(line);
+    return has(bare(key)) || has(headers) || has(header_list) || has(value) || has(fields(value).flat().join(" "));
   };
 }
 
 function rowOf(line: string): Row {
-  const { offset, timestamp, key, key_base64, value, value_base64 = "" } = partsOf(line);
-  const text =
-    value?.slice(0, PREVIEW_LENGTH) ?? `${size(Math.floor(value_base64.replace(/["=]/g, "").length * 0.75))}, binary`;
+  const { offset, timestamp, key, key_base64, value, value_base64 = "", tombstone } = partsOf(line);
+  const text = tombstone
+    ? "tombstone, no value"
+    : (value?.slice(0, PREVIEW_LENGTH) ??
+      `${size(Math.floor(value_base64.replace(/["=]/g, "").length * 0.75))}, binary`);
   // A slice would keep its whole page in memory.
   return structuredClone({
     offset: +offset!,

@@ -1,0 +1,126 @@
+// The page of one consumer group of Kafka clients.
+import { useState } from "preact/hooks";
+import { get } from "../api";
+import { age, count, counted } from "../format";
+import { useLoad } from "../hooks";
+import { Headline, Num, Pending, Table, Wrong } from "../parts";
+import { LagPlot, noteLag, POLL_MS } from "./lag";
+import { PAGE_ROWS, RecordLink } from "./parts";
+import type { Group } from "./types";
+
+type Named = Pick<Group, "id" | "cursor">;
+
+export const GROUPS = "/v1/groups";
+export const groupKey = ({ cursor }: Named) => `group ${cursor}`;
+
+/** An id that could not be read, or could pass for another one, is shown with its escapes. */
+const shownId = ({ id, cursor }: Named) => (/[\p{C}\ufffd]|^\s|\s$/u.test(id) ? cursor : id);
+
+export const GroupLink = (group: Named) => (
+  <a href={`#/groups/${group.cursor}`}>
+    <bdi>{shownId(group)}</bdi>
+  </a>
+);
+
+async function load(path: string, stop: AbortSignal): Promise<Group> {
+  const group = await get<Group>(path, stop);
+  noteLag(groupKey(group), group.lag_ms);
+  return group;
+}
+
+/** A group can have thousands of offsets and members. */
+function useFirst<T>(all: T[]) {
+  const [limit, setLimit] = useState(PAGE_ROWS);
+  const more = all.length > limit && (
+    <p>
+      <button class="link" onClick={() => setLimit(4 * limit)}>
+        {count(all.length - limit)} more
+      </button>
+    </p>
+  );
+  return [all.slice(0, limit), more] as const;
+}
+
+function Offsets({ offsets }: Group) {
+  const [shown, more] = useFirst(offsets);
+  if (!offsets.length) return <p>It has committed no offsets in the streams that you may read.</p>;
+  const rows = shown.map((one) => [
+    <RecordLink {...one} />,
+    one.offset > one.next_offset ? (
+      <span class="warn">beyond the end</span>
+    ) : one.lag_records ? (
+      age(one.lag_ms)
+    ) : (
+      "none"
+    ),
+    <Num n={one.lag_records} />,
+    <Num n={one.next_offset} />,
+    <span class="error">{one.text === undefined ? "binary" : one.text.slice(0, 200)}</span>,
+  ]);
+  return (
+    <>
+      <Table heads={["Next record", "Lag", ">Records behind", ">End of the stream", "Text"]} narrow={3} rows={rows} />
+      {more}
+    </>
+  );
+}
+
+function Members({ members }: Group) {
+  const [shown, more] = useFirst(members);
+  if (!members.length) return <p>No consumer has joined it at present.</p>;
+  const rows = shown.map((one) =>
+    [one.client_id, one.client_host, one.instance_id ?? "–", one.id].map((text) => (
+      <span class="error">{text.slice(0, 200)}</span>
+    )),
+  );
+  return (
+    <>
+      <Table heads={["Client", "Host", "Instance", "Member id"]} narrow={2} rows={rows} />
+      {more}
+    </>
+  );
+}
+
+export function GroupPage({ cursor }: { cursor: string }) {
+  const { data: group, problem } = useLoad(`${GROUPS}/${encodeURIComponent(cursor)}?escaped=true`, POLL_MS, load);
+  const missing = problem?.status === 404;
+  const back = (
+    <p>
+      <a href="#/consumers?kind=groups">All Kafka groups</a>
+    </p>
+  );
+  if (!group || missing)
+    return (
+      <>
+        <Headline>{missing ? `There is no Kafka group ${cursor}.` : cursor}</Headline>
+        {!missing && <Pending problem={problem} />}
+        {problem && back}
+      </>
+    );
+  const { members, offsets, lag_records: behind } = group;
+  return (
+    <>
+      <Headline>
+        <bdi>{shownId(group)}</bdi>{" "}
+        {behind ? `is ${counted(behind, "record")} behind` : offsets.length ? "is caught up" : "has no offsets"}.
+      </Headline>
+      <p class="lead">
+        {members.length
+          ? `This Kafka group has ${counted(members.length, "member")} in generation ${group.generation}, with the protocol “${group.protocol.slice(0, 200)}”.`
+          : "This Kafka group has no members."}
+        {behind > 0 && ` The oldest of those records is ${age(group.lag_ms)} old.`}
+      </p>
+      <Wrong problem={problem} />
+      <LagPlot of={groupKey(group)} />
+      <section class="consumers">
+        <h2>Committed offsets</h2>
+        <Offsets {...group} />
+      </section>
+      <section class="consumers">
+        <h2>Members</h2>
+        <Members {...group} />
+      </section>
+      {back}
+    </>
+  );
+}
