@@ -40,8 +40,8 @@ void append_members(std::string& out, const v1::InspectAnswer& answer) {
   member(out, "node", answer.node());
   members(out, cluster, "leader? cluster_version?");
   objects(out, "members", cluster.members(),
-          "id state http grpc peer version max_cluster_version? incarnation zone role linked "
-          "since@ by");
+          "id state http grpc kafka peer version max_cluster_version? incarnation zone role "
+          "linked since@ by");
 }
 
 void append_actors(std::string& out, const v1::InspectAnswer& answer) {

@@ -192,7 +192,7 @@ TEST_CASE("gateway: what the node says about itself comes as JSON") {
   CHECK(f.get("/v1/cluster").body ==
         "{\"cluster_id\":\"c1\",\"node\":\"n1\",\"leader\":\"n1\",\"cluster_version\":null,"
         "\"members\":[{\"id\":\"n1\",\"state\":\"alive\","
-        "\"http\":\"127.0.0.1:8080\",\"grpc\":\"\",\"peer\":\"127.0.0.1:7080\","
+        "\"http\":\"127.0.0.1:8080\",\"grpc\":\"\",\"kafka\":[],\"peer\":\"127.0.0.1:7080\","
         "\"version\":\"0.1.0\",\"max_cluster_version\":null,"
         "\"incarnation\":1,\"zone\":\"z1\",\"role\":\"voter\","
         "\"linked\":true,\"since\":\"2023-11-14T22:13:20.000Z\",\"by\":\"\"}]}\n");
