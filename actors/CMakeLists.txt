@@ -5,6 +5,7 @@ cairn_library(streams
     state/group_table.cpp
     state/identity_batches.cpp
     state/identity_table.cpp
+    state/kafka_backup.cpp
     state/log_cursor_table.cpp
     state/producer_fences.cpp
     state/range_table.cpp

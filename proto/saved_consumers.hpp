@@ -1,4 +1,4 @@
-// How subscriptions and cursors on the log travel in the pages of a backup. Thread-safe.
+// How subscriptions, cursors on the log and topics travel in the pages of a backup. Thread-safe.
 // See docs/formats/backup.md.
 #pragma once
 
@@ -19,13 +19,16 @@ inline void attach(backup_page& to, const google::protobuf::MessageLite& message
   to.runs.push_back({.bytes = shared_bytes::from(message.SerializeAsString())});
 }
 
+[[nodiscard]] inline bool has_attachment(const backup_page& page) {
+  return page.runs.size() == 1 && page.runs[0].count == 0 && page.runs[0].stream == 0;
+}
+
 /// corruption: the page has no such message.
 template <class Message>
 [[nodiscard]] result<Message> attached(const backup_page& page) {
   Message message;
-  if (page.runs.size() != 1 || page.runs[0].count != 0 ||
-      !message.ParseFromString(std::string(page.runs[0].bytes.text())))
-    return error{errc::corruption, "malformed subscriptions or cursors in a page of a backup"};
+  if (!has_attachment(page) || !message.ParseFromString(std::string(page.runs[0].bytes.text())))
+    return error{errc::corruption, "malformed consumers or topics in a page of a backup"};
   return message;
 }
 

@@ -1,8 +1,10 @@
 // Applies restore commands. See docs/adr/0060-backups.md.
+#include "actors/state/group_table.hpp"
+#include "actors/state/kafka_backup.hpp"
 #include "actors/state/stream_ids.hpp"
 #include "actors/state/stream_state.hpp"
 #include "actors/state/subscription_table.hpp"
-#include "proto/backup_page.hpp"
+#include "proto/saved_consumers.hpp"
 
 #include <fmt/format.h>
 
@@ -14,6 +16,24 @@ append_outcome cannot_restore(std::string_view name, std::string_view why,
   return {.code = code, .detail = fmt::format("cannot restore stream '{}': {}", name, why)};
 }
 
+append_outcome malformed_restore() {
+  return {.code = errc::invalid_argument, .detail = "malformed restore command"};
+}
+
+/// A group is numbered by the position of its first command, so a command has only one.
+append_outcome import_group(stream_state& state, const proto::backup_page& page,
+                            std::uint64_t position, const cursor_setter& set) {
+  if (state.rules() < proto::k_cluster_version_kafka) {
+    return {.code = errc::unsupported,
+            .detail = fmt::format("restoring what Kafka clients wrote needs cluster version {}",
+                                  proto::k_cluster_version_kafka)};
+  }
+  const auto saved = proto::attached<v1::SavedKafka>(page);
+  if (!saved || saved->groups_size() > 1) return malformed_restore();
+  return saved->groups().empty() ? append_outcome{}
+                                 : import_offsets(state, saved->groups(0), position, set);
+}
+
 }  // namespace
 
 // A refusal keeps what the command has done so far: every step can be repeated.
@@ -21,8 +41,12 @@ append_outcome stream_state::import_page(const context& at) {
   using step = proto::restore_step;
   const auto& restore = std::get<proto::op::restore>(write_[0].what);
   const auto page = proto::decode_page({nullptr, restore.page});
-  if (!page || page->positions() != restore.positions)
-    return {.code = errc::invalid_argument, .detail = "malformed restore command"};
+  if (!page || page->positions() != restore.positions) return malformed_restore();
+  if (page->step == step::fill && proto::has_attachment(*page)) {
+    return import_group(*this, *page, at.position, [this](auto id, auto name, auto offset) {
+      return put_cursor(*by_id_.at(id), name, offset);
+    });
+  }
   if (page->step == step::fill) return import_runs(*page, at);
   if (page->step == step::cluster) {
     streams_max_ = std::max(streams_max_, page->streams_max);
@@ -39,12 +63,24 @@ append_outcome stream_state::import_page(const context& at) {
     }
     return {};
   }
+  // Earlier releases ignore the topics, and every replica must come to the same state.
+  const bool has_topics = page->step == step::open && proto::has_attachment(*page) &&
+                          rules() >= proto::k_cluster_version_kafka;
+  const auto kafka = has_topics ? proto::attached<v1::SavedKafka>(*page) : v1::SavedKafka();
+  if (!kafka) return malformed_restore();
+  if (has_topics) {  // a refusal must not leave a part of a topic
+    const auto missing = static_cast<std::uint64_t>(std::ranges::count_if(
+        page->streams, [this](const auto& saved) { return find(saved.name) == nullptr; }));
+    if (missing > 0 && by_id_.size() + held_.size() + missing > streams_max_)
+      return too_many_streams();
+  }
   for (const proto::saved_stream& saved : page->streams) {
+    if (has_topics && is_held(first_partition_of(saved.name))) continue;
     append_outcome outcome = page->step == step::open ? open_import(saved) : finish_import(saved);
     if (outcome.code != errc::none) return outcome;
     at.out.changed.push_back(std::hash<std::string_view>{}(saved.name));
   }
-  return {};
+  return has_topics ? import_topics(*this, *topics_, *page, *kafka) : append_outcome{};
 }
 
 append_outcome stream_state::open_import(const proto::saved_stream& saved) {
@@ -122,8 +158,12 @@ append_outcome stream_state::finish_import(const proto::saved_stream& saved) {
   if (saved.cursors.size() > k_stream_cursors_max)
     return cannot_restore(saved.name, "it has too many cursors", errc::limit_reached);
   remove_import_mark(*s);
-  for (const cursor_info& one : saved.cursors)
-    put_cursor(*s, one.name, one.offset);
+  for (const cursor_info& one : saved.cursors) {
+    // A committed offset is there already, and may be beyond the end.
+    const auto known = cursors_.find({s->id, one.name});
+    if (known == cursors_.end() || groups_->commit_of(known->second.row) == nullptr)
+      put_cursor(*s, one.name, one.offset);
+  }
   // The stream could not be used since the backup, so its idle time starts again.
   stream_settings settings = saved.settings;
   if (s->name == k_default_stream) settings.expire_ms = 0;

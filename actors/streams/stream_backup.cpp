@@ -1,5 +1,6 @@
 // Reads the pages of a backup (proto/backup_page.hpp): the list of streams, their consumers, and
 // their runs.
+#include "actors/state/kafka_backup.hpp"
 #include "actors/state/log_cursor_table.hpp"
 #include "actors/state/subscription_table.hpp"
 #include "actors/streams/run_search.hpp"
@@ -53,6 +54,15 @@ v1::SavedConsumers save_consumers(const stream_state& state, backup_place* place
   return saved;
 }
 
+proto::saved_stream row_of_stream(const stream_state& state, const stream_state::stream& s,
+                                  const stream_info& info) {
+  proto::saved_stream row{info, s.id, s.durable ? s.durable->last_seq : "", state.cursors(s, {})};
+  // A page has no cursor beyond the end. Only committed offsets can be, and they are saved apart.
+  for (cursor_info& cursor : row.cursors)
+    cursor.offset = std::min(cursor.offset, info.bounds.next);
+  return row;
+}
+
 class page_reader : run_search {
 public:
   page_reader(const applied_streams& streams, const storage::log_reader& log, read_outcome& out)
@@ -66,6 +76,7 @@ public:
     auto place = parse_place(asked);
     if (!place) return place.error();
     std::optional<v1::SavedConsumers> consumers;
+    kafka_saver kafka;
     std::uint64_t id = query.from;
     std::uint64_t missing = 0;  // ids in a row without a stream
     std::vector<stream_view> views;
@@ -85,9 +96,8 @@ public:
           missing = s == nullptr ? missing + 1 : 0;
           if (s == nullptr || !is_saved(*s, prefix)) continue;
           views.push_back(view_of(state, *s, tables));
-          page.streams.push_back({views.back().info, id, s->durable ? s->durable->last_seq : "",
-                                  state.cursors(*s, {})});
-          bytes_ += proto::saved_bytes(page.streams.back());
+          page.streams.push_back(row_of_stream(state, *s, views.back().info));
+          bytes_ += proto::saved_bytes(page.streams.back()) + kafka.add(state, *s);
         }
         // Skip a gap that a restore has left, once that is cheaper than going on.
         if (missing >= std::min(state.streams().size() + k_look_rows, 512 * k_look_rows)) {
@@ -101,7 +111,11 @@ public:
             save_consumers(state, asked == proto::k_consumers_without_ranges ? nullptr : &*place);
       });
     }
-    if (consumers) proto::attach(page, *consumers);
+    // Earlier releases expect one message, and skip the fields that they do not know.
+    std::string attached = kafka.saved().SerializeAsString();
+    if (consumers) consumers->AppendToString(&attached);
+    if (consumers || !attached.empty())
+      page.runs.push_back({.bytes = shared_bytes::from(std::move(attached))});
     for (std::size_t i = 0; i < views.size(); ++i) {
       if (auto found = find_lowest(views[i]); !found) return found;
       static_cast<stream_info&>(page.streams[i]) = std::move(views[i].info);

@@ -13,6 +13,7 @@ namespace cairn::backup {
 namespace {
 
 constexpr std::uint64_t k_manifest_version = 1;
+constexpr std::uint64_t k_kafka_manifest_version = 2;
 constexpr const char* k_manifest_prefix = "backup-";
 
 std::string manifest_name(std::uint64_t number) {
@@ -143,10 +144,12 @@ result<manifest> read_manifest(target& from, std::uint64_t number) {
                  fmt::format("there is no backup {}; see 'cairn backup list'", number)};
   if (!bytes) return bytes.error();
   varint_reader in(bytes->text());
-  if (in.number() != k_manifest_version)
+  const std::uint64_t version = in.number();
+  if (version != k_manifest_version && version != k_kafka_manifest_version)
     return error{errc::unsupported,
                  fmt::format("backup {} needs a newer version of Cairn", number)};
   manifest m;
+  m.has_kafka = version == k_kafka_manifest_version;
   m.cluster_id = in.text();
   m.prefix = in.text();
   in.numbers(m.number, m.position, m.log_ms, m.taken_ms, m.cleaned_to, m.stream_count,
@@ -188,7 +191,7 @@ status write_manifest(target& to, const manifest& m) {
   if (!objects) return objects.error();
   if (auto whole = check_present(m, *objects); !whole) return whole;
   std::string body;
-  put_numbers(body, k_manifest_version);
+  put_numbers(body, m.has_kafka ? k_kafka_manifest_version : k_manifest_version);
   put_text(body, m.cluster_id);
   put_text(body, m.prefix);
   put_numbers(body, m.number, m.position, m.log_ms, m.taken_ms, m.cleaned_to, m.stream_count,

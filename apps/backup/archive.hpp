@@ -35,6 +35,7 @@ struct manifest {
   std::uint64_t stream_count = 0;
   std::uint64_t record_count = 0;  ///< live records only
   std::uint64_t live_bytes = 0;
+  bool has_kafka = false;  ///< it has topics or groups, so earlier releases must refuse it
   std::vector<piece> streams;
   std::vector<piece> records;  ///< by position, from 0 and without gaps
 

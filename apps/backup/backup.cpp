@@ -168,7 +168,7 @@ private:
         trails_.try_emplace(s.id);
       }
       lists_.push_back(shared_bytes::from(proto::encode_page(page)));
-      return pace_.pass(page);
+      return pace_.pass({});  // its only run has no records
     };
     auto found = cluster_.list_all(made_.prefix, proto::k_consumers_start, take);
     if (!found) return found.error();
@@ -267,6 +267,19 @@ private:
     });
   }
 
+  status note_kafka(const proto::backup_page& page) {
+    saved_kafka kafka;
+    if (auto taken = kafka.take(page); !taken || kafka.empty()) return taken;
+    std::unordered_map<std::uint64_t, std::string> names;
+    for (const proto::saved_stream& s : page.streams)
+      names[s.id] = s.name;
+    kafka_names found = kafka.names([&names](std::uint64_t id) { return names[id]; });
+    made_.has_kafka |= !found.empty();
+    made_.kafka.topics.merge(found.topics);
+    made_.kafka.groups.merge(found.groups);
+    return {};
+  }
+
   status write_streams() {
     for (const shared_bytes& list : lists_) {
       proto::backup_page page = *proto::decode_page(list);
@@ -280,6 +293,7 @@ private:
         made_.record_count += s.bounds.next.since(s.bounds.lowest);
         made_.live_bytes += s.bytes;
       }
+      if (auto noted = note_kafka(page); !noted) return noted;
       const auto written = write_piece(to_, made_, page, true);
       if (!written) return written.error();
       made_.streams.push_back(*written);
@@ -352,7 +366,7 @@ result<saved_consumers> cluster_access::list_all(const std::string& prefix, std:
     auto continues = page->next_id != 0 ? result<std::string>(next) : found.take(*page);
     if (!continues) return continues.error();
     next = *std::move(continues);
-    page->runs.clear();
+    if (auto kept = keep_only_kafka(*page); !kept) return kept.error();
     if (auto taken = take(*page); !taken) return taken.error();
   }
   return found;

@@ -1,7 +1,7 @@
 // Takes a backup of a running cluster. docs/adr/0060-backups.md.
 #pragma once
 
-#include "apps/backup/consumers.hpp"
+#include "apps/backup/kafka.hpp"
 #include "proto/command.hpp"
 #include "storage/base/read.hpp"
 
@@ -65,6 +65,7 @@ status check_owner(const manifest& newest, const std::string& cluster_id,
 struct taken_backup : manifest {
   consumer_names consumers;
   consumer_names partial;  ///< left out, because they also read streams without the prefix
+  kafka_names kafka;
 };
 
 /// Adds a backup of the streams with the prefix, and of their consumers. Reuses the pieces of an

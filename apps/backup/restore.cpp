@@ -5,6 +5,7 @@
 #include "proto/lost_records.hpp"
 #include "storage/base/checksum.hpp"
 #include "storage/base/text.hpp"
+#include "storage/base/topic.hpp"
 
 #include <fmt/format.h>
 #include <future>
@@ -24,6 +25,16 @@ public:
     page_.streams.push_back(std::move(s));
     return sent;
   }
+  /// Puts all of them into one command.
+  status add(std::vector<proto::saved_stream> streams, const v1::SavedKafka& topics) {
+    std::size_t bytes = topics.ByteSizeLong();
+    for (const proto::saved_stream& s : streams)
+      bytes += proto::saved_bytes(s);
+    const status sent = make_room(bytes);
+    std::ranges::move(streams, std::back_inserter(page_.streams));
+    topics_.MergeFrom(topics);
+    return sent;
+  }
   status add(proto::saved_run r) {
     const status sent = make_room(r.bytes.size() + 48);
     page_.runs.push_back(std::move(r));
@@ -32,6 +43,7 @@ public:
   status send() {
     if (bytes_ == 0) return {};
     bytes_ = 0;
+    if (!topics_.topics().empty()) proto::attach(page_, std::exchange(topics_, {}));
     std::string body = proto::encode_page(std::exchange(page_, {page_.step}));
     if (auto sent = await(); !sent) return sent;
     sending_ = std::async(std::launch::async, std::cref(cluster_.write), std::move(body));
@@ -55,6 +67,7 @@ private:
 
   const cluster_access& cluster_;
   proto::backup_page page_;
+  v1::SavedKafka topics_;
   std::size_t bytes_ = 0;
   std::future<status> sending_;
 };
@@ -93,7 +106,10 @@ public:
         options_.dry_run ? status() : cluster_.write(proto::encode_page({restore_step::cluster}));
     if (done) done = look();
     if (done) done = leave_out_existing();
+    if (done) leave_out_partial_topics();
     if (done && !options_.dry_run) done = check_times();
+    if (done && !options_.dry_run && !plan_.kafka.empty())
+      done = require_kafka("Nothing was restored. The backup has Kafka topics or groups");
     if (done) done = choose_consumers(cluster_, options_, plan_, summary_.consumers);
     if (done) done = options_.dry_run ? add_consumers() : write(from);
     if (!done) return done.error();
@@ -101,6 +117,7 @@ public:
       summary_.streams.insert(s.name);
       summary_.records += s.bounds.next.since(s.bounds.lowest);
     }
+    summary_.kafka = plan_.topics_and_groups();
     return std::move(summary_);
   }
 
@@ -122,6 +139,7 @@ private:
     if (done) done = look();
     if (done) done = compare(first_position);
     if (done) done = add_consumers();  // while the marks make a repeated restore resume
+    if (done) done = add_offsets();    // likewise
     if (done) done = finish();
     if (!done)
       return error{
@@ -204,6 +222,24 @@ private:
     return {};
   }
 
+  // A topic that exists gets no further partitions. Those that a first attempt has opened belong to
+  // their topic already.
+  void leave_out_partial_topics() {
+    const auto is_planned = [this](std::uint64_t id) { return plan_.streams.contains(id); };
+    std::erase_if(plan_.topics, [&](const auto& topic) {
+      if (std::ranges::all_of(topic.second, is_planned)) return false;
+      for (const std::uint64_t id : topic.second) {
+        if (present_.contains(id)) continue;
+        const proto::saved_stream s = std::move(plan_.streams.extract(id).mapped());
+        summary_.skipped.insert(s.name);
+        if (s.bounds.lowest != s.bounds.next) summary_.lacking.insert(s.name);
+      }
+      plan_.kafka.topics.erase(topic.first);
+      return true;
+    });
+    plan_.kafka.keep(is_planned);
+  }
+
   // The list of streams does not show reserved names, but open() could not create those streams.
   void leave_out_reserved() {
     std::erase_if(plan_.streams, [this](const auto& row) {
@@ -234,6 +270,70 @@ private:
     }
   }
 
+  status send_kafka(const v1::SavedKafka& saved) const {
+    proto::backup_page page{restore_step::fill};
+    proto::attach(page, saved);
+    return cluster_.write(proto::encode_page(page));
+  }
+
+  /// Sends a command that changes nothing, and that an earlier cluster version refuses.
+  status require_kafka(std::string_view why) {
+    const status able = send_kafka({});
+    takes_kafka_ = able.ok();
+    if (able) return {};
+    return error{able.code(),
+                 fmt::format("{}\n  {}, which need cluster version 5; see 'cairn cluster version'.",
+                             able.error().detail, why)};
+  }
+
+  /// The streams that keep their ids, or the others, in the order in which they are created. Only
+  /// where ids are kept, and the plan fits one command, may other streams come between the
+  /// partitions of a topic.
+  [[nodiscard]] std::vector<std::uint64_t> opening_order(bool keeps_id) const {
+    std::vector<std::uint64_t> order;
+    std::set<std::uint64_t> partitions;
+    for (const auto& [first, ids] : plan_.topics) {
+      partitions.insert(ids.begin(), ids.end());
+      const auto [low, high] = std::ranges::minmax(ids);
+      const bool fits = high - low < ids.size() || plan_.streams.size() <= k_partitions_max;
+      if (keeps_id == (fits && low > last_id_)) order.insert(order.end(), ids.begin(), ids.end());
+    }
+    for (const auto& [id, s] : plan_.streams) {
+      if (!partitions.contains(id) && keeps_id == (id > last_id_)) order.push_back(id);
+    }
+    if (keeps_id) std::ranges::sort(order);
+    return order;
+  }
+
+  // A command never ends inside a topic, so no client sees a topic with too few partitions.
+  status open(const std::vector<std::uint64_t>& order) {
+    std::unordered_map<std::uint64_t, std::uint64_t> first_of;
+    for (const auto& [first, ids] : plan_.topics) {
+      for (const std::uint64_t id : ids)
+        first_of[id] = first;
+    }
+    page_sender to(cluster_, restore_step::open);
+    std::vector<proto::saved_stream> streams;
+    v1::SavedKafka topics;
+    std::set<std::uint64_t> awaited;  // partitions of `topics`
+    for (const std::uint64_t id : order) {
+      streams.push_back({plan_.streams.at(id), id, {}, {{mark_, {}}}});
+      if (const auto first = first_of.find(id); first != first_of.end() && !awaited.contains(id)) {
+        const std::vector<std::uint64_t>& ids = plan_.topics.at(first->second);
+        awaited.insert(ids.begin(), ids.end());
+        v1::SavedKafka::Topic& topic = *topics.add_topics();
+        topic.set_stream_id(first->second);
+        *topic.mutable_row() = plan_.kafka.topics.at(first->second);
+      }
+      awaited.erase(id);
+      if (!awaited.empty()) continue;
+      if (auto sent = to.add(std::exchange(streams, {}), topics); !sent) return sent;
+      topics.Clear();
+    }
+    CAIRN_CHECK(streams.empty(), "{} partitions of a topic are not opened", awaited.size());
+    return to.finish();
+  }
+
   // Streams that can keep their ids are created first, so that no other stream takes those ids.
   status open() {
     proto::backup_page settings = plan_.cluster;
@@ -242,12 +342,7 @@ private:
     for (const bool keeps_id : {true, false}) {
       settings.last_stream_id = keeps_id ? 0 : plan_.cluster.last_stream_id;
       if (auto sent = cluster_.write(proto::encode_page(settings)); !sent) return sent;
-      page_sender to(cluster_, restore_step::open);
-      for (const auto& [id, s] : plan_.streams) {
-        if (keeps_id != (id > last_id_)) continue;
-        if (auto sent = to.add({s, id, {}, {{mark_, {}}}}); !sent) return sent;
-      }
-      if (auto sent = to.finish(); !sent) return sent;
+      if (auto sent = open(opening_order(keeps_id)); !sent) return sent;
     }
     return {};
   }
@@ -269,6 +364,11 @@ private:
       r.stream = there.id;
       positions_.pass_saved(r);
       if (r.offset + r.count <= there.bounds.next.value()) return {};
+      if (!takes_kafka_ && has_kafka_fields(r)) {
+        status able = to.finish();  // one thread at a time may write
+        if (able) able = require_kafka("The backup has records of Kafka clients");
+        if (!able) return able;
+      }
       // A small run keeps its whole piece in memory.
       if (pace_.bytes - sent_at_bytes > 16 * proto::k_page_bytes) {
         sent_at_bytes = pace_.bytes;
@@ -312,6 +412,24 @@ private:
     return restore_consumers(cluster_, plan_, filled, options_.dry_run, summary_.consumers);
   }
 
+  status add_offsets() {
+    constexpr int k_command_offsets = 500;  // with their texts, about 2 MiB at most
+    for (const auto& [id, group] : plan_.kafka.groups) {
+      for (auto next = group.offsets().begin(); next != group.offsets().end();) {
+        v1::SavedKafka saved;
+        v1::SavedKafka::Group& part = *saved.add_groups();
+        part.set_id(id);
+        part.set_protocol_type(group.protocol_type());
+        for (; next != group.offsets().end() && part.offsets_size() < k_command_offsets; ++next) {
+          if (plan_.streams.contains(next->stream_id()))
+            (*part.add_offsets() = *next).set_stream_id(present_[next->stream_id()].id);
+        }
+        if (auto sent = send_kafka(saved); !sent) return sent;
+      }
+    }
+    return {};
+  }
+
   status finish() {
     page_sender to(cluster_, restore_step::finish);
     for (auto& [id, s] : plan_.streams) {
@@ -339,6 +457,7 @@ private:
   name_set has_defaults_;
   name_set others_;  // see filled_cluster
   bool resumes_ = false;
+  bool takes_kafka_ = false;  // the cluster has said so
   restore_summary summary_;
 };
 
@@ -346,6 +465,9 @@ private:
 
 result<restore_summary> restore(const cluster_access& cluster, target& from, restore_plan plan,
                                 const restore_options& options, pacer& pace) {
+  if (options.as && options.as->find(k_partition_mark) != std::string::npos)
+    return error{errc::invalid_argument,
+                 "--as: names with '~' are for the partitions of Kafka topics"};
   const auto objects = from.list("");
   if (!objects) return objects.error();
   if (auto whole = check_present(plan.source, *objects); !whole) return whole.error();

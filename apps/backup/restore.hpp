@@ -29,10 +29,14 @@ struct restore_plan {
   std::optional<std::uint64_t> consumers_from;  ///< that backup, if it is before the point
   consumer_names unplaced;                      ///< only the backup after the point has them
   std::uint64_t unsaved_consumers = 0;          ///< how many; an older release has taken the backup
+  saved_kafka kafka;                            ///< only of `streams`
+  topic_streams topics;                         ///< the same as in `kafka`
+
+  [[nodiscard]] kafka_names topics_and_groups() const;
 };
 
 /// Plans for the streams with the prefix. not_found: no backup covers the point; invalid_argument:
-/// a wrong clock makes it impossible to find the time.
+/// a wrong clock makes it impossible to find the time, or the prefix is that of a partition.
 result<restore_plan> plan_restore(target& from, const restore_point& point,
                                   const std::string& prefix, pacer& pace);
 
@@ -62,6 +66,7 @@ struct consumer_summary {
 
 struct restore_summary {
   consumer_summary consumers;
+  kafka_names kafka;
   name_set streams;
   std::uint64_t records = 0;
   name_set skipped;   ///< they already exist
@@ -74,8 +79,8 @@ struct restore_summary {
 
 /// Creates the streams, fills them, compares them with the backup, adds their consumers, and then
 /// opens them for appends. The same call resumes after an interruption. already_exists,
-/// invalid_argument (times in the future): nothing was changed; corruption: damage, or the
-/// comparison failed; errors of the cluster.
+/// invalid_argument (times in the future, or `as` names a partition): nothing was changed;
+/// corruption: damage, or the comparison failed; errors of the cluster.
 result<restore_summary> restore(const cluster_access& cluster, target& from, restore_plan plan,
                                 const restore_options& options, pacer& pace);
 

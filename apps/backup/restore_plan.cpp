@@ -2,6 +2,7 @@
 // applies the runs of the backup after it.
 #include "apps/backup/restore.hpp"
 #include "storage/base/text.hpp"
+#include "storage/base/topic.hpp"
 
 #include <fmt/format.h>
 
@@ -20,6 +21,9 @@ constexpr std::string_view k_trim_lost =
 constexpr std::string_view k_no_id = "a deletion or trim by release 0.1.0 cannot be replayed";
 constexpr std::string_view k_undated =
     "an earlier restore may have run before or after that time (--before-position is exact)";
+constexpr std::string_view k_stray =
+    "these partitions lack the rest of their topic (to get a deleted topic, use the position at "
+    "which its first partition was deleted)";
 
 status load_streams(target& from, const manifest& backup, restore_plan& to) {
   to.source = backup;
@@ -32,7 +36,7 @@ status load_streams(target& from, const manifest& backup, restore_plan& to) {
     to.unsaved_consumers = consumer_count(page);
     if (page.runs.empty()) return status();
     const auto taken = to.consumers.take(page);
-    return taken ? status() : taken.error();
+    return taken ? to.kafka.take(page) : taken.error();
   });
 }
 
@@ -75,7 +79,9 @@ public:
       if (cleaned_ && some.reach(earlier.position, earlier.log_ms))
         lost_until_ms_ = std::max(lost_until_ms_, some.time_ms);
     }
+    plan_.kafka.keep([this](std::uint64_t id) { return !base_.streams.contains(id); });
     choose_streams();
+    choose_kafka();
     choose_consumers(earlier.number);
     return {};
   }
@@ -157,6 +163,15 @@ private:
     return continues == continues_at_.end() || continues->second > 0;
   }
 
+  /// True if the two are neighbouring partitions, and one command has probably created both. That
+  /// is a guess for streams that no list has.
+  [[nodiscard]] bool is_twin(const proto::saved_stream& s,
+                             const proto::saved_stream& before) const {
+    const std::string_view topic = first_partition_of(s.name);
+    return topic != s.name && s.id == before.id + 1 && topic == first_partition_of(before.name) &&
+           (unlisted_.contains(s.id) || s.created_ms == before.created_ms);
+  }
+
   void choose_streams() {
     const auto later = std::exchange(plan_.streams, {});
     base_.streams.insert(later.begin(), later.end());
@@ -166,14 +181,20 @@ private:
     for (const auto& [id, trail] : trails_)
       newest_seen = std::max(newest_seen, id);
     bool after_point = false;
+    proto::saved_stream before;
     for (auto& [id, s] : base_.streams) {
+      const bool has_twin = is_twin(s, before);
+      before.id = id;
+      before.name = s.name;
+      before.created_ms = s.created_ms;
       const bool seen = trails_.contains(id);
       if (!seen && restored_later_.contains(id)) continue;
       if (undated_.contains(id)) plan_.doubtful[k_undated].insert(s.name);
       const stream_trail has = trails_[id];
       const auto row = later.find(id);
       const proto::saved_stream* const survivor = row == later.end() ? nullptr : &row->second;
-      const bool created = id <= newest_seen || was_created(s);
+      const bool created =
+          id <= newest_seen || (has_twin ? plan_.streams.contains(id - 1) : was_created(s));
       const bool existed = seen || (created && !ids.contains(s.name));
       after_point |= survivor != nullptr && !created;
       if (existed && s.created_ms == INT64_MAX) s.created_ms = reached_ms_;
@@ -197,6 +218,16 @@ private:
       plan_.streams.erase(std::exchange(ids[s.name], id));  // deleted, but the event was cleaned
       plan_.streams.emplace(id, std::move(s));
     }
+  }
+
+  /// Like settings and cursors, these come from the earlier backup if that has the stream.
+  void choose_kafka() {
+    plan_.kafka.keep([this](std::uint64_t id) { return plan_.streams.contains(id); });
+    for (auto& [id, group] : plan_.kafka.groups) {
+      for (v1::SavedKafka::Offset& one : *group.mutable_offsets())
+        one.set_offset(std::min(one.offset(), plan_.streams[one.stream_id()].bounds.next.value()));
+    }
+    plan_.kafka.add(std::move(base_.kafka));
   }
 
   /// No backup shows what was acknowledged between two of them. With the consumers of the earlier
@@ -240,7 +271,30 @@ bool ends_after(const manifest& backup, const restore_point& point) {
          backup.log_ms > point.time_ms.value_or(INT64_MAX);
 }
 
+/// Leaves out the rest of the topics that have unfinished partitions, and joins the others.
+void choose_topics(restore_plan& plan) {
+  name_set unfinished;
+  for (const std::string& name : plan.unfinished)
+    unfinished.emplace(first_partition_of(name));
+  std::erase_if(plan.streams, [&](const auto& row) {
+    const std::string& name = row.second.name;
+    return !unfinished.empty() && unfinished.contains(std::string(first_partition_of(name))) &&
+           plan.unfinished.insert(name).second;
+  });
+  plan.kafka.keep([&plan](std::uint64_t id) { return plan.streams.contains(id); });
+  name_set strays;
+  plan.topics = join_partitions(plan.streams, plan.kafka, strays);
+  if (!strays.empty()) plan.doubtful[k_stray] = std::move(strays);
+}
+
 }  // namespace
+
+kafka_names restore_plan::topics_and_groups() const {
+  return kafka.names([this](std::uint64_t id) {
+    const auto found = streams.find(id);
+    return found == streams.end() ? std::string() : found->second.name;
+  });
+}
 
 std::string_view mark_of(const proto::saved_stream& s) {
   for (const cursor_info& cursor : s.cursors) {
@@ -251,6 +305,10 @@ std::string_view mark_of(const proto::saved_stream& s) {
 
 result<restore_plan> plan_restore(target& from, const restore_point& point,
                                   const std::string& prefix, pacer& pace) {
+  if (const std::size_t mark = prefix.find(k_partition_mark); mark != std::string::npos)
+    return error{errc::invalid_argument,
+                 fmt::format("a topic is restored with all its partitions; use --prefix '{}'",
+                             prefix.substr(0, mark))};
   auto numbers = point.backup ? std::vector{*point.backup} : backup_numbers(from);
   if (!numbers) return numbers.error();
   if (numbers->empty()) return error{errc::not_found, "the target has no complete backup"};
@@ -294,6 +352,7 @@ result<restore_plan> plan_restore(target& from, const restore_point& point,
     plan.unfinished.insert(row.second.name);
     return true;
   });
+  choose_topics(plan);
   return plan;
 }
 

@@ -130,6 +130,7 @@ public:
                     count_of(made->stream_count, "stream"), made->position, bytes_text(pace_.bytes),
                     bar_.elapsed_s()));
     say("saved", made->consumers);
+    say("saved", made->kafka);
     warn(std::string(k_wider_consumers), made->partial);
     if (made->stream_count == 0)
       warn(fmt::format("no stream name starts with '{}'", flags_.prefix));
@@ -157,6 +158,7 @@ public:
       const status read = read_planned(*target_, *plan, pace_, [](auto&) { return status(); });
       if (read) say(fmt::format("backup {} is complete and undamaged", number));
       if (read) say("it has", plan->consumers.names());
+      if (read) say("it has", plan->topics_and_groups());
       warn_if_unsaved(*plan);
       warn_if_ahead(plan->source);
       return read;
@@ -249,6 +251,7 @@ private:
       say(fmt::format("restored and compared {} in {:.1f} s: {}", amount, bar_.elapsed_s(),
                       some_names(done.streams)));
     }
+    say(flags_.dry_run ? "would restore" : "restored", done.kafka);
     if (!done.skipped.empty())
       say(fmt::format("skipped {}: {}", count_of(done.skipped.size(), "existing stream"),
                       some_names(done.skipped)));
@@ -315,6 +318,14 @@ private:
 
   void say(const std::string& line, const backup::consumer_names& names) {
     if (!names.empty()) say(line + " " + consumers_text(names));
+  }
+
+  void say(const std::string& line, const backup::kafka_names& names) {
+    for (const auto& [some, what] :
+         {std::pair(&names.topics, "Kafka topic"), {&names.groups, "Kafka group"}}) {
+      if (!some->empty())
+        say(fmt::format("{} {} ({})", line, count_of(some->size(), what), some_names(*some)));
+    }
   }
 
   void warn_if_ahead(const backup::manifest& m) {

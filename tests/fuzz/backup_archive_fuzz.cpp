@@ -36,6 +36,7 @@ bool add_backup(varint_reader& from, backup::target& to, backup::manifest& made)
   const auto runs = proto::decode_page({nullptr, as_byte_span(from.text())});
   if (!streams || !runs) return false;
   ++made.number;
+  made.has_kafka = !streams->runs.empty();
   made.position = streams->end;
   made.log_ms = made.taken_ms = streams->time_ms;
   made.cleaned_to = runs->cleaned_to;
@@ -55,6 +56,14 @@ void try_restore(backup::target& from, const backup::restore_point& point) {
   backup::pacer pace{stop};
   const auto plan = backup::plan_restore(from, point, "", pace);
   if (!plan) return;
+  for (const auto& [first, ids] : plan->topics) {
+    CAIRN_CHECK(plan->kafka.topics.at(first).partitions() == ids.size(), "a topic is not whole");
+    for (const std::uint64_t id : ids) {
+      CAIRN_CHECK(plan->streams.at(id).settings == plan->streams.at(first).settings,
+                  "partitions have different settings");
+    }
+  }
+  static_cast<void>(plan->topics_and_groups());
   std::map<std::uint64_t, std::uint64_t> next;
   for (const auto& [id, s] : plan->streams)
     next[id] = s.bounds.lowest.value();

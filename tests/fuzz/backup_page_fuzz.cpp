@@ -15,9 +15,18 @@ extern "C" int backup_page_fuzz(const std::uint8_t* data, std::size_t size) {
     for (const std::string& name : wider.subscriptions)
       CAIRN_CHECK(!consumers.subscriptions.contains(name), "a subscription is kept and left out");
   }
+  if (backup::saved_kafka kafka; kafka.take(*page)) {
+    proto::backup_page bare = *page;
+    backup::saved_kafka kept;
+    CAIRN_CHECK(backup::keep_only_kafka(bare).ok() && kept.take(bare).ok() &&
+                    kept.topics.size() == kafka.topics.size() &&
+                    kept.groups.size() == kafka.groups.size(),
+                "topics or groups are removed with the consumers");
+  }
   backup::stream_trail trail;
   for (proto::saved_run& rest : page->runs) {
     trail.follow(rest);
+    static_cast<void>(backup::has_kafka_fields(rest));
     const proto::saved_run whole = rest;
     const proto::saved_run front = backup::split_off(rest, whole.count / 2);
     CAIRN_CHECK(front.count + rest.count == whole.count &&

@@ -16,6 +16,8 @@ std::optional<problem> check_page(const proto::backup_page& page) {
   }
   for (const proto::saved_stream& s : page.streams) {
     if (auto wrong = check_stream_name(s.name)) return wrong;
+    if (s.name.size() > k_stream_name_bytes_max)
+      return bad_argument(fmt::format("the name of partition '{}' is too long", s.name));
     if (s.durable.content_type != clean_text(s.durable.content_type, k_content_type_bytes_max))
       return bad_argument(fmt::format("stream '{}' has an invalid content type", s.name));
     for (const cursor_info& cursor : s.cursors) {
@@ -24,6 +26,7 @@ std::optional<problem> check_page(const proto::backup_page& page) {
       if (auto wrong = check_stream_name(cursor.name.substr(mark ? 1 : 0), "cursor")) return wrong;
     }
   }
+  if (proto::has_attachment(page)) return std::nullopt;  // applying checks topics and offsets
   for (const proto::saved_run& r : page.runs) {
     if (const auto count = proto::count_records(r.bytes.span()); !count || *count != r.count)
       return bad_argument(
