@@ -334,6 +334,9 @@ status check_cluster(net::log_client& client, const net::client_options& options
   auto members = objects_in(*cluster, "members");
   std::erase_if(members, [](const auto& one) { return text_in(one, "state") == "left"; });
   if (!members.empty()) check_members(*cluster, members, into);
+  // Before that version, the configuration may lack the addresses.
+  if (number_of(*cluster, "cluster_version") >= proto::k_cluster_version_kafka)
+    check_kafka_addresses(members, into);
   if (!only_node.empty()) {
     std::erase_if(members, [&](const auto& one) { return text_in(one, "id") != only_node; });
     if (members.empty())

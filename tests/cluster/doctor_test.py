@@ -116,6 +116,14 @@ class Nodes(Case):
             network.cut(2, 3)
             expect("-s", cluster.start()["n1"].url, ports="bad")
 
+    def test_a_kafka_port_on_loopback_beside_a_peer_port_that_is_not(self):
+        with Network(1) as network, Cluster(self.dir, 1, (*SMALL, "--kafka", "127.0.0.1:0"), network) as cluster:
+            node = cluster.start()["n1"]
+            expect("-s", node.url, kafka="note")
+            node.stop()
+            node.args += ["--kafka", f"{node.host}:0"]
+            expect("-s", node.start().url, kafka="good")
+
 
 class Secured(SecureCase):
     def test_a_certificate_that_expires_soon(self):

@@ -1,0 +1,100 @@
+// Kafka clients connect to the addresses that members advertise, whichever node they were given.
+// So a wrong address looks like a node that is down.
+#include "apps/cairn/json_fields.hpp"
+#include "apps/doctor/doctor.hpp"
+#include "net/explain/human.hpp"
+#include "net/outbound/url.hpp"
+
+#include <algorithm>
+#include <fmt/format.h>
+#include <map>
+
+namespace cairn::console {
+
+namespace {
+
+struct kafka_member {
+  std::string node;
+  std::string peer;
+  std::vector<std::string> addresses;
+};
+
+kafka_member kafka_member_of(const boost::json::object& member) {
+  kafka_member out{cli::text_in(member, "id"), cli::text_in(member, "peer"), {}};
+  const auto* const list = member.if_contains("kafka");
+  if (list == nullptr || !list->is_array()) return out;
+  for (const auto& address : list->get_array()) {
+    if (address.is_string()) out.addresses.emplace_back(address.get_string());
+  }
+  return out;
+}
+
+bool is_local_address(const std::string& address) {
+  const auto url = net::outbound::parse_url("http://" + address);
+  return url && url->is_loopback();
+}
+
+// Only a note: it is normal while the port is turned on, one node after the other.
+void check_listener_counts(const std::vector<kafka_member>& members, std::size_t most,
+                           std::vector<finding>& into) {
+  std::vector<std::string> fewer;
+  for (const auto& one : members) {
+    if (one.addresses.size() < most) fewer.push_back(one.node);
+  }
+  if (fewer.empty()) return;
+  into.push_back({"kafka", weight::note,
+                  fmt::format("{} is missing on {}. Kafka clients cannot use all nodes.",
+                              most == 1 ? "The Kafka port" : "A Kafka listener", names_text(fewer)),
+                  "Give all nodes the same number of --kafka."});
+}
+
+// Only a note: containers on one machine may publish their ports on its loopback address.
+void check_local_addresses(const std::vector<kafka_member>& members, std::vector<finding>& into) {
+  std::vector<std::string> local;
+  for (const auto& one : members) {
+    if (one.addresses.empty() || is_local_address(one.peer)) continue;
+    if (std::ranges::all_of(one.addresses, is_local_address)) local.push_back(one.node);
+  }
+  if (local.empty()) return;
+  into.push_back({"kafka", weight::note,
+                  fmt::format("Kafka clients are told a loopback address for {}, which other "
+                              "machines cannot reach.",
+                              names_text(local)),
+                  "Check --kafka and --kafka-advertise."});
+}
+
+void check_shared_addresses(const std::vector<kafka_member>& members, std::vector<finding>& into) {
+  std::map<std::string, std::vector<std::string>> users;
+  for (const auto& one : members) {
+    for (const auto& address : one.addresses) {
+      auto& nodes = users[address];
+      if (nodes.empty() || nodes.back() != one.node) nodes.push_back(one.node);
+    }
+  }
+  for (const auto& [address, nodes] : users) {
+    if (nodes.size() < 2) continue;
+    into.push_back({"kafka", weight::bad,
+                    fmt::format("Kafka clients are told the same address for {}: {}.",
+                                names_text(nodes), address),
+                    "Groups must reach one certain node: give each its own --kafka-advertise."});
+  }
+}
+
+}  // namespace
+
+void check_kafka_addresses(const std::vector<boost::json::object>& members,
+                           std::vector<finding>& into) {
+  std::vector<kafka_member> all;
+  std::size_t most = 0;
+  for (const auto& member : members)
+    most = std::max(most, all.emplace_back(kafka_member_of(member)).addresses.size());
+  if (most == 0) return;
+  const std::size_t before = into.size();
+  check_listener_counts(all, most, into);
+  check_local_addresses(all, into);
+  check_shared_addresses(all, into);
+  if (into.size() == before)
+    into.push_back({"kafka", weight::good, "Every node has its own address for Kafka clients."});
+}
+
+}  // namespace cairn::console
