@@ -86,7 +86,7 @@ class Chart(Case):
 
     def test_an_upgrade_that_reuses_older_values_renders_the_same(self):
         later = ("env envFrom volumes volumeMounts serviceAccount service startupProbe livenessProbe readinessProbe "
-                 "auth.issuer auth.audience tls.publicSecretName webhooks").split()
+                 "auth.issuer auth.audience tls.publicSecretName webhooks kafka").split()
         objects = render(*TLS, "--set", ",".join(f"{name}=null" for name in later))
         self.assertEqual(objects, render(*TLS))
         _, container = pod_of(objects)
@@ -138,6 +138,17 @@ class Chart(Case):
         self.assertEqual(service["spec"]["loadBalancerSourceRanges"], ["203.0.113.0/24"])
         self.assertEqual(list(service["metadata"]["annotations"].values()), ["log.example"])
         self.assertEqual((certificate["dnsNames"][-1], certificate["ipAddresses"]), ("log.example", ["192.0.2.1"]))
+
+    def test_the_kafka_port_is_only_for_clients_inside(self):
+        self.assertNotIn("9092", json.dumps([one for name, one in render().items() if name != "ConfigMap/cairn"]))
+        for kind, on_service in (("ClusterIP", True), ("LoadBalancer", False)):
+            objects = render(*TLS, *example(self.dir, "kafka"), "--set", f"serviceType={kind}")
+            self.assertEqual(9092 in [one["port"] for one in objects["Service/cairn"]["spec"]["ports"]], on_service)
+            rules = objects["NetworkPolicy/cairn"]["spec"]["ingress"]
+            self.assertEqual([rule.get("from") for rule in rules if {"port": 9092} in rule["ports"]],
+                             [[{"podSelector": {}}]])
+        refused = helm("template", ".", "--set", "kafka.enabled=true,env[0].name=CAIRN_KAFKA")
+        self.assertIn("CAIRN_KAFKA", refused.stderr)
 
     def test_the_dashboard_shows_metrics_that_exist(self):
         documented = (REPOSITORY / "docs/metrics.md").read_text()
@@ -287,8 +298,9 @@ class Rehearsal(Case):
     def test_tls_from_a_secret_with_tokens(self):
         secret = self.make_certificates()
         (self.dir / "token").write_text(self.tool("cairn", "tokens", "create", "--subject", "admin"))
-        self.serve_with_tls(render(*QUICK, *TLS, "--set-file", f"auth.jwks={self.dir}/certs/jwks.json"), secret,
-                            "--token-file", "/test/token")
+        objects = render(*QUICK, *TLS, *example(self.dir, "kafka"),
+                         "--set-file", f"auth.jwks={self.dir}/certs/jwks.json")
+        self.serve_with_tls(objects, secret, "--token-file", "/test/token")
         self.cairn("bench", "-c", "2", "-d", "1", "--warm-up", "0")
         other_host = [bin_dir() / "cairn", "--ca", self.dir / "certs/ca.crt", "-s", self.release.pods[0].address]
         unknown_ca = self.release.contained({}, "0:0", ["/usr/local/bin/cairn", "-s", f"https://{SERVICE}", "ready"])
@@ -326,7 +338,7 @@ class Rehearsal(Case):
 
     def test_tls_from_cert_manager_with_required_client_certificates(self):
         authority = self.make_certificates()["ca.crt"]
-        objects = render(*QUICK, *TLS, "--set", "tls.issuerRef.name=ca,tls.clientCerts=required")
+        objects = render(*QUICK, *TLS, "--set", "tls.issuerRef.name=ca,tls.clientCerts=required,kafka.enabled=true")
         wanted = objects["Certificate/cairn"]["spec"]
         names = [f"DNS:{name}" for name in wanted["dnsNames"]] + [f"URI:{uri}" for uri in wanted["uris"]]
         usages = [usage.replace(" auth", "Auth") for usage in wanted["usages"] if usage.endswith(" auth")]

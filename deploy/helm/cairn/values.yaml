@@ -56,6 +56,10 @@ auth:
   issuer: ""
   audience: ""
 
+# Port 9092, for Kafka clients inside Kubernetes. They connect to each pod by its DNS name.
+kafka:
+  enabled: false
+
 # See docs/webhooks.md. They are off while "allow" is empty.
 webhooks:
   # Hosts that may receive them. For a Service, list its name and the network of its address.
@@ -81,7 +85,7 @@ readinessProbe: {} # Kubernetes' default is 3
 
 networkPolicy:
   enabled: true
-  # Who may use HTTP and gRPC; include Prometheus. Only the nodes reach the peer port.
+  # Who may use HTTP, gRPC and Kafka; include Prometheus. Only the nodes reach the peer port.
   # With a LoadBalancer or NodePort, everyone may use HTTP and gRPC unless this list is empty or has an ipBlock.
   clients:
     - podSelector: {}

@@ -7,6 +7,8 @@ set -eu
 trap 'exit 0' TERM
 
 case $CAIRN_ADVERTISE_HOST in *:*) any='[::]' ;; *) any=0.0.0.0 ;; esac
+# With kafka.enabled, the chart's first argument names the pod to clients.
+case ${1:-} in --kafka-advertise=*) set -- --kafka "$any:9092" "$@" ;; esac
 set -- --http "$any:8080" --grpc "$any:9080" --peer "$any:7080" "$@"
 
 others() {

@@ -50,6 +50,9 @@
 {{- if regexMatch "^CAIRN_(NODE_ID|ADVERTISE_HOST|DATA_DIR|HTTP|GRPC|PEER|JOIN|BOOTSTRAP|SERVER|CA|CERT|KEY)$" .name }}
 {{- fail (printf "env: the chart sets %s itself" .name) }}
 {{- end }}
+{{- if and ($.Values.kafka).enabled (has .name (list "CAIRN_KAFKA" "CAIRN_KAFKA_ADVERTISE")) }}
+{{- fail (printf "env: kafka.enabled overrides %s; add listeners to args" .name) }}
+{{- end }}
 {{- if and .valueFrom (not (kindIs "invalid" .value)) }}
 {{- fail (printf "env: %s has both value and valueFrom" .name) }}
 {{- end }}

@@ -20,4 +20,8 @@ spec:
     - ports: [{ port: 8080 }, { port: 9080 }]
       from: {{ toJson $clients }}
     {{- end }}
+    {{- if and (.Values.kafka).enabled $clients }}
+    - ports: [{ port: 9092 }]
+      from: {{ toJson $clients }}
+    {{- end }}
 {{- end }}

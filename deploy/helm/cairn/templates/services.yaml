@@ -16,6 +16,10 @@ spec:
   ports:
     - { name: http, port: 8080, targetPort: http }
     - { name: grpc, port: 9080, targetPort: grpc }
+    {{- /* Clients outside could not reach the pods that they are told about. */}}
+    {{- if and (.Values.kafka).enabled (eq .Values.serviceType "ClusterIP") }}
+    - { name: kafka, port: 9092, targetPort: kafka }
+    {{- end }}
 ---
 apiVersion: v1
 kind: Service
@@ -32,3 +36,6 @@ spec:
   ports:
     - { name: http, port: 8080, targetPort: http }
     - { name: peer, port: 7080, targetPort: peer }
+    {{- if (.Values.kafka).enabled }}
+    - { name: kafka, port: 9092, targetPort: kafka }
+    {{- end }}

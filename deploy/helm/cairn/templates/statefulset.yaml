@@ -56,6 +56,9 @@ spec:
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           command: [sh, /etc/cairn/start.sh]
           args:
+            {{- if (.Values.kafka).enabled }}
+            - --kafka-advertise=$(CAIRN_NODE_ID).{{ include "cairn.podDomain" . }}:9092
+            {{- end }}
             - --allowed-hosts=$(CAIRN_NODE_ID).{{ include "cairn.podDomain" . }},{{ include "cairn.hosts" . }}
             {{- if $tls }}
             - --tls-ca=$(CAIRN_CA)
@@ -116,6 +119,9 @@ spec:
             - { name: http, containerPort: 8080 }
             - { name: grpc, containerPort: 9080 }
             - { name: peer, containerPort: 7080 }
+            {{- if (.Values.kafka).enabled }}
+            - { name: kafka, containerPort: 9092 }
+            {{- end }}
           # None of the probes waits for a leader or a majority.
           startupProbe: {{- include "cairn.probe" (list . "/livez") | nindent 12 }}
             periodSeconds: 2
