@@ -7,6 +7,7 @@ host address, so it does not disturb a running cluster.
 
 import json
 import os
+import shutil
 import subprocess
 import sys
 import threading
@@ -32,9 +33,10 @@ def say(text):
     print(f"{time.monotonic() - BEGUN:6.1f} s  {text}", file=sys.stderr, flush=True)
 
 
-def run(*command, check=True, timeout_s=120):
+def run(*command, check=True, timeout_s=120, given=None):
     done = subprocess.run([str(x) for x in command], capture_output=True, text=True, timeout=timeout_s, check=False,
-                          cwd=REPOSITORY, env={**os.environ, "CAIRN_SUBNET": SUBNET, "CAIRN_PORTS_AT": PORTS_AT})
+                          input=given, cwd=REPOSITORY,
+                          env={**os.environ, "CAIRN_SUBNET": SUBNET, "CAIRN_PORTS_AT": PORTS_AT})
     if check and done.returncode != 0:
         raise AssertionError(f"{' '.join(map(str, command))}: {done.returncode}\n{done.stdout}{done.stderr}")
     return done
@@ -147,6 +149,31 @@ def check_hardening():
     say("no root, a read-only root file system")
 
 
+def kcat_on_host(*arguments, **more):
+    return run("kcat", "-b", f"{PORTS_AT}:9092", "-m", 30, *arguments, **more).stdout
+
+
+def kcat_in_container(*arguments, **more):
+    """The image has no kcat, so the container gets this machine's /usr."""
+    return run("docker", "run", "--rm", "-i", "--pull", "never", "--no-healthcheck", "--network", f"{PROJECT}_cluster",
+               "-v", "/usr:/usr:ro", "--entrypoint", "/usr/bin/kcat", os.environ.get("CAIRN_IMAGE") or "cairn:local",
+               "-b", "n1:9092", "-m", 30, *arguments, **more).stdout
+
+
+def check_kafka(topic):
+    """Clients in both places are told addresses that they can reach, and read what the others have written."""
+    places = {kcat_on_host: [f"{PORTS_AT}:{9092 + n}" for n in range(3)],
+              kcat_in_container: [f"{SUBNET}.{11 + n}:9092" for n in range(3)]}
+    for kcat, addresses in places.items():
+        told = sorted(broker["name"] for broker in json.loads(kcat("-L", "-J"))["brokers"])
+        assert told == addresses, f"{kcat.__name__} is told {told}"
+        kcat("-P", "-t", topic, "-X", "enable.idempotence=true", given=f"{kcat.__name__}\n")
+    for kcat in places:
+        read = kcat("-G", kcat.__name__, "-X", "auto.offset.reset=earliest", "-c", 2, topic).split()
+        assert read == [one.__name__ for one in places], f"{kcat.__name__} reads {read}"
+    say("kcat writes, and reads in a group, on the host and in a container")
+
+
 def kill_leader(load):
     leader = wait_until(lambda: leader_among(NODES), 30, "there is a leader")
     run("docker", "kill", "-s", "KILL", container(leader))
@@ -205,6 +232,7 @@ def stop_and_start():
 
 
 def main():
+    assert shutil.which("kcat"), "no kcat: run scripts/setup --test"
     compose("build", timeout_s=3600)
     say("the image is built")
     try:
@@ -212,6 +240,7 @@ def main():
         wait_until(all_are_voters, READY_S, "three healthy containers with a vote each")
         say("three healthy containers with a vote each")
         check_hardening()
+        check_kafka("before")
         load = Load()
         load.wait_progress("the first writes")
         kill_leader(load)
@@ -220,6 +249,7 @@ def main():
         check_records(acknowledged)
         stop_and_start()
         check_records(acknowledged)
+        check_kafka("after")
     except BaseException:
         for node in NODES:
             said = run("docker", "logs", "--tail", "15", container(node), check=False)

@@ -161,8 +161,8 @@ class Clone(RootCase):
         run("git", "-C", REPOSITORY, "bundle", "create", self.root / "srv/cairn.bundle", "HEAD")
         self.succeed("/bin/sh", "-ec", """useradd --create-home --shell /bin/bash ada
                                           runuser --login ada -c "mkdir 'my work'" """, env=["PATH=/usr/sbin:/usr/bin"])
-        first = free_block(9)
-        up = f"scripts/up --ports {first},{first + 3},{first + 6}"
+        first = free_block(12)
+        up = f"scripts/up --ports {first},{first + 3},{first + 6},{first + 9}"
 
         refused = self.as_user(f"git clone /srv/cairn.bundle cairn; cd cairn; {up}")
         self.assertEqual(refused.returncode, 1, refused.stdout)
