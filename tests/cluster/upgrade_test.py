@@ -28,7 +28,7 @@ def highest_version_of(folder):
     return int(found[1]) if found else 1
 
 
-NEW = 4
+NEW = 5
 OLD_BIN_DIR = os.environ.get("CAIRN_OLD_BIN_DIR")
 OLD = highest_version_of(OLD_BIN_DIR) if OLD_BIN_DIR else NEW - 1
 APPENDS_PER_S = 50
@@ -127,6 +127,8 @@ class Upgrades(ClusterCase):
     def test_subscriptions_wait_for_version_4_and_then_deliver_older_records(self):
         n1, n2, n3 = self.nodes
         first = OLD if OLD_BIN_DIR else 2
+        if first >= 4:
+            self.skipTest("the old programs have subscriptions")
         stored = {"jobs/a": [], "jobs/b": []}
 
         def change(node, program, held_at=first):
