@@ -1,0 +1,66 @@
+"""Kafka's topics and groups in backups, as HTTP shows them. Each test starts from the stored backup."""
+
+import subprocess
+
+from harness.backups import BackupCase, contents
+from harness.case import REPOSITORY, main
+from harness.streams import path
+from harness.subscriptions import Subscription
+
+
+class StoredBackup(BackupCase):
+    def setUp(self):
+        super().setUp()
+        self.stored = self.dir / "stored"
+        self.stored.mkdir()
+        subprocess.run(["tar", "-xf", REPOSITORY / "tests/data/golden/backup_kafka.tar.gz", "-C", self.stored],
+                       check=True)
+        self.api = self.cluster()
+        # This machine's clock may be behind the one that wrote it.
+        self.cairn("restore", self.stored, "--clamp-times")
+
+    def restore(self, *flags, code=0):
+        return self.cairn("restore", self.target, *flags, code=code).stderr.decode()
+
+    def assert_whole(self, api):
+        self.assertEqual(api.get(path("orders", "?consistency=linearizable"))["partitions"], 3)
+        self.assertEqual(api.get(path("orders~2"))["settings"]["max_record_bytes"], 70000)
+        first, second = (record for record in api.log("orders") if "event" not in record)
+        self.assertEqual((first["producer_timestamp"], first["header_list"][1], second["tombstone"]),
+                         ("1970-01-01T00:00:00.005Z", {"name": "a", "value": None}, True))
+        (group,) = api.get("/v1/groups")["groups"]
+        self.assertEqual((group["id"], group["protocol_type"], group["members"]), ("_billing/eu é", "consumer", []))
+        self.assertEqual({(one["stream"], one["offset"], one["text"]) for one in group["offsets"]},
+                         {("orders~1", 1, "text"), ("orders~2", 99, ""), ("kafka:_schemas", 0, "é")})
+
+    def test_it_survives_another_backup_and_restore(self):
+        self.assert_whole(self.api)
+        self.cairn("backup", self.target)
+        # With a subscription, the last page of streams carries two messages.
+        Subscription(self.node).create(stream="orders~1")
+        self.assertIn(b"saved 2 Kafka topics", self.cairn("backup", self.target).stderr)
+        self.assertIn(b"1 Kafka group", self.cairn("backup", "verify", self.target).stderr)
+        new = self.cluster()
+        self.assertIn("all its partitions", self.restore("--prefix", "orders~1", code=1))
+        self.assertIn("restored 2 Kafka topics", self.restore())
+        self.assert_whole(new)
+        self.assertEqual(contents(new), contents(self.api))
+        Subscription(self.node).wait_for(lag_records=2)
+
+        earlier = self.cluster("--max-cluster-version", "4")
+        self.assertIn("Nothing was restored. The backup has Kafka topics", self.restore(code=1))
+        earlier.get(path("orders"), 404)
+
+    def test_a_deleted_topic_comes_back_whole(self):
+        self.cairn("backup", self.target)
+        self.api.append("later", 1)
+        self.api.call("DELETE", path("orders"), status=204)
+        self.cairn("backup", self.target)
+        first, second, _ = (record["position"] for record in self.api.log("orders") if "event" in record)
+        self.assertIn("'orders~1', 'orders~2'", self.restore("--before-position", second, "--skip-existing", code=1))
+        self.restore("--before-position", first, "--skip-existing")
+        self.assert_whole(self.api)
+
+
+if __name__ == "__main__":
+    main()
