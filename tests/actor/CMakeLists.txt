@@ -7,6 +7,7 @@ cairn_test(actor_tests
     append_test.cpp
     cluster_actor_test.cpp
     cluster_limits_test.cpp
+    coordinator_test.cpp
     log_actor_test.cpp
     node_test.cpp
     raft_actor_test.cpp

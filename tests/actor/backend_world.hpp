@@ -81,11 +81,13 @@ using read_answer = answer<read_reply>;
 class backend_world : public actor_rig {
 public:
   explicit backend_world(actors::log_limits limits = {}, storage::log_config log = small_log(),
-                         actors::retention_config retention = {}) {
+                         actors::retention_config retention = {},
+                         std::vector<std::string> kafka = {}) {
     apps::node_actors_config config;
     config.log.directory = "/data/logs/default";
     apps::node_membership member;
     member.self = member_of(1);
+    member.self.kafka = std::move(kafka);
     config.log.log = log;
     config.log.retention = retention;
     config.limits = limits;
