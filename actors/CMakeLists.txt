@@ -3,7 +3,6 @@ cairn_library(streams
   SRCS
     state/first_release_rules.cpp
     state/group_table.cpp
-    state/identity_batches.cpp
     state/identity_table.cpp
     state/kafka_backup.cpp
     state/log_cursor_table.cpp
@@ -12,7 +11,6 @@ cairn_library(streams
     state/row_owners.cpp
     state/stream_consumers.cpp
     state/stream_durable.cpp
-    state/stream_groups.cpp
     state/stream_import.cpp
     state/stream_retention.cpp
     state/stream_room.cpp
@@ -36,8 +34,9 @@ cairn_library(streams
     streams/stream_salvage.cpp
     streams/stream_store.cpp
     streams/stream_thinning.cpp
-  PLANTED state/stream_commands.cpp state/stream_state.cpp state/subscription.cpp
-    state/subscription_leases.cpp streams/stream_cleaner.cpp
+  PLANTED state/identity_batches.cpp state/stream_commands.cpp state/stream_groups.cpp
+    state/stream_state.cpp state/subscription.cpp state/subscription_leases.cpp
+    streams/stream_cleaner.cpp
   DEPS cairn::storage cairn::proto cairn::wire)
 
 # One replica, without actors or threads. The RaftActor and the LogActor are thin adapters around

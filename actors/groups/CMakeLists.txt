@@ -1,5 +1,5 @@
 # The pure coordinator of Kafka's consumer groups.
 cairn_library(groups
-  SRCS group_calls.cpp
-  PLANTED coordinator.cpp group.cpp
+  SRCS group.cpp group_calls.cpp
+  PLANTED coordinator.cpp
   DEPS cairn::streams)

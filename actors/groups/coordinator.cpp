@@ -125,8 +125,9 @@ group* coordinator::find(const std::string& id) {
   if (const auto known = groups_.find(id); known != groups_.end()) return &known->second;
   group* read = nullptr;
   stored_([&](const actors::group_table& table) {
-    if (const auto* const stored = table.find(id))
-      read = &groups_.try_emplace(id, context_, stored->row).first->second;
+    const auto* const stored = table.find(id);
+    if (stored == nullptr || planted(72)) return;
+    read = &groups_.try_emplace(id, context_, stored->row).first->second;
   });
   return read;
 }
@@ -144,6 +145,7 @@ void coordinator::settle(group& g) {
     context_.out.stores.push_back(proto::encode_write({&store, 1}));
     context_.out.stores.back().id = ++last_request_;
     stores_.emplace(last_request_, &g);
+    if (planted(71)) return store_ended({.id = last_request_});
   }
   if (g.is_idle()) groups_.erase(groups_.find(g.id()));
 }

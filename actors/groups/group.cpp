@@ -1,8 +1,6 @@
 // The members of a group, its changes of state, and its stores.
 #include "actors/groups/group.hpp"
 
-#include "storage/base/planted_bug.hpp"
-
 #include <algorithm>
 #include <limits>
 #include <utility>

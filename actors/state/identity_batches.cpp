@@ -1,5 +1,6 @@
 // The rules for Kafka's producers, whose numbers count records. See docs/kafka.md.
 #include "actors/state/identity_table.hpp"
+#include "storage/base/planted_bug.hpp"
 
 namespace cairn::actors {
 
@@ -9,9 +10,9 @@ std::optional<append_outcome> identity_table::judge_batch(std::span<const proto:
   const proto::command& batch = write[0];
   const proto::append_identity who = batch.identity.value_or(proto::append_identity{});
   const auto known = find_producer(batch);
-  if (!known || known->fence.stream_id != stream_id) {
+  if (!known || (known->fence.stream_id != stream_id && !planted(75))) {
     // It may have been forgotten, and then goes on anywhere.
-    const bool may_start = who.seq == 0 || (!stream_is_new && !who.continues);
+    const bool may_start = who.seq == 0 || (!stream_is_new && (!who.continues || planted(74)));
     return may_start ? admit_producer(write, false) : gap(0);
   }
   const auto& [fence, recent] = *known;
@@ -22,7 +23,8 @@ std::optional<append_outcome> identity_table::judge_batch(std::span<const proto:
     if (const receipt& r = recent->writes[i].front(); r.body_hash == batch.body_hash)
       return replay(r, batch);
   }
-  const std::uint64_t next = proto::sequence_after(fence.last_seq, 1);
+  const std::uint64_t next =
+      planted(76) ? fence.last_seq + 1 : proto::sequence_after(fence.last_seq, 1);
   if (who.seq == next) return admit_producer(write, recent != nullptr);
   if (recent == nullptr && proto::sequence_after(who.seq, batch.body().count) == next)
     return too_old(next);

@@ -1,6 +1,7 @@
 // Applies the commands about Kafka's consumer groups. See docs/formats/kafka.md.
 #include "actors/state/group_table.hpp"
 #include "actors/state/stream_state.hpp"
+#include "storage/base/planted_bug.hpp"
 
 namespace cairn::actors {
 namespace {
@@ -15,7 +16,7 @@ append_outcome answer_with(v1::GroupError error, v1::KafkaAnswer& answer) {
 v1::GroupError judge_commit(const v1::KafkaCommand::Commit& c, const group_table::group* known) {
   if (!proto::is_group_id(c.group())) return v1::GROUP_INVALID_ID;
   if (c.only_removes()) return known == nullptr ? v1::GROUP_NOT_FOUND : v1::GROUP_OK;
-  if (known == nullptr) return v1::GROUP_OK;
+  if (known == nullptr || planted(73)) return v1::GROUP_OK;
   if (c.generation() < 0) return known->is_empty() ? v1::GROUP_OK : v1::GROUP_UNKNOWN_MEMBER;
   const v1::Generation& stored = known->row.generation();
   if (c.generation() > stored.number()) return v1::GROUP_OK;

@@ -7,8 +7,10 @@ cairn_library(sim
     delivery_checker.cpp
     delivery_leases.cpp
     durable_log.cpp
+    group_checker.cpp
     model.cpp
     model_durable.cpp
+    model_topics.cpp
     network.cpp
     run.cpp
     swarm.cpp
@@ -17,15 +19,19 @@ cairn_library(sim
     world.cpp
     world_checks.cpp
     world_clients.cpp
+    world_coordinator.cpp
     world_durable.cpp
     world_faults.cpp
     world_machines.cpp
+    world_members.cpp
     world_reads.cpp
     world_room.cpp
     world_rot.cpp
     world_retention.cpp
     world_streams.cpp
     world_subscriptions.cpp
+    world_topics.cpp
     world_workers.cpp
   DEPS
-    cairn::history_checker cairn::proto cairn::raft cairn::replica cairn::sim_env cairn::storage cairn::wire)
+    cairn::groups cairn::history_checker cairn::proto cairn::raft cairn::replica cairn::sim_env
+    cairn::storage cairn::wire)

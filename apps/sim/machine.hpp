@@ -7,6 +7,7 @@
 #include "actors/replica/replica.hpp"
 #include "apps/sim/consumer_port.hpp"
 #include "apps/sim/durable_log.hpp"
+#include "apps/sim/kafka_port.hpp"
 #include "storage/sim/sim_env.hpp"
 #include "storage/sim/sim_random.hpp"
 
@@ -79,6 +80,7 @@ struct machine {
   std::unique_ptr<actors::log_repair> repair;  // null in runs without rot
   std::unique_ptr<actors::read_scheduler> reads;
   std::unique_ptr<consumer_port> consumers;  // null in runs without workers
+  std::unique_ptr<kafka_port> kafka;         // null in runs without Kafka clients
   std::uint64_t read_alarm_ns = UINT64_MAX;  // the earliest that is set
   actors::log_observer read_observer;
   raft::core_status status;  // after the last drive

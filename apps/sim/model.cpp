@@ -2,7 +2,9 @@
 
 #include "actors/state/log_control.hpp"
 #include "actors/state/stream_ids.hpp"
+#include "apps/sim/kafka_clients.hpp"
 #include "apps/sim/records.hpp"
+#include "storage/base/topic.hpp"
 
 #include <algorithm>
 
@@ -34,6 +36,9 @@ void model::apply(const raft::entry& e) {
   for (byte_span rest = e.payload.span(); e.record_count > 0 && proto::next_write(rest, write);) {
     if (std::ranges::count(k_durable_names, write[0].stream) > 0) {
       apply_durable(write[0], position, e.timestamp_ms);
+    } else if (write[0].is<proto::op::kafka>() ||
+               std::ranges::count(k_topic_names, first_partition_of(write[0].stream)) > 0) {
+      apply_kafka(write[0], position, e.timestamp_ms);
     } else if (write[0].is<proto::op::append>()) {
       append(write, position, e.timestamp_ms);
     } else if (const auto* restore = write[0].as<proto::op::restore>()) {

@@ -37,6 +37,13 @@ public:
     durable_info durable;
     std::string last_seq;
     std::optional<proto::append_identity> producer;  ///< the last append of its only producer
+
+    /// Only for topics: the epoch and next number of each producer.
+    std::map<hash128, std::pair<std::uint64_t, std::uint64_t>> batch_producers;
+  };
+  struct topic {
+    std::uint32_t partitions = 0;  ///< 0: it does not exist
+    std::uint64_t revision = 0;
   };
 
   model();
@@ -54,8 +61,13 @@ public:
   [[nodiscard]] std::vector<model_record> live_records() const;
   /// True if a stream of this name was deleted, and a fork still descends from it.
   [[nodiscard]] bool is_held(std::string_view name) const;
+  [[nodiscard]] topic topic_of(std::string_view name) const;
+  /// The record that a Kafka producer has stored at this position. Null: there is none.
+  [[nodiscard]] const model_record* find_in_topics(std::uint64_t position) const;
 
 private:
+  void apply_kafka(const proto::command& c, std::uint64_t position, unix_ms time_ms);
+  void append_batch(const proto::command& c, std::uint64_t position, unix_ms time_ms);
   void apply_durable(const proto::command& c, std::uint64_t position, unix_ms time_ms);
   [[nodiscard]] bool may_create(const proto::command& c) const;
   [[nodiscard]] bool may_append(const stream& s, const proto::command& c) const;
@@ -71,6 +83,8 @@ private:
   std::map<std::uint64_t, stream> streams_;
   std::map<std::string, std::uint64_t> ids_;
   std::map<std::uint64_t, model_record> by_value_;
+  std::map<std::string, topic> topics_;
+  std::map<std::uint64_t, model_record> topic_records_;  // by position
   std::set<hash128> keys_;
   std::map<hash128, std::pair<std::uint64_t, std::uint64_t>> producers_;  // epoch, number
   std::uint64_t rules_ = 0;

@@ -184,6 +184,22 @@ void draw_workers(swarm& s, testing::sim_random& random) {
   s.poison_one_in = random.one_in(4) ? 0 : d.between(10, 100);
 }
 
+// Likewise.
+void draw_kafka(swarm& s, testing::sim_random& random) {
+  if (!random.one_in(3)) return;
+  dice d(random);
+  s.topic_ms = d.between(300, 2000);
+  s.without_kafka = d.sometimes(3, 1, s.voters - 1);
+  // The nodes with a Kafka port must not be removed or ruined.
+  if (s.member_ms != 0 || s.bit_flip_ms != 0) s.without_kafka = 0;
+  s.batch_producers = d.between(1, 2);
+  s.kafka_think_ms = d.between(200, 1000);
+  s.group_members = d.between(2, 5);
+  s.cooperative_members = std::array<std::uint64_t, 3>{0, 2, s.group_members}[random.below(3)];
+  s.session_ms = d.between(2000, 4000);
+  s.stall_one_in = d.between(10, 60);
+}
+
 }  // namespace
 
 swarm swarm::draw(testing::sim_random& random, std::uint64_t nodes) {
@@ -201,6 +217,7 @@ swarm swarm::draw(testing::sim_random& random, std::uint64_t nodes) {
   make_sick_members(s, random);
   s.file_rot_ms = dice(random).sometimes(3, 50, 2000);
   draw_workers(s, random);
+  draw_kafka(s, random);
   return s;
 }
 
@@ -249,6 +266,13 @@ std::string swarm::text() const {
   if (workers != 0) {
     text += fmt::format("\nworkers {} think {} ms subscriptions {} managed {} ms poison 1 in {}",
                         workers, work_ms, subscriptions, subscribe_ms, poison_one_in);
+  }
+  if (topic_ms != 0) {
+    text += fmt::format(
+        "\ntopics managed {} ms; {} nodes without Kafka; producers {} think {} ms; members {} ({} "
+        "cooperative) session {} ms stall 1 in {}",
+        topic_ms, without_kafka, batch_producers, kafka_think_ms, group_members,
+        cooperative_members, session_ms, stall_one_in);
   }
   return text;
 }

@@ -83,6 +83,16 @@ struct swarm {
   std::uint64_t work_ms = 200;      ///< between two pulls of a worker, at most
   std::uint64_t poison_one_in = 0;  ///< one of this many records always fails; 0: none
 
+  std::uint64_t topic_ms = 0;       ///< a topic is created, grown or deleted; 0: no Kafka clients
+  std::uint64_t without_kafka = 0;  ///< this many machines have no Kafka port
+  std::uint64_t batch_producers = 0;
+  std::uint64_t kafka_think_ms = 500;  ///< between two turns of a producer, at most
+  std::uint64_t group_members = 0;
+  std::uint64_t cooperative_members = 0;  ///< this many of them form a group of their own
+  std::uint64_t session_ms = 3000;        ///< also the rebalance timeout
+  std::uint64_t stall_one_in =
+      30;  ///< a member stalls at one of this many steps, and dies as often
+
   bool small_windows = false;      ///< messages and windows of a few entries
   std::uint64_t append_bytes = 0;  ///< limit per message, with small_windows
   std::uint64_t segment_bytes = 16 * 1024;

@@ -32,6 +32,7 @@ world::world(std::uint64_t seed, const swarm& config)
   // Membership changes are not combined with permanent damage to a minority.
   flips_max_ = config.member_ms == 0 ? (config.voters - 1) / 2 : 0;
   if (config.workers != 0) checker_ = std::make_unique<delivery_checker>(model_);
+  if (config.topic_ms != 0) groups_ = std::make_unique<group_checker>();
 }
 
 world::~world() = default;
@@ -60,7 +61,7 @@ result<std::unique_ptr<actors::log_store>> world::open_store(testing::sim_env& d
 actors::replica_config world::replica_config(std::uint64_t index) const {
   actors::replica_config config;
   // Some clusters start with the old rules. A node that restarts brings the new ones.
-  const bool old_rules = seed_ % 8 == 0 && time_.now_ns() < k_ns_per_s;
+  const bool old_rules = seed_ % 8 == 0 && !groups_ && time_.now_ns() < k_ns_per_s;
   config.version_assumed =
       old_rules ? proto::k_cluster_version_restore : proto::k_cluster_version_max;
   config.core.self = machines_[index]->node;
@@ -146,11 +147,14 @@ run_report world::run() {
   plan_small_disks();
   plan(fault_kind::subscribe, checker_ ? swarm_.subscribe_ms : 0);
   restart_workers();
+  plan(fault_kind::topic, swarm_.topic_ms);
+  start_kafka_clients();
   const std::uint64_t fault_end_ns = swarm_.fault_ms * k_ns_per_ms;
   while (failure_.empty() && time_.run_one(fault_end_ns)) {
   }
   if (failure_.empty()) calm_down();
   if (failure_.empty()) wait_for_agreement();
+  if (failure_.empty()) settle_kafka();
   if (failure_.empty()) drain_subscriptions();
   if (failure_.empty()) wait_for_expiry();
   if (failure_.empty()) check_answers();
@@ -172,6 +176,7 @@ run_report world::run() {
   report.leaders = truth_.leader_count();
   report.restarts = restarts_;
   if (checker_) report.deliveries = checker_->counts();
+  if (groups_) report.kafka = groups_->counts;
   for (const attempts& tried : attempts_) {
     const append_call& append = tried.parts[0].second;
     if (append.fate == append_fate::failed) ++report.appends_failed;
@@ -309,6 +314,10 @@ std::string world::states() const {
                           peer.match.value(), peer.next.value(), static_cast<int>(peer.state),
                           peer.window_bytes);
     }
+  }
+  for (const group_member& m : members_) {
+    text += fmt::format("member '{}' of {}: step {} generation {} owns '{}'\n", m.id, m.group,
+                        static_cast<int>(m.next), m.generation, m.owned);
   }
   if (!checker_) return text;
   for (const auto& [name, s] : checker_->subscriptions().all()) {

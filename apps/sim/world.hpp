@@ -7,7 +7,9 @@
 // history_checker.hpp at the end.
 
 #include "apps/sim/delivery_checker.hpp"
+#include "apps/sim/group_checker.hpp"
 #include "apps/sim/history.hpp"
+#include "apps/sim/kafka_clients.hpp"
 #include "apps/sim/machine.hpp"
 #include "apps/sim/model.hpp"
 #include "apps/sim/network.hpp"
@@ -41,6 +43,7 @@ struct run_report {
   std::uint64_t leaders = 0;  ///< terms that had a leader
   std::uint64_t restarts = 0;
   delivery_counts deliveries;
+  kafka_counts kafka;
   std::string last_events;  ///< only after a violation
 };
 
@@ -78,7 +81,8 @@ private:
     trim,
     manage,
     durable,
-    subscribe
+    subscribe,
+    topic
   };
   /// How the workers behave.
   enum class work_phase : std::uint8_t {
@@ -218,6 +222,39 @@ private:
   void acks_ended(std::uint64_t index, sent_acks sent, const append_outcome& outcome);
   void take_consumer_outcomes(std::uint64_t index, const append_outcomes& outcomes);
 
+  // world_topics.cpp
+  void manage_topic();
+  void write_as_kafka(std::uint64_t index, const proto::command& c, std::uint64_t delay_ns,
+                      std::function<void(const append_outcome&)> done);
+  void restart_producer(batch_producer& p);
+  void produce(std::uint64_t id);
+  void batch_ended(std::uint64_t id, const proto::append_identity& sent, std::uint64_t value,
+                   const append_outcome& outcome);
+  void batch_refused(batch_producer& p, const proto::append_identity& sent,
+                     const append_outcome& outcome);
+
+  // world_coordinator.cpp
+  void start_kafka_clients();
+  [[nodiscard]] std::optional<std::uint64_t> coordinator_seen_by(const machine& m) const;
+  void update_seat(std::uint64_t index);
+  void to_coordinator(std::uint64_t index, std::uint64_t delay_ns,
+                      std::function<void(kafka_port&)> input);
+  void carry_out(std::uint64_t index, groups::effects out);
+  void take_kafka_outcomes(std::uint64_t index, const actors::client_outcomes& answer);
+  /// False: the run has failed. `what` is static text.
+  bool run_until(const char* what, const std::function<bool()>& holds);
+  [[nodiscard]] bool groups_are_stable(std::uint64_t since_ns) const;
+  void settle_kafka();
+
+  // world_members.cpp
+  void member_soon(std::uint64_t id, std::uint64_t within_ns);
+  void member_acts(std::uint64_t id);
+  void member_hears(std::uint64_t id, const v1::GroupAnswer& answer, std::uint64_t sent_ns);
+  void end_member(std::uint64_t id, group_member::step then);
+  void call_coordinator(std::uint64_t index, const v1::GroupCall& sent,
+                        std::function<void(const v1::GroupAnswer&)> done);
+  void commit_offsets(const group_member& m);
+
   // world_faults.cpp
   void plan(fault_kind kind, std::uint64_t interval_ms);
   void happen(fault_kind kind);
@@ -317,6 +354,9 @@ private:
   model model_;
   std::unique_ptr<delivery_checker> checker_;  // null in runs without workers
   std::vector<worker> workers_;
+  std::unique_ptr<group_checker> groups_;  // null in runs without Kafka clients
+  std::vector<group_member> members_;
+  std::vector<batch_producer> producers_;
   work_phase phase_ = work_phase::wild;
   record_offset acknowledged_;
   std::uint64_t cleanings_ = 0;

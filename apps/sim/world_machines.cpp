@@ -76,6 +76,7 @@ void world::carry_out(std::uint64_t index, actors::replica_effects& out) {
     note(index, "leadership: role, term, leader", static_cast<std::uint64_t>(out.lead->as),
          out.lead->term.value(), out.lead->leader.value());
   }
+  if (out.lead || out.members_changed) update_seat(index);
   send_messages(index, out.messages);
   send_appends(index, out);
   if (out.persist) persist(index, std::move(out.persist));
@@ -262,6 +263,11 @@ void world::start(std::uint64_t index) {
     m.consumers = std::make_unique<consumer_port>(*m.replica, *m.reads, time_,
                                                   [this, index] { drive_soon(index); });
   }
+  if (groups_) {
+    m.kafka = std::make_unique<kafka_port>([streams = m.store->streams()](const auto& look) {
+      streams->with_state([&](const auto& state, const auto&) { look(state.groups()); });
+    });
+  }
   set_clocks(m);
   m.status = m.replica->core().status();
   m.status.commit = boot.start.index;  // so that a single voter's commits at start are checked
@@ -302,6 +308,7 @@ void world::end(std::uint64_t index, testing::crash_keep keep) {
   m.rot.clear();
   m.disk.crash(keep);
   m.consumers.reset();
+  m.kafka.reset();
   m.reads.reset();
   m.read_alarm_ns = UINT64_MAX;
   m.repair.reset();

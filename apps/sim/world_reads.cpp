@@ -82,6 +82,11 @@ void world::pass_on(std::uint64_t index, std::uint64_t call, actors::ask_leader 
 void world::take_barrier(std::uint64_t index, const actors::barrier_answer& answer) {
   note(index, "answers a barrier: id, code, end", answer.id,
        static_cast<std::uint64_t>(answer.code), answer.end.value());
+  if (answer.client == kafka_port::k_coordinator) {
+    return to_coordinator(index, 0, [answer](kafka_port& port) {
+      port.coordinator.barrier_ended(answer.id, answer.code == errc::none);
+    });
+  }
   if (answer.id > consumer_port::k_ids_from)
     return machines_[index]->reads->confirmed(answer.id, answer);
   const auto found = calls_.find(answer.id);

@@ -110,6 +110,7 @@ void world::follow_commits(std::uint64_t index) {
     if (e.kind == raft::entry_kind::control)
       check_control(index, actors::decode_control(e).value());
     checker_ ? checker_->apply(e) : model_.apply(e);
+    if (auto broken = groups_ ? groups_->apply(e) : ""; !broken.empty()) fail(index, broken);
   }
   check_deliveries(index);
   if (machines_[index]->store->streams()->summary().applied.entry.index > truth_.committed())

@@ -50,6 +50,7 @@ TEST_CASE("cluster: all invariants hold for every seed") {
   std::uint64_t cleanings = 0;
   std::uint64_t copies = 0;
   std::array<std::uint64_t, 6> deliveries{};
+  std::array<std::uint64_t, 7> kafka{};
   for (std::uint64_t seed = only != 0 ? only : 1; seed <= last; ++seed) {
     const sim::seed_result result = sim::run_seed(seed);
     appends += result.report.appends_ok;
@@ -63,6 +64,11 @@ TEST_CASE("cluster: all invariants hold for every seed") {
         deliveries,
         std::array{d.done, d.dead_letters, d.resumed, d.timeouts, d.lost_acks, d.appends},
         deliveries.begin(), std::plus());
+    const sim::kafka_counts& k = result.report.kafka;
+    std::ranges::transform(kafka,
+                           std::array{k.generations, k.replacements, k.commits, k.refused_commits,
+                                      k.batches, k.replays, k.wraps},
+                           kafka.begin(), std::plus());
     CHECK_MESSAGE(result.ok(), sim::failure_text(seed, 0, result));
   }
   MESSAGE(
@@ -71,21 +77,24 @@ TEST_CASE("cluster: all invariants hold for every seed") {
                   appends, replays, leaders, restarts, cleanings, copies));
   MESSAGE(fmt::format("done, dead letters, resumed, timeouts, lost acks, acks with appends: {}",
                       fmt::join(deliveries, ", ")));
+  MESSAGE(fmt::format("generations, replacements, commits, refused, batches, replays, wraps: {}",
+                      fmt::join(kafka, ", ")));
   // A run without activity proves nothing.
   CHECK(appends > 100);
   CHECK(leaders > 1);
   if (only == 0) CHECK(replays > 0);
   if (only == 0) CHECK(std::min(cleanings, copies) > 0);
   if (only == 0) CHECK(std::ranges::min(deliveries) > 0);
+  if (only == 0) CHECK(std::ranges::min(kafka) > 0);
 }
 
 TEST_CASE("cluster: a seed that failed once does not fail again") {
   for (const std::uint64_t seed : seeds_that_failed()) {
     const sim::seed_result result = sim::run_seed(seed);
     CHECK_MESSAGE(result.ok(), sim::failure_text(seed, 0, result));
-    // Older seeds failed without workers, and the oldest also without Durable Streams.
+    // Older seeds failed without Kafka clients, then also without workers or Durable Streams.
     sim::swarm older = result.config;
-    for (std::uint64_t* const clients : {&older.workers, &older.durable_ms}) {
+    for (std::uint64_t* const clients : {&older.topic_ms, &older.workers, &older.durable_ms}) {
       if (std::exchange(*clients, 0) == 0) continue;
       const auto plain = sim::run_seed(seed, 0, [&older](sim::swarm& s) { s = older; });
       CHECK_MESSAGE(plain.ok(), sim::failure_text(seed, 0, plain));

@@ -36,7 +36,7 @@ void calm(sim::swarm& s) {
   s.power_cut_ms = s.kill_ms = s.pause_ms = s.partition_ms = s.isolate_ms = s.clog_ms = 0;
   s.sync_error_ms = s.disk_full_ms = s.disk_hang_ms = s.bit_flip_ms = s.clock_jump_ms = 0;
   s.member_ms = s.transfer_ms = s.trim_ms = s.coup_percent = s.identity_percent = 0;
-  s.rot_ms = s.manage_ms = s.durable_ms = s.workers = 0;
+  s.rot_ms = s.manage_ms = s.durable_ms = s.workers = s.topic_ms = 0;
   s.small_disks = s.failed_copy_percent = s.whole_streams = 0;
   s.net = calm_swarm.net;
   s.disk_delay_us = calm_swarm.disk_delay_us;
@@ -217,6 +217,44 @@ TEST_CASE("planted bug 69: an ack finishes a record that was never delivered") {
 
 TEST_CASE("planted bug 70: the appends of an ack are stored although its lease is lost") {
   must_be_found(70, 20, busy_workers);
+}
+
+void kafka_clients(sim::swarm& s) {
+  calm(s);
+  s.nodes = s.voters = 3;
+  s.clients = 1;
+  s.topic_ms = 400;
+  s.without_kafka = 0;
+  s.batch_producers = 2;
+  s.kafka_think_ms = 100;
+  s.group_members = 4;
+  s.cooperative_members = 2;
+  s.session_ms = 2000;
+  s.stall_one_in = 20;
+}
+
+TEST_CASE("planted bug 71: a member gets its assignment before it is committed") {
+  must_be_found(71, 20, kafka_clients);
+}
+
+TEST_CASE("planted bug 72: a new coordinator does not know the stored groups") {
+  must_be_found(72, 20, kafka_clients);
+}
+
+TEST_CASE("planted bug 73: only the coordinator checks the generation of a commit") {
+  must_be_found(73, 20, kafka_clients);
+}
+
+TEST_CASE("planted bug 74: an unknown producer starts with a batch that has overtaken its first") {
+  must_be_found(74, 20, kafka_clients);
+}
+
+TEST_CASE("planted bug 75: a new topic has the producers of a deleted one") {
+  must_be_found(75, 20, kafka_clients);
+}
+
+TEST_CASE("planted bug 76: the sequence numbers of batches do not wrap") {
+  must_be_found(76, 20, kafka_clients);
 }
 
 }  // namespace cairn::testing

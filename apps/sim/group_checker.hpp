@@ -1,0 +1,45 @@
+// Checks the guarantees of consumer groups against the committed log.
+#pragma once
+
+#include "actors/state/stream_state.hpp"
+#include "proto/topics.hpp"
+
+namespace cairn::sim {
+
+/// What happened in a run, to show that it has tested something.
+struct kafka_counts {
+  std::uint64_t generations = 0;
+  std::uint64_t replacements = 0;  ///< of static members, without a rebalance
+  std::uint64_t commits = 0;
+  std::uint64_t refused_commits = 0;  ///< by the state, after the coordinator had allowed them
+  std::uint64_t batches = 0;
+  std::uint64_t replays = 0;
+  std::uint64_t wraps = 0;
+};
+
+/// The real state says which commands took effect; the checker says whether they may have. Its
+/// functions return the violated guarantee, or an empty string.
+class group_checker {
+public:
+  /// Applies the next committed entry.
+  [[nodiscard]] std::string apply(const raft::entry& e);
+  /// A coordinator has given a member its assignment.
+  [[nodiscard]] std::string saw_assignment(const v1::GroupCall& sync,
+                                           const v1::GroupAnswer& answer) const;
+  /// The last committed generation of each group.
+  [[nodiscard]] const std::map<std::string, v1::Generation>& latest() const { return latest_; }
+
+  kafka_counts counts;
+
+private:
+  [[nodiscard]] std::string stored(const v1::KafkaCommand::Store& store);
+  [[nodiscard]] std::string committed(const v1::KafkaCommand::Commit& commit);
+
+  actors::stream_state state_;
+  actors::applied_entry applied_;
+  std::map<std::string, v1::Generation> latest_;
+  /// By generation number and member id, which is unique among all groups.
+  std::map<std::pair<std::int32_t, std::string>, std::string> assignments_;
+};
+
+}  // namespace cairn::sim

@@ -1,0 +1,63 @@
+// The model's Kafka topics and producers.
+#include "apps/sim/model.hpp"
+#include "apps/sim/records.hpp"
+#include "proto/topics.hpp"
+
+namespace cairn::sim {
+
+model::topic model::topic_of(std::string_view name) const {
+  const auto found = topics_.find(std::string(name));
+  return found == topics_.end() ? topic{} : found->second;
+}
+
+const model_record* model::find_in_topics(std::uint64_t position) const {
+  const auto found = topic_records_.find(position);
+  return found == topic_records_.end() ? nullptr : &found->second;
+}
+
+void model::apply_kafka(const proto::command& c, std::uint64_t position, unix_ms time_ms) {
+  if (c.is<proto::op::append>()) return append_batch(c, position, time_ms);
+  if (const auto* const command = c.as<proto::op::kafka>()) {
+    v1::KafkaCommand parsed;
+    CAIRN_CHECK(parsed.ParseFromString(std::string(command->body)), "a command is malformed");
+    if (!parsed.has_create_topic() && !parsed.has_change_topic()) return;
+    const auto& to = parsed.has_create_topic() ? parsed.create_topic() : parsed.change_topic();
+    const topic now = topic_of(to.stream());
+    if (parsed.has_create_topic() != (now.partitions == 0) || to.row().revision() != now.revision ||
+        to.row().partitions() < now.partitions)
+      return;
+    topics_[to.stream()] = {to.row().partitions(), now.revision + 1};
+    for (std::uint32_t i = 0; i < to.row().partitions(); ++i)
+      open(partition_stream(to.stream(), i), time_ms);
+    return;
+  }
+  // An op::remove or op::remove_topic, which must name all partitions.
+  const std::uint32_t partitions = topic_of(c.stream).partitions;
+  if (partitions != c.positions()) return;
+  topics_.erase(std::string(c.stream));
+  for (std::uint32_t i = 0; i < partitions; ++i)
+    manage({.stream = partition_stream(c.stream, i), .what = proto::op::remove{}}, time_ms);
+}
+
+// Only the batch that follows the producer's last one is stored, so each is stored once, in order.
+void model::append_batch(const proto::command& c, std::uint64_t position, unix_ms time_ms) {
+  const auto id = ids_.find(std::string(c.stream));
+  if (id == ids_.end() || c.stripped() || !c.identity) return;
+  stream& s = streams_[id->second];
+  const proto::append_identity& who = *c.identity;
+  const auto known = s.batch_producers.find(who.hash);
+  bool follows = who.seq == 0 || (!s.records.empty() && !who.continues);
+  if (known != s.batch_producers.end()) {
+    const auto [epoch, seq] = known->second;
+    follows = who.epoch == epoch ? who.seq == seq : who.epoch > epoch && who.seq == 0;
+  }
+  if (!follows) return;
+  s.batch_producers[who.hash] = {who.epoch, (who.seq + c.body().count) & 0x7fff'ffffU};
+  for (const std::uint64_t value : decode_records(c.body().records)) {
+    s.records.push_back({id->first, s.records.size(), position, value, time_ms});
+    topic_records_[position++] = s.records.back();
+  }
+  expire(s);
+}
+
+}  // namespace cairn::sim

@@ -1,0 +1,143 @@
+// Kafka's topics: their operator, and idempotent producers with five batches in flight.
+#include "apps/sim/records.hpp"
+#include "apps/sim/world.hpp"
+
+namespace cairn::sim {
+namespace {
+
+constexpr std::size_t k_batches_in_flight = 5;
+
+/// The id of the stream that has this record.
+std::uint64_t stream_id_of(const model& all, const model_record& record) {
+  const auto found = all.ids().find(record.stream);
+  const auto* const s = found == all.ids().end() ? nullptr : all.find(found->second);
+  const bool has_it =
+      s != nullptr && record.offset < s->records.size() && s->records[record.offset] == record;
+  return has_it ? found->second : UINT64_MAX;  // or one that has been deleted
+}
+
+}  // namespace
+
+void world::manage_topic() {
+  const std::string_view name = k_topic_names[random_.below(k_topic_names.size())];
+  const model::topic now = model_.topic_of(name);
+  if (now.partitions != 0 && random_.one_in(4)) {
+    const std::string removals = proto::removals_of(name, now.partitions);
+    return send_as_operator(
+        {.stream = name, .what = proto::op::remove_topic{as_byte_span(removals), now.partitions}});
+  }
+  if (now.partitions != 0 && random_.one_in(4)) {  // refused if the topic has other partitions
+    return send_as_operator(
+        {.stream = partition_stream(name, random_.coin() ? 1 : 0), .what = proto::op::remove{}});
+  }
+  v1::KafkaCommand c;
+  const bool creates = (now.partitions == 0) != random_.one_in(10);
+  v1::KafkaCommand::Topic& to = creates ? *c.mutable_create_topic() : *c.mutable_change_topic();
+  to.set_stream(std::string(name));
+  to.mutable_row()->set_partitions(
+      static_cast<std::uint32_t>(1 + random_.below(k_topic_partitions_max)));
+  to.mutable_row()->set_revision(creates ? 0 : now.revision);
+  const std::string body = c.SerializeAsString();
+  send_as_operator({.what = proto::op::kafka{body}, .subject = random_.below(3)});
+}
+
+void world::write_as_kafka(std::uint64_t index, const proto::command& c, std::uint64_t delay_ns,
+                           std::function<void(const append_outcome&)> done) {
+  on_machine(index, delay_ns,
+             [this, index, item = proto::encode_write({&c, 1}),
+              done = std::move(done)](machine& m) mutable {
+               item.id = ++m.kafka->last_id;
+               item.deadline_ns = time_.now_ns() + k_ns_per_ms * swarm_.client_timeout_ms;
+               m.kafka->writes[item.id] = std::move(done);
+               m.replica->append(kafka_port::k_clients, {std::move(item)});
+               drive_soon(index);
+             });
+}
+
+// One that the partition has forgotten goes on at any number, here just before they wrap.
+void world::restart_producer(batch_producer& p) {
+  const std::string_view topic = k_topic_names[random_.below(k_topic_names.size())];
+  p = {.stream = partition_stream(topic, random_.one_in(3) ? 1 : 0),
+       .who = proto::identity_of_producer(fmt::format("kafka {}", ++last_id_), 0, 0),
+       .machine = any_machine(),
+       .open = {}};
+  p.who.batch = true;
+  if (random_.coin()) p.who.seq = proto::k_batch_sequence_limit - 1 - random_.below(12);
+}
+
+void world::produce(std::uint64_t id) {
+  if (!failure_.empty()) return;
+  batch_producer& p = producers_[id];
+  if (p.stream.empty() || (faults_ && random_.one_in(20))) restart_producer(p);
+  for (auto more = faults_ ? random_.below(4) : 0; more-- > 0;) {
+    if (p.open.size() == k_batches_in_flight) break;
+    batch_producer::batch& fresh = p.open.emplace_back();
+    fresh.seq = p.who.seq;
+    fresh.values.resize(1 + random_.below(3));
+    for (std::uint64_t& value : fresh.values)
+      value = ++last_value_;
+    p.who.seq = proto::sequence_after(fresh.seq, fresh.values.size());
+  }
+  if (!machines_[p.machine]->up() || random_.one_in(4)) p.machine = any_machine();
+  std::uint64_t order_ns = 0;
+  for (batch_producer::batch& b : p.open) {
+    if (b.stream_id != 0 || b.again_ns > time_.now_ns()) continue;
+    b.again_ns = time_.now_ns() + random_.below(k_ns_per_s);
+    proto::append_identity who = p.who;
+    who.seq = b.seq;
+    who.continues = &b != &p.open.front();
+    const shared_bytes records = encode_records(b.values, k_record_bytes_min);
+    const proto::command c{
+        .stream = p.stream,
+        .what = proto::op::append{records.span(), static_cast<std::uint32_t>(b.values.size())},
+        .identity = who,
+        .may_create = false};
+    // Now and then a batch is overtaken, or the answer is lost.
+    write_as_kafka(p.machine, c, random_.one_in(10) ? random_.below(200 * k_ns_per_ms) : ++order_ns,
+                   [this, id, who, value = b.values[0]](const append_outcome& outcome) {
+                     if (!faults_ || !random_.one_in(5)) batch_ended(id, who, value, outcome);
+                   });
+  }
+  if (faults_ || !p.open.empty())
+    time_.after(1 + random_.below(swarm_.kafka_think_ms * k_ns_per_ms),
+                [this, id] { produce(id); });
+}
+
+void world::batch_ended(std::uint64_t id, const proto::append_identity& sent, std::uint64_t value,
+                        const append_outcome& outcome) {
+  note(k_world, "a batch ends: value, number, code", value, sent.seq,
+       static_cast<std::uint64_t>(outcome.code));
+  const model_record* const stored = model_.find_in_topics(outcome.position.value());
+  if (outcome.code == errc::none &&
+      (stored == nullptr || stored->value != value || stored->offset != outcome.offset.value())) {
+    return fail(k_world, fmt::format("batch {} is acknowledged at offset {}, but the model differs",
+                                     sent.seq, outcome.offset.value()));
+  }
+  batch_producer& p = producers_[id];
+  const auto b = std::ranges::find(p.open, value, [](const auto& one) { return one.values[0]; });
+  if (b == p.open.end() || b->stream_id != 0) return;
+  if (outcome.code != errc::none) return batch_refused(p, sent, outcome);
+  b->stream_id = stream_id_of(model_, *stored);
+  ++groups_->counts.batches;
+  if (outcome.replayed) ++groups_->counts.replays;
+  if (proto::sequence_after(b->seq, b->values.size()) < b->seq) ++groups_->counts.wraps;
+  for (; !p.open.empty() && p.open.front().stream_id != 0; p.open.pop_front())
+    p.previous_in = p.open.front().stream_id;
+}
+
+// A real client dies if its oldest batch is out of order. Only a deleted topic excuses that.
+void world::batch_refused(batch_producer& p, const proto::append_identity& sent,
+                          const append_outcome& outcome) {
+  const bool is_lost = outcome.code == errc::sequence_gap && !sent.continues;
+  const auto id = model_.ids().find(p.stream);
+  const bool has_lasted = id != model_.ids().end() && id->second == p.previous_in;
+  if (outcome.code == errc::producer_fenced || outcome.code == errc::sequence_too_old ||
+      outcome.code == errc::key_reused || (is_lost && has_lasted))
+    return fail(k_world, fmt::format("batch {} is refused: {}", sent.seq, outcome.detail));
+  if (!is_lost && outcome.code != errc::not_found) return;
+  ++p.who.epoch;
+  p.who.seq = p.previous_in = 0;
+  p.open.clear();
+}
+
+}  // namespace cairn::sim
