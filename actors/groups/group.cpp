@@ -281,13 +281,14 @@ void group::store_ended(v1::GroupError error, const std::string& why,
   const bool has_failed = is_current && error != v1::GROUP_OK;
   if (wants_store_ && !has_failed) return;  // everybody waits for the next one
   for (auto& [id, answer] : std::exchange(leaves_, {})) {
-    if (has_failed && error != v1::GROUP_FULL) answer.set_error(error);
+    if (has_failed && error != v1::GROUP_FULL) answer.set_error(v1::GROUP_UNAVAILABLE);
     context_.out.answers.emplace_back(id, std::move(answer));
   }
   if (!is_current) return;
   if (has_failed) {
     tell(notice::kind::not_stored, why);
     number_ = std::max(number_, stored_number.value_or(0));
+    if (members_.empty() && error == v1::GROUP_REBALANCING) next_generation();
     for (auto& [id, m] : members_) {
       if (m.sync) refuse_held(m, error);
     }

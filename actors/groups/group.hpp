@@ -54,7 +54,8 @@ public:
 
   /// What must be stored now, if anything. Call store_ended() later.
   [[nodiscard]] std::optional<v1::Generation> take_store();
-  /// `error` is for the calls that wait. `stored_number` is the generation in this node's state.
+  /// `error` is for the calls that wait; GROUP_REBALANCING means that the number is taken.
+  /// `stored_number` is the generation in this node's state.
   void store_ended(v1::GroupError error, const std::string& why,
                    std::optional<std::int32_t> stored_number);
 

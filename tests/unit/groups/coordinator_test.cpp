@@ -108,14 +108,29 @@ TEST_CASE("coordinator: it stores an empty group until this node's state shows i
   CHECK(rig.core.group_count() == 0);
 }
 
-TEST_CASE("coordinator: it goes on above a generation that a restore has stored") {
+TEST_CASE("coordinator: an empty group is stored above a generation that another has stored") {
+  group_rig rig;
+  consumer a{"a"};
+  rig.stabilise({&a});
+  v1::KafkaCommand other;
+  other.mutable_store()->set_group("g");
+  *other.mutable_store()->mutable_generation() = rig.stored();
+  other.mutable_store()->mutable_generation()->set_number(40);
+  CHECK(rig.apply(other) == 0);
+  CHECK(rig.answer(rig.leave({a})).error() == v1::GROUP_UNAVAILABLE);
+  rig.wait(500);
+  CHECK(rig.stored().number() == 41);
+  CHECK(rig.stored().members().empty());
+}
+
+TEST_CASE("coordinator: it goes on above a generation that another has stored") {
   group_rig rig;
   consumer a{"a"};
   rig.join_all({&a});
-  v1::KafkaCommand restore;
-  restore.mutable_store()->set_group("g");
-  restore.mutable_store()->mutable_generation()->set_number(40);
-  CHECK(rig.apply(restore) == 0);
+  v1::KafkaCommand other;
+  other.mutable_store()->set_group("g");
+  other.mutable_store()->mutable_generation()->set_number(40);
+  CHECK(rig.apply(other) == 0);
   CHECK(rig.error(rig.sync(a, {&a})) == 27);
   rig.stabilise({&a});
   CHECK(rig.stored().number() == 41);
