@@ -158,6 +158,9 @@ void run_durable_delete(exchange& x, const request_head& head, std::string_view)
   if (auto wrong = durable_fields().parse(head)) return x.fail(*wrong);
   proto::command c{
       .stream = x.stream, .what = proto::op::remove{}, .durable = proto::durable_write{}};
+  // Only a plain removal takes all partitions of a topic along. They cannot have forks.
+  if (const auto topic = x.service().node.topic_of(x.stream); topic && topic->partitions > 1)
+    c.durable.reset();
   x.write({&c, 1}, [&x](const append_receipt&) { x.answer(204, {}, {}); });
 }
 
