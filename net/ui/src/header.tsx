@@ -81,7 +81,7 @@ const KeyList = () => (
 );
 
 export function Header() {
-  const here = `/${route.value.path.split("/")[1]}`;
+  const here = `/${route.value.path.split("/")[1]}`.replace(/^\/groups$/, "/consumers");
   const switchZone = () => (utc.value = !utc.value);
   useKeys({
     u: switchZone,

@@ -67,7 +67,7 @@ function Offsets({ offsets }: Group) {
 
 function Members({ members }: Group) {
   const [shown, more] = useFirst(members);
-  if (!members.length) return <p>No consumer has joined it at present.</p>;
+  if (!members.length) return <p>No consumer is in this group now.</p>;
   const rows = shown.map((one) =>
     [one.client_id, one.client_host, one.instance_id ?? "–", one.id].map((text) => (
       <span class="error">{text.slice(0, 200)}</span>
@@ -108,7 +108,7 @@ export function GroupPage({ cursor }: { cursor: string }) {
         {members.length
           ? `This Kafka group has ${counted(members.length, "member")} in generation ${group.generation}, with the protocol “${group.protocol.slice(0, 200)}”.`
           : "This Kafka group has no members."}
-        {behind > 0 && ` The oldest of those records is ${age(group.lag_ms)} old.`}
+        {behind > 0 && ` Its oldest unread record is ${age(group.lag_ms)} old.`}
       </p>
       <Wrong problem={problem} />
       <LagPlot of={groupKey(group)} />
