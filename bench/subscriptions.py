@@ -16,7 +16,6 @@ import statistics
 import subprocess
 import sys
 import time
-from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
@@ -25,14 +24,11 @@ sys.path.insert(0, str(Path(__file__).resolve().parent / "compare"))
 
 import clusters
 from clusters import HOST, STREAM, Cairn, Nats, Trouble, http_json, nats_request
+from rounds import compare, show
 
 Cluster = Cairn | Nats
 WORKERS = 64
 NAMES = (f"work{n}" for n in itertools.count())
-
-
-def show(what: str, value: str) -> None:
-    print(f"{what:<62}{value}", flush=True)
 
 
 def port_of(cluster: Cluster) -> int:
@@ -48,15 +44,6 @@ def load(cluster: Cluster, *arguments: object, connections: int = WORKERS, secon
     if found["refusals"]:
         raise Trouble(found["refusal"])
     return float(found["records"] / found["seconds"])
-
-
-def compare(cases: dict[str, Callable[[], float]]) -> None:
-    """Runs the cases in turn, several times. Shows medians, and the range of the ratios to the first case."""
-    rounds = [{name: case() for name, case in cases.items()} for _ in range(options.rounds)]
-    for name in cases:
-        ratios = [one[name] / one[next(iter(cases))] for one in rounds]
-        show(name, f"{statistics.median(one[name] for one in rounds):9,.0f}/s  "
-                   f"ratio {statistics.median(ratios):.2f} ({min(ratios):.2f} to {max(ratios):.2f})")
 
 
 def subscribe(cluster: Cluster, **settings: object) -> str:
@@ -127,14 +114,14 @@ def throughput() -> None:
             def one_stream() -> float:
                 return cairn_work(cluster, batch, stream="jobs", order="none")
             if nats:
-                compare({f"NATS, {batch} a pull": lambda: nats_work(nats, batch), "Cairn": one_stream})
+                compare({f"NATS, {batch} a pull": lambda: nats_work(nats, batch), "Cairn": one_stream}, options.rounds)
             cases = {f"one stream, {batch} a pull": one_stream}
             if batch > 1:
                 cases[f"{options.records // 100:,} streams, one lease of {batch}"] = \
                     lambda: cairn_work(cluster, batch, prefix="batch/")
             cases[f"{options.records:,} streams, {batch} leases of one"] = \
                 lambda: cairn_work(cluster, batch, "--streams", 2, prefix="user/")
-            compare(cases)
+            compare(cases, options.rounds)
         of_batches(1)
         of_batches(100)
 
@@ -193,7 +180,7 @@ def idle() -> None:
                 http_json(port, "DELETE", f"/v1/subscriptions/{name}")
             return rate
         compare({"appends without subscriptions": lambda: load(cluster, "--name", "user/", "--streams", 1000),
-                 "beside idle subscriptions": with_idle})
+                 "beside idle subscriptions": with_idle}, options.rounds)
 
 
 if __name__ == "__main__":
