@@ -86,8 +86,7 @@ LIBRARIES = {
               "signal.h", "dirent.h", "endian.h", "byteswap.h", "netdb.h", "termios.h", "spawn.h", "dlfcn.h",
               "sched.h", "ftw.h", "glob.h", "pwd.h", "mntent.h", "execinfo.h", "malloc.h", "limits.h", "ifaddrs.h",
               "langinfo.h",
-              "stdlib.h", "string.h", "time.h", "errno.h", "stdio.h", "stdint.h", "immintrin.h", "arm_acle.h",
-              "getopt.h"],
+              "stdlib.h", "string.h", "time.h", "errno.h", "stdio.h", "stdint.h", "immintrin.h", "getopt.h"],
 }
 EVERYTHING = list(LIBRARIES)
 
@@ -108,7 +107,8 @@ ALLOWED = {
     "actors/subscriptions/": ["fmt"],
     "actors/groups/": ["fmt"],
     "actors/": ["caf", "fmt", "posix"],
-    "net/compression/": ["fmt", "zlib", "zstd", "lz4", "snappy"],
+    "net/compression/": ["fmt", "zlib", "zstd"],
+    "net/kafka/": ["boost", "openssl", "fmt", "prometheus", "lz4", "snappy"],
     "net/outbound/": ["fmt", "curl", "posix"],
     "net/": ["boost", "openssl", "simdjson", "fmt", "protobuf", "nghttp2", "prometheus", "posix"],
     "apps/sim/": ["fmt"],

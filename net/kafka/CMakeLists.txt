@@ -1,0 +1,12 @@
+# No sockets, so that tests and fuzzers can use it without an event loop.
+cairn_library(kafka_formats
+  SRCS batch.cpp codecs.cpp errors.cpp producer_order.cpp topic_settings.cpp wire.cpp
+  DEPS cairn::net_compression cairn::net_records PkgConfig::lz4 PkgConfig::snappy)
+
+# Only cairnd links with this.
+cairn_library(net_kafka
+  SRCS connection.cpp exchange.cpp server.cpp
+    api/cluster.cpp api/configs.cpp api/fetch.cpp api/group_admin.cpp api/list_offsets.cpp
+    api/login.cpp api/membership.cpp api/metadata.cpp api/names.cpp api/offsets.cpp api/produce.cpp
+    api/table.cpp api/topics.cpp
+  DEPS cairn::net cairn::kafka_formats)

@@ -1,0 +1,289 @@
+// Fetch: one wait for all partitions, then a read of each that has records.
+#include "net/kafka/api/names.hpp"
+#include "net/kafka/api/table.hpp"
+#include "net/kafka/topic_settings.hpp"
+#include "storage/base/log_line.hpp"
+
+namespace cairn::net::kafka {
+namespace {
+
+/// Of a response, unless its first record is larger. The second holds while memory is short.
+constexpr std::size_t k_fetch_bytes_max = 4 * k_mib_bytes;
+constexpr std::size_t k_tight_fetch_bytes_max = 64 * k_kib_bytes;
+constexpr std::size_t k_reads_at_once = 128;
+constexpr int k_first_version_with_ids = 13;
+
+struct fetch_request {
+  struct partition {
+    std::int32_t index = 0;
+    std::int32_t leader_epoch = -1;
+    std::int64_t offset = 0;
+    std::int32_t last_epoch = -1;
+    std::int64_t lowest_offset = -1;
+    std::int32_t max_bytes = 0;
+    void fields(auto& f) {
+      f(index)(leader_epoch, since(9))(offset)(last_epoch, since(12))(lowest_offset, since(5));
+      f(max_bytes);
+    }
+  };
+  template <class Partition>
+  struct topic {
+    std::string name;
+    uuid id{};
+    std::vector<Partition> partitions{};
+    void fields(auto& f) { f(name, until(12))(id, since(13))(partitions); }
+  };
+  std::int32_t replica = -1;
+  std::int32_t max_wait_ms = 0;
+  std::int32_t min_bytes = 0;
+  std::int32_t max_bytes = 0;
+  std::int8_t isolation = 0;
+  std::int32_t session_id = 0;
+  std::int32_t session_epoch = -1;
+  std::vector<topic<partition>> topics;
+  std::vector<topic<std::int32_t>> forgotten;
+  std::string rack;
+  void fields(auto& f) {
+    f(replica)(max_wait_ms)(min_bytes)(max_bytes)(isolation);
+    f(session_id, since(7))(session_epoch, since(7))(topics)(forgotten, since(7))(rack, since(11));
+  }
+};
+
+struct fetch_reply {
+  struct partition {
+    std::int32_t index = 0;
+    error_code error{};
+    std::int64_t next_offset = -1;  // the high watermark, and the last stable offset
+    std::int64_t lowest_offset = -1;
+    std::vector<std::int64_t> aborted{};  // always empty
+    std::int32_t preferred_replica = -1;
+    blob records{};
+    void fields(auto& f) {
+      f(index)(error)(next_offset)(next_offset)(lowest_offset, since(5))(aborted);
+      f(preferred_replica, since(11))(records);
+    }
+  };
+  std::int32_t throttle_ms = 0;
+  error_code error{};
+  std::int32_t session_id = 0;  // none, so clients always name all partitions
+  std::vector<fetch_request::topic<partition>> topics;
+  void fields(auto& f) { f(throttle_ms)(error, since(7))(session_id, since(7))(topics); }
+};
+
+std::size_t size_of(std::int32_t given) {
+  return static_cast<std::size_t>(std::max(given, 0));
+}
+
+/// Invariant: the records of a partition start at the offset that was asked for, and have no gap.
+class fetch_handler final : public typed_exchange<fetch_request, fetch_reply> {
+public:
+  using typed_exchange::typed_exchange;
+
+private:
+  struct source {
+    fetch_reply::partition* answer = nullptr;
+    stream_place place;  // its offset is that of the next record to add
+    std::size_t bytes_max = 0;
+    bool shows_log_time = false;
+  };
+
+  [[nodiscard]] std::uint64_t reply_bytes() const override { return bytes_; }
+
+  void start() override {
+    if (asked.session_id != 0 && asked.session_epoch > 0) {
+      reply.error = error_code::unknown_fetch_session;
+      return;
+    }
+    until_ = service().now + std::chrono::milliseconds(std::min<std::uint64_t>(
+                                 size_of(asked.max_wait_ms), k_read_wait_ms_max));
+    const bool is_tight = client.port.loop.unsent().is_tight();
+    bytes_max_ =
+        std::min(size_of(asked.max_bytes), is_tight ? k_tight_fetch_bytes_max : k_fetch_bytes_max);
+    if (find_sources(error_code::none)) return look();
+    catch_up(k_leader_patience, [this](const std::optional<failure>& failed) {
+      static_cast<void>(find_sources(failed ? error_code::not_leader : error_code::unknown_topic));
+      look();
+    });
+  }
+
+  /// `if_missing`: the error of partitions that this node does not know. False: there are some.
+  [[nodiscard]] bool find_sources(error_code if_missing) {
+    const bool by_id = version >= k_first_version_with_ids;
+    bool knows_all = true;
+    is_due_ = false;
+    sources_.clear();
+    reply.topics.clear();
+    reply.topics.reserve(asked.topics.size());
+    for (const auto& wanted : asked.topics) {
+      const auto topic = by_id ? find_topic(*this, wanted.id) : find_topic(*this, wanted.name);
+      const std::string name =
+          by_id && topic ? std::string(proto::topic_of_stream(topic->stream)) : wanted.name;
+      error_code error =
+          by_id && !topic ? error_code::none : check_topic(*this, name, action::read).code;
+      if (error == error_code::invalid_topic) error = error_code::unknown_topic;
+      const bool lacks_id = by_id && !topic && if_missing == error_code::unknown_topic;
+      auto& answers = add_to(reply.topics, {wanted.name, wanted.id}).partitions;
+      answers.reserve(wanted.partitions.size());
+      for (const fetch_request::partition& one : wanted.partitions) {
+        auto& answer = add_to(answers, {one.index, error});
+        const bool exists = topic && one.index >= 0 && size_of(one.index) < topic->partitions;
+        if (error == error_code::none && !exists) {
+          knows_all = false;
+          answer.error = lacks_id ? error_code::unknown_topic_id : if_missing;
+        } else if (error == error_code::none && one.offset < 0) {
+          answer.error = error_code::offset_out_of_range;
+        } else if (error == error_code::none) {
+          const stream_place place{stream_of(name, one.index),
+                                   record_offset(static_cast<std::uint64_t>(one.offset))};
+          sources_.push_back({&answer, place, size_of(one.max_bytes), shows_log_time(*topic)});
+        }
+        is_due_ = is_due_ || answer.error != error_code::none;
+      }
+    }
+    return knows_all;
+  }
+
+  void look() {
+    if (sources_.empty()) return;
+    set_query query;
+    query.places.reserve(sources_.size());
+    for (const source& one : sources_)
+      query.places.push_back(one.place);
+    const auto left = std::chrono::ceil<std::chrono::milliseconds>(until_ - service().now);
+    const bool waits = !is_due_ && asked.min_bytes > 0 && left.count() > 0;
+    if (waits) query.wait = left;
+    read({std::move(query)}, [this, waits](outcome<read_reply> got) {
+      auto* const seen = std::get_if<read_reply>(&got);
+      if (seen == nullptr) return fail_empty_sources();
+      for (std::size_t i = 0; i < sources_.size(); ++i)
+        take_bounds(sources_[i], seen->ends.at(i));
+      ready_ = std::move(seen->ready);
+      is_due_ = is_due_ || !waits || ready_.empty();
+      // Otherwise the first partitions could take all the room, in every response.
+      const std::size_t first = ready_.empty() ? 0 : client.fetches++ % ready_.size();
+      std::ranges::rotate(ready_, ready_.begin() + static_cast<std::ptrdiff_t>(first));
+      std::ranges::reverse(ready_);
+      then([this] { read_ready(); });
+    });
+  }
+
+  void read_ready() {
+    if (is_full_) ready_.clear();
+    if (ready_.empty()) return is_due_ || bytes_ >= size_of(asked.min_bytes) ? finish() : look();
+    for (std::size_t i = 0; i < k_reads_at_once && !ready_.empty(); ++i, ready_.pop_back())
+      read_from(sources_[ready_.back()], false);
+    then([this] { read_ready(); });
+  }
+
+  [[nodiscard]] std::size_t room_of(const source& from) const {
+    const std::size_t own = from.answer->records.bytes.size();
+    return std::min(from.bytes_max - std::min(from.bytes_max, own),
+                    bytes_max_ - std::min(bytes_max_, bytes_));
+  }
+
+  void read_from(source& from, bool linearizable) {
+    const records_query query{.stream = from.place.stream,
+                              .stream_id = from.place.stream_id,
+                              .page = {.start = from.place.offset,
+                                       .max_records = k_read_limit_max * 10,
+                                       .max_bytes = std::max<std::size_t>(room_of(from), 1)}};
+    read({query, linearizable}, [this, &from, linearizable](const outcome<read_reply>& got) {
+      const auto* const failed = std::get_if<failure>(&got);
+      if (failed == nullptr) return add_records(from, std::get<read_reply>(got));
+      // The consumer will jump, so be sure that this is not an older stream of the same name.
+      if (failed->code == errc::offset_trimmed && !linearizable) return read_from(from, true);
+      fail(from, *failed);
+    });
+  }
+
+  void add_records(source& from, const read_reply& page) {
+    std::string& to = from.answer->records.bytes;
+    const std::size_t before = to.size();
+    const std::size_t room = room_of(from);
+    take_bounds(from, page.bounds);
+    from.place.stream_id = page.stream_id;
+    std::size_t stored_bytes = 0;
+    for (const record_frame& frame : page.frames)
+      stored_bytes += frame.payload.size() + frame.record_count;
+    to.reserve(before + std::min(room, stored_bytes + 64));
+    batch_writer batches(to, from.shows_log_time);
+    bool fits = true;
+    for (auto frame = page.frames.begin(); fits && frame != page.frames.end(); ++frame) {
+      proto::batch_reader records(frame->payload.span());
+      record_offset& next = from.place.offset;
+      fits = next >= frame->base_offset && records.skip(next.since(frame->base_offset));
+      for (proto::record_view record; fits && records.next(record);) {
+        // A consumer must get on, even if a record is over its limits.
+        const bool is_first = bytes_ == 0 && to.empty();
+        fits = batches.add(record, next, frame->timestamp_ms, is_first ? SIZE_MAX : before + room);
+        if (fits) next = next.next();
+      }
+      if (!records.ok()) fail(from, {errc::corruption, records.failure().detail});
+      fits = fits && records.ok();
+    }
+    batches.finish();
+    bytes_ += to.size() - before;
+    is_due_ = is_due_ || from.place.offset < page.bounds.next;
+    // The reads that are still pending would find little or no room.
+    is_full_ = bytes_ > 0 && bytes_ >= bytes_max_ - bytes_max_ / 8;
+    if (is_full_) cancel_calls();
+    is_due_ = is_due_ || is_full_;
+  }
+
+  static void take_bounds(const source& from, const log_range& bounds) {
+    fetch_reply::partition& answer = *from.answer;
+    answer.next_offset =
+        static_cast<std::int64_t>(std::max(bounds.next, from.place.offset).value());
+    answer.lowest_offset =
+        std::max(answer.lowest_offset, static_cast<std::int64_t>(bounds.lowest.value()));
+  }
+
+  // The records that it has are good. The client meets the error with its next request.
+  void fail(const source& from, const failure& what) {
+    is_due_ = true;
+    if (!from.answer->records.bytes.empty()) return;
+    *from.answer = {from.answer->index, of_read(what)};
+    if (from.answer->error != error_code::storage_error) return;
+    log_warning(log_component::gateway)
+        .sparsely()
+        .field("stream", from.place.stream)
+        .say("a Kafka consumer cannot go on: {}", what.detail);
+  }
+
+  void fail_empty_sources() {
+    for (const source& one : sources_) {
+      if (one.answer->error == error_code::none) fail(one, {errc::unavailable});
+    }
+  }
+
+  void finish() {
+    // Without a leader nothing new arrives here, and consumers would wait for ever.
+    if (bytes_ == 0 && (node().brokers().leader == 0 || !service().config.excluded->get()->empty()))
+      fail_empty_sources();
+    if (version < k_first_version_with_ids || bytes_ == 0) return;
+    // The reads went by name, so they may have found the topic's successor.
+    for (auto& topic : reply.topics) {
+      const auto has_records = [](const auto& one) { return !one.records.bytes.empty(); };
+      if (std::ranges::none_of(topic.partitions, has_records) || find_topic(*this, topic.id))
+        continue;
+      for (fetch_reply::partition& one : topic.partitions)
+        one = {one.index, error_code::unknown_topic_id};
+    }
+  }
+
+  std::vector<source> sources_;
+  std::vector<std::size_t> ready_;  // of sources_; the last is read next
+  steady_time until_{};
+  std::size_t bytes_max_ = 0;
+  std::size_t bytes_ = 0;
+  bool is_due_ = false;   // it waits no more
+  bool is_full_ = false;  // it reads no more
+};
+
+}  // namespace
+
+std::unique_ptr<exchange> make_fetch(session& owner) {
+  return std::make_unique<fetch_handler>(owner);
+}
+
+}  // namespace cairn::net::kafka

@@ -1,0 +1,148 @@
+#include "net/kafka/api/names.hpp"
+
+#include "net/text/host_port.hpp"
+#include "net/text/scan.hpp"
+#include "storage/base/log_line.hpp"
+#include "storage/base/text.hpp"
+
+namespace cairn::net::kafka {
+namespace {
+
+bool may_see(const caller& who, std::string_view stream) {
+  return who.may(action::read, stream) || who.may(action::append, stream) ||
+         who.may(action::manage, stream);
+}
+
+std::uint64_t cluster_half_of_ids(const exchange& x) {
+  return checksum64(as_byte_span(*x.client.port.loop.config().cluster_id->get()));
+}
+
+broker_address address_of(const broker& member, std::string_view text) {
+  const host_and_port parts(text);
+  return {static_cast<std::int32_t>(member.number), std::string(parts.bare_host()),
+          static_cast<std::int32_t>(parse_exact_u64(parts.port).value_or(0)),
+          member.zone.empty() ? nullable_string() : member.zone};
+}
+
+}  // namespace
+
+refusal check_topic(exchange& x, const std::string& topic, action needed) {
+  const std::string stream = proto::stream_of_topic(topic);
+  if (!is_stream_name(stream)) {
+    return {error_code::invalid_topic,
+            fmt::format("invalid topic name '{}': expected 1 to {} characters from A-Z a-z 0-9 . _ "
+                        "-, or the name of a stream",
+                        clean_text(topic, 80), proto::k_topic_name_bytes_max)};
+  }
+  if (auto refused = x.who.require(needed, stream))
+    return {error_code::topic_forbidden, std::move(refused->detail)};
+  return {};
+}
+
+refusal check_topic_visible(exchange& x, const std::string& topic) {
+  const std::string stream = proto::stream_of_topic(topic);
+  if (is_stream_name(stream) && may_see(x.who, stream)) return {};
+  return check_topic(x, topic, action::read);
+}
+
+error_code check_group(exchange& x, const std::string& group) {
+  if (!proto::is_group_id(group)) return error_code::invalid_group_id;
+  return x.who.require(action::read, proto::permission_of_group(group))
+             ? error_code::group_forbidden
+             : error_code::none;
+}
+
+std::shared_ptr<const consumer_page::filter> visible_to(const exchange& x) {
+  if (!x.service().config.keeper) return nullptr;
+  return std::make_shared<consumer_page::filter>(
+      [who = x.who.snapshot()](std::string_view name, bool /*is_prefix*/) {
+        return who.may(action::read, name);
+      });
+}
+
+refusal missing_topic(const std::string& topic) {
+  return {error_code::unknown_topic, fmt::format("topic '{}' does not exist", topic)};
+}
+
+std::string stream_of(const std::string& topic, std::int32_t partition) {
+  if (partition < 0 || partition >= std::int64_t{k_partitions_max}) return {};
+  return partition_stream(proto::stream_of_topic(topic), static_cast<std::uint32_t>(partition));
+}
+
+std::optional<topic_info> find_topic(const exchange& x, const std::string& topic) {
+  return x.node().topic_of(proto::stream_of_topic(topic));
+}
+
+std::optional<topic_info> find_topic(const exchange& x, const uuid& id) {
+  if (load_be<std::uint64_t>(id.data()) != cluster_half_of_ids(x)) return std::nullopt;
+  auto found = x.node().topic_of(load_be<std::uint64_t>(id.data() + id.size() / 2));
+  if (found && !is_stream_name(found->stream)) return std::nullopt;  // a partition, or the system's
+  return found;
+}
+
+uuid id_of(const exchange& x, const topic_info& topic) {
+  uuid id{};
+  store_be(id.data(), cluster_half_of_ids(x));
+  store_be(id.data() + id.size() / 2, topic.id);
+  return id;
+}
+
+cluster_facts::cluster_facts(const exchange& x) {
+  const broker_list all = x.node().brokers();
+  const std::size_t listener = x.settings().listener;
+  cluster_id = all.cluster_id;
+  for (const broker& member : all.members) {
+    const auto id = static_cast<std::int32_t>(member.number);
+    if (member.votes) replicas.push_back(id);
+    if (member.votes) (member.linked ? in_sync : offline).push_back(id);
+    // The members may not have heard of this node's address yet.
+    if (member.number == all.self) {
+      brokers.push_back(address_of(member, x.settings().advertised));
+    } else if (member.linked && listener < member.addresses.size()) {
+      brokers.push_back(address_of(member, member.addresses[listener]));
+    } else {
+      continue;
+    }
+    if (member.number == all.coordinator) coordinator = brokers.back();
+  }
+  why_no_coordinator = "no leader is known: a majority of the nodes must be up and connected";
+  if (!all.unsupported.empty()) {
+    coordinator = {};
+    why_no_coordinator = all.unsupported;
+    log_warning(log_component::gateway).sparsely().say("{}", all.unsupported);
+  } else if (all.leader != 0 && !x.service().draining) {
+    // Every node serves records, so one without the leader's address can name itself.
+    leader = coordinator.id >= 0 ? coordinator.id : static_cast<std::int32_t>(all.self);
+    why_no_coordinator = "the coordinator is down, or has no address for this listener (--kafka)";
+  }
+}
+
+void send_command(exchange& x, const v1::KafkaCommand& c, std::int32_t timeout_ms,
+                  completion<v1::KafkaAnswer> done) {
+  const std::string body = c.SerializeAsString();
+  x.write({.what = proto::op::kafka{body}}, timeout_ms,
+          [done = std::move(done)](outcome<append_receipt> got) {
+            if (auto* const failed = std::get_if<failure>(&got)) return done(std::move(*failed));
+            v1::KafkaAnswer answer;
+            if (answer.ParseFromString(std::get<append_receipt>(got).answer)) return done(answer);
+            done(failure{errc::outcome_unknown, "the leader's answer is malformed"});
+          });
+}
+
+void ask_coordinator(exchange& x, v1::GroupCall call,
+                     const std::function<void(error_code, const v1::GroupAnswer&)>& done,
+                     std::chrono::milliseconds wait) {
+  const error_code refused = call.has_list() ? error_code::none : check_group(x, call.group());
+  if (refused != error_code::none) return done(refused, {});
+  call.set_subject(x.who.id());
+  x.coordinate(std::make_shared<const v1::GroupCall>(std::move(call)), wait,
+               [done](const outcome<group_answer>& got) {
+                 // Every call expects this code, and looks for the coordinator again.
+                 if (std::holds_alternative<failure>(got))
+                   return done(error_code::no_coordinator, {});
+                 const v1::GroupAnswer& answer = *std::get<group_answer>(got);
+                 done(static_cast<error_code>(answer.error()), answer);
+               });
+}
+
+}  // namespace cairn::net::kafka

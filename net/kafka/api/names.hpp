@@ -1,0 +1,79 @@
+// What the handlers share: the names of topics and groups with their permissions, topic ids, the
+// brokers, and commands.
+#pragma once
+
+#include "net/kafka/exchange.hpp"
+#include "proto/topics.hpp"
+
+namespace cairn::net::kafka {
+
+/// How long a request waits for the leader's word. Clients try another node after that.
+inline constexpr std::chrono::milliseconds k_leader_patience{2'000};
+/// The client has not asked which operations it may do, or gets no answer.
+inline constexpr std::int32_t k_no_operations = std::numeric_limits<std::int32_t>::min();
+
+/// Many messages are lists of these.
+template <class Partition>
+struct topic_of {
+  std::string name;
+  std::vector<Partition> partitions{};
+
+  void fields(auto& f) { f(name)(partitions); }
+};
+
+/// Adds an element to a list of a reply, and returns it. Completions refer to elements, so the list
+/// must have its room before.
+template <class T>
+T& add_to(std::vector<T>& all, T one) {
+  CAIRN_CHECK(all.size() < all.capacity(), "a list of {} elements would move", all.size());
+  return all.emplace_back(std::move(one));
+}
+
+/// invalid_topic, or topic_forbidden.
+[[nodiscard]] refusal check_topic(exchange& x, const std::string& topic, action needed);
+/// Likewise, but any permission for the topic will do.
+[[nodiscard]] refusal check_topic_visible(exchange& x, const std::string& topic);
+/// invalid_group_id, or group_forbidden.
+[[nodiscard]] error_code check_group(exchange& x, const std::string& group);
+/// For the queries of storage/base/topic.hpp. Null while authentication is off.
+[[nodiscard]] std::shared_ptr<const consumer_page::filter> visible_to(const exchange& x);
+[[nodiscard]] refusal missing_topic(const std::string& topic);
+
+/// The stream of a partition, which may not exist. Empty: no partition has such a number.
+[[nodiscard]] std::string stream_of(const std::string& topic, std::int32_t partition);
+[[nodiscard]] std::optional<topic_info> find_topic(const exchange& x, const std::string& topic);
+/// Checks no permission.
+[[nodiscard]] std::optional<topic_info> find_topic(const exchange& x, const uuid& id);
+[[nodiscard]] uuid id_of(const exchange& x, const topic_info& topic);
+
+struct broker_address {
+  std::int32_t id = -1;
+  std::string host{};
+  std::int32_t port = -1;
+  nullable_string rack{};
+};
+
+/// The cluster as the clients of one listener are to see it.
+struct cluster_facts {
+  explicit cluster_facts(const exchange& x);
+
+  std::string cluster_id;
+  std::vector<broker_address> brokers;  ///< those that this node reaches
+  std::vector<std::int32_t> replicas;
+  std::vector<std::int32_t> in_sync;
+  std::vector<std::int32_t> offline;
+  std::int32_t leader = -1;  ///< of all partitions, and the controller
+  broker_address coordinator;
+  std::string why_no_coordinator;
+};
+
+/// Writes a command. `done` gets the state's answer.
+void send_command(exchange& x, const v1::KafkaCommand& c, std::int32_t timeout_ms,
+                  completion<v1::KafkaAnswer> done);
+/// Asks the coordinator about `call.group()`, if the client may. After a failure, the answer has
+/// only an error. `wait`: how long other members may hold it up.
+void ask_coordinator(exchange& x, v1::GroupCall call,
+                     const std::function<void(error_code, const v1::GroupAnswer&)>& done,
+                     std::chrono::milliseconds wait = {});
+
+}  // namespace cairn::net::kafka

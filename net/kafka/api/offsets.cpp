@@ -1,0 +1,338 @@
+// OffsetCommit, OffsetFetch and OffsetDelete. A committed offset is a cursor.
+#include "net/kafka/api/names.hpp"
+#include "net/kafka/api/table.hpp"
+#include "net/text/scan.hpp"
+
+#include <set>
+
+namespace cairn::net::kafka {
+namespace {
+
+struct partition_error {
+  std::int32_t index = 0;
+  error_code error{};
+  void fields(auto& f) { f(index)(error); }
+};
+
+/// The offsets of one command, and where the result of each goes.
+class offset_changes {
+public:
+  v1::KafkaCommand::Commit& command() { return *command_.mutable_commit(); }
+
+  /// Does nothing if `answer`, which outlives this, has an error.
+  void add(const std::string& topic, partition_error& answer, std::int64_t offset,
+           const std::string& text) {
+    const std::string stream = stream_of(topic, answer.index);
+    if (answer.error == error_code::invalid_topic ||
+        (answer.error == error_code::none && stream.empty()))
+      answer.error = error_code::unknown_topic;
+    if (answer.error == error_code::none && text.size() > proto::k_commit_text_bytes_max)
+      answer.error = error_code::offset_text_too_large;
+    if (answer.error != error_code::none) return;
+    v1::KafkaCommand::Commit::Offset& one = *command().add_offsets();
+    one.set_stream(stream);
+    one.set_offset(offset);
+    one.set_text(text);
+    answers_.push_back(&answer);
+  }
+
+  /// `refused` gets an error that is about all of them.
+  void write(exchange& x, const std::function<void(error_code)>& refused) {
+    send_command(x, command_, 0, [this, refused](const outcome<v1::KafkaAnswer>& got) {
+      if (const auto* const failed = std::get_if<failure>(&got)) return refused(of_group(*failed));
+      const auto& answer = std::get<v1::KafkaAnswer>(got);
+      if (answer.error() != v1::GROUP_OK) return refused(static_cast<error_code>(answer.error()));
+      if (answer.codes_size() != std::ssize(answers_)) return refused(error_code::timed_out);
+      auto to = answers_.begin();
+      for (const std::uint32_t code : answer.codes())
+        (*to++)->error = error_of(errc_of(code));
+    });
+  }
+
+  [[nodiscard]] bool empty() const { return answers_.empty(); }
+  void fail(error_code error) {
+    for (partition_error* const answer : answers_)
+      answer->error = error;
+  }
+
+private:
+  static error_code error_of(errc code) {
+    if (code == errc::none) return error_code::none;
+    if (code == errc::not_found) return error_code::unknown_topic;
+    return code == errc::unavailable ? error_code::coordinator_loading
+                                     : error_code::invalid_commit_size;
+  }
+
+  v1::KafkaCommand command_;
+  std::vector<partition_error*> answers_;  // one for each offset of the command
+};
+
+struct commit_request {
+  struct partition {
+    std::int32_t index = 0;
+    std::int64_t offset = 0;
+    std::int32_t leader_epoch = -1;
+    std::string text;
+    void fields(auto& f) { f(index)(offset)(leader_epoch, since(6))(text); }
+  };
+  std::string group;
+  std::int32_t generation = -1;
+  std::string member;
+  nullable_string instance;
+  std::int64_t retention_ms = -1;
+  std::vector<topic_of<partition>> topics;
+  void fields(auto& f) {
+    f(group)(generation)(member)(instance, since(7))(retention_ms, until(4))(topics);
+  }
+};
+
+struct commit_reply {
+  std::int32_t throttle_ms = 0;
+  std::vector<topic_of<partition_error>> topics;
+  void fields(auto& f) { f(throttle_ms, since(3))(topics); }
+};
+
+/// The coordinator knows of a rebalance first. The log has the last word, because a coordinator may
+/// have been replaced without knowing it.
+class commit_handler final : public typed_exchange<commit_request, commit_reply> {
+public:
+  using typed_exchange::typed_exchange;
+
+private:
+  void start() override {
+    const error_code of_all = check_group(*this, asked.group);
+    reply.topics.reserve(asked.topics.size());
+    for (const auto& topic : asked.topics) {
+      const error_code error =
+          of_all != error_code::none ? of_all : check_topic(*this, topic.name, action::read).code;
+      auto& answers = add_to(reply.topics, {topic.name}).partitions;
+      answers.reserve(topic.partitions.size());
+      for (const commit_request::partition& one : topic.partitions)
+        changes_.add(topic.name, add_to(answers, {one.index, error}), one.offset, one.text);
+    }
+    if (changes_.empty()) return;
+    changes_.command().set_group(asked.group);
+    changes_.command().set_generation(asked.generation);
+    changes_.command().set_member(asked.member);
+    v1::GroupCall call;
+    call.set_group(asked.group);
+    call.set_generation(asked.generation);
+    call.set_member(asked.member);
+    if (asked.instance) call.set_instance(*asked.instance);
+    call.mutable_check_commit();
+    ask_coordinator(*this, std::move(call), [this](error_code error, const auto&) {
+      if (error != error_code::none) return changes_.fail(error);
+      changes_.write(*this, [this](error_code refused) { changes_.fail(refused); });
+    });
+  }
+
+  offset_changes changes_;
+};
+
+struct offset_delete_request {
+  std::string group;
+  std::vector<topic_of<std::int32_t>> topics;
+  void fields(auto& f) { f(group)(topics); }
+};
+
+struct offset_delete_reply {
+  error_code error{};
+  std::int32_t throttle_ms = 0;
+  std::vector<topic_of<partition_error>> topics;
+  void fields(auto& f) { f(error)(throttle_ms)(topics); }
+};
+
+/// The topics that the members read. Nothing: that cannot be known.
+std::optional<std::set<std::string>> subscribed_by(const v1::Generation& generation) {
+  std::set<std::string> all;
+  for (const v1::GroupMember& member : generation.members()) {
+    if (generation.protocol_type() != "consumer" || member.protocols().empty()) return std::nullopt;
+    const std::string& metadata = member.protocols(0).metadata();
+    std::int16_t version = 0;
+    std::vector<std::string> topics;
+    if (!message_reader(metadata, 0, false, topics_query::k_topics_max)(version)(topics).ok())
+      return std::nullopt;
+    all.insert(topics.begin(), topics.end());
+  }
+  return all;
+}
+
+class offset_delete_handler final
+    : public typed_exchange<offset_delete_request, offset_delete_reply> {
+public:
+  using typed_exchange::typed_exchange;
+
+private:
+  void start() override {
+    v1::GroupCall call;
+    call.set_group(asked.group);
+    call.mutable_describe();
+    ask_coordinator(*this, std::move(call), [this](error_code error, const auto& answer) {
+      if (error != error_code::none) return fail(error);
+      const auto subscribed = subscribed_by(answer.generation());
+      return subscribed ? remove_all_but(*subscribed) : fail(error_code::group_not_empty);
+    });
+  }
+
+  void remove_all_but(const std::set<std::string>& subscribed) {
+    reply.topics.reserve(asked.topics.size());
+    for (const auto& topic : asked.topics) {
+      error_code error = check_topic(*this, topic.name, action::read).code;
+      if (error == error_code::none && subscribed.contains(topic.name))
+        error = error_code::group_subscribed;
+      auto& answers = add_to(reply.topics, {topic.name}).partitions;
+      answers.reserve(topic.partitions.size());
+      for (const std::int32_t index : topic.partitions)
+        changes_.add(topic.name, add_to(answers, {index, error}), -1, {});
+    }
+    changes_.command().set_group(asked.group);
+    changes_.command().set_only_removes(true);
+    changes_.write(*this, [this](error_code error) { fail(error); });
+  }
+
+  void fail(error_code error) {
+    reply.error = error;
+    reply.topics.clear();
+  }
+
+  offset_changes changes_;
+};
+
+struct offset_fetch_request {
+  struct group {
+    std::string id;
+    std::optional<std::vector<topic_of<std::int32_t>>> topics;  // null: all
+    void fields(auto& f) { f(id)(topics); }
+  };
+  group only;
+  std::vector<group> groups;
+  bool needs_stable = false;
+  void fields(auto& f) {
+    f(only.id, until(7))(only.topics, until(7))(groups, since(8))(needs_stable, since(7));
+  }
+};
+
+struct offset_fetch_reply {
+  struct partition {
+    std::int32_t index = 0;
+    error_code error{};
+    std::int64_t offset = -1;
+    std::int32_t leader_epoch = -1;
+    std::string text{};
+    void fields(auto& f) { f(index)(offset)(leader_epoch, since(5))(text)(error); }
+  };
+  struct group {
+    std::string id;
+    std::vector<topic_of<partition>> topics{};
+    error_code error{};
+    void fields(auto& f) { f(id)(topics)(error); }
+  };
+  std::int32_t throttle_ms = 0;
+  group only;
+  std::vector<group> groups;
+  void fields(auto& f) {
+    f(throttle_ms, since(3))(only.topics, until(7))(only.error, {2, 7})(groups, since(8));
+  }
+};
+
+/// Invariant: -1 without an error means that there is no commit. A wrong one would make a consumer
+/// repeat or skip everything, so the read is linearizable.
+class offset_fetch_handler final : public typed_exchange<offset_fetch_request, offset_fetch_reply> {
+public:
+  using typed_exchange::typed_exchange;
+
+private:
+  void start() override {
+    if (version < 8) return look_up(asked.only, reply.only);
+    std::set<std::string_view> seen;
+    reply.groups.reserve(asked.groups.size());
+    for (const offset_fetch_request::group& wanted : asked.groups) {
+      if (seen.insert(wanted.id).second) look_up(wanted, add_to(reply.groups, {wanted.id}));
+    }
+  }
+
+  void look_up(const offset_fetch_request::group& wanted, offset_fetch_reply::group& answer) {
+    const error_code refused = check_group(*this, wanted.id);
+    groups_query query{.id = wanted.id,
+                       .wanted = groups_query::depth::offsets,
+                       .page = {.shown = visible_to(*this)}};
+    std::set<std::string> streams;
+    for (const auto& topic : wanted.topics.value_or(std::vector<topic_of<std::int32_t>>())) {
+      const bool is_forbidden =
+          refused == error_code::none &&
+          check_topic(*this, topic.name, action::read).code == error_code::topic_forbidden;
+      answer.topics.push_back({topic.name});
+      auto& answers = answer.topics.back().partitions;
+      for (const std::int32_t index : topic.partitions) {
+        if (!streams.insert(stream_of(topic.name, index)).second && index >= 0) continue;
+        answers.push_back({index, is_forbidden ? error_code::topic_forbidden : error_code::none});
+      }
+    }
+    if (refused != error_code::none) return fail(answer, refused);
+    const bool wants_all = !wanted.topics;
+    if (!wants_all) query.streams.emplace(streams.begin(), streams.end());
+    read({std::move(query), true}, [&answer, wants_all](const outcome<read_reply>& got) {
+      // Java expects only this code and not_coordinator here, and tries again after both.
+      if (std::holds_alternative<failure>(got))
+        return fail(answer, error_code::coordinator_loading);
+      const v1::StoredGroup& group = std::get<read_reply>(got).kafka_groups->groups(0);
+      if (wants_all) add_partitions(group, answer);
+      fill_in(group, answer);
+    });
+  }
+
+  static void add_partitions(const v1::StoredGroup& group, offset_fetch_reply::group& answer) {
+    std::map<std::string_view, std::set<std::int32_t>> all;
+    for (const v1::StoredGroup::Offset& one : group.offsets()) {
+      const std::string_view stream = one.stream();
+      const std::string_view first = first_partition_of(stream);
+      const auto number = first == stream ? 0 : parse_exact_u64(stream.substr(first.size() + 1));
+      all[proto::topic_of_stream(first)].insert(static_cast<std::int32_t>(number.value_or(0)));
+    }
+    answer.topics.reserve(all.size());
+    for (const auto& [topic, indexes] : all) {
+      auto& answers = add_to(answer.topics, {std::string(topic)}).partitions;
+      for (const std::int32_t index : indexes)
+        answers.push_back({index});
+    }
+  }
+
+  static void fill_in(const v1::StoredGroup& group, offset_fetch_reply::group& answer) {
+    std::map<std::string_view, const v1::StoredGroup::Offset*> by_stream;
+    for (const v1::StoredGroup::Offset& one : group.offsets())
+      by_stream[one.stream()] = &one;
+    for (auto& topic : answer.topics) {
+      for (offset_fetch_reply::partition& one : topic.partitions) {
+        const auto found = by_stream.find(stream_of(topic.name, one.index));
+        if (found == by_stream.end() || one.error != error_code::none) continue;
+        one.offset = static_cast<std::int64_t>(found->second->offset());
+        one.text = found->second->text();
+      }
+    }
+  }
+
+  // Version 1 has no field for the group's error.
+  static void fail(offset_fetch_reply::group& answer, error_code error) {
+    answer.error = error;
+    for (auto& topic : answer.topics) {
+      for (offset_fetch_reply::partition& one : topic.partitions)
+        one.error = error;
+    }
+  }
+};
+
+}  // namespace
+
+std::unique_ptr<exchange> make_offset_commit(session& owner) {
+  return std::make_unique<commit_handler>(owner);
+}
+
+std::unique_ptr<exchange> make_offset_delete(session& owner) {
+  return std::make_unique<offset_delete_handler>(owner);
+}
+
+std::unique_ptr<exchange> make_offset_fetch(session& owner) {
+  return std::make_unique<offset_fetch_handler>(owner);
+}
+
+}  // namespace cairn::net::kafka

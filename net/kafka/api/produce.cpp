@@ -1,0 +1,192 @@
+// Produce and InitProducerId.
+#include "net/kafka/api/names.hpp"
+#include "net/kafka/api/table.hpp"
+#include "net/kafka/topic_settings.hpp"
+
+#include <openssl/rand.h>
+
+namespace cairn::net::kafka {
+namespace {
+
+/// What one request may decompress to. That runs on the thread that serves others too.
+constexpr std::size_t k_produce_work_bytes_max = 4 * k_batch_bytes_max;
+constexpr int k_first_version_with_batches = 3;
+
+struct produce_request {
+  struct partition {
+    std::int32_t index = 0;
+    blob_view records;
+    void fields(auto& f) { f(index)(records); }
+  };
+  nullable_string transaction;
+  std::int16_t acks = 0;
+  std::int32_t timeout_ms = 0;
+  std::vector<topic_of<partition>> topics;
+  void fields(auto& f) { f(transaction, since(3))(acks)(timeout_ms)(topics); }
+};
+
+struct produce_reply {
+  struct partition {
+    std::int32_t index = 0;
+    refusal refused{};
+    std::int64_t base_offset = -1;  // some clients take a 0 for a success
+    std::int64_t log_time_ms = -1;
+    std::int64_t lowest_offset = -1;
+    std::vector<std::int32_t> record_errors{};  // always empty
+    void fields(auto& f) {
+      f(index)(refused.code)(base_offset)(log_time_ms, since(2))(lowest_offset, since(5));
+      f(record_errors, since(8))(refused.message, since(8));
+    }
+  };
+  std::vector<topic_of<partition>> topics;
+  std::int32_t throttle_ms = 0;
+  void fields(auto& f) { f(topics)(throttle_ms, since(1)); }
+};
+
+proto::append_identity identity_of(const batch_producer& from, bool continues) {
+  // No other protocol's producer has a space in its id.
+  proto::append_identity identity = proto::identity_of_producer(
+      fmt::format("kafka {}", from.id), static_cast<std::uint64_t>(from.epoch),
+      static_cast<std::uint64_t>(from.sequence));
+  identity.batch = true;
+  identity.continues = continues;
+  return identity;
+}
+
+/// Each partition is a write of its own, because each fails and is retried on its own.
+class produce_handler final : public typed_exchange<produce_request, produce_reply> {
+public:
+  using typed_exchange::typed_exchange;
+
+private:
+  void start() override {
+    is_silent = asked.acks == 0;
+    const refusal of_request = check_request();
+    reply.topics.reserve(asked.topics.size());
+    for (const auto& topic : asked.topics) {
+      const refusal refused =
+          of_request ? of_request : check_topic(*this, topic.name, action::append);
+      const batch_rules rules = refused ? batch_rules{} : rules_of(topic.name);
+      auto& answers = add_to(reply.topics, {topic.name}).partitions;
+      answers.reserve(topic.partitions.size());
+      for (const produce_request::partition& partition : topic.partitions) {
+        auto& answer = add_to(answers, {partition.index});
+        const std::string stream = stream_of(topic.name, partition.index);
+        if (refused || stream.empty()) {
+          settle(answer, refused ? refused : refusal{error_code::unknown_topic});
+        } else {
+          store(stream, partition.records.bytes, rules, answer);
+        }
+      }
+    }
+    asked.topics = {};
+  }
+
+  refusal check_request() {
+    if (version < k_first_version_with_batches)
+      return {error_code::unsupported_version, "only record format 2 is supported"};
+    if (asked.acks < -1 || asked.acks > 1)
+      return {error_code::invalid_acks, "acks: expected all, 1 or 0"};
+    if (asked.transaction)
+      return {error_code::transactions_forbidden, std::string(k_no_transactions)};
+    if (client.port.is_supported) return {};
+    std::string why = node().brokers().unsupported;
+    client.port.is_supported = why.empty();
+    return why.empty() ? refusal{} : refusal{error_code::not_leader, std::move(why)};
+  }
+
+  // If this node does not know the topic yet, the log decides whether it exists.
+  [[nodiscard]] batch_rules rules_of(const std::string& name) const {
+    const topic_info topic = find_topic(*this, name).value_or(topic_info{});
+    return {node().max_record_bytes(proto::stream_of_topic(name)), needs_keys(topic),
+            !shows_log_time(topic)};
+  }
+
+  void store(const std::string& stream, std::string_view bytes, const batch_rules& rules,
+             produce_reply::partition& answer) {
+    const bool has_time = work_bytes_ < k_produce_work_bytes_max;
+    produced_batch batch = has_time ? decode_batch(bytes, rules) : skip_batch(bytes);
+    work_bytes_ += batch.work_bytes;
+    if (!has_time || (!batch.refused && !hold(batch.records.payload.size())))
+      batch.refused = {error_code::not_enough_replicas, "the node has no room for the batch now"};
+    proto::command c{
+        .stream = stream,
+        .what = proto::op::append{batch.records.payload.span(), batch.records.record_count},
+        .may_create = false};
+    std::optional<producer_order::ticket> ticket;
+    if (batch.producer) {
+      ticket = client.producers.begin(stream, *batch.producer, batch.records.record_count);
+      c.identity = identity_of(*batch.producer, ticket->continues);
+    }
+    const auto end = [this, &answer, ticket = std::move(ticket)](refusal result) {
+      settle(answer, ticket ? client.producers.end(*ticket, std::move(result)) : std::move(result));
+    };
+    if (batch.refused) return end(std::move(batch.refused));
+    write(c, asked.timeout_ms,
+          [end, &answer, shows_time = !rules.keeps_times](const outcome<append_receipt>& got) {
+            if (const auto* const failed = std::get_if<failure>(&got))
+              return end(of_produce(*failed));
+            const auto& receipt = std::get<append_receipt>(got);
+            answer.base_offset = static_cast<std::int64_t>(receipt.offset.value());
+            if (shows_time) answer.log_time_ms = receipt.timestamp_ms;
+            end({});
+          });
+  }
+
+  void settle(produce_reply::partition& answer, refusal result) {
+    // A client that gets no response learns of an error only in this way.
+    if (result && is_silent)
+      client.end("a batch with acks=0 has failed: " + result.message.value_or("no such partition"));
+    answer.refused = std::move(result);
+  }
+
+  std::size_t work_bytes_ = 0;
+};
+
+struct producer_id_request {
+  nullable_string transaction;
+  std::int32_t timeout_ms = 0;
+  std::int64_t id = -1;
+  std::int16_t epoch = -1;
+  void fields(auto& f) { f(transaction)(timeout_ms)(id, since(3))(epoch, since(3)); }
+};
+
+struct producer_id_reply {
+  std::int32_t throttle_ms = 0;
+  error_code error{};
+  std::int64_t id = -1;
+  std::int16_t epoch = -1;
+  void fields(auto& f) { f(throttle_ms)(error)(id)(epoch); }
+};
+
+/// Ids are random, so they need no entry in the log.
+class producer_id_handler final : public typed_exchange<producer_id_request, producer_id_reply> {
+public:
+  using typed_exchange::typed_exchange;
+
+private:
+  void start() override {
+    if (asked.transaction) {
+      reply.error = error_code::transactions_forbidden;
+    } else if (who.require_some(action::append)) {
+      reply.error = error_code::cluster_forbidden;
+    } else {
+      std::array<unsigned char, sizeof reply.id> bytes{};
+      CAIRN_CHECK(RAND_bytes(bytes.data(), bytes.size()) == 1, "there are no random numbers");
+      reply.id = static_cast<std::int64_t>(std::bit_cast<std::uint64_t>(bytes) >> 1U);
+      reply.epoch = 0;
+    }
+  }
+};
+
+}  // namespace
+
+std::unique_ptr<exchange> make_produce(session& owner) {
+  return std::make_unique<produce_handler>(owner);
+}
+
+std::unique_ptr<exchange> make_init_producer_id(session& owner) {
+  return std::make_unique<producer_id_handler>(owner);
+}
+
+}  // namespace cairn::net::kafka

@@ -1,0 +1,29 @@
+// The APIs of Kafka that Cairn offers. Each file of this folder has the messages and the handlers
+// of a few.
+#pragma once
+
+#include "net/kafka/exchange.hpp"
+
+namespace cairn::net::kafka {
+
+/// Produce is the first.
+[[nodiscard]] std::span<const api> all_apis();
+
+using handler_maker = std::unique_ptr<exchange>(session&);
+
+handler_maker make_produce, make_init_producer_id;           // produce.cpp
+handler_maker make_fetch;                                    // fetch.cpp
+handler_maker make_list_offsets;                             // list_offsets.cpp
+handler_maker make_metadata;                                 // metadata.cpp
+handler_maker make_find_coordinator, make_describe_cluster;  // cluster.cpp
+handler_maker make_join_group, make_sync_group, make_heartbeat, make_leave_group;  // membership.cpp
+handler_maker make_offset_commit, make_offset_fetch, make_offset_delete;           // offsets.cpp
+handler_maker make_describe_groups, make_list_groups, make_delete_groups;  // group_admin.cpp
+// topics.cpp
+handler_maker make_create_topics, make_delete_topics, make_create_partitions, make_delete_records;
+// configs.cpp
+handler_maker make_describe_configs, make_alter_configs, make_incremental_alter_configs;
+// login.cpp
+handler_maker make_api_versions, make_sasl_handshake, make_sasl_authenticate, make_bare_login;
+
+}  // namespace cairn::net::kafka

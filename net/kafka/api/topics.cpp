@@ -1,0 +1,355 @@
+// CreateTopics, CreatePartitions, DeleteTopics and DeleteRecords.
+#include "net/kafka/api/configs.hpp"
+#include "net/kafka/api/table.hpp"
+
+#include <set>
+
+namespace cairn::net::kafka {
+namespace {
+
+refusal check_partitions(std::int64_t count, std::int64_t least) {
+  if (count >= least && count <= k_partitions_max) return {};
+  return {error_code::invalid_partitions,
+          fmt::format("partitions: expected {} to {}, not {}", least, k_partitions_max, count)};
+}
+
+struct create_topics_request {
+  struct assignment {
+    std::int32_t partition = 0;
+    std::vector<std::int32_t> brokers;
+    void fields(auto& f) { f(partition)(brokers); }
+  };
+  struct setting {
+    std::string name;
+    nullable_string value;
+    void fields(auto& f) { f(name)(value); }
+  };
+  struct topic {
+    std::string name;
+    std::int32_t partitions = -1;
+    std::int16_t replicas = -1;
+    std::vector<assignment> assignments;
+    std::vector<setting> settings;
+    void fields(auto& f) { f(name)(partitions)(replicas)(assignments)(settings); }
+  };
+  std::vector<topic> topics;
+  std::int32_t timeout_ms = 0;
+  bool only_checks = false;
+  void fields(auto& f) { f(topics)(timeout_ms)(only_checks, since(1)); }
+};
+
+struct create_topics_reply {
+  struct setting : shown_setting {
+    void fields(auto& f) { f(name)(value)(is_read_only)(source)(is_secret); }
+  };
+  struct topic {
+    std::string name;
+    uuid id{};
+    refusal refused{};
+    std::int32_t partitions = -1;
+    std::int16_t replicas = -1;
+    std::vector<setting> settings{};
+    void fields(auto& f) {
+      f(name)(id, since(7))(refused.code)(refused.message, since(1));
+      f(partitions, since(5))(replicas, since(5))(settings, since(5));
+    }
+  };
+  std::int32_t throttle_ms = 0;
+  std::vector<topic> topics;
+  void fields(auto& f) { f(throttle_ms, since(2))(topics); }
+};
+
+/// Every member has every record, so it accepts any number and placement of replicas.
+class create_topics_handler final
+    : public typed_exchange<create_topics_request, create_topics_reply> {
+public:
+  using typed_exchange::typed_exchange;
+
+private:
+  void start() override {
+    catch_up(k_leader_patience, [this](const std::optional<failure>& failed) {
+      replicas_ = static_cast<std::int16_t>(cluster_facts(*this).replicas.size());
+      reply.topics.reserve(asked.topics.size());
+      for (const create_topics_request::topic& wanted : asked.topics) {
+        create_topics_reply::topic& answer = add_to(reply.topics, {wanted.name});
+        topic_settings own;
+        answer.refused = check(wanted, own);
+        if (!answer.refused) answer.refused = unless_caught_up(failed);
+        if (!answer.refused) create(count_of(wanted), own, answer);
+      }
+    });
+  }
+
+  [[nodiscard]] std::int32_t count_of(const create_topics_request::topic& wanted) const {
+    if (!wanted.assignments.empty()) return static_cast<std::int32_t>(wanted.assignments.size());
+    return wanted.partitions == -1 ? static_cast<std::int32_t>(settings().partitions)
+                                   : wanted.partitions;
+  }
+
+  refusal check(const create_topics_request::topic& wanted, topic_settings& own) {
+    if (refusal refused = check_topic(*this, wanted.name, action::manage)) return refused;
+    if (wanted.name.size() > proto::k_topic_name_bytes_max) {
+      return {error_code::invalid_topic,
+              fmt::format("a topic's name may have {} characters", proto::k_topic_name_bytes_max)};
+    }
+    if (find_topic(*this, wanted.name))
+      return {error_code::topic_exists, fmt::format("topic '{}' already exists", wanted.name)};
+    if (refusal refused = check_partitions(count_of(wanted), 1)) return refused;
+    if (wanted.replicas == 0 || wanted.replicas < -1)
+      return {error_code::invalid_replication_factor, "replication factor: expected -1, or from 1"};
+    for (const create_topics_request::setting& one : wanted.settings) {
+      if (refusal refused = own.set(one.name, one.value)) return refused;
+    }
+    return {};
+  }
+
+  void create(std::int32_t partitions, const topic_settings& own,
+              create_topics_reply::topic& answer) {
+    const std::string stream = proto::stream_of_topic(answer.name);
+    const auto describe = [=, this, &answer](const topic_settings& actual) {
+      answer.partitions = partitions;
+      answer.replicas = replicas_;
+      for (shown_setting& one : show_settings(*this, stream, actual))
+        answer.settings.push_back({std::move(one)});
+    };
+    if (asked.only_checks) return describe(own);
+    v1::KafkaCommand c;
+    c.mutable_create_topic()->set_stream(stream);
+    c.mutable_create_topic()->mutable_row()->set_partitions(static_cast<std::uint32_t>(partitions));
+    own.write_to(*c.mutable_create_topic(), true);
+    send_command(*this, c, asked.timeout_ms, [=, this, &answer](const auto& got) {
+      if (const auto* const failed = std::get_if<failure>(&got)) {
+        answer.refused = of_change(*failed);
+        return;
+      }
+      const auto topic = find_topic(*this, answer.name);  // it may be gone again
+      if (topic) answer.id = id_of(*this, *topic);
+      describe(topic ? topic_settings(*topic) : own);
+    });
+  }
+
+  std::int16_t replicas_ = 0;
+};
+
+struct create_partitions_request {
+  struct assignment {
+    std::vector<std::int32_t> brokers;
+    void fields(auto& f) { f(brokers); }
+  };
+  struct topic {
+    std::string name;
+    std::int32_t count = 0;
+    std::vector<assignment> assignments;
+    void fields(auto& f) { f(name)(count)(assignments); }
+  };
+  std::vector<topic> topics;
+  std::int32_t timeout_ms = 0;
+  bool only_checks = false;
+  void fields(auto& f) { f(topics)(timeout_ms)(only_checks); }
+};
+
+struct create_partitions_reply {
+  struct topic {
+    std::string name;
+    refusal refused{};
+    void fields(auto& f) { f(name)(refused.code)(refused.message); }
+  };
+  std::int32_t throttle_ms = 0;
+  std::vector<topic> topics;
+  void fields(auto& f) { f(throttle_ms)(topics); }
+};
+
+class create_partitions_handler final
+    : public typed_exchange<create_partitions_request, create_partitions_reply> {
+public:
+  using typed_exchange::typed_exchange;
+
+private:
+  void start() override {
+    catch_up(k_leader_patience, [this](const std::optional<failure>& failed) {
+      reply.topics.reserve(asked.topics.size());
+      for (const create_partitions_request::topic& wanted : asked.topics) {
+        refusal& result = add_to(reply.topics, {wanted.name}).refused;
+        result = check_topic(*this, wanted.name, action::manage);
+        if (!result) result = unless_caught_up(failed);
+        if (result) continue;
+        const auto topic = find_topic(*this, wanted.name);
+        result = topic ? check(wanted, *topic) : missing_topic(wanted.name);
+        if (!topic || result || asked.only_checks) continue;
+        change_topic(*this, *topic, topic_settings(*topic),
+                     static_cast<std::uint32_t>(wanted.count), asked.timeout_ms, result);
+      }
+    });
+  }
+
+  static refusal check(const create_partitions_request::topic& wanted, const topic_info& topic) {
+    const std::int64_t added = std::int64_t{wanted.count} - topic.partitions;
+    if (added <= 0) {
+      return {error_code::invalid_partitions,
+              fmt::format("topic '{}' already has {} partitions; their number can only rise",
+                          wanted.name, topic.partitions)};
+    }
+    if (!wanted.assignments.empty() && std::ssize(wanted.assignments) != added)
+      return {error_code::invalid_assignment, "expected one assignment for each new partition"};
+    return check_partitions(wanted.count, std::int64_t{topic.partitions} + 1);
+  }
+};
+
+struct delete_topics_request {
+  struct topic {
+    nullable_string name;
+    uuid id{};
+    void fields(auto& f) { f(name)(id); }
+  };
+  std::vector<topic> topics;
+  std::vector<std::string> names;
+  std::int32_t timeout_ms = 0;
+  void fields(auto& f) { f(topics, since(6))(names, until(5))(timeout_ms); }
+};
+
+struct delete_topics_reply {
+  struct topic {
+    nullable_string name;
+    uuid id{};
+    refusal refused{};
+    void fields(auto& f) { f(name)(id, since(6))(refused.code)(refused.message, since(5)); }
+  };
+  std::int32_t throttle_ms = 0;
+  std::vector<topic> topics;
+  void fields(auto& f) { f(throttle_ms, since(1))(topics); }
+};
+
+class delete_topics_handler final
+    : public typed_exchange<delete_topics_request, delete_topics_reply> {
+public:
+  using typed_exchange::typed_exchange;
+
+private:
+  void start() override {
+    for (const std::string& name : asked.names)
+      reply.topics.push_back({name});
+    for (const delete_topics_request::topic& one : asked.topics)
+      reply.topics.push_back({one.name, one.id});
+    catch_up(k_leader_patience, [this](const std::optional<failure>& failed) {
+      for (delete_topics_reply::topic& answer : reply.topics) {
+        answer.refused = unless_caught_up(failed);
+        if (!answer.refused) remove(answer);
+      }
+    });
+  }
+
+  void remove(delete_topics_reply::topic& answer) {
+    const auto topic = answer.name ? find_topic(*this, *answer.name) : find_topic(*this, answer.id);
+    if (!topic && !answer.name) {
+      answer.refused = {error_code::unknown_topic_id, "no topic has this id"};
+      return;
+    }
+    const std::string name = answer.name.value_or(
+        std::string(topic ? proto::topic_of_stream(topic->stream) : std::string_view()));
+    answer.refused = check_topic(*this, name, action::manage);
+    if (answer.refused) return;
+    answer.name = name;
+    if (!topic) answer.refused = missing_topic(name);
+    // Each deletion of a topic with many partitions is a large command.
+    if (topic && !removed_.insert(topic->id).second)
+      answer.refused = {error_code::invalid_request, "the request names the topic twice"};
+    if (!topic || answer.refused) return;
+    answer.id = id_of(*this, *topic);
+    write({.stream = topic->stream, .what = proto::op::remove{}}, asked.timeout_ms,
+          [&answer](const outcome<append_receipt>& got) {
+            if (const auto* const failed = std::get_if<failure>(&got))
+              answer.refused = of_change(*failed);
+          });
+  }
+
+  std::set<std::uint64_t> removed_;
+};
+
+struct delete_records_request {
+  struct partition {
+    std::int32_t index = 0;
+    std::int64_t before_offset = 0;  // -1: all
+    void fields(auto& f) { f(index)(before_offset); }
+  };
+  std::vector<topic_of<partition>> topics;
+  std::int32_t timeout_ms = 0;
+  void fields(auto& f) { f(topics)(timeout_ms); }
+};
+
+struct delete_records_reply {
+  struct partition {
+    std::int32_t index = 0;
+    error_code error{};
+    std::int64_t lowest_offset = -1;
+    void fields(auto& f) { f(index)(lowest_offset)(error); }
+  };
+  std::int32_t throttle_ms = 0;
+  std::vector<topic_of<partition>> topics;
+  void fields(auto& f) { f(throttle_ms)(topics); }
+};
+
+class delete_records_handler final
+    : public typed_exchange<delete_records_request, delete_records_reply> {
+public:
+  using typed_exchange::typed_exchange;
+
+private:
+  void start() override {
+    reply.topics.reserve(asked.topics.size());
+    for (const auto& topic : asked.topics) {
+      const error_code error = check_topic(*this, topic.name, action::manage).code;
+      auto& answers = add_to(reply.topics, {topic.name}).partitions;
+      answers.reserve(topic.partitions.size());
+      for (const delete_records_request::partition& one : topic.partitions) {
+        auto& answer = add_to(answers, {one.index, error});
+        if (error == error_code::none)
+          look_up(stream_of(topic.name, one.index), one.before_offset, answer);
+      }
+    }
+  }
+
+  void look_up(const std::string& stream, std::int64_t wanted,
+               delete_records_reply::partition& answer) {
+    read({stream_query{.stream = stream}, true}, [=, this, &answer](const auto& got) {
+      const auto* const found = std::get_if<read_reply>(&got);
+      if (found == nullptr) {
+        answer.error = of_read(std::get<failure>(got));
+        return;
+      }
+      const log_range& bounds = found->streams.at(0).bounds;
+      const auto before =
+          wanted == -1 ? bounds.next : record_offset(static_cast<std::uint64_t>(wanted));
+      if (before > bounds.next) {
+        answer.error = error_code::offset_out_of_range;
+        return;
+      }
+      write({.stream = stream, .what = proto::op::trim{before.value()}}, asked.timeout_ms,
+            [&answer, lowest = std::max(before, bounds.lowest)](const auto& trimmed) {
+              const auto* const failed = std::get_if<failure>(&trimmed);
+              if (failed != nullptr) answer.error = of_produce(*failed).code;
+              if (failed == nullptr)
+                answer.lowest_offset = static_cast<std::int64_t>(lowest.value());
+            });
+    });
+  }
+};
+
+}  // namespace
+
+std::unique_ptr<exchange> make_create_topics(session& owner) {
+  return std::make_unique<create_topics_handler>(owner);
+}
+
+std::unique_ptr<exchange> make_create_partitions(session& owner) {
+  return std::make_unique<create_partitions_handler>(owner);
+}
+
+std::unique_ptr<exchange> make_delete_topics(session& owner) {
+  return std::make_unique<delete_topics_handler>(owner);
+}
+
+std::unique_ptr<exchange> make_delete_records(session& owner) {
+  return std::make_unique<delete_records_handler>(owner);
+}
+
+}  // namespace cairn::net::kafka

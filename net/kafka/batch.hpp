@@ -1,0 +1,71 @@
+// Turns Kafka's record batches (format 2) into Cairn's records, and back.
+#pragma once
+
+#include "net/kafka/errors.hpp"
+#include "proto/record_codec.hpp"
+#include "storage/base/units.hpp"
+
+namespace cairn::net::kafka {
+
+/// Of the records of one batch, after decompression.
+inline constexpr std::size_t k_batch_bytes_max = 16 * k_mib_bytes;
+inline constexpr std::size_t k_headers_max = 65'536;  ///< of one record
+
+/// What the topic asks of its records.
+struct batch_rules {
+  std::uint64_t max_record_bytes = k_mib_bytes;
+  bool needs_keys = false;
+  bool keeps_times = true;  ///< false: the log's time replaces the producer's
+};
+
+/// An idempotent producer's place. The numbers are not negative.
+struct batch_producer {
+  std::int64_t id = 0;
+  std::int16_t epoch = 0;
+  std::int32_t sequence = 0;
+};
+
+/// One batch of a Produce request.
+struct produced_batch {
+  refusal refused{};  ///< if set, it has no records
+  proto::encoded_records records{};
+  std::optional<batch_producer> producer{};  ///< set as soon as the header could be read
+  std::size_t work_bytes = 0;                ///< how much was decompressed or copied
+};
+
+/// Checks everything. Thread-safe. Memory is bounded by k_batch_bytes_max, whatever the input says.
+[[nodiscard]] produced_batch decode_batch(std::string_view bytes, const batch_rules& rules);
+
+/// Reads only its producer.
+[[nodiscard]] produced_batch skip_batch(std::string_view bytes);
+
+/// Appends uncompressed batches to a string. The offsets of its records must be consecutive.
+class batch_writer {
+public:
+  /// `to` outlives it. `shows_log_time`: the topic's timestamps are LogAppendTime.
+  batch_writer(std::string& to, bool shows_log_time) : to_(to), shows_log_time_(shows_log_time) {}
+
+  /// False: the string would grow beyond `bytes_max`, and is unchanged.
+  [[nodiscard]] bool add(const proto::record_view& record, record_offset offset, unix_ms log_ms,
+                         std::size_t bytes_max);
+  /// Completes the last batch. The string is not valid before.
+  void finish();
+
+private:
+  std::string& to_;
+  bool shows_log_time_;
+  // The open batch, if it has records.
+  std::uint32_t count_ = 0;
+  std::size_t start_ = 0;
+  record_offset base_offset_;
+  std::int64_t base_ms_ = 0;
+  std::int64_t max_ms_ = 0;
+};
+
+/// The timestamp that a Kafka client sees.
+[[nodiscard]] inline std::int64_t time_of(const proto::record_view& record, unix_ms log_ms,
+                                          bool shows_log_time) {
+  return shows_log_time ? log_ms : record.producer_time_ms.value_or(log_ms);
+}
+
+}  // namespace cairn::net::kafka

@@ -1,0 +1,134 @@
+#include "net/kafka/exchange.hpp"
+
+namespace cairn::net::kafka {
+
+/// One call to the node.
+class exchange::node_call final : public request {
+public:
+  node_call(exchange& owner, std::function<void(const failure&)> failed, bool waits_for_others)
+      : request(owner.service(), "kafka"),
+        may_wait_long(waits_for_others),
+        failed_(std::move(failed)) {
+    who = owner.who;
+    started = service().now;
+  }
+
+  void fail(const failure& what) override {
+    cancel();
+    failed_(what);
+  }
+
+  const bool may_wait_long;
+  steady_time write_until{};
+
+private:
+  [[nodiscard]] steady_time write_deadline() const override { return write_until; }
+
+  std::function<void(const failure&)> failed_;
+};
+
+exchange::exchange(session& owner) : client(owner) {}
+
+exchange::~exchange() {
+  for (const auto& one : calls_)
+    one->cancel();
+}
+
+template <class T, class Submit>
+void exchange::make_call(completion<T> done, bool waits, Submit submit) {
+  const auto ended =
+      std::make_shared<completion<T>>([this, done = std::move(done)](outcome<T> got) {
+        CAIRN_CHECK(pending_ > 0, "a call of {} ends twice", called->name);
+        if (--pending_ == 0) client.wake();
+        done(std::move(got));
+      });
+  ++pending_;
+  node_call& made = *calls_.emplace_back(std::make_unique<node_call>(
+      *this, [ended](const failure& what) { (*ended)(what); }, waits));
+  submit(made, [ended](outcome<T> got) { (*ended)(std::move(got)); });
+}
+
+void exchange::write(proto::command c, std::int64_t timeout_ms, completion<append_receipt> done) {
+  // To Kafka, 0 means "do not wait for the result". Such a client does not mind getting it.
+  const auto limited_ms = std::clamp<std::uint64_t>(
+      timeout_ms > 0 ? static_cast<std::uint64_t>(timeout_ms) : k_append_timeout_ms_default, 100,
+      k_append_timeout_ms_max);
+  make_call(std::move(done), false, [&](node_call& made, auto ended) {
+    made.stream = c.stream;
+    made.outcome = write_outcome::rejected;
+    made.write_until = service().now + std::chrono::milliseconds(limited_ms);
+    made.write({&c, 1}, std::move(ended));
+  });
+}
+
+void exchange::read(read_request question, completion<read_reply> done) {
+  const auto* const set = question.as<set_query>();
+  make_call(std::move(done), set != nullptr && set->wait.count() > 0,
+            [&](node_call& made, auto ended) { made.read(std::move(question), std::move(ended)); });
+}
+
+void exchange::coordinate(std::shared_ptr<const v1::GroupCall> question,
+                          std::chrono::milliseconds wait, completion<group_answer> done) {
+  make_call(std::move(done), wait.count() > 0, [&](node_call& made, auto ended) {
+    made.coordinate(std::move(question), wait, std::move(ended));
+  });
+}
+
+void exchange::catch_up(std::chrono::milliseconds patience,
+                        std::function<void(const std::optional<failure>&)> next) {
+  const auto failed = std::make_shared<std::optional<failure>>();
+  read({.what = set_query{}, .linearizable = true}, [failed](const outcome<read_reply>& got) {
+    if (const auto* const why = std::get_if<failure>(&got)) *failed = *why;
+  });
+  calls_.back()->deadline = service().now + patience;
+  then([failed, next = std::move(next)] { next(*failed); });
+}
+
+void exchange::then(std::function<void()> next) {
+  CAIRN_CHECK(!next_, "{} has two next steps", called->name);
+  next_ = std::move(next);
+}
+
+void exchange::later(std::function<void()> next) {
+  sleeps_ = true;
+  then(std::move(next));
+}
+
+void exchange::cancel_calls() {
+  for (const auto& one : calls_)
+    one->cancel();
+  if (std::exchange(pending_, 0) > 0) client.wake();
+}
+
+bool exchange::hold(std::uint64_t more_bytes) {
+  const std::uint64_t bytes = held_bytes_ + more_bytes;
+  if (bytes > k_accounted_bytes && claim_.set(service().usage.request_bytes, who.id(), bytes))
+    return false;
+  held_bytes_ = bytes;
+  return true;
+}
+
+bool exchange::advance() {
+  while (pending_ == 0 && !sleeps_) {
+    calls_.clear();
+    if (!next_) return true;
+    std::exchange(next_, nullptr)();
+  }
+  return false;
+}
+
+void exchange::tick(bool stops_waiting) {
+  if (std::exchange(sleeps_, false)) client.wake();
+  // NOLINTNEXTLINE(modernize-loop-convert): a completion may add calls
+  for (std::size_t i = 0; i < calls_.size(); ++i) {
+    node_call& one = *calls_[i];
+    if (!one.pending()) continue;
+    if (service().now > one.deadline) {
+      one.fail(one.overdue());
+    } else if (stops_waiting && one.may_wait_long) {
+      one.fail({errc::unavailable, "the connection is ending"});
+    }
+  }
+}
+
+}  // namespace cairn::net::kafka

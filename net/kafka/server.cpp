@@ -1,0 +1,71 @@
+#include "net/kafka/server.hpp"
+
+#include "net/kafka/api/table.hpp"
+#include "net/kafka/connection.hpp"
+#include "net/metric_family.hpp"
+#include "storage/base/log_line.hpp"
+
+namespace cairn::net::kafka {
+namespace {
+
+class kafka_worker final : public protocol, port_context {
+public:
+  kafka_worker(event_loop& home, const port_settings& given)
+      : port_context(home, given, all_apis()),
+        requests_(family<prometheus::Counter>(*home.config().registry, "cairn_kafka_requests_total",
+                                              "Kafka requests answered, by API")),
+        errors_(family<prometheus::Counter>(*home.config().registry, "cairn_kafka_errors_total",
+                                            "Error codes in Kafka responses, by API and code")),
+        open_(family<prometheus::Gauge>(*home.config().registry, "cairn_kafka_connections",
+                                        "Kafka connections open now")
+                  .Add({})) {
+    // A family without series is not shown.
+    counter(apis.front(), error_code::none);
+    counter(apis.front(), error_code::timed_out);
+  }
+
+  connection_ptr connect(bool /*overflow*/) override {
+    open_.Increment();
+    return new connection(*this);
+  }
+
+  bool takes_overflow(std::size_t /*extra*/, int /*descriptor*/) override {
+    log_warning(log_component::gateway)
+        .sparsely()
+        .say("closing new Kafka connections: {} clients are connected (--max-connections)",
+             loop.config().limits.max_connections);
+    return false;
+  }
+
+private:
+  void count_close() override { open_.Decrement(); }
+  void count_answer(const api& called, std::span<const error_code> errors) override {
+    counter(called, error_code::none).Increment();
+    for (const error_code code : errors)
+      counter(called, code).Increment();
+  }
+
+  prometheus::Counter& counter(const api& called, error_code code) {
+    prometheus::Counter*& known = counters_[{&called, code}];
+    if (known != nullptr) return *known;
+    known = code == error_code::none
+                ? &requests_.Add({{"api", called.name}})
+                : &errors_.Add({{"api", called.name}, {"code", std::to_string(int(code))}});
+    return *known;
+  }
+
+  prometheus::Family<prometheus::Counter>& requests_;
+  prometheus::Family<prometheus::Counter>& errors_;
+  prometheus::Gauge& open_;
+  std::map<std::pair<const api*, error_code>, prometheus::Counter*> counters_;
+};
+
+}  // namespace
+
+protocol_maker kafka_protocol(port_settings settings) {
+  return [settings = std::move(settings)](event_loop& loop) {
+    return std::make_unique<kafka_worker>(loop, settings);
+  };
+}
+
+}  // namespace cairn::net::kafka
