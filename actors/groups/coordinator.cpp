@@ -106,6 +106,7 @@ void coordinator::serve(call_id id, const v1::GroupCall& call) {
     g = &groups_.try_emplace(call.group(), context_, fresh).first->second;
   }
   g->call(id, call);
+  if (call.has_check_commit()) context_.out.answers.back().second.set_term(term_.value());
   settle(*g);
 }
 

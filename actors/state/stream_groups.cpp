@@ -12,17 +12,32 @@ append_outcome answer_with(v1::GroupError error, v1::KafkaAnswer& answer) {
 }
 
 // A higher generation than the stored one has no assignments yet, so its members own what they
-// owned before. The coordinator has checked them.
-v1::GroupError judge_commit(const v1::KafkaCommand::Commit& c, const group_table::group* known) {
+// owned before. The coordinator has checked them, which counts only in its own term.
+v1::GroupError judge_commit(const v1::KafkaCommand::Commit& c, const group_table::group* known,
+                            term_id term) {
   if (!proto::is_group_id(c.group())) return v1::GROUP_INVALID_ID;
   if (c.only_removes()) return known == nullptr ? v1::GROUP_NOT_FOUND : v1::GROUP_OK;
   if (known == nullptr || planted(73)) return v1::GROUP_OK;
   if (c.generation() < 0) return known->is_empty() ? v1::GROUP_OK : v1::GROUP_UNKNOWN_MEMBER;
   const v1::Generation& stored = known->row.generation();
-  if (c.generation() > stored.number()) return v1::GROUP_OK;
+  if (c.generation() > stored.number())
+    return c.term() == 0 || c.term() == term.value() ? v1::GROUP_OK : v1::GROUP_ILLEGAL_GENERATION;
   if (std::ranges::count(stored.members(), c.member(), &v1::GroupMember::id) == 0)
     return v1::GROUP_UNKNOWN_MEMBER;
   return c.generation() < stored.number() ? v1::GROUP_ILLEGAL_GENERATION : v1::GROUP_OK;
+}
+
+// The coordinator can change within a term, so two may reach the same number. Only the ids of
+// static members may differ then.
+bool may_follow(const v1::Generation& stored, const v1::Generation& next) {
+  if (next.number() != stored.number()) return next.number() > stored.number();
+  const auto owners = [](const v1::Generation& of) {
+    std::set<std::pair<std::string_view, std::string_view>> all;
+    for (const v1::GroupMember& m : of.members())
+      all.emplace(m.has_instance() ? m.instance() : m.id(), m.assignment());
+    return all;
+  };
+  return owners(stored) == owners(next);
 }
 
 }  // namespace
@@ -34,7 +49,7 @@ append_outcome stream_state::store_group(const v1::KafkaCommand_Store& c, const 
   if (c.term() != 0 && c.term() != at.entry.term.value())
     return answer_with(v1::GROUP_NOT_COORDINATOR, answer);
   const group_table::group* const known = groups_->find(c.group());
-  if (known != nullptr && c.generation().number() < known->row.generation().number())
+  if (known != nullptr && !may_follow(known->row.generation(), c.generation()))
     return answer_with(v1::GROUP_ILLEGAL_GENERATION, answer);
   const std::uint64_t bytes = c.generation().ByteSizeLong();
   if (bytes > proto::k_generation_bytes_max) return answer_with(v1::GROUP_FULL, answer);
@@ -48,7 +63,8 @@ append_outcome stream_state::store_group(const v1::KafkaCommand_Store& c, const 
 
 append_outcome stream_state::commit_offsets(const v1::KafkaCommand_Commit& c, const context& at,
                                             v1::KafkaAnswer& answer) {
-  if (const auto error = judge_commit(c, groups_->find(c.group())); error != v1::GROUP_OK)
+  if (const auto error = judge_commit(c, groups_->find(c.group()), at.entry.term);
+      error != v1::GROUP_OK)
     return answer_with(error, answer);
   const std::string name = proto::cursor_of_group(c.group());
   const subject_id who = write_[0].subject;

@@ -190,8 +190,6 @@ void draw_kafka(swarm& s, testing::sim_random& random) {
   dice d(random);
   s.topic_ms = d.between(300, 2000);
   s.without_kafka = d.sometimes(3, 1, s.voters - 1);
-  // The nodes with a Kafka port must not be removed or ruined.
-  if (s.member_ms != 0 || s.bit_flip_ms != 0) s.without_kafka = 0;
   s.batch_producers = d.between(1, 2);
   s.kafka_think_ms = d.between(200, 1000);
   s.group_members = d.between(2, 5);

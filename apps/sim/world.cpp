@@ -195,6 +195,8 @@ void world::calm_down() {
   ++cut_number_;
   net_.heal(true);
   fit_small_disks();
+  // The nodes with a Kafka port may have been removed or ruined.
+  if (swarm_.member_ms != 0 || swarm_.bit_flip_ms != 0) swarm_.without_kafka = 0;
   for (std::uint64_t i = 0; i < machines_.size(); ++i) {
     machine& m = *machines_[i];
     m.disk.clear_faults();
@@ -202,6 +204,7 @@ void world::calm_down() {
     m.disk_free_ns = std::min(m.disk_free_ns, time_.now_ns() + 6 * k_ns_per_s);
     resume(i);
     start(i);
+    update_seat(i);
   }
   links_changed();
 }

@@ -184,6 +184,7 @@ void world::commit_offsets(const group_member& m) {
   call.mutable_check_commit();
   call_coordinator(m.machine, call, [this, c, index = m.machine](const auto& answer) mutable {
     if (answer.error() != v1::GROUP_OK) return;
+    c.mutable_commit()->set_term(answer.term());
     const std::string body = c.SerializeAsString();
     const std::uint64_t delay_ms = random_.one_in(4) ? random_.below(swarm_.session_ms) : 0;
     write_as_kafka(index, {.what = proto::op::kafka{body}}, delay_ms * k_ns_per_ms,

@@ -136,6 +136,45 @@ TEST_CASE("coordinator: it goes on above a generation that another has stored") 
   CHECK(rig.stored().number() == 41);
 }
 
+TEST_CASE("coordinator: two in one term cannot store different generations with one number") {
+  group_rig rig;
+  consumer a{"a"};
+  rig.join_all({&a});
+  v1::KafkaCommand other;
+  other.mutable_store()->set_group("g");
+  other.mutable_store()->mutable_generation()->set_number(1);
+  other.mutable_store()->mutable_generation()->add_members()->set_id("b");
+  CHECK(rig.apply(other) == 0);
+  CHECK(rig.error(rig.sync(a, {&a})) == 27);
+  CHECK(rig.stored().members(0).id() == "b");
+  rig.stabilise({&a});
+  CHECK(a.generation == 2);
+}
+
+TEST_CASE("coordinator: a generation that was never stored may commit only in its own term") {
+  group_rig rig;
+  consumer a{"a"};
+  consumer b{"b"};
+  rig.stabilise({&a});
+  for (int i = 0; i < 2; ++i) {
+    a.metadata += "s";
+    rig.join_all({&a});
+  }
+  rig.join(b);
+  v1::GroupCall check = a.call();
+  check.mutable_check_commit();
+  v1::KafkaCommand c;
+  c.mutable_commit()->set_group("g");
+  c.mutable_commit()->set_member(a.id);
+  c.mutable_commit()->set_generation(a.generation);
+  c.mutable_commit()->set_term(rig.answer(rig.send(check)).term());
+  CHECK(rig.apply(c) == 0);
+  rig.new_term();
+  rig.leave({a});
+  CHECK(rig.stored().number() < a.generation);
+  CHECK(rig.apply(c) == 22);
+}
+
 TEST_CASE("coordinator: a failover causes no rebalance, and dead members still time out") {
   group_rig rig;
   consumer a{"a"};
