@@ -93,7 +93,7 @@ void repair_state::drive() {
   repair_.look();
   repair_.work();
   // If a request cannot be sent, the repair asks the next member.
-  for (auto out = repair_.take(); !out.requests.empty() || !out.events.empty();
+  for (auto out = repair_.take(); !out.requests.empty() || !out.events.empty() || !out.lost.empty();
        out = repair_.take()) {
     for (const repair_event& event : out.events)
       report(event);

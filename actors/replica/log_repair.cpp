@@ -272,10 +272,17 @@ void log_repair::put_aside(damage& of) {
   of.stuck = true;
   of.verdict = of.write_failed ? errc::io_error : of.silent ? errc::unavailable : errc::corruption;
   of.retry_at_ns = now_ns_ + (of.silent ? config_.answer_timeout_ns : config_.retry_ns);
-  if (std::exchange(of.reported, of.why) == of.why) return;
+  const bool changed = std::exchange(of.reported, of.why) != of.why;
+  // If a member has cleaned the entry away, do not wait for a silent one. That one may be behind,
+  // and need this very entry from us to catch up.
+  const bool cleaned = of.trimmed && !of.write_failed && !of.lost;
+  if (cleaned || (changed && of.verdict == errc::corruption && !peers_.empty())) {
+    of.lost = true;
+    out_.lost.push_back(of.range.first_offset());
+  }
+  if (!changed) return;
   repair_event event = event_of(repair_event::kind::stuck, of.range);
   event.detail = of.why;
-  if (of.verdict == errc::corruption && !peers_.empty()) out_.lost.push_back(event.first_offset);
   out_.events.push_back(std::move(event));
 }
 
@@ -296,6 +303,7 @@ void log_repair::receive(raft::node_id from, const wire::repair_answer& answer) 
     const char* const lost =
         one ? "no member has a good copy"
             : "no member has a good copy of the first entry; other nodes may have the rest";
+    asked->trimmed = asked->trimmed || answer.trimmed;
     ask_another(*asked, answer.later ? k_silent : lost, answer.later);
   } else if (asked != nullptr) {
     take_entries(*asked, from, answer.entries);
@@ -327,7 +335,7 @@ void log_repair::take_entries(damage& of, raft::node_id from,
   counts_.repaired_entries += of.range.first_index().since(first);
   if (!of.range.done()) {
     of.next_peer = 0;  // each peer may have a part of the range
-    of.silent = false;
+    of.silent = of.trimmed = false;
     return;
   }
   repair_event event = of.found;
@@ -353,6 +361,7 @@ wire::repair_answer answer_repair(const storage::log_reader& reader,
     auto entries = read_raft_entries(reader, request.first, end, wire::k_repair_bytes_wanted, true);
     if (!entries) {
       answer.detail = entries.error().detail;
+      answer.trimmed = entries.code() == errc::invalid_argument;  // below the first index
       continue;
     }
     if (entries->size() > wire::k_items_max) entries->resize(wire::k_items_max);

@@ -59,7 +59,8 @@ struct repair_effects {
   /// Call request_dropped() for each one that cannot be sent.
   std::vector<std::pair<raft::node_id, wire::repair_request>> requests;
   std::vector<repair_event> events;
-  /// Positions of damaged entries that no member has. For stream_store::evacuate().
+  /// Positions of damaged entries that no member has, or that one has trimmed and no other has
+  /// sent. For stream_store::evacuate().
   std::vector<record_offset> lost;
 };
 
@@ -109,6 +110,8 @@ private:
     std::size_t first_peer = 0;  // in peers_
     std::size_t next_peer = 0;   // counted from first_peer
     bool silent = false;         // one that was asked has not answered
+    bool trimmed = false;        // one that was asked has removed the entry from its log
+    bool lost = false;           // it has been in repair_effects::lost
     bool write_failed = false;
     std::string why;            // the last refusal
     std::string reported;       // the reason in the latest event

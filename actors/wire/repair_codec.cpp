@@ -57,6 +57,7 @@ envelope_parts encode_repair_answer(const repair_answer& answer) {
   head.set_id(answer.id);
   head.set_detail(clean_text(answer.detail));
   head.set_later(answer.later);
+  head.set_trimmed(answer.trimmed);
   for (const raft::entry& e : answer.entries) {
     put_entry(head.add_entries(), e);
     body.add(e.payload);
@@ -70,7 +71,7 @@ result<repair_answer> decode_repair_answer(const shared_bytes& head, const share
   if (auto parsed = parse_head(head, body, from); !parsed) return parsed.error();
   const auto count = static_cast<std::size_t>(from.entries_size());
   if (count > k_items_max) return refused("entries of an answer", count);
-  repair_answer answer{from.id(), clean_text(from.detail()), {}, from.later()};
+  repair_answer answer{from.id(), clean_text(from.detail()), {}, from.later(), from.trimmed()};
   answer.entries.reserve(count);
   body_reader payloads(body);
   for (const auto& one : from.entries()) {

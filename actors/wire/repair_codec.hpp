@@ -28,7 +28,8 @@ struct repair_answer {
   std::uint64_t id = 0;
   std::string detail;
   std::vector<raft::entry> entries;
-  bool later = false;  ///< none yet: the sender has not committed them
+  bool later = false;    ///< none yet: the sender has not committed them
+  bool trimmed = false;  ///< none any more: the sender may have the records in a cleaned segment
 };
 
 /// Kind request, lane control.

@@ -47,7 +47,8 @@ raft::persist_batch all_entries() {
 }
 
 struct member {
-  explicit member(std::uint64_t number, repair_config config) : env(number) {
+  explicit member(std::uint64_t number, repair_config config, std::size_t committed = k_entries)
+      : env(number) {
     storage::recovery_report report;
     auto opened = log_store::open(env, member_store_config(),
                                   std::make_shared<admission_control>(log_limits{}),
@@ -55,7 +56,7 @@ struct member {
     REQUIRE(opened.ok());
     store = std::move(*opened);
     REQUIRE(store->write(all_entries()).ok());
-    REQUIRE(store->publisher().publish(log_index(k_entries)).ok());
+    REQUIRE(store->publisher().publish(log_index(committed)).ok());
     for (const auto& name : env.names("/log")) {
       if (name.ends_with(".store")) stores.push_back("/log/" + name);
     }
@@ -80,6 +81,7 @@ struct member {
   std::unique_ptr<log_repair> repair;
   std::vector<std::string> stores;
   std::vector<repair_event> events;
+  std::vector<record_offset> lost;
 };
 
 /// Three members and the links between them.
@@ -108,6 +110,7 @@ struct trio {
         busy = m.repair->work() || busy;
         const auto out = m.repair->take();
         m.events.insert(m.events.end(), out.events.begin(), out.events.end());
+        m.lost.insert(m.lost.end(), out.lost.begin(), out.lost.end());
         for (const auto& [to, request] : out.requests) {
           busy = true;
           if (cut.contains(to.value())) {
@@ -245,10 +248,40 @@ TEST_CASE("repair: a member that cannot be asked may have the copy") {
   group.wait(3);
   CHECK_FALSE(m.repair->busy());
   CHECK(m.repair->verdict(record_offset(lost[0])).code == errc::unavailable);
+  CHECK(m.lost.empty());
   group.cut.clear();
   group.silent.clear();
   group.wait(31);
   CHECK(m.unreadable().empty());
+}
+
+TEST_CASE("repair: a member that is behind does not delay the copy of a cleaned entry") {
+  trio group;
+  group.members[2] = std::make_unique<member>(3, repair_config{.scrub_interval_ns = 0}, 1);
+  member& m = group[0];
+  m.env.flip_bit(m.stores[1], 150);
+  const auto lost = m.unreadable();
+  REQUIRE(lost.size() == 1);
+  SUBCASE("it answers") {}
+  SUBCASE("it is down") {
+    group.cut = {3};
+  }
+  SUBCASE("the member that has cleaned is away at first") {
+    group.cut = {2};
+    m.repair->look();
+    group.settle();
+    CHECK(m.lost.empty());
+    group.cut.clear();
+  }
+  const auto trimmed = group[1].store->trim({record_offset(40), log_index(41)});
+  REQUIRE(trimmed.has_value());
+  REQUIRE(trimmed->start.index > log_index(lost[0]));
+  m.repair->look();
+  for (int round = 0; round < 3; ++round) {
+    group.wait(3);
+    CHECK(m.lost == std::vector{record_offset(lost[0])});
+  }
+  CHECK(m.repair->verdict(record_offset(lost[0])).code == errc::unavailable);
 }
 
 TEST_CASE("repair: a failure to write the copy is reported separately") {

@@ -73,6 +73,9 @@ TEST_CASE("repair codec: an answer without entries says why") {
   CHECK(decoded->entries.empty());
   CHECK(decoded->detail == "damaged here as well");
   CHECK(decoded->later);
+  CHECK_FALSE(decoded->trimmed);
+  const auto trimmed = encode_repair_answer({9, "", {}, false, true});
+  CHECK(decode_repair_answer(trimmed.head, trimmed.body)->trimmed);
 }
 
 TEST_CASE("repair codec: entries that no log could hold are refused") {
