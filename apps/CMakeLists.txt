@@ -66,7 +66,7 @@ cairn_library(large_blocks
 
 cairn_executable(cairnd
   SRCS cairnd/main.cpp
-  DEPS cairn::node cairn::net_grpc cairn::large_blocks)
+  DEPS cairn::node cairn::net_grpc cairn::net_kafka cairn::large_blocks)
 if(NOT CAIRN_SANITIZE)  # a sanitizer has to see every block that is freed
   target_sources(cairnd PRIVATE cairnd/operator_new.cpp)
 endif()

@@ -2,6 +2,8 @@
 #include "actors/state/stream_state.hpp"
 #include "actors/state/topic_table.hpp"
 
+#include <charconv>
+
 namespace cairn::actors {
 namespace {
 
@@ -68,7 +70,9 @@ std::optional<append_outcome> stream_state::refuse_partition(const stream& s,
   const std::uint32_t count = first == nullptr ? 1 : topics_->partitions_of(first->id);
   if (count == 1) return std::nullopt;
   if (first != &s) {
-    if (std::stoul(s.name.substr(first->name.size() + 1)) >= count) return std::nullopt;
+    std::uint32_t number = 0;
+    std::from_chars(s.name.data() + first->name.size() + 1, s.name.data() + s.name.size(), number);
+    if (number >= count) return std::nullopt;
     return append_outcome{
         .code = errc::invalid_argument,
         .detail =

@@ -15,13 +15,16 @@ status client_ports::bind_grpc(node_config& config, const client_protocols& prot
   return {};
 }
 
-status client_ports::bind_kafka(node_config& config, const client_protocols& /*protocols*/) {
+status client_ports::bind_kafka(node_config& config, const client_protocols& protocols) {
   for (std::size_t i = 0; i < config.kafka.listeners.size(); ++i) {
     listen_address& address = config.kafka.listeners[i];
     const auto socket = net::listening_socket::open(address.host, address.port);
     if (!socket) return socket.error();
     address.port = (*socket)->port();
-    early_.push_back({*socket, nullptr});
+    early_.push_back({*socket, protocols.kafka({.listener = i,
+                                                .advertised = advertised_kafka(config)[i],
+                                                .partitions = config.kafka.partitions,
+                                                .auto_create = config.auto_create})});
   }
   return {};
 }
@@ -31,9 +34,7 @@ result<std::vector<net::gateway_port>> client_ports::with_http(const node_config
   const auto socket = net::listening_socket::open(config.http.host, config.http.port);
   if (!socket) return socket.error();
   std::vector<net::gateway_port> all{{*socket, std::move(http)}};
-  for (const auto& port : early_) {
-    if (port.speaks) all.push_back(port);
-  }
+  all.insert(all.end(), early_.begin(), early_.end());
   return all;
 }
 

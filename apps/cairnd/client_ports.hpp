@@ -4,6 +4,7 @@
 #include "apps/config/node_config.hpp"
 #include "apps/node/data_directory.hpp"
 #include "net/grpc/server.hpp"
+#include "net/kafka/server.hpp"
 #include "net/loop/gateway.hpp"
 
 #include <vector>
@@ -13,6 +14,7 @@ namespace cairn::apps {
 /// main() passes them in, so that only cairnd links with their libraries.
 struct client_protocols {
   decltype(net::rpc::grpc_protocol)& grpc;
+  decltype(net::kafka::kafka_protocol)& kafka;
 };
 
 /// Owns the sockets until a gateway takes them. Those for gRPC and Kafka are bound early, because

@@ -43,5 +43,6 @@ int main(int argc, char** argv) {
     fmt::print("{}", *line->text);
     return apps::k_exit_ok;
   }
-  return apps::run_node(line->config, {.grpc = net::rpc::grpc_protocol});
+  return apps::run_node(line->config,
+                        {.grpc = net::rpc::grpc_protocol, .kafka = net::kafka::kafka_protocol});
 }

@@ -157,8 +157,7 @@ private:
       member.set_assignment(std::move(one.data.bytes));
     }
     const auto take = [this](error_code error, const v1::GroupAnswer& answer) {
-      // Java throws if a SyncGroup is told to wait for the coordinator.
-      reply.error = error == error_code::coordinator_loading ? error_code::no_coordinator : error;
+      reply.error = error;
       if (error != error_code::none) return;
       reply.protocol_type = answer.generation().protocol_type();
       reply.protocol = answer.generation().protocol();
@@ -182,10 +181,8 @@ private:
   void start() override {
     v1::GroupCall call = asked.call();
     call.mutable_heartbeat();
-    ask_coordinator(*this, std::move(call), [this](error_code error, const auto&) {
-      // Likewise for a Heartbeat. The next one comes soon enough.
-      reply.error = error == error_code::coordinator_loading ? error_code::none : error;
-    });
+    ask_coordinator(*this, std::move(call),
+                    [this](error_code error, const auto&) { reply.error = error; });
   }
 };
 

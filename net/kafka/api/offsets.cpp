@@ -120,8 +120,9 @@ private:
     call.set_member(asked.member);
     if (asked.instance) call.set_instance(*asked.instance);
     call.mutable_check_commit();
-    ask_coordinator(*this, std::move(call), [this](error_code error, const auto&) {
+    ask_coordinator(*this, std::move(call), [this](error_code error, const auto& answer) {
       if (error != error_code::none) return changes_.fail(error);
+      changes_.command().set_term(answer.term());
       changes_.write(*this, [this](error_code refused) { changes_.fail(refused); });
     });
   }
