@@ -23,7 +23,7 @@ NPM_PROGRAMS = HERE / "node_modules/.bin"
 CACHE = Path(os.environ.get("CAIRN_CACHE") or Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "cairn"))
 RUFF = CACHE / "ruff/bin/ruff"
 # The folders that benchmarks and tests add to sys.path.
-PYTHON_PATH = ("bench/compare", "bench", "tests/e2e", "tests/cluster")
+PYTHON_PATH = ("bench/compare", "bench", "tests/e2e", "tests/cluster", "tests/kafka")
 
 
 @dataclass(frozen=True)
