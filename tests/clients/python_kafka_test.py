@@ -1,0 +1,39 @@
+"""The Python client reads what a Kafka client has stored."""
+
+import sys
+from datetime import UTC, datetime
+
+from python_support import TESTS, cairn
+
+sys.path.append(str(TESTS / "kafka"))
+
+from harness.case import main
+from wire_batch import Record, batch
+from wire_case import WireCase
+
+
+class KafkaRecords(WireCase):
+    partitions = 2
+
+    def test_every_way_to_read_has_the_same_fields(self):
+        headers = ((b"a b", b"\xff"), (b"a b", b"2"), (b"", None))
+        year_0_ms, no_year_ms = -62_167_219_200_000, 2**62
+        undated = [Record(b"", time=time) for time in (year_0_ms, no_year_ms)]
+        self.store(batch(Record(None, b"k", headers, 1500), *undated), 1)
+        stream = f"{self.name}~1"
+        with cairn.Client(self.node.url) as client:
+            client.create_subscription("s", stream=stream)
+            lease, = client.pull("s", records=3, wait_ms=60_000)
+            for records in (client.read(stream), client.read_log(self.name), lease.records):
+                gone, *others = records
+                self.assertEqual((gone.stream, gone.tombstone, gone.value), (stream, True, None))
+                self.assertEqual(gone.headers, {"a b": "2"})
+                self.assertEqual(gone.header_list, [("a b", b"\xff"), ("a b", "2"), ("", None)])
+                self.assertEqual(gone.producer_timestamp, datetime.fromtimestamp(1.5, UTC))
+                seen = [(one.value, one.tombstone, one.producer_timestamp, one.header_list) for one in others]
+                self.assertEqual(seen, [("", False, None, None)] * 2)
+            self.assertEqual(client.append(stream, 1).offset, 3)
+
+
+if __name__ == "__main__":
+    main()

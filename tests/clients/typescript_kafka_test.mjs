@@ -1,0 +1,30 @@
+// The TypeScript client reads what a Kafka client has stored.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { all, build, needs } from "./typescript_rig.mjs";
+import { dir, kcat, startNode, until } from "../ui/rig.mjs";
+
+needs("/usr/bin/kcat");
+const node = await startNode("n1", "--kafka", "127.0.0.1:0", "--kafka-partitions", "2");
+const { Cairn } = await build(dir);
+await until(async () => (await fetch(`${node.url}/readyz`)).ok);
+
+test("a partition has tombstones, producers' times and all headers", async () => {
+  const headers = ["a b=1", "a b=2", "none"].flatMap((one) => ["-H", one]);
+  const before = Date.now();
+  kcat(node, ["-P", "-t", "orders", "-p", "1", "-K:", "-Z", ...headers], "ada:\n");
+  kcat(node, ["-P", "-t", "orders", "-p", "1"], '{"n":1}\n');
+  const stream = new Cairn({ servers: [node.url] }).stream("orders~1");
+  const [gone, kept] = await all(stream.read());
+  assert.deepEqual([gone.key, gone.tombstone, gone.value, gone.headers], ["ada", true, undefined, { "a b": "2" }]);
+  assert.deepEqual(gone.headerList, [
+    { name: "a b", value: "1" },
+    { name: "a b", value: "2" },
+    { name: "none", value: null },
+  ]);
+  assert(+kept.producerTimestamp >= before);
+  assert.deepEqual([kept.value, "tombstone" in kept, "headerList" in kept], [{ n: 1 }, false, false]);
+
+  assert.equal((await stream.appendBatch([kept])).offset, 2);
+  await assert.rejects(async () => stream.appendBatch([gone]), /tombstone/);
+});

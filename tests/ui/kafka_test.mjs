@@ -1,0 +1,69 @@
+// What Kafka clients store: records, partitions and consumer groups.
+import assert from "node:assert/strict";
+import fs from "node:fs";
+import { test } from "node:test";
+import { audit, click, kcat, launch, sees, startNode, until, withPage } from "./rig.mjs";
+
+if (!fs.existsSync("/usr/bin/kcat")) {
+  console.log("skipped: kcat is missing; run scripts/test");
+  process.exit(77);
+}
+
+const MARKUP = "<img src=x onerror=alert(1)>";
+const GROUP = `bills/${MARKUP}?`;
+
+const node = await startNode("n1", "--kafka", "127.0.0.1:0", "--kafka-partitions", "2");
+await until(async () => (await fetch(`${node.url}/readyz`)).ok);
+
+test("the console shows tombstones, headers, partitions and groups", () =>
+  withPage(async (page) => {
+    const headers = [`${MARKUP}=first`, `${MARKUP}=second`, "nothing"].flatMap((one) => ["-H", one]);
+    kcat(node, ["-P", "-t", "orders", "-p", "1", "-K:", "-Z", ...headers], "ada:\n");
+    await node.fill("orders", 2);
+
+    await page.goto(`${node.url}/ui/#/streams/orders~1?offset=0`);
+    await sees(page, ".records .row", /ada.*tombstone/);
+    await sees(page, "dd", "this is a tombstone");
+    await sees(page, "dt", "Producer’s time");
+    assert.deepEqual(await page.locator("dd div").allInnerTexts(), [
+      `${MARKUP}: first`,
+      `${MARKUP}: second`,
+      "nothing: null",
+    ]);
+    assert.equal(await page.getByRole("button", { name: "Delete" }).count(), 0);
+    await audit(page, "tombstone");
+
+    await page.goto(`${node.url}/ui/#/consumers?kind=groups`);
+    await sees(page, "h1", "There are no Kafka groups yet.");
+    const settings = ["auto.offset.reset=earliest", "auto.commit.interval.ms=100", `client.id=${MARKUP}`];
+    const reader = launch("kcat", "/usr/bin/kcat", [
+      "-b",
+      node.kafka,
+      "-G",
+      GROUP,
+      ...settings.flatMap((one) => ["-X", one]),
+      "orders",
+    ]);
+    await page.locator("td a", { hasText: GROUP }).click();
+    await sees(page, "h1", `${GROUP} is caught up.`);
+    await sees(page, "tr", "orders at 2");
+    await sees(page, "tr", "orders~1 at 1");
+    await sees(page, "td", MARKUP);
+    await sees(page, ".lead", "has 1 member");
+    reader.kill();
+    await sees(page, ".lead", "has no members");
+    await node.fill("orders~1", 3);
+    await sees(page, "h1", "is 3 records behind.");
+    await audit(page, "group");
+
+    await page.getByRole("link", { name: "All Kafka groups" }).click();
+    await sees(page, "h1", "1 Kafka group. The longest lag is");
+    await audit(page, "groups");
+    await page.getByRole("link", { name: "Stream cursors" }).click();
+    await sees(page, "td", `Kafka group ${GROUP}`);
+
+    await page.goto(`${node.url}/ui/#/streams/orders?panel=delete`);
+    await page.getByLabel("Type orders to confirm").fill("orders");
+    await click(page, "Delete 2 partitions and 6 records");
+    await until(async () => (await node.ask("/v1/streams/orders~1")).status === 404);
+  }));
