@@ -295,6 +295,26 @@ class Rehearsal(Case):
             self.release.restore()
             self.settled()
 
+    def check_kcat(self):
+        """Each pod is reachable by the name that clients are told, and its certificate has that name."""
+        if not shutil.which("kcat"):
+            self.skipTest("no kcat: run scripts/test")
+
+        def kcat(server, *words, **options):
+            tls = ("security.protocol=ssl", "ssl.ca.location=/test/certs/ca.crt",
+                   "ssl.certificate.location=/test/certs/admin.crt", "ssl.key.location=/test/certs/admin.key")
+            command = ["/usr/bin/kcat", "-b", server, "-m", PATIENCE_S, *words, *(f"-X{one}" for one in tls)]
+            return self.tool(*self.release.contained({"/test": self.dir}, "0:0", command), timeout=2 * PATIENCE_S,
+                             **options)
+
+        def told():
+            return sorted(one["name"] for one in json.loads(kcat(f"{SERVICE}:9092", "-L", "-J"))["brokers"])
+        pods = [f"cairn-{n}.cairn-peers.logs.svc.cluster.local:9092" for n in range(3)]
+        wait_until(lambda: told() == pods, PATIENCE_S, told)
+        for pod in pods:
+            kcat(pod, "-P", "-t", "pods", "-X", "enable.idempotence=true", input=f"{pod}\n")
+        self.assertEqual(kcat(f"{SERVICE}:9092", "-C", "-t", "pods", "-c", len(pods)).split(), pods)
+
     def test_tls_from_a_secret_with_tokens(self):
         secret = self.make_certificates()
         (self.dir / "token").write_text(self.tool("cairn", "tokens", "create", "--subject", "admin"))
@@ -307,6 +327,7 @@ class Rehearsal(Case):
         for command in ([*other_host, "ready"], unknown_ca):
             refused = subprocess.run(command, capture_output=True, env=clean_environment())
             self.assertEqual(refused.returncode, 3, refused.stderr)
+        self.check_kcat()
 
     def test_an_outside_client_needs_only_a_public_ca_and_a_token_of_the_provider(self):
         self.release.write("Secret/cairn-tls", self.make_certificates())
@@ -349,6 +370,7 @@ class Rehearsal(Case):
             "-addext", f"extendedKeyUsage={','.join(usages)}")
         secret = {"ca.crt": authority, "tls.crt": certificate, "tls.key": (self.dir / "tls.key").read_text()}
         self.serve_with_tls(objects, secret, "--cert", "/test/certs/admin.crt", "--key", "/test/certs/admin.key")
+        self.check_kcat()
 
 
 if __name__ == "__main__":

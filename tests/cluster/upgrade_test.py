@@ -9,16 +9,22 @@ import os
 import re
 import shutil
 import subprocess
+import sys
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
 from rig.case import ClusterCase, main, wait_until
-from rig.cluster import Cluster, Member
+from rig.cluster import Cluster, Member, free_ports
 
+from harness.case import REPOSITORY
 from harness.http import Http, NotSent, Unknown
 from harness.streams import Streams, path
 from harness.subscriptions import Subscription
+
+sys.path.append(str(REPOSITORY / "tests/kafka"))
+import wire  # noqa: E402
+from wire_batch import batch  # noqa: E402
 
 
 def highest_version_of(folder):
@@ -185,6 +191,57 @@ class Upgrades(ClusterCase):
         Streams(n3).call("PUT", "/v1/log/cursors/view", {"position": 0, "prefix": "jobs/a"}, 200)
         page = Streams(n1).get("/v1/log/records?from=cursor:view&consistency=linearizable")
         self.assertEqual([record["value"] for record in page["records"]], stored["jobs/a"])
+        self.assert_nobody_crashed(self.nodes)
+
+    def test_kafka_clients_wait_for_version_5_and_then_read_older_records(self):
+        if not shutil.which("kcat"):
+            self.skipTest("no kcat: run scripts/test")
+        n1, n2, n3 = self.nodes
+        ports = {node: (node.host, free_ports(node.host, 1)[0]) for node in self.nodes}
+        named = {node.node_id: ["%s:%d" % address] for node, address in ports.items()}
+
+        def upgrade(node):
+            self.assertEqual(node.stop(), 0, node.output())
+            node.program, node.args = "new", [*node.args, "--kafka", *named[node.node_id]]
+            node.start()
+
+        def addresses_at(node):
+            return {one["id"]: one["kafka"] for one in (node.ask("/v1/cluster") or {}).get("members", [])}
+
+        def stored():
+            page = wait_until(lambda: n2.ask(path("orders", "/records?from=0&consistency=linearizable")), 60,
+                              self.cluster.said)
+            return [record["value"] for record in page["records"]]
+
+        self.cluster.start()
+        Streams(n1).append("orders", ["old"])
+        upgrade(n2)
+        upgrade(n3)
+        # An old leader ignores the addresses, and the others have no reason to tell its successor.
+        wait_until(lambda: self.cluster.command("cluster", "transfer-leader", "n1").returncode == 0, 60,
+                   self.cluster.said)
+        producer = self.enterContext(subprocess.Popen(
+            ["kcat", "-P", "-b", *named["n2"], "-t", "orders", "-X", "enable.idempotence=true"], stdin=subprocess.PIPE))
+        self.addCleanup(producer.kill)
+        producer.stdin.write(b'["waited"]\n')
+        producer.stdin.close()
+        for node in (n2, n3):
+            with wire.Connection(ports[node]) as kafka:
+                self.assertEqual(kafka.describe("orders").error, wire.Error.LEADER_NOT_AVAILABLE)
+                self.assertEqual(kafka.produce("orders", batch(b"never")), (wire.Error.NOT_LEADER_OR_FOLLOWER, -1))
+                self.assertNotEqual(kafka.create("never", 2), wire.Error.NONE)
+                self.assertNotEqual(kafka.commit("orders", 1, group="never"), wire.Error.NONE)
+        self.assertEqual((stored(), producer.poll()), ([["old"]], None))
+        self.wait_version(OLD)
+
+        upgrade(n1)
+        self.wait_version(NEW)
+        wait_until(lambda: all(addresses_at(node) == named for node in self.nodes), 60, self.cluster.said)
+        self.assertEqual(producer.wait(120), 0)
+        self.assertEqual(stored(), [["old"], ["waited"]])
+        for address in ports.values():
+            with wire.Connection(address) as kafka:
+                self.assertEqual(kafka.values("orders"), [b'["old"]', b'["waited"]'])
         self.assert_nobody_crashed(self.nodes)
 
     def test_an_absent_member_holds_the_version(self):
