@@ -15,6 +15,7 @@ from pathlib import Path
 
 from rig.case import Case, main, wait_until
 from rig.clocks import Clocks
+from rig.golden_kafka import check_kafka, connect, write_kafka
 
 from harness.case import REPOSITORY
 from harness.node import Node, cairn
@@ -22,7 +23,7 @@ from harness.streams import Streams, path
 from harness.subscriptions import NEVER_MS, Subscription
 
 GOLDEN = REPOSITORY / "tests/data/golden"
-ARGS = ("--segment-bytes", "16KiB")
+ARGS = ("--segment-bytes", "16KiB", "--kafka", "127.0.0.1:0")
 KINDS = ("meta.toml", "hard_state", "durable.mark", "log.start", "log.configs", "*.store", "*.index", "manifest",
          "*.state", "*.runs", "*.cleaned")
 PRODUCER = {"Cairn-Producer-Id": "p", "Cairn-Producer-Epoch": "1", "Cairn-Producer-Seq": "0"}
@@ -118,9 +119,12 @@ def write_webhook(node, name):
     return [("PATCH", hook.path, {}, {})]  # shows the secret
 
 
-def write_and_restore(node, prefix, leases):
-    """As write_all_commands(), and restores a copy of its streams. Adds its open lease to `leases`."""
+def write_and_restore(node, prefix, leases, topics):
+    """As write_all_commands(), and restores a copy of its streams. Adds to `leases` and `topics`."""
     requests = write_all_commands(Streams(node), prefix)
+    with connect(node) as kafka:
+        more, topics[prefix] = write_kafka(node, kafka, f"topic-{prefix}")
+    requests += more
     more, leases[prefix] = write_consumers(node, prefix)
     requests += more + restore_consumers(node, f"restored-{prefix}") + write_webhook(node, f"hook-{prefix}")
     with tempfile.TemporaryDirectory() as target:
@@ -148,18 +152,18 @@ def node_in(folder, **options):
 def write_archive():
     """Each command occurs three times: cleaned, in a checkpoint, and only in the log of the killed node."""
     with tempfile.TemporaryDirectory() as name, node_in(Path(name)) as node:
-        folder, api, leases = Path(name), Streams(node.start()), {}
-        requests = write_and_restore(node, "cleaned", leases)
+        folder, api, leases, topics = Path(name), Streams(node.start()), {}, {}
+        requests = write_and_restore(node, "cleaned", leases, topics)
         for _ in range(40):
             api.append("junk", "x" * 4000)
         api.call("DELETE", path("junk"), status=204)
         wait_until(lambda: not list(folder.rglob(f"{1:020}.store")), 60, "the cleaner")
-        requests += write_and_restore(node, "checkpoint", leases)
+        requests += write_and_restore(node, "checkpoint", leases, topics)
         for _ in range(40):
             api.append("filler", "y" * 4000)
         node.stop()
         api = Streams(node.start())
-        requests += write_and_restore(node, "log", leases)
+        requests += write_and_restore(node, "log", leases, topics)
         reads = ("/v1/log/records?from=0", "/v1/streams", "/v1/defaults")
         requests += [("GET", target, None, {}) for target in reads]
         answers = [(request, answer_to(api, *request)) for request in requests]
@@ -172,7 +176,7 @@ def write_archive():
                     del answer["body"]["position"]
                 if "secret" in answer["body"]:  # a later run allows another port, and its leader reports that
                     del answer["body"]["last_error"], answer["body"]["last_error_time"]
-        recorded = {"time": int(time.time()), "answers": answers, "leases": leases}
+        recorded = {"time": int(time.time()), "answers": answers, "leases": leases, "topics": topics}
         (folder / "answers.json").write_text(json.dumps(recorded, indent=1))
         version = api.get("/v1/cluster").get("cluster_version", 1)
         node.kill()
@@ -206,6 +210,9 @@ class Golden(Case):
                     self.assertEqual(known_part(answer_to(api, *request), then), then, request)
                 wait_until(lambda: (now := api.get("/v1/cluster"))["cluster_version"] ==
                            now["members"][0]["max_cluster_version"], 60, "the cluster version rises")
+                with connect(node) as kafka:
+                    for written in recorded.get("topics", {}).values():
+                        check_kafka(self, kafka, written)
                 if life == 1:
                     self.assertEqual(api.append("cleaned/plain", "more")["offset"], 6)
                     self.check_subscriptions(node, recorded.get("leases", {}))
