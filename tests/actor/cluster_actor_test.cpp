@@ -104,6 +104,29 @@ TEST_CASE("cluster: a member that returns at another address keeps its role") {
   CHECK(w.seen_by("n1")->members[2].zone == "west");
 }
 
+TEST_CASE("cluster: dropped Kafka addresses are announced again, but only from version 5") {
+  for (const std::uint32_t version : {4U, 5U}) {
+    CAPTURE(version);
+    cluster_world w;
+    w.run();
+    w.end("n1");
+    auto self = newcomer("n1");
+    self.kafka = {"n1:9092"};
+    w.versions = {.known = version, .max = version};
+    w.start("n1", 1, self);
+    w.advance(milliseconds(3'000));
+    auto context = *context_of(w.group());
+    REQUIRE(context.members[0].kafka == self.kafka);
+
+    context.members[0].kafka.clear();  // as an older leader does
+    auto config = w.group();
+    config.context = proto::encode(context);
+    w.replace(config);
+    w.advance(milliseconds(5'000));
+    CHECK(w.seen_by("n1")->members[0].kafka == (version == 5 ? self.kafka : names{}));
+  }
+}
+
 TEST_CASE("cluster: removing works from any node, and the removed one learns of it") {
   three w;
   const auto removed = w.done(w.ask("n2", remove("n3")));

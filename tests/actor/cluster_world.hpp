@@ -44,7 +44,8 @@ public:
                              .self = self,
                              .hints = hints,
                              .view = node.view,
-                             .on_member = [this, id] { begun.insert(id); }});
+                             .on_member = [this, id] { begun.insert(id); },
+                             .versions = versions});
     keep(node.cluster);
     keep(node.raft);
   }
@@ -129,6 +130,7 @@ public:
   std::map<std::string, std::vector<std::string>> progress;
   std::map<std::size_t, cluster_change_done> answers;
   std::vector<std::string> hints;
+  version_settings versions;          // of the members that start from now on
   std::set<std::uint64_t> absent;     // peers that do not answer the leader
   std::vector<errc> change_failures;  // of the next changes
   bool uncommitted = false;
