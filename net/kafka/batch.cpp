@@ -16,6 +16,7 @@ constexpr std::size_t k_length_end = 12;  // the length counts what follows it
 constexpr std::size_t k_magic_at = 16;
 constexpr std::size_t k_checked_from = 21;
 constexpr std::size_t k_batch_header_bytes = 61;
+constexpr std::size_t k_record_bytes_min = 7;
 constexpr std::int8_t k_magic = 2;
 
 constexpr unsigned k_codec_bits = 7;
@@ -89,6 +90,8 @@ refusal check_header(const batch_header& header, std::string_view bytes) {
     return {error_code::unsupported_compression, "expected gzip, snappy, lz4 or zstd"};
   if (header.count < 1 || header.last_offset_delta != header.count - 1)
     return bad("the batch is empty, or its count does not match its last offset");
+  if (static_cast<std::size_t>(header.count) > k_batch_bytes_max / k_record_bytes_min)
+    return bad("no batch has room for its count of records");
   if (header.producer.id >= 0 && (header.producer.epoch < 0 || header.producer.sequence < 0))
     return bad("a batch with a producer id needs an epoch and a sequence number");
   if (static_cast<std::uint32_t>(header.count) <= k_batch_records_max) return {};
@@ -101,8 +104,8 @@ class record_decoder {
 public:
   record_decoder(const batch_header& header, const batch_rules& rules, std::string_view records)
       : header_(header), rules_(rules), end_(records.data() + records.size()), from_(records) {
-    // A record takes at least 7 bytes, so the count cannot make this large.
-    const auto count = std::min(static_cast<std::size_t>(header.count), records.size() / 7);
+    const auto count =
+        std::min(static_cast<std::size_t>(header.count), records.size() / k_record_bytes_min);
     to_.reserve(records.size() + 16 * count);
   }
 

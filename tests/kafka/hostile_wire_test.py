@@ -207,7 +207,9 @@ class Batches(Hostile):
         bomb = wrap(zstd(start_of_zeros(15), 15), attributes=ZSTD)  # only its record is too large
         partitions = [{"index": index, "records": bomb} for index in range(count)]
         answers = self.kafka.call(PRODUCE, topics=[{"name": topic, "partitions": partitions}]).topics[0].partitions
-        self.assertEqual([(each.error, each.offset) for each in answers], [(Error.MESSAGE_TOO_LARGE, -1)] * count)
+        # A request is decompressed up to 64 MiB. The client is told to send the rest again.
+        self.assertEqual([(each.error, each.offset) for each in answers],
+                         [(Error.MESSAGE_TOO_LARGE, -1)] * 5 + [(Error.NOT_ENOUGH_REPLICAS, -1)] * (count - 5))
 
 
 class SlowReaders(Hostile):

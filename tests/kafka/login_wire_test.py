@@ -30,8 +30,8 @@ class Login(BrokerCase):
     @classmethod
     def make_node(cls, folder):
         cls.certs = Certs(folder / "certs")
-        cls.certs.add_to_policy("p, ada, test*, append", "p, ada, test*, read", "p, bob, test*, read",
-                                "p, ada, kafka:group/test*, read")
+        cls.certs.add_to_policy("p, ada, Login.*, append", "p, ada, Login.*, read", "p, bob, Login.*, read",
+                                "p, ada, kafka:group/Login.*, read")
         cls.ada, cls.bob = cls.certs.token("ada", "--expires", "1h"), cls.certs.token("bob")
         return SecureBroker(cls.certs)
 

@@ -346,7 +346,7 @@ class Topics(WireCase):
             self.assertEqual(self.kafka.create(name), Error.NONE)
             self.assertEqual(self.kafka.produce(name, batch(b"a")), (Error.NONE, 0))
         listed = [topic.name for topic in self.kafka.call(METADATA, topics=None).topics]
-        self.assertEqual(sorted(name for name in listed if self.name in name), [f"_{self.name}", self.name])
+        self.assertEqual(sorted(name for name in listed if self.name in name), [self.name, f"_{self.name}"])
         self.assertEqual(self.kafka.call(METADATA, topics=[]).topics, [])
 
 

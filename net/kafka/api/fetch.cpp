@@ -133,8 +133,10 @@ private:
         } else if (error == error_code::none && one.offset < 0) {
           answer.error = error_code::offset_out_of_range;
         } else if (error == error_code::none) {
-          const stream_place place{stream_of(name, one.index),
-                                   record_offset(static_cast<std::uint64_t>(one.offset))};
+          stream_place place{stream_of(name, one.index),
+                             record_offset(static_cast<std::uint64_t>(one.offset)), topic->id};
+          // With the stream's id, its deletion ends the wait, and its successor is not read.
+          if (one.index > 0) place.stream_id = node().topic_of(place.stream).value_or(*topic).id;
           sources_.push_back({&answer, place, size_of(one.max_bytes), shows_log_time(*topic)});
         }
         is_due_ = is_due_ || answer.error != error_code::none;
@@ -201,7 +203,6 @@ private:
     const std::size_t before = to.size();
     const std::size_t room = room_of(from);
     take_bounds(from, page.bounds);
-    from.place.stream_id = page.stream_id;
     std::size_t stored_bytes = 0;
     for (const record_frame& frame : page.frames)
       stored_bytes += frame.payload.size() + frame.record_count;
@@ -260,15 +261,6 @@ private:
     // Without a leader nothing new arrives here, and consumers would wait for ever.
     if (bytes_ == 0 && (node().brokers().leader == 0 || !service().config.excluded->get()->empty()))
       fail_empty_sources();
-    if (version < k_first_version_with_ids || bytes_ == 0) return;
-    // The reads went by name, so they may have found the topic's successor.
-    for (auto& topic : reply.topics) {
-      const auto has_records = [](const auto& one) { return !one.records.bytes.empty(); };
-      if (std::ranges::none_of(topic.partitions, has_records) || find_topic(*this, topic.id))
-        continue;
-      for (fetch_reply::partition& one : topic.partitions)
-        one = {one.index, error_code::unknown_topic_id};
-    }
   }
 
   std::vector<source> sources_;
