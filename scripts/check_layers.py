@@ -44,7 +44,7 @@ ROOMS = [
     "net/", "net/text/", "net/compression/", "net/outbound/", "net/records/", "net/tls/", "net/auth/",
     "net/peer/", "net/client/", "net/trace/", "net/explain/", "net/ui/",
     "net/service/", "net/webhook/", "net/loop/", "net/http/", "net/http/durable/", "net/http/api/", "net/grpc/",
-    "net/kafka/", "net/kafka/api/",
+    "net/kafka/",
     "apps/backup/", "apps/first_release_data/",
     "apps/logging/", "apps/config/", "apps/metrics/", "apps/peer/", "apps/node/", "apps/gateway/", "apps/cairnd/",
     "apps/sim/", "apps/cairn/", "apps/console/", "apps/doctor/",

@@ -11,8 +11,10 @@ std::optional<append_outcome> identity_table::judge_batch(std::span<const proto:
   const proto::append_identity who = batch.identity.value_or(proto::append_identity{});
   const auto known = find_producer(batch);
   if (!known || (known->fence.stream_id != stream_id && !planted(75))) {
-    // It may have been forgotten, and then goes on anywhere.
-    const bool may_start = who.seq == 0 || (!stream_is_new && (!who.continues || planted(74)));
+    // One that was forgotten goes on anywhere. So does one whose stream was deleted: librdkafka
+    // would stop for good if it were refused.
+    const bool has_history = !stream_is_new || known;
+    const bool may_start = who.seq == 0 || (has_history && (!who.continues || planted(74)));
     return may_start ? admit_producer(write, false) : gap(0);
   }
   const auto& [fence, recent] = *known;

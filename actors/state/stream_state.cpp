@@ -127,7 +127,8 @@ std::optional<append_outcome> stream_state::judge_identity(
   if (!write[0].identity || planted(53)) return std::nullopt;
   if (write[0].identity->batch) {
     const stream* const s = find(write[0].stream);
-    return s == nullptr ? std::nullopt : identities_.judge_batch(write, s->id, s->next_offset == 0);
+    if (s == nullptr || s->importing) return std::nullopt;  // check_append() refuses it
+    return identities_.judge_batch(write, s->id, s->next_offset == 0);
   }
   std::uint64_t oldest_id = 0;
   for (const proto::command& part : write) {

@@ -3,18 +3,28 @@
 #include "proto/command.hpp"
 
 namespace cairn::net::kafka {
+namespace {
+
+/// Numbers wrap, so the nearer way counts.
+bool comes_before(std::int32_t a, std::int32_t b) {
+  const std::uint64_t ahead =
+      static_cast<std::uint64_t>(std::int64_t{b} - a) % proto::k_batch_sequence_limit;
+  return ahead != 0 && ahead < proto::k_batch_sequence_limit / 2;
+}
+
+}  // namespace
 
 producer_order::ticket producer_order::begin(const std::string& stream, const batch_producer& from,
                                              std::uint32_t count) {
   ticket made{{stream, from.id, from.epoch}, from.sequence};
   producer& p = producers_[made.key];
-  if (p.failed == from.sequence) {
+  const bool is_retry = p.failed == from.sequence;
+  if (is_retry) {
     p.failed.reset();
     --failures_;
-  } else {
-    made.continues = p.in_flight > 0 || p.failed;
-    made.is_next = p.in_flight > 0 && p.next == from.sequence;
   }
+  made.continues = p.in_flight > 0 || p.failed;
+  made.is_next = p.in_flight > 0 && (is_retry || p.next == from.sequence);
   ++p.in_flight;
   p.next = static_cast<std::int32_t>(
       proto::sequence_after(static_cast<std::uint64_t>(from.sequence), count));
@@ -30,13 +40,13 @@ refusal producer_order::end(const ticket& of, refusal result) {
     // A batch before it may be stored, but this one is not.
     if (p.failed && is_passing(p.why.code)) {
       result = p.why;
-    } else if (of.is_next && !p.failed && p.in_flight > 1) {
+    } else if (of.is_next && !p.failed) {
       result = {error_code::not_enough_replicas, "the batch before this one is not stored yet"};
     }
   }
   if (!result) {
-    p.failed.reset();  // the log knows the producer now, and keeps the order itself
-  } else if (!p.failed) {
+    if (p.failed && !comes_before(of.sequence, *p.failed)) p.failed.reset();
+  } else if (!p.failed || comes_before(of.sequence, *p.failed)) {  // refusals may overtake
     p.failed = of.sequence;
     p.why = result;
   }

@@ -20,7 +20,7 @@ public:
     std::tuple<std::string, std::int64_t, std::int16_t> key;  ///< stream, producer, epoch
     std::int32_t sequence = 0;
     bool continues = false;  ///< see append_identity::continues
-    bool is_next = false;    ///< it directly follows a batch that was in flight
+    bool is_next = false;    ///< it is in order, but other batches were in flight
   };
 
   /// `count` is 0 for a batch that could not be read.

@@ -44,7 +44,9 @@ class BrokerMember(KafkaPort, Member):
 
     def __init__(self, *arguments, **options):
         super().__init__(*arguments, **options)
-        self.args += ["--kafka", f"{self.host}:{free_ports(self.host, 1)[0]}"]
+        # Off loopback, it has a network namespace of its own.
+        port = free_ports(self.host, 1)[0] if self.host.startswith("127.") else 19092
+        self.args += ["--kafka", f"{self.host}:{port}"]
 
 
 class BrokerCluster(Cluster):

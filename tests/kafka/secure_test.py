@@ -13,7 +13,8 @@ from harness.case import main, wait_until
 from harness.secure import Certs
 from harness.streams import path
 
-POLICY = ("p, ada, test_*, append", "p, ada, test_*, read", "p, ada, kafka:group/test_*, read", "p, bob, test_*, read")
+POLICY = ("p, ada, test_*, append", "p, ada, test_*, read", "p, ada, kafka:group/test_*, read", "p, bob, test_*, read",
+          "p, bob, kafka:group/unused, read")  # librdkafka looks for its group even if it never joins
 
 
 class Token:

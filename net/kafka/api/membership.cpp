@@ -88,8 +88,7 @@ private:
     member.set_client_id(client_id);
     member.set_client_host('/' + client.address());
     member.set_session_timeout_ms(asked.session_timeout_ms);
-    member.set_rebalance_timeout_ms(asked.rebalance_timeout_ms < 0 ? asked.session_timeout_ms
-                                                                   : asked.rebalance_timeout_ms);
+    member.set_rebalance_timeout_ms(asked.rebalance_timeout_ms);
     for (named_blob& one : std::exchange(asked.protocols, {})) {
       v1::GroupProtocol& protocol = *member.add_protocols();
       protocol.set_name(std::move(one.name));

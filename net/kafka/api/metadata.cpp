@@ -78,7 +78,10 @@ private:
         reply.brokers.push_back({one});
       if (!cluster.cluster_id.empty()) reply.cluster_id = cluster.cluster_id;
       reply.controller = cluster.leader;
-      if (!asked.topics || (version == 0 && asked.topics->empty())) return list_all();
+      if (!asked.topics || (version == 0 && asked.topics->empty())) {
+        // Without a leader, the errors of the partitions show that the list may be old.
+        return failed && cluster.leader >= 0 ? give_up(*failed) : list_all();
+      }
       std::set<std::pair<nullable_string, uuid>> seen;
       reply.topics.reserve(asked.topics->size());
       for (const metadata_request::topic& wanted : *asked.topics) {
@@ -99,14 +102,16 @@ private:
       answer.partitions.push_back({static_cast<std::int32_t>(i), &*cluster_});
   }
 
+  // A list has no field for an error, and a short one makes consumers give up their partitions.
+  void give_up(const failure& why) {
+    is_silent = true;
+    client.end("cannot list the topics: " + why.detail);
+  }
+
   void list_all() {
     read({topics_query{visible_to(*this)}}, [this](const outcome<read_reply>& got) {
       const auto* const found = std::get_if<read_reply>(&got);
-      if (found == nullptr) {
-        // An empty list would make a consumer with a pattern give up its partitions.
-        is_silent = true;
-        return client.end("cannot list the topics: " + std::get<failure>(got).detail);
-      }
+      if (found == nullptr) return give_up(std::get<failure>(got));
       if (!found->resume_after.empty()) {
         log_warning(log_component::gateway)
             .sparsely()
