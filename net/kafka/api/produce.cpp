@@ -2,6 +2,7 @@
 #include "net/kafka/api/names.hpp"
 #include "net/kafka/api/table.hpp"
 #include "net/kafka/topic_settings.hpp"
+#include "storage/base/log_line.hpp"
 
 #include <openssl/rand.h>
 
@@ -121,6 +122,13 @@ private:
     const auto end = [this, &answer, ticket = std::move(ticket)](refusal result) {
       settle(answer, ticket ? client.producers.end(*ticket, std::move(result)) : std::move(result));
     };
+    // Most clients show only the code.
+    if (batch.refused && !is_passing(batch.refused.code)) {
+      log_info(log_component::gateway)
+          .sparsely()
+          .field("stream", stream)
+          .say("refused a Kafka batch: {}", batch.refused.message.value_or(""));
+    }
     if (batch.refused) return end(std::move(batch.refused));
     write(c, asked.timeout_ms,
           [end, &answer, shows_time = !rules.keeps_times](const outcome<append_receipt>& got) {
