@@ -44,9 +44,9 @@ bool group::has_room(std::uint64_t before, std::uint64_t after) {
   const limits& limit = context_.limit;
   auto why = context_.shares.refusal(owner_, more, context_.bytes, limit.bytes_max);
   if (context_.bytes + more > limit.bytes_max)
-    why = fmt::format("the members of all groups may take {} bytes", limit.bytes_max);
+    why = fmt::format("the members of all groups can use at most {} bytes", limit.bytes_max);
   if (bytes_ + more > limit.group_bytes_max)
-    why = fmt::format("the members of a group may take {} bytes", limit.group_bytes_max);
+    why = fmt::format("the members of a group can use at most {} bytes", limit.group_bytes_max);
   if (why) tell(notice::kind::full, *why);
   return !why;
 }

@@ -97,7 +97,7 @@ void group::join_first(call_id id, v1::GroupMember about, const v1::GroupCall::J
   const bool is_crowded = members_.size() + pending_.size() >= context_.limit.members_max;
   if (is_crowded) {
     tell(notice::kind::full,
-         fmt::format("a group may have {} members", context_.limit.members_max));
+         fmt::format("a group can have at most {} members", context_.limit.members_max));
   }
   if (is_crowded ||
       !has_room(protocol_type_.size(), join.protocol_type().size() + bytes_of(about))) {
@@ -137,7 +137,7 @@ void group::join_again(call_id id, v1::GroupMember about) {
   count(about, true);
   m.about = std::move(about);
   hold_join(m, id);
-  rebalance(is_same ? "its leader has asked for it" : "a member has changed its subscription",
+  rebalance(is_same ? "the group's leader has rejoined" : "a member has changed its subscription",
             m.about.id());
 }
 

@@ -49,8 +49,9 @@ std::optional<append_outcome> group_table::refuse(std::string_view id, subject_i
   if (bytes_ + bytes > proto::k_groups_bytes_max) {
     return append_outcome{
         .code = errc::limit_reached,
-        .detail = fmt::format("consumer groups may take {} bytes in all; delete some",
-                              proto::k_groups_bytes_max)};
+        .detail = fmt::format(
+            "consumer groups have reached their limit of {} bytes; delete unused groups",
+            proto::k_groups_bytes_max)};
   }
   return over_share(shares_, known == nullptr ? who : known->row.owner(), bytes, bytes_,
                     proto::k_groups_bytes_max);

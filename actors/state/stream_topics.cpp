@@ -90,10 +90,12 @@ std::optional<append_outcome> stream_state::refuse_topic(const v1::KafkaCommand_
                                                          const topic_info& now) const {
   const std::string& name = to.stream();
   const std::uint32_t count = std::max(to.row().partitions(), now.partitions);
-  if (count > k_partitions_max || name.empty() ||
-      name.find(k_partition_mark) != std::string::npos ||
-      (count > 1 && name.size() > k_partitioned_name_bytes_max))
-    return refused_topic(errc::invalid_argument, name, "cannot have so many partitions");
+  if (name.empty() || name.find(k_partition_mark) != std::string::npos)
+    return refused_topic(errc::invalid_argument, name, "has an invalid name");
+  if (count > k_partitions_max)
+    return refused_topic(errc::invalid_argument, name, "has too many partitions");
+  if (count > 1 && name.size() > k_partitioned_name_bytes_max)
+    return refused_topic(errc::invalid_argument, name, "needs a shorter name to have partitions");
   if (to.row().revision() != (now.row ? now.row->revision() : 0))
     return refused_topic(errc::unavailable, name, "has just changed; try again");
   if (to.row().partitions() != 0 && to.row().partitions() < now.partitions)

@@ -210,11 +210,12 @@ std::vector<node_option> kafka_options() {
        }},
       {"kafka-advertise", "HOST:PORT[,...]", "",
        "the address that Kafka clients are told to use for this node, one for each --kafka; "
-       "default: the address of --kafka, with --advertise-host",
+       "default: the address of --kafka, with its host replaced by --advertise-host if that is set",
        [](node_config& config, const std::string& text) {
          return set_kafka_addresses(text, parse_advertised, config.kafka.advertise);
        }},
-      {"kafka-partitions", "N", "1", "partitions of a Kafka topic that is created without a number",
+      {"kafka-partitions", "N", "1",
+       "default number of partitions of a topic that a Kafka client creates",
        parsed(
            number(1, k_partitions_max),
            [](node_config & c) -> auto& { return c.kafka.partitions; })},

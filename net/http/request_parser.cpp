@@ -86,8 +86,9 @@ problem explain_chunk_line(std::string_view line, bool has_crlf, bool has_bad_si
 problem explain_control_byte(char c) {
   if (c == '\r') return bad_framing("CR without LF");
   if (c == '\n') return bad_framing("LF without CR");
-  return bad_framing(
-      fmt::format("control character 0x{:02x} in the request head", static_cast<unsigned char>(c)));
+  return bad_framing(fmt::format("control character 0x{:02x} in the request head{}",
+                                 static_cast<unsigned char>(c),
+                                 c == 0 ? "; a Kafka client needs the port of --kafka" : ""));
 }
 
 }  // namespace

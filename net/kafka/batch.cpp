@@ -91,12 +91,12 @@ refusal check_header(const batch_header& header, std::string_view bytes) {
   if (header.count < 1 || header.last_offset_delta != header.count - 1)
     return bad("the batch is empty, or its count does not match its last offset");
   if (static_cast<std::size_t>(header.count) > k_batch_bytes_max / k_record_bytes_min)
-    return bad("no batch has room for its count of records");
+    return bad("the batch's record count is impossibly large");
   if (header.producer.id >= 0 && (header.producer.epoch < 0 || header.producer.sequence < 0))
     return bad("a batch with a producer id needs an epoch and a sequence number");
   if (static_cast<std::uint32_t>(header.count) <= k_batch_records_max) return {};
   return {error_code::message_too_large,
-          fmt::format("a batch may have {} records", k_batch_records_max)};
+          fmt::format("a batch can have at most {} records", k_batch_records_max)};
 }
 
 /// Decodes the records of one batch.
@@ -237,7 +237,8 @@ produced_batch decode_batch(std::string_view bytes, const batch_rules& rules) {
     opened = decompress(format, records, k_batch_bytes_max, plain);
     records = plain;
   } else if (records.size() > k_batch_bytes_max) {
-    opened = error{errc::too_large, fmt::format("a batch may have {} bytes", k_batch_bytes_max)};
+    opened =
+        error{errc::too_large, fmt::format("a batch can have at most {} bytes", k_batch_bytes_max)};
   }
   batch.work_bytes = records.size();
   batch.refused = opened ? record_decoder(header, rules, records).decode(batch.records)

@@ -172,7 +172,7 @@ void connection::start_request(std::string_view frame) {
   if (!from.ok()) return end(fmt::format("a {} request is malformed", called.name));
   const bool produces = called.kind == api_kind::produce;
   if (!x->hold(from.elements() * called.element_bytes + (produces ? 0 : frame_bytes)))
-    return end("the node has no memory left for requests (--max-held-bytes)");
+    return end("the node's memory for requests is full");
   x->start();
   if (produces) port.producing_bytes += x->held_bytes();
   open_.push_back(std::move(x));
@@ -231,7 +231,7 @@ void connection::transmit() {
 }
 
 void connection::evict() {
-  end("the node needs the memory of its unread responses");
+  end("the node is short of memory, and this client has unread responses");
   close();
 }
 
@@ -278,7 +278,7 @@ void connection::tick() {
   if (held > 0 && !in_.frame() && now > frame_at_ + allowed)
     end("a request took too long to arrive");
   if (is_stranger() && now > opened_at_ + limits.header)
-    end("the client has not logged in in time");
+    end("the client did not log in before the timeout");
   if (expires_s && std::time(nullptr) >= *expires_s) end("the client's token has expired");
   if (open_.empty() && now > busy_at_ + k_idle_time) end({});
   if (producers.is_overgrown()) end("too many batches of its producers have failed");

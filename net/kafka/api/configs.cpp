@@ -183,7 +183,7 @@ private:
       return to.set(one.name, one.value);
     if (one.value && (one.what == operation::append || one.what == operation::subtract))
       return to.change_list(one.name, *one.value, one.what == operation::append);
-    return {error_code::invalid_request, "a change lacks its value, or has an unknown operation"};
+    return {error_code::invalid_request, "a config change has no value, or an unknown operation"};
   }
 };
 

@@ -248,7 +248,7 @@ private:
     log_warning(log_component::gateway)
         .sparsely()
         .field("stream", from.place.stream)
-        .say("a Kafka consumer cannot go on: {}", what.detail);
+        .say("cannot serve a Kafka fetch: {}", what.detail);
   }
 
   void fail_empty_sources() {

@@ -116,8 +116,8 @@ private:
         log_warning(log_component::gateway)
             .sparsely()
             .say(
-                "over {} streams have names that Kafka allows, so a list of all topics has only "
-                "those that Kafka clients have created. The others can be used by name.",
+                "more than {} streams have valid topic names, so topic lists show only those that "
+                "a Kafka client has created or changed. The others still work by name",
                 topics_query::k_streams_max);
       }
       reply.topics.reserve(found->topics.size());

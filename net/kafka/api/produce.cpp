@@ -109,7 +109,7 @@ private:
     produced_batch batch = has_time ? decode_batch(bytes, rules) : skip_batch(bytes);
     work_bytes_ += batch.work_bytes;
     if (!has_time || (!batch.refused && !hold(batch.records.payload.size())))
-      batch.refused = {error_code::not_enough_replicas, "the node has no room for the batch now"};
+      batch.refused = {error_code::not_enough_replicas, "the node is overloaded; retry the batch"};
     proto::command c{
         .stream = stream,
         .what = proto::op::append{batch.records.payload.span(), batch.records.record_count},

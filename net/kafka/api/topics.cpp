@@ -90,13 +90,15 @@ private:
     if (refusal refused = check_topic(*this, wanted.name, action::manage)) return refused;
     if (wanted.name.size() > proto::k_topic_name_bytes_max) {
       return {error_code::invalid_topic,
-              fmt::format("a topic's name may have {} characters", proto::k_topic_name_bytes_max)};
+              fmt::format("a topic's name can have at most {} characters",
+                          proto::k_topic_name_bytes_max)};
     }
     if (find_topic(*this, wanted.name))
       return {error_code::topic_exists, fmt::format("topic '{}' already exists", wanted.name)};
     if (refusal refused = check_partitions(count_of(wanted), 1)) return refused;
     if (wanted.replicas == 0 || wanted.replicas < -1)
-      return {error_code::invalid_replication_factor, "replication factor: expected -1, or from 1"};
+      return {error_code::invalid_replication_factor,
+              "replication factor: expected -1, or 1 or more"};
     for (const create_topics_request::setting& one : wanted.settings) {
       if (refusal refused = own.set(one.name, one.value)) return refused;
     }
@@ -186,7 +188,7 @@ private:
     const std::int64_t added = std::int64_t{wanted.count} - topic.partitions;
     if (added <= 0) {
       return {error_code::invalid_partitions,
-              fmt::format("topic '{}' already has {} partitions; their number can only rise",
+              fmt::format("topic '{}' already has {} partitions; the new count must be higher",
                           wanted.name, topic.partitions)};
     }
     if (!wanted.assignments.empty() && std::ssize(wanted.assignments) != added)
