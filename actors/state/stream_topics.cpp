@@ -39,7 +39,8 @@ append_outcome stream_state::apply_kafka(std::string_view body, const context& a
 
 room_use stream_state::use_of_kafka(std::string_view body) const {
   const v1::KafkaCommand c = kafka_command(body);
-  if (c.has_remove_group()) return room_use::minor;
+  // Consumers must be able to read a topic before it is trimmed, and a group cannot without these.
+  if (c.has_remove_group() || c.has_store() || c.has_commit()) return room_use::minor;
   const stream* const first = c.has_change_topic() ? find(c.change_topic().stream()) : nullptr;
   if (first == nullptr || c.change_topic().row().partitions() != 0) return room_use::ordinary;
   const settings_change change = proto::settings_of(c.change_topic());

@@ -24,7 +24,8 @@ status client_ports::bind_kafka(node_config& config, const client_protocols& pro
     early_.push_back({*socket, protocols.kafka({.listener = i,
                                                 .advertised = advertised_kafka(config)[i],
                                                 .partitions = config.kafka.partitions,
-                                                .auto_create = config.auto_create})});
+                                                .auto_create = config.auto_create,
+                                                .queue_bytes = config.limits.queued_bytes_max})});
   }
   return {};
 }

@@ -80,6 +80,7 @@ private:
   log_index applied_;
   term_id term_;
   unix_ms term_start_ms_ = 0;
+  std::set<std::pair<std::string, hash128>> produced_to_;  // by Kafka producers; outlives streams
   std::map<std::uint64_t, stream> streams_;
   std::map<std::string, std::uint64_t> ids_;
   std::map<std::uint64_t, model_record> by_value_;

@@ -46,12 +46,14 @@ void model::append_batch(const proto::command& c, std::uint64_t position, unix_m
   stream& s = streams_[id->second];
   const proto::append_identity& who = *c.identity;
   const auto known = s.batch_producers.find(who.hash);
-  bool follows = who.seq == 0 || (!s.records.empty() && !who.continues);
+  const bool has_history = !s.records.empty() || produced_to_.contains({id->first, who.hash});
+  bool follows = who.seq == 0 || (has_history && !who.continues);
   if (known != s.batch_producers.end()) {
     const auto [epoch, seq] = known->second;
     follows = who.epoch == epoch ? who.seq == seq : who.epoch > epoch && who.seq == 0;
   }
   if (!follows) return;
+  produced_to_.emplace(id->first, who.hash);
   s.batch_producers[who.hash] = {who.epoch, (who.seq + c.body().count) & 0x7fff'ffffU};
   for (const std::uint64_t value : decode_records(c.body().records)) {
     s.records.push_back({id->first, s.records.size(), position, value, time_ms});

@@ -99,13 +99,16 @@ void connection::take_input() {
   }
 }
 
-bool connection::may_start(std::string_view frame) const {
-  if (ending_ || !out_.empty()) return false;
-  if (open_.empty()) return true;
+bool connection::may_start(std::string_view frame) {
+  if (ending_ || waits_for_room || !out_.empty()) return false;
   const api* const next =
       frame.size() < 2 ? nullptr : find_api(port.apis, load_be<std::int16_t>(frame.data()));
-  return next != nullptr && next->kind == api_kind::produce && open_.back()->called == next &&
-         open_.size() < k_open_max && port.producing_bytes < k_producing_bytes_max;
+  if (next == nullptr || next->kind != api_kind::produce) return open_.empty();
+  if (!open_.empty() && (open_.back()->called != next || open_.size() == k_open_max)) return false;
+  if (port.waiting.empty() && port.has_room_to_produce()) return true;
+  waits_for_room = true;
+  port.waiting.emplace_back(this);
+  return false;
 }
 
 std::unique_ptr<exchange> connection::take_header(std::string_view& frame) {
@@ -258,7 +261,7 @@ void connection::pump() {
   transmit();
   if (!is_open() || !open_.empty() || !out_.empty()) return;
   if (!ending_ && !(input_ended_ && !in_.frame())) {
-    if (in_.frame()) wake();
+    if (in_.frame() && !waits_for_room) wake();
     return;
   }
   in_ = {};

@@ -16,10 +16,7 @@ public:
   static constexpr std::size_t k_request_bytes_max = 32 * k_mib_bytes;
   /// Before the client is known: enough for a token.
   static constexpr std::size_t k_stranger_request_bytes_max = 64 * k_kib_bytes;
-  /// Beyond these, a Produce request waits for the earlier ones of its connection. The bytes are
-  /// those of the whole thread. Waiting keeps the write queue from refusing batches.
-  static constexpr std::size_t k_open_max = 256;
-  static constexpr std::uint64_t k_producing_bytes_max = 8 * k_mib_bytes;
+  static constexpr std::size_t k_open_max = 256;  ///< Produce requests
   static constexpr std::chrono::minutes k_idle_time{10};
 
   explicit connection(port_context& home);
@@ -38,7 +35,8 @@ private:
   void take_input();
   [[nodiscard]] bool resize_input(std::size_t capacity);
   [[nodiscard]] bool has_acceptable_size();
-  [[nodiscard]] bool may_start(std::string_view frame) const;
+  /// If only room is missing, the connection is woken when there is some.
+  [[nodiscard]] bool may_start(std::string_view frame);
   void start_request(std::string_view frame);
   /// Takes the header from the front of `frame`. Null: it has ended the connection.
   [[nodiscard]] std::unique_ptr<exchange> take_header(std::string_view& frame);

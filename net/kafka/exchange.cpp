@@ -27,6 +27,9 @@ private:
   std::function<void(const failure&)> failed_;
 };
 
+session::session(port_context& home)
+    : client_connection(home.loop, home.loop.config().limits.handshake, false), port(home) {}
+
 exchange::exchange(session& owner) : client(owner) {}
 
 exchange::~exchange() {

@@ -12,6 +12,7 @@
 namespace cairn::net::kafka {
 
 class exchange;
+class port_context;
 class session;
 
 enum class api_kind : std::uint8_t {
@@ -36,6 +37,29 @@ struct api {
   std::size_t element_bytes = 640;
 };
 
+/// What a connection remembers between requests.
+class session : public client_connection {
+public:
+  enum class login_step : std::uint8_t { handshake, token, bare_token };
+
+  port_context& port;
+  login_step expects = login_step::handshake;
+  std::string mechanism;
+  std::string authorization;  ///< "Bearer TOKEN" after a login
+  std::string subject;        ///< likewise
+  std::optional<std::int64_t> expires_s;
+  producer_order producers;
+  std::size_t fetches = 0;
+  bool waits_for_room = false;  ///< it is in port_context::waiting
+
+  /// Takes no more requests, and closes after the responses to the open ones. Logs `why`, unless it
+  /// is empty.
+  virtual void end(std::string_view why) = 0;
+
+protected:
+  explicit session(port_context& home);
+};
+
 /// What the connections of one port share on one thread. Owner: that thread.
 class port_context {
 public:
@@ -52,29 +76,14 @@ public:
   const std::span<const api> apis;
   bool is_supported = false;          ///< the cluster version is known to be high enough
   std::uint64_t producing_bytes = 0;  ///< the sum of exchange::held_bytes() of all Produce requests
-};
+  /// Connections whose next Produce request waits for room, in the order of their arrival.
+  std::vector<boost::intrusive_ptr<session>> waiting;
 
-/// What a connection remembers between requests.
-class session : public client_connection {
-public:
-  enum class login_step : std::uint8_t { handshake, token, bare_token };
-
-  port_context& port;
-  login_step expects = login_step::handshake;
-  std::string mechanism;
-  std::string authorization;  ///< "Bearer TOKEN" after a login
-  std::string subject;        ///< likewise
-  std::optional<std::int64_t> expires_s;
-  producer_order producers;
-  std::size_t fetches = 0;
-
-  /// Takes no more requests, and closes after the responses to the open ones. Logs `why`, unless it
-  /// is empty.
-  virtual void end(std::string_view why) = 0;
-
-protected:
-  explicit session(port_context& home)
-      : client_connection(home.loop, home.loop.config().limits.handshake, false), port(home) {}
+  /// Clients drop or reorder records that the write queue refuses. So a request stays unread until
+  /// the queue is likely to have room: Kafka's clients get a quarter of it.
+  [[nodiscard]] bool has_room_to_produce() const {
+    return producing_bytes <= settings.queue_bytes / 4 / loop.config().threads;
+  }
 };
 
 /// Owner: its session. Destruction cancels its calls; a write that was submitted still runs.

@@ -37,6 +37,14 @@ public:
     return false;
   }
 
+  void end_round() override {
+    if (waiting.empty() || !has_room_to_produce()) return;
+    for (const auto& one : std::exchange(waiting, {})) {
+      one->waits_for_room = false;
+      one->wake();
+    }
+  }
+
 private:
   void count_close() override { open_.Decrement(); }
   void count_answer(const api& called, std::span<const error_code> errors) override {

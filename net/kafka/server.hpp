@@ -10,6 +10,7 @@ struct port_settings {
   std::string advertised;        ///< HOST:PORT of this one
   std::uint32_t partitions = 1;  ///< of a topic that is created without a number
   bool auto_create = true;
+  std::uint64_t queue_bytes = 64 * k_mib_bytes;  ///< of the node's write queue
 };
 
 [[nodiscard]] protocol_maker kafka_protocol(port_settings settings);

@@ -125,6 +125,20 @@ class Sequences(WireCase):
     def assert_end(self, offset):
         self.assertEqual(self.kafka.offset_at(self.name, LATEST), (Error.NONE, offset))
 
+    def test_a_producer_goes_on_in_a_topic_that_was_created_again(self):
+        self.assertEqual(self.store(self.numbered(0, 2)), 0)
+        self.kafka.call(wire.DELETE_TOPICS, names=[self.name])
+        self.assertEqual(self.kafka.create(self.name), Error.NONE)
+        self.assertEqual([self.store(self.numbered(2, 2)) for _ in range(2)], [0, 0])
+        self.assert_end(2)
+
+    def test_a_batch_behind_a_refused_one_is_retried_whatever_came_before(self):
+        damaged = self.numbered(1)[:-1] + b"\xff"
+        answers = [self.kafka.send(PRODUCE, topics=one(self.name, records=records))
+                   for records in (self.numbered(0), damaged, self.numbered(2))]
+        self.assertEqual([only(answer()).error for answer in answers], [Error.NONE] + [Error.CORRUPT_MESSAGE] * 2)
+        self.assertEqual([self.store(self.numbered(number)) for number in (1, 2)], [1, 2])
+
     def test_a_retry_of_the_last_five_batches_gets_their_offsets(self):
         for number in range(6):
             self.assertEqual(self.store(self.numbered(2 * number, 2)), 2 * number)
@@ -291,9 +305,20 @@ class Fetch(WireCase):
         for time in (TIME_MS + 41, 2**63 - 1):
             self.assertEqual(self.kafka.offset_at(self.name, time), (Error.NONE, -1))
 
+    def test_a_time_is_found_in_a_large_partition_whose_producer_is_far_ahead(self):
+        ahead_ms = 4 * 10**12
+        for number in range(6):
+            self.store(batch(Record(bytes(900_000), time=ahead_ms + number)))
+        self.assertEqual(self.kafka.offset_at(self.name, ahead_ms + 2), (Error.NONE, 2))
+
 
 class Topics(WireCase):
     partitions = 2
+
+    def test_one_request_creates_a_bounded_number_of_partitions(self):
+        topics = [{"name": f"{self.name}.{number}", "partitions": 10_000} for number in range(3)]
+        answer = self.kafka.call(wire.CREATE_TOPICS, topics=topics, validate_only=True)
+        self.assertEqual([topic.error for topic in answer.topics], [0, 0, 44])
 
     def test_a_topic_created_again_has_another_id(self):
         def by_id(topic_id):

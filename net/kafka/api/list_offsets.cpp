@@ -14,6 +14,8 @@ constexpr std::int64_t k_earliest = -2;
 constexpr std::uint64_t k_small_stream_bytes = 4 * k_mib_bytes;
 /// In others the search starts so long before the time, for producers whose clocks are ahead.
 constexpr std::int64_t k_clock_lead_ms = 5'000;
+/// It goes further back this often, if the record before that start shows a greater lead.
+constexpr int k_steps_back_max = 4;
 /// Then it answers with the offset that it has reached, which is early.
 constexpr std::uint64_t k_search_bytes_max = 16 * k_mib_bytes;
 
@@ -55,6 +57,8 @@ private:
     bool shows_log_time = false;
     records_query query{};
     std::uint64_t bytes = 0;
+    std::int64_t lead_ms = k_clock_lead_ms;
+    int steps_back = 0;
   };
 
   // A consumer that got an old end would read records that it has asked to skip.
@@ -63,6 +67,7 @@ private:
       reply.topics.reserve(asked.topics.size());
       for (const auto& wanted : asked.topics)
         look_up(wanted, failed.has_value());
+      search_next();
     });
   }
 
@@ -81,12 +86,24 @@ private:
       } else if (one.time_ms < k_earliest) {
         answer.error = error_code::unsupported_version;
       } else {
-        describe({&answer,
-                  one.time_ms,
-                  shows_log_time(*topic),
-                  {.stream = stream_of(wanted.name, one.index)}});
+        search s{&answer,
+                 one.time_ms,
+                 shows_log_time(*topic),
+                 {.stream = stream_of(wanted.name, one.index)}};
+        if (s.time_ms < 0) {
+          describe(s);
+        } else if (!searches_.try_emplace(s.query.stream, s).second) {
+          answer.error = error_code::invalid_request;
+        }
       }
     }
+  }
+
+  // One at a time, so that a request with many partitions leaves the thread to others.
+  void search_next() {
+    if (searches_.empty()) return;
+    describe(searches_.extract(searches_.begin()).mapped());
+    then([this] { search_next(); });
   }
 
   void describe(const search& wanted) {
@@ -101,9 +118,39 @@ private:
       }
       s.query.stream_id = found->stream_id;
       s.query.page = {.max_records = k_read_limit_max, .max_bytes = k_read_step_bytes};
-      if (s.shows_log_time || stream.bytes > k_small_stream_bytes)
-        s.query.page.start = start_at_time{s.time_ms - (s.shows_log_time ? 0 : k_clock_lead_ms)};
-      scan(s);
+      if (s.shows_log_time) s.query.page.start = start_at_time{s.time_ms};
+      return s.shows_log_time || stream.bytes <= k_small_stream_bytes ? scan(s) : find_start(s);
+    });
+  }
+
+  void find_start(const search& wanted) {
+    records_query first = wanted.query;
+    first.page = {.start = start_at_time{wanted.time_ms - wanted.lead_ms}, .max_records = 1};
+    read({first}, [this, s = wanted](auto got) mutable {
+      const auto* const page = std::get_if<read_reply>(&got);
+      if (page == nullptr) return fail(s, std::get<failure>(got));
+      s.query.page.start = page->start;
+      if (page->start <= page->bounds.lowest || s.steps_back++ == k_steps_back_max) return scan(s);
+      look_before(s, record_offset(page->start.value() - 1));
+    });
+  }
+
+  void look_before(const search& wanted, record_offset offset) {
+    records_query before = wanted.query;
+    before.page = {.start = offset, .max_records = 1};
+    read({before}, [this, offset, s = wanted](auto got) mutable {
+      const auto* const page = std::get_if<read_reply>(&got);
+      if (page == nullptr) return fail(s, std::get<failure>(got));
+      if (page->frames.empty()) return scan(s);
+      const record_frame& frame = page->frames.front();
+      proto::batch_reader records(frame.payload.span());
+      proto::record_view record;
+      if (!records.skip(offset.since(frame.base_offset)) || !records.next(record))
+        return fail(s, {errc::corruption});
+      const std::int64_t time_ms = time_of(record, frame.timestamp_ms, false);
+      if (time_ms < s.time_ms) return scan(s);
+      s.lead_ms = std::min(time_ms - frame.timestamp_ms, unix_ms{k_setting_max}) + k_clock_lead_ms;
+      find_start(s);
     });
   }
 
@@ -135,6 +182,8 @@ private:
     const bool has_moved = of_read(what) == error_code::offset_out_of_range;
     s.answer->error = has_moved ? error_code::not_leader : of_read(what);
   }
+
+  std::map<std::string, search> searches_;  // by stream; not begun yet
 };
 
 }  // namespace

@@ -152,13 +152,14 @@ private:
     if (!is_sure_ || !asked.may_create || !settings().auto_create ||
         !who.may(action::append, stream))
       return;
+    answer.error = error_code::no_leader;  // the client asks again
+    if (budget_.take(settings().partitions)) return;
     v1::KafkaCommand c;
     c.mutable_create_topic()->set_stream(stream);
     c.mutable_create_topic()->mutable_row()->set_partitions(settings().partitions);
     send_command(*this, c, 0, [this, name, &answer](const outcome<v1::KafkaAnswer>& got) {
       if (const auto topic = find_topic(*this, name)) return describe(*topic, answer);
       const auto* const failed = std::get_if<failure>(&got);
-      answer.error = error_code::no_leader;
       if (failed == nullptr || failed->code == errc::already_exists) return;
       if (failed->retry_ms() == 0 && !failed->may_be_stored())
         answer.error = error_code::unknown_topic;
@@ -171,6 +172,7 @@ private:
 
   std::optional<cluster_facts> cluster_;
   bool is_sure_ = false;
+  partition_budget budget_;
 };
 
 }  // namespace

@@ -46,6 +46,25 @@ T& add_to(std::vector<T>& all, T one) {
 [[nodiscard]] std::optional<topic_info> find_topic(const exchange& x, const uuid& id);
 [[nodiscard]] uuid id_of(const exchange& x, const topic_info& topic);
 
+/// The partitions that one request may still create. Applying more at once would stall the log.
+class partition_budget {
+public:
+  static constexpr std::uint32_t k_most = 2 * k_partitions_max;
+
+  /// policy_violation: it has taken nothing.
+  [[nodiscard]] refusal take(std::uint32_t partitions) {
+    if (partitions > left_) {
+      return {error_code::policy_violation,
+              fmt::format("one request can create at most {} partitions", k_most)};
+    }
+    left_ -= partitions;
+    return {};
+  }
+
+private:
+  std::uint32_t left_ = k_most;
+};
+
 struct broker_address {
   std::int32_t id = -1;
   std::string host{};

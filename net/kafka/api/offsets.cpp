@@ -2,6 +2,7 @@
 #include "net/kafka/api/names.hpp"
 #include "net/kafka/api/table.hpp"
 #include "net/text/scan.hpp"
+#include "storage/base/log_line.hpp"
 
 #include <set>
 
@@ -46,6 +47,14 @@ public:
       auto to = answers_.begin();
       for (const std::uint32_t code : answer.codes())
         (*to++)->error = error_of(errc_of(code));
+      if (std::ranges::count(answer.codes(), static_cast<std::uint32_t>(errc::limit_reached)) == 0)
+        return;
+      log_warning(log_component::gateway)
+          .sparsely()
+          .say(
+              "the group '{}' cannot commit: a partition has too many cursors, or the groups take "
+              "too much memory. Delete unused groups.",
+              proto::cursor_of_group(command().group()));
     });
   }
 

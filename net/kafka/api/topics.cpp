@@ -75,6 +75,8 @@ private:
         topic_settings own;
         answer.refused = check(wanted, own);
         if (!answer.refused) answer.refused = unless_caught_up(failed);
+        if (!answer.refused)
+          answer.refused = budget_.take(static_cast<std::uint32_t>(count_of(wanted)));
         if (!answer.refused) create(count_of(wanted), own, answer);
       }
     });
@@ -131,6 +133,7 @@ private:
   }
 
   std::int16_t replicas_ = 0;
+  partition_budget budget_;
 };
 
 struct create_partitions_request {
@@ -177,6 +180,8 @@ private:
         if (result) continue;
         const auto topic = find_topic(*this, wanted.name);
         result = topic ? check(wanted, *topic) : missing_topic(wanted.name);
+        if (topic && !result)
+          result = budget_.take(static_cast<std::uint32_t>(wanted.count) - topic->partitions);
         if (!topic || result || asked.only_checks) continue;
         change_topic(*this, *topic, topic_settings(*topic),
                      static_cast<std::uint32_t>(wanted.count), asked.timeout_ms, result);
@@ -195,6 +200,8 @@ private:
       return {error_code::invalid_assignment, "expected one assignment for each new partition"};
     return check_partitions(wanted.count, std::int64_t{topic.partitions} + 1);
   }
+
+  partition_budget budget_;
 };
 
 struct delete_topics_request {
