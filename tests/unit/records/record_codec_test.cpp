@@ -17,6 +17,7 @@ namespace {
 struct plain_header {
   std::string name;
   std::string value;
+  bool is_null = false;
   bool operator==(const plain_header&) const = default;
 };
 
@@ -26,6 +27,8 @@ struct plain_record {
   std::vector<plain_header> headers;
   value_kind kind = value_kind::json;
   std::string content_type;
+  std::optional<std::int64_t> producer_time_ms{};
+  bool tombstone = false;
   bool operator==(const plain_record&) const = default;
 };
 
@@ -52,8 +55,13 @@ plain_record any_record() {
   const auto header_count = *rc::gen::inRange(0, 4);
   for (int i = 0; i < header_count; ++i)
     record.headers.push_back({ascii(12), any_bytes()});
+  if (*rc::gen::arbitrary<bool>()) record.headers.push_back({ascii(12), "", true});
   record.kind = *rc::gen::element(value_kind::json, value_kind::text, value_kind::bytes);
   record.content_type = ascii(30);
+  if (*rc::gen::arbitrary<bool>())
+    record.producer_time_ms =
+        *rc::gen::element<std::int64_t>(0, -1, 64, 1'700'000'000'000, INT64_MIN, INT64_MAX);
+  record.tombstone = record.value.empty() && *rc::gen::arbitrary<bool>();
   return record;
 }
 
@@ -70,10 +78,11 @@ std::string encode(const std::vector<plain_record>& records) {
   for (const auto& record : records) {
     std::vector<header_view> headers;
     for (const auto& header : record.headers) {
-      headers.push_back({header.name, as_byte_span(header.value)});
+      headers.push_back({header.name, as_byte_span(header.value), header.is_null});
     }
-    new_record one{as_byte_span(record.value), std::nullopt, headers, record.kind,
-                   record.content_type};
+    new_record one{
+        as_byte_span(record.value), std::nullopt,    headers, record.kind, record.content_type,
+        record.producer_time_ms,    record.tombstone};
     if (record.key) one.key = as_byte_span(*record.key);
     encoder.append(one);
   }
@@ -92,9 +101,12 @@ v1::RecordBatch to_generated(const std::vector<plain_record>& records) {
       auto* h = one->add_headers();
       h->set_name(header.name);
       h->set_value(header.value);
+      h->set_is_null(header.is_null);
     }
     one->set_kind(static_cast<v1::ValueKind>(record.kind));
     one->set_content_type(record.content_type);
+    if (record.producer_time_ms) one->set_producer_time_ms(*record.producer_time_ms);
+    one->set_tombstone(record.tombstone);
   }
   return batch;
 }
@@ -106,12 +118,14 @@ std::vector<plain_record> from_generated(const v1::RecordBatch& batch) {
     record.value = one.value();
     if (one.has_key()) record.key = one.key();
     for (const auto& header : one.headers()) {
-      record.headers.push_back({header.name(), header.value()});
+      record.headers.push_back({header.name(), header.value(), header.is_null()});
     }
     record.kind = one.kind() == v1::VALUE_KIND_JSON   ? value_kind::json
                   : one.kind() == v1::VALUE_KIND_TEXT ? value_kind::text
                                                       : value_kind::bytes;
     record.content_type = one.content_type();
+    if (one.has_producer_time_ms()) record.producer_time_ms = one.producer_time_ms();
+    record.tombstone = one.tombstone();
     records.push_back(record);
   }
   return records;
@@ -122,10 +136,13 @@ plain_record from_view(const record_view& view) {
   record.value = as_text(view.value);
   if (view.key) record.key = std::string(as_text(*view.key));
   for (auto header = view.headers.begin(); header != header_range::end(); ++header) {
-    record.headers.push_back({std::string(header->name), std::string(as_text(header->value))});
+    record.headers.push_back(
+        {std::string(header->name), std::string(as_text(header->value)), header->is_null});
   }
   record.kind = view.kind;
   record.content_type = view.content_type;
+  record.producer_time_ms = view.producer_time_ms;
+  record.tombstone = view.tombstone;
   return record;
 }
 
