@@ -104,6 +104,7 @@ private:
     const cluster_facts cluster(*this);
     reply.cluster_id = cluster.cluster_id;
     reply.controller = cluster.leader;
+    if (asked.wants_operations) reply.operations = operations_on_cluster(who);
     for (const broker_address& one : cluster.brokers)
       reply.brokers.push_back({one});
   }

@@ -73,6 +73,8 @@ private:
                         if (!hold(answer.ByteSizeLong()))
                           to.error = error_code::coordinator_loading;
                         if (to.error == error_code::none) take(answer, to);
+                        if (asked.wants_operations)
+                          to.operations = to.error == error_code::none ? k_group_operations : 0;
                       });
     }
   }

@@ -20,9 +20,11 @@ struct metadata_request {
   };
   std::optional<std::vector<topic>> topics;  // null: all. In version 0, empty means that
   bool may_create = true;
+  bool wants_cluster_operations = false;
   bool wants_operations = false;
   void fields(auto& f) {
-    f(topics)(may_create, since(4))(wants_operations, {8, 10})(wants_operations, since(8));
+    f(topics)(may_create, since(4))(wants_cluster_operations, {8, 10});
+    f(wants_operations, since(8));
   }
 };
 
@@ -78,6 +80,7 @@ private:
         reply.brokers.push_back({one});
       if (!cluster.cluster_id.empty()) reply.cluster_id = cluster.cluster_id;
       reply.controller = cluster.leader;
+      if (asked.wants_cluster_operations) reply.operations = operations_on_cluster(who);
       if (!asked.topics || (version == 0 && asked.topics->empty())) {
         // Without a leader, the errors of the partitions show that the list may be old.
         return failed && cluster.leader >= 0 ? give_up(*failed) : list_all();
@@ -97,6 +100,7 @@ private:
   void describe(const topic_info& topic, metadata_reply::topic& answer) {
     answer.error = error_code::none;
     answer.id = id_of(*this, topic);
+    if (asked.wants_operations) answer.operations = operations_on_topic(who, topic.stream);
     answer.partitions.reserve(topic.partitions);
     for (std::uint32_t i = 0; i < topic.partitions && cluster_; ++i)
       answer.partitions.push_back({static_cast<std::int32_t>(i), &*cluster_});
@@ -144,6 +148,7 @@ private:
 
   void look_up(const std::string& name, metadata_reply::topic& answer) {
     answer.name = name;
+    if (asked.wants_operations) answer.operations = 0;
     answer.error = check_topic_visible(*this, name).code;
     if (answer.error != error_code::none) return;
     if (const auto topic = find_topic(*this, name)) return describe(*topic, answer);

@@ -8,6 +8,12 @@
 namespace cairn::net::kafka {
 namespace {
 
+constexpr std::int32_t k_may_read = 1 << 3;
+constexpr std::int32_t k_may_write = 1 << 4;
+constexpr std::int32_t k_may_manage = 1 << 5 | 1 << 6 | 1 << 7 | 1 << 11;  // create, delete, alter
+constexpr std::int32_t k_may_describe = 1 << 8 | 1 << 10;                  // it, and its settings
+constexpr std::int32_t k_may_write_once = 1 << 12;
+
 bool may_see(const caller& who, std::string_view stream) {
   return who.may(action::read, stream) || who.may(action::append, stream) ||
          who.may(action::manage, stream);
@@ -25,6 +31,16 @@ broker_address address_of(const broker& member, std::string_view text) {
 }
 
 }  // namespace
+
+std::int32_t operations_on_topic(const caller& who, std::string_view stream) {
+  return k_may_describe | (who.may(action::read, stream) ? k_may_read : 0) |
+         (who.may(action::append, stream) ? k_may_write : 0) |
+         (who.may(action::manage, stream) ? k_may_manage : 0);
+}
+
+std::int32_t operations_on_cluster(const caller& who) {
+  return k_may_describe | (who.may_some(action::append, {}) ? k_may_write_once : 0);
+}
 
 refusal check_topic(exchange& x, const std::string& topic, action needed) {
   const std::string stream = proto::stream_of_topic(topic);

@@ -9,8 +9,13 @@ namespace cairn::net::kafka {
 
 /// How long a request waits for the leader's word. Clients try another node after that.
 inline constexpr std::chrono::milliseconds k_leader_patience{2'000};
-/// The client has not asked which operations it may do, or gets no answer.
+
+/// Kafka's sets of authorized operations. Some clients fail if they ask for one and get none.
 inline constexpr std::int32_t k_no_operations = std::numeric_limits<std::int32_t>::min();
+[[nodiscard]] std::int32_t operations_on_topic(const caller& who, std::string_view stream);
+[[nodiscard]] std::int32_t operations_on_cluster(const caller& who);
+/// Read, delete and describe: one permission allows all three.
+inline constexpr std::int32_t k_group_operations = 1 << 3 | 1 << 6 | 1 << 8;
 
 /// Many messages are lists of these.
 template <class Partition>
