@@ -154,6 +154,12 @@ class Login(BrokerCase):
         listed = {topic.name for topic in kafka.call(METADATA, topics=None).topics}
         self.assertEqual(listed & {self.name, "secret"}, {self.name})
 
+    def test_the_authorized_operations_follow_the_policy(self):
+        read, write, describe = 1 << 3, 1 << 4, 1 << 8 | 1 << 10
+        for token, expected in ((self.ada, read | write | describe), (self.bob, read | describe)):
+            answer = self.connect(token).call(METADATA, topics=[{"name": self.name}], operations=True)
+            self.assertEqual(answer.topics[0].operations, expected)
+
     def test_a_reader_changes_nothing(self):
         kafka, forbidden = self.connect(self.bob), Error.TOPIC_AUTHORIZATION_FAILED
         self.assertEqual(self.admin.produce(self.name, batch(b"a"), 1), (Error.NONE, 0))
