@@ -61,6 +61,7 @@ template <class T>
 
 template <class T>
 void store_be(char* to, T number) {
+  // NOLINTNEXTLINE(bugprone-signed-char-misuse): a negative number keeps its sign bits
   auto value = static_cast<std::uint64_t>(number);
   for (std::size_t i = sizeof(T); i-- > 0; value >>= 8U)
     to[i] = static_cast<char>(value);

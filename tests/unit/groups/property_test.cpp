@@ -48,6 +48,7 @@ private:
       open_.push_back({rig.join(c), &c, true, {}});
     } else if (choice < 17) {
       std::vector<consumer*> all;
+      all.reserve(clients_.size());
       for (consumer& one : clients_)
         all.push_back(&one);
       open_.push_back({rig.sync(c, all), &c, false, c.id});

@@ -32,6 +32,9 @@ public:
   std::optional<record_offset> next_offset(std::string_view log) const override {
     return node_.next_offset(log);
   }
+  std::optional<topic_info> topic_of(std::string_view) const override { return {}; }
+  std::optional<topic_info> topic_of(std::uint64_t) const override { return {}; }
+  net::broker_list brokers() const override { return {}; }
 
   void wait_until_stuck() {
     std::unique_lock lock(mutex_);
