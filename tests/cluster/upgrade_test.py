@@ -227,7 +227,8 @@ class Upgrades(ClusterCase):
         producer.stdin.close()
         for node in (n2, n3):
             with wire.Connection(ports[node]) as kafka:
-                self.assertEqual(kafka.describe("orders").error, wire.Error.LEADER_NOT_AVAILABLE)
+                self.assertEqual([(one.error, one.leader) for one in kafka.describe("orders").partitions],
+                                 [(wire.Error.LEADER_NOT_AVAILABLE, -1)])
                 self.assertEqual(kafka.produce("orders", batch(b"never")), (wire.Error.NOT_LEADER_OR_FOLLOWER, -1))
                 self.assertNotEqual(kafka.create("never", 2), wire.Error.NONE)
                 self.assertNotEqual(kafka.commit("orders", 1, group="never"), wire.Error.NONE)
