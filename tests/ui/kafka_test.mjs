@@ -10,6 +10,7 @@ if (!fs.existsSync("/usr/bin/kcat")) {
 }
 
 const MARKUP = "<img src=x onerror=alert(1)>";
+const HEADER = "<b>name</b>"; // kcat ends a name at the first "="
 const GROUP = `bills/${MARKUP}?`;
 
 const node = await startNode("n1", "--kafka", "127.0.0.1:0", "--kafka-partitions", "2");
@@ -17,7 +18,7 @@ await until(async () => (await fetch(`${node.url}/readyz`)).ok);
 
 test("the console shows tombstones, headers, partitions and groups", () =>
   withPage(async (page) => {
-    const headers = [`${MARKUP}=first`, `${MARKUP}=second`, "nothing"].flatMap((one) => ["-H", one]);
+    const headers = [`${HEADER}=first`, `${HEADER}=second`, "nothing"].flatMap((one) => ["-H", one]);
     kcat(node, ["-P", "-t", "orders", "-p", "1", "-K:", "-Z", ...headers], "ada:\n");
     await node.fill("orders", 2);
 
@@ -26,8 +27,8 @@ test("the console shows tombstones, headers, partitions and groups", () =>
     await sees(page, "dd", "this is a tombstone");
     await sees(page, "dt", "Producer’s time");
     assert.deepEqual(await page.locator("dd div").allInnerTexts(), [
-      `${MARKUP}: first`,
-      `${MARKUP}: second`,
+      `${HEADER}: first`,
+      `${HEADER}: second`,
       "nothing: null",
     ]);
     assert.equal(await page.getByRole("button", { name: "Delete" }).count(), 0);

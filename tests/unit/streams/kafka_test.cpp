@@ -274,9 +274,10 @@ TEST_CASE("batches: no receipt from a deleted topic counts in its successor") {
   REQUIRE(s.remove("t", 1) == errc::none);
   CHECK(s.produce(10).code == errc::not_found);
   REQUIRE(s.create("t", 1) == errc::none);
-  CHECK(s.produce(20).code == errc::sequence_gap);
-  CHECK_FALSE(s.produce(0).replayed);
-  CHECK_FALSE(s.produce(10).replayed);
+  CHECK(s.produce(20, 0, true).code == errc::sequence_gap);
+  CHECK_FALSE(s.produce(10).replayed);  // the producer goes on where it was
+  CHECK(s.produce(0).code == errc::sequence_gap);
+  CHECK(s.produce(20).code == errc::none);
   CHECK(s.loaded->find("t")->next_offset == 20);
 }
 
