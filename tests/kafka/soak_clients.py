@@ -109,6 +109,9 @@ class Consumer(Client):
         consumer = confluent_kafka.Consumer(self.settings | {
             "group.id": GROUP, "enable.auto.commit": False, "auto.offset.reset": "error", "check.crcs": True,
             "session.timeout.ms": 10_000, "heartbeat.interval.ms": 300})
+        # librdkafka reports an unknown topic if it starts to join with no metadata and no usable broker.
+        while not self.stopping.is_set() and not self.knows_topic(consumer):
+            pass
         consumer.subscribe([TOPIC], on_assign=self.on_assign, on_revoke=self.on_revoke)
         due = 0
         while not self.stopping.is_set():
@@ -118,6 +121,15 @@ class Consumer(Client):
                 self.commit(consumer)
                 due = time.monotonic() + 0.1
         consumer.close()
+
+    @staticmethod
+    def knows_topic(consumer):
+        try:
+            error = consumer.list_topics(TOPIC, timeout=1).topics[TOPIC].error
+        except confluent_kafka.KafkaException:
+            return False
+        assert error is None or error.code() == confluent_kafka.KafkaError.LEADER_NOT_AVAILABLE, error
+        return error is None
 
     def on_assign(self, *_):
         with self.ledger.lock:
