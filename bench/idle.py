@@ -15,18 +15,6 @@ import report  # noqa: E402
 LIMIT_PERCENT = 1.0
 
 
-def wake_ups(pid):
-    """The voluntary context switches of all threads of the process."""
-    total = 0
-    for status in Path(f"/proc/{pid}/task").glob("*/status"):
-        try:
-            lines = status.read_text().splitlines()
-        except FileNotFoundError:
-            continue
-        total += sum(int(line.split()[1]) for line in lines if line.startswith("voluntary_ctxt_switches"))
-    return total
-
-
 def main():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     clusters.add_directory_options(parser)
@@ -38,12 +26,12 @@ def main():
         clusters.http_json(cluster.http[0], "POST", "/v1/streams/default/records", {"hello": "idle"})
         report.say(f"measuring {options.nodes} idle nodes for {options.seconds:g} s")
         time.sleep(options.settle)
-        cpu, woken = cluster.cpu_seconds(), [wake_ups(pid) for pid in cluster.pids()]
+        cpu, woken = cluster.cpu_seconds(), [clusters.context_switches(pid) for pid in cluster.pids()]
         time.sleep(options.seconds)
         lines, leader = [], cluster.leader()
         for index, pid in enumerate(cluster.pids()):
             share = (cluster.cpu_seconds()[index] - cpu[index]) / options.seconds * 100
-            per_s = (wake_ups(pid) - woken[index]) / options.seconds
+            per_s = (clusters.context_switches(pid) - woken[index]) / options.seconds
             lines.append([f"n{index + 1}" + (" (leader)" if index == leader else ""), f"{share:.2f} %",
                           f"{per_s:.0f}", f"{cluster.memory_mb(index):.0f}",
                           "met" if share < LIMIT_PERCENT else "MISSED"])

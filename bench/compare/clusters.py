@@ -1,6 +1,7 @@
 """Starts and measures clusters of Cairn, etcd and NATS JetStream on loopback, behind one interface."""
 
 import contextlib
+import ctypes
 import http.client
 import json
 import os
@@ -86,6 +87,24 @@ def written_bytes(path):
                 return begin + len(rest)
             end = begin
     return 0
+
+
+def cpu_seconds_of(pid: int) -> float:
+    """The processor time of all threads, from the scheduler. /proc/PID/stat has only steps of 10 ms."""
+    clock = ctypes.c_int()
+    if ctypes.CDLL(None).clock_getcpuclockid(pid, ctypes.byref(clock)) != 0:
+        raise Trouble(f"process {pid} has exited")
+    return time.clock_gettime(clock.value)
+
+
+def context_switches(pid: int, kind: str = "voluntary") -> int:
+    """The sum for all living threads. A voluntary switch is a sleep, and so a wake-up; `nonvoluntary` is the rest."""
+    total = 0
+    for status in Path(f"/proc/{pid}/task").glob("*/status"):
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            lines = status.read_text().splitlines()
+            total += sum(int(line.split()[1]) for line in lines if line.startswith(f"{kind}_ctxt_switches"))
+    return total
 
 
 class Cluster:
@@ -181,8 +200,7 @@ class Cluster:
 
     def cpu_seconds(self):
         """User and system time of each node."""
-        stats = (Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split() for pid in self.pids())
-        return [(int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK") for fields in stats]
+        return [cpu_seconds_of(pid) for pid in self.pids()]
 
     def memory_mb(self, index):
         """The anonymous memory of one node, or 0 if it has exited."""
@@ -246,6 +264,12 @@ class Cairn(Cluster):
 
     def records(self):
         return self.describe(self.leader())["next_position"]
+
+
+class Baseline(Cairn):
+    """Another build of Cairn."""
+
+    label = "baseline"
 
 
 class Etcd(Cluster):
@@ -345,7 +369,7 @@ class NatsLazy(Nats):
     sync_interval = None
 
 
-CLUSTERS = {"cairn": Cairn, "etcd": Etcd, "nats": Nats, "nats-lazy": NatsLazy}
+CLUSTERS = {"cairn": Cairn, "baseline": Baseline, "etcd": Etcd, "nats": Nats, "nats-lazy": NatsLazy}
 
 
 def add_directory_options(parser):

@@ -12,7 +12,7 @@ import matplotlib.pyplot as plt  # noqa: E402
 
 from report import LABELS, size_text  # noqa: E402
 
-COLOURS = {"cairn": "#b5410e", "etcd": "#4c78a8", "nats": "#54a24b", "nats-lazy": "#a5c99b"}
+COLOURS = {"cairn": "#b5410e", "baseline": "#e0a080", "etcd": "#4c78a8", "nats": "#54a24b", "nats-lazy": "#a5c99b"}
 
 
 def lines(axes, rows, key, size, peers):

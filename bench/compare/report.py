@@ -3,13 +3,16 @@
 import json
 import os
 import platform
+import statistics
 import subprocess
 import sys
 import time
+from collections.abc import Callable
 from pathlib import Path
+from typing import Any
 
 HERE = Path(__file__).resolve().parent
-LABELS = {"cairn": "Cairn", "etcd": "etcd", "nats": "NATS sync", "nats-lazy": "NATS lazy"}
+LABELS = {"cairn": "Cairn", "baseline": "baseline", "etcd": "etcd", "nats": "NATS sync", "nats-lazy": "NATS lazy"}
 
 
 def say(text):
@@ -18,6 +21,11 @@ def say(text):
 
 def size_text(size):
     return f"{size // 1024} KiB" if size >= 1024 else f"{size} B"
+
+
+def spread(values: list[float]) -> str:
+    """The median and the range."""
+    return f"{statistics.median(values):.2f} ({min(values):.2f} to {max(values):.2f})"
 
 
 def conditions(options, versions):
@@ -59,21 +67,26 @@ def results(rows, part, peers, show, title, ratio=None):
     for what, of in found.items():
         line = [what] + [show(of[peer]) if peer in of else "-" for peer in peers]
         for peer in others:
-            value = ratio(of, peer) if peer in of and "cairn" in of else None
-            line.append("-" if value is None else f"{value:.2f}")
+            line.append(ratio(of, peer) if peer in of and "cairn" in of else "-")
         lines.append(line)
     head = [""] + [LABELS[peer] for peer in peers] + [f"Cairn / {LABELS[peer]}" for peer in others]
     return table(title, head, lines)
 
 
 def divided(key):
-    return lambda of, peer: of["cairn"][key] / of[peer][key] if of[peer][key] else None
+    return lambda of, peer: f"{of['cairn'][key] / of[peer][key]:.2f}" if of[peer][key] else "-"
+
+
+def within_rounds(key: str) -> Callable[[dict[str, Any], str], str]:
+    """Divides Cairn's figure by the peer's in each round, and shows the median and the range."""
+    def ratio(of: dict[str, Any], peer: str) -> str:
+        pairs = zip(of["cairn"]["rounds"], of[peer]["rounds"], strict=True)
+        ratios = [ours[key] / theirs[key] for ours, theirs in pairs if theirs[key]]
+        return spread(ratios) if ratios else "-"
+    return ratio
 
 
 def tables(rows, facts, peers):
-    def rate(of, peer):
-        return of[peer].get("cairn_ratio")
-
     def speed(row):
         return f"{row['per_s']:,.0f} ({row['p50_us'] / 1000:.2f})"
 
@@ -86,14 +99,21 @@ def tables(rows, facts, peers):
     def seconds(row):
         return f"{row['median_s']:.2f} ({row['least_s']:.2f}-{row['most_s']:.2f})"
 
-    cpu_ratio = divided("cpu_us")
+    def switches(row):
+        return ", ".join(f"{row[f'{node} voluntary']:.1f} + {row[f'{node} nonvoluntary']:.1f}"
+                         for node in ("leader", "follower") if f"{node} voluntary" in row)
+
+    rate, cpu_ratio = within_rounds("per_s"), within_rounds("cpu_us")
     parts = [
         f"Measured {facts['when']} on {facts['cores']} cores ({facts['processor']}), "
         f"{facts['rounds']} interleaved rounds of {facts['seconds']} s, Cairn with {facts['cairn_nodes']} nodes; "
         f"{', '.join(f'{name} {version}' for name, version in facts['versions'].items())}; "
-        f"load average {facts['load_average_at_the_end']} at the end.\n",
+        f"load average {facts['load_average_at_the_end']} at the end. "
+        "A ratio with a range is the median of the rounds' own ratios.\n",
         results(rows, "single", peers, speed, "Single appends: records/s (median ms)", rate),
         results(rows, "single", peers, cpu, "Single appends: CPU time of all servers, us per record", cpu_ratio),
+        results(rows, "switches", peers, switches,
+                "Context switches per append, voluntary + forced: the leader, a follower", within_rounds("switches")),
         results(rows, "batch", peers, volume, "Batches: records/s (MB/s)", rate),
         results(rows, "batch", peers, cpu, "Batches: CPU time of all servers, us per record", cpu_ratio),
         results(rows, "read", peers, volume, "Sequential reads: records/s (MB/s)", rate),
@@ -102,8 +122,8 @@ def tables(rows, facts, peers):
                 divided("bytes_a_record")),
         results(rows, "failover", peers, seconds,
                 "SIGKILL of the leader to the next acknowledged write: median s (min-max)", divided("median_s")),
-        results(rows, "idle", peers, lambda row: f"{row['most_percent']:.2f} % ({row['resident_mb']:.0f} MB)",
-                "Idle: the busiest node's share of a core (the largest node's memory)"),
+        results(rows, "idle", peers, lambda row: f"{row['most_percent']:.3f} % ({row['resident_mb']:.0f} MB)",
+                "Idle: the busiest node's share of a core (the largest node's memory)", within_rounds("most_percent")),
     ]
     return "\n".join(part for part in parts if part)
 

@@ -27,7 +27,7 @@ import failover  # noqa: E402
 import report  # noqa: E402
 from report import say  # noqa: E402
 
-PARTS = ["single", "batch", "read", "disk", "failover", "idle"]
+PARTS = ["single", "switches", "batch", "read", "disk", "failover", "idle"]
 BATCH_SIZES = [256, 1024, 16384]
 READ_BYTES = 256
 
@@ -54,6 +54,7 @@ def version_of(program):
 def find_peers(options):
     """Returns {name: (class, program)} for the systems that are installed, and their versions."""
     programs = {"cairn": str(options.bin / "cairnd") if (options.bin / "cairnd").exists() else None,
+                "baseline": options.baseline and str(options.baseline / "cairnd"),
                 "etcd": find_program(options.etcd, "etcd"),
                 "nats": find_program(options.nats, "nats-server")}
     programs["nats-lazy"] = programs["nats"]
@@ -88,7 +89,7 @@ class Run:
 
     def start(self, name):
         cluster_class, program = self.peers[name]
-        nodes = self.options.cairn_nodes if name == "cairn" else 3
+        nodes = self.options.cairn_nodes if cluster_class.kind == "cairn" else 3
         self.started += 1
         cluster = cluster_class(program, nodes, self.work / f"{self.started}-{name}")
         self.clusters[name] = cluster
@@ -140,26 +141,44 @@ class Run:
         for _ in range(self.options.rounds):
             for name in self.peers:
                 runs[name].append(one_run(self.clusters[name]))
-        line = []
-        for name in self.peers:
-            of = lambda key, name=name: statistics.median(run[key] for run in runs[name])  # noqa: E731
-            row = {"part": part, "what": what, "bytes": bytes_, "connections": connections, "peer": name,
-                   "refusals": sum(run["refusals"] for run in runs[name])}
-            for key in ("per_s", "p50_us", "p99_us", "cpu_us", "load_cpu_us", "resident_mb"):
-                row[key] = of(key)
-            if name != "cairn" and "cairn" in self.peers:
-                row["cairn_ratio"] = statistics.median(
-                    ours["per_s"] / theirs["per_s"] for ours, theirs in zip(runs["cairn"], runs[name]))
-            self.rows.append(row)
-            line.append(f"{clusters.CLUSTERS[name].label} {row['per_s']:,.0f}/s")
-        self.progress(f"{what}: {', '.join(line)}")
+        rows = self.add_rows(part, what, runs, bytes=bytes_, connections=connections)
+        self.progress(f"{what}: " + ", ".join(f"{report.LABELS[row['peer']]} {row['per_s']:,.0f}/s" for row in rows))
+
+    def add_rows(self, part, what, runs, **facts):
+        """Adds and returns a row for each system, with its rounds and the median of each of their figures."""
+        rows = []
+        for name, rounds in runs.items():
+            medians = {key: statistics.median(run[key] for run in rounds)
+                       for key, value in rounds[0].items() if isinstance(value, int | float)}
+            rows.append({**medians, "refusals": sum(run.get("refusals", 0) for run in rounds),
+                         "part": part, "what": what, "peer": name, "rounds": rounds, **facts})
+        self.rows += rows
+        return rows
 
     def single(self):
         self.start_all()
-        for size in self.options.sizes:
-            for connections in self.options.connections:
-                self.alternate("single", f"{report.size_text(size)}, {connections} connections", size, connections,
-                               lambda cluster: self.load(cluster, "append", connections, bytes=size))
+        for size, connections in self.options.cases:
+            self.alternate("single", f"{report.size_text(size)}, {connections} connections", size, connections,
+                           lambda cluster: self.load(cluster, "append", connections, bytes=size))
+
+    def switches(self):
+        """Counts the context switches of each node for an append that has no other beside it."""
+        self.start_all()
+
+        def one_run(cluster):
+            self.load(cluster, "append", 1, bytes=100, seconds=self.options.warm_up, **{"warm-up": 0})
+            leader = cluster.leader()
+            before = {(index, kind): clusters.context_switches(pid, kind)
+                      for index, pid in enumerate(cluster.pids()) for kind in ("voluntary", "nonvoluntary")}
+            results = {**self.load(cluster, "append", 1, bytes=100, **{"warm-up": 0}), "switches": 0}
+            for (index, kind), was in before.items():
+                count = (clusters.context_switches(cluster.pids()[index], kind) - was) / results["records"]
+                key, nodes = (f"leader {kind}", 1) if index == leader else (f"follower {kind}", cluster.count - 1)
+                results[key] = results.get(key, 0) + count / nodes
+                results["switches"] += count
+            return results
+
+        self.alternate("switches", "100 B, 1 connection", 100, 1, one_run)
 
     def batch_arguments(self, cluster, size):
         """Returns (connections, arguments) that suit the system, as in its own benchmarks."""
@@ -232,18 +251,19 @@ class Run:
         self.stop_all()
 
     def idle(self):
-        for name in self.peers:
-            self.stop_all()
-            cluster = self.start(name)
-            time.sleep(1 if self.options.quick else 3)
-            before = cluster.cpu_seconds()
-            seconds = 2 if self.options.quick else 15
-            time.sleep(seconds)
-            after = cluster.cpu_seconds()
-            shares = [(b - a) / seconds * 100 for a, b in zip(before, after)]
-            self.rows.append({"part": "idle", "what": "no clients", "peer": name, "most_percent": max(shares),
-                              "resident_mb": cluster.resident_mb()})
-            self.progress(f"idle: {cluster.label} at most {max(shares):.2f} % of a core per node")
+        """Watches new clusters of all systems during the same seconds."""
+        self.stop_all()
+        self.start_all()
+        time.sleep(min(3, self.options.idle_seconds))
+        runs = {name: [] for name in self.peers}
+        for _ in range(self.options.rounds):
+            before = {name: cluster.cpu_seconds() for name, cluster in self.clusters.items()}
+            time.sleep(self.options.idle_seconds)
+            for name, cluster in self.clusters.items():
+                most_s = max(now - was for now, was in zip(cluster.cpu_seconds(), before[name]))
+                runs[name].append({"most_percent": most_s / self.options.idle_seconds * 100,
+                                   "resident_mb": cluster.resident_mb()})
+        self.add_rows("idle", "no clients", runs)
         self.stop_all()
 
 
@@ -254,6 +274,11 @@ def parse():
     parser.add_argument("--only", default=",".join(PARTS), help="parts to run (default: %(default)s)")
     parser.add_argument("--connections", default="1,16,64,256")
     parser.add_argument("--sizes", default="100,1024,16384", help="sizes of single records, in bytes")
+    parser.add_argument("--cases", metavar="BYTES:CONNECTIONS,...",
+                        help="the single appends to measure, instead of all --sizes with all --connections")
+    parser.add_argument("--baseline", type=Path, metavar="DIR", help="also measure the cairnd in this directory")
+    parser.add_argument("--warm-up", type=float, default=1, help="seconds of load before each measurement")
+    parser.add_argument("--idle-seconds", type=float, default=5, help="duration of each round without clients")
     parser.add_argument("--seconds", type=float, default=4, help="duration of each measurement")
     parser.add_argument("--rounds", type=int, default=3, help="interleaved rounds; medians are reported")
     parser.add_argument("--kills", type=int, default=5, help="how often to kill the leader")
@@ -265,19 +290,27 @@ def parse():
     parser.add_argument("--quick", action="store_true", help="take about two minutes; the results are rough")
     parser.add_argument("--smoke", action="store_true", help="only check that it runs, with one Cairn node")
     options = parser.parse_args()
-    options.warm_up, options.read_records, options.disk_records = 1, 1_000_000, 100_000
+    options.read_records, options.disk_records = 1_000_000, 100_000
     if options.quick:
         options.seconds, options.rounds, options.kills, options.warm_up = 1, 1, 1, 0.3
-        options.read_records, options.disk_records = 100_000, 20_000
+        options.read_records, options.disk_records, options.idle_seconds = 100_000, 20_000, 2
         options.connections, options.sizes = "1,64", "100,16384"
     if options.smoke:
-        options.peers, options.only, options.cairn_nodes = "cairn", "single,batch,read,disk", 1
-        options.connections = "1,8"
+        options.peers, options.only, options.cairn_nodes = "cairn", "single,switches,batch,read,disk,idle", 1
+        options.connections, options.idle_seconds = "1,8", 0.05
         options.seconds, options.rounds, options.warm_up = 0.2, 1, 0.1
         options.read_records, options.disk_records = 5000, 1000
     for key in ("connections", "sizes"):
         setattr(options, key, [int(x) for x in getattr(options, key).split(",")])
+    if options.cases and not re.fullmatch(r"\d+:\d+(,\d+:\d+)*", options.cases):
+        parser.error(f"--cases: invalid value '{options.cases}'; expected a list such as 100:1,16384:16")
+    options.cases = ([tuple(map(int, case.split(":"))) for case in options.cases.split(",")] if options.cases else
+                     [(size, connections) for size in options.sizes for connections in options.connections])
     options.only, options.peers = options.only.split(","), options.peers.split(",")
+    if options.baseline and "baseline" not in options.peers:
+        options.peers.insert(1, "baseline")
+    if "baseline" in options.peers and not (options.baseline and (options.baseline / "cairnd").exists()):
+        parser.error("--baseline: expected a directory that contains cairnd")
     for wrong in set(options.only) - set(PARTS):
         parser.error(f"--only: unknown part '{wrong}'; expected {', '.join(PARTS)}")
     for wrong in set(options.peers) - set(clusters.CLUSTERS):
