@@ -42,6 +42,9 @@ cairn_test(bench_wire_tests
 cairn_executable(compare_load
   SRCS compare/load.cpp compare/load_loop.cpp
   DEPS cairn::bench_wires CLI11::CLI11 cairn::json)
+cairn_executable(delay_relay
+  SRCS compare/delay_relay.cpp
+  DEPS CLI11::CLI11)
 
 # cairn_bench_script(name script ARG...): runs a benchmark script briefly.
 function(cairn_bench_script name script)

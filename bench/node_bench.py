@@ -27,20 +27,6 @@ LINES_A_BODY = 1000
 READ_LIMIT = 10000
 
 
-class Bare(clusters.Cluster):
-    label = "bare_server"
-
-    def command(self, index):
-        return [self.program]
-
-    def ready(self):
-        self.port = int(self.said(0))  # it prints only its port
-        return True
-
-    def client_port(self, index):
-        return self.port
-
-
 def url(server, path):
     return f"http://{clusters.HOST}:{server.client_port(0)}{path}"
 
@@ -233,7 +219,7 @@ def main():
         return 77
     results = Results()
     with (clusters.running(options, clusters.Cairn, options.bin / "cairnd", 1) as node,
-          clusters.running(options, Bare, options.bin / "bare_server", 1) as bare):
+          clusters.running(options, clusters.Bare, options.bin / "bare_server", 1) as bare):
         if "idle" in options.only:
             measure_idle(node, "after start", options, results)
         if "single" in options.only:

@@ -66,11 +66,12 @@ class Variant(Node):
 
 def compare(nodes, protocol):
     rounds = [[node.load(protocol) for node in nodes] for _ in range(ROUNDS)]
-    plain = median(one[0][0] for one in rounds)
     for node, runs in zip(nodes, zip(*rounds)):
         rate, node_us, client_us = map(median, zip(*runs))
+        shares = [run[0] / one[0][0] for run, one in zip(runs, rounds)]
         print(f"{protocol}, {node.name:<13} {rate:7,.0f}/s ({min(runs)[0]:,.0f} to {max(runs)[0]:,.0f}), "
-              f"{rate / plain:4.0%} of plain; CPU per append: node {node_us:.1f} us, client {client_us:.1f} us",
+              f"{median(shares):.2f} of plain ({min(shares):.2f} to {max(shares):.2f}); "
+              f"CPU per append: node {node_us:.1f} us, client {client_us:.1f} us",
               flush=True)
 
 

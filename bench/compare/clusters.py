@@ -13,6 +13,7 @@ import time
 from pathlib import Path
 
 HOST = "127.0.0.1"
+RELAY_HOST = "127.0.0.2"  # where delay_relay listens
 START_DEADLINE_S = 60
 STOP_DEADLINE_S = 20
 STREAM = "load"
@@ -119,6 +120,7 @@ class Cluster:
         self.work = Path(work)
         self.work.mkdir(parents=True)
         self.processes = [None] * nodes
+        self.environments = [{} for _ in range(nodes)]  # added to this program's
         self.next_key = 0  # etcd's records need keys
 
     def command(self, index):
@@ -143,7 +145,8 @@ class Cluster:
     def start_node(self, index):
         with open(self.work / f"n{index + 1}.log", "ab") as log:
             self.processes[index] = subprocess.Popen(self.command(index), stdout=log, stderr=log,
-                                                     stdin=subprocess.DEVNULL, start_new_session=True)
+                                                     stdin=subprocess.DEVNULL, start_new_session=True,
+                                                     env={**os.environ, **self.environments[index]})
 
     def wait_ready(self, deadline_s=START_DEADLINE_S):
         deadline = time.monotonic() + deadline_s
@@ -220,12 +223,32 @@ class Cluster:
         return max(sizes)
 
 
+class Bare(Cluster):
+    """bare_server, which answers each request as Cairn answers an append."""
+
+    label, kind, name = "bare_server", "cairn", "default"
+
+    def command(self, index):
+        return [self.program]
+
+    def leader(self):
+        return 0
+
+    def ready(self):
+        self.port = int(self.said(0))  # it prints only its port
+        return True
+
+    def client_port(self, index):
+        return self.port
+
+
 class Cairn(Cluster):
     label, kind, name = "Cairn", "cairn", "default"
 
-    def __init__(self, program, nodes, work, flags=()):
+    def __init__(self, program, nodes, work, flags=(), peer_host=HOST):
         super().__init__(program, nodes, work)
-        self.flags = list(flags)
+        self.flags = list(flags) + ([] if peer_host == HOST else ["--advertise-host", peer_host])
+        self.peer_host = peer_host
         ports = free_ports(3 * nodes)
         self.http, self.grpc, self.peer = ports[:nodes], ports[nodes:2 * nodes], ports[2 * nodes:]
 
@@ -233,7 +256,7 @@ class Cairn(Cluster):
         return self.http[index]
 
     def command(self, index):
-        begin = ["--bootstrap"] if index == 0 else ["--join", f"{HOST}:{self.peer[0]}"]
+        begin = ["--bootstrap"] if index == 0 else ["--join", f"{self.peer_host}:{self.peer[0]}"]
         return [self.program, "--node-id", f"n{index + 1}", "--data-dir", self.work / f"n{index + 1}",
                 "--http", f"{HOST}:{self.http[index]}", "--grpc", f"{HOST}:{self.grpc[index]}",
                 "--peer", f"{HOST}:{self.peer[index]}", "--log-level", "warning", *begin, *self.flags]
@@ -318,17 +341,18 @@ class Nats(Cluster):
     label, kind, name = "NATS sync", "nats", STREAM
     sync_interval = "always"
 
-    def __init__(self, program, nodes, work):
+    def __init__(self, program, nodes, work, peer_host=HOST):
         super().__init__(program, nodes, work)
         ports = free_ports(2 * nodes)
-        self.client, self.route = ports[:nodes], ports[nodes:]
-        routes = ", ".join(f'"nats://{HOST}:{port}"' for port in self.route)
+        self.client, self.peer = ports[:nodes], ports[nodes:]
+        routes = ", ".join(f'"nats://{peer_host}:{port}"' for port in self.peer)
         sync = f"sync_interval: {self.sync_interval}" if self.sync_interval else ""
         for index in range(nodes):
             (self.work / f"n{index + 1}.conf").write_text(
                 f'server_name: n{index + 1}\nlisten: "{HOST}:{self.client[index]}"\n'
                 f'jetstream {{ store_dir: "{self.work / f"n{index + 1}"}"\n {sync}\n max_file_store: 64GB }}\n'
-                f'cluster {{ name: bench, listen: "{HOST}:{self.route[index]}", routes: [{routes}] }}\n')
+                f'cluster {{ name: bench, listen: "{HOST}:{self.peer[index]}", routes: [{routes}]\n'
+                f' advertise: "{peer_host}:{self.peer[index]}" }}\n')
 
     def client_port(self, index):
         return self.client[index]

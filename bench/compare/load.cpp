@@ -59,6 +59,7 @@ std::string to_json(load_metrics& metrics, const shared_state& shared) {
       {"refusal", metrics.refusal},
       {"p50_us", at_share(metrics.took_us, 0.5)},
       {"p99_us", at_share(metrics.took_us, 0.99)},
+      {"p999_us", at_share(metrics.took_us, 0.999)},
       {"max_us", at_share(metrics.took_us, 1)},
       {"server_cpu_s", std::move(cpu)},
       {"own_cpu_s", metrics.own_cpu_s},
@@ -96,6 +97,10 @@ int main(int argc, char** argv) {
   app.add_option("--warm-up", plan.warm_up_s, "seconds before the measurement starts");
   app.add_option("--seconds", plan.seconds, "at most");
   app.add_option("--limit", plan.limit, "stop after this many requests; 0: no limit");
+  app.add_option("--rate", plan.rate,
+                 "appends per second; latency counts from the time when a request is due")
+      ->check(CLI::Range(0.1, 1e7))
+      ->excludes("--in-flight", "--limit");
   app.add_option("--first-key", shared.next_key, "number of the first key");
   app.add_option("--end", plan.work.end, "read the records [0, end)");
   app.add_option("--pid", plan.server_pids, "measure the CPU time of this server process");
@@ -111,6 +116,10 @@ int main(int argc, char** argv) {
   }
   if (plan.in_flight > 1 && plan.work.peer != peer_kind::nats) {
     fmt::print(stderr, "compare_load: --in-flight works only with NATS\n");
+    return 2;
+  }
+  if (plan.rate > 0 && plan.work.work != work_kind::append && plan.work.work != work_kind::batch) {
+    fmt::print(stderr, "compare_load: --rate works only with --work append or batch\n");
     return 2;
   }
   auto metrics = run_load(plan, shared);

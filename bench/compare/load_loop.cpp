@@ -4,15 +4,14 @@
 #include <cerrno>
 #include <chrono>
 #include <cstring>
+#include <ctime>
 #include <deque>
 #include <fmt/format.h>
-#include <fstream>
-#include <iterator>
 #include <netinet/tcp.h>
-#include <sstream>
 #include <sys/epoll.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
+#include <sys/timerfd.h>
 #include <unistd.h>
 
 namespace cairn::bench {
@@ -24,6 +23,7 @@ using clock = std::chrono::steady_clock;
 constexpr int k_events_max = 512;
 constexpr std::size_t k_read_bytes = 256 * 1024;
 constexpr double k_silence_s_max = 30;
+constexpr std::uint32_t k_timer = UINT32_MAX;  // in an event, instead of a connection's index
 
 double seconds_between(clock::time_point from, clock::time_point to) {
   return std::chrono::duration<double>(to - from).count();
@@ -31,16 +31,10 @@ double seconds_between(clock::time_point from, clock::time_point to) {
 
 /// User and system time of a process, or 0 if it has exited.
 double cpu_seconds_of(int pid) {
-  std::ifstream file(fmt::format("/proc/{}/stat", pid));
-  std::string text((std::istreambuf_iterator<char>(file)), {});
-  const auto name_end = text.rfind(')');
-  if (name_end == std::string::npos) return 0;
-  std::istringstream fields(text.substr(name_end + 1));
-  std::string word;
-  double ticks = 0;
-  for (int i = 0; i < 13 && fields >> word; ++i)
-    if (i >= 11) ticks += std::strtod(word.c_str(), nullptr);
-  return ticks / static_cast<double>(sysconf(_SC_CLK_TCK));
+  clockid_t id{};
+  timespec used{};
+  if (clock_getcpuclockid(pid, &id) != 0 || clock_gettime(id, &used) != 0) return 0;
+  return static_cast<double>(used.tv_sec) + static_cast<double>(used.tv_nsec) / 1e9;
 }
 
 double own_cpu_seconds() {
@@ -72,6 +66,7 @@ public:
   ~load_loop() {
     for (auto& one : connections_)
       if (one.descriptor >= 0) close(one.descriptor);
+    if (timer_ >= 0) close(timer_);
     if (epoll_ >= 0) close(epoll_);
   }
   load_loop(const load_loop&) = delete;
@@ -84,8 +79,10 @@ public:
     connections_.resize(plan_.connections);
     for (std::uint32_t i = 0; i < plan_.connections; ++i)
       if (auto opened = open(i); !opened) return opened.error();
+    if (auto opened = open_timer(); !opened) return opened.error();
     begin_ = last_answer_ = clock::now();
     while (!over()) {
+      if (auto sent = ask_what_is_due(); !sent) return sent.error();
       if (auto went = step(); !went) return went.error();
     }
     if (!counting_) start_counting();
@@ -120,26 +117,80 @@ private:
     return send_out(one, index);
   }
 
+  status open_timer() {
+    timer_ = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC);
+    epoll_event event{};
+    event.events = EPOLLIN | EPOLLET;  // so it needs no read
+    event.data.u32 = k_timer;
+    if (timer_ < 0 || epoll_ctl(epoll_, EPOLL_CTL_ADD, timer_, &event) != 0)
+      return failure_of("timerfd");
+    return {};
+  }
+
+  [[nodiscard]] bool all_asked() const {
+    // The last request is due at the end or after it, so at least one is measured.
+    return static_cast<double>(asked_) >= plan_.rate * (plan_.warm_up_s + plan_.seconds) + 1;
+  }
+
+  /// The open loop: sends the requests that are due, and sets the timer for the next one.
+  status ask_what_is_due() {
+    if (plan_.rate == 0) return {};
+    if (asked_ == 0) {  // handshakes must not count as latency
+      if (free_.size() < connections_.size()) return {};
+      begin_ = now_ = clock::now();
+    }
+    while (!free_.empty() && !all_asked()) {
+      const std::chrono::duration<double> offset(static_cast<double>(asked_) / plan_.rate);
+      const auto due = begin_ + std::chrono::duration_cast<clock::duration>(offset);
+      if (due > now_) return wake_at(due);
+      const auto index = free_.back();
+      free_.pop_back();
+      ask(connections_[index], due);
+      if (auto sent = send_out(connections_[index], index); !sent) return sent;
+    }
+    return {};
+  }
+
+  status wake_at(clock::time_point due) {
+    if (due == timer_due_) return {};
+    timer_due_ = due;
+    const auto whole = std::chrono::floor<std::chrono::seconds>(due);
+    itimerspec when{};
+    when.it_value = {whole.time_since_epoch().count(), (due - whole).count()};
+    if (timerfd_settime(timer_, TFD_TIMER_ABSTIME, &when, nullptr) != 0)
+      return failure_of("timerfd_settime");
+    return {};
+  }
+
+  /// The connection can take another request.
+  void use(connection& one) {
+    if (plan_.rate == 0) return ask(one, now_);
+    free_.push_back(static_cast<std::uint32_t>(&one - connections_.data()));
+  }
+
   void start_if_ready(connection& one) {
     if (one.started || !one.talk->ready()) return;
     one.started = true;
     for (std::uint32_t i = 0; i < plan_.in_flight; ++i)
-      ask(one);
+      use(one);
   }
 
-  void ask(connection& one) {
+  void ask(connection& one, clock::time_point due) {
     if (plan_.limit != 0 && asked_ >= plan_.limit) return;
     if (one.talk->finished()) return;
     one.talk->ask(one.out);
-    one.asked.push_back(now_);
+    one.asked.push_back(due);
     ++asked_;
     ++unanswered_;
   }
 
   [[nodiscard]] bool over() const {
+    if (plan_.rate > 0) return all_asked() && unanswered_ == 0;
     const auto since = counting_ ? counted_from_ : begin_;
     const bool no_more = asked_ > 0 && unanswered_ == 0;
-    return no_more || (counting_ && seconds_between(since, now_) >= plan_.seconds);
+    // A stall that outlasts the measurement is a result too, so wait for its end.
+    const bool answered = metrics_.requests > 0 || metrics_.records > 0;
+    return no_more || (answered && seconds_between(since, now_) >= plan_.seconds);
   }
 
   status step() {
@@ -153,6 +204,7 @@ private:
     }
     for (int i = 0; i < count; ++i) {
       const auto& event = events[static_cast<std::size_t>(i)];
+      if (event.data.u32 == k_timer) continue;
       auto& one = connections_[event.data.u32];
       if ((event.events & ~static_cast<std::uint32_t>(EPOLLOUT)) != 0) {
         if (auto read = receive(one); !read) return read;
@@ -209,7 +261,7 @@ private:
       }
       one.asked.pop_front();
       --unanswered_;
-      ask(one);
+      use(one);
     }
   }
 
@@ -237,6 +289,9 @@ private:
   const load_plan& plan_;
   shared_state& shared_;
   int epoll_ = -1;
+  int timer_ = -1;
+  clock::time_point timer_due_;
+  std::vector<std::uint32_t> free_;  // with a rate: the connections without a request
   std::vector<char> chunk_;
   std::vector<connection> connections_;
   clock::time_point begin_, now_ = clock::now(), counted_from_, last_answer_;

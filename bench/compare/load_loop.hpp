@@ -1,6 +1,11 @@
 #pragma once
 // The event loop of the load generator. Each connection keeps `in_flight` requests outstanding, and
 // sends the next one as soon as a response arrives.
+//
+// With a `rate`, the loop is open: requests are due at even intervals, whatever the server does.
+// Each goes to a connection that has none outstanding, or waits for one. Its latency counts from
+// the time when it was due, so a stall counts for every request that it delays. The load ends when
+// all requests that were due have their responses.
 
 #include "bench/compare/wire.hpp"
 
@@ -17,8 +22,9 @@ struct load_plan {
   std::uint32_t connections = 1;
   std::uint32_t in_flight = 1;  ///< requests per connection; above 1 only for NATS
   double warm_up_s = 0;         ///< not measured
-  double seconds = 1;           ///< maximum duration
+  double seconds = 1;           ///< duration, unless the work ends earlier
   std::uint64_t limit = 0;      ///< maximum number of requests; 0: no limit
+  double rate = 0;              ///< requests per second; 0: as fast as the server answers
   std::vector<int> server_pids;
 };
 

@@ -1,5 +1,8 @@
 #!/usr/bin/env python3
-"""Draws the results of run.py --json (on standard input) into an SVG. usage: plot.py FILE.svg < results.json"""
+"""Draws the results of run.py --json (on standard input) into an SVG.
+
+usage: plot.py FILE.svg [rates | latency] < results.json
+"""
 
 import json
 import sys
@@ -13,6 +16,7 @@ import matplotlib.pyplot as plt  # noqa: E402
 from report import LABELS, size_text  # noqa: E402
 
 COLOURS = {"cairn": "#b5410e", "baseline": "#e0a080", "etcd": "#4c78a8", "nats": "#54a24b", "nats-lazy": "#a5c99b"}
+MARKERS = {"cairn": "o", "baseline": "D", "nats": "s", "nats-lazy": "^"}
 
 
 def lines(axes, rows, key, size, peers):
@@ -42,9 +46,45 @@ def bars(axes, rows, key, peers, title, scale=1.0):
     axes.grid(True, axis="y", alpha=0.3)
 
 
+def latency(rows, facts):
+    """A column for each delay, and a row for each percentile."""
+    delays = sorted({r["delay_ms"] for r in rows if r["part"] == "highest"})
+    peers = [p for p in LABELS if any(r["peer"] == p and r["part"] == "highest" for r in rows)]
+    figure, axes = plt.subplots(3, len(delays), figsize=(max(7, 3.2 * len(delays)), 7), squeeze=False, sharex="col",
+                                sharey="row")
+    for line, (key, name) in zip(axes, (("p50_us", "p50"), ("p99_us", "p99"), ("p999_us", "p99.9"))):
+        for one, delay in zip(line, delays):
+            for peer in peers:
+                own = [r for r in rows if r["peer"] == peer and r.get("delay_ms") == delay]
+                points = [(r["rate"] / 1000, r[key] / 1000) for r in own if r["part"] == "latency"]
+                one.plot(*zip(*points), marker=MARKERS[peer], markersize=5, color=COLOURS[peer])
+                highest = next(r["per_s"] for r in own if r["part"] == "highest")
+                one.axvline(highest / 1000, color=COLOURS[peer], linestyle=":")
+            one.set_yscale("log")
+            one.yaxis.set_major_locator(matplotlib.ticker.LogLocator(subs=(1, 3)))
+            one.yaxis.set_major_formatter("{x:g}")
+            one.minorticks_off()
+            one.grid(True, alpha=0.3)
+        line[0].set_ylabel(f"{name}, ms")
+    for top, bottom, delay in zip(axes[0], axes[-1], delays):
+        top.set_title(f"{delay:g} ms between nodes, each way" if delay else "no delay between nodes", fontsize=10)
+        bottom.set_xlabel("thousand appends/s")
+        bottom.set_xlim(left=0)
+    handles = [plt.Line2D([], [], color=COLOURS[p], marker=MARKERS[p], label=LABELS[p]) for p in peers]
+    handles.append(plt.Line2D([], [], color="grey", linestyle=":", label="its highest rate"))
+    figure.legend(handles=handles, loc="lower center", ncol=len(handles), frameon=False)
+    figure.suptitle(f"Latency of appends of 100 B at fixed rates, on one machine of {facts['cores']} cores"
+                    f"{' (quick: not a measurement)' if facts['quick'] else ''}", fontsize=11)
+    figure.tight_layout(rect=(0, 0.04, 1, 1))
+    figure.savefig(sys.argv[1], format="svg", metadata={"Date": None}, facecolor="white")  # also on a dark page
+
+
 def main():
     results = json.load(sys.stdin)
     rows, facts = results["rows"], results["conditions"]
+    if sys.argv[2:] == ["latency"]:
+        latency(rows, facts)
+        return
     of = lambda part: [r for r in rows if r["part"] == part]  # noqa: E731
     peers = [p for p in LABELS if any(r["peer"] == p for r in rows)]
     sizes = sorted({r["bytes"] for r in of("single")})

@@ -128,12 +128,13 @@ def tables(rows, facts, peers):
     return "\n".join(part for part in parts if part)
 
 
-def draw(everything, target):
+def draw(everything, target, kind="rates"):
     """Runs plot.py with this Python, or with Debian's if only that has matplotlib."""
     for python in dict.fromkeys((sys.executable, "/usr/bin/python3")):
         has = subprocess.run([python, "-c", "import matplotlib"], capture_output=True, check=False)
         if has.returncode == 0:
-            subprocess.run([python, HERE / "plot.py", target], input=json.dumps(everything), text=True, check=True)
+            subprocess.run([python, HERE / "plot.py", target, kind], input=json.dumps(everything), text=True,
+                           check=True)
             say(f"plot: {target}")
             return
     say("no plot: python3-matplotlib is not installed (scripts/setup --bench)")

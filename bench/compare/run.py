@@ -24,10 +24,14 @@ sys.path.insert(0, str(HERE))
 
 import clusters  # noqa: E402
 import failover  # noqa: E402
+import latency  # noqa: E402
+import limits  # noqa: E402
 import report  # noqa: E402
+import slow_leader  # noqa: E402
 from report import say  # noqa: E402
 
-PARTS = ["single", "switches", "batch", "read", "disk", "failover", "idle"]
+MODULES = {"latency": latency, "slow-leader": slow_leader, "limits": limits}
+PARTS = ["single", "switches", "batch", "read", "disk", "failover", "idle", *MODULES]
 BATCH_SIZES = [256, 1024, 16384]
 READ_BYTES = 256
 
@@ -87,12 +91,14 @@ class Run:
     def progress(self, text):
         say(f"{time.monotonic() - self.begun:6.0f} s  {text}")
 
-    def start(self, name):
+    def create(self, name, nodes, **more):
         cluster_class, program = self.peers[name]
-        nodes = self.options.cairn_nodes if cluster_class.kind == "cairn" else 3
         self.started += 1
-        cluster = cluster_class(program, nodes, self.work / f"{self.started}-{name}")
-        self.clusters[name] = cluster
+        self.clusters[name] = cluster_class(program, nodes, self.work / f"{self.started}-{name}", **more)
+        return self.clusters[name]
+
+    def start(self, name):
+        cluster = self.create(name, self.options.cairn_nodes if self.peers[name][0].kind == "cairn" else 3)
         cluster.start()
         return cluster
 
@@ -105,11 +111,12 @@ class Run:
     def stop_all(self):
         for cluster in self.clusters.values():
             cluster.stop()
+            shutil.rmtree(cluster.work)
         self.clusters = {}
 
-    def load(self, cluster, work, connections, **more):
-        """One run of compare_load against the leader. Returns its results, with rates added."""
-        leader = cluster.leader()
+    def load(self, cluster, work, connections, node=None, **more):
+        """One run of compare_load against `node`, or the leader. Returns its results, with rates added."""
+        leader = cluster.leader() if node is None else node
         if leader is None:
             raise clusters.Trouble(f"{cluster.label} has no leader")
         arguments = {"peer": cluster.kind, "work": work, "connections": connections, "name": cluster.name,
@@ -281,14 +288,18 @@ def parse():
     parser.add_argument("--idle-seconds", type=float, default=5, help="duration of each round without clients")
     parser.add_argument("--seconds", type=float, default=4, help="duration of each measurement")
     parser.add_argument("--rounds", type=int, default=3, help="interleaved rounds; medians are reported")
+    parser.add_argument("--delays", default="0,1,10", help="latency: one-way delays between the nodes, in ms")
+    parser.add_argument("--latency-connections", type=int, default=256, help="latency: connections for all rates")
+    parser.add_argument("--slow-seconds", type=float, default=12, help="slow-leader: seconds of load on the slow disk")
     parser.add_argument("--kills", type=int, default=5, help="how often to kill the leader")
     parser.add_argument("--cairn-nodes", type=int, default=3, help="size of Cairn's cluster; 1 omits replication")
     parser.add_argument("--etcd", help="path of etcd")
     parser.add_argument("--nats", help="path of nats-server")
     parser.add_argument("--json", type=Path, help="write all results to this file")
     parser.add_argument("--plot", type=Path, help="plot the results in this SVG file")
-    parser.add_argument("--quick", action="store_true", help="take about two minutes; the results are rough")
-    parser.add_argument("--smoke", action="store_true", help="only check that it runs, with one Cairn node")
+    parser.add_argument("--latency-plot", type=Path, help="plot the part `latency` in this SVG file")
+    parser.add_argument("--quick", action="store_true", help="take a few minutes; the results are rough")
+    parser.add_argument("--smoke", action="store_true", help="only check that it runs, with Cairn alone")
     options = parser.parse_args()
     options.read_records, options.disk_records = 1_000_000, 100_000
     if options.quick:
@@ -296,9 +307,10 @@ def parse():
         options.read_records, options.disk_records, options.idle_seconds = 100_000, 20_000, 2
         options.connections, options.sizes = "1,64", "100,16384"
     if options.smoke:
-        options.peers, options.only, options.cairn_nodes = "cairn", "single,switches,batch,read,disk,idle", 1
+        options.peers, options.only, options.cairn_nodes = "cairn", ",".join(set(PARTS) - {"failover"}), 1
         options.connections, options.idle_seconds = "1,8", 0.05
-        options.seconds, options.rounds, options.warm_up = 0.2, 1, 0.1
+        options.delays, options.latency_connections, options.slow_seconds = "1", 8, 0
+        options.seconds, options.rounds, options.warm_up = 0.05, 1, 0.02
         options.read_records, options.disk_records = 5000, 1000
     for key in ("connections", "sizes"):
         setattr(options, key, [int(x) for x in getattr(options, key).split(",")])
@@ -306,7 +318,12 @@ def parse():
         parser.error(f"--cases: invalid value '{options.cases}'; expected a list such as 100:1,16384:16")
     options.cases = ([tuple(map(int, case.split(":"))) for case in options.cases.split(",")] if options.cases else
                      [(size, connections) for size in options.sizes for connections in options.connections])
+    if not re.fullmatch(r"\d+(\.\d+)?(,\d+(\.\d+)?)*", options.delays):
+        parser.error(f"--delays: invalid value '{options.delays}'; expected a list such as 0,0.5,10")
+    options.delays = list(dict.fromkeys(map(float, options.delays.split(","))))
     options.only, options.peers = options.only.split(","), options.peers.split(",")
+    if options.latency_plot and "latency" not in options.only:
+        parser.error("--latency-plot needs the part 'latency' in --only")
     if options.baseline and "baseline" not in options.peers:
         options.peers.insert(1, "baseline")
     if "baseline" in options.peers and not (options.baseline and (options.baseline / "cairnd").exists()):
@@ -329,7 +346,9 @@ def main():
         run = Run(options, peers, Path(name))
         try:
             for part in PARTS:
-                if part in options.only:
+                if part in options.only and part in MODULES:
+                    MODULES[part].measure(run)
+                elif part in options.only:
                     getattr(run, part)()
         except clusters.Trouble as trouble:
             sys.exit(f"error: {trouble}")
@@ -337,11 +356,16 @@ def main():
             run.stop_all()
     facts = report.conditions(options, versions)
     print(report.tables(run.rows, facts, list(peers)))
+    for module in MODULES.values():
+        for table in filter(None, module.tables(run.rows, list(peers))):
+            print(table)
     everything = {"conditions": facts, "rows": run.rows}
     if options.json:
         options.json.write_text(json.dumps(everything, indent=1) + "\n")
     if options.plot:
         report.draw(everything, options.plot)
+    if options.latency_plot:
+        report.draw(everything, options.latency_plot, "latency")
     return 0
 
 
