@@ -1,5 +1,7 @@
 #include "apps/cairn/append_session.hpp"
 
+#include "net/client/cluster_link.hpp"
+
 #include <algorithm>
 #include <fmt/format.h>
 
@@ -7,8 +9,15 @@ namespace cairn::cli {
 
 namespace {
 
+// A larger batch is sent alone, to limit the memory.
+constexpr std::size_t k_pipelined_bytes_max = 4 * k_mib_bytes;
+
 std::string lines_of(const line_batch& batch) {
   return fmt::format("lines {} to {}", batch.first_line(), batch.next_line() - 1);
+}
+
+std::string waiting_for(const line_batch& batch) {
+  return lines_of(batch) + " are not on a majority of nodes yet";
 }
 
 }  // namespace
@@ -24,7 +33,7 @@ std::string check_identity(const std::string& name) {
 
 append_session::append_session(net::log_client& client, line_source& source,
                                append_settings settings)
-    : client_(client), source_(source), settings_(std::move(settings)) {
+    : client_(client), source_(source), settings_(std::move(settings)), pipeline_(client) {
   outcome_.next_line = source_.next_line();
 }
 
@@ -48,8 +57,10 @@ append_outcome append_session::run(const observer& progressed) {
   const std::uint64_t first_line = outcome_.next_line;
   if (line_batch none; !check_stream() || !skip_stored(none)) return outcome_;
   for (;; ++seq_) {
-    progressed(outcome_, "waiting for input");
+    progressed(outcome_,
+               in_flight_.empty() ? "waiting for input" : waiting_for(in_flight_[0].lines));
     auto batch = source_.next();
+    if ((!batch || !*batch) && !settle(0, progressed)) break;
     if (!batch) {
       fail_input(batch.error());
       break;
@@ -62,9 +73,9 @@ append_outcome append_session::run(const observer& progressed) {
       continue;
     }
     if (!settings_.idempotency_key.empty() && !check_end()) break;
-    progressed(outcome_, lines_of(**batch) + " are not on a majority of nodes yet");
-    if (!store(**batch)) break;
+    if (!send(std::move(**batch), progressed)) break;
   }
+  CAIRN_CHECK(in_flight_.empty(), "{} batches have no outcome", in_flight_.size());
   // Skipped lines count as stored only after a receipt has shown that the input is the same.
   if (outcome_.found_count == 0 || outcome_.first_offset || settings_.skip_stored) return outcome_;
   outcome_.found_count = outcome_.found_bytes = outcome_.unknown_count = 0;
@@ -116,18 +127,67 @@ bool append_session::skip_stored(line_batch& batch) {
   return differs ? fail(done.error(), exit_failed) : fail_call(done.error());
 }
 
-bool append_session::store(line_batch& batch) {
+bool append_session::send(line_batch lines, const observer& progressed) {
+  numbered_batch batch{std::move(lines), seq_};
+  // A repeated run goes step by step, until it is past what the earlier one stored.
+  if (has_new_receipt_ && source_.is_regular_file() && !settings_.skip_stored &&
+      batch.lines.body.size() <= k_pipelined_bytes_max) {
+    pipeline_.push(call_for(in_flight_.emplace_back(std::move(batch))));
+    return settle(net::k_unanswered_max - 1, progressed);
+  }
+  if (!settle(0, progressed)) return false;
+  progressed(outcome_, waiting_for(batch.lines));
+  return store(batch);
+}
+
+// Waits for the oldest batches, until at most `kept_count` are in flight. None is after a failure.
+bool append_session::settle(std::size_t kept_count, const observer& progressed) {
+  while (in_flight_.size() > kept_count) {
+    progressed(outcome_, waiting_for(in_flight_.front().lines));
+    const auto stored = pipeline_.pop();
+    if (stored && stored->count == in_flight_.front().lines.count()) {
+      count(in_flight_.front().lines, *stored);
+      in_flight_.pop_front();
+      continue;
+    }
+    const std::size_t sent_count = pipeline_.clear();
+    auto rest = std::exchange(in_flight_, {});
+    const std::uint64_t unsplit_count = rest[0].lines.count();
+    for (std::size_t i = 0; i < rest.size(); ++i) {
+      if (i == 0 ? take_result(rest[0], stored) : store(rest[i])) continue;
+      // If this one may be stored, so may the later ones. But a split has begun a new epoch.
+      const bool may_follow = outcome_.unknown_count > 0 && rest[0].lines.count() == unsplit_count;
+      while (may_follow && ++i <= sent_count) {
+        outcome_.unknown_count += rest[i].lines.count();
+        outcome_.line_after_unknown = rest[i].lines.next_line();
+      }
+      return false;
+    }
+  }
+  return true;
+}
+
+net::append_call append_session::call_for(numbered_batch& batch) const {
   net::append_call call;
   call.stream = settings_.stream;
-  const std::string with_bytes = batch.has_bytes() ? batch.records_body() : "";
+  batch.with_bytes = batch.lines.has_bytes() ? batch.lines.records_body() : "";
   call.content_type =
-      with_bytes.empty() ? "application/x-ndjson" : "application/vnd.cairn.records+json";
-  call.body = with_bytes.empty() ? batch.body : with_bytes;
+      batch.with_bytes.empty() ? "application/x-ndjson" : "application/vnd.cairn.records+json";
+  call.body = batch.with_bytes.empty() ? batch.lines.body : batch.with_bytes;
   call.idempotency_key = settings_.idempotency_key;
   if (!settings_.producer.empty()) {
-    call.producer = net::producer_place{settings_.producer, settings_.epoch, seq_};
+    call.producer = net::producer_place{settings_.producer, settings_.epoch, batch.seq};
   }
-  const auto stored = client_.append(call);
+  return call;
+}
+
+bool append_session::store(numbered_batch& batch) {
+  return take_result(batch, client_.append(call_for(batch)));
+}
+
+bool append_session::take_result(numbered_batch& numbered, const result<net::receipt>& stored) {
+  line_batch& batch = numbered.lines;
+  has_new_receipt_ = false;
   if (stored.code() == errc::sequence_too_old) {
     count_found(batch);
     known_below_ = client_.failure().refused->expected_seq.value_or(0);
@@ -137,8 +197,8 @@ bool append_session::store(line_batch& batch) {
   if (stored.code() == errc::too_large && batch.count() > 1 && !settings_.has_identity() &&
       !client_.failure().outcome_unknown) {
     outcome_.was_split = true;
-    line_batch front = batch.take_front(batch.count() / 2);
-    return store(front) && store(batch);
+    numbered_batch front{batch.take_front(batch.count() / 2)};
+    return store(front) && store(numbered);
   }
   if (!stored) return on_refused(batch, stored.error());
   if (stored->count != batch.count()) {
@@ -193,6 +253,7 @@ void append_session::on_refused_record(const line_batch& batch, const error& why
 void append_session::count(const line_batch& batch, const net::receipt& receipt) {
   if (!outcome_.first_offset) outcome_.first_offset = receipt.offset;
   outcome_.next_offset = receipt.offset + receipt.count;
+  has_new_receipt_ = !receipt.replayed;
   if (receipt.replayed) return count_found(batch);
   outcome_.stored_count += batch.count();
   outcome_.stored_bytes += batch.input_bytes();

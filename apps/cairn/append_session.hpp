@@ -6,11 +6,16 @@
 // repeated command continues where the first one stopped; the batches must then depend only on the
 // input and the options (line_source_options::full_batches). With an idempotency key the whole
 // input is one append.
+//
+// The batches of a regular file are pipelined. Those of a pipe are not: while the session waits for
+// input, it could not retry them.
 
 #include "apps/cairn/context.hpp"
 #include "apps/cairn/line_source.hpp"
+#include "net/client/append_pipeline.hpp"
 
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <optional>
 #include <string>
@@ -69,9 +74,19 @@ public:
   [[nodiscard]] append_outcome run(const observer& progressed);
 
 private:
+  struct numbered_batch {
+    line_batch lines;
+    std::uint64_t seq = 0;
+    std::string with_bytes{};  // the body, if it is not NDJSON
+  };
+
+  [[nodiscard]] bool send(line_batch lines, const observer& progressed);
+  [[nodiscard]] bool settle(std::size_t kept_count, const observer& progressed);
+  [[nodiscard]] net::append_call call_for(numbered_batch& batch) const;
   [[nodiscard]] bool check_end();
   [[nodiscard]] bool skip_stored(line_batch& batch);
-  [[nodiscard]] bool store(line_batch& batch);
+  [[nodiscard]] bool store(numbered_batch& batch);
+  [[nodiscard]] bool take_result(numbered_batch& batch, const result<net::receipt>& stored);
   [[nodiscard]] bool check_stream();
   void fail_input(const error& why);
   [[nodiscard]] bool on_refused(const line_batch& batch, const error& why);
@@ -85,6 +100,9 @@ private:
   line_source& source_;
   append_settings settings_;
   append_outcome outcome_;
+  net::append_pipeline pipeline_;
+  std::deque<numbered_batch> in_flight_;  // the appends of pipeline_
+  bool has_new_receipt_ = false;          // this session has stored the latest settled batch
   std::uint64_t seq_ = 0;
   std::uint64_t known_below_ = 0;  // appends below this number were stored by an earlier run
 };

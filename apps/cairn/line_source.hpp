@@ -63,6 +63,9 @@ public:
   /// After invalid_argument: true if the input is truncated, or cannot be unpacked.
   [[nodiscard]] bool is_damaged() const { return is_damaged_; }
 
+  /// True if next() never waits for a writer.
+  [[nodiscard]] bool is_regular_file() const { return input_.is_regular_file(); }
+
   /// See text_input::may_be_wrong().
   [[nodiscard]] bool may_be_wrong() const { return input_.may_be_wrong(); }
 

@@ -19,6 +19,11 @@ constexpr int k_poll_ms = 100;
 
 }  // namespace
 
+text_input::text_input(int descriptor) : descriptor_(descriptor) {
+  struct stat facts {};
+  is_regular_file_ = ::fstat(descriptor, &facts) == 0 && S_ISREG(facts.st_mode);
+}
+
 result<input_state> text_input::read(std::string& out, bool wait) {
   if (interrupted().load()) return error{errc::unavailable, "interrupted"};
   if (!decompressor_ && decoder_.copies()) return read_bytes(out, wait);
@@ -57,8 +62,7 @@ result<input_state> text_input::read(std::string& out, bool wait) {
 // twice. Other faults than damage are left to the second pass, which keeps the lines before them.
 status text_input::check_ahead(net::compression format) {
   off_t at = ::lseek(descriptor_, 0, SEEK_CUR);
-  if (struct stat facts{}; at < 0 || ::fstat(descriptor_, &facts) != 0 || !S_ISREG(facts.st_mode))
-    return {};
+  if (at < 0 || !is_regular_file_) return {};
   net::decompressor trial(format);
   std::string piece = raw_;
   unpacked_.resize(k_read_bytes);

@@ -18,13 +18,14 @@ enum class input_state : std::uint8_t { more, nothing_yet, end };
 /// Does not close its descriptor. Not thread-safe.
 class text_input {
 public:
-  explicit text_input(int descriptor) : descriptor_(descriptor) {}
+  explicit text_input(int descriptor);
 
   /// Appends the next piece of text to `out`: less than 1 MiB, perhaps nothing. With `wait` it
   /// never returns nothing_yet. io_error: cannot read; unavailable: interrupted by the user;
   /// invalid_argument: the input is damaged or truncated here. Errors do not name the input.
   [[nodiscard]] result<input_state> read(std::string& out, bool wait);
 
+  [[nodiscard]] bool is_regular_file() const { return is_regular_file_; }
   /// True once the text is known to differ from the bytes of the input.
   [[nodiscard]] bool is_converted() const {
     return decompressor_ || decoder_.encoding_name() != "UTF-8";
@@ -40,6 +41,7 @@ private:
   [[nodiscard]] result<bool> unpack(std::string& out);
 
   int descriptor_;
+  bool is_regular_file_ = false;
   std::string raw_;            // read, but not converted from raw_taken_ on
   std::size_t raw_taken_ = 0;  // only for the decompressor
   std::string unpacked_;

@@ -1,7 +1,7 @@
 cairn_library(net_client
-  SRCS answers.cpp calls.cpp client_socket.cpp cluster_link.cpp http_client.cpp lease_json.cpp
-    log_client.cpp log_cursors.cpp producer.cpp record_json.cpp response_reader.cpp server_address.cpp
-    subscription.cpp
+  SRCS answers.cpp append_pipeline.cpp calls.cpp client_socket.cpp cluster_link.cpp http_client.cpp
+    lease_json.cpp log_client.cpp log_cursors.cpp producer.cpp record_json.cpp response_reader.cpp
+    server_address.cpp subscription.cpp
   DEPS cairn::base cairn::net_text cairn::net_tls fmt::fmt cairn::json OpenSSL::SSL
     simdjson::simdjson Threads::Threads)
 

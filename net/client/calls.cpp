@@ -57,6 +57,27 @@ result<std::string> appends_array(cluster_link& link, const std::vector<append_p
   return body + ']';
 }
 
+cluster_call call_to_append(const append_call& append, const std::optional<producer_place>& place) {
+  cluster_call call{.request = {"POST",
+                                stream_path(append.stream) + "/records",
+                                {},
+                                append.content_type,
+                                append.body},
+                    .to = node_choice::leader};
+  auto& fields = call.request.fields;
+  if (append.expected_offset) {
+    fields.emplace_back("Cairn-Expected-Offset", std::to_string(*append.expected_offset));
+  }
+  if (!append.idempotency_key.empty())
+    fields.emplace_back("Idempotency-Key", append.idempotency_key);
+  if (place) {
+    fields.emplace_back("Cairn-Producer-Id", place->id);
+    fields.emplace_back("Cairn-Producer-Epoch", std::to_string(place->epoch));
+    fields.emplace_back("Cairn-Producer-Seq", std::to_string(place->seq));
+  }
+  return call;
+}
+
 result<receipt> take_receipt(cluster_link& link, const http_answer& answer,
                              const boost::json::object& told) {
   const auto offset = number_of(told, "offset");

@@ -25,6 +25,10 @@ status without_answer(const result<http_answer>& answer);
 /// The JSON array `appends`. invalid_argument: a record cannot be sent.
 result<std::string> appends_array(cluster_link& link, const std::vector<append_part>& parts);
 
+/// `place` stands in for `append.producer`.
+[[nodiscard]] cluster_call call_to_append(const append_call& append,
+                                          const std::optional<producer_place>& place);
+
 result<receipt> take_receipt(cluster_link& link, const http_answer& answer,
                              const boost::json::object& told);
 

@@ -70,7 +70,51 @@ std::vector<cluster_link::node*> cluster_link::candidates(node_choice to) {
   return order;
 }
 
+// Turns the result of an exchange with the latest node into that of the attempt.
+result<http_answer> cluster_link::judge(result<http_answer> answer) {
+  // A node that hangs or is cut off still accepts connections.
+  if (!answer || answer->status >= 502) avoid(*latest_);
+  if (!answer) {
+    const bool garbled = answer.code() == errc::corruption;
+    return fail({garbled ? client_phase::garbled : client_phase::lost, std::nullopt, true},
+                answer.error());
+  }
+  if (access_.cluster_id.empty()) access_.cluster_id = answer->cluster_id;
+  if (answer->status / 100 == 2) {
+    latest_->avoided_for = 0s;
+    return answer;
+  }
+  const auto refusal = to_problem(*answer);
+  return fail({client_phase::none, refusal, refusal.outcome_unknown},
+              {errc_of(refusal.code), refusal.sentence()});
+}
+
+std::size_t cluster_link::unanswered_count() const {
+  return latest_ == nullptr ? 0 : latest_->http.unanswered_count();
+}
+
+void cluster_link::drop_unanswered() {
+  if (unanswered_count() > 0) latest_->http.disconnect();
+}
+
+bool cluster_link::has_room_ahead() {
+  // When the members must be learnt again, the pipeline runs empty, and the next call does that.
+  return latest_ != nullptr && unanswered_count() < unanswered_max_ && clock::now() < learn_at_ &&
+         latest_->http.can_send_ahead();
+}
+
+result<http_answer> cluster_link::finish_sent(const http_request& request) {
+  reused_ = true;
+  auto answer = judge(latest_->http.answer_to(request));
+  if (answer) return answer;
+  drop_unanswered();
+  // Pipelining may be the cause: a node is short of memory, or a proxy cannot handle it.
+  unanswered_max_ = std::max<std::size_t>(unanswered_max_ - 1, 1);
+  return answer;
+}
+
 result<http_answer> cluster_link::attempt(const http_request& request, node_choice to) {
+  drop_unanswered();
   std::string tried;
   for (node* one : candidates(to)) {
     if (is_interrupted(options_)) break;
@@ -87,27 +131,10 @@ result<http_answer> cluster_link::attempt(const http_request& request, node_choi
     latest_server_ = one->http.server().authority();
     if (to == node_choice::follower) one->read_turn = ++read_turn_;
     auto answer = one->http.exchange(request);
-    // A node that hangs or is cut off still accepts connections.
-    if (!answer || answer->status >= 502) avoid(*one);
-    if (!answer) {
-      const bool garbled = answer.code() == errc::corruption;
-      return fail({garbled ? client_phase::garbled : client_phase::lost, std::nullopt, true},
-                  answer.error());
-    }
+    if (!answer || answer->status != 421) return judge(std::move(answer));
     // Addresses are reused, for example by the pods of another cluster.
-    if (answer->status == 421) {
-      tried += (tried.empty() ? "" : "; ") + latest_server_ + ": " + to_problem(*answer).detail;
-      avoid(*one);
-      continue;
-    }
-    if (access_.cluster_id.empty()) access_.cluster_id = answer->cluster_id;
-    if (answer->status / 100 == 2) {
-      one->avoided_for = 0s;
-      return answer;
-    }
-    const auto refusal = to_problem(*answer);
-    return fail({client_phase::none, refusal, refusal.outcome_unknown},
-                {errc_of(refusal.code), refusal.sentence()});
+    tried += (tried.empty() ? "" : "; ") + latest_server_ + ": " + to_problem(*answer).detail;
+    avoid(*one);
   }
   return fail({client_phase::unreachable},
               {errc::unavailable, fmt::format("cannot reach any node ({})", tried)});
@@ -205,9 +232,21 @@ bool cluster_link::pause(const cluster_call& call, clock::time_point failing_sin
 
 result<http_answer> cluster_link::run(cluster_call& call) {
   const bool writes = call.request.method != "GET";
+  std::optional<error> failed_first;
+  if (call.is_sent) {
+    auto answer = finish_sent(call.request);
+    if (answer) return answer;
+    // The requests before it may be the cause: it has overtaken one, or they took too much memory
+    // together. And a refusal's facts, such as the next offset, ignore them. So it goes again
+    // alone, and this attempt does not count.
+    const bool goes_again =
+        answer.code() == errc::sequence_gap ||
+        (failure_.refused && failure_.refused->status / 100 == 4 && !failure_.outcome_unknown);
+    if (!goes_again) failed_first = answer.error();
+  }
   clock::time_point failing_since;
   for (unsigned count = 0;; ++count) {
-    auto answer = attempt(call);
+    auto answer = count == 0 && failed_first ? *std::exchange(failed_first, {}) : attempt(call);
     has_read_ |= call.reads && (answer.ok() || call.progressed);
     if (answer) return answer;
     if (std::exchange(call.progressed, false)) count = 0;

@@ -23,9 +23,14 @@ struct cluster_call {
   std::function<void()> prepare{};  ///< updates `request` before each attempt, to resume a read
   bool finished = false;            ///< set by `on_line`: no more lines are needed
   bool progressed = false;          ///< set by `on_line`: restarts the retry timeout
-  bool was_in_doubt = false;        ///< result: an attempt before the last may have had an effect
+  bool was_in_doubt = false;        ///< an attempt before the last may have had an effect
+  bool is_sent = false;             ///< it is the oldest unanswered request of send_ahead()
   bool reads = false;               ///< it reads records; see client_options::resume_for
 };
+
+/// The most unanswered requests on a connection. The cluster remembers a producer's latest five
+/// receipts, so each of them still gets its receipt if it is retried.
+inline constexpr std::size_t k_unanswered_max = 4;
 
 /// Not thread-safe. Keeps at most one connection to each node.
 class cluster_link {
@@ -35,6 +40,15 @@ public:
 
   /// Returns a 2xx response, or an error as described for log_client.
   result<http_answer> run(cluster_call& call);
+
+  /// Sends the first attempt of a write on the connection of the latest call, and does not wait for
+  /// the answer. Pass the calls to run() in the same order, with `is_sent`. A failed attempt, or
+  /// any other call, drops all unanswered requests; they may still have an effect.
+  /// @pre has_room_ahead()
+  void send_ahead(const http_request& request) { latest_->http.send_ahead(request); }
+  [[nodiscard]] bool has_room_ahead();
+  [[nodiscard]] std::size_t unanswered_count() const;
+  void drop_unanswered();
 
   /// Fetches the members now. Succeeds even if the node refuses to list them.
   result<std::size_t> learn();
@@ -73,6 +87,8 @@ private:
   [[nodiscard]] std::vector<node*> candidates(node_choice to);
   result<http_answer> attempt(const http_request& request, node_choice to);
   result<http_answer> attempt(cluster_call& call);
+  result<http_answer> judge(result<http_answer> answer);
+  result<http_answer> finish_sent(const http_request& request);
   void take_members(const result<http_answer>& answer);
   void avoid(node& one);
   [[nodiscard]] bool may_pass() const;
@@ -85,6 +101,7 @@ private:
   node* latest_ = nullptr;  // took the latest request
   std::string latest_server_;
   bool reused_ = false;  // the latest request reused a connection
+  std::size_t unanswered_max_ = k_unanswered_max;
   std::string leader_;
   std::uint64_t term_ = 0;
   bool found_cluster_ = false;

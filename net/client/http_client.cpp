@@ -108,8 +108,13 @@ bool http_client::is_connected() {
   return socket_.descriptor() >= 0;
 }
 
-error http_client::close_after(const error& why) {
+void http_client::disconnect() {
   socket_.close();
+  unanswered_count_ = 0;
+}
+
+error http_client::close_after(const error& why) {
+  disconnect();
   return {why.code, fmt::format("{}: {}", server_.authority(), why.detail)};
 }
 
@@ -188,7 +193,6 @@ result<http_answer> http_client::receive(const http_request& request) {
   response_reader reader;
   http_answer answer;
   line_splitter lines(request.on_line, options_.max_answer_bytes);
-  input_ = {};
   for (bool more = true; more;) {
     const auto piece = next_piece(reader, options_.request_timeout + request.silence);
     if (!piece) return piece.error();
@@ -210,7 +214,8 @@ result<http_answer> http_client::receive(const http_request& request) {
                    fmt::format("the response is larger than {} bytes", options_.max_answer_bytes)};
     }
   }
-  if (!reader.is_complete() || !reader.keeps_alive()) socket_.close();
+  --unanswered_count_;
+  if (!reader.is_complete() || !reader.keeps_alive()) disconnect();
   return answer;
 }
 
@@ -222,11 +227,28 @@ result<http_answer> http_client::exchange(const http_request& request) {
     refusal.body = R"({"code":"headers-too-large","detail":"a header has more than 64 KiB"})";
     return refusal;
   }
+  send_request(*std::move(first), request.body);
+  return answer_to(request);
+}
+
+void http_client::send_request(std::string head, std::string_view body) {
+  if (unanswered_count_++ == 0) input_ = {};
   // A small request travels in one packet, and a large body is not copied.
-  const auto start = request.body.substr(0, k_read_bytes);
-  auto sent = send(*first += start);
-  if (sent) sent = send(request.body.substr(start.size()));
-  if (!sent) return close_after(sent.error());
+  const auto start = body.substr(0, k_read_bytes);
+  sent_ = send(head += start);
+  if (sent_) sent_ = send(body.substr(start.size()));
+}
+
+void http_client::send_ahead(const http_request& request) {
+  if (auto head = head_of(request, access_.fields_for(server_)))
+    return send_request(*std::move(head), request.body);
+  ++unanswered_count_;
+  sent_ = error{errc::unavailable, "a header has more than 64 KiB"};
+}
+
+result<http_answer> http_client::answer_to(const http_request& request) {
+  CAIRN_CHECK(unanswered_count_ > 0, "no request was sent");
+  if (!sent_) return close_after(sent_.error());
   auto answer = receive(request);
   if (!answer) return close_after(answer.error());
   return answer;

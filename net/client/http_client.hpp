@@ -45,17 +45,28 @@ public:
               const client_access& access)
       : server_(std::move(server)), alias_(std::move(alias)), options_(options), access_(access) {}
 
-  /// True if there is a connection that the node has not closed.
+  /// True if there is a connection that the node has not closed. @pre nothing is unanswered
   [[nodiscard]] bool is_connected();
 
   /// unavailable.
   status connect(std::chrono::milliseconds timeout);
 
-  void disconnect() { socket_.close(); }
+  /// Also forgets the unanswered requests.
+  void disconnect();
 
   /// Returns the response, with any status. unavailable: connection lost, timeout or interrupted;
-  /// corruption: invalid or too large response. @pre connected
+  /// corruption: invalid or too large response. @pre connected, and nothing is unanswered
   result<http_answer> exchange(const http_request& request);
+
+  /// The first half of exchange(), for pipelining. answer_to() reports its errors.
+  /// @pre can_send_ahead(); the responses are small, because none is read meanwhile
+  void send_ahead(const http_request& request);
+  [[nodiscard]] bool can_send_ahead() {
+    return unanswered_count_ > 0 ? sent_.ok() : is_connected();
+  }
+  /// The second half, for the oldest unanswered request.
+  result<http_answer> answer_to(const http_request& request);
+  [[nodiscard]] std::size_t unanswered_count() const { return unanswered_count_; }
 
   [[nodiscard]] const server_address& server() const { return server_; }
   [[nodiscard]] const std::string& alias() const { return alias_; }
@@ -66,6 +77,7 @@ private:
   status await(clock::time_point since, std::chrono::milliseconds timeout);
   status connect_to(const socket_address& address, std::chrono::milliseconds timeout);
   status send(std::string_view bytes);
+  void send_request(std::string head, std::string_view body);
   result<http_answer> receive(const http_request& request);
   result<std::string_view> next_piece(response_reader& reader, std::chrono::milliseconds timeout);
   error close_after(const error& why);
@@ -77,6 +89,8 @@ private:
   client_socket socket_;
   std::vector<char> block_;
   std::string_view input_;  // unread part of `block_`
+  std::size_t unanswered_count_ = 0;
+  status sent_;  // of the latest unanswered request
 };
 
 }  // namespace cairn::net

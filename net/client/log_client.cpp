@@ -105,27 +105,6 @@ result<http_answer> run_read(cluster_link& link, cluster_call& call, read_mode& 
   }
 }
 
-cluster_call call_to_append(const append_call& append, const std::optional<producer_place>& place) {
-  cluster_call call{.request = {"POST",
-                                stream_path(append.stream) + "/records",
-                                {},
-                                append.content_type,
-                                append.body},
-                    .to = node_choice::leader};
-  auto& fields = call.request.fields;
-  if (append.expected_offset) {
-    fields.emplace_back("Cairn-Expected-Offset", std::to_string(*append.expected_offset));
-  }
-  if (!append.idempotency_key.empty())
-    fields.emplace_back("Idempotency-Key", append.idempotency_key);
-  if (place) {
-    fields.emplace_back("Cairn-Producer-Id", place->id);
-    fields.emplace_back("Cairn-Producer-Epoch", std::to_string(place->epoch));
-    fields.emplace_back("Cairn-Producer-Seq", std::to_string(place->seq));
-  }
-  return call;
-}
-
 result<receipt> run_append(cluster_link& link, cluster_call& call) {
   const auto answer = link.run(call);
   if (!answer) return answer.error();
@@ -148,6 +127,10 @@ log_client::log_client(std::unique_ptr<cluster_link> link)
 log_client::~log_client() = default;
 
 result<receipt> log_client::append(const append_call& call) {
+  return append(call, false, false);
+}
+
+result<receipt> log_client::append(const append_call& call, bool is_sent, bool was_in_doubt) {
   for (const auto text :
        {call.content_type, call.idempotency_key, call.producer.value_or(producer_place{}).id}) {
     if (text.find_first_of("\r\n") == std::string_view::npos) continue;
@@ -155,18 +138,21 @@ result<receipt> log_client::append(const append_call& call) {
   }
   if (call.content_type.empty())
     return link_->fail({}, {errc::invalid_argument, "missing content type"});
-  if (call.producer || !call.idempotency_key.empty()) {
-    auto request = call_to_append(call, call.producer);
+  cluster_call request;
+  const auto run_as = [&](const std::optional<producer_place>& place) {
+    request = call_to_append(call, place);
+    request.is_sent = is_sent;
+    request.was_in_doubt = was_in_doubt;
     return run_append(*link_, request);
-  }
+  };
+  if (call.producer || !call.idempotency_key.empty()) return run_as(call.producer);
   auto next = next_places_.find(call.stream);
   const bool continues = next != next_places_.end();
   if (!continues) {
     if (next_places_.size() >= k_numbered_streams_max) next_places_.clear();
     next = next_places_.emplace(call.stream, producer_place{producer_id_, next_epoch_++, 0}).first;
   }
-  auto request = call_to_append(call, next->second);
-  auto stored = run_append(*link_, request);
+  auto stored = run_as(next->second);
   if (stored) {
     ++next->second.seq;
     stored->replayed = false;

@@ -208,9 +208,12 @@ public:
   [[nodiscard]] const std::string& producer_id() const { return producer_id_; }
 
 private:
+  friend class append_pipeline;
   friend class subscription;
 
   explicit log_client(std::unique_ptr<cluster_link> link);
+  // The flags are those of cluster_call.
+  result<receipt> append(const append_call& call, bool is_sent, bool was_in_doubt);
 
   std::unique_ptr<cluster_link> link_;
   const std::string producer_id_;

@@ -22,7 +22,7 @@ class AppendSurvives(Case):
         file.write_text(text)
         with Cluster(self.dir, 3).start() as cluster:
             server = pick_server(cluster)
-            command = [bin_dir() / "cairn", "--server", f"http://{server.http}", "append", "--batch-records", "200",
+            command = [bin_dir() / "cairn", "--server", f"http://{server.http}", "append", "--batch-records", "80",
                        file]
             process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                                        stderr=subprocess.PIPE, env=clean_environment())

@@ -106,7 +106,7 @@ class SentAgain(Case):
                 if not file.exists():
                     file.write_text("".join(json.dumps({"of": name, "n": n}) + "\n" for n in range(lines)))
                 command = [bin_dir() / "cairn", "--server", servers, "append", "--producer", name,
-                           "--batch-records", "50", file]
+                           "--batch-records", "20", file]
                 running[name] = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL,
                                                  stderr=subprocess.PIPE, env=clean_environment())
                 self.addCleanup(running[name].kill)

@@ -285,7 +285,7 @@ class Commands(Case):
         file = self.dir / "input.ndjson"
         file.write_text(text)
         self.node.keep_address()
-        process = start_cairn("-s", self.node.url, "--retry", "60", "append", "--batch-records", "100",
+        process = start_cairn("-s", self.node.url, "--retry", "60", "append", "--batch-records", "40",
                               file, stderr=subprocess.PIPE, stdout=subprocess.PIPE)
         self.addCleanup(process.kill)
         for goal in (5_000, 15_000, 30_000):

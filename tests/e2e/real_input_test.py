@@ -106,7 +106,7 @@ class RealInput(Case):
             self.assertEqual(first, start)
 
     def second_half(self, everything, count):
-        return ["append", "--producer", "p", "--from-line", str(count // 2 + 1), "--batch-records", "50", everything]
+        return ["append", "--producer", "p", "--from-line", str(count // 2 + 1), "--batch-records", "20", everything]
 
     def kill_in_the_middle(self, node, everything, count):
         """Kills the node with -9 during `cairn append`, in the third quarter of the input."""

@@ -4,9 +4,11 @@
 #include "tests/support/temporary_directory.hpp"
 #include "tests/unit/cli/fake_node.hpp"
 
+#include <array>
 #include <doctest/doctest.h>
 #include <fcntl.h>
 #include <fstream>
+#include <random>
 #include <string>
 #include <thread>
 #include <unistd.h>
@@ -147,6 +149,74 @@ TEST_CASE("append session: an unanswered batch is reported as unknown, and resol
   CHECK(cut.next_line == 1);
   CHECK(run_session(node, numbers(0, 30), of_producer("p")).code == exit_ok);
   CHECK(node.values() == numbers(0, 30));
+}
+
+TEST_CASE("append session: pipelined batches are stored once and in order, whatever fails") {
+  const std::array faults{
+      append_fault::drop_before,    append_fault::drop_after,         append_fault::busy,
+      append_fault::unknown_stored, append_fault::unknown_not_stored, append_fault::too_large};
+  for (unsigned seed = 0; seed < 60; ++seed) {
+    CAPTURE(seed);
+    std::minstd_rand random(seed + 1);
+    fake_node node;
+    // A refusal for size is final after an unknown outcome, or with the user's producer.
+    const bool splits = seed % 3 == 0;
+    for (int i = 0; i < (splits ? 1 : 6); ++i) {
+      for (auto good = random() % 6; good > 0; --good)
+        node.add_fault(append_fault::none);
+      node.add_fault(splits ? faults.back() : faults[random() % (faults.size() - 1)]);
+    }
+    if (splits) node.add_fault(append_fault::too_large);
+    const auto outcome = run_session(node, numbers(0, 205), of_producer(seed % 3 == 1 ? "p" : ""));
+    CHECK(outcome.code == exit_ok);
+    CHECK(outcome.stored_count + outcome.found_count == 205);
+    CHECK(outcome.next_line == 206);
+    CHECK(node.values() == numbers(0, 205));
+  }
+}
+
+TEST_CASE("append session: all batches in flight are unknown if the oldest is") {
+  fake_node node;
+  // The second batch goes alone too: the first receipt's term makes the client look for the leader.
+  for (int i = 0; i < 12; ++i)
+    node.add_fault(i < 2 ? append_fault::none : append_fault::unknown_not_stored);
+  const auto cut = run_session(node, numbers(0, 100), of_producer("p"), {});
+  CHECK(cut.code == exit_unknown);
+  CHECK(cut.stored_count == 20);
+  CHECK(cut.next_line == 21);
+  CHECK(cut.unknown_count == 40);
+  CHECK(cut.line_after_unknown == 61);
+  CHECK(run_session(node, numbers(0, 100), of_producer("p")).code == exit_ok);
+  CHECK(node.values() == numbers(0, 100));
+}
+
+TEST_CASE("append session: nothing is stored after a refused batch, not even after the first") {
+  for (std::uint64_t refused = 0; refused < 6; ++refused) {
+    CAPTURE(refused);
+    fake_node node;
+    for (std::uint64_t i = 0; i < refused; ++i)
+      node.add_fault(append_fault::none);
+    for (int i = 0; i < 2; ++i)  // a pipelined batch is tried again alone
+      node.add_fault(append_fault::too_large);
+    const auto outcome = run_session(node, numbers(0, 100), of_producer("p"));
+    CHECK(outcome.code == exit_failed);
+    CHECK(outcome.unknown_count == 0);
+    CHECK(outcome.next_line == refused * 10 + 1);
+    CHECK(node.values() == numbers(0, refused * 10));
+    if (refused == 0) CHECK(node.append_count() == 1);
+  }
+}
+
+TEST_CASE("append session: the batches in flight are stored before an invalid line is reported") {
+  fake_node node;
+  auto lines = numbers(0, 75);
+  lines.emplace_back("oops");
+  const auto outcome = run_session(node, lines, {});
+  CHECK(outcome.code == exit_failed);
+  CHECK(outcome.stored_count == 75);
+  CHECK(outcome.next_line == 76);
+  CHECK(outcome.line_after_invalid == 77);
+  CHECK(node.values() == numbers(0, 75));
 }
 
 TEST_CASE("append session: batches depend on the input, not on when it comes") {

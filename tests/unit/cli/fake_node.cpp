@@ -104,6 +104,8 @@ void fake_node::serve() {
     socket client(io_);
     acceptor_.accept(client, failure);
     if (failure || stopping_) continue;
+    // A close with unread requests drops what Nagle's algorithm still holds back.
+    client.set_option(boost::asio::ip::tcp::no_delay(true), failure);
     ++connection_count_;
     serve_connection(client);
   }
@@ -116,7 +118,7 @@ void fake_node::serve_connection(socket& client) {
     parser.body_limit(std::uint64_t{64} << 20U);
     error_code failure;
     // Bytes are waited for in steps, so that the end of a test does not wait for a client.
-    client.wait(socket::wait_read, failure);
+    if (buffer.size() == 0) client.wait(socket::wait_read, failure);
     http::read(client, buffer, parser, failure);
     if (failure) return;
     response reply;
