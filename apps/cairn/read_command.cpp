@@ -6,6 +6,7 @@
 #include "apps/cairn/progress_bar.hpp"
 #include "apps/cairn/read_start.hpp"
 #include "apps/cairn/record_printer.hpp"
+#include "net/client/answers.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>
@@ -196,6 +197,20 @@ int read_whole_log(net::log_client& client, const read_options& options, const s
   return exit_ok;
 }
 
+// Whoever takes the stream for the whole topic would miss records without noticing.
+void mention_partitions(net::log_client& client, const std::string& stream) {
+  if (stream.find('~') != std::string::npos) return;
+  const auto described = client.get(net::stream_path(stream));
+  if (!described) return;
+  const auto count = net::number_of(net::answer_object(*described), "partitions").value_or(1);
+  if (count < 2) return;
+  std::fflush(stdout);
+  print_error(fmt::format(
+      "warning: this was only partition 0 of a Kafka topic with {} partitions; partition N is the "
+      "stream {}~N",
+      count, stream));
+}
+
 int run_read(const read_options& options, const global_options& global) {
   if (options.follow && !options.all) {
     print_error(fmt::format("-f needs --all. To follow one stream: cairn tail -f --stream {}",
@@ -212,7 +227,10 @@ int run_read(const read_options& options, const global_options& global) {
   if (options.all) return read_whole_log(*client, options, *given, global);
   const auto start = start_in_stream(*client, options.stream, *given);
   if (!start) return report_failure(*client, start.error(), global);
-  return reading(*client, global, options.format).run(options.stream, *start, options.limit);
+  const int code =
+      reading(*client, global, options.format).run(options.stream, *start, options.limit);
+  if (code == exit_ok && !global.quiet) mention_partitions(*client, options.stream);
+  return code;
 }
 
 int report_tail_failure(const net::log_client& client, const error& why,

@@ -35,6 +35,8 @@ class StoredBackup(BackupCase):
 
     def test_it_survives_another_backup_and_restore(self):
         self.assert_whole(self.api)
+        self.assertIn(b"3 partitions", self.cairn("read", "--stream", "orders").stderr)
+        self.assertEqual(self.cairn("read", "--stream", "orders~1").stderr, b"")
         self.cairn("backup", self.target)
         # With a subscription, the last page of streams carries two messages.
         Subscription(self.node).create(stream="orders~1")
