@@ -2,6 +2,7 @@
 #include "apps/cairn/choice.hpp"
 #include "apps/cairn/commands.hpp"
 #include "apps/cairn/numbers.hpp"
+#include "apps/cairn/request_schedule.hpp"
 #include "apps/cairn/visible_text.hpp"
 #include "net/records/record_format.hpp"
 
@@ -13,11 +14,15 @@ namespace cairn::cli {
 
 namespace {
 
+// With a rate, requests overlap as far as the latency needs it.
+constexpr std::uint32_t k_rate_connections = 256;
+
 struct bench_options {
   std::string mode = "append";
   std::string stream = "default";
   std::uint64_t stream_count = 0;  // 0: `stream` itself
   std::uint32_t connections = 16;
+  std::uint32_t rate_per_s = 0;  // 0: a closed loop
   std::uint32_t size_bytes = 100;
   std::uint32_t batch = 1;
   double duration_s = 10;
@@ -97,7 +102,7 @@ struct bench_summary {
 
 bench_summary rates_of(const bench_options& options, const load_report& report) {
   if (report.elapsed_s <= 0) return {};
-  const auto requests = static_cast<double>(report.latencies.count()) / report.elapsed_s;
+  const auto requests = static_cast<double>(report.good_count) / report.elapsed_s;
   const auto bytes = options.mode == "append" ? report.sent_bytes : report.received_bytes;
   return {requests, requests * options.batch, static_cast<double>(bytes) / report.elapsed_s / 1e6};
 }
@@ -105,6 +110,56 @@ bench_summary rates_of(const bench_options& options, const load_report& report) 
 std::uint64_t gap_ms(const load_report& report) {
   return static_cast<std::uint64_t>(
       std::chrono::round<std::chrono::milliseconds>(report.longest_gap).count());
+}
+
+// Why the rate was not reached: "cluster", "generator" or "failures". Empty: it was reached.
+std::string_view limit_of(const load_report& report) {
+  // The last answer comes after the end, by a latency and some chance.
+  const double allowed_s = std::max(0.1, report.elapsed_s / 100) +
+                           static_cast<double>(report.latencies.quantile_ns(0)) / 1e9;
+  const rate_report& rate = report.rate;
+  if (report.failed_count() > rate.due_count / 100) return "failures";
+  if (rate.unanswered_count == 0 && rate.overrun_s <= allowed_s) return {};
+  const bool was_held_up =
+      static_cast<double>(rate.send_delays.max_ns()) / 1e9 > rate.overrun_s / 2;
+  return rate.busy_share > 0.8 || was_held_up ? "generator" : "cluster";
+}
+
+void print_rate(const bench_options& options, const load_report& report) {
+  const rate_report& rate = report.rate;
+  fmt::print("  of which in this program: p99 {}  max {}; it was busy {:.0f} % of the time\n",
+             rate.send_delays.quantile_ns(0.99) / 1000, rate.send_delays.max_ns() / 1000,
+             rate.busy_share * 100);
+  if (rate.queued_count > 0) {
+    fmt::print("  {} of {} requests waited for a free connection\n", count_text(rate.queued_count),
+               count_text(rate.due_count));
+  }
+  const std::string_view limit = limit_of(report);
+  if (limit == "cluster") {
+    fmt::print("  RATE NOT REACHED: the cluster could not keep up on {} connections\n",
+               options.connections);
+  } else if (limit == "generator") {
+    fmt::print("  RATE NOT REACHED: this program could not keep up; give it a core of its own\n");
+  } else if (limit == "failures") {
+    fmt::print("  RATE NOT REACHED: more than 1 % of the requests failed\n");
+  }
+  if (rate.unanswered_count > 0) {
+    fmt::print("  UNANSWERED requests: {}; their latency is at least what is shown\n",
+               count_text(rate.unanswered_count));
+  }
+}
+
+// The member `rate` of the JSON output.
+std::string rate_json(const bench_options& options, const load_report& report) {
+  if (options.rate_per_s == 0) return "null";
+  const rate_report& rate = report.rate;
+  const std::string_view limit = limit_of(report);
+  return fmt::format(
+      R"({{"asked_per_s":{},"kept_up":{},"limited_by":{},"due_requests":{},"queued_requests":{},)"
+      R"("unanswered_requests":{},"send_delay_ns":{{"p99":{},"max":{}}},"generator_busy":{:.3f}}})",
+      options.rate_per_s, limit.empty(), limit.empty() ? "null" : fmt::format("\"{}\"", limit),
+      rate.due_count, rate.queued_count, rate.unanswered_count, rate.send_delays.quantile_ns(0.99),
+      rate.send_delays.max_ns(), rate.busy_share);
 }
 
 void print_table(const bench_options& options, const load_report& report) {
@@ -116,11 +171,13 @@ void print_table(const bench_options& options, const load_report& report) {
   fmt::print("{} of {} records{} per request, {} connections, {:.1f} s\n", options.mode,
              options.batch, size, options.connections, report.elapsed_s);
   if (options.stream_count > 0) fmt::print("  streams     {:>12}\n", options.stream_count);
+  if (options.rate_per_s > 0) fmt::print("  asked for   {:>12}\n", options.rate_per_s);
   fmt::print("  requests/s  {:>12.0f}\n  records/s   {:>12.0f}\n  MB/s        {:>12.1f}\n",
              rates.requests_per_s, rates.records_per_s, rates.megabytes_per_s);
   fmt::print("  latency us  p50 {:.0f}  p90 {:.0f}  p99 {:.0f}  p99.9 {:.0f}  max {:.0f}\n",
              us(latency.quantile_ns(0.5)), us(latency.quantile_ns(0.9)),
              us(latency.quantile_ns(0.99)), us(latency.quantile_ns(0.999)), us(latency.max_ns()));
+  if (options.rate_per_s > 0) print_rate(options, report);
   if (report.failed_count() > 0) {
     fmt::print("  FAILED requests: {}; longest time without a successful answer: {} ms\n",
                count_text(report.failed_count()), count_text(gap_ms(report)));
@@ -151,13 +208,13 @@ void print_json(const bench_options& options, const load_report& report) {
       "\"elapsed_s\":{:.3f},\"requests\":{},\"requests_per_s\":{:.1f},\"records_per_s\":{:.1f},"
       "\"mb_per_s\":{:.2f},\"latency_ns\":{{\"mean\":{:.0f},\"p50\":{},\"p90\":{},\"p99\":{},"
       "\"p999\":{},\"max\":{}}},\"failed\":{{{}}},\"broken_connections\":{},\"failed_requests\":{},"
-      "\"longest_gap_ms\":{},\"first_failure\":{}}}\n",
+      "\"longest_gap_ms\":{},\"first_failure\":{},\"rate\":{}}}\n",
       options.mode, std::max<std::uint64_t>(options.stream_count, 1), options.connections,
-      options.size_bytes, options.batch, report.elapsed_s, latency.count(), rates.requests_per_s,
+      options.size_bytes, options.batch, report.elapsed_s, report.good_count, rates.requests_per_s,
       rates.records_per_s, rates.megabytes_per_s, latency.mean_ns(), latency.quantile_ns(0.5),
       latency.quantile_ns(0.9), latency.quantile_ns(0.99), latency.quantile_ns(0.999),
       latency.max_ns(), failed, report.broken_count, report.failed_count(), gap_ms(report),
-      report.sample.empty() ? "null" : sample);
+      report.sample.empty() ? "null" : sample, rate_json(options, report));
 }
 
 std::chrono::milliseconds whole_ms(double seconds) {
@@ -177,6 +234,7 @@ result<load_options> load_options_of(const bench_options& options,
                                   [&](const auto& one) { return one.authority() == answered; });
   if (first != load.servers.end()) std::rotate(load.servers.begin(), first, load.servers.end());
   load.connection_count = options.connections;
+  load.rate_per_s = options.rate_per_s;
   load.warm_up = whole_ms(options.warm_up_s);
   load.duration = whole_ms(options.duration_s);
   load.connect_timeout = client.connect_timeout;
@@ -235,8 +293,28 @@ int run_bench(const bench_options& options, const global_options& global) {
     print_error(report->gave_up);
     return exit_unreachable;
   }
-  return report->failed_count() > 0 || report->latencies.count() == 0 ? exit_failed : exit_ok;
+  if (options.rate_per_s > 0 && !limit_of(*report).empty()) return exit_failed;
+  return report->failed_count() > 0 || report->good_count == 0 ? exit_failed : exit_ok;
 }
+
+constexpr const char* k_bench_footer =
+    "Each connection sends its next request after the answer to the previous one (a closed\n"
+    "loop). MB/s includes HTTP headers.\n\n"
+    "With --rate, requests are due at fixed times (an open loop). Latency counts from that time,\n"
+    "so a stall counts for every request that it delays. The output says if the cluster or this\n"
+    "program could not keep up.\n\n"
+    "If a connection breaks or times out (--timeout), its request counts as failed and the\n"
+    "connection moves to the next node of --server. The run ends when no node is reachable for\n"
+    "20 s, or for the time of --retry if that is longer or --server names one node.\n\n"
+    "Exit codes: 0 all requests succeeded; 1 some failed, or the rate was not reached; 2 wrong\n"
+    "usage; 3 no node reachable; 130 interrupted.\n\n"
+    "Examples:\n"
+    "  cairn bench append -c 256 --size 100\n"
+    "  cairn bench append --rate 5,000\n"
+    "  cairn bench append -c 4 --batch 1000 -o json\n"
+    "  cairn bench append -c 256 --stream bench --streams 10,000\n"
+    "  cairn bench read -c 8 --batch 1000\n"
+    "  cairn -s n1:8080,n2:8080,n3:8080 bench append -d 60    # survives the loss of a node\n";
 
 }  // namespace
 
@@ -255,11 +333,18 @@ void add_bench_command(CLI::App& app, const global_options& global, int& code) {
       ->add_option("--streams", options->stream_count,
                    "Append to this many streams in turn: STREAM/0, STREAM/1 and so on")
       ->transform(whole_number(1, 1'000'000'000));
+  const auto* connections =
+      command
+          ->add_option("--connections,-c", options->connections,
+                       fmt::format("Connections, each with one request at a time; with --rate the "
+                                   "default is {}",
+                                   k_rate_connections))
+          ->transform(whole_number(1, 4096))
+          ->capture_default_str();
   command
-      ->add_option("--connections,-c", options->connections,
-                   "Connections, each with one request at a time")
-      ->transform(whole_number(1, 4096))
-      ->capture_default_str();
+      ->add_option("--rate", options->rate_per_s,
+                   "Send this many requests per second, over all connections")
+      ->transform(whole_number(1, k_rate_max));
   command->add_option("--size", options->size_bytes, "Bytes per record")
       ->transform(whole_number(8, 1'048'576))
       ->capture_default_str();
@@ -273,21 +358,12 @@ void add_bench_command(CLI::App& app, const global_options& global, int& code) {
       ->check(decimal_number(0.0, 3600.0))
       ->capture_default_str();
   add_output_option(*command, options->output);
-  command->footer(
-      "Each connection sends its next request after the answer to the previous one (a closed\n"
-      "loop). MB/s includes HTTP headers.\n\n"
-      "If a connection breaks or times out (--timeout), its request counts as failed and the\n"
-      "connection moves to the next node of --server. The run ends when no node is reachable for\n"
-      "20 s, or for the time of --retry if that is longer or --server names one node.\n\n"
-      "Exit codes: 0 all requests succeeded; 1 some failed; 2 wrong usage; 3 no node reachable;\n"
-      "130 interrupted.\n\n"
-      "Examples:\n"
-      "  cairn bench append -c 256 --size 100\n"
-      "  cairn bench append -c 4 --batch 1000 -o json\n"
-      "  cairn bench append -c 256 --stream bench --streams 10,000\n"
-      "  cairn bench read -c 8 --batch 1000\n"
-      "  cairn -s n1:8080,n2:8080,n3:8080 bench append -d 60    # survives the loss of a node\n");
-  command->callback([options, &global, &code] { code = run_bench(*options, global); });
+  command->footer(k_bench_footer);
+  command->callback([options, connections, &global, &code] {
+    if (options->rate_per_s > 0 && connections->count() == 0)
+      options->connections = k_rate_connections;
+    code = run_bench(*options, global);
+  });
 }
 
 }  // namespace cairn::cli

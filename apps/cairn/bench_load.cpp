@@ -1,5 +1,6 @@
 #include "apps/cairn/bench_load.hpp"
 
+#include "apps/cairn/request_schedule.hpp"
 #include "net/client/response_reader.hpp"
 #include "storage/base/units.hpp"
 
@@ -7,12 +8,16 @@
 #include <array>
 #include <cerrno>
 #include <cstring>
+#include <deque>
 #include <fmt/format.h>
 #include <memory>
+#include <optional>
 #include <poll.h>
 #include <string_view>
 #include <sys/epoll.h>
+#include <sys/timerfd.h>
 #include <unistd.h>
+#include <utility>
 #include <vector>
 
 namespace cairn::cli {
@@ -27,10 +32,16 @@ constexpr std::chrono::milliseconds k_first_pause{50};
 constexpr std::chrono::milliseconds k_longest_pause{1000};
 // Interval of the search for connections that have timed out.
 constexpr std::chrono::milliseconds k_tend_period{50};
+constexpr std::uint32_t k_timer_index = ~std::uint32_t{0};
+
+std::uint64_t ns_of(std::chrono::nanoseconds time) {
+  return static_cast<std::uint64_t>(time.count());
+}
 
 enum class link_state : std::uint8_t {
   waits,     ///< no socket; will try the next server soon
   connects,  ///< connecting
+  idle,      ///< waiting for a request to be due
   open,      ///< waiting for an answer
 };
 
@@ -47,8 +58,8 @@ struct connection {
   bool waits_to_send = false;
   net::response_reader answer;
   std::size_t received_bytes = 0;
-  std::string refusal;  ///< the body, unless the status is 2xx
-  clock::time_point started;
+  std::string refusal;        ///< the body, unless the status is 2xx
+  clock::time_point started;  ///< when the request was due (open), or the wait began (idle)
 };
 
 class load {
@@ -58,7 +69,10 @@ public:
         connections_(options.connection_count),
         addresses_(options.servers.size()),
         epoll_(::epoll_create1(EPOLL_CLOEXEC)) {}
-  ~load() { ::close(epoll_); }
+  ~load() {
+    ::close(epoll_);
+    if (timer_ >= 0) ::close(timer_);
+  }
   load(const load&) = delete;
   load& operator=(const load&) = delete;
 
@@ -68,36 +82,116 @@ public:
     }
     const auto began = last_good_ = clock::now();
     counting_from_ = began + options_.warm_up;
-    const auto end = counting_from_ + options_.duration;
+    end_ = counting_from_ + options_.duration;
     next_tend_ = began + k_tend_period;
-    for (std::uint32_t i = 0; i < options_.connection_count; ++i)
-      begin_request(i);
+    if (options_.rate_per_s > 0 && !start_schedule(began))
+      return error{errc::unavailable, fmt::format("no timer: {}", std::strerror(errno))};
+    for (std::uint32_t i = 0; i < options_.connection_count; ++i) {
+      on_free(i);
+      if (schedule_) connections_[i].started = began;
+    }
     std::array<epoll_event, 256> events{};
+    clock::duration waited{0};
     auto now = clock::now();
-    for (; now < end && !is_interrupted() && !gave_up_; now = clock::now()) {
-      const auto pause =
-          std::chrono::ceil<std::chrono::milliseconds>(std::min(end, next_tend_) - now);
+    for (; goes_on(now); now = clock::now()) {
+      if (schedule_) now = send_due();
+      const auto until = now < end_ ? std::min(end_, next_tend_) : next_tend_;
+      const auto pause = std::chrono::ceil<std::chrono::milliseconds>(until - now);
       const int count = ::epoll_wait(epoll_, events.data(), static_cast<int>(events.size()),
                                      static_cast<int>(std::max<std::int64_t>(0, pause.count())));
+      waited += clock::now() - now;
       for (int i = 0; i < count; ++i)
         on_event(events[static_cast<std::size_t>(i)]);
       if (now >= next_tend_) tend(now);
       if (options_.progressed) {
         const auto whole = std::chrono::duration<double>(options_.warm_up + options_.duration);
-        options_.progressed(std::chrono::duration<double>(now - began) / whole,
-                            report_.latencies.count());
+        options_.progressed(std::min(1.0, std::chrono::duration<double>(now - began) / whole),
+                            report_.good_count);
       }
     }
     if (gave_up_) {
       report_.gave_up = "no node is reachable; latest error: " + why_;
     }
     report_.longest_gap = std::max<std::chrono::nanoseconds>(report_.longest_gap, now - last_good_);
-    report_.elapsed_s =
-        std::max(0.0, std::chrono::duration<double>(clock::now() - counting_from_).count());
+    if (schedule_) {
+      report_.rate.busy_share = 1 - std::chrono::duration<double>(waited) / (now - began);
+      count_unanswered(now);
+      now = std::max(now, end_);
+    }
+    report_.elapsed_s = std::max(0.0, std::chrono::duration<double>(now - counting_from_).count());
     return std::move(report_);
   }
 
 private:
+  [[nodiscard]] bool goes_on(clock::time_point now) {
+    const bool stops = is_interrupted() || gave_up_;
+    if (!schedule_) return now < end_ && !stops;
+    if (stops && now < end_) {
+      end_ = now;
+      end_number_ = std::max(next_number_, schedule_->first_from(now));
+    }
+    return !gave_up_ && now < end_ + k_load_grace &&
+           (next_number_ < end_number_ || busy_count_ > 0);
+  }
+
+  // A timer of its own, because epoll's timeout counts whole milliseconds.
+  bool start_schedule(clock::time_point began) {
+    const auto& schedule = schedule_.emplace(counting_from_, options_.rate_per_s);
+    next_number_ = schedule.first_from(began);
+    end_number_ = schedule.first_from(end_);
+    end_ = schedule.due(end_number_);
+    last_good_ = schedule.due(next_number_);
+    timer_ = ::timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC);  // the clock of steady_clock
+    epoll_event event{};
+    event.events = EPOLLIN | EPOLLET;
+    event.data.u32 = k_timer_index;
+    return timer_ >= 0 && ::epoll_ctl(epoll_, EPOLL_CTL_ADD, timer_, &event) == 0;
+  }
+
+  // Gives due requests to free connections, or sets the timer for the next one. Returns the time.
+  clock::time_point send_due() {
+    auto now = clock::now();
+    for (; !free_.empty() && next_number_ < end_number_; now = clock::now()) {
+      const auto due = schedule_->due(next_number_);
+      if (due > now) {
+        if (std::exchange(timer_due_, due) == due) break;
+        const std::int64_t ns = std::chrono::nanoseconds(due.time_since_epoch()).count();
+        const itimerspec once{{}, {ns / std::nano::den, ns % std::nano::den}};
+        ::timerfd_settime(timer_, TFD_TIMER_ABSTIME, &once, nullptr);
+        break;
+      }
+      const std::uint32_t index = free_.front();
+      free_.pop_front();
+      const auto free_since = connections_[index].started;
+      if (next_number_++ >= 0) {
+        report_.rate.send_delays.add(ns_of(now - std::max(due, free_since)));
+        if (free_since > due) ++report_.rate.queued_count;
+      }
+      begin_request(index, due);
+    }
+    return now;
+  }
+
+  // Leaving these out would hide the longest waits.
+  void count_unanswered(clock::time_point now) {
+    auto& rate = report_.rate;
+    rate.due_count = static_cast<std::uint64_t>(std::max<std::int64_t>(end_number_, 0));
+    rate.overrun_s = std::max(0.0, std::chrono::duration<double>(now - end_).count());
+    for (const connection& one : connections_) {
+      if (one.state == link_state::open && one.started >= counting_from_)
+        report_.latencies.add(ns_of(now - one.started));
+    }
+    // There may be billions. So they are added in groups, each with its shortest wait.
+    for (auto first = std::max<std::int64_t>(next_number_, 0); first < end_number_;) {
+      const std::int64_t count = 1 + (end_number_ - first) / 1024;
+      first += count;
+      report_.latencies.add(ns_of(now - schedule_->due(first - 1)),
+                            static_cast<std::uint64_t>(count));
+      rate.queued_count += static_cast<std::uint64_t>(count);
+    }
+    rate.unanswered_count = report_.latencies.count() - report_.good_count;
+  }
+
   [[nodiscard]] bool is_interrupted() const {
     return options_.interrupted != nullptr && options_.interrupted->load();
   }
@@ -146,19 +240,30 @@ private:
       fail_over(index, done.error().detail);
       return false;
     }
-    if (*done) one.state = link_state::open;
+    if (*done) one.state = link_state::idle;
     watch(index, one.socket.wants_to_write());
     return *done;
   }
 
-  void begin_request(std::uint32_t index) {
+  void on_free(std::uint32_t index) {
+    if (!schedule_) return begin_request(index, clock::now());
     auto& one = connections_[index];
+    one.state = link_state::idle;
+    one.started = clock::now();
+    one.until = clock::time_point::max();
+    free_.push_back(index);
+  }
+
+  void begin_request(std::uint32_t index, clock::time_point due) {
+    auto& one = connections_[index];
+    one.state = link_state::open;
+    ++busy_count_;
     one.request = &options_.next_request(index, one.server);
     one.sent = one.received_bytes = 0;
     one.answer.reset();
     one.refusal.clear();
-    one.started = clock::now();
-    one.until = one.started + options_.request_timeout;
+    one.started = due;
+    one.until = clock::now() + options_.request_timeout;
     send_more(index);
   }
 
@@ -187,17 +292,29 @@ private:
 
   void on_event(const epoll_event& event) {
     const auto index = event.data.u32;
+    if (index == k_timer_index) return;
     auto& one = connections_[index];
     if (one.state == link_state::connects) {
-      if (finish_connect(index)) begin_request(index);
+      if (finish_connect(index)) on_free(index);
       return;
     }
+    if (one.state == link_state::idle) return on_idle_event(index);
     if ((event.events & EPOLLOUT) != 0) send_more(index);
     if ((event.events & ~static_cast<std::uint32_t>(EPOLLOUT)) == 0) return;
     if (one.state != link_state::open) return;
     const auto got = one.socket.read(chunk_);
     if (!got) return broken(index, got.error().detail);
     if (*got > 0) on_bytes(index, {chunk_.data(), *got});
+  }
+
+  // A node or proxy may close an idle connection. No request has failed then.
+  void on_idle_event(std::uint32_t index) {
+    auto& one = connections_[index];
+    if (const auto got = one.socket.read(chunk_); got && *got == 0) return watch(index, false);
+    std::erase(free_, index);
+    one.socket.close();
+    one.state = link_state::waits;
+    one.until = clock::now() + k_first_pause;
   }
 
   void on_bytes(std::uint32_t index, std::string_view bytes) {
@@ -213,13 +330,14 @@ private:
       if (one.received_bytes > k_answer_bytes_max) broken(index, "the answer is too large");
       return;
     }
+    --busy_count_;
     count_answer(one);
     if (one.failing) {
       one.failing = false;
       one.pause = {};
       --failing_count_;
     }
-    begin_request(index);
+    on_free(index);
   }
 
   void count_answer(const connection& one) {
@@ -229,14 +347,16 @@ private:
     if (good) {
       report_.longest_gap =
           std::max<std::chrono::nanoseconds>(report_.longest_gap, now - last_good_);
-      last_good_ = now;
+      // Waiting for the next request to be due is no gap.
+      last_good_ =
+          schedule_ && busy_count_ == 0 ? std::max(now, schedule_->due(next_number_)) : now;
     }
     if (one.started < counting_from_) return;
     report_.sent_bytes += one.request->size();
     report_.received_bytes += one.received_bytes;
     if (good) {
-      report_.latencies.add(static_cast<std::uint64_t>(
-          std::chrono::duration_cast<std::chrono::nanoseconds>(now - one.started).count()));
+      ++report_.good_count;
+      report_.latencies.add(ns_of(now - one.started));
       return;
     }
     ++report_.failed_by_status[status];
@@ -246,6 +366,7 @@ private:
   // Counts a broken connection, whose pending request has failed with it.
   void broken(std::uint32_t index, std::string_view why) {
     ++report_.broken_count;
+    --busy_count_;
     fail_over(index, fmt::format("connection lost: {}", why));
   }
 
@@ -285,6 +406,8 @@ private:
           case link_state::open:
             broken(i, "request timed out");
             break;
+          case link_state::idle:
+            break;
         }
       }
       if (one.state != link_state::open) next_tend_ = std::min(next_tend_, one.until);
@@ -297,10 +420,19 @@ private:
   int epoll_;
   std::array<char, k_receive_bytes> chunk_{};
   clock::time_point counting_from_;
+  clock::time_point end_;
   clock::time_point last_good_;
   clock::time_point next_tend_;
   clock::time_point all_failing_since_;
   std::size_t failing_count_ = 0;
+  std::size_t busy_count_ = 0;  // connections that are open
+  // Only with a rate. Requests from next_number_ to before end_number_ are still to be sent.
+  std::optional<request_schedule> schedule_;
+  std::int64_t next_number_ = 0;
+  std::int64_t end_number_ = 0;
+  std::deque<std::uint32_t> free_;  // the idle connections, longest idle first
+  int timer_ = -1;
+  clock::time_point timer_due_;
   load_report report_;
   bool gave_up_ = false;
   std::string why_;  // the latest failure

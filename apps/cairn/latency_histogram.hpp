@@ -11,17 +11,17 @@ namespace cairn::cli {
 
 class latency_histogram {
 public:
-  void add(std::uint64_t latency_ns) {
-    ++buckets_[bucket_of(latency_ns)];
-    ++count_;
-    sum_ns_ += latency_ns;
+  void add(std::uint64_t latency_ns, std::uint64_t count = 1) {
+    buckets_[bucket_of(latency_ns)] += count;
+    count_ += count;
+    sum_ns_ += static_cast<double>(latency_ns) * static_cast<double>(count);
     max_ns_ = std::max(max_ns_, latency_ns);
   }
 
   [[nodiscard]] std::uint64_t count() const { return count_; }
   [[nodiscard]] std::uint64_t max_ns() const { return max_ns_; }
   [[nodiscard]] double mean_ns() const {
-    return count_ == 0 ? 0 : static_cast<double>(sum_ns_) / static_cast<double>(count_);
+    return count_ == 0 ? 0 : sum_ns_ / static_cast<double>(count_);
   }
 
   /// The upper bound of the bucket with quantile `part` (0 to 1).
@@ -54,7 +54,7 @@ private:
 
   std::array<std::uint64_t, (64 - k_cut_bits + 1) * k_cut> buckets_{};
   std::uint64_t count_ = 0;
-  std::uint64_t sum_ns_ = 0;
+  double sum_ns_ = 0;  // the waits of a large backlog overflow 64 bits
   std::uint64_t max_ns_ = 0;
 };
 
