@@ -135,29 +135,32 @@ std::vector<std::string> group_table::take_expired(const expiry_time& now) {
   return commands;
 }
 
-void group_table::take_changes(state_rows& to, bool all) {
-  if (all) {
-    changed_groups_.clear();
-    changed_commits_.clear();
-    for (const auto& known : by_number_)
-      changed_groups_.insert(changed_groups_.end(), known.first);
-    for (const auto& known : commits_)
-      changed_commits_.insert(changed_commits_.end(), known.first);
-  }
-  for (const std::uint64_t number : std::exchange(changed_groups_, {})) {
+void group_table::mark_all_changed() {
+  changed_groups_.clear();
+  changed_commits_.clear();
+  group_sweep_.start();
+  commit_sweep_.start();
+}
+
+void group_table::take_piece(state_rows& to) {
+  const auto put_group = [&](std::uint64_t number) {
     if (const auto found = by_number_.find(number); found != by_number_.end()) {
       to.add(row_subkind::group, number, found->second->row.SerializeAsString());
     } else {
       to.add(row_subkind::group, number, std::nullopt);
     }
-  }
-  for (const std::uint64_t cursor : std::exchange(changed_commits_, {})) {
+  };
+  const auto put_commit = [&](std::uint64_t cursor) {
     if (const v1::CommitRow* const commit = commit_of(cursor)) {
       to.add(row_subkind::commit, cursor, commit->SerializeAsString());
     } else {
       to.add(row_subkind::commit, cursor, std::nullopt);
     }
-  }
+  };
+  take_changed(changed_groups_, to, put_group);
+  take_changed(changed_commits_, to, put_commit);
+  group_sweep_.take(by_number_, to, [&](const auto& known) { put_group(known.first); });
+  commit_sweep_.take(commits_, to, [&](const auto& known) { put_commit(known.first); });
 }
 
 bool group_table::restore(row_subkind subkind, std::uint64_t number, const std::string& body,

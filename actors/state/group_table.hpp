@@ -3,7 +3,7 @@
 #pragma once
 
 #include "actors/state/expiry_time.hpp"
-#include "actors/state/state_rows.hpp"
+#include "actors/state/row_sweep.hpp"
 #include "proto/topics.hpp"
 #include "storage/base/shared_limit.hpp"
 
@@ -51,7 +51,8 @@ public:
   [[nodiscard]] std::vector<std::string> take_expired(const expiry_time& now);
 
   /// See the functions of subscription_table with the same names.
-  void take_changes(state_rows& to, bool all);
+  void mark_all_changed();
+  void take_piece(state_rows& to);
   bool restore(row_subkind subkind, std::uint64_t number, const std::string& body,
                varint_reader& from);
   /// `has_cursor(group, commit, number)`: false drops a commit that breaks the invariant.
@@ -76,6 +77,8 @@ private:
   unix_ms looked_ms_ = 0;
   std::set<std::uint64_t> changed_groups_;
   std::set<std::uint64_t> changed_commits_;
+  row_sweep<std::uint64_t> group_sweep_;
+  row_sweep<std::uint64_t> commit_sweep_;
 };
 
 }  // namespace cairn::actors

@@ -32,10 +32,6 @@ bool has_ended(std::uint64_t newest_id_then, std::uint64_t oldest_id_now) {
   return newest_id_then != 0 && (oldest_id_now == 0 || oldest_id_now > newest_id_then);
 }
 
-std::size_t shard_of(const hash128& name) {
-  return std::to_integer<std::size_t>(name.back()) % 64;
-}
-
 bool has_records(std::span<const proto::command> write) {
   return std::ranges::any_of(write, [](const proto::command& c) { return c.body().count > 0; });
 }
@@ -58,21 +54,10 @@ bool identity_table::takes_no_key(std::span<const proto::command> write) const {
   return safeguards_ && !write[0].durable && write[0].acks.empty() && !has_records(write);
 }
 
-std::size_t identity_table::by_name::operator()(const receipt* r) const {
-  return load_le<std::size_t>(r->name.data());
-}
-
-const identity_table::receipt* identity_table::find_key(const hash128& name) const {
-  const receipt wanted{name};
-  const key_index& index = key_indexes_[shard_of(name)];
-  const auto found = index.find(&wanted);
-  return found == index.end() ? nullptr : *found;
-}
-
 void identity_table::index_key(const receipt& r) {
-  key_index& index = key_indexes_[shard_of(r.name)];
-  index.erase(&r);  // the same key in a deleted stream
-  index.insert(&r);
+  if (key_index_.insert(&r)) return;
+  key_index_.erase(r.name);  // the same key in a deleted stream
+  key_index_.insert(&r);
 }
 
 append_outcome identity_table::replay(const receipt& r, const proto::command& first) {
@@ -123,7 +108,7 @@ std::optional<append_outcome> identity_table::judge(std::span<const proto::comma
 
 std::optional<append_outcome> identity_table::judge_key(std::span<const proto::command> write,
                                                         std::uint64_t stream_id) const {
-  const receipt* const known = find_key(name_in_stream(write[0], 0));
+  const receipt* const known = key_index_.find(name_in_stream(write[0], 0));
   if (known == nullptr || has_ended(known->stream_id, stream_id)) {
     if (takes_no_key(write)) return std::nullopt;
     if (keys_.size() + write.size() <= limits_.keys_max)
@@ -137,7 +122,7 @@ std::optional<append_outcome> identity_table::judge_key(std::span<const proto::c
   }
   append_outcome outcome = replay(*known, write[0]);
   for (std::size_t part = 1; part < write.size() && outcome.code == errc::none; ++part) {
-    const receipt* const other = find_key(name_in_stream(write[0], part));
+    const receipt* const other = key_index_.find(name_in_stream(write[0], part));
     outcome.other_offsets.emplace_back(other == nullptr ? 0 : other->offset);
   }
   return outcome;
@@ -208,7 +193,7 @@ std::optional<proto::append_identity> identity_table::last_of_producer(
 }
 
 bool identity_table::knows_key(const proto::command& first) const {
-  return find_key(name_in_stream(first, 0)) != nullptr;
+  return key_index_.find(name_in_stream(first, 0)) != nullptr;
 }
 
 void identity_table::remember(std::span<const proto::command> write, std::uint64_t stream_id,
@@ -301,7 +286,7 @@ void identity_table::forget_old_producers(unix_ms now_ms) {
 
 void identity_table::forget_oldest_key() {
   const receipt& oldest = keys_.front();
-  if (find_key(oldest.name) == &oldest) key_indexes_[shard_of(oldest.name)].erase(&oldest);
+  if (key_index_.find(oldest.name) == &oldest) key_index_.erase(oldest.name);
   key_shares_.remove(oldest.subject);
   keys_.pop_front();
   ++first_key_;
@@ -345,17 +330,19 @@ identity_table::receipt identity_table::take(varint_reader& from) {
   return r;
 }
 
-void identity_table::take_key_changes(state_rows& to, bool all) {
-  const std::uint64_t end = first_key_ + keys_.size();
-  for (auto row = saved_first_key_ / k_keys_per_row; !all && row < first_key_ / k_keys_per_row;
-       ++row) {
+void identity_table::take_keys(state_rows& to) {
+  for (auto row = saved_first_key_ / k_keys_per_row;
+       row < first_key_ / k_keys_per_row && !to.is_full(); ++row) {
     to.add(row_kind::keys, row, {});
     if (row < saved_owner_rows_end_) to.add(row_subkind::key_owners, row, std::nullopt);
+    saved_first_key_ = (row + 1) * k_keys_per_row;
   }
+  const std::uint64_t end = first_key_ + keys_.size();
+  if (saved_end_key_ == end) return;
   std::string value;
   v1::KeyOwnersRow owners;
-  for (auto key = std::max(first_key_, all ? 0 : saved_end_key_ - saved_end_key_ % k_keys_per_row);
-       key < end;) {
+  for (auto key = std::max(first_key_, saved_end_key_ - saved_end_key_ % k_keys_per_row);
+       key < end && !to.is_full();) {
     const std::uint64_t row = key / k_keys_per_row;
     value.clear();
     put_numbers(value, key);
@@ -369,28 +356,33 @@ void identity_table::take_key_changes(state_rows& to, bool all) {
       owned = owned || r.subject != k_no_subject;
     }
     to.add(row_kind::keys, row, value);
+    saved_end_key_ = key;
     if (!owned) continue;
     to.add(row_subkind::key_owners, row, owners.SerializeAsString());
     saved_owner_rows_end_ = row + 1;
   }
-  saved_first_key_ = first_key_;
-  saved_end_key_ = end;
 }
 
-void identity_table::take_changes(state_rows& to, bool all) {
+void identity_table::put_head(state_rows& to) const {
   std::string value;
   put_numbers(value, first_key_, keys_.size(), last_producer_);
   to.add(row_kind::identities, 0, value);
-  take_key_changes(to, all);
-  fences_.take_changes(to, all);
-  producer_owners_.take_changes(to, all);
+}
 
-  if (all) {
-    changed_producers_.clear();
-    for (const producer& p : producers_)
-      changed_producers_[p.row] = &p;
-  }
-  for (const auto& [row, p] : std::exchange(changed_producers_, {})) {
+void identity_table::mark_all_changed() {
+  saved_first_key_ = saved_end_key_ = first_key_;
+  fences_.mark_all_changed();
+  producer_owners_.mark_all_changed();
+  changed_producers_.clear();
+  producer_sweep_.start();
+}
+
+void identity_table::take_piece(state_rows& to) {
+  take_keys(to);
+  fences_.take_piece(to);
+  producer_owners_.take_piece(to);
+  std::string value;
+  const auto put_producer = [&](std::uint64_t row, const producer* p) {
     value.clear();
     if (p != nullptr) {
       put_numbers(value, p->epoch, p->last_seq);
@@ -401,7 +393,11 @@ void identity_table::take_changes(state_rows& to, bool all) {
       }
     }
     to.add(row_kind::producer, row, value);
-  }
+  };
+  take_changed(changed_producers_, to,
+               [&](const auto& change) { put_producer(change.first, change.second); });
+  producer_sweep_.take(producers_by_name_, to,
+                       [&](const auto& known) { put_producer(known.second->row, &*known.second); });
 }
 
 void identity_table::restore(row_kind kind, std::uint64_t number, varint_reader& value) {
@@ -455,8 +451,6 @@ bool identity_table::restore(row_subkind subkind, std::uint64_t number, const st
 }
 
 void identity_table::finish_restore() {
-  for (key_index& index : key_indexes_)
-    index.reserve(keys_.size() / key_indexes_.size());
   for (const receipt& r : keys_) {
     index_key(r);
     key_shares_.add(r.subject);

@@ -7,8 +7,7 @@
 #include "actors/state/state_rows.hpp"
 #include "proto/command.hpp"
 
-#include <boost/unordered/unordered_flat_set.hpp>
-#include <deque>
+#include <boost/container/deque.hpp>
 #include <list>
 #include <map>
 #include <set>
@@ -61,7 +60,9 @@ public:
   [[nodiscard]] std::size_t producer_count() const { return producers_.size(); }
 
   /// See the functions of stream_state with the same names.
-  void take_changes(state_rows& to, bool all);
+  void put_head(state_rows& to) const;
+  void mark_all_changed();
+  void take_piece(state_rows& to);
   void restore(row_kind kind, std::uint64_t number, varint_reader& value);
   /// False: the subkind is not one of this table's.
   bool restore(row_subkind subkind, std::uint64_t number, const std::string& body,
@@ -82,10 +83,13 @@ private:
     subject_id subject = k_no_subject;  // only of keys
   };
   struct by_name {
-    std::size_t operator()(const receipt* r) const;
-    bool operator()(const receipt* a, const receipt* b) const { return a->name == b->name; }
+    static const hash128& of(const receipt& r) { return r.name; }
+    static std::size_t hash(const hash128& name) { return load_le<std::size_t>(name.data()); }
   };
-  using key_index = boost::unordered_flat_set<const receipt*, by_name, by_name>;
+  /// With the small blocks of std::deque, growing the list of blocks would copy megabytes.
+  using key_queue =
+      boost::container::deque<receipt, void,
+                              boost::container::deque_options_t<boost::container::block_size<256>>>;
   struct producer {
     std::uint64_t row = 0;
     hash128 name{};
@@ -117,7 +121,6 @@ private:
   [[nodiscard]] static append_outcome gap(std::uint64_t next_seq);
   [[nodiscard]] static append_outcome too_old(std::uint64_t next_seq);
   [[nodiscard]] static append_outcome fenced();
-  [[nodiscard]] const receipt* find_key(const hash128& name) const;
   void index_key(const receipt& r);
   void forget_oldest_key();
   void forget_oldest_producer();
@@ -126,15 +129,15 @@ private:
   void count_out(const producer& p);
   void forget_old_producers(unix_ms now_ms);
   void forget_extra_receipts(unix_ms now_ms);
-  void take_key_changes(state_rows& to, bool all);
+  void take_keys(state_rows& to);
   static void put(std::string& to, const receipt& r);
   [[nodiscard]] static receipt take(varint_reader& from);
 
   const identity_limits limits_;
-  std::deque<receipt> keys_;               // oldest first
-  std::uint64_t first_key_ = 0;            // number of keys_[0]
-  std::array<key_index, 64> key_indexes_;  // several, so that growing one is quick
-  std::list<producer> producers_;          // most recently used last
+  key_queue keys_;               // oldest first
+  std::uint64_t first_key_ = 0;  // number of keys_[0]
+  hash_index<const receipt, by_name> key_index_;
+  std::list<producer> producers_;  // most recently used last
   std::map<hash128, std::list<producer>::iterator> producers_by_name_;
   std::uint64_t last_producer_ = 0;
   std::uint64_t producer_receipts_ = 0;
@@ -148,11 +151,12 @@ private:
   row_owners producer_owners_{row_subkind::producer_owner, "producers"};
   bool safeguards_ = false;  // the rules of k_cluster_version_safeguards apply
 
-  // As of the last take_changes().
+  // As of the last take_piece().
   std::uint64_t saved_first_key_ = 0;
   std::uint64_t saved_end_key_ = 0;
   std::uint64_t saved_owner_rows_end_ = 0;  // no row of key owners has this number or a higher one
   std::map<std::uint64_t, const producer*> changed_producers_;  // by row; null: forgotten
+  row_sweep<hash128> producer_sweep_;
 };
 
 }  // namespace cairn::actors

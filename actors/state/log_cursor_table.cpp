@@ -76,24 +76,23 @@ append_outcome log_cursor_table::set(const std::string& name, const v1::LogCurso
   return {};
 }
 
-void log_cursor_table::take_changes(state_rows& to, bool all) {
-  if (all) {
-    changed_.clear();
-    for (const auto& known : cursors_)
-      changed_[known.second.row] = &known;
-  }
-  for (const auto& [number, known] : std::exchange(changed_, {})) {
-    if (known == nullptr) {
-      to.add(row_subkind::log_cursor, number, std::nullopt);
-      continue;
-    }
+void log_cursor_table::mark_all_changed() {
+  changed_.clear();
+  sweep_.start();
+}
+
+void log_cursor_table::take_piece(state_rows& to) {
+  const auto put = [&](std::uint64_t number, const by_name::value_type* known) {
+    if (known == nullptr) return to.add(row_subkind::log_cursor, number, std::nullopt);
     v1::LogCursorRow row;
     row.set_name(known->first);
     row.set_position(known->second.position);
     row.set_prefix(known->second.prefix);
     row.set_owner(known->second.owner);
     to.add(row_subkind::log_cursor, number, row.SerializeAsString());
-  }
+  };
+  take_changed(changed_, to, [&](const auto& change) { put(change.first, change.second); });
+  sweep_.take(cursors_, to, [&](const auto& known) { put(known.second.row, &known); });
 }
 
 bool log_cursor_table::restore(row_subkind subkind, std::uint64_t number, const std::string& body,

@@ -1,7 +1,7 @@
 // Cursors on the whole log: a position and a prefix under a name. A part of stream_state.
 #pragma once
 
-#include "actors/state/state_rows.hpp"
+#include "actors/state/row_sweep.hpp"
 #include "proto/subscriptions.hpp"
 #include "storage/base/shared_limit.hpp"
 
@@ -30,7 +30,8 @@ public:
                                      std::uint64_t position, v1::ConsumerAnswer& answer);
 
   /// See the functions of subscription_table with the same names.
-  void take_changes(state_rows& to, bool all);
+  void mark_all_changed();
+  void take_piece(state_rows& to);
   bool restore(row_subkind subkind, std::uint64_t number, const std::string& body,
                varint_reader& from);
 
@@ -41,6 +42,7 @@ private:
   by_name cursors_;
   shared_limit shares_{"cursors on the log"};
   std::map<std::uint64_t, const by_name::value_type*> changed_;  // by row; null: removed
+  row_sweep<std::string> sweep_;
 };
 
 }  // namespace cairn::actors

@@ -7,27 +7,21 @@
 
 namespace cairn::actors {
 
-std::size_t producer_fences::by_name::operator()(const entry* e) const {
-  return load_le<std::size_t>(e->fence.name.data());
-}
-
 const producer_fence* producer_fences::find(const hash128& name) const {
-  entry wanted{{name}};
-  const auto found = index_.find(&wanted);
-  return found == index_.end() ? nullptr : &(*found)->fence;
+  const entry* const found = index_.find(name);
+  return found == nullptr ? nullptr : &found->fence;
 }
 
 void producer_fences::keep(const producer_fence& fence, subject_id owner) {
-  entry fresh{fence, last_row_ + 1, owner};
-  if (const auto found = index_.find(&fresh); found != index_.end()) {
-    (*found)->fence = fence;
-    changed_[(*found)->row] = *found;
+  if (entry* const found = index_.find(fence.name)) {
+    found->fence = fence;
+    changed_[found->row] = found;
     return;
   }
   if (size() >= most_) drop_one();
   std::deque<entry>& own = by_owner_[owner];
   counts_.erase({own.size(), owner});
-  index_.insert(&own.emplace_back(fresh));
+  index_.insert(&own.emplace_back(entry{fence, last_row_ + 1, owner}));
   counts_.emplace(own.size(), owner);
   changed_[++last_row_] = &own.back();
 }
@@ -37,7 +31,7 @@ void producer_fences::drop_one() {
   const subject_id owner = counts_.rbegin()->second;
   std::deque<entry>& own = by_owner_.at(owner);
   counts_.erase({own.size(), owner});
-  index_.erase(&own.front());
+  index_.erase(own.front().fence.name);
   changed_[own.front().row] = nullptr;
   own.pop_front();
   if (own.empty()) {
@@ -57,22 +51,31 @@ void producer_fences::put(state_rows& to, const entry& e) {
   to.add(row_subkind::producer_fence, e.row, row.SerializeAsString());
 }
 
-void producer_fences::take_changes(state_rows& to, bool all) {
-  const auto changed = std::exchange(changed_, {});
-  if (all) {
-    for (const auto& own : by_owner_) {
-      for (const entry& e : own.second)
-        put(to, e);
-    }
-    return;
-  }
-  for (const auto& [row, e] : changed) {
-    if (e == nullptr) {
-      to.add(row_subkind::producer_fence, row, std::nullopt);
+void producer_fences::mark_all_changed() {
+  changed_.clear();
+  sweep_.emplace();
+}
+
+void producer_fences::take_piece(state_rows& to) {
+  take_changed(changed_, to, [&](const auto& change) {
+    if (change.second == nullptr) {
+      to.add(row_subkind::producer_fence, change.first, std::nullopt);
     } else {
+      put(to, *change.second);
+    }
+  });
+  if (!sweep_) return;
+  const auto [first_owner, first_row] = *sweep_;
+  for (auto own = by_owner_.lower_bound(first_owner); own != by_owner_.end(); ++own) {
+    const std::uint64_t from = own->first == first_owner ? first_row : 0;
+    for (auto e = std::ranges::lower_bound(own->second, from, {}, &entry::row);
+         e != own->second.end(); ++e) {
+      sweep_.emplace(own->first, e->row);
+      if (to.is_full()) return;
       put(to, *e);
     }
   }
+  sweep_.reset();
 }
 
 void producer_fences::restore(std::uint64_t number, const std::string& body, varint_reader& from) {

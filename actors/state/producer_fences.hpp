@@ -2,11 +2,11 @@
 // enough to refuse a duplicate or an older epoch, and to let the producer go on.
 #pragma once
 
-#include "actors/state/state_rows.hpp"
+#include "actors/state/hash_index.hpp"
+#include "actors/state/row_sweep.hpp"
 #include "storage/base/checksum.hpp"
 #include "storage/base/shared_limit.hpp"
 
-#include <boost/unordered/unordered_flat_set.hpp>
 #include <deque>
 #include <map>
 #include <set>
@@ -36,7 +36,8 @@ public:
 
   /// See the functions of stream_state with the same names. restore() fails `from` if the body is
   /// malformed.
-  void take_changes(state_rows& to, bool all);
+  void mark_all_changed();
+  void take_piece(state_rows& to);
   void restore(std::uint64_t number, const std::string& body, varint_reader& from);
   void finish_restore();
 
@@ -47,8 +48,8 @@ private:
     subject_id owner = k_no_subject;
   };
   struct by_name {
-    std::size_t operator()(const entry* e) const;
-    bool operator()(const entry* a, const entry* b) const { return a->fence.name == b->fence.name; }
+    static const hash128& of(const entry& e) { return e.fence.name; }
+    static std::size_t hash(const hash128& name) { return load_le<std::size_t>(name.data()); }
   };
 
   void drop_one();
@@ -57,9 +58,11 @@ private:
   const std::size_t most_;
   std::map<subject_id, std::deque<entry>> by_owner_;     // oldest first; never empty
   std::set<std::pair<std::size_t, subject_id>> counts_;  // the sizes in by_owner_
-  boost::unordered_flat_set<entry*, by_name, by_name> index_;
+  hash_index<entry, by_name> index_;
   std::uint64_t last_row_ = 0;                     // of the newest fence, which always exists
   std::map<std::uint64_t, const entry*> changed_;  // by row; null: dropped
+  // After mark_all_changed(): the owner and row of the next fence to take.
+  std::optional<std::pair<subject_id, std::uint64_t>> sweep_;
 };
 
 }  // namespace cairn::actors

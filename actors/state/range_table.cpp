@@ -97,17 +97,18 @@ std::size_t range_table::room() const {
                            left(proto::k_cluster_ranges_max, ledger_.count)));
 }
 
-void range_table::take_changes(std::uint64_t subscription, state_rows& to, bool all) {
-  std::vector<std::uint64_t> ids(changed_.begin(), changed_.end());
+void range_table::mark_all_changed() {
   changed_ = {};
-  if (all) {
-    ids.clear();
-    for (const auto& [id, r] : ranges_)
-      ids.push_back(id);
-  }
-  std::ranges::sort(ids);
-  for (const std::uint64_t id : ids)
+  sweep_.start();
+}
+
+void range_table::take_piece(std::uint64_t subscription, state_rows& to) {
+  const auto put_row = [&](std::uint64_t id) {
     to.add(row_subkind::range, id, row_of(*find(id), subscription).SerializeAsString());
+  };
+  take_changed(changed_, to, put_row);
+  if (changed_.empty()) changed_ = decltype(changed_)();  // frees its memory
+  sweep_.take(by_stream_, to, [&](const auto& known) { put_row(known[2]); });
 }
 
 v1::RangeRow row_of(const range& r, std::uint64_t subscription) {

@@ -1,7 +1,7 @@
 // The unfinished records of one subscription, as ranges of offsets. Clients see a range as a "row".
 #pragma once
 
-#include "actors/state/state_rows.hpp"
+#include "actors/state/row_sweep.hpp"
 #include "proto/cairn/v1/consumer.pb.h"
 
 #include <boost/unordered/unordered_flat_map.hpp>
@@ -72,8 +72,10 @@ public:
   /// How many more ranges it may have.
   [[nodiscard]] std::size_t room() const;
 
-  /// See stream_state::take_changes(). Leaves the removed ranges to the owner of the ledger.
-  void take_changes(std::uint64_t subscription, state_rows& to, bool all);
+  /// See the functions of stream_state with the same names. They leave the removed ranges to the
+  /// owner of the ledger.
+  void mark_all_changed();
+  void take_piece(std::uint64_t subscription, state_rows& to);
   /// Loads a saved range, which does not count as changed. @pre it is valid, and its id is new.
   void restore(range r);
 
@@ -85,6 +87,7 @@ private:
   void unlink(const range& r);
 
   range_ledger& ledger_;
+  // Quick to grow: it has at most k_ranges_max entries, and hashes only their ids.
   boost::unordered_flat_map<std::uint64_t, std::unique_ptr<range>> ranges_;
   std::array<queue, v1::PendingRow::State_ARRAYSIZE> by_state_;
   queue by_time_;
@@ -92,6 +95,7 @@ private:
   std::uint64_t records_ = 0;
   std::uint64_t ready_records_ = 0;
   boost::unordered_flat_set<std::uint64_t> changed_;  // only ranges that exist
+  row_sweep<std::array<std::uint64_t, 3>> sweep_;
 };
 
 [[nodiscard]] v1::RangeRow row_of(const range& r, std::uint64_t subscription);

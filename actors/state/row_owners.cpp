@@ -13,8 +13,8 @@ std::optional<append_outcome> over_share(const shared_limit& shares, subject_id 
 }
 
 subject_id row_owners::of(std::uint64_t number) const {
-  const auto found = owners_.find(number);
-  return found == owners_.end() ? k_no_subject : found->second;
+  const subject_id* const found = owners_.find(number);
+  return found == nullptr ? k_no_subject : *found;
 }
 
 void row_owners::set(std::uint64_t number, subject_id who) {
@@ -31,35 +31,33 @@ void row_owners::set(std::uint64_t number, subject_id who) {
   changed_.insert(number);
 }
 
-void row_owners::take_changes(state_rows& to, bool all) {
-  std::vector<std::uint64_t> numbers;
-  if (all) {
-    for (const auto& owned : owners_)
-      numbers.push_back(owned.first);
-    std::sort(numbers.begin(), numbers.end());
-  } else {
-    numbers.assign(changed_.begin(), changed_.end());
-  }
+void row_owners::mark_all_changed() {
   changed_.clear();
+  sweep_.start();
+}
+
+void row_owners::take_piece(state_rows& to) {
   v1::OwnerRow row;
-  for (const std::uint64_t number : numbers) {
+  const auto put = [&](std::uint64_t number) {
     row.set_subject(of(number));
     if (row.subject() == k_no_subject) {
       to.add(subkind_, number, std::nullopt);
     } else {
       to.add(subkind_, number, row.SerializeAsString());
     }
-  }
+  };
+  take_changed(changed_, to, put);
+  sweep_.take(owners_, to, put);
 }
 
 bool row_owners::restore(row_subkind subkind, std::uint64_t number, const std::string& body,
                          varint_reader& from) {
   if (subkind != subkind_) return false;
   v1::OwnerRow row;
-  if (!row.ParseFromString(body) || row.subject() == k_no_subject ||
-      !owners_.emplace(number, row.subject()).second) {
+  if (!row.ParseFromString(body) || row.subject() == k_no_subject || owners_.contains(number)) {
     from.fail();
   } else {
+    owners_[number] = row.subject();
     shares_.add(row.subject());
   }
   return true;

@@ -2,11 +2,10 @@
 // that subject's share.
 #pragma once
 
-#include "actors/state/state_rows.hpp"
+#include "actors/state/row_sweep.hpp"
 #include "storage/base/shared_limit.hpp"
 #include "storage/base/stream.hpp"
 
-#include <boost/unordered/unordered_flat_map.hpp>
 #include <set>
 
 namespace cairn::actors {
@@ -30,15 +29,17 @@ public:
 
   /// See the functions of stream_state with the same names. restore() returns false for a row of
   /// another subkind, and fails `from` if the body is malformed.
-  void take_changes(state_rows& to, bool all);
+  void mark_all_changed();
+  void take_piece(state_rows& to);
   bool restore(row_subkind subkind, std::uint64_t number, const std::string& body,
                varint_reader& from);
 
 private:
   const row_subkind subkind_;
-  boost::unordered_flat_map<std::uint64_t, subject_id> owners_;
+  id_table<subject_id> owners_;
   shared_limit shares_;  // counts owners_
   std::set<std::uint64_t> changed_;
+  row_sweep<std::uint64_t> sweep_;
 };
 
 }  // namespace cairn::actors

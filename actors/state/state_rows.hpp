@@ -4,6 +4,7 @@
 
 #include "storage/base/varint.hpp"
 
+#include <algorithm>
 #include <optional>
 #include <string>
 #include <vector>
@@ -35,7 +36,13 @@ inline constexpr unsigned k_row_subkind_bits = 8;
 
 /// Rows in blocks of about 256 KiB. A row is a key (number and kind) and a value.
 struct state_rows {
+  static constexpr std::size_t k_block_bytes = std::size_t{256} * 1024;
+
   std::vector<std::string> blocks;
+  /// How many more rows are wanted. A long row counts as several. add() does not enforce it.
+  std::size_t room = SIZE_MAX;
+
+  [[nodiscard]] bool is_full() const { return room == 0; }
 
   /// An empty value deletes the row.
   void add(row_kind kind, std::uint64_t number, std::string_view value) {
@@ -48,9 +55,20 @@ struct state_rows {
     add(row_kind::other, number << k_row_subkind_bits | static_cast<unsigned>(subkind), value);
   }
   void add(std::uint64_t key, std::string_view value) {
-    if (blocks.empty() || blocks.back().size() >= 256 * 1024) blocks.emplace_back();
+    if (blocks.empty() || blocks.back().size() >= k_block_bytes) blocks.emplace_back();
     put_numbers(blocks.back(), key);
     put_text(blocks.back(), value);
+    room -= std::min(room, 1 + value.size() / 128);
+  }
+  /// Appends rows. Where a key is in both, readers use the row that was here first.
+  void add_older(state_rows older) {
+    for (std::string& block : older.blocks) {
+      if (!blocks.empty() && blocks.back().size() + block.size() <= k_block_bytes) {
+        blocks.back() += block;
+      } else {
+        blocks.push_back(std::move(block));
+      }
+    }
   }
 };
 

@@ -59,7 +59,9 @@ append_outcome stream_state::set_defaults(const proto::command& c) {
       return *std::move(refused);
     defaults_owners_.set(row, c.subject);
   }
-  defaults_.emplace(c.stream, changed_by(c.settings(), {}));
+  const stream_settings settings = changed_by(c.settings(), {});
+  defaults_.emplace(c.stream, settings);
+  may_limit_records_ |= settings.max_record_bytes != 0;
   return {};
 }
 
@@ -133,6 +135,7 @@ append_outcome stream_state::manage_stream(stream& s, const proto::command& c, c
 
 void stream_state::add_event(const stream& s, const context& at) {
   storage::run& event = add_run(at.bytes, at.position, at);
+  at.out.may_expire = true;
   event.previous = s.id;  // lets a backup find the deleted stream's name
   event.bytes_before = event_bytes_;
   event_bytes_ += at.bytes.size();
@@ -143,6 +146,7 @@ void stream_state::configure(stream& s, const stream_settings& settings) {
   if (!s.limited) s.limited = std::make_unique<stream::limits>();
   s.limited->floor = floor_of(s);  // a longer retention must not revive records
   s.limited->settings = settings;
+  may_limit_records_ |= settings.max_record_bytes != 0;
   queue_expiry(s, expiry_of(s));
   watch_age(s);
   touch(s);
@@ -164,7 +168,7 @@ void stream_state::remove(stream& s, const context& at) {
   touch(s);
   if (planted(63)) std::erase(changed_streams_, id);
   ordered_.erase(&s);
-  by_name_.erase(&s);
+  by_name_.erase(s.name);
   by_id_.erase(id);
 }
 

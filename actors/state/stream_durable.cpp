@@ -251,13 +251,8 @@ void stream_state::restore_durable(stream& s, varint_reader& from) {
   if (saved.fork.source_id != 0) ++fork_counts_[saved.fork.source_id];
 }
 
-void stream_state::take_held(state_rows& to, bool all) {
-  if (all) {
-    changed_held_.clear();
-    for (const auto& [id, held] : held_)
-      changed_held_.insert(id);
-  }
-  for (const std::uint64_t id : std::exchange(changed_held_, {})) {
+void stream_state::take_held(state_rows& to) {
+  const auto put = [&](std::uint64_t id) {
     std::string value;
     if (const auto found = held_.find(id); found != held_.end()) {
       put_text(value, found->second.name);
@@ -265,7 +260,9 @@ void stream_state::take_held(state_rows& to, bool all) {
       if (const auto offset = found->second.fork_offset) put_numbers(value, *offset);
     }
     to.add(row_kind::held, id, value);
-  }
+  };
+  take_changed(changed_held_, to, put);
+  held_sweep_.take(held_, to, [&](const auto& known) { put(known.first); });
 }
 
 void stream_state::restore_held(std::uint64_t id, varint_reader& from) {

@@ -123,11 +123,11 @@ append_outcome stream_state::open_import(const proto::saved_stream& saved) {
 append_outcome stream_state::import_runs(const proto::backup_page& page, const context& at) {
   std::uint64_t position = at.position;
   for (const proto::saved_run& saved : page.runs) {
-    const auto found = by_id_.find(saved.stream);
-    if (found == by_id_.end() || !found->second->importing)
+    stream* const found = lookup(saved.stream);
+    if (found == nullptr || !found->importing)
       return {.code = errc::not_found,
               .detail = fmt::format("stream {} is not being restored", saved.stream)};
-    stream& s = *found->second;
+    stream& s = *found;
     position += saved.count;
     if (saved.offset + saved.count <= s.next_offset) continue;
     if (saved.offset != s.next_offset || saved.time_ms < s.last_append_ms)
@@ -135,6 +135,7 @@ append_outcome stream_state::import_runs(const proto::backup_page& page, const c
     // Later appends must not be older.
     s.last_append_ms = std::min(saved.time_ms, at.entry.timestamp_ms);
     storage::run& r = add_run(saved.bytes.span(), position - saved.count, at);
+    at.out.may_expire = true;
     r.stream = s.id;
     r.count = saved.count;
     r.offset = std::exchange(s.next_offset, s.next_offset + r.count);
@@ -185,11 +186,7 @@ append_outcome stream_state::finish_import(const proto::saved_stream& saved) {
 }
 
 std::uint64_t stream_state::first_id_from(std::uint64_t from) const {
-  std::uint64_t first = last_stream_id_ + 1;
-  for (const auto& [id, s] : by_id_) {
-    if (id >= from) first = std::min(first, id);
-  }
-  return first;
+  return by_id_.first_from(from).value_or(last_stream_id_ + 1);
 }
 
 void stream_state::remove_import_mark(stream& s) {

@@ -133,6 +133,20 @@ void stream_state::note_read(std::string_view name, unix_ms settled_ms) {
   if (stream* const s = lookup(name); s != nullptr && s->durable) s->durable->read_ms = settled_ms;
 }
 
+// After the clock was set back, the places in postponed_ and the times of reads are too late. Each
+// call corrects some streams. The others just do not expire yet.
+void stream_state::correct_queues(unix_ms settled_ms) {
+  constexpr int k_at_once = 4096;
+  for (int i = 0; uncorrected_id_ && i < k_at_once; ++i, ++*uncorrected_id_) {
+    uncorrected_id_ = by_id_.first_from(*uncorrected_id_);
+    if (!uncorrected_id_) return;
+    const stream& s = *by_id_.at(*uncorrected_id_);
+    if (!s.limited || s.limited->queued_ms == 0) continue;
+    expiring_.insert(postponed_.extract({s.limited->queued_ms, s.id}));
+    if (s.durable) s.durable->read_ms = std::min(s.durable->read_ms, settled_ms);
+  }
+}
+
 // Appends do not update a stream's place in the queue. It is moved here, when it turns out not to
 // have expired yet. While timestamps are ahead, their place says nothing, so each is looked at
 // once.
@@ -140,12 +154,9 @@ std::vector<expired_stream> stream_state::take_expired(const expiry_time& now,
                                                        unix_ms leads_since_ms) {
   constexpr int k_at_once = 2000;
   constexpr unix_ms k_again_ms = 5000;
-  if (now.settled_ms < std::exchange(looked_ms_, now.settled_ms) - k_wrong_time_ms) {
-    expiring_.merge(postponed_);  // their places are from a clock that was wrong
-    for (const auto& [at_ms, id] : expiring_) {
-      if (const auto& d = by_id_.at(id)->durable) d->read_ms = std::min(d->read_ms, now.settled_ms);
-    }
-  }
+  if (now.settled_ms < std::exchange(looked_ms_, now.settled_ms) - k_wrong_time_ms)
+    uncorrected_id_ = 0;
+  correct_queues(now.settled_ms);
   std::vector<expired_stream> expired;
   for (int i = 0; i < k_at_once; ++i) {
     const bool again = !postponed_.empty() && postponed_.begin()->first <= now.settled_ms;

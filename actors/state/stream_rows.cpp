@@ -34,8 +34,7 @@ void put_stream(std::string& to, const stream_state::stream& s) {
 
 }  // namespace
 
-state_rows stream_state::take_changes(bool all) {
-  state_rows rows;
+void stream_state::put_head(state_rows& to) const {
   std::string value;
   put_numbers(value, applied_.entry.index.value(), applied_.entry.term.value(),
               applied_.next_position.value(), applied_.timestamp_ms,
@@ -47,11 +46,11 @@ state_rows stream_state::take_changes(bool all) {
     put_text(value, prefix);
     put_settings(value, settings);
   }
-  rows.add(row_kind::log, 0, value);
+  to.add(row_kind::log, 0, value);
   if (rules_ >= proto::k_cluster_version_safeguards) {
     v1::RulesRow row;
     row.set_cluster_version(static_cast<std::uint32_t>(rules_));
-    rows.add(row_subkind::rules, 0, row.SerializeAsString());
+    to.add(row_subkind::rules, 0, row.SerializeAsString());
     v1::TimeJumpsRow jumps;
     for (const auto& [since_ms, until_ms] : ahead_before_) {
       auto* const stretch = jumps.add_stretches();
@@ -59,42 +58,88 @@ state_rows stream_state::take_changes(bool all) {
       stretch->set_until_ms(until_ms);
     }
     jumps.set_leapt_to_ms(leapt_to_ms_);
-    rows.add(row_subkind::time_jumps, 0, jumps.SerializeAsString());
+    to.add(row_subkind::time_jumps, 0, jumps.SerializeAsString());
   }
-  identities_.take_changes(rows, all);
-  subscriptions_->take_changes(rows, all);
-  log_cursors_->take_changes(rows, all);
-  topics_->take_changes(rows, all);
-  groups_->take_changes(rows, all);
-  take_held(rows, all);
-  for (row_owners* const owners : {&stream_owners_, &cursor_owners_, &defaults_owners_})
-    owners->take_changes(rows, all);
+  identities_.put_head(to);
+}
 
-  if (all) {
-    changed_streams_.clear();
-    changed_cursors_.clear();
-    for (const stream* s : ordered_)
-      changed_streams_.push_back(s->id);
-    for (const auto& known : cursors_)
-      changed_cursors_[known.second.row] = &known;
-  }
-  for (const std::uint64_t id : std::exchange(changed_streams_, {})) {
+void stream_state::take_streams(state_rows& to) {
+  std::string value;
+  const auto put = [&](std::uint64_t id, stream* s) {
     value.clear();
-    if (const auto found = by_id_.find(id); found != by_id_.end()) {
-      put_stream(value, *found->second);
-      if (found->second->durable) put_durable(value, *found->second->durable);
-      found->second->changed = false;
+    if (s != nullptr) {
+      put_stream(value, *s);
+      if (s->durable) put_durable(value, *s->durable);
+      s->changed = false;
     }
-    rows.add(row_kind::stream, id, value);
+    to.add(row_kind::stream, id, value);
+  };
+  // In three loops, so that the streams of a batch wait for the memory together.
+  while (!changed_streams_.empty() && !to.is_full()) {
+    constexpr std::size_t k_batch = 32;
+    const auto ids =
+        std::span(changed_streams_).last(std::min({k_batch, changed_streams_.size(), to.room}));
+    std::array<const std::unique_ptr<stream>*, k_batch> found{};
+    for (std::size_t i = 0; i < ids.size(); ++i)
+      __builtin_prefetch(found[i] = by_id_.find(ids[i]));
+    for (std::size_t i = 0; i < ids.size(); ++i) {
+      if (found[i] != nullptr) prefetch_object(**found[i]);
+    }
+    for (std::size_t i = 0; i < ids.size(); ++i)
+      put(ids[i], found[i] == nullptr ? nullptr : found[i]->get());
+    changed_streams_.resize(changed_streams_.size() - ids.size());
   }
-  for (const auto& [row, known] : std::exchange(changed_cursors_, {})) {
+  stream_sweep_.take(by_id_, to, [&](std::uint64_t id) { put(id, lookup(id)); });
+}
+
+void stream_state::take_cursors(state_rows& to) {
+  std::string value;
+  const auto put = [&](std::uint64_t row, const cursor_map::value_type* known) {
     value.clear();
     if (known != nullptr) {
       put_numbers(value, known->first.first, known->second.offset.value());
       put_text(value, known->first.second);
     }
-    rows.add(row_kind::cursor, row, value);
-  }
+    to.add(row_kind::cursor, row, value);
+  };
+  take_changed(changed_cursors_, to, [&](const auto& change) { put(change.first, change.second); });
+  cursor_sweep_.take(cursors_, to, [&](const auto& known) { put(known.second.row, &known); });
+}
+
+void stream_state::take_piece(state_rows& to) {
+  identities_.take_piece(to);
+  log_cursors_->take_piece(to);
+  topics_->take_piece(to);
+  groups_->take_piece(to);
+  take_held(to);
+  for (row_owners* const owners : {&stream_owners_, &cursor_owners_, &defaults_owners_})
+    owners->take_piece(to);
+  take_streams(to);
+  take_cursors(to);
+  subscriptions_->take_piece(to);  // last, because it looks at all subscriptions
+}
+
+void stream_state::mark_all_changed() {
+  identities_.mark_all_changed();
+  log_cursors_->mark_all_changed();
+  topics_->mark_all_changed();
+  groups_->mark_all_changed();
+  subscriptions_->mark_all_changed();
+  for (row_owners* const owners : {&stream_owners_, &cursor_owners_, &defaults_owners_})
+    owners->mark_all_changed();
+  changed_held_.clear();
+  changed_cursors_.clear();
+  changed_streams_.clear();  // the sweep resets their flags
+  held_sweep_.start();
+  cursor_sweep_.start();
+  stream_sweep_.start();
+}
+
+state_rows stream_state::take_changes(bool all) {
+  if (all) mark_all_changed();
+  state_rows rows;
+  put_head(rows);
+  take_piece(rows);
   return rows;
 }
 
@@ -105,7 +150,8 @@ void stream_state::restore_stream(std::uint64_t id, varint_reader& from) {
     s = std::make_unique<stream>();
     s->name = name;
     s->id = id;
-    if (!by_name_.insert(s.get()).second) return from.fail();
+    if (!by_name_.insert(s.get())) return from.fail();
+    ordered_.insert(s.get());
   }
   from.numbers(s->next_offset, s->total_bytes, s->last_position, s->created_ms, s->last_append_ms);
   if (std::min(s->created_ms, s->last_append_ms) < 0 ||
@@ -114,6 +160,7 @@ void stream_state::restore_stream(std::uint64_t id, varint_reader& from) {
   if (from.empty()) return;
   s->limited = std::make_unique<stream::limits>();
   s->limited->settings = take_settings(from);
+  may_limit_records_ |= s->limited->settings.max_record_bytes != 0;
   from.numbers(s->limited->floor.offset, s->limited->floor.bytes, s->limited->floor.time_ms);
   if (!from.empty()) restore_durable(*s, from);
   queue_expiry(*s, expiry_of(*s));
@@ -171,7 +218,9 @@ status stream_state::restore(std::uint64_t key, std::string_view value) {
     term_start_ms_ = static_cast<unix_ms>(std::min(from.number(), k_setting_max));
     while (!from.empty()) {
       const std::string_view prefix = from.text();
-      defaults_.emplace(prefix, take_settings(from));
+      const stream_settings settings = take_settings(from);
+      defaults_.emplace(prefix, settings);
+      may_limit_records_ |= settings.max_record_bytes != 0;
     }
   } else if (kind == row_kind::stream) {
     restore_stream(number, from);
@@ -188,21 +237,12 @@ status stream_state::restore(std::uint64_t key, std::string_view value) {
 }
 
 void stream_state::finish_restore() {
-  // Sorting first is several times faster than inserting in any order.
-  std::vector<std::pair<std::string_view, const stream*>> sorted;
-  sorted.reserve(by_id_.size());
-  for (const auto& [id, s] : by_id_)
-    sorted.emplace_back(s->name, s.get());
-  std::sort(sorted.begin(), sorted.end());
-  ordered_.clear();
-  for (const auto& [name, s] : sorted)
-    ordered_.insert(ordered_.end(), s);
   for (const auto& [key, known] : cursors_) {
-    const auto found = by_id_.find(key.first);
-    if (found == by_id_.end()) continue;
-    ++found->second->cursor_count;
+    stream* const s = lookup(key.first);
+    if (s == nullptr) continue;
+    ++s->cursor_count;
     stream_cursor_shares_.add(subject_in(key.first, cursor_owners_.of(known.row)));
-    found->second->importing |= key.second.starts_with(proto::k_restore_mark);
+    s->importing |= key.second.starts_with(proto::k_restore_mark);
   }
   identities_.use_rules(rules_);
   identities_.finish_restore();

@@ -12,10 +12,10 @@
 
 namespace cairn::actors {
 
-std::size_t stream_state::name_hash::operator()(name_of of) const {
+std::size_t stream_state::by_name::hash(std::string_view name) {
   // Seed with an address, which differs between processes, so that clients cannot prepare colliding
   // names.
-  return checksum64(as_byte_span(of.name), reinterpret_cast<std::uintptr_t>(&k_default_stream));
+  return checksum64(as_byte_span(name), reinterpret_cast<std::uintptr_t>(&k_default_stream));
 }
 
 stream_state::stream_state(const identity_limits& limits)
@@ -31,13 +31,27 @@ stream_state::stream_state(stream_state&&) noexcept = default;
 stream_state::~stream_state() = default;
 
 stream_state::stream* stream_state::lookup(std::string_view name) const {
-  const auto found = by_name_.find(name);
-  return found == by_name_.end() ? nullptr : *found;
+  return by_name_.find(name);
 }
 
-const stream_state::stream* stream_state::find(std::uint64_t id) const {
-  const auto found = by_id_.find(id);
-  return found == by_id_.end() ? nullptr : found->second.get();
+stream_state::stream* stream_state::lookup(std::uint64_t id) const {
+  const auto* const found = by_id_.find(id);
+  return found == nullptr ? nullptr : found->get();
+}
+
+// Among a million streams, a lookup waits for the memory three times. Parsing twice costs less.
+std::size_t stream_state::prefetch(byte_span writes) {
+  constexpr std::size_t k_cached_streams = 1024;
+  if (by_name_.size() <= k_cached_streams) return 0;
+  std::array<std::size_t, 64> hashes{};
+  std::size_t count = 0;
+  while (count < hashes.size() && !writes.empty() && proto::next_write(writes, write_)) {
+    for (std::size_t i = 0; i < write_.size() && count < hashes.size(); ++i)
+      hashes[count++] = by_name::hash(write_[i].stream);
+  }
+  for (const std::size_t hash : std::span(hashes).first(count))
+    by_name_.prefetch(hash);
+  return writes.size();
 }
 
 void stream_state::touch(stream& s) {
@@ -79,10 +93,13 @@ status stream_state::apply(const raft::entry& e, applied_entry& out) {
         errc::unsupported,
         fmt::format("cannot apply entry {}: another version of Cairn wrote it", e.index.value())};
   };
+  // An entry probably goes to many streams if the last one did.
+  std::size_t unfetched_bytes = out.runs.size() > 1 ? e.payload.size() : 0;
   out.outcomes.clear();
   out.runs.clear();
   out.changed.clear();
   out.void_bytes = 0;
+  out.may_expire = false;
   if (applied_.entry.index == log_index{}) lookup(k_default_stream)->created_ms = e.timestamp_ms;
   if (e.term != applied_.entry.term) term_start_ms_ = e.timestamp_ms;
   constexpr unix_ms k_leap_ms = unix_ms{2} * 86'400'000;
@@ -101,6 +118,7 @@ status stream_state::apply(const raft::entry& e, applied_entry& out) {
 
   context at{e, out, e.base_offset.value()};
   for (byte_span rest = e.payload.span(); e.kind == raft::entry_kind::data && !rest.empty();) {
+    if (rest.size() <= unfetched_bytes) unfetched_bytes = prefetch(rest);
     at.bytes = rest;
     if (!proto::next_write(rest, write_)) return unreadable();
     at.bytes = at.bytes.first(at.bytes.size() - rest.size());
@@ -272,6 +290,7 @@ void stream_state::store(stream& s, const proto::command& part, std::uint64_t po
   s.next_offset += part.body().count;
   s.total_bytes = last->bytes_before + last->size;
   s.last_append_ms = at.entry.timestamp_ms;
+  if (s.limited) at.out.may_expire = true;
   watch_age(s);
   touch(s);
 }

@@ -9,13 +9,13 @@
 #include "actors/state/expiry_time.hpp"
 #include "actors/state/identity_table.hpp"
 #include "actors/state/log_control.hpp"
+#include "actors/state/name_index.hpp"
 #include "actors/state/room_use.hpp"
 #include "proto/backup_page.hpp"
 #include "storage/base/result.hpp"
 #include "storage/base/topic.hpp"
 #include "storage/runs/run.hpp"
 
-#include <boost/unordered/unordered_flat_map.hpp>
 #include <memory>
 
 namespace cairn::v1 {
@@ -40,6 +40,8 @@ struct applied_entry {
   std::vector<std::size_t>
       changed;                   ///< std::hash of the names of changed streams and subscriptions
   std::uint64_t void_bytes = 0;  ///< bytes of the entry that no reader will ever need
+  /// False: all its runs are live for as long as stream_state::removals() stays the same.
+  bool may_expire = false;
 };
 
 /// Pure. Owner: one thread at a time.
@@ -89,17 +91,7 @@ public:
     }
   };
 
-  /// Hashes, compares and orders streams by name.
-  struct name_of {
-    name_of(const stream* s) : name(s->name) {}     // NOLINT(*-explicit-*)
-    name_of(std::string_view text) : name(text) {}  // NOLINT(*-explicit-*)
-    std::string_view name;
-  };
-  struct name_order {
-    using is_transparent = void;
-    bool operator()(name_of a, name_of b) const { return a.name < b.name; }
-  };
-  using ordered_streams = std::set<const stream*, name_order>;
+  using ordered_streams = name_index<stream>;
   struct cursor {
     std::uint64_t row = 0;
     record_offset offset;
@@ -124,7 +116,7 @@ public:
   [[nodiscard]] std::uint64_t rules() const { return rules_; }
   /// Null: there is none. Valid until the next apply().
   [[nodiscard]] const stream* find(std::string_view name) const { return lookup(name); }
-  [[nodiscard]] const stream* find(std::uint64_t id) const;
+  [[nodiscard]] const stream* find(std::uint64_t id) const { return lookup(id); }
   [[nodiscard]] const ordered_streams& streams() const { return ordered_; }
   [[nodiscard]] std::uint64_t streams_max() const { return streams_max_; }
   [[nodiscard]] std::uint64_t last_stream_id() const { return last_stream_id_; }
@@ -134,10 +126,11 @@ public:
   /// through other forks, and none of them has left its source before the offset.
   [[nodiscard]] bool inherits(const stream& s, std::uint64_t id, std::uint64_t offset) const;
   /// The lowest id of a stream that is at least `from`; last_stream_id() + 1 if there is none.
-  /// Looks at all streams.
   [[nodiscard]] std::uint64_t first_id_from(std::uint64_t from) const;
   /// The settings that a new stream with this name would get.
   [[nodiscard]] stream_settings defaults_for(std::string_view name) const;
+  /// False: no stream and no prefix has a `max_record_bytes`.
+  [[nodiscard]] bool may_limit_records() const { return may_limit_records_; }
   [[nodiscard]] const auto& defaults() const { return defaults_; }
   /// All cursors of the stream by name, or only `name` if that is not empty.
   [[nodiscard]] std::vector<cursor_info> cursors(const stream& of, const std::string& name) const;
@@ -179,18 +172,26 @@ public:
   [[nodiscard]] std::optional<append_outcome> receipt_of(
       std::span<const proto::command> write) const;
 
-  /// The rows that have changed since the last call, or `all` rows. Equal states have equal rows.
+  /// The rows that have changed since they were last taken, or `all` rows. Equal states have equal
+  /// rows.
   [[nodiscard]] state_rows take_changes(bool all);
+  /// Takes some of the changed rows, until `to` is full. If it is not full, none are left.
+  ///
+  /// Entries may be applied between pieces: a row that changes again is taken again. So the rows of
+  /// a final take_changes(false), followed by the pieces from the last to the first, are a
+  /// checkpoint of the state at that final call.
+  void take_piece(state_rows& to);
+  /// Starts a complete checkpoint, without visiting the rows.
+  void mark_all_changed();
   /// Loads a row into a new state. Pass the newest checkpoint first, each key only once, and no
   /// deleted rows. corruption: malformed. unsupported: this version does not know its subkind.
   [[nodiscard]] status restore(std::uint64_t key, std::string_view value);
   void finish_restore();
 
 private:
-  struct name_hash {
-    using is_transparent = void;
-    std::size_t operator()(name_of of) const;
-    bool operator()(name_of a, name_of b) const { return a.name == b.name; }
+  struct by_name {
+    static std::string_view of(const stream& s) { return s.name; }
+    static std::size_t hash(std::string_view name);
   };
   struct held_name {
     std::string name;
@@ -207,6 +208,9 @@ private:
 
   // stream_state.cpp
   [[nodiscard]] stream* lookup(std::string_view name) const;
+  [[nodiscard]] stream* lookup(std::uint64_t id) const;
+  /// Starts to load the streams of the next few writes. Returns the size of the writes after them.
+  [[nodiscard]] std::size_t prefetch(byte_span writes);
   [[nodiscard]] append_outcome append(const context& at);
   [[nodiscard]] append_outcome check_append();
   [[nodiscard]] std::optional<append_outcome> judge_identity(
@@ -290,7 +294,7 @@ private:
   void remove_durable(const stream& s);
   static void put_durable(std::string& to, const stream::protocol& d);
   void restore_durable(stream& s, varint_reader& from);
-  void take_held(state_rows& to, bool all);
+  void take_held(state_rows& to);
   void restore_held(std::uint64_t id, varint_reader& from);
 
   // first_release_rules.cpp
@@ -306,12 +310,17 @@ private:
   [[nodiscard]] unix_ms expiry_of(const stream& s, const expiry_time& now = {},
                                   unix_ms leads_since_ms = 0) const;
   void queue_expiry(stream& s, unix_ms at_ms);
+  void correct_queues(unix_ms settled_ms);
 
   // stream_room.cpp
   [[nodiscard]] bool frees_much(const stream& s, const storage::run_floor& to) const;
   [[nodiscard]] bool tightens_much(const stream& s, const settings_change& change) const;
 
   // stream_rows.cpp
+  /// The rows that describe the others. restore() needs them first.
+  void put_head(state_rows& to) const;
+  void take_streams(state_rows& to);
+  void take_cursors(state_rows& to);
   void restore_stream(std::uint64_t id, varint_reader& from);
   /// False: the subkind is none of those for shares.
   bool restore_shares(row_subkind subkind, std::uint64_t number, const std::string& body,
@@ -324,8 +333,8 @@ private:
   std::uint64_t last_cursor_row_ = 0;
   std::uint64_t event_bytes_ = 0;  // of all events, live or not
   std::uint64_t streams_max_ = k_streams_max_default;
-  boost::unordered_flat_map<std::uint64_t, std::unique_ptr<stream>> by_id_;
-  boost::unordered_flat_set<stream*, name_hash, name_hash> by_name_;
+  id_table<std::unique_ptr<stream>> by_id_;
+  hash_index<stream, by_name> by_name_;
   ordered_streams ordered_;
   cursor_map cursors_;
   std::map<std::string, stream_settings, std::less<>> defaults_;
@@ -361,10 +370,15 @@ private:
   // Likewise, for streams that take_expired() has looked at. In settled time, not in timestamps.
   std::set<std::pair<unix_ms, std::uint64_t>> postponed_;
   unix_ms looked_ms_ = 0;
+  std::optional<std::uint64_t> uncorrected_id_;  // see correct_queues()
   std::uint64_t removals_ = 0;
+  bool may_limit_records_ = false;
   std::vector<std::uint64_t> changed_streams_;
   std::set<std::uint64_t> changed_held_;
   std::map<std::uint64_t, const cursor_map::value_type*> changed_cursors_;  // null: removed
+  row_sweep<std::uint64_t> stream_sweep_;
+  row_sweep<std::uint64_t> held_sweep_;
+  row_sweep<cursor_map::key_type> cursor_sweep_;
   std::vector<proto::command> write_;
   std::vector<stream*> targets_;  // of write_; null: missing
 };

@@ -27,11 +27,16 @@ v1::SubscriptionRow subscription::saved() const {
   return row;
 }
 
-void subscription::take_changes(state_rows& to, bool all) {
+void subscription::mark_all_changed() {
+  saved_.clear();
+  ranges_.mark_all_changed();
+}
+
+void subscription::take_piece(state_rows& to) {
   std::string row = saved().SerializeAsString();
-  if (all || row != saved_) to.add(row_subkind::subscription, id, row);
+  if (row != saved_) to.add(row_subkind::subscription, id, row);
   saved_ = std::move(row);
-  ranges_.take_changes(id, to, all);
+  ranges_.take_piece(id, to);
 }
 
 v1::Subscription subscription::describe(std::uint64_t log_end) const {

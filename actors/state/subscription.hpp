@@ -83,7 +83,8 @@ public:
 
   // --- checkpoints: see stream_state ------------------------------------------------------------
 
-  void take_changes(state_rows& to, bool all);
+  void mark_all_changed();
+  void take_piece(state_rows& to);
   void restore(range r) { ranges_.restore(std::move(r)); }
   /// For the restore of a backup: replaces its row, and adds ranges.
   /// @pre the row has the same selector, and the ranges are valid and have no id.

@@ -4,21 +4,30 @@
 
 namespace cairn::actors {
 
-void subscription_table::take_changes(state_rows& to, bool all) {
-  if (ledger_.last_id != (all ? 0 : ledger_.saved_id)) {
+void subscription_table::mark_all_changed() {
+  ledger_.saved_id = 0;
+  ledger_.removed.clear();
+  removed_.clear();
+  for (const auto& [id, s] : by_id_)
+    s->mark_all_changed();
+}
+
+void subscription_table::take_piece(state_rows& to) {
+  if (to.is_full()) return;
+  if (ledger_.last_id != ledger_.saved_id) {
     v1::CounterRow counter;
     counter.set_last(ledger_.last_id);
     to.add(row_subkind::range_counter, 0, counter.SerializeAsString());
   }
   ledger_.saved_id = ledger_.last_id;
-  for (const std::uint64_t id : std::exchange(ledger_.removed, {})) {
-    if (!all) to.add(row_subkind::range, id, std::nullopt);
+  for (; !ledger_.removed.empty() && !to.is_full(); ledger_.removed.pop_back())
+    to.add(row_subkind::range, ledger_.removed.back(), std::nullopt);
+  for (; !removed_.empty() && !to.is_full(); removed_.pop_back()) {
+    if (!by_id_.contains(removed_.back()))
+      to.add(row_subkind::subscription, removed_.back(), std::nullopt);
   }
-  for (const std::uint64_t id : std::exchange(removed_, {})) {
-    if (!all && !by_id_.contains(id)) to.add(row_subkind::subscription, id, std::nullopt);
-  }
-  for (const auto& [id, s] : by_id_)
-    s->take_changes(to, all);
+  for (auto it = by_id_.begin(); it != by_id_.end() && !to.is_full(); ++it)
+    it->second->take_piece(to);
 }
 
 bool subscription_table::restore(row_subkind subkind, std::uint64_t number, const std::string& body,

@@ -58,7 +58,8 @@ public:
                                  v1::SavedConsumers& to) const;
 
   // subscription_rows.cpp. See the functions of stream_state with the same names.
-  void take_changes(state_rows& to, bool all);
+  void mark_all_changed();
+  void take_piece(state_rows& to);
   /// False: the subkind is not one of this table's. Fails `from` if the body is malformed.
   bool restore(row_subkind subkind, std::uint64_t number, const std::string& body,
                varint_reader& from);

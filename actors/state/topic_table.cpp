@@ -31,19 +31,21 @@ void topic_table::remove(std::uint64_t stream_id) {
   if (rows_.erase(stream_id) > 0) changed_.insert(stream_id);
 }
 
-void topic_table::take_changes(state_rows& to, bool all) {
-  if (all) {
-    changed_.clear();
-    for (const auto& [id, row] : rows_)
-      to.add(row_subkind::topic, id, row->SerializeAsString());
-  }
-  for (const std::uint64_t id : std::exchange(changed_, {})) {
+void topic_table::mark_all_changed() {
+  changed_.clear();
+  sweep_.start();
+}
+
+void topic_table::take_piece(state_rows& to) {
+  const auto put_row = [&](std::uint64_t id) {
     if (const row_ptr row = find(id)) {
       to.add(row_subkind::topic, id, row->SerializeAsString());
     } else {
       to.add(row_subkind::topic, id, std::nullopt);
     }
-  }
+  };
+  take_changed(changed_, to, put_row);
+  sweep_.take(rows_, to, [&](const auto& known) { put_row(known.first); });
 }
 
 bool topic_table::restore(row_subkind subkind, std::uint64_t number, const std::string& body,

@@ -1,7 +1,7 @@
 // What Kafka clients have said about streams: partitions and settings. A part of stream_state.
 #pragma once
 
-#include "actors/state/state_rows.hpp"
+#include "actors/state/row_sweep.hpp"
 #include "proto/topics.hpp"
 
 #include <map>
@@ -26,13 +26,15 @@ public:
   void remove(std::uint64_t stream_id);
 
   /// See the functions of subscription_table with the same names.
-  void take_changes(state_rows& to, bool all);
+  void mark_all_changed();
+  void take_piece(state_rows& to);
   bool restore(row_subkind subkind, std::uint64_t number, const std::string& body,
                varint_reader& from);
 
 private:
   by_stream_id rows_;
   std::set<std::uint64_t> changed_;
+  row_sweep<std::uint64_t> sweep_;
 };
 
 }  // namespace cairn::actors

@@ -32,6 +32,7 @@ applied_streams::~applied_streams() = default;
 void applied_streams::start_table(run_tables tables) {
   unsaved_ = {.begin = state_->applied().next_position.value()};
   unsaved_commands_ = 0;
+  live_at_removals_ = state_->removals();
   checkpoint_due_ = false;
   unsaved_dead_ = 0;
   tables.recent.push_back(std::make_shared<storage::memory_run_table>(unsaved_.begin));
@@ -47,6 +48,7 @@ status applied_streams::apply(const raft::entry& e, std::vector<append_outcome>&
   CAIRN_CHECK(e.base_offset == before.next_position, "entry {} does not follow entry {}",
               e.index.value(), before.entry.index.value());
   if (auto done = state_->apply(e, *last_); !done) return done;
+  if (!may_limit_records_ && state_->may_limit_records()) may_limit_records_ = true;
   outcomes.swap(last_->outcomes);
   tables_->recent.back()->add(last_->runs);
   for (const append_outcome& outcome : outcomes)
@@ -58,6 +60,7 @@ status applied_streams::apply(const raft::entry& e, std::vector<append_outcome>&
 
   unsaved_.log_bytes += e.size_bytes();
   unsaved_.void_bytes += last_->void_bytes;
+  if (last_->may_expire) live_at_removals_.reset();
   unsaved_commands_ += std::max(outcomes.size(), last_->runs.size());
   if (unsaved_.log_bytes >= checkpoint_bytes_ || unsaved_commands_ >= k_checkpoint_commands ||
       state_->applied().first_position > before.first_position)
@@ -189,18 +192,38 @@ std::vector<segment_info> applied_streams::all_segments(
   return all;
 }
 
-checkpoint applied_streams::take_checkpoint(bool complete) {
-  const std::lock_guard lock(mutex_);
+checkpoint applied_streams::take_checkpoint(bool complete, const std::function<void()>& between) {
+  std::vector<state_rows> pieces;
+  std::unique_lock lock(mutex_);
+  if (complete) state_->mark_all_changed();
+  for (std::uint64_t commands = 0;;) {
+    // To catch up, a piece makes up for the commands since the last one, and pieces slowly grow.
+    state_rows& piece = pieces.emplace_back();
+    piece.room = k_piece_rows + std::min(2 * commands, 4 * k_piece_rows) + pieces.size() / 4;
+    state_->take_piece(piece);
+    if (!piece.is_full()) break;
+    const std::uint64_t before = unsaved_commands_;
+    lock.unlock();
+    if (between) between();
+    lock.lock();
+    commands = unsaved_commands_ - before;
+  }
   unsaved_.end = state_->applied().next_position.value();
-  checkpoint taken{state_->applied(), state_->take_changes(complete), complete,
-                   tables_->recent.back(), unsaved_};
+  checkpoint taken{state_->applied(), state_->take_changes(false),
+                   complete,          tables_->recent.back(),
+                   unsaved_,          live_at_removals_};
   start_table(*tables_);
+  lock.unlock();
+  for (; !pieces.empty(); pieces.pop_back())
+    taken.rows.add_older(std::move(pieces.back()));
   return taken;
 }
 
 void applied_streams::set_files(run_files files) {
   const std::uint64_t end = files.empty() ? 0 : files.back()->info.end;
+  std::shared_ptr<const run_tables> old;  // freed without the lock
   const std::lock_guard lock(mutex_);
+  old = tables_;
   auto recent = tables_->recent;
   if (recent.back()->begin == end) recent = {recent.back()};
   tables_ = std::make_shared<run_tables>(run_tables{std::move(files), std::move(recent)});
@@ -212,9 +235,11 @@ void applied_streams::set_saved(const applied_point& saved) {
 }
 
 bool applied_streams::replace(std::unique_ptr<stream_state> state, run_files files) {
+  const auto old = tables();  // freed without the lock, like the old state
   const std::lock_guard lock(mutex_);
   if (state->applied().entry.index < state_->applied().entry.index) return false;
-  state_.swap(state);  // the old one is freed without the lock
+  state_.swap(state);
+  may_limit_records_ = state_->may_limit_records();
   changes_.clear();
   changes_from_ = state_->applied().next_position;
   start_table({std::move(files), {}});

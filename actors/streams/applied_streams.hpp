@@ -6,12 +6,14 @@
 #include "actors/state/log_control.hpp"
 #include "actors/state/state_rows.hpp"
 #include "actors/state/subscription_chores.hpp"
+#include "actors/streams/fair_mutex.hpp"
 #include "proto/command.hpp"
 #include "storage/base/read.hpp"
 #include "storage/base/units.hpp"
 #include "storage/runs/run_table.hpp"
 
 #include <deque>
+#include <functional>
 #include <mutex>
 #include <utility>
 
@@ -58,6 +60,8 @@ struct checkpoint {
   bool complete = false;  ///< it has all rows
   std::shared_ptr<const storage::memory_run_table> table;
   storage::run_file_info info;  ///< its positions and log bytes
+  /// If set, all runs of the table are live while streams_summary::removals has this value.
+  std::optional<std::uint64_t> live_at_removals;
 };
 
 /// Thread-safe. No function waits for the disk.
@@ -65,6 +69,8 @@ class applied_streams {
 public:
   static constexpr std::uint64_t k_checkpoint_bytes_max = 64 * k_mib_bytes;
   static constexpr std::uint64_t k_checkpoint_commands = 128 * 1024;
+  /// About how many rows a checkpoint takes before it lets other threads in.
+  static constexpr std::size_t k_piece_rows = 1024;
 
   /// A checkpoint is due after `checkpoint_bytes` of entries.
   explicit applied_streams(std::uint64_t checkpoint_bytes = k_checkpoint_bytes_max);
@@ -102,6 +108,10 @@ public:
   [[nodiscard]] std::optional<topic_info> topic_of(std::uint64_t stream_id) const;
   /// The stream's settings, or those that it would get if it were created now.
   [[nodiscard]] stream_settings settings_for(std::string_view stream) const;
+  /// That setting alone. Needs no lookup and no lock unless some stream or prefix has it.
+  [[nodiscard]] std::uint64_t max_record_bytes(std::string_view stream) const {
+    return may_limit_records_ ? settings_for(stream).max_record_bytes : 0;
+  }
   /// std::hash of the names of the streams that have changed at or after `position`. Advances
   /// `position` to the end. Returns nothing if `position` is too old; then any stream may have
   /// changed.
@@ -118,8 +128,11 @@ public:
 
   [[nodiscard]] bool checkpoint_due() const { return checkpoint_due_; }
   [[nodiscard]] record_offset released_early() const { return released_; }
-  /// Starts a new run table. The old one serves readers until set_files() replaces it.
-  [[nodiscard]] checkpoint take_checkpoint(bool complete);
+  /// Starts a new run table. The old one serves readers until set_files() replaces it. Entries may
+  /// be applied meanwhile; the checkpoint includes them. `between` is for tests: it is called
+  /// between pieces, without the lock.
+  [[nodiscard]] checkpoint take_checkpoint(bool complete,
+                                           const std::function<void()>& between = {});
   void set_files(run_files files);
   /// For all_segments(): the share of the newest table that is dead, from 0 to 1.
   void set_unsaved_dead(double share) { unsaved_dead_ = share; }
@@ -133,17 +146,19 @@ private:
 
   const std::uint64_t checkpoint_bytes_;
   std::atomic<bool> checkpoint_due_ = false;
+  std::atomic<bool> may_limit_records_ = false;  // see stream_state
   std::atomic<record_offset> released_;
   std::atomic<record_offset> over_cap_below_;
   std::atomic<double> unsaved_dead_ = 0;
 
-  mutable std::mutex mutex_;  // guards the rest
+  mutable fair_mutex mutex_;  // guards the rest
   std::unique_ptr<stream_state> state_;
   std::shared_ptr<const run_tables> tables_;
   const std::unique_ptr<applied_entry> last_;
   applied_point saved_;
   storage::run_file_info unsaved_;
   std::uint64_t unsaved_commands_ = 0;
+  std::optional<std::uint64_t> live_at_removals_;  // see checkpoint
   std::uint64_t replays_ = 0;
   std::deque<std::pair<record_offset, std::size_t>> changes_;  // with their entry's position
   record_offset changes_from_;

@@ -78,7 +78,6 @@ public:
     std::optional<v1::SavedConsumers> consumers;
     kafka_saver kafka;
     std::uint64_t id = query.from;
-    std::uint64_t missing = 0;  // ids in a row without a stream
     std::vector<stream_view> views;
     const auto has_room = [&] {
       return bytes_ < proto::k_page_bytes && views.size() < proto::k_page_rows;
@@ -91,18 +90,14 @@ public:
         page.last_stream_id = state.last_stream_id();
         page.streams_max = state.streams_max();
         if (id == 0) page.defaults.assign(state.defaults().begin(), state.defaults().end());
-        for (const auto end = id + k_look_rows; id < end && has_room(); ++id) {
+        id = state.first_id_from(id);
+        for (std::size_t i = 0; i < k_look_rows && id <= page.last_stream_id && has_room();
+             ++i, id = state.first_id_from(id + 1)) {
           const auto* const s = state.find(id);
-          missing = s == nullptr ? missing + 1 : 0;
-          if (s == nullptr || !is_saved(*s, prefix)) continue;
+          if (!is_saved(*s, prefix)) continue;
           views.push_back(view_of(state, *s, tables));
           page.streams.push_back(row_of_stream(state, *s, views.back().info));
           bytes_ += proto::saved_bytes(page.streams.back()) + kafka.add(state, *s);
-        }
-        // Skip a gap that a restore has left, once that is cheaper than going on.
-        if (missing >= std::min(state.streams().size() + k_look_rows, 512 * k_look_rows)) {
-          id = state.first_id_from(id);
-          missing = 0;
         }
         page.next_id = id > page.last_stream_id ? 0 : id;
         page.cleaned_to = state.subscriptions().all().size() + state.log_cursors().all().size();

@@ -4,7 +4,7 @@
 #include "storage/files/paths.hpp"
 #include "storage/files/second_copy.hpp"
 
-#include <boost/unordered/unordered_flat_set.hpp>
+#include <boost/unordered/unordered_flat_map.hpp>
 #include <set>
 
 namespace cairn::actors {
@@ -18,6 +18,23 @@ void with_fields(Info& i, Use use) {
   use(i.number, i.cleaned, i.begin, i.end, i.file_bytes, i.directory_at, i.log_bytes, i.run_bytes,
       i.void_bytes, i.first_ms, i.last_ms);
 }
+
+/// Rows of one kind mostly have neighbouring numbers, so a bit for each fits the processor's cache.
+class key_set {
+public:
+  /// False: it has the key already.
+  bool insert(std::uint64_t key) {
+    const bool has_subkind =
+        static_cast<row_kind>(key % (1U << k_row_kind_bits)) == row_kind::other;
+    const unsigned shift = k_row_kind_bits + (has_subkind ? k_row_subkind_bits : 0);
+    const std::uint64_t bit = std::uint64_t{1} << (key >> shift & 63U);
+    std::uint64_t& word = words_[key & ~(std::uint64_t{63} << shift)];
+    return (std::exchange(word, word | bit) & bit) == 0;
+  }
+
+private:
+  boost::unordered_flat_map<std::uint64_t, std::uint64_t> words_;
+};
 
 }  // namespace
 
@@ -158,7 +175,7 @@ void stream_files::remove_others(const manifest& content) const {
 status stream_files::read_rows(std::span<const state_file_info> states,
                                const std::function<bool(std::uint64_t, std::string_view)>& row,
                                bool use_copies) const {
-  boost::unordered_flat_set<std::uint64_t> seen;
+  key_set seen;
   for (auto state = states.rbegin(); state != states.rend(); ++state) {
     storage::block_reader file(env_, path(state->name()));
     storage::block_reader copy(env_, storage::copy_path(path(state->name())));
@@ -171,7 +188,7 @@ status stream_files::read_rows(std::span<const state_file_info> states,
       for (varint_reader rows(block->text()); !rows.empty();) {
         const std::uint64_t key = rows.number();
         const std::string_view value = rows.text();
-        if (!rows.ok() || (seen.insert(key).second && !value.empty() && !row(key, value)))
+        if (!rows.ok() || (seen.insert(key) && !value.empty() && !row(key, value)))
           return file.damage(at);
       }
       at += storage::k_block_header_bytes + block->size();

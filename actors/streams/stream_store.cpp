@@ -135,7 +135,7 @@ status stream_store::write_checkpoint() {
   storage::run_file_info info = unwritten_->info;
   info.number = state.number;
   storage::block_writer runs(files_.env(), files_.path(info.name()));
-  if (auto written = storage::write_run_file(runs, unwritten_->table->runs(), info); !written) {
+  if (auto written = storage::write_run_file(runs, *unwritten_->table, info); !written) {
     old_states_.push_back(files_.path(state.name()));
     return written;
   }
@@ -146,6 +146,10 @@ status stream_store::write_checkpoint() {
   }
   replace_tables(manifest_.tables.size(), manifest_.tables.size(),
                  info.log_bytes == 0 ? run_files{} : run_files{files_.open(info)});
+  if (unwritten_->live_at_removals && info.log_bytes != 0) {  // the cleaner need not measure it
+    facts_[info.number].removals = unwritten_->live_at_removals;
+    facts_[info.number].live_runs = unwritten_->table->size();
+  }
   saved_ = unwritten_->at;
   unwritten_.reset();
   ++counts_.checkpoints;

@@ -3,24 +3,46 @@
 #include "storage/files/paths.hpp"
 #include "storage/runs/run_table.hpp"
 
+#include <numeric>
+
 namespace cairn::storage {
 namespace {
 
 constexpr std::size_t k_block_runs = 64;
 
-}  // namespace
+using run_order = std::vector<std::pair<std::uint64_t, const run*>>;  // with their stream
 
-std::string run_file_info::name() const {
-  return fmt::format("{:010}{}", number, cleaned ? ".cleaned" : ".runs");
+/// A stable radix sort, which is several times faster than comparing.
+void sort_by_stream(run_order& order) {
+  std::uint64_t differing = 0;
+  for (const auto& row : order)
+    differing |= row.first ^ order.front().first;
+  run_order sorted(order.size());
+  for (unsigned shift = 0; shift < 64; shift += 8) {
+    const auto digit_of = [shift](std::uint64_t stream) { return stream >> shift & 0xffU; };
+    if (digit_of(differing) == 0) continue;
+    std::array<std::size_t, 256> places{};
+    for (const auto& row : order)
+      ++places[digit_of(row.first)];
+    std::exclusive_scan(places.begin(), places.end(), places.begin(), std::size_t{0});
+    for (const auto& row : order)
+      sorted[places[digit_of(row.first)]++] = row;
+    order.swap(sorted);
+  }
 }
 
-std::string encode_table(std::span<const run> runs, std::uint64_t at, run_file_info& info) {
-  if (runs.empty()) return {};
-  std::vector<std::pair<std::uint64_t, const run*>> order;
+template <class Runs>
+std::string encode_any_table(const Runs& runs, std::uint64_t at, run_file_info& info) {
+  if (runs.size() == 0) return {};
+  run_order order;
   order.reserve(runs.size());
-  for (const run& r : runs) {
+  info.first_ms = info.last_ms = runs[0].time_ms;
+  for (std::size_t i = 0; i < runs.size(); ++i) {
+    const run& r = runs[i];
     order.emplace_back(r.stream, &r);
     info.run_bytes += r.size;
+    if (r.time_ms < info.last_ms) info.first_ms = 0;
+    info.last_ms = std::max(info.last_ms, r.time_ms);
   }
   std::vector<run> firsts;
   std::vector<run> block;
@@ -28,7 +50,7 @@ std::string encode_table(std::span<const run> runs, std::uint64_t at, run_file_i
   std::string bytes;
   std::string table;
   for (const bool by_stream : {false, true}) {
-    if (by_stream) std::ranges::sort(order);
+    if (by_stream) sort_by_stream(order);
     for (const auto& row : order) {
       block.push_back(*row.second);
       if (block.size() < k_block_runs && &row != &order.back()) continue;
@@ -46,9 +68,23 @@ std::string encode_table(std::span<const run> runs, std::uint64_t at, run_file_i
   encode_runs(bytes, firsts);
   put_block(table, bytes);
   info.file_bytes = at + table.size();
-  info.first_ms = std::ranges::is_sorted(runs, {}, &run::time_ms) ? runs.front().time_ms : 0;
-  info.last_ms = std::ranges::max(runs, {}, &run::time_ms).time_ms;
   return table;
+}
+
+}  // namespace
+
+std::string run_file_info::name() const {
+  return fmt::format("{:010}{}", number, cleaned ? ".cleaned" : ".runs");
+}
+
+std::string encode_table(std::span<const run> runs, std::uint64_t at, run_file_info& info) {
+  return encode_any_table(runs, at, info);
+}
+
+status write_run_file(block_writer& to, const memory_run_table& runs, run_file_info& info) {
+  if (runs.size() == 0) return {};
+  to.add_bytes(encode_any_table(runs, to.size_bytes(), info));
+  return to.finish();
 }
 
 status write_run_file(block_writer& to, std::span<const run> runs, run_file_info& info) {

@@ -32,15 +32,22 @@ public:
   const std::uint64_t begin;
 };
 
+/// Adding never waits for more than a few thousand runs to be looked at.
 class memory_run_table final : public run_table {
 public:
+  /// With `cached_only`, find() returns would_block if more runs are new since the last find().
+  static constexpr std::size_t k_quick_runs_max = 8192;
+
   explicit memory_run_table(std::uint64_t first_position);
   ~memory_run_table() override;
 
   /// @pre positions rise.
   void add(std::span<const run> runs);
-  /// Must not be called while another thread adds runs.
-  [[nodiscard]] const std::vector<run>& runs() const { return runs_; }
+  /// These two must not be called while another thread adds runs.
+  [[nodiscard]] std::size_t size() const { return size_; }
+  [[nodiscard]] const run& operator[](std::size_t i) const {
+    return chunks_[i / k_chunk_runs][i % k_chunk_runs];
+  }
 
   status find(std::uint64_t stream, const run_floor& from, std::size_t count_max, bool cached_only,
               std::vector<run>& to) const override;
@@ -48,10 +55,12 @@ public:
               bool cached_only, std::vector<run>& to) const override;
 
 private:
+  static constexpr std::size_t k_chunk_runs = 256;
   struct by_stream;
 
   mutable std::mutex mutex_;
-  std::vector<run> runs_;
+  std::vector<std::vector<run>> chunks_;  // a single vector would copy all runs to grow
+  std::size_t size_ = 0;
   bool by_time_ = true;  // false: restored runs are older than those before them
   const std::unique_ptr<by_stream> by_stream_;
 };
@@ -83,6 +92,8 @@ struct run_file_info {
 /// Appends the table to `to`, finishes the file, and completes `info`. @pre `runs` are sorted by
 /// position.
 [[nodiscard]] status write_run_file(block_writer& to, std::span<const run> runs,
+                                    run_file_info& info);
+[[nodiscard]] status write_run_file(block_writer& to, const memory_run_table& runs,
                                     run_file_info& info);
 
 /// Keeps no descriptor open. The first run of each block stays in memory after the first use.

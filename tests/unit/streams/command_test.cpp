@@ -102,6 +102,25 @@ TEST_CASE("command: every other kind has its released bytes") {
   check_encoding("restore", {{"", op::restore{as_byte_span(bytes), 1}}});
 }
 
+/// All rows, with those of the streams sorted by name, as they were when the effects were recorded.
+/// The order of different keys means nothing to a reader.
+std::string rows_in_recorded_order(actors::stream_state& state) {
+  const std::string block = state.take_changes(true).blocks.at(0);
+  std::vector<std::pair<std::uint64_t, std::string_view>> rows;
+  for (varint_reader from(block); !from.empty();)
+    rows.push_back({from.number(), from.text()});
+  const auto is_stream = [](const auto& row) {
+    return static_cast<actors::row_kind>(row.first % 8) == actors::row_kind::stream;
+  };
+  const auto first = std::ranges::find_if(rows, is_stream);
+  std::ranges::sort(first, std::find_if_not(first, rows.end(), is_stream), {},
+                    [](const auto& row) { return varint_reader(row.second).text(); });
+  actors::state_rows sorted;
+  for (const auto& [key, value] : rows)
+    sorted.add(key, value);
+  return sorted.blocks.at(0);
+}
+
 // The writes named filled_* have values in the fields that their kind ignores.
 TEST_CASE("command: released bytes have their released effect") {
   actors::stream_state state;
@@ -115,7 +134,7 @@ TEST_CASE("command: released bytes have their released effect") {
                         at.timestamp_ms + 1000, shared_bytes::copy_of(as_byte_span(write.bytes))};
     REQUIRE(state.apply(e, out).ok());
     const append_outcome& got = out.outcomes.at(0);
-    const std::string rows = state.take_changes(true).blocks.at(0);
+    const std::string rows = rows_in_recorded_order(state);
     CHECK(fmt::format("{}/{}/{}/{:d}/{}/{:016x}", to_string(got.code), got.offset.value(),
                       got.count, got.replayed, out.void_bytes,
                       checksum64(as_byte_span(rows))) == write.effect);
