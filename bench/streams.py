@@ -1,11 +1,12 @@
 #!/usr/bin/env python3
 """Measures three nodes with a million streams, and compares them with one stream and NATS JetStream.
 
-Takes about ten minutes and 10 GB of disk. docs/performance.md has results.
+All parts take about fifteen minutes and 10 GB of disk. docs/performance.md has results.
 """
 
 import argparse
 import contextlib
+import http.client
 import json
 import re
 import resource
@@ -15,7 +16,11 @@ import socket
 import statistics
 import subprocess
 import sys
+import threading
 import time
+from collections import Counter
+from collections.abc import Callable, Iterable
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 sys.dont_write_bytecode = True
@@ -26,6 +31,8 @@ import failover
 from clusters import HOST, Cairn, Nats, Trouble, http_json, nats_request
 
 SEGMENT_BYTES = 16 << 20
+RECORD = json.dumps({"value": "x" * 98})
+SCATTER = 2_654_435_761  # a prime, so that its multiples visit each stream once
 MIXED = ("--name", "mixed", "--streams", 1000, "--bytes", 1000)
 
 
@@ -129,8 +136,6 @@ def beside_others():
             nats = others.enter_context(running(Nats, options.nats))
             cases["one stream, NATS with syncs"] = lambda: load(nats, "--name", nats.name)
         compare(cases)
-        compare({"one stream": cases["one stream"], "first appends to new streams":
-                 lambda: load(cluster, "--name", f"{time.time():.2f}-", "--streams", 1 << 30)})
         if options.nats:
             begun = time.monotonic()
             for n in range(100):
@@ -184,18 +189,147 @@ def million():
         at_rest(cluster)
         restarts(cluster)
         readers(cluster, options.streams // 10 if options.smoke else 10_000)
+
+
+def allow_streams(cluster: Cairn, count: int) -> None:
+    http_json(cluster.client_port(cluster.leader()), "PUT", "/v1/limits", {"streams_max": count})
+
+
+def send_batches(cluster: Cairn, batches: Iterable[list[str]], keyed: bool = False) -> None:
+    """Appends a record for each name, in one request for each batch. With `keyed`, each stream stores a key."""
+    port = cluster.client_port(cluster.leader())
+    with contextlib.closing(http.client.HTTPConnection(HOST, port, 60)) as link:
+        for number, names in enumerate(batches):
+            appends = (f'{{"stream":"{name}","records":[{",".join([RECORD] * count)}]}}'
+                       for name, count in Counter(names).items())
+            link.request("POST", "/v1/append", f'{{"appends":[{",".join(appends)}]}}'.encode(),
+                         {"Content-Type": "application/json", **({"Idempotency-Key": str(number)} if keyed else {})})
+            answer = link.getresponse()
+            text = answer.read()
+            if answer.status // 100 != 2:
+                raise Trouble(f"POST /v1/append: {answer.status} {text[:200]!r}")
+
+
+def create(cluster: Cairn, prefix: str, numbers: range, total: int, keyed: bool = False) -> None:
+    """Appends to some of the streams PREFIX0 to PREFIX(total - 1), in a scattered order, 1,000 at a time."""
+    send_batches(cluster, ([f"{prefix}{n * SCATTER % total}" for n in numbers[first:first + 1000]]
+                           for first in range(0, len(numbers), 1000)), keyed)
+
+
+def first_appends() -> None:
+    with running(Cairn, options.bin / "cairnd") as cluster:
+        allow_streams(cluster, 1 << 30)
+        compare({"one stream": lambda: load(cluster), "first appends to new streams":
+                 lambda: load(cluster, "--name", f"{time.time():.2f}-", "--streams", 1 << 30)})
+
+
+def spread() -> None:
+    with running(Cairn, options.bin / "cairnd") as cluster:
+        allow_streams(cluster, options.streams + 1)
+        create(cluster, "user", range(options.streams), options.streams)
+        starts = iter(range(0, 1 << 60, 381_966))  # so that the rounds do not all visit the same streams
         compare({f"appends over {count:,} streams":
-                 lambda count=count: load(cluster, "--name", "user", "--streams", count)
+                 lambda count=count: load(cluster, "--name", "user", "--streams", count, "--first-key", next(starts))
                  for count in (1, 100, min(10_000, options.streams), options.streams)})
 
 
+def quiet_waits(cluster: Cairn, work: Callable[[], object]) -> tuple[float, float]:
+    """The median and the longest wait, in ms, of a client that appends one record at a time during `work`."""
+    done, runs = threading.Event(), []
+
+    def client() -> None:
+        while not runs or not done.is_set():
+            runs.append(load(cluster, "--name", "quiet", "--limit", 100, connections=1, seconds=600))
+
+    with ThreadPoolExecutor(1) as pool:
+        appending = pool.submit(client)
+        try:
+            work()
+        finally:
+            done.set()
+        appending.result()
+    return statistics.median(run["p50_us"] for run in runs) / 1e3, max(run["max_us"] for run in runs) / 1e3
+
+
+def set_cursors(port: int, count: int) -> None:
+    with contextlib.ExitStack() as stack:
+        links = [stack.enter_context(socket.create_connection((HOST, port))) for _ in range(min(count, 128))]
+        for first in range(0, count, len(links)):
+            for n, link in zip(range(first, count), links):
+                link.sendall(f"PUT /v1/streams/user{n}/cursors/c HTTP/1.1\r\nHost: {HOST}\r\n"
+                             'Content-Type: application/json\r\nContent-Length: 12\r\n\r\n{"offset":1}'.encode())
+            for link in links[:count - first]:
+                answer = link.recv(4096)  # short enough to arrive in one piece
+                if not answer.startswith(b"HTTP/1.1 20"):
+                    raise Trouble(f"cannot set a cursor: {answer!r}")
+
+
+def list_all(port: int) -> None:
+    after = ""
+    while page := http_json(port, "GET", f"/v1/streams?limit=1000&after={after}", None, 30)["streams"]:
+        after = page[-1]["stream"]
+
+
+def await_expiry(port: int) -> None:
+    while http_json(port, "GET", "/v1/streams?prefix=brief&limit=1", None, 30)["streams"]:
+        time.sleep(0.05)
+
+
+def stalls() -> None:
+    count = options.streams * 9 // 10
+    fewer = count // 4
+    with running(Cairn, options.bin / "cairnd") as cluster:
+        port = cluster.client_port(cluster.leader())
+        allow_streams(cluster, 2 * options.streams)
+        usual, longest = quiet_waits(cluster, lambda: send_batches(cluster, [["one"] * 1000] * (count // 1000 + 1)))
+        show("quiet client beside batches to one stream", f"median {usual:.2f} ms, longest {longest:.0f} ms")
+
+        def beside(what: str, work: Callable[[], object]) -> None:
+            _, longest = quiet_waits(cluster, work)
+            show(f"  while {what}", f"longest {longest:4.0f} ms, {longest / usual:.0f} times that median")
+
+        beside(f"{count:,} streams are created", lambda: create(cluster, "user", range(count), count))
+        beside(f"{count:,} keys are stored", lambda: create(cluster, "user", range(count), count, keyed=True))
+        beside(f"{fewer:,} cursors are created", lambda: set_cursors(port, fewer))
+        beside("all streams are listed", lambda: list_all(port))
+        backup = [options.bin / "cairn", "backup", cluster.work / "backup", "--server", f"{HOST}:{port}"]
+        beside("a backup runs", lambda: subprocess.run(backup, check=True, capture_output=True))
+        expiry = {"expire_ms": int(1000 * options.seconds)}
+        http_json(port, "PUT", "/v1/defaults", {"prefix": "brief", "settings": expiry})
+        create(cluster, "brief", range(fewer), fewer)
+        beside(f"{fewer:,} streams expire", lambda: await_expiry(port))
+
+
+def growth() -> None:
+    """One node with ten times the streams. The cost of each further stream should stay the same."""
+    total, step = 10 * options.streams, options.streams
+    with clusters.running(options, Cairn, options.bin / "cairnd", 1) as cluster:
+        allow_streams(cluster, total + 1)
+        empty_mb = cluster.memory_mb(0)
+        for end in range(step, total + 1, step):
+            begun, cpu_before = time.monotonic(), cluster.cpu_seconds()[0]
+            create(cluster, "user", range(end - step, end), total)
+            memory_mb = cluster.memory_mb(0)
+            show(f"up to {end:,} streams on one node",
+                 f"{time.monotonic() - begun:.1f} s, CPU {1e6 * (cluster.cpu_seconds()[0] - cpu_before) / step:.1f} us "
+                 f"each; {memory_mb:.0f} MB, {1e6 * (memory_mb - empty_mb) / end:.0f} B each")
+            if end not in (step, total):
+                continue
+            cluster.stop()
+            begun = time.monotonic()
+            cluster.start()
+            show("  start after a clean stop", f"{time.monotonic() - begun:.1f} s")
+
+
 if __name__ == "__main__":
-    parts = {"one": beside_others, "keys": keys, "cleaning": cleaning, "million": million}
+    parts = {"one": beside_others, "keys": keys, "cleaning": cleaning, "million": million,
+             "first": first_appends, "spread": spread, "stalls": stalls, "growth": growth}
     parser = argparse.ArgumentParser(description=__doc__)
     clusters.add_directory_options(parser)
     parser.add_argument("--nats", default=shutil.which("nats-server"), help="nats-server 2.10 or newer")
     parser.add_argument("--baseline", help="another cairnd to compare with")
-    parser.add_argument("--streams", type=int, default=1_000_000, help="at least 10,000")
+    parser.add_argument("--streams", type=int, default=1_000_000,
+                        help="at least 10,000; stalls creates 90 %% of them, and growth ten times as many")
     parser.add_argument("--seconds", type=float, default=3, help="duration of each measurement")
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--only", nargs="+", choices=parts, default=parts, help="run only these parts")
