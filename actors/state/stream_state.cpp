@@ -11,6 +11,12 @@
 #include <fmt/format.h>
 
 namespace cairn::actors {
+namespace {
+
+constexpr std::size_t k_cached_streams = 1024;  // so few stay in the processor's cache
+constexpr std::size_t k_prefetched = 64;
+
+}  // namespace
 
 std::size_t stream_state::by_name::hash(std::string_view name) {
   // Seed with an address, which differs between processes, so that clients cannot prepare colliding
@@ -41,9 +47,8 @@ stream_state::stream* stream_state::lookup(std::uint64_t id) const {
 
 // Among a million streams, a lookup waits for the memory three times. Parsing twice costs less.
 std::size_t stream_state::prefetch(byte_span writes) {
-  constexpr std::size_t k_cached_streams = 1024;
   if (by_name_.size() <= k_cached_streams) return 0;
-  std::array<std::size_t, 64> hashes{};
+  std::array<std::size_t, k_prefetched> hashes{};
   std::size_t count = 0;
   while (count < hashes.size() && !writes.empty() && proto::next_write(writes, write_)) {
     for (std::size_t i = 0; i < write_.size() && count < hashes.size(); ++i)
@@ -159,8 +164,18 @@ std::optional<append_outcome> stream_state::judge_identity(
 // Identity first, then the leases, then existence, then the condition.
 append_outcome stream_state::append(const context& at) {
   targets_.clear();
-  for (const proto::command& part : write_)
-    targets_.push_back(lookup(part.stream));
+  for (std::span<const proto::command> rest = write_; !rest.empty();) {
+    const auto parts = rest.first(std::min(rest.size(), k_prefetched));
+    rest = rest.subspan(parts.size());
+    if (parts.size() > 1) {
+      std::array<std::size_t, k_prefetched> hashes{};
+      std::ranges::transform(parts, hashes.begin(), by_name::hash, &proto::command::stream);
+      for (const std::size_t hash : std::span(hashes).first(parts.size()))
+        by_name_.prefetch(hash);
+    }
+    for (const proto::command& part : parts)
+      targets_.push_back(lookup(part.stream));
+  }
   if (write_[0].durable) return write_durable(at);
   const bool migrated = write_[0].identity && proto::is_first_release_append(at.bytes);
   if (auto known = migrated ? std::nullopt : judge_identity(write_))
