@@ -202,10 +202,7 @@ def many_topics() -> None:
 
 def outages(cluster: CairnBrokers) -> Iterator[float]:
     """Seconds from each kill until a running idempotent producer, with its defaults, has a new record acknowledged."""
-    producer = confluent_kafka.Producer({"bootstrap.servers": cluster.bootstrap(), "enable.idempotence": True,
-                                         "log_level": 2})
-
-    def produce() -> None:
+    def produce(producer: "confluent_kafka.Producer") -> None:
         errors = []
         producer.produce("failover", b"x", on_delivery=lambda error, _: errors.append(error))
         producer.flush(clusters.START_DEADLINE_S)
@@ -213,14 +210,18 @@ def outages(cluster: CairnBrokers) -> Iterator[float]:
             raise Trouble(f"a record was not acknowledged: {errors}")
 
     while True:
-        produce()
+        # An older producer would wait up to 10 s before it dials a node that was killed in an earlier round.
+        producer = confluent_kafka.Producer({"bootstrap.servers": cluster.bootstrap(), "enable.idempotence": True,
+                                             "log_level": 2})
+        produce(producer)
+        time.sleep(options.settle_s * random.uniform(1, 2))  # at any phase of librdkafka's timer of 1 s
         leader, killed = cluster.leader(), time.monotonic()
         cluster.kill(leader)
-        produce()
+        produce(producer)
         yield time.monotonic() - killed
         cluster.start_node(leader)
         cluster.wait_ready()
-        time.sleep(2 * options.settle_s)
+        time.sleep(options.settle_s)
 
 
 def failover() -> None:
