@@ -152,15 +152,26 @@ bool append_session::settle(std::size_t kept_count, const observer& progressed) 
     }
     const std::size_t sent_count = pipeline_.clear();
     auto rest = std::exchange(in_flight_, {});
+    const auto count_unknown_after = [&](std::size_t i) {
+      while (++i <= sent_count) {
+        outcome_.unknown_count += rest[i].lines.count();
+        outcome_.line_after_unknown = rest[i].lines.next_line();
+      }
+    };
+    // The client's own producer has begun a new epoch, in which the later ones would be stored
+    // again.
+    if (stored.code() == errc::sequence_too_old && settings_.producer.empty() && sent_count > 0) {
+      count_found(rest[0].lines);
+      count_unknown_after(0);
+      return fail({errc::outcome_unknown, "the cluster no longer has the receipts of this run"},
+                  exit_unknown);
+    }
     const std::uint64_t unsplit_count = rest[0].lines.count();
     for (std::size_t i = 0; i < rest.size(); ++i) {
       if (i == 0 ? take_result(rest[0], stored) : store(rest[i])) continue;
       // If this one may be stored, so may the later ones. But a split has begun a new epoch.
-      const bool may_follow = outcome_.unknown_count > 0 && rest[0].lines.count() == unsplit_count;
-      while (may_follow && ++i <= sent_count) {
-        outcome_.unknown_count += rest[i].lines.count();
-        outcome_.line_after_unknown = rest[i].lines.next_line();
-      }
+      if (outcome_.unknown_count > 0 && rest[0].lines.count() == unsplit_count)
+        count_unknown_after(i);
       return false;
     }
   }

@@ -7,6 +7,8 @@
 #include "net/records/record_format.hpp"
 
 #include <algorithm>
+#include <cerrno>
+#include <cstring>
 #include <fmt/format.h>
 #include <unistd.h>
 
@@ -127,7 +129,7 @@ std::string_view limit_of(const load_report& report) {
 
 void print_rate(const bench_options& options, const load_report& report) {
   const rate_report& rate = report.rate;
-  fmt::print("  of which in this program: p99 {}  max {}; it was busy {:.0f} % of the time\n",
+  fmt::print("  send delay us  p99 {}  max {}; this program was busy {:.0f} % of the time\n",
              rate.send_delays.quantile_ns(0.99) / 1000, rate.send_delays.max_ns() / 1000,
              rate.busy_share * 100);
   if (rate.queued_count > 0) {
@@ -135,8 +137,10 @@ void print_rate(const bench_options& options, const load_report& report) {
                count_text(rate.due_count));
   }
   const std::string_view limit = limit_of(report);
-  if (limit == "cluster") {
-    fmt::print("  RATE NOT REACHED: the cluster could not keep up on {} connections\n",
+  if (limit == "cluster" && rate.queued_count == 0) {
+    fmt::print("  RATE NOT REACHED: the cluster was {:.1f} s behind at the end\n", rate.overrun_s);
+  } else if (limit == "cluster") {
+    fmt::print("  RATE NOT REACHED: the cluster could not keep up with --connections {}\n",
                options.connections);
   } else if (limit == "generator") {
     fmt::print("  RATE NOT REACHED: this program could not keep up; give it a core of its own\n");
@@ -171,7 +175,7 @@ void print_table(const bench_options& options, const load_report& report) {
   fmt::print("{} of {} records{} per request, {} connections, {:.1f} s\n", options.mode,
              options.batch, size, options.connections, report.elapsed_s);
   if (options.stream_count > 0) fmt::print("  streams     {:>12}\n", options.stream_count);
-  if (options.rate_per_s > 0) fmt::print("  asked for   {:>12}\n", options.rate_per_s);
+  if (options.rate_per_s > 0) fmt::print("  asked for/s {:>12}\n", options.rate_per_s);
   fmt::print("  requests/s  {:>12.0f}\n  records/s   {:>12.0f}\n  MB/s        {:>12.1f}\n",
              rates.requests_per_s, rates.records_per_s, rates.megabytes_per_s);
   fmt::print("  latency us  p50 {:.0f}  p90 {:.0f}  p99 {:.0f}  p99.9 {:.0f}  max {:.0f}\n",
@@ -283,7 +287,9 @@ int run_bench(const bench_options& options, const global_options& global) {
   const auto report = run_load(load);
   if (shows_progress) fmt::print(stderr, "\r\x1b[K");
   if (!report) {
-    print_error(report.error().detail);
+    const bool lacks_files = report.error().detail.ends_with(std::strerror(EMFILE));
+    print_error(report.error().detail +
+                (lacks_files ? "; raise 'ulimit -n', or lower --connections" : ""));
     return exit_unreachable;
   }
   options.output == "json" ? print_json(options, *report) : print_table(options, *report);

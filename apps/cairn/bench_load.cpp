@@ -337,7 +337,9 @@ private:
       one.pause = {};
       --failing_count_;
     }
-    on_free(index);
+    if (one.answer.keeps_alive()) return on_free(index);
+    one.socket.close();  // as proxies ask after some number of requests
+    connect(index);
   }
 
   void count_answer(const connection& one) {

@@ -102,6 +102,7 @@ status line_source::skip_lines(std::uint64_t count) {
       if (const auto filled = fill(true); !filled) return filled.error();
     }
   }
+  input_bytes_ = 0;  // skipped lines are no part of the first record
   return deferred_ ? status(*deferred_) : status();
 }
 

@@ -206,9 +206,9 @@ void mention_partitions(net::log_client& client, const std::string& stream) {
   if (count < 2) return;
   std::fflush(stdout);
   print_error(fmt::format(
-      "warning: this was only partition 0 of a Kafka topic with {} partitions; partition N is the "
-      "stream {}~N",
-      count, stream));
+      "warning: this is only partition 0 of a Kafka topic with {0} partitions. The {1}", count,
+      count == 2 ? fmt::format("other is the stream {}~1", stream)
+                 : fmt::format("others are the streams {0}~1 to {0}~{1}", stream, count - 1)));
 }
 
 int run_read(const read_options& options, const global_options& global) {
@@ -335,6 +335,7 @@ int run_tail(const tail_options& options, const global_options& global) {
   if (!has_start) given->before_end = options.count.value_or(k_tail_records);
   const auto start = start_in_stream(*client, options.stream, *given);
   if (!start) return report_tail_failure(*client, start.error(), options, global);
+  if (!global.quiet) mention_partitions(*client, options.stream);
   if (options.follow) return follow(*client, options, *start, global);
   return reading(*client, global, options.format).run(options.stream, *start, k_no_limit);
 }

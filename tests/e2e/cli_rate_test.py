@@ -1,9 +1,11 @@
 #!/usr/bin/env python3
 """`cairn bench --rate` accounts for every request that was due, also while the node stands still."""
 
+import http.server
 import json
 import signal
 import subprocess
+import threading
 import time
 
 from harness.case import Case, bin_dir, main, wait_until
@@ -32,7 +34,7 @@ class Rate(Case):
         self.assertEqual(done.returncode, 0 if rate["kept_up"] else 1, report)
         wait_until(lambda: self.stored() == (10 + 20) * 3, 60, "the warm-up and the rest are stored")
         self.assertRegex(cairn(*self.bench, "read", "--rate", 20, "-d", 0.1, "--warm-up", 0).stdout.decode(),
-                         r"(?s)asked for +20\n.*p99\.9")
+                         r"(?s)asked for/s +20\n.*p99\.9")
         for wrong in ("0", "-5", "fast", "1.5", "10000001", "1e99", "9" * 30):
             done = cairn(*self.bench, f"--rate={wrong}")
             self.assertEqual(done.returncode, USAGE, wrong)
@@ -67,6 +69,30 @@ class Rate(Case):
         self.assertEqual((done.returncode, report["rate"]["kept_up"]), (1, False), report)
         self.assertEqual(report["requests"] + report["rate"]["unanswered_requests"], 1_000_000)
         self.assertGreaterEqual(report["latency_ns"]["p50"], 1e9, "most waited until the run gave up")
+
+    def test_a_proxy_may_close_connections_after_an_answer(self):
+        node = self.node
+
+        class Closing(http.server.BaseHTTPRequestHandler):  # HTTP/1.0: one request for each connection
+            def do_GET(self):
+                with node.client() as client:
+                    body = client.get(self.path).body
+                self.send_response(200)
+                self.send_header("Content-Length", str(len(body)))
+                self.end_headers()
+                self.wfile.write(body)
+
+            def log_message(self, *_):
+                pass
+
+        cairn("--server", node.url, "append", input=b"1\n")
+        proxy = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Closing))
+        proxy.handle_error = lambda *_: None  # the run ends in the middle of a request
+        threading.Thread(target=proxy.serve_forever, args=(0.01,)).start()
+        self.addCleanup(proxy.shutdown)
+        done = cairn("--server", f"127.0.0.1:{proxy.server_port}", "bench", "read", "-c", 1, "-d", 1, "--warm-up", 0)
+        self.assertEqual(done.returncode, 0, done)
+        self.assertNotIn(b"BROKEN", done.stdout)
 
 
 if __name__ == "__main__":

@@ -190,6 +190,20 @@ TEST_CASE("append session: all batches in flight are unknown if the oldest is") 
   CHECK(node.values() == numbers(0, 100));
 }
 
+TEST_CASE("append session: batches in flight are not stored again when their receipts are gone") {
+  fake_node node;
+  for (int i = 0; i < 3; ++i)
+    node.add_fault(i < 2 ? append_fault::none : append_fault::receipt_forgotten);
+  const auto cut = run_session(node, numbers(0, 100), {});
+  CHECK(cut.code == exit_unknown);
+  CHECK(cut.next_line == 31);
+  CHECK(cut.line_after_unknown == 61);
+  const auto values = node.values();
+  CHECK(values.size() >= 30);
+  CHECK(values.size() <= 60);
+  CHECK(values == numbers(0, values.size()));
+}
+
 TEST_CASE("append session: nothing is stored after a refused batch, not even after the first") {
   for (std::uint64_t refused = 0; refused < 6; ++refused) {
     CAPTURE(refused);

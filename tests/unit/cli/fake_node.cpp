@@ -282,6 +282,10 @@ bool fake_node::answer_append(const request& asked, response& reply) {
   store(asked.body());
   remember(asked, offset);
   if (fault == append_fault::drop_after) return false;
+  if (fault == append_fault::receipt_forgotten) {
+    log_->stored.clear();
+    return answer_known(asked, reply);
+  }
   if (fault == append_fault::unknown_stored) {
     return refuse(http::status::gateway_timeout, "outcome-unknown", R"(,"outcome":"unknown")");
   }

@@ -192,5 +192,6 @@ TEST_CASE("line source: lines can be skipped") {
   const auto batch = source.next();
   REQUIRE(batch.ok());
   CHECK((**batch).first_line() == 2);
+  CHECK((**batch).input_bytes() == 4);
   CHECK(testing::mentions(source.skip_lines(5).error().detail, {"3 lines"}));
 }
