@@ -38,23 +38,27 @@ caf::behavior cluster_state::make_behavior() {
   leaderless_since_ns_ = std::max<std::uint64_t>(now_ns(), 1);
   publish();
   self_->send(config_.raft, watch_raft{me});
-  self_->delayed_send(self_, config_.tick, cluster_tick{});
+  keep_ticking();
   return {
       [this](cluster_tick) {
         const auto busy = stats_.enter();
+        ticking_ = false;
         tick();
-        self_->delayed_send(self_, config_.tick, cluster_tick{});
+        if (!settled()) keep_ticking();
       },
       [this](const raft_changed& told) {
         const auto busy = stats_.enter();
+        keep_ticking();
         raft_told(told);
       },
       [this](const link_changed& changed) {
         const auto busy = stats_.enter();
+        keep_ticking();
         link(changed);
       },
       [this](const peer_envelope& envelope) {
         const auto busy = stats_.enter();
+        keep_ticking();
         if (envelope.kind == peer_kind::answer) {
           requests_.receive(envelope);
         } else {
@@ -63,10 +67,12 @@ caf::behavior cluster_state::make_behavior() {
       },
       [this](const change_cluster& wish) {
         const auto busy = stats_.enter();
+        keep_ticking();
         return change(wish);
       },
       [this](const serves_clients& where) {
         const auto busy = stats_.enter();
+        keep_ticking();
         config_.self.http = where.http;
         announced_ = false;
         next_announce_ns_ = now_ns();
@@ -82,6 +88,17 @@ caf::behavior cluster_state::make_behavior() {
                         removed_.empty() ? "" : "; removed from the cluster"));
       },
   };
+}
+
+void cluster_state::keep_ticking() {
+  if (!std::exchange(ticking_, true)) self_->delayed_send(self_, config_.tick, cluster_tick{});
+}
+
+// Call it after tick(), which has then started every operation that is due.
+bool cluster_state::settled() const {
+  return requests_.open_count() == 0 && waiting_.empty() && !running_ && invitations_.empty() &&
+         leaderless_since_ns_ == 0 && told_member_ && announced_ && !kafka_addresses_lost() &&
+         members_->learners.empty() && !members_->joint() && context_.version <= version_;
 }
 
 void cluster_state::tick() {

@@ -93,6 +93,9 @@ private:
   };
 
   // cluster_actor.cpp
+  void keep_ticking();
+  /// True if ticks have nothing to do until another message arrives.
+  [[nodiscard]] bool settled() const;
   void tick();
   void raft_told(const raft_changed& told);
   void update_links();
@@ -154,6 +157,7 @@ private:
   actor_stats stats_;
   event_source events_{config_.events, log_component::cluster, "cluster"};
   peer_requests requests_;
+  bool ticking_ = false;  // a cluster_tick is on its way
 
   // Latest state from the RaftActor.
   raft::leadership leadership_;
