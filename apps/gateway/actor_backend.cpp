@@ -30,8 +30,7 @@ std::vector<std::string> actor_backend::unready_reasons() const {
 }
 
 std::uint64_t actor_backend::max_record_bytes(std::string_view stream) const {
-  const std::uint64_t own =
-      actors_.has_log() ? actors_.streams()->settings_for(stream).max_record_bytes : 0;
+  const std::uint64_t own = actors_.has_log() ? actors_.streams()->max_record_bytes(stream) : 0;
   return own != 0 ? own : settings_.max_record_bytes;
 }
 
