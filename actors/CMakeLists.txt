@@ -45,6 +45,8 @@ cairn_library(replica
   SRCS
     reads/read_scheduler.cpp
     replica/append_times.cpp
+    replica/commit_notices.cpp
+    replica/disk_pace.cpp
     replica/entry_times.cpp
     replica/log_clock.cpp
     replica/admission_control.cpp

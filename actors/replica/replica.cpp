@@ -91,6 +91,8 @@ replica_effects replica::take() {
   ask_for_room();
   gather_outcomes();
   wake_waiting();
+  commit_notices_.filter(out_.messages, now_.monotonic_ns);
+  out_.take_at_ns = commit_notices_.due_ns();
   out_.range = range();
   return std::exchange(out_, {});
 }
@@ -111,6 +113,10 @@ bool replica::take_ready() {
     follow_write(*ready.persist);
     writing_ = std::make_shared<const raft::persist_batch>(std::move(*ready.persist));
     out_.persist = writing_;
+    if (leads() && !writing_->entries.empty()) pace_.write_begins(now_.monotonic_ns);
+  } else if (writing_ && !writing_->entries.empty() &&
+             core_.commit_index() >= writing_->entries.back().index) {
+    pace_.overtaken(now_.monotonic_ns);
   }
   const auto& told = core_.configs().latest();
   const raft::log_position at{told.index, core_.log().term_of(told.index).value_or(term_id{})};
@@ -133,6 +139,7 @@ bool replica::take_ready() {
 
 void replica::take_leadership(const raft::leadership& lead) {
   out_.lead = lead;
+  pace_ = {};
   ask_again_ = true;
   forward_paused_ = false;
   // The old leader still answers forwarded appends, unless it is down.
@@ -200,6 +207,14 @@ void replica::persisted(raft::persist_ticket ticket, errc code, const std::strin
   room_ = room;
   writing_.reset();
   core_.step(raft::persist_done{ticket});
+  judge_disk();
+}
+
+void replica::judge_disk() {
+  const std::optional<slow_disk> slow = pace_.write_ends(now_.monotonic_ns);
+  if (!slow || transfer_) return;
+  yield_leadership(true);  // a slow leader is better than one that refuses appends
+  if (transfer_) out_.yielded = slow;
 }
 
 void replica::fence(const std::string& reason) {
@@ -229,6 +244,8 @@ void replica::receive(raft::node_id from, raft::message m) {
   }
   if (m.clock_ms > 0) clock_.heard(from, m.clock_ms);
   had_room_ns_[from] = m.short_of_room ? std::nullopt : std::optional(now_.monotonic_ns);
+  if (std::holds_alternative<raft::read_index_request>(m.body))
+    commit_notices_.awaited_by(from, now_.monotonic_ns);
   if (!defers_snapshot(m)) core_.step(std::move(m));
 }
 

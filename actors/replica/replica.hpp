@@ -25,6 +25,8 @@
 // not end it. Deletions and some other writes may then use a reserve (room_use).
 
 #include "actors/recorder/recorded_core.hpp"
+#include "actors/replica/commit_notices.hpp"
+#include "actors/replica/disk_pace.hpp"
 #include "actors/replica/entry_times.hpp"
 #include "actors/replica/log_clock.hpp"
 #include "actors/replica/messages.hpp"
@@ -124,6 +126,8 @@ struct replica_effects {
   bool clocks_changed = false;                 ///< see replica::wrong_clocks()
   std::optional<bool> disk_full;               ///< when it has changed, see no_room() for why
   log_range range;                             ///< as published now
+  std::optional<std::uint64_t> take_at_ns;     ///< call take() again by then
+  std::optional<slow_disk> yielded;            ///< why it has begun to transfer leadership
 };
 
 /// Owner: one thread. Deterministic: equal inputs and random numbers give equal effects.
@@ -194,7 +198,8 @@ public:
                          shared_bytes context);
   void transfer(std::uint64_t request, raft::node_id target);
   /// Transfers leadership to any suitable voter, because of trouble with this disk. Rate-limited.
-  void yield_leadership();
+  /// `needs_room`: not to one that is short of disk space.
+  void yield_leadership(bool needs_room = false);
 
   // --- shutdown ---------------------------------------------------------------------------------
 
@@ -305,6 +310,7 @@ private:
   void take_requests(const raft::proposal_answer& answer);
   void publish_visible();
   void retry_persist();
+  void judge_disk();
   void fence(const std::string& reason);
   [[nodiscard]] std::string why_not() const;
   [[nodiscard]] std::uint64_t hold_ns() const;
@@ -426,6 +432,7 @@ private:
   // When each peer last said that it has room; nothing: it said that it is short of room.
   std::map<raft::node_id, std::optional<std::uint64_t>> had_room_ns_;
   std::uint64_t next_transfer_ns_ = 0;
+  disk_pace pace_;  // in this term
   std::string fence_reason_;
   std::string close_reason_;
 
@@ -440,6 +447,7 @@ private:
   std::map<origin, append_outcomes> outcomes_;  // since the last take()
   std::uint64_t remote_items_ = 0;
   std::uint64_t remote_bytes_ = 0;
+  commit_notices commit_notices_;
 
   // Forwarding.
   std::map<std::uint64_t, forward> forwards_;

@@ -178,12 +178,14 @@ void replica::room_reserved(errc code, const std::string& detail, const write_ro
 }
 
 // Another node may still have space.
-void replica::yield_leadership() {
+void replica::yield_leadership(bool needs_room) {
   if (!leads() || transfer_ || now_.monotonic_ns < next_transfer_ns_) return;
   raft::node_id successor;
   log_index most;
   for (const auto& [node, peer] : core_.status().peers) {
     if (!peer.active || !members().is_voter(node) || peer.match <= most) continue;
+    const auto room = had_room_ns_.find(node);
+    if (needs_room && (room == had_room_ns_.end() || !room->second)) continue;
     successor = node;
     most = peer.match;
   }

@@ -16,6 +16,11 @@ constexpr std::uint64_t k_paused_ns = 1'000'000'000;
 /// A waiting reader renews its stream at least this often.
 constexpr std::uint64_t k_renewal_ns_max = 60'000'000'000;
 
+// The driver of an idle leader gives it the ticks of a heartbeat together.
+bool was_paused(const replica_config& config, std::uint64_t since_tick_ns) {
+  return since_tick_ns > config.core.heartbeat_ticks * config.tick_ns + k_paused_ns;
+}
+
 bool same_nodes(const std::vector<clock_difference>& a, const std::vector<clock_difference>& b) {
   return std::equal(a.begin(), a.end(), b.begin(), b.end(),
                     [](const auto& x, const auto& y) { return x.node == y.node; });
@@ -80,7 +85,7 @@ void replica::watch_expiry() {
   // expiry.
   const std::uint64_t now_ns = now_.monotonic_ns;
   const std::uint64_t before_ns = std::exchange(last_tick_ns_, now_ns);
-  if (before_ns != 0 && now_ns > before_ns + config_.tick_ns + k_paused_ns) {
+  if (before_ns != 0 && was_paused(config_, now_ns - before_ns)) {
     no_expiry_until_ns_ =
         std::max(no_expiry_until_ns_, now_ns + std::min(now_ns - before_ns, k_renewal_ns_max));
   }
@@ -111,7 +116,7 @@ void replica::watch_subscriptions() {
   const std::uint64_t now_ns = now_.monotonic_ns;
   // After its start, a node does not know how long the cluster was down.
   const std::uint64_t gap_ns = served_ns_ ? now_ns - *served_ns_ : UINT64_MAX / 2;
-  if (gap_ns > config_.tick_ns + k_paused_ns || served_term_ != core_.term()) {
+  if (was_paused(config_, gap_ns) || served_term_ != core_.term()) {
     // An election starts some time after the leader has gone, and clients need time to return.
     const std::uint64_t left_ns = outage_ns_ - std::min(outage_ns_, now_ns - outage_end_ns_);
     outage_ns_ = std::max(left_ns, std::min(gap_ns, k_renewal_ns_max) + hold_ns());

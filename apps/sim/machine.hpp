@@ -85,6 +85,7 @@ struct machine {
   actors::log_observer read_observer;
   raft::core_status status;  // after the last drive
   bool drive_due = false;
+  std::optional<std::uint64_t> take_at_ns;  ///< as the replica last asked
   term_id relay_term;  // as leader of this term, it is cut off at its first commit
   bool paused = false;
   std::vector<bool> links;  // as the process knows them, by machine

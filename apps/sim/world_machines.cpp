@@ -80,6 +80,10 @@ void world::carry_out(std::uint64_t index, actors::replica_effects& out) {
   send_messages(index, out.messages);
   send_appends(index, out);
   if (out.persist) persist(index, std::move(out.persist));
+  if (std::exchange(m.take_at_ns, out.take_at_ns) != out.take_at_ns && out.take_at_ns) {
+    on_machine(index, actors::commit_notices::k_hold_ns,
+               [this, index](machine&) { drive_soon(index); });
+  }
   if (out.copy) m.streams->catch_up(*out.copy);
   if (out.copy || out.checkpoint_due) streams_later(index, 0);
   if (out.reserve) {

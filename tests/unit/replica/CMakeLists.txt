@@ -3,6 +3,8 @@ cairn_test(replica_tests
     append_test.cpp
     append_times_test.cpp
     chore_test.cpp
+    commit_notices_test.cpp
+    disk_pace_test.cpp
     entry_times_test.cpp
     forward_test.cpp
     log_clock_test.cpp

@@ -340,6 +340,27 @@ TEST_CASE("replica: a leader whose disk is full transfers leadership to a node t
   CHECK_FALSE(full.it.leads());
 }
 
+TEST_CASE("replica: a leader whose disk is slow transfers leadership to a node that has room") {
+  for (const std::uint64_t step : {1U, 2U}) {
+    replica_group group(3);
+    replica_host& slow = group.elect();
+    const std::uint64_t number = group.number_of(slow);
+    group[(number - 1 + step) % 3 + 1].short_of_room = true;
+    slow.hold_writes = true;
+    request_id id = 0;
+    while (slow.it.leads() && id < 100) {
+      slow.it.append(1, {item_of(++id, 10, 100'000)});
+      group.deliver();
+      group.tick(4);
+      slow.finish_write();
+      group.deliver();
+      CHECK(slow.code(id) == errc::none);
+    }
+    CHECK(id <= 2 * actors::disk_pace::k_writes_min);
+    CHECK(group[(number + 2 - step) % 3 + 1].it.leads());
+  }
+}
+
 TEST_CASE("replica: a write that finds no space is retried, and appends are refused meanwhile") {
   replica_host host(1, 1);
   host.hold_writes = true;

@@ -62,6 +62,16 @@ TEST_CASE("chores: the leader ends a lease when it is due") {
   CHECK(group.ticks_until_the_lease_ends() == k_lease_ticks);
 }
 
+TEST_CASE("chores: ticks that come together after a heartbeat's time are no pause") {
+  leasing_group group;
+  const std::uint64_t begun_ns = group.now_ns;
+  for (int i = 0; i < k_lease_ticks && group.leader->chores.empty(); ++i) {
+    group.now_ns += 1'040'000'000;  // with the tick: less than a second beyond a heartbeat
+    group.tick();
+  }
+  CHECK(group.now_ns - begun_ns < 12'000'000'000);
+}
+
 TEST_CASE("chores: after an election, a lease gets the time again in which nobody could renew it") {
   leasing_group group;
   group.tick(k_lease_ticks - 1);

@@ -78,7 +78,7 @@ struct replica_host {
     auto batch = std::exchange(writing, nullptr);
     if (code == errc::none) writes.push_back(batch);
     it.persisted(batch->ticket, code, code == errc::none ? "" : "the disk says no",
-                 {room_bytes, room_frames});
+                 {room_bytes, room_frames, short_of_room});
   }
   void keep(actors::replica_effects& out) {
     if (out.publish) published = *out.publish;
@@ -123,6 +123,7 @@ struct replica_host {
   seeded_random<raft::random_source> random;
   actors::replica it;
   bool hold_writes = false;
+  bool short_of_room = false;
   std::uint64_t room_bytes = 64 * k_mib_bytes;
   std::uint64_t room_frames = 1'000'000;
   std::uint64_t reservations = 0;
