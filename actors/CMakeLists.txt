@@ -87,6 +87,9 @@ cairn_library(actors
     peer/peer_frame.cpp
     peer/peer_plane.cpp
     peer/peer_scribe.cpp
+    peer/plane_loop.cpp
+    threads/hosted_actor.cpp
+    threads/strand.cpp
     node/type_ids.cpp
   DEPS cairn::replica cairn::storage cairn::raft cairn::wire cairn::proto CAF::core CAF::io
   PCH <caf/event_based_actor.hpp> <caf/stateful_actor.hpp> <caf/response_promise.hpp>

@@ -154,6 +154,9 @@ struct apply_retention {};
 /// Process the pending work. The RaftActor queues this at the end of its own mailbox.
 struct flush_group {};
 
+/// The RaftActor's replica has asked to be flushed by now.
+struct flush_due {};
+
 /// A RaftActor's timer tick.
 struct raft_tick {};
 

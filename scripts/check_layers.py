@@ -39,7 +39,7 @@ ROOMS = [
     "proto/",
     "actors/raft/", "actors/swim/", "actors/recorder/", "actors/wire/", "actors/state/", "actors/streams/",
     "actors/replica/", "actors/reads/", "actors/subscriptions/", "actors/groups/",
-    "actors/peer/", "actors/", "actors/events/", "actors/log/", "actors/cluster/", "actors/inspect/",
+    "actors/threads/", "actors/peer/", "actors/", "actors/events/", "actors/log/", "actors/cluster/", "actors/inspect/",
     "actors/coordinator/", "actors/node/",
     "net/", "net/text/", "net/compression/", "net/outbound/", "net/records/", "net/tls/", "net/auth/",
     "net/peer/", "net/client/", "net/trace/", "net/explain/", "net/ui/",

@@ -21,7 +21,6 @@ std::uint64_t thread_cpu_ns() {
 }
 
 actor_report actor_stats::report(std::uint64_t id, std::uint64_t mailbox, std::string state) const {
-  const auto thread_ns = thread_since_ns_ ? thread_cpu_ns() - *thread_since_ns_ : 0;
   return {.id = id,
           .kind = kind_,
           .name = name_,
@@ -30,7 +29,7 @@ actor_report actor_stats::report(std::uint64_t id, std::uint64_t mailbox, std::s
           .mailbox = mailbox,
           .processed = processed_,
           .restarts = restarts_,
-          .busy_ns = busy_ns_ + thread_ns,
+          .busy_ns = busy_ns_,
           .events = {}};
 }
 

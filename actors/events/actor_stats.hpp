@@ -5,7 +5,6 @@
 #include "storage/files/env.hpp"
 
 #include <cstdint>
-#include <optional>
 #include <string>
 
 namespace cairn::actors {
@@ -15,11 +14,8 @@ namespace cairn::actors {
 
 /// Owner: its actor.
 ///
-/// Busy time is measured in one of two ways that do not slow down appends:
-/// - for most actors, the time spent in handlers, including waits for the disk. This costs about 50
-///   ns per message;
-/// - for the RaftActor and the gateway's ports, which handle many short messages on their own
-///   thread and never wait, the CPU time of that thread, read on request.
+/// Busy time is the time spent in handlers, including waits for the disk. Measuring it costs about
+/// 50 ns per message. So the RaftActor measures only its flushes, which do nearly all its work.
 class actor_stats {
 public:
   /// Exists while the actor is in a handler.
@@ -47,8 +43,6 @@ public:
     ++processed_;
     return busy_scope(*this);
   }
-  /// The actor owns the calling thread: from now on use its CPU time as busy time.
-  void own_thread() { thread_since_ns_ = thread_cpu_ns(); }
 
   /// Creates a report; `state` is one line. Call on the actor's thread.
   [[nodiscard]] actor_report report(std::uint64_t id, std::uint64_t mailbox,
@@ -62,7 +56,6 @@ private:
   std::uint64_t restarts_;
   std::uint64_t processed_ = 0;
   std::uint64_t busy_ns_ = 0;
-  std::optional<std::uint64_t> thread_since_ns_;  // CPU time of the thread when the actor got it
 };
 
 }  // namespace cairn::actors

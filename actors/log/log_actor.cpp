@@ -117,6 +117,7 @@ void log_state::reserve(const reserve_room& request) {
 
 void log_state::after_write() {
   if (refresh_segments()) {
+    strand::hand_over();  // the answer must not wait for the disk
     apply_retention_now();
     refresh_segments();
   }
@@ -134,6 +135,7 @@ void log_state::trim(const trim_log& unused) {
       .field("position", trimmed->lowest.value())
       .say("removed the segments below position {}", trimmed->lowest.value());
   if (raft_) self_->send(raft_, *trimmed);
+  strand::hand_over();  // callers go on to use the disk
 }
 
 void log_state::apply_retention_now() {

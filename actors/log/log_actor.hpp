@@ -1,5 +1,6 @@
 #pragma once
-// LogActor: the only writer of a log. apps/ spawns it detached, because it waits for the disk.
+// LogActor: the only writer of a log. apps/ gives it a blocking strand, because it waits for the
+// disk.
 //
 // It executes the RaftActor's requests (persist, reserve_room, load_entries), and answers before it
 // does background work. Reads of published entries for lagging peers go to a ReaderActor, so that
@@ -15,6 +16,7 @@
 #include "actors/log/segment_directory.hpp"
 #include "actors/messages.hpp"
 #include "actors/replica/log_store.hpp"
+#include "actors/threads/hosted_actor.hpp"
 #include "actors/type_ids.hpp"
 
 #include <caf/event_based_actor.hpp>
@@ -96,6 +98,6 @@ private:
   std::uint64_t loads_ = 0;
 };
 
-using log_actor = caf::stateful_actor<log_state>;
+using log_actor = caf::stateful_actor<log_state, hosted_actor>;
 
 }  // namespace cairn::actors

@@ -7,7 +7,7 @@
 #include <fmt/format.h>
 
 namespace cairn::actors {
-raft_state::raft_state(caf::event_based_actor* self, raft_actor_config config)
+raft_state::raft_state(hosted_actor* self, raft_actor_config config)
     : self_(self),
       config_(std::move(config)),
       stats_(*config_.env, "raft", config_.log_name, config_.parent),
@@ -20,7 +20,6 @@ raft_state::raft_state(caf::event_based_actor* self, raft_actor_config config)
 }
 
 caf::behavior raft_state::make_behavior() {
-  stats_.own_thread();
   self_->monitor(config_.log);
   self_->set_down_handler([this](const caf::down_msg& message) { down(message); });
   self_->set_exit_handler([this](const caf::exit_msg& end) { self_->quit(end.reason); });
@@ -44,8 +43,15 @@ caf::behavior raft_state::make_behavior() {
 
 // --- inputs --------------------------------------------------------------------------------------
 
-// Runs before every input: sets the time and schedules one flush for the whole mailbox.
+// Runs before inputs that may commit entries. Publishing them writes to a file, which blocks on a
+// frozen file system. So the flush must not run on a gateway's thread.
 void raft_state::entered() {
+  lent_thread::give_back();
+  queue_flush();
+}
+
+// Sets the time and schedules one flush for the whole mailbox.
+void raft_state::queue_flush() {
   stats_.count();
   now_ns_ = config_.env->monotonic_ns();
   replica_.set_time({now_ns_, config_.env->now_ms()});
@@ -58,11 +64,11 @@ void raft_state::entered() {
 caf::message_handler raft_state::client_handlers() {
   return {
       [this](append_batch& batch) {
-        entered();
+        queue_flush();
         replica_.append(token_of(batch.port), std::move(batch.items));
       },
       [this](const await_commit& request) {
-        entered();
+        queue_flush();
         replica_.await(token_of(request.port), request.beyond);
       },
       [this](const read_barrier& request) -> caf::result<barrier_answer> {
@@ -79,6 +85,7 @@ caf::message_handler raft_state::client_handlers() {
         return stats_.report(self_->id(), self_->mailbox().size(), state_line());
       },
       [this](flush_group) { flush(); },
+      [this](flush_due) { entered(); },
       [this](raft_tick) { tick(); },
   };
 }
@@ -145,22 +152,33 @@ void raft_state::tick() {
   const bool behind =
       flush_queued_ && config_.env->monotonic_ns() - flush_asked_ns_ >= config_.replica.tick_ns;
   entered();
-  replica_.tick(behind);
-  watch_flow();
+  time_shared_ms_.reset();
+  for (; ticks_due_ > 0; --ticks_due_) {
+    replica_.tick(behind);
+    watch_flow();
+    publish_report();
+  }
   chronicle_.backpressure(config_.admission->refused_appends(), config_.admission->queued_bytes(),
                           config_.admission->queued_bytes_max());
-  publish_report();
   if (closing_ && !log_closing_ && config_.env->monotonic_ns() >= close_by_ns_) {
     replica_.abandon("the node is shutting down");
   }
   schedule_tick();
 }
 
-// Skip missed ticks: a pause of this node must not make its peers time out.
+bool raft_state::is_idle_leader() {
+  const log_index last = replica_.core().log().last_index();
+  return std::exchange(ticked_index_, last) == last && replica_.leads() && replica_.drained() &&
+         !closing_;
+}
+
+// Skip missed ticks: a pause of this node must not make its peers time out. An idle leader wakes
+// only once for each heartbeat.
 void raft_state::schedule_tick() {
   const std::chrono::nanoseconds length(config_.replica.tick_ns);
-  next_tick_ = std::max(next_tick_, self_->clock().now() - length) + length;
-  self_->scheduled_send<caf::message_priority::high>(self_, next_tick_, raft_tick{});
+  ticks_due_ = is_idle_leader() ? config_.replica.core.heartbeat_ticks : 1;
+  next_tick_ = std::max(next_tick_, self_->clock().now() - length) + ticks_due_ * length;
+  tick_alarm_.set(next_tick_);
 }
 
 client_token raft_state::token_of(const caf::actor& port) {
@@ -180,25 +198,40 @@ void raft_state::down(const caf::down_msg& message) {
 // --- effects -------------------------------------------------------------------------------------
 
 void raft_state::flush() {
+  const actor_stats::busy_scope busy(stats_);
   flush_queued_ = false;
   now_ns_ = config_.env->monotonic_ns();
   replica_.set_time({now_ns_, config_.env->now_ms()});
   replica_effects out = replica_.take();
-  const unix_ms log_ms = replica_.log_time();
-  config_.admission->jumped_to_ms.store(replica_.clock().jumped_to(), std::memory_order_relaxed);
-  config_.admission->log_time_ms.store(log_ms, std::memory_order_release);  // after its jump
-  config_.admission->clock_unset.store(replica_.clock().is_missing(), std::memory_order_relaxed);
-  config_.admission->settled_time_ms.store(replica_.settled_time(), std::memory_order_relaxed);
+  share_time();
   time_taken(out, now_ns_);
+  if (std::exchange(flush_at_ns_, out.take_at_ns) != out.take_at_ns && out.take_at_ns)
+    flush_alarm_.set(self_->clock().now() + std::chrono::nanoseconds(*out.take_at_ns - now_ns_));
   carry_out(out);
   report_fence();
   finish_close();
 }
 
+// The log's time counts milliseconds, and a busy node flushes many times in each.
+void raft_state::share_time() {
+  const unix_ms wall_ms = config_.env->now_ms();
+  if (std::exchange(time_shared_ms_, wall_ms) == wall_ms) return;
+  const unix_ms log_ms = replica_.log_time();
+  config_.admission->jumped_to_ms.store(replica_.clock().jumped_to(), std::memory_order_relaxed);
+  config_.admission->log_time_ms.store(log_ms, std::memory_order_release);  // after its jump
+  config_.admission->clock_unset.store(replica_.clock().is_missing(), std::memory_order_relaxed);
+  config_.admission->settled_time_ms.store(replica_.settled_time(), std::memory_order_relaxed);
+}
+
 void raft_state::carry_out(replica_effects& out) {
   if (!publish(out)) return;
   if (out.persist || out.publish || out.lead || out.clocks_changed) report_due_ticks_ = 0;
-  if (out.persist) {
+  // Clients first: waking a gateway is quicker than a send, and its answer ends a request.
+  answer_clients(out);
+  send_to_peers(out);
+  time_answered(out);
+  // The log closes after the writes before. Nothing is acknowledged that depends on a later one.
+  if (out.persist && !log_closing_) {
     ++groups_;
     self_->send(config_.log, persist{std::move(out.persist)});
   }
@@ -208,13 +241,7 @@ void raft_state::carry_out(replica_effects& out) {
       caf::anon_send(port, std::move(out.chores));
   }
   if (out.copy) self_->send(config_.streams, *out.copy, peers_.name_of(out.copy->from));
-  time_sent(out.messages);
-  send_messages(out.messages);
-  send_appends(out.appends);
-  send_outcomes(out.remote_outcomes);
-  answer_clients(out);
-  time_answered(out);
-  if (out.reserve) self_->send(config_.log, *out.reserve);
+  if (out.reserve && !log_closing_) self_->send(config_.log, *out.reserve);
   for (const raft::load_request& load : out.loads)
     self_->send(config_.log, load_entries{load});
   answer_requests(out);
@@ -282,6 +309,7 @@ void raft_state::answer_requests(const replica_effects& out) {
 void raft_state::take_changes(const replica_effects& out) {
   chronicle_.elections(out.elections);
   if (out.clocks_changed) tell_clocks();
+  if (out.yielded) tell_slow_disk(*out.yielded);
   if (!out.lead && !out.members_changed) return;
   if (out.members_changed) {
     const auto before =

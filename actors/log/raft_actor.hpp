@@ -1,6 +1,6 @@
 #pragma once
 // RaftActor: a thin adapter around actors/replica/replica. It decodes messages, passes them in and
-// executes the effects. apps/ gives it its own thread. It never waits for a sync: the LogActor
+// executes the effects. apps/ gives it its own strand. It never waits for a sync: the LogActor
 // writes the log. Only the published index goes to the page cache from here (log_publisher).
 //
 // An input queues one `flush_group` at the end of the mailbox. So appends that arrive during a
@@ -18,6 +18,7 @@
 #include "actors/replica/entry_times.hpp"
 #include "actors/replica/log_observer.hpp"
 #include "actors/replica/replica.hpp"
+#include "actors/threads/hosted_actor.hpp"
 #include "actors/type_ids.hpp"
 
 #include <caf/event_based_actor.hpp>
@@ -61,7 +62,7 @@ class raft_state {
 public:
   static constexpr const char* name = "cairn.raft";
 
-  raft_state(caf::event_based_actor* self, raft_actor_config config);
+  raft_state(hosted_actor* self, raft_actor_config config);
   caf::behavior make_behavior();
 
 private:
@@ -70,10 +71,13 @@ private:
   [[nodiscard]] caf::message_handler storage_handlers();
   [[nodiscard]] caf::message_handler group_handlers();
   void entered();
+  void queue_flush();
+  [[nodiscard]] bool is_idle_leader();
   void publish_report();
   void tick();
   void schedule_tick();
   void flush();
+  void share_time();
   void carry_out(replica_effects& out);
   bool publish(const replica_effects& out);
   void answer_clients(replica_effects& out);
@@ -92,6 +96,7 @@ private:
   [[nodiscard]] raft_report report() const;
   void show(const raft_report& report, v1::RaftState& out) const;
   void tell_clocks();
+  void tell_slow_disk(const slow_disk& slow);
   [[nodiscard]] std::string why_refused() const;
   [[nodiscard]] std::string state_line() const;
 
@@ -114,6 +119,7 @@ private:
   void refuse(const peer_envelope& envelope, const std::string& why);
   void tell_message(std::string_view what, const raft::message& m) const;
   void load_failed(const loaded& read);
+  void send_to_peers(replica_effects& out);
   void send_messages(std::vector<raft::message>& messages);
   void send_appends(const std::vector<outgoing_appends>& batches);
   void send_outcomes(const std::vector<outgoing_outcomes>& batches);
@@ -123,7 +129,7 @@ private:
   void take_notices(const std::vector<raft::notice>& notices);
   void stop_serving(const raft::notice& why);
 
-  caf::event_based_actor* self_;
+  hosted_actor* self_;
   raft_actor_config config_;
   actor_stats stats_;
   event_source events_{config_.events, log_component::raft, source_name("raft", config_.log_name)};
@@ -133,8 +139,9 @@ private:
   entry_times times_;
   log_index writing_first_;  // of the write in flight; first > last: no entries
   log_index writing_last_;
-  log_index writing_segment_;  // of the last write
-  std::uint64_t now_ns_ = 0;   // the time last given to the replica
+  log_index writing_segment_;              // of the last write
+  std::uint64_t now_ns_ = 0;               // the time last given to the replica
+  std::optional<unix_ms> time_shared_ms_;  // wall time of share_time(), since the last tick
   bool flush_queued_ = false;
   std::uint64_t flush_asked_ns_ = 0;
   std::uint32_t flow_ticks_ = 0;                          // since watch_flow() last ran
@@ -143,6 +150,12 @@ private:
   bool awaiting_repair_ = false;
   bool fence_reported_ = false;
   caf::actor_clock::time_point next_tick_;
+  std::uint32_t ticks_due_ = 1;  // at that time
+  log_index ticked_index_;       // the end of the log at the last tick
+  actor_alarm tick_alarm_{*self_, caf::make_message(raft_tick{})};
+  actor_alarm flush_alarm_{*self_, caf::make_message(flush_due{})};
+  std::optional<std::uint64_t> flush_at_ns_;
+  std::uint64_t sent_bytes_ = 0;  // in this flush
 
   std::map<client_token, caf::actor_addr> ports_;
   std::uint64_t last_request_ = 0;
@@ -162,6 +175,6 @@ private:
   std::uint64_t groups_ = 0;
 };
 
-using raft_actor = caf::stateful_actor<raft_state>;
+using raft_actor = caf::stateful_actor<raft_state, hosted_actor>;
 
 }  // namespace cairn::actors

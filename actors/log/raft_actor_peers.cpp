@@ -164,8 +164,20 @@ void raft_state::take_notices(const std::vector<raft::notice>& notices) {
 // --- out -----------------------------------------------------------------------------------------
 
 bool raft_state::send(raft::node_id to, wire::envelope_parts parts) {
+  sent_bytes_ += parts.head.size() + parts.body.size();
   return send_parts(config_.hub, peers_.name_of(to), config_.cluster_id, config_.log_name,
                     std::move(parts));
+}
+
+// This thread also runs BASP for small messages, which saves a wake-up.
+void raft_state::send_to_peers(replica_effects& out) {
+  const lent_thread lent;
+  sent_bytes_ = 0;
+  time_sent(out.messages);
+  send_messages(out.messages);
+  send_appends(out.appends);
+  send_outcomes(out.remote_outcomes);
+  if (sent_bytes_ > lent_thread::k_bytes_max) strand::hand_over();
 }
 
 // Batch messages by destination, in the core's order.

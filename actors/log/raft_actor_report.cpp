@@ -8,6 +8,20 @@
 #include <fmt/ranges.h>
 
 namespace cairn::actors {
+void raft_state::tell_slow_disk(const slow_disk& slow) {
+  constexpr double k_ns_per_ms = 1e6;
+  events_.warning(event_kind::disk)
+      .field("state", "slow")
+      .field("own_us", slow.own_ns / 1000)
+      .field("others_us", slow.others_ns / 1000)
+      .say(
+          "this node is transferring its leadership, because its disk is slow: a write takes "
+          "{:.1f} ms, and {:.1f} ms on the other nodes. Point its clients to another node. Check "
+          "the disk's load and health (iostat, dmesg, smartctl).",
+          static_cast<double>(slow.own_ns) / k_ns_per_ms,
+          static_cast<double>(slow.others_ns) / k_ns_per_ms);
+}
+
 void raft_state::tell_clocks() {
   // Only the leader reports clocks as wrong or corrected.
   if (replica_.leads()) chronicle_.clocks(wrong_clocks_, replica_.wrong_clocks());

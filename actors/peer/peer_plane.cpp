@@ -34,7 +34,7 @@ constexpr std::size_t k_transport_bytes = k_caf_node_bytes + sizeof(std::uint64_
 
 struct plane_settings : caf::actor_system_config {
   explicit plane_settings(const peer_plane_config& config) {
-    load<caf::io::middleman>();
+    plane_loop::load(*this, *config.home);
     set("caf.scheduler.policy", "sharing");
     set("caf.scheduler.max-threads", 1);
     set("caf.logger.console.verbosity", "quiet");
@@ -96,13 +96,13 @@ private:
   friend class plane;
 
   const std::shared_ptr<plane_inlet> inlet_;
-  peer_attachment what_;  // middleman's thread
+  peer_attachment what_;  // plane's strand
   const std::size_t frame_bytes_max_;
   const std::size_t waiting_bytes_max_;
   std::shared_ptr<peer_waiting> waiting_ = std::make_shared<peer_waiting>();
-  caf::intrusive_ptr<peer_scribe> scribe_;  // middleman's thread; null: not attached
-  std::string closed_;  // middleman's thread; the reason, if closed before it was attached
-  bool over_ = false;   // middleman's thread
+  caf::intrusive_ptr<peer_scribe> scribe_;  // plane's strand; null: not attached
+  std::string closed_;  // plane's strand; the reason, if closed before it was attached
+  bool over_ = false;   // plane's strand
   std::mutex mutex_;
   caf::actor remote_;  // guarded by mutex_; null: not connected
 };
@@ -140,8 +140,8 @@ private:
   void give_up(channel& c, const std::string& reason);
   [[nodiscard]] std::string handshake_of(const caf::node_id& node, caf::actor_id actor,
                                          bool server);
-  [[nodiscard]] caf::io::network::default_multiplexer& loop() {
-    return dynamic_cast<caf::io::network::default_multiplexer&>(system_.middleman().backend());
+  [[nodiscard]] plane_loop& loop() {
+    return dynamic_cast<plane_loop&>(system_.middleman().backend());
   }
 
   peer_plane_config config_;
@@ -153,8 +153,8 @@ private:
   caf::actor_companion* companion_ = nullptr;  // kept by published_
   std::string transport_;
   const std::shared_ptr<plane_inlet> inlet_ = std::make_shared<plane_inlet>();
-  bool ended_ = false;                       // middleman's thread
-  std::set<std::shared_ptr<channel>> open_;  // middleman's thread
+  bool ended_ = false;                       // plane's strand
+  std::set<std::shared_ptr<channel>> open_;  // plane's strand
 };
 
 // --- channel -------------------------------------------------------------------------------------
@@ -343,8 +343,8 @@ void plane::attach_now(const std::shared_ptr<channel>& c) {
 
 void plane::greeted(channel& c, const caf::node_id& node, caf::actor_id actor) {
   if (!basp_->instance.tbl().lookup_direct(node))
-    return;  // BASP refused the connection and closes it
-  basp_->set_last_hop(nullptr);
+    return;                      // BASP refused the connection and closes it
+  basp_->set_last_hop(nullptr);  // thread-local, and left over from whatever ran here before
   const auto proxy = basp_->instance.proxies().get_or_put(node, actor);
   {
     const std::lock_guard lock(c.mutex_);

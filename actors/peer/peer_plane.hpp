@@ -6,6 +6,7 @@
 
 #include "actors/peer/peer_frame.hpp"
 #include "actors/peer/peer_hub.hpp"
+#include "actors/threads/strand.hpp"
 #include "actors/wire/peer_envelope.hpp"
 #include "storage/base/result.hpp"
 
@@ -22,7 +23,8 @@
 namespace cairn::actors {
 
 struct peer_plane_config {
-  std::chrono::milliseconds heartbeat{500};
+  strand* home = nullptr;  ///< runs the middleman; outlives the plane
+  std::chrono::milliseconds heartbeat{1'000};
   /// Closes a connection after this long without a frame or heartbeat.
   std::chrono::milliseconds silence{5'000};
   std::size_t frame_bytes_max = 0;
@@ -32,7 +34,7 @@ struct peer_plane_config {
   std::size_t observer_frame_bytes_max = std::size_t{64} << 10;
   std::size_t observer_waiting_bytes_max = std::size_t{8} << 20;
   std::function<std::string()> own_cluster;  ///< any thread
-  /// Called for each envelope on the middleman's thread; must be fast.
+  /// Called for each envelope on the plane's strand; must be fast.
   std::function<void(caf::mailbox_element_ptr)> deliver;
 };
 
@@ -53,10 +55,10 @@ struct peer_attachment {
   peer_role role = peer_role::member;
   std::string node;                        ///< node id of the peer
   std::string transport;                   ///< id of the peer's plane
-  std::function<void(frame_event)> noted;  ///< on the middleman's thread; may be null
-  /// Called on the middleman's thread after the handshake, when send() works.
+  std::function<void(frame_event)> noted;  ///< on the plane's strand; may be null
+  /// Called on the plane's strand after the handshake, when send() works.
   std::function<void()> ready;
-  /// Called once on the middleman's thread when the connection has ended, also after close().
+  /// Called once on the plane's strand when the connection has ended, also after close().
   std::function<void(const std::string& reason)> lost;
 };
 

@@ -1,11 +1,16 @@
 #include "actors/peer/peer_scribe.hpp"
 
 #include <algorithm>
-#include <caf/io/receive_policy.hpp>
+#include <array>
+#include <caf/io/network/native_socket.hpp>
+#include <cerrno>
 #include <chrono>
 #include <linux/sockios.h>
+#include <sys/epoll.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
+#include <sys/uio.h>
+#include <unistd.h>
 
 namespace cairn::actors {
 
@@ -13,11 +18,13 @@ namespace {
 
 /// Larger buffers are freed after use, so that one large frame does not take memory permanently.
 constexpr std::size_t k_kept_bytes_max = std::size_t{1} << 20;
-/// Free a large buffer after this many small flushes in a row. Under load that takes milliseconds,
-/// with heartbeats alone half a minute.
-constexpr std::uint32_t k_small_flushes = 64;
-/// Minimum interval for reading TCP statistics. BASP sends heartbeats twice per second.
+/// Free a large buffer after this many small writes in a row. Under load that takes milliseconds,
+/// with heartbeats alone a minute.
+constexpr std::uint32_t k_small_writes = 64;
+/// Minimum interval for reading TCP statistics. BASP sends a heartbeat every second.
 constexpr std::int64_t k_measure_ns = 200'000'000;
+/// Read beyond the current header or payload, so that one system call gets many small frames.
+constexpr std::size_t k_read_ahead_bytes = std::size_t{32} << 10;
 
 std::int64_t steady_ns() {
   return std::chrono::steady_clock::now().time_since_epoch() / std::chrono::nanoseconds(1);
@@ -25,29 +32,28 @@ std::int64_t steady_ns() {
 
 }  // namespace
 
-peer_scribe::peer_scribe(caf::io::network::default_multiplexer& loop,
-                         caf::io::network::native_socket socket, peer_frame_filter filter,
+peer_scribe::peer_scribe(plane_loop& loop, int socket, peer_frame_filter filter,
                          std::shared_ptr<peer_waiting> waiting, events on)
-    : scribe_impl(loop, socket),
+    : scribe(caf::io::connection_handle::from_int(socket)),
+      loop_(loop),
+      socket_(socket),
       filter_(std::move(filter)),
       waiting_(std::move(waiting)),
       on_(std::move(on)) {
-  stream_.ack_writes(true);
+  static_cast<void>(caf::io::network::nonblocking(socket_, true));
+  static_cast<void>(caf::io::network::tcp_nodelay(socket_, true));  // with TLS it is not TCP
 }
 
-peer_scribe::~peer_scribe() = default;
+peer_scribe::~peer_scribe() {
+  watch_.reset();
+  ::close(socket_);
+}
 
 peer_flow peer_waiting::flow() const {
   const auto since_ns = stuck_since_ns.load(std::memory_order_relaxed);
   const auto stuck_ns = since_ns == 0 ? 0 : std::max<std::int64_t>(0, steady_ns() - since_ns);
   return {.arrived_bytes = arrived.load(std::memory_order_relaxed),
           .stuck_ms = static_cast<std::uint64_t>(stuck_ns) / 1'000'000};
-}
-
-/// Makes the kernel report an error for reading and writing, so that CAF releases the connection.
-/// Otherwise a peer that never reads would keep its buffers allocated.
-void peer_scribe::shut_socket() {
-  ::shutdown(stream_.fd(), SHUT_RDWR);
 }
 
 void peer_scribe::cut(const std::string& reason) {
@@ -58,12 +64,20 @@ void peer_scribe::cut(const std::string& reason) {
 /// Called by BASP when a connection has timed out, and for all connections at the end.
 void peer_scribe::graceful_shutdown() {
   if (reason_.empty()) reason_ = "timed out";
-  scribe_impl::graceful_shutdown();
-  shut_socket();
+  ::shutdown(socket_, SHUT_RDWR);
+  detach(&loop_, false);
+}
+
+/// Also lets BASP remove its route and proxies.
+bool peer_scribe::fail() {
+  ::shutdown(socket_, SHUT_RDWR);
+  detach(&loop_, true);
+  return false;
 }
 
 void peer_scribe::detach_from(caf::io::abstract_broker* broker) {
-  scribe_impl::detach_from(broker);
+  const caf::intrusive_ptr<peer_scribe> alive(this);
+  scribe::detach_from(broker);
   waiting_->in_buffer.store(0, std::memory_order_relaxed);
   waiting_->stuck_since_ns.store(0, std::memory_order_relaxed);
   if (told_) return;
@@ -71,91 +85,131 @@ void peer_scribe::detach_from(caf::io::abstract_broker* broker) {
   on_.lost(reason_.empty() ? "connection closed by the peer or lost" : reason_);
 }
 
+void peer_scribe::add_to_loop() {
+  if (watch_ || detached()) return;
+  watch_.emplace(loop_.home(), socket_, [this](std::uint32_t what) { on_events(what); });
+}
+
+void peer_scribe::on_events(std::uint32_t what) {
+  const caf::intrusive_ptr<peer_scribe> alive(this);
+  if ((what & (EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0) hung_up_ = true;
+  if ((what & EPOLLOUT) != 0 && !write()) return;
+  if ((what & EPOLLIN) != 0 || hung_up_) read();
+}
+
 // --- reading -------------------------------------------------------------------------------------
+
+/// One read in a turn, so that connections take turns.
+void peer_scribe::read() {
+  std::array<caf::byte, k_read_ahead_bytes> ahead;
+  const std::size_t missing = part().size() - filled_;
+  const std::array<iovec, 2> into{
+      {{part().data() + filled_, missing}, {ahead.data(), ahead.size()}}};
+  const ssize_t got = ::readv(socket_, into.data(), into.size());
+  if (got < 0 && errno == EAGAIN && !hung_up_) return;
+  if (got <= 0) return static_cast<void>(fail());
+  const auto size = static_cast<std::size_t>(got);
+  filled_ += std::min(size, missing);
+  if (size >= missing && !(on_part() && take({ahead.data(), size - missing}))) return;
+  // After a short read the socket is empty, and new input is a new event.
+  if (size == missing + ahead.size() || hung_up_) watch_->poke(EPOLLIN);
+}
+
+bool peer_scribe::take(std::span<const caf::byte> bytes) {
+  while (!bytes.empty()) {
+    const std::size_t size = std::min(bytes.size(), part().size() - filled_);
+    std::copy_n(bytes.data(), size, part().data() + filled_);
+    bytes = bytes.subspan(size);
+    filled_ += size;
+    if (filled_ == part().size() && !on_part()) return false;
+  }
+  return true;
+}
 
 void peer_scribe::read_next(state next, std::size_t size) {
   state_ = next;
-  stream_.configure_read(caf::io::receive_policy::exactly(size));
+  part().resize(size);
 }
 
-bool peer_scribe::consume(caf::execution_unit* ctx, const void* data, std::size_t size) {
-  if (detached()) return false;
-  switch (state_) {
-    case state::header:
-      rd_buf().resize(size);
-      return on_header(ctx);
-    case state::payload:
-      rd_buf().resize(size);
-      return on_payload(ctx);
-    case state::swallow:
-      read_next(state::header, k_basp_header_bytes);
-      return true;
-  }
-  return scribe_impl::consume(ctx, data, size);
+bool peer_scribe::on_part() {
+  filled_ = 0;
+  if (state_ == state::header) return on_header();
+  if (state_ == state::payload) return on_payload();
+  read_next(state::header, k_basp_header_bytes);
+  return true;
 }
 
-bool peer_scribe::on_header(caf::execution_unit* ctx) {
-  auto& bytes = rd_buf();
-  if (bytes.size() != k_basp_header_bytes) return break_off(ctx);
+bool peer_scribe::on_header() {
   const auto verdict =
-      filter_.judge_header({reinterpret_cast<const std::byte*>(bytes.data()), bytes.size()});
-  if (verdict == frame_verdict::cut) return break_off(ctx);
-  const std::size_t payload = filter_.payload_bytes();
-  if (verdict == frame_verdict::swallow) {
-    if (payload > 0) read_next(state::swallow, payload);
-    return true;
-  }
-  if (payload > 0) {
-    // BASP gets header and payload together, after both have been checked.
-    header_.swap(bytes);
-    read_next(state::payload, payload);
-    return true;
-  }
-  header_.swap(bytes);
-  return hand_on(ctx, header_);
+      filter_.judge_header({reinterpret_cast<const std::byte*>(header_.data()), header_.size()});
+  if (verdict == frame_verdict::cut) return break_off();
+  const bool passes = verdict == frame_verdict::pass;
+  if (filter_.payload_bytes() == 0) return !passes || hand_on(header_);
+  // BASP gets header and payload together, after both have been checked.
+  read_next(passes ? state::payload : state::swallow, filter_.payload_bytes());
+  return true;
 }
 
-bool peer_scribe::on_payload(caf::execution_unit* ctx) {
-  auto& bytes = rd_buf();
+bool peer_scribe::on_payload() {
   const bool greeted_before = filter_.greeted();
   const auto verdict =
-      filter_.judge_payload({reinterpret_cast<const std::byte*>(bytes.data()), bytes.size()});
-  if (verdict == frame_verdict::cut) return break_off(ctx);
+      filter_.judge_payload({reinterpret_cast<const std::byte*>(payload_.data()), payload_.size()});
+  if (verdict == frame_verdict::cut) return break_off();
   read_next(state::header, k_basp_header_bytes);
-  if (verdict == frame_verdict::swallow) return true;
-  payload_.swap(bytes);
-  if (!hand_on(ctx, header_) || !hand_on(ctx, payload_)) return false;
-  if (payload_.capacity() > k_kept_bytes_max) payload_ = {};
-  if (!greeted_before) on_.greeted(*this);
+  const bool passes = verdict == frame_verdict::pass;
+  if (passes && !(hand_on(header_) && hand_on(payload_))) return false;
+  if (payload_.capacity() > k_kept_bytes_max) caf::byte_buffer().swap(payload_);
+  if (passes && !greeted_before) on_.greeted(*this);
   return !detached();
 }
 
-/// BASP requests the next read here; we read the same amount anyway.
-bool peer_scribe::hand_on(caf::execution_unit* ctx, caf::byte_buffer& bytes) {
-  rd_buf().swap(bytes);
-  const bool more = scribe_impl::consume(ctx, rd_buf().data(), rd_buf().size());
-  rd_buf().swap(bytes);
+bool peer_scribe::hand_on(caf::byte_buffer& bytes) {
+  handed_.swap(bytes);
+  const bool more = consume(&loop_, handed_.data(), handed_.size());
+  handed_.swap(bytes);
+  forget_actor_system();
   return more && !detached();
 }
 
-bool peer_scribe::break_off(caf::execution_unit* ctx) {
+bool peer_scribe::break_off() {
   if (!told_) reason_ = "it sent " + filter_.reason();
-  // Lets BASP remove its route and proxies.
-  io_failure(ctx, caf::io::network::operation::read);
-  shut_socket();
-  return false;
+  return fail();
 }
 
 // --- writing -------------------------------------------------------------------------------------
 
+/// Writes after BASP's turn: it may add more, and must not lose a connection that it is using.
 void peer_scribe::flush() {
-  const auto before = wr_buf().size();
-  scribe_impl::flush();
-  const auto after = wr_buf().size();
-  if (after < before) in_flight_ = before;  // nothing was in flight: the stream took everything
-  waiting_->in_buffer.store(in_flight_ + after, std::memory_order_relaxed);
-  give_back(before);
+  if (queued_.empty() || detached()) return;
+  add_to_loop();
+  if (!std::exchange(write_due_, true)) watch_->poke(EPOLLOUT);
+  count_unsent();
   measure();
+}
+
+bool peer_scribe::write() {
+  while (sent_ < sending_.size() || !queued_.empty()) {
+    if (sent_ == sending_.size()) {
+      sending_.clear();
+      sending_.swap(queued_);
+      sent_ = 0;
+      give_back();
+    }
+    const ssize_t done =
+        ::send(socket_, sending_.data() + sent_, sending_.size() - sent_, MSG_NOSIGNAL);
+    if (done < 0 && errno == EAGAIN) break;
+    if (done < 0) return fail();
+    sent_ += static_cast<std::size_t>(done);
+    written_ += static_cast<std::size_t>(done);
+  }
+  write_due_ = sent_ < sending_.size();
+  watch_->want_output(write_due_);
+  count_unsent();
+  return true;
+}
+
+void peer_scribe::count_unsent() {
+  waiting_->in_buffer.store(sending_.size() - sent_ + queued_.size(), std::memory_order_relaxed);
 }
 
 /// The kernel accepts data immediately; only the socket's queue shows whether it arrives.
@@ -164,32 +218,22 @@ void peer_scribe::measure() {
   if (now_ns - measured_ns_ < k_measure_ns) return;
   measured_ns_ = now_ns;
   int queued = 0;
-  if (::ioctl(stream_.fd(), SIOCOUTQ, &queued) != 0) return;
+  if (::ioctl(socket_, SIOCOUTQ, &queued) != 0) return;
   const auto arrived = written_ - std::min(written_, static_cast<std::uint64_t>(queued));
   const bool moved = arrived != waiting_->arrived.exchange(arrived, std::memory_order_relaxed);
   if (moved || queued == 0) moved_ns_ = now_ns;
   waiting_->stuck_since_ns.store(moved_ns_ == now_ns ? 0 : moved_ns_, std::memory_order_relaxed);
 }
 
-/// Frees large buffers left over from a slow peer. There are two, one being filled and one being
-/// written. CAF gives access to the first and swaps them with each write.
-void peer_scribe::give_back(std::size_t needed) {
-  if (needed > k_kept_bytes_max) {
-    small_flushes_ = 0;
-  } else if (small_flushes_ < k_small_flushes) {
-    ++small_flushes_;
-  } else if (wr_buf().empty() && wr_buf().capacity() > k_kept_bytes_max) {
-    caf::byte_buffer().swap(wr_buf());
+/// Frees large buffers left over from a slow peer. The two buffers change places with each write.
+void peer_scribe::give_back() {
+  if (sending_.size() > k_kept_bytes_max) {
+    small_writes_ = 0;
+  } else if (small_writes_ < k_small_writes) {
+    ++small_writes_;
+  } else if (queued_.capacity() > k_kept_bytes_max) {
+    caf::byte_buffer().swap(queued_);
   }
-}
-
-void peer_scribe::data_transferred(caf::execution_unit*, std::size_t written,
-                                   std::size_t remaining) {
-  written_ += written;
-  in_flight_ -= std::min(in_flight_, written);
-  // After writing everything the stream continues with the other buffer.
-  if (in_flight_ == 0) in_flight_ = remaining;
-  waiting_->in_buffer.store(detached() ? 0 : remaining, std::memory_order_relaxed);
 }
 
 }  // namespace cairn::actors

@@ -3,17 +3,18 @@
 
 #include "actors/peer/peer_frame.hpp"
 #include "actors/peer/peer_hub.hpp"
+#include "actors/peer/plane_loop.hpp"
 
 #include <atomic>
-#include <caf/io/network/default_multiplexer.hpp>
-#include <caf/io/network/scribe_impl.hpp>
+#include <caf/io/scribe.hpp>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 
 namespace cairn::actors {
 
-/// Bytes queued for a peer. Shared by the senders' threads and the middleman's.
+/// Bytes queued for a peer. Shared by the senders' threads and the plane's strand.
 struct peer_waiting {
   std::atomic<std::size_t> in_mailbox{0};  ///< not serialized by BASP yet
   std::atomic<std::size_t> in_buffer{0};   ///< serialized, but not written to the socket
@@ -24,27 +25,34 @@ struct peer_waiting {
   [[nodiscard]] peer_flow flow() const;
 };
 
-/// Owned by the BASP broker and used on the middleman's thread.
-class peer_scribe : public caf::io::network::scribe_impl {
+/// Owned by the BASP broker and used on the plane's strand.
+class peer_scribe : public caf::io::scribe {
 public:
   struct events {
     std::function<void(peer_scribe&)> greeted;            ///< BASP has accepted the handshake
     std::function<void(const std::string& reason)> lost;  ///< called once
   };
 
-  peer_scribe(caf::io::network::default_multiplexer& loop, caf::io::network::native_socket socket,
-              peer_frame_filter filter, std::shared_ptr<peer_waiting> waiting, events on);
+  /// Takes ownership of `socket`.
+  peer_scribe(plane_loop& loop, int socket, peer_frame_filter filter,
+              std::shared_ptr<peer_waiting> waiting, events on);
   ~peer_scribe() override;
 
   /// Closes the connection immediately and discards queued data.
   void cut(const std::string& reason);
 
   // --- what CAF calls ----------------------------------------------------------------------------
-  bool consume(caf::execution_unit* ctx, const void* data, std::size_t size) override;
-  void data_transferred(caf::execution_unit* ctx, std::size_t written,
-                        std::size_t remaining) override;
+  /// BASP asks for a header or a payload; we read the same amount anyway.
+  void configure_read(caf::io::receive_policy::config) override { add_to_loop(); }
+  void ack_writes(bool) override {}
+  caf::byte_buffer& wr_buf() override { return queued_; }
+  caf::byte_buffer& rd_buf() override { return handed_; }
   void flush() override;
   void graceful_shutdown() override;
+  void add_to_loop() override;
+  void remove_from_loop() override { watch_.reset(); }
+  [[nodiscard]] std::uint16_t port() const override { return 0; }
+  [[nodiscard]] std::string addr() const override { return {}; }
 
 protected:
   void detach_from(caf::io::abstract_broker* broker) override;
@@ -52,28 +60,47 @@ protected:
 private:
   enum class state : std::uint8_t { header, payload, swallow };
 
-  bool on_header(caf::execution_unit* ctx);
-  bool on_payload(caf::execution_unit* ctx);
-  bool hand_on(caf::execution_unit* ctx, caf::byte_buffer& bytes);
-  bool break_off(caf::execution_unit* ctx);
+  // Those that return a bool give false when the connection has ended.
+  void on_events(std::uint32_t what);
+  void read();
+  bool take(std::span<const caf::byte> bytes);
+  bool on_part();
+  bool on_header();
+  bool on_payload();
+  bool hand_on(caf::byte_buffer& bytes);
+  bool break_off();
+  bool fail();
   void read_next(state next, std::size_t size);
-  void shut_socket();
-  void give_back(std::size_t needed);
+  [[nodiscard]] caf::byte_buffer& part() { return state_ == state::header ? header_ : payload_; }
+  bool write();
+  void count_unsent();
+  void give_back();
   void measure();
 
+  plane_loop& loop_;
+  const int socket_;
+  std::optional<strand_watch> watch_;
   peer_frame_filter filter_;
   std::shared_ptr<peer_waiting> waiting_;
   events on_;
-  state state_ = state::header;
-  caf::byte_buffer header_;
-  caf::byte_buffer payload_;
-  std::size_t in_flight_ = 0;        // queued data already passed to the stream
-  std::uint32_t small_flushes_ = 0;  // consecutive
-  std::uint64_t written_ = 0;        // written to the socket
-  std::int64_t measured_ns_ = 0;     // time of the latest measure()
-  std::int64_t moved_ns_ = 0;        // time of the latest progress, or of an empty queue
   std::string reason_;
   bool told_ = false;
+
+  state state_ = state::header;
+  caf::byte_buffer header_ = caf::byte_buffer(k_basp_header_bytes);
+  caf::byte_buffer payload_;
+  caf::byte_buffer handed_;  // while BASP reads it
+  std::size_t filled_ = 0;   // of part()
+  bool hung_up_ = false;     // the peer has closed its end; no further event will say so
+
+  caf::byte_buffer queued_;  // follows sending_
+  caf::byte_buffer sending_;
+  std::size_t sent_ = 0;            // of sending_
+  bool write_due_ = false;          // a call of write() will follow
+  std::uint32_t small_writes_ = 0;  // consecutive
+  std::uint64_t written_ = 0;       // written to the socket
+  std::int64_t measured_ns_ = 0;    // time of the latest measure()
+  std::int64_t moved_ns_ = 0;       // time of the latest progress, or of an empty queue
 };
 
 }  // namespace cairn::actors

@@ -71,8 +71,10 @@ int failed(const char* what, const error& why) {
 result<std::unique_ptr<node_peer_hub>> start_hub(
     const node_config& config, const data_directory& data,
     std::shared_ptr<const latest<std::string>> cluster_id, std::shared_ptr<node_registry> registry,
-    const node_security& security, const std::atomic<std::uint32_t>& cluster_version) {
+    const node_security& security, const std::atomic<std::uint32_t>& cluster_version,
+    std::shared_ptr<actors::strand_pool> threads) {
   peer_hub_config hub;
+  hub.threads = std::move(threads);
   hub.node_id = config.node_id;
   hub.data_id = data.identity().data_id;
   hub.cluster_id = [cluster_id] { return *cluster_id->get(); };
@@ -205,6 +207,8 @@ struct running_node {
   subscription_watch subscriptions{config.retention.ms};
   node_lifecycle lifecycle{events, config.node_id, std::string(k_version)};
   node_security security;
+  std::shared_ptr<cairn::actors::strand_pool> threads =
+      std::make_shared<cairn::actors::strand_pool>();
   std::unique_ptr<node_peer_hub> hub;
   actor_settings settings;
   caf::actor_system system{settings};
@@ -328,6 +332,7 @@ void start_actors(running_node& node, const data_directory& data) {
   parts.observer = make_log_metrics(*node.registry, k_log_name, node.sampler->syncs);
   parts.inspect = inspect_of(node, member_of(node.config, data, *node.hub, http_address(node)));
   parts.events = node.events;
+  parts.threads = node.threads;
   parts.on_member = [&node] {
     node.has_entries = true;
     node.end.wake();
@@ -528,8 +533,8 @@ int run_node(const node_config& wanted, const client_protocols& protocols) {
     return failed("cannot set up webhooks", key.error());
   node.cluster_id->set(identity.cluster_id);
   node.cluster_version = identity.cluster_version;
-  auto hub =
-      start_hub(config, *data, node.cluster_id, node.registry, node.security, node.cluster_version);
+  auto hub = start_hub(config, *data, node.cluster_id, node.registry, node.security,
+                       node.cluster_version, node.threads);
   if (!hub) return failed("cannot listen for other nodes (--peer)", hub.error());
   node.hub = *std::move(hub);
   if (auto bound = node.ports.bind_grpc(config, protocols); !bound)

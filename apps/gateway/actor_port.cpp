@@ -1,6 +1,7 @@
 #include "apps/gateway/actor_port.hpp"
 
 #include "actors/events/actor_stats.hpp"
+#include "actors/threads/strand.hpp"
 #include "actors/type_ids.hpp"
 #include "apps/gateway/port_consumers.hpp"
 #include "apps/gateway/port_failure.hpp"
@@ -180,7 +181,9 @@ request_id actor_port::submit(std::span<proto::command> parts, net::steady_time 
 
 void actor_port::flush() {
   if (gathered_.items.empty()) return;
-  gathered_bytes_ = 0;
+  // This thread runs the RaftActor for a small batch, which saves a wake-up.
+  std::optional<actors::lent_thread> lent;
+  if (std::exchange(gathered_bytes_, 0) <= actors::lent_thread::k_bytes_max) lent.emplace();
   if (!std::exchange(watches_writer_, true)) companion_ptr_->monitor(backend_.actors().writer());
   caf::anon_send(backend_.actors().writer(),
                  std::exchange(gathered_, actors::append_batch{.port = companion_, .items = {}}));

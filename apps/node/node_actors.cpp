@@ -185,6 +185,16 @@ caf::actor node_actors::spawn_blocking(const char* kind, const std::string& name
   return actor;
 }
 
+template <class Actor, class... Args>
+caf::actor node_actors::spawn_hosted(const char* kind, actors::strand::kind how, Args... args) {
+  if (!config_.detached) return spawn_blocking<Actor>(kind, config_.log.name, std::move(args)...);
+  if (!config_.threads) config_.threads = std::make_shared<actors::strand_pool>();
+  caf::actor actor =
+      hosts_.emplace_back(system_, config_.threads->add(how)).spawn<Actor>(std::move(args)...);
+  introduce(actor, kind, config_.log.name);
+  return actor;
+}
+
 void node_actors::introduce(const caf::actor& who, const char* kind, const std::string& name) {
   caf::anon_send(
       node_, actors::actor_started{.who = who, .kind = kind, .name = name, .parent = node_.id()});
@@ -211,13 +221,13 @@ void node_actors::spawn(std::unique_ptr<actors::log_store> store, raft::boot_sta
                                        .retention_interval = config_.retention_interval});
   auto repair = repair_config(store->log().scrubber(), reader_);
   const auto publisher = store->publisher();
-  log_ = spawn_blocking<actors::log_actor>("log", config_.log.name, std::move(store),
-                                           actors::log_actor_config{.parent = node_.id(),
-                                                                    .node = node_,
-                                                                    .maintenance = maintenance_,
-                                                                    .readers = readers_,
-                                                                    .directory = directory_,
-                                                                    .events = config_.events});
+  log_ = spawn_hosted<actors::log_actor>("log", actors::strand::kind::blocking, std::move(store),
+                                         actors::log_actor_config{.parent = node_.id(),
+                                                                  .node = node_,
+                                                                  .maintenance = maintenance_,
+                                                                  .readers = readers_,
+                                                                  .directory = directory_,
+                                                                  .events = config_.events});
   streams_actor_ = spawn_blocking<actors::streams_actor>(
       "streams", config_.log.name, std::move(streams.store),
       actors::streams_actor_config{.env = &env_,
@@ -298,7 +308,7 @@ void node_actors::spawn_raft(const storage::log_publisher& publisher, raft::boot
     raft.replica.recorder = recorder_;
     if (!config_.recorder.dumps.empty()) dumps_.emplace(config_.recorder.dumps, recorder_);
   }
-  raft_ = spawn_blocking<actors::raft_actor>("raft", config_.log.name, std::move(raft));
+  raft_ = spawn_hosted<actors::raft_actor>("raft", actors::strand::kind::quick, std::move(raft));
 }
 
 void node_actors::spawn_cluster() {

@@ -14,6 +14,7 @@
 #include "actors/replica/admission_control.hpp"
 #include "actors/replica/log_observer.hpp"
 #include "actors/replica/log_store.hpp"
+#include "actors/threads/hosted_actor.hpp"
 #include "apps/node/recorder_dumps.hpp"
 #include "proto/cluster_context.hpp"
 #include "storage/files/env.hpp"
@@ -25,6 +26,7 @@
 #include <caf/actor_system_config.hpp>
 #include <chrono>
 #include <functional>
+#include <list>
 #include <memory>
 #include <optional>
 #include <string>
@@ -58,6 +60,8 @@ struct node_actors_config {
   std::string version;              ///< of the program; announced to other nodes
   actors::peer_hub* hub = nullptr;  ///< outlives the actors; null: single node
   std::vector<std::string> hints;   ///< addresses for joining, or if no leader is known
+  /// Runs the RaftActor and the LogActor; shared with the hub. Null: a pool of their own.
+  std::shared_ptr<actors::strand_pool> threads;
   std::chrono::milliseconds heartbeat{100};
   std::chrono::milliseconds election{500};
   actors::log_store_config log;
@@ -161,6 +165,8 @@ private:
              actors::stream_boot streams);
   template <class Actor, class... Args>
   caf::actor spawn_blocking(const char* kind, const std::string& name, Args... args);
+  template <class Actor, class... Args>
+  caf::actor spawn_hosted(const char* kind, actors::strand::kind how, Args... args);
   void spawn_raft(const storage::log_publisher& publisher, raft::boot_state boot,
                   std::vector<raft::entry> unapplied);
   void spawn_cluster();
@@ -202,6 +208,7 @@ private:
   std::shared_ptr<actors::applied_streams> streams_;
   std::vector<caf::actor> readers_;
   bool stopped_ = false;
+  std::list<actors::actor_host> hosts_;  // they wait for their actors, so they end first
 };
 
 }  // namespace cairn::apps

@@ -84,11 +84,12 @@ std::pair<net::action, std::string_view> permission_for(const v1::InspectRequest
   return {net::action::admin, "unknown"};  // a newer node may understand it
 }
 
-/// Threads: senders (any), the endpoint's (on_link), the two middlemen's (deliver, ready, lost).
+/// Threads: senders (any), the endpoint's (on_link), the planes' strands (deliver, ready, lost).
 class hub : public node_peer_hub {
 public:
   explicit hub(peer_hub_config config)
       : config_(std::move(config)), metrics_(config_.registry.get()) {
+    if (!config_.threads) config_.threads = std::make_shared<actors::strand_pool>();
     if (!config_.log) {
       config_.log = [](std::string_view line) { log_info(log_component::peer).say("{}", line); };
     }
@@ -171,6 +172,7 @@ void hub::make_planes() {
   for (std::size_t i = 0; i < k_peer_lanes; ++i) {
     const bool bulk = i == number_of(peer_lane::bulk);
     actors::peer_plane_config plane;
+    plane.home = &config_.threads->add(actors::strand::kind::quick);
     plane.heartbeat = limits.heartbeat;
     // A large frame on a slow connection looks like silence until its last byte. The control lane
     // detects a dead peer sooner.
@@ -464,7 +466,7 @@ void hub::deliver(caf::mailbox_element_ptr message) {
     metrics_.count_dropped(peer_drop::no_receiver);
     return;
   }
-  // Without an execution unit, because the middleman's threads must not run our actors.
+  // Without an execution unit, because the middleman must not run our actors.
   caf::actor_cast<caf::abstract_actor*>(receiver)->enqueue(std::move(message), nullptr);
 }
 

@@ -3,6 +3,7 @@
 // actors/peer/peer_plane carries envelopes over CAF.
 
 #include "actors/peer/peer_hub.hpp"
+#include "actors/threads/strand.hpp"
 #include "storage/base/result.hpp"
 
 #include <chrono>
@@ -41,7 +42,7 @@ struct peer_hub_limits {
   std::chrono::milliseconds hello{5'000};  ///< to exchange hellos
   std::chrono::milliseconds backoff_min{100};
   std::chrono::milliseconds backoff_max{2'000};
-  std::chrono::milliseconds heartbeat{500};
+  std::chrono::milliseconds heartbeat{1'000};
   std::chrono::milliseconds silence{5'000};  ///< without any frame or heartbeat: the link ends
 };
 
@@ -68,6 +69,7 @@ struct peer_hub_config {
   std::uint16_t listen_port = 0;  ///< 0: any
   std::string advertise;          ///< "host:port" announced to others; empty: the listening address
   peer_hub_limits limits;
+  std::shared_ptr<actors::strand_pool> threads;  ///< shared with the node's actors; null: its own
   std::shared_ptr<const net::tls_credentials> tls;  ///< null: plain text
   std::shared_ptr<const net::gatekeeper> keeper;    ///< null: observers may ask everything
   /// Returns a reason to refuse a peer with a valid hello (sent to it and logged), or an empty

@@ -34,7 +34,7 @@ cairn_test(inspect_tests
 
 # The same with real threads and files.
 cairn_test(actor_thread_tests
-  SRCS raft_threads_test.cpp threads_test.cpp
+  SRCS raft_threads_test.cpp strand_test.cpp threads_test.cpp
   DEPS cairn::node cairn::cluster_actors cairn::fake_hub cairn::sim_env
   PCH ${actor_test_pch} SANITIZE thread LABELS actor TIMEOUT 120)
 

@@ -1,4 +1,4 @@
-// Replicas as nodes run them: RaftActor and LogActor on threads of their own, files on a disk. Only
+// Replicas as nodes run them: RaftActor and LogActor on strands, files on a disk. Only
 // the links between nodes are made of memory.
 
 #include "actors/cluster/roster.hpp"
@@ -35,6 +35,9 @@ public:
     std::vector<caf::actor> others;
     caf::actor log;
     caf::actor raft;
+    std::unique_ptr<actors::strand_pool> threads;
+    std::optional<actors::actor_host> log_host;
+    std::optional<actors::actor_host> raft_host;
   };
 
   real_group() : system_(settings_), self_(system_) {
@@ -99,7 +102,10 @@ public:
     raft.publish = [publisher = (*store)->publisher()](log_index last) {
       return publisher.publish(last);
     };
-    n.log = system_.spawn<actors::log_actor, caf::detached>(
+    n.threads = std::make_unique<actors::strand_pool>();
+    n.log_host.emplace(system_, n.threads->add(actors::strand::kind::blocking));
+    n.raft_host.emplace(system_, n.threads->add(actors::strand::kind::quick));
+    n.log = n.log_host->spawn<actors::log_actor>(
         std::move(*store),
         actors::log_actor_config{.parent = 0,
                                  .node = sink,
@@ -107,7 +113,7 @@ public:
                                  .readers = {reads},
                                  .directory = std::make_shared<actors::segment_directory>()});
     raft.log = n.log;
-    n.raft = system_.spawn<actors::raft_actor, caf::detached>(std::move(raft));
+    n.raft = n.raft_host->spawn<actors::raft_actor>(std::move(raft));
   }
 
   /// As kill -9, as far as files can tell: nothing is closed.
@@ -120,6 +126,8 @@ public:
       self_->send_exit(actor, caf::exit_reason::kill);
     for (const auto& actor : n.others)
       self_->wait_for(actor);
+    n.raft_host.reset();
+    n.log_host.reset();
     network_.stop(fmt::format("n{}", number));  // destroys the hub, which must outlive the actors
     n.others.clear();
     n.raft = nullptr;

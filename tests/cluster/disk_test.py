@@ -35,6 +35,18 @@ class Syncs(ClusterCase):
                 self.load.wait_progress(20, "appends after the disk has recovered")
         self.conclude()
 
+    def test_a_leader_with_a_slow_disk_hands_over(self):
+        """It says why, and the next leader stays, although it now has a slow follower."""
+        self.begin_with_shims()
+        slow = self.cluster.wait_leader()
+        self.shims.say(slow, "slow .store 100")
+        wait_until(lambda: "because its disk is slow" in slow.output(), 60, "the leader's warning")
+        successor = self.cluster.wait_leader(but=slow)
+        self.load.wait_progress(200, "appends with the next leader")
+        self.assertIs(self.cluster.wait_leader(), successor)
+        self.shims.say(slow, "ok")
+        self.conclude()
+
     def test_a_hung_disk(self):
         """A sync never returns. The other nodes continue, even if it happens on the leader."""
         self.begin_with_shims()
