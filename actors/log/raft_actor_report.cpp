@@ -15,9 +15,9 @@ void raft_state::tell_slow_disk(const slow_disk& slow) {
       .field("own_us", slow.own_ns / 1000)
       .field("others_us", slow.others_ns / 1000)
       .say(
-          "this node is transferring its leadership, because its disk is slow: a write takes "
-          "{:.1f} ms, and {:.1f} ms on the other nodes. Point its clients to another node. Check "
-          "the disk's load and health (iostat, dmesg, smartctl).",
+          "this node is transferring its leadership, because its disk is slow: writes took "
+          "{:.1f} ms, while the other nodes committed them in {:.1f} ms. Point its clients to "
+          "another node. Check the disk's load and health (iostat, dmesg, smartctl).",
           static_cast<double>(slow.own_ns) / k_ns_per_ms,
           static_cast<double>(slow.others_ns) / k_ns_per_ms);
 }

@@ -21,8 +21,9 @@ std::optional<slow_disk> disk_pace::write_ends(std::uint64_t now_ns) {
     period_.sums.others_ns += others_ns;
   }
   // A disk that is slow enough would take minutes for the writes of a period.
-  const bool crawls =
-      period_.slow_writes >= k_crawling_writes_min && period_.sums.own_ns >= k_period_ns;
+  const bool crawls = period_.writes < k_writes_min &&
+                      period_.slow_writes >= k_crawling_writes_min &&
+                      period_.sums.own_ns >= k_period_ns;
   const bool is_over = period_.writes >= k_writes_min && now_ns >= period_.begun_ns + k_period_ns;
   if (!crawls && !is_over) return {};
   const period judged = std::exchange(period_, {});

@@ -63,7 +63,7 @@ struct replica_host {
         ++reservations;
         const bool full = out.reserve->bytes > room_bytes;
         it.room_reserved(full ? errc::disk_full : errc::none, full ? "no room" : "",
-                         {room_bytes, room_frames});
+                         {room_bytes, room_frames, short_of_room});
         more = true;
       }
       if (out.persist) writing = out.persist;
