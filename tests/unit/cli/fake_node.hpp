@@ -24,10 +24,10 @@ enum class append_fault : std::uint8_t {
   busy,                ///< 503 with outcome rejected
   unknown_not_stored,  ///< 504, outcome unknown, and it was not stored
   unknown_stored,      ///< 504, outcome unknown, though it was stored
-  receipt_forgotten,   ///< it is stored, but answered like a retry whose receipt is gone
   other_writer,        ///< somebody else's record comes first
   other_writer_drop,   ///< somebody else's record comes first, then the connection closes
   too_large,           ///< 413 before the body has been read, and the connection closes
+  receipt_forgotten,   ///< it is stored, but answered like a retry whose receipt is gone
 };
 
 /// Serves one connection at a time on 127.0.0.1, port() says where.
