@@ -140,15 +140,16 @@ void print_rate(const bench_options& options, const load_report& report) {
   if (limit == "cluster" && rate.queued_count == 0) {
     fmt::print("  RATE NOT REACHED: the cluster was {:.1f} s behind at the end\n", rate.overrun_s);
   } else if (limit == "cluster") {
-    fmt::print("  RATE NOT REACHED: the cluster could not keep up with --connections {}\n",
-               options.connections);
+    fmt::print(
+        "  RATE NOT REACHED: all {} connections were busy; lower --rate, or raise --connections\n",
+        options.connections);
   } else if (limit == "generator") {
     fmt::print("  RATE NOT REACHED: this program could not keep up; give it a core of its own\n");
   } else if (limit == "failures") {
     fmt::print("  RATE NOT REACHED: more than 1 % of the requests failed\n");
   }
   if (rate.unanswered_count > 0) {
-    fmt::print("  UNANSWERED requests: {}; their latency is at least what is shown\n",
+    fmt::print("  UNANSWERED requests: {}; the latencies above count only their wait so far\n",
                count_text(rate.unanswered_count));
   }
 }
@@ -304,8 +305,8 @@ int run_bench(const bench_options& options, const global_options& global) {
 }
 
 constexpr const char* k_bench_footer =
-    "Each connection sends its next request after the answer to the previous one (a closed\n"
-    "loop). MB/s includes HTTP headers.\n\n"
+    "Without --rate, each connection sends its next request after the answer to the previous one\n"
+    "(a closed loop). MB/s includes HTTP headers.\n\n"
     "With --rate, requests are due at fixed times (an open loop). Latency counts from that time,\n"
     "so a stall counts for every request that it delays. The output says if the cluster or this\n"
     "program could not keep up.\n\n"
