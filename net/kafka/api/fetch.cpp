@@ -11,7 +11,6 @@ namespace {
 constexpr std::size_t k_fetch_bytes_max = 4 * k_mib_bytes;
 constexpr std::size_t k_tight_fetch_bytes_max = 64 * k_kib_bytes;
 constexpr std::size_t k_reads_at_once = 128;
-constexpr std::size_t k_first_reads = 8;
 constexpr int k_first_version_with_ids = 13;
 
 struct fetch_request {
@@ -173,11 +172,7 @@ private:
   void read_ready() {
     if (is_full_) ready_.clear();
     if (ready_.empty()) return is_due_ || bytes_ >= size_of(asked.min_bytes) ? finish() : look();
-    // What does not fit is read for nothing, so the reads so far say how many more to start.
-    const std::size_t room = bytes_max_ - std::min(bytes_max_, bytes_);
-    const std::size_t count =
-        bytes_ == 0 ? k_first_reads : std::min(1 + room * reads_ / bytes_, k_reads_at_once);
-    for (std::size_t i = 0; i < count && !ready_.empty(); ++i, ++reads_, ready_.pop_back())
+    for (std::size_t i = 0; i < k_reads_at_once && !ready_.empty(); ++i, ready_.pop_back())
       read_from(sources_[ready_.back()], false);
     then([this] { read_ready(); });
   }
@@ -273,7 +268,6 @@ private:
   steady_time until_{};
   std::size_t bytes_max_ = 0;
   std::size_t bytes_ = 0;
-  std::size_t reads_ = 0;
   bool is_due_ = false;   // it waits no more
   bool is_full_ = false;  // it reads no more
 };
