@@ -92,8 +92,8 @@ class SmallDisk(Case):
     def test_a_full_follower_learns_of_a_deletion_that_it_cannot_store(self):
         self.begin(12, *SMALL_SEGMENTS)
         write(self.api, "kept", 9)
-        # Too little for the leader's cleaner, so it offers no copy. And the follower writes all that it lacks at once, so
-        # that must be less than the deletion frees.
+        # Too little for the leader's cleaner, so it offers no copy. And the follower writes all that it lacks at once,
+        # so that must be less than the deletion frees.
         write(self.api, "junk", 3)
         self.wait_unready("disk is full")
         self.delete("junk")
