@@ -14,8 +14,13 @@ status refresh_copy(env& env, const std::string& path, byte_span bytes) {
 }
 
 status replace_with_copy(env& env, const std::string& path, byte_span bytes) {
-  if (auto written = replace_whole_file(env, path, bytes); !written) return written;
-  return refresh_copy(env, path, bytes);
+  status written = replace_whole_file(env, path, bytes);
+  if (written.code() == errc::disk_full) {
+    // Deletions wait for these files, so nothing else may be able to make room.
+    if (auto removed = remove_copy(env, path); !removed) return removed;
+    written = replace_whole_file(env, path, bytes);
+  }
+  return written ? refresh_copy(env, path, bytes) : written;
 }
 
 status remove_copy(env& env, const std::string& path) {

@@ -14,7 +14,8 @@ namespace cairn::storage {
 /// it removes the copy instead: an outdated one would be worse than none. io_error.
 [[nodiscard]] status refresh_copy(env& env, const std::string& path, byte_span bytes);
 
-/// As replace_whole_file(), and then refresh_copy().
+/// As replace_whole_file(), and then refresh_copy(). On a full disk, the old copy gives its space
+/// to the new file.
 [[nodiscard]] status replace_with_copy(env& env, const std::string& path, byte_span bytes);
 
 /// Durable on return. io_error.

@@ -136,6 +136,17 @@ class WayOut(Case):
         Streams(node).call("DELETE", path("big"), status=204)
         self.assert_appends_return(node)
 
+    def test_a_new_address_does_not_block_a_deletion_on_a_disk_without_a_free_byte(self):
+        node = self.begin()
+        self.fill(node)
+        self.assertEqual(node.stop(), 0)
+        fill_with_other_file(self.disk)
+        changes = node.output().count("has new addresses")
+        restart(node)  # on other ports
+        wait_until(lambda: node.output().count("has new addresses") > changes, PATIENCE_S, node.output)
+        Streams(node).call("DELETE", path("big"), status=204)
+        self.assert_appends_return(node)
+
     def test_the_cleaner_gets_the_space_of_spare_files(self):
         disk = self.enterContext(tmpfs(self.dir / "disk", 32))
         node = self.enterContext(Node(disk / "n1", log=self.dir / "node.log")).start()
@@ -246,7 +257,7 @@ class WayOut(Case):
             reading.result()
 
         def only_the_unread_one_is_gone():
-            self.assertEqual(api.call("GET", "/v1/stream/read").status, 200)
+            api.call("GET", "/v1/stream/read", status=200)
             return api.call("GET", path("unread")).status == 404
         wait_until(only_the_unread_one_is_gone, PATIENCE_S, "expiry on a full disk")
         self.assertEqual(api.call("GET", path("read")).status, 200)
