@@ -92,7 +92,7 @@ EVERYTHING = list(LIBRARIES)
 
 ALLOWED = {
     "storage/base/": ["fmt", "xxhash"],
-    "storage/runs/": ["fmt", "boost"],
+    "storage/runs/": ["fmt", "boost", "zstd"],
     "storage/": ["fmt", "xxhash", "posix"],
     "proto/": ["fmt", "protobuf"],
     "actors/raft/": ["fmt"],

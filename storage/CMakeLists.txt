@@ -33,6 +33,7 @@ cairn_library(storage
     log/segmented_log_trim.cpp
     log/spare_segments.cpp
     log/verify.cpp
+    runs/compressed_records.cpp
     runs/memory_run_table.cpp
     runs/run.cpp
     runs/run_file.cpp
@@ -45,7 +46,7 @@ cairn_library(storage
     segment/segment_check.cpp
     segment/store_header.cpp
   PLANTED log/recovery.cpp log/segmented_log.cpp
-  DEPS cairn::base)
+  DEPS cairn::base PkgConfig::zstd)
 
 add_subdirectory(objects)
 add_subdirectory(sim)

@@ -15,9 +15,65 @@ std::uint64_t zigzag(std::uint64_t difference) {
   return (difference << 1) ^ (0 - (difference >> 63));
 }
 
+// Those that are most often wrongly predicted come first, so that their bits fit in one byte.
+constexpr std::array k_compact_fields{
+    &run::stream, &run::size,     &run::offset, &run::previous, &run::bytes_before, &run::time_ms,
+    &run::index,  &run::position, &run::at,     &run::count,    &run::term,         &run::cut};
+
+run predict(const run& before, std::uint64_t stream) {
+  run r = before;
+  r.position += before.count;
+  r.at += before.size;
+  r.cut = 0;
+  r.checksum = 0;
+  if (stream != before.stream) return r;
+  r.offset += before.count;
+  r.previous = before.position;
+  r.bytes_before += before.size;
+  return r;
+}
+
+void encode_compact(std::string& to, std::span<const run> runs) {
+  run before;
+  std::string differences;
+  for (const run& r : runs) {
+    const run guess = predict(before, r.stream);
+    std::uint64_t differing = 0;
+    for (std::size_t i = 0; i < k_compact_fields.size(); ++i) {
+      const auto field = k_compact_fields[i];
+      if (r.*field == guess.*field) continue;
+      differing |= std::uint64_t{1} << i;
+      put_numbers(differences, zigzag(r.*field - guess.*field));
+    }
+    put_numbers(to, differing);
+    to += differences;
+    differences.clear();
+    before = r;
+  }
+}
+
+bool decode_compact(std::string_view bytes, std::vector<run>& to) {
+  varint_reader from(bytes);
+  for (run r; !from.empty(); to.push_back(r)) {
+    const std::uint64_t differing = from.number();
+    if (differing >> k_compact_fields.size() != 0) return false;
+    const auto difference = [&](std::size_t i) -> std::uint64_t {
+      const std::uint64_t coded = (differing >> i & 1) != 0 ? from.number() : 0;
+      return (coded >> 1) ^ (0 - (coded & 1));
+    };
+    const std::uint64_t stream = r.stream + difference(0);
+    r = predict(r, stream);
+    r.stream = stream;
+    for (std::size_t i = 1; i < k_compact_fields.size(); ++i)
+      r.*k_compact_fields[i] += difference(i);
+  }
+  return from.ok();
+}
+
 }  // namespace
 
-void encode_runs(std::string& to, std::span<const run> runs) {
+void encode_runs(std::string& to, std::span<const run> runs, run_coding coding) {
+  if (coding == run_coding::compact) return encode_compact(to, runs);
   run before;
   for (const run& r : runs) {
     std::apply([&](auto... field) { put_numbers(to, zigzag(r.*field - before.*field)...); },
@@ -27,7 +83,8 @@ void encode_runs(std::string& to, std::span<const run> runs) {
   }
 }
 
-bool decode_runs(std::string_view bytes, std::vector<run>& to) {
+bool decode_runs(std::string_view bytes, std::vector<run>& to, run_coding coding) {
+  if (coding == run_coding::compact) return decode_compact(bytes, to);
   varint_reader from(bytes);
   for (run r; !from.empty(); to.push_back(r)) {
     for (const auto field : k_run_fields) {

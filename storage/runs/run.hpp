@@ -27,7 +27,7 @@ struct run {
   std::uint64_t at = 0;     ///< first byte in the entry's payload, or in a cleaned segment
   std::uint64_t size = 0;
   std::uint64_t cut = 0;       ///< records cut from the front; their bytes count as `bytes_before`
-  std::uint32_t checksum = 0;  ///< checksum32() of those bytes
+  std::uint32_t checksum = 0;  ///< checksum32() of those bytes; 0 in a compressed segment
 
   bool operator==(const run&) const = default;
 };
@@ -48,9 +48,15 @@ struct run_floor {
   bool operator==(const run_floor&) const = default;
 };
 
-/// Appends the runs, each encoded as the difference from the previous one.
-void encode_runs(std::string& to, std::span<const run> runs);
+enum class run_coding : std::uint8_t {
+  plain,    ///< every field, as the difference from the previous run
+  compact,  ///< only the fields that the previous run does not predict, and no checksum
+};
+
+/// Appends the runs. The same runs always give the same bytes.
+void encode_runs(std::string& to, std::span<const run> runs, run_coding coding = run_coding::plain);
 /// Appends to `to`. False: malformed.
-[[nodiscard]] bool decode_runs(std::string_view bytes, std::vector<run>& to);
+[[nodiscard]] bool decode_runs(std::string_view bytes, std::vector<run>& to,
+                               run_coding coding = run_coding::plain);
 
 }  // namespace cairn::storage

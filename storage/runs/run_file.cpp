@@ -1,6 +1,7 @@
 #include "storage/base/checksum.hpp"
 #include "storage/base/units.hpp"
 #include "storage/files/paths.hpp"
+#include "storage/runs/compressed_records.hpp"
 #include "storage/runs/run_table.hpp"
 
 #include <numeric>
@@ -9,6 +10,10 @@ namespace cairn::storage {
 namespace {
 
 constexpr std::size_t k_block_runs = 64;
+/// What a run typically takes in the two lists of a plain table.
+constexpr std::uint64_t k_plain_row_bytes = 40;
+/// A thread that serves other clients too decompresses at most this many blocks for one read.
+constexpr std::uint64_t k_quick_blocks_max = 8;
 
 using run_order = std::vector<std::pair<std::uint64_t, const run*>>;  // with their stream
 
@@ -37,6 +42,7 @@ std::string encode_any_table(const Runs& runs, std::uint64_t at, run_file_info& 
   run_order order;
   order.reserve(runs.size());
   info.first_ms = info.last_ms = runs[0].time_ms;
+  info.run_count = runs.size();
   for (std::size_t i = 0; i < runs.size(); ++i) {
     const run& r = runs[i];
     order.emplace_back(r.stream, &r);
@@ -56,7 +62,7 @@ std::string encode_any_table(const Runs& runs, std::uint64_t at, run_file_info& 
       if (block.size() < k_block_runs && &row != &order.back()) continue;
       firsts.push_back(block.front());
       put_numbers(starts, at + table.size());
-      encode_runs(bytes, block);
+      encode_runs(bytes, block, info.coding());
       put_block(table, bytes);
       bytes.clear();
       block.clear();
@@ -65,7 +71,7 @@ std::string encode_any_table(const Runs& runs, std::uint64_t at, run_file_info& 
   info.directory_at = at + table.size();
   put_numbers(bytes, info.number);
   put_text(bytes, starts);
-  encode_runs(bytes, firsts);
+  encode_runs(bytes, firsts, info.coding());
   put_block(table, bytes);
   info.file_bytes = at + table.size();
   return table;
@@ -75,6 +81,11 @@ std::string encode_any_table(const Runs& runs, std::uint64_t at, run_file_info& 
 
 std::string run_file_info::name() const {
   return fmt::format("{:010}{}", number, cleaned ? ".cleaned" : ".runs");
+}
+
+std::uint64_t run_file_info::plain_bytes() const {
+  return compressed() ? std::max(file_bytes, run_bytes + k_plain_row_bytes * run_count)
+                      : disk_bytes();
 }
 
 std::string encode_table(std::span<const run> runs, std::uint64_t at, run_file_info& info) {
@@ -111,7 +122,7 @@ result<std::shared_ptr<const run_file::block_list>> run_file::blocks(bool cached
   auto list = std::make_shared<block_list>();
   for (varint_reader starts(from.text()); !starts.empty();)
     list->starts.push_back(starts.number());
-  if (number != info.number || !decode_runs(from.rest(), list->firsts) ||
+  if (number != info.number || !decode_runs(from.rest(), list->firsts, info.coding()) ||
       list->firsts.size() != list->starts.size())
     return file.damage(info.directory_at);
   list->starts.push_back(info.directory_at);
@@ -141,7 +152,7 @@ status run_file::search(bool by_stream, Before before, After after, std::size_t 
     const auto bytes = file.block(starts[i], starts[i + 1]);
     if (!bytes) return bytes.error();
     block.clear();
-    if (!decode_runs(bytes->text(), block) || block.empty() || block[0] != firsts[i])
+    if (!decode_runs(bytes->text(), block, info.coding()) || block.empty() || block[0] != firsts[i])
       return file.damage(starts[i]);
     for (const run& r : block) {
       if (before(r) || after(r)) continue;
@@ -187,6 +198,11 @@ status run_file::scan(std::uint64_t position, std::uint64_t time_ms, std::size_t
 status run_file::read(std::span<const run> runs, bool cached_only,
                       std::vector<shared_bytes>& to) const {
   block_reader file(env_, path, cached_only);
+  if (info.compressed()) {
+    if (cached_only && compressed_blocks_of(runs) > k_quick_blocks_max)
+      return error{errc::would_block, "decompressing may be slow"};
+    return runs.empty() ? status() : read_compressed(file, info, runs, to);
+  }
   while (!runs.empty()) {
     const std::uint64_t start = runs[0].at;
     std::uint64_t end = start;
@@ -218,8 +234,8 @@ status run_file::verify() const {
   }
   for (std::span<const run> rest = runs; info.cleaned && !rest.empty();) {
     std::size_t count = 0;
-    while (count < rest.size() && rest[count].at - rest[0].at < k_mib_bytes)
-      ++count;
+    for (std::uint64_t size = 0; count < rest.size() && size < k_mib_bytes; ++count)
+      size += rest[count].size;
     std::vector<shared_bytes> bytes;
     if (auto s = read(rest.first(count), false, bytes); !s) return s;
     rest = rest.subspan(count);

@@ -74,14 +74,29 @@ struct run_file_info {
   std::uint64_t end = 0;
   std::uint64_t file_bytes = 0;  ///< 0: no runs, and no file
   std::uint64_t directory_at = 0;
-  std::uint64_t log_bytes = 0;   ///< of its entries; 0 if cleaned
-  std::uint64_t run_bytes = 0;   ///< sum of the runs' sizes
-  std::uint64_t void_bytes = 0;  ///< part of log_bytes that no reader will ever need
-  std::uint64_t first_ms = 0;    ///< of the first run; 0 if the runs are not sorted by time
-  std::uint64_t last_ms = 0;     ///< of the newest run
+  std::uint64_t log_bytes = 0;         ///< of its entries; 0 if cleaned
+  std::uint64_t run_bytes = 0;         ///< sum of the runs' sizes
+  std::uint64_t void_bytes = 0;        ///< part of log_bytes that no reader will ever need
+  std::uint64_t first_ms = 0;          ///< of the first run; 0 if the runs are not sorted by time
+  std::uint64_t last_ms = 0;           ///< of the newest run
+  std::uint64_t compressed_bytes = 0;  ///< of the blocks of records; 0: they are not compressed
+  std::uint64_t run_count = 0;         ///< known only if compressed
 
   [[nodiscard]] std::string name() const;
   [[nodiscard]] std::uint64_t disk_bytes() const { return file_bytes + log_bytes; }
+  [[nodiscard]] bool compressed() const { return compressed_bytes != 0; }
+  [[nodiscard]] run_coding coding() const {
+    return compressed() ? run_coding::compact : run_coding::plain;
+  }
+  /// Where the records end and the table starts.
+  [[nodiscard]] std::uint64_t table_at() const {
+    return compressed() ? compressed_bytes : cleaned ? run_bytes : 0;
+  }
+  [[nodiscard]] std::uint64_t saved_bytes() const {
+    return compressed() ? run_bytes - std::min(run_bytes, compressed_bytes) : 0;
+  }
+  /// About what disk_bytes() would be without compression. The work of a rewrite grows with it.
+  [[nodiscard]] std::uint64_t plain_bytes() const;
 };
 
 /// The bytes of a table that starts at byte `at` of its file. Completes `info`. @pre `runs` are
@@ -105,7 +120,8 @@ public:
               std::vector<run>& to) const override;
   status scan(std::uint64_t position, std::uint64_t time_ms, std::size_t count_max,
               bool cached_only, std::vector<run>& to) const override;
-  /// Appends the verified bytes of each run. @pre info.cleaned; positions rise.
+  /// Appends the verified bytes of each run, and stops at the first failure. With `cached_only`, it
+  /// also returns would_block if it had much to decompress. @pre info.cleaned; positions rise.
   [[nodiscard]] status read(std::span<const run> runs, bool cached_only,
                             std::vector<shared_bytes>& to) const;
   /// Reads the whole file from the disk.

@@ -14,10 +14,6 @@ namespace {
 /// More than a block of runs can have. Bounds the search for the next block after damage.
 constexpr std::uint64_t k_runs_block_bytes_max = 8 * k_kib_bytes;
 
-std::uint64_t table_start(const run_file_info& info) {
-  return info.cleaned ? info.run_bytes : 0;
-}
-
 /// A file that cannot be opened counts as damaged, unless descriptors are short.
 status open_to_check(env& env, const std::string& path, file_remains& into) {
   status opened = into.open(env, path);
@@ -36,13 +32,13 @@ byte_span intact_block(byte_span bytes) {
 
 /// Adds the runs of all intact blocks in [at, end) of a file.
 status collect_runs(env& env, const std::string& path, std::uint64_t at, std::uint64_t end,
-                    std::map<std::uint64_t, run>& by_position) {
+                    run_coding coding, std::map<std::uint64_t, run>& by_position) {
   file_remains from;
   if (auto opened = open_to_check(env, path, from); !opened) return opened;
   end = std::min(end, from.size_bytes());
   for (std::vector<run> block; at < end; block.clear()) {
     const byte_span content = intact_block(from.at(at, std::min(end - at, k_runs_block_bytes_max)));
-    if (content.empty() || !decode_runs(as_text(content), block)) {
+    if (content.empty() || !decode_runs(as_text(content), block, coding)) {
       ++at;
       continue;
     }
@@ -60,7 +56,7 @@ status check_table(env& env, const run_file& table, std::uint64_t kept_bytes) {
   if (info.file_bytes == 0) return {};
   file_remains own;
   if (auto opened = open_to_check(env, table.path, own); !opened) return opened;
-  const std::uint64_t start = table_start(info);
+  const std::uint64_t start = info.table_at();
   const byte_span bytes = own.at(start, info.file_bytes - start);
   std::vector<std::uint64_t> starts;
   for (std::uint64_t at = 0; starts.empty() || start + at < info.file_bytes;) {
@@ -90,8 +86,11 @@ status check_table(env& env, const run_file& table, std::uint64_t kept_bytes) {
 result<std::vector<run>> salvage_runs(env& env, const run_file& table) {
   const run_file_info& info = table.info;
   std::map<std::uint64_t, run> by_position;
-  status read = collect_runs(env, copy_path(table.path), 0, info.file_bytes, by_position);
-  if (read) read = collect_runs(env, table.path, table_start(info), info.directory_at, by_position);
+  status read =
+      collect_runs(env, copy_path(table.path), 0, info.file_bytes, info.coding(), by_position);
+  if (read)
+    read = collect_runs(env, table.path, info.table_at(), info.directory_at, info.coding(),
+                        by_position);
   if (!read) return read.error();
   std::vector<run> runs;
   std::uint64_t run_bytes = 0;
@@ -108,8 +107,8 @@ result<std::vector<run>> salvage_runs(env& env, const run_file& table) {
 
 status rewrite_table(env& env, const run_file& table, std::span<const run> runs) {
   const run_file_info& info = table.info;
-  const std::uint64_t start = table_start(info);
-  run_file_info made{.number = info.number};
+  const std::uint64_t start = info.table_at();
+  run_file_info made{.number = info.number, .compressed_bytes = info.compressed_bytes};
   const std::string bytes = encode_table(runs, start, made);
   if (made.run_bytes != info.run_bytes || made.directory_at != info.directory_at ||
       made.file_bytes != info.file_bytes)

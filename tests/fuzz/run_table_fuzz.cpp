@@ -1,5 +1,6 @@
 // Run tables. First the input is the content of a table's blocks, with correct checksums: every use
 // ends with a result or an error. Then it says how to damage a good table, which must be mended.
+#include "storage/runs/compressed_records.hpp"
 #include "storage/runs/table_mending.hpp"
 #include "storage/sim/sim_env.hpp"
 
@@ -9,9 +10,16 @@ using namespace cairn;
 using storage::run;
 
 /// Texts, which become blocks. The last one is the directory.
-void use_hostile_table(std::string_view input) {
+void use_hostile_table(std::string_view input, bool compressed) {
   storage::run_file_info info{.number = 1, .cleaned = true, .end = UINT64_MAX, .run_bytes = 16};
   std::string bytes(info.run_bytes, 'r');
+  if (compressed) {  // the first text is a block of records
+    varint_reader from(input);
+    bytes.clear();
+    storage::put_block(bytes, std::string("\x01\x00", 2) += from.text());
+    info.compressed_bytes = bytes.size();
+    input = from.rest();
+  }
   for (varint_reader from(input); !from.empty();) {
     info.directory_at = bytes.size();
     storage::put_block(bytes, from.text());
@@ -25,6 +33,7 @@ void use_hostile_table(std::string_view input) {
   static_cast<void>(table.scan(1, 0, 100, false, runs));
   std::vector<shared_bytes> records;
   static_cast<void>(table.read(runs, false, records));
+  static_cast<void>(table.read(std::array{run{.size = 16}}, true, records));
   static_cast<void>(table.verify());
   static_cast<void>(storage::check_table(env, table));
   if (const auto found = storage::salvage_runs(env, table))
@@ -58,9 +67,39 @@ void mend_damaged_table(std::string_view input) {
               "the table is not mended");
 }
 
+/// The input is cut into runs, and also gives their numbers. Both must come back.
+void compress_and_read(std::string_view input) {
+  testing::sim_env env(1);
+  CAIRN_CHECK(env.make_directories("/streams").ok(), "no directory");
+  storage::run_file_info info{.number = 1, .cleaned = true, .end = UINT64_MAX};
+  storage::block_writer to(env, "/streams/" + info.name());
+  storage::record_compressor compressor(to, info.number);
+  std::vector<run> runs;
+  std::vector<std::string> texts;
+  for (varint_reader from(input); !from.empty() && runs.size() < 100;) {
+    run& r = runs.emplace_back(run{.count = 1, .position = runs.size()});
+    from.numbers(r.stream, r.offset, r.previous, r.bytes_before, r.time_ms, r.index, r.cut);
+    std::string& text = texts.emplace_back(from.text());
+    text.resize(text.size() + 1 + from.number() % 70'000, 'x');
+    r.size = text.size();
+    r.at = compressor.add(text);
+  }
+  compressor.flush();
+  info.compressed_bytes = to.size_bytes();
+  CAIRN_CHECK(storage::write_run_file(to, runs, info).ok(), "the file is not written");
+  const storage::run_file table(env, "/streams", info);
+  const auto found = storage::salvage_runs(env, table);
+  std::vector<shared_bytes> records;
+  CAIRN_CHECK(found && *found == runs && table.read(runs, false, records) &&
+                  std::ranges::equal(records, texts, {}, &shared_bytes::text),
+              "runs or records have changed");
+}
+
 extern "C" int run_table_fuzz(const std::uint8_t* data, std::size_t size) {
   const std::string_view input = as_text(std::as_bytes(std::span(data, size))).substr(0, 4096);
-  use_hostile_table(input);
+  use_hostile_table(input, false);
+  use_hostile_table(input, true);
+  compress_and_read(input);
   mend_damaged_table(input);
   return 0;
 }
