@@ -212,6 +212,8 @@ struct segment_info {
   unix_ms first_timestamp_ms = 0;
   unix_ms last_timestamp_ms = 0;
   std::uint64_t dead_bytes = 0;  ///< the cleaner's latest estimate
+  bool compressed = false;
+  std::uint64_t saved_bytes = 0;  ///< by compressing its records
 };
 
 }  // namespace cairn

@@ -165,6 +165,19 @@ log_index log_reader::segment_start(record_offset offset) const {
   return after == list->begin() ? log_index{} : (*std::prev(after))->header.base_index;
 }
 
+std::optional<segment_edge> log_reader::edge_after(log_index last) const {
+  const auto list = shared_->segments();
+  const auto after = std::ranges::upper_bound(
+      *list, last, {}, [](const auto& part) { return part->header.base_index; });
+  if (after == list->end()) return std::nullopt;
+  return segment_edge{(*after)->header.base_index, (*after)->header.base_offset};
+}
+
+record_offset log_reader::active_offset() const {
+  const auto list = shared_->segments();
+  return list->empty() ? record_offset{} : list->back()->header.base_offset;
+}
+
 std::uint64_t log_reader::active_bytes() const {
   const auto list = shared_->segments();
   return list->empty() ? 0 : list->back()->end_bytes.load(std::memory_order_relaxed);

@@ -11,6 +11,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <vector>
 
 namespace cairn::storage {
@@ -33,6 +34,12 @@ struct read_limits {
   bool published_only = false;
 };
 
+/// Where a segment begins.
+struct segment_edge {
+  log_index index;
+  record_offset offset;
+};
+
 class log_reader {
 public:
   explicit log_reader(std::shared_ptr<log_shared> shared);
@@ -45,6 +52,10 @@ public:
   /// The first entry of the last segment that begins at or before `offset`; 0 if none does. The
   /// segments before it are sealed, and have no records from `offset` on.
   [[nodiscard]] log_index segment_start(record_offset offset) const;
+  /// The first segment that begins after entry `last`, if any. The segments before it are sealed.
+  [[nodiscard]] std::optional<segment_edge> edge_after(log_index last) const;
+  /// Where the segment that takes writes begins; 0 if there is none.
+  [[nodiscard]] record_offset active_offset() const;
 
   /// Reads frames of every kind in index order, starting at `from`, for Raft to send to a follower.
   /// Includes unpublished ones. Empty when `from` is the next index. invalid_argument below the

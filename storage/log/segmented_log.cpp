@@ -36,7 +36,7 @@ segmented_log::segmented_log(env& env, std::string directory, const log_config& 
       shared_(std::make_shared<log_shared>(env, std::max(1u, config.open_segments_max))),
       spares_(std::make_shared<spare_segments>(env, directory_,
                                                std::min(config.segment_bytes, config.prefill_bytes),
-                                               config.spare_segments_max)),
+                                               config.spare_segments_max, config.recycles)),
       background_(std::make_shared<background_work>()) {}
 
 segmented_log::~segmented_log() {
@@ -135,6 +135,11 @@ status segmented_log::roll() {
   if (auto s = sync(); !s) return s;
   roll_before_next_ = active_ && active_->extent.frames > 0;
   return {};
+}
+
+status segmented_log::seal() {
+  if (auto s = refusal(); !s) return s;
+  return active_ && active_->extent.frames > 0 ? begin_segment(room_bytes()) : status();
 }
 
 status segmented_log::close() {

@@ -59,6 +59,9 @@ struct log_config {
   std::uint32_t spare_segments_max = 1;
   /// Identifies the log. Stored in every file header; files of another log are refused.
   std::uint64_t log_id = 0;
+  /// The file of a trimmed segment may be used again. It then keeps old records until they are
+  /// overwritten.
+  bool recycles = true;
 };
 
 /// What recovery found and did. The counts are zero after a clean close.
@@ -158,6 +161,9 @@ public:
   /// Makes the next append start a new segment, if the active one holds entries. What was appended
   /// is durable on return.
   [[nodiscard]] status roll();
+  /// Seals the active segment now, if it holds entries, so that a trim can remove it. Its successor
+  /// has the same room reserved. disk_full: nothing has changed. io_error: fenced.
+  [[nodiscard]] status seal();
 
   /// Syncs and closes the log. Truncates index padding and unused space, so that the next open
   /// needs no scan. The log takes no more writes, even if this fails.
@@ -213,6 +219,7 @@ private:
   status finish_install(const std::vector<log_index>& bases);
   status load_configs();
   status check_names(const std::vector<log_index>& bases) const;
+  status cut_recycled();
   status load_segments(const std::vector<log_index>& bases, recovery_report& report);
   [[nodiscard]] status check_frames(std::span<const frame_input> frames) const;
   [[nodiscard]] std::vector<run> plan(std::span<const frame_input> frames,

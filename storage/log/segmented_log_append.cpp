@@ -359,7 +359,9 @@ status segmented_log::activate(prepared_segment prepared) {
   roll_before_next_ = false;
   const bool large_syncs =
       old && old->syncs > 0 && old->extent.end_bytes / old->syncs >= k_large_sync_bytes;
-  if (!large_syncs) request_spare();
+  // A segment that was sealed early shows that the next will hardly be filled either.
+  const bool early = old && old->extent.end_bytes < config_.segment_bytes / 8;
+  if (!large_syncs && !early) request_spare();
   return {};
 }
 

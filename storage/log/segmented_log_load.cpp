@@ -54,6 +54,7 @@ status segmented_log::load(recovery_report& report) {
   last_timestamp_ms_ = start_.last_timestamp_ms;
   if (!bases.empty()) {
     if (auto s = load_segments(bases, report); !s) return s;
+    if (auto s = cut_recycled(); !s) return s;
   } else {
     // Pre-fill the first segment too. The first append reports any failure.
     spares_->prepare_one();
@@ -71,6 +72,14 @@ status segmented_log::load(recovery_report& report) {
   publish_again();
   request_spare();
   return {};
+}
+
+// Removes what the file of the active segment held before, which would stay until it is sealed.
+status segmented_log::cut_recycled() {
+  if (config_.recycles || !active_ || !active_->header.recycled) return {};
+  active_->allocated_bytes = active_->filled_bytes = active_->extent.end_bytes;
+  if (auto s = active_->handles->store->truncate(active_->extent.end_bytes); !s) return s;
+  return active_->handles->store->sync_data();
 }
 
 // Published entries are committed and never truncated. If the log is shorter, the disk has lost

@@ -49,11 +49,12 @@ status make_spare_file(env& env, const std::string& path, std::uint64_t fill_byt
 }  // namespace
 
 spare_segments::spare_segments(env& env, std::string directory, std::uint64_t fill_bytes,
-                               std::size_t spares_max)
+                               std::size_t spares_max, bool recycles)
     : env_(env),
       directory_(std::move(directory)),
       fill_bytes_(fill_bytes),
-      spares_max_(spares_max) {}
+      spares_max_(spares_max),
+      recycles_(recycles) {}
 
 std::string spare_segments::next_path() {
   return join_path(directory_, fmt::format("{:06}{}", next_number_++, k_spare_suffix));
@@ -76,7 +77,7 @@ void spare_segments::adopt(const std::string& name, std::uint64_t size_bytes) {
 }
 
 bool spare_segments::room_for_recycled() const {
-  return spares_max_ > 0 && spares_.size() <= spares_max_;
+  return recycles_ && spares_max_ > 0 && spares_.size() <= spares_max_;
 }
 
 std::optional<spare_segments::spare> spare_segments::take() {

@@ -29,7 +29,9 @@ public:
     bool recycled = false;         ///< the data is an old segment's, not zeros
   };
 
-  spare_segments(env& env, std::string directory, std::uint64_t fill_bytes, std::size_t spares_max);
+  /// Without `recycles`, it keeps only files that it has filled with zeros itself.
+  spare_segments(env& env, std::string directory, std::uint64_t fill_bytes, std::size_t spares_max,
+                 bool recycles);
 
   /// Takes over a spare file found at start; removes it if there are enough spares.
   void adopt(const std::string& name, std::uint64_t size_bytes);
@@ -58,6 +60,7 @@ private:
   const std::string directory_;
   const std::uint64_t fill_bytes_;
   const std::size_t spares_max_;
+  const bool recycles_;
   std::mutex mutex_;
   std::mutex preparing_;
   std::vector<spare> spares_;
