@@ -26,6 +26,7 @@ cairn_library(streams
     streams/kafka_lists.cpp
     streams/run_search.cpp
     streams/stream_backup.cpp
+    streams/stream_compressing.cpp
     streams/stream_copy.cpp
     streams/stream_files.cpp
     streams/stream_holes.cpp
@@ -36,7 +37,7 @@ cairn_library(streams
     streams/stream_thinning.cpp
   PLANTED state/identity_batches.cpp state/stream_commands.cpp state/stream_groups.cpp
     state/stream_state.cpp state/subscription.cpp state/subscription_leases.cpp
-    streams/stream_cleaner.cpp
+    streams/erasure_ledger.cpp streams/stream_cleaner.cpp streams/stream_erasing.cpp
   DEPS cairn::storage cairn::proto cairn::wire)
 
 # One replica, without actors or threads. The RaftActor and the LogActor are thin adapters around

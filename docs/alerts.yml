@@ -86,6 +86,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} finds no recent backup in its target"
           what_to_do: "Look for 'backup to' in the node's log, or run 'cairn backup TARGET' to see the error (docs/backup.md)."
+      - alert: CairnErasureLags
+        expr: cairn_erasure_delay_seconds > cairn_erasure_deadline_seconds * 2 / 3
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Erasure has lagged for {{ $value | humanizeDuration }}, as {{ $labels.instance }} sees it, and may miss its deadline"
+          what_to_do: "erasure_waits_for in GET /v1/log names the members and the reasons (docs/compression_and_erasure.md)."
       # Only the leader's values count: a follower that is cut off shows a lag that does not exist.
       - alert: CairnSubscriptionNearRetention
         expr: max without (instance, pod) (cairn_subscription_lag_seconds / cairn_subscription_retention_seconds and on (job, instance) cairn_raft_leads == 1) > 0.8

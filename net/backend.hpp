@@ -68,6 +68,12 @@ struct replica_info {
   bool healthy = true;
 };
 
+struct erasure_description {
+  std::uint64_t within_ms = 0;  ///< 0: this node has no deadline
+  record_offset erased_to;
+  std::vector<std::pair<std::string, std::string>> waits;  ///< nodes, each with the reason
+};
+
 struct log_description {
   std::uint64_t streams = 0;
   std::uint64_t streams_max = 0;
@@ -77,6 +83,7 @@ struct log_description {
   std::string leader;
   std::vector<segment_info> segments;
   std::vector<replica_info> replicas;
+  erasure_description erasure{};
 };
 
 /// A membership change or a leadership transfer.

@@ -22,6 +22,7 @@ caf::behavior streams_actor_state::make_behavior() {
       [this](const raft_changed& changed) {
         peers_.update(*changed.members);
         std::vector<raft::node_id> others = changed.members->members();
+        store_->set_members(config_.self, others);
         std::erase(others, config_.self);
         leader_ = changed.lead.leader;
         if (leader_ == config_.self && others.empty()) store_->continue_alone();

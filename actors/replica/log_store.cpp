@@ -82,6 +82,7 @@ result<std::unique_ptr<log_store>> log_store::open(storage::env& env, log_store_
   if (auto made = env.make_directories(config.directory); !made) return made.error();
   auto hard_state = storage::hard_state_file::open(env, config.directory + "/hard_state");
   if (!hard_state) return hard_state.error();
+  if (config.history.erase_within_ms != 0) config.log.recycles = false;
   auto log = storage::segmented_log::open(env, config.directory, config.log, report);
   if (!log) return log.error();
   if ((*log)->last_term() > hard_state->current().term) {
@@ -483,6 +484,9 @@ std::optional<log_trimmed> log_store::trim(const trim_log& unused) {
   unused_ = {std::max(unused_.begin, unused.begin),
              std::max(unused_.first_kept, unused.first_kept)};
   log_->hold_from(unused_.first_kept);
+  if (fenced()) return std::nullopt;
+  if (log_->active_base_index() <= unused.seal_through && unused.seal_through < log_->next_index())
+    report_trim("sealing a segment", log_->seal());
   if (fenced()) return std::nullopt;
   const auto before = log_->first_index();
   const auto lowest_before = log_->lowest_offset();

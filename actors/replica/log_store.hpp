@@ -41,6 +41,7 @@ struct log_store_config {
   std::string directory;
   storage::log_config log;
   retention_config retention;
+  history_config history{};
 };
 
 struct stream_boot {
@@ -117,9 +118,9 @@ public:
   /// Starts a new segment if the active one is too old. Returns a new start of the log if this
   /// node's age and size limits require one. Removes nothing: the leader decides for all replicas.
   [[nodiscard]] std::optional<record_offset> find_expired(const retention_time& now);
-  /// Removes the sealed and published segments that the streams no longer need; a later call
-  /// removes the rest. Returns the new start if it changed. Fences the store if the trim cannot be
-  /// made durable.
+  /// Seals a segment if asked to. Removes the sealed and published segments that the streams no
+  /// longer need; a later call removes the rest. Returns the new start if it changed. Fences the
+  /// store if the trim cannot be made durable.
   std::optional<log_trimmed> trim(const trim_log& unused = {});
 
   /// Syncs and closes. Returns storage's error, or io_error if the store is fenced.

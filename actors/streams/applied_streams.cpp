@@ -168,7 +168,9 @@ std::vector<segment_info> applied_streams::all_segments(
                    true,
                    static_cast<unix_ms>(info.first_ms),
                    static_cast<unix_ms>(info.last_ms),
-                   file->dead_bytes()});
+                   file->dead_bytes(),
+                   info.compressed(),
+                   info.saved_bytes()});
   }
   for (segment_info segment : of_log) {
     const std::uint64_t begin = segment.base_offset.value();

@@ -15,6 +15,14 @@ std::uint64_t kept_bytes(const storage::run_file& table) {
   return table.info.disk_bytes() - table.dead_bytes();
 }
 
+/// The same without compression. It bounds the time and memory of a rewrite.
+std::uint64_t kept_plain_bytes(const storage::run_file& table) {
+  if (!table.info.compressed()) return kept_bytes(table);
+  const double share =
+      static_cast<double>(table.live_bytes) / static_cast<double>(table.info.run_bytes);
+  return static_cast<std::uint64_t>(share * static_cast<double>(table.info.plain_bytes()));
+}
+
 /// The position of the run that completes this share of the live bytes in [begin, end), or `begin`.
 std::uint64_t position_at(const stream_reader& reader, std::uint64_t begin, std::uint64_t end,
                           double share) {
@@ -42,10 +50,13 @@ status stream_store::clean() {
   const std::uint64_t measured_ns = now_ns();
   auto range = choose_damaged();
   if (range.first == range.second) range = choose_cleaned();
+  bool only_old = false;
   if (range.first == range.second) {
     range = choose_in_log();
     if (range.first == range.second && !trim_waits_) log_hold_.work_is_done();
     if (range.first < range.second && keeps_log()) range = {};
+    only_old = range.first == range.second && !trim_waits_;
+    if (only_old) range = choose_old();
   }
   if (range.first < range.second) {
     if (auto done = rewrite(range.first, range.second); !done) return done;
@@ -54,9 +65,13 @@ status stream_store::clean() {
     return {};
   }
   // Clean at most a fifth of the time, much of which is spent waiting for the disk. Use a twentieth
-  // while there is nothing to gain, and the cap does not wait for the result.
+  // while there is nothing to gain, and the cap does not wait for the result. Compression keeps a
+  // core busy, so it gets a tenth.
   const bool idle = range.first == range.second;
-  const std::uint64_t factor = idle ? (above_cap() ? 4 : 20) : short_of_space() ? 0 : 4;
+  const std::uint64_t factor = idle               ? (above_cap() ? 4 : 20)
+                               : short_of_space() ? 0
+                               : only_old         ? 9
+                                                  : 4;
   clean_at_ns_ = now_ns() + std::min(factor * (now_ns() - begun_ns), 5 * k_rest_ns);
   return {};
 }
@@ -69,15 +84,10 @@ bool stream_store::measure_next() {
   for (std::uint64_t bytes = 0; next_measured_ < manifest_.tables.size(); ++next_measured_) {
     if (bytes >= applied_streams::k_checkpoint_bytes_max / 4) return true;
     storage::run_file& table = *manifest_.tables[next_measured_];
-    table_facts& facts = facts_[table.info.number];
+    const table_facts& facts = facts_[table.info.number];
     if (facts.is_current(now) || facts.damage || table.live_bytes == 0) continue;
-    bytes += table.info.disk_bytes() + 64 * k_kib_bytes;
-    if (!measure(table, 0)) {
-      round_end_ = 0;
-      continue;
-    }
-    facts.removals = now.removals;
-    facts.applied = now.applied.entry.index;
+    bytes += table.info.plain_bytes() + 64 * k_kib_bytes;
+    if (!measure_at(table, now)) round_end_ = 0;
   }
   next_measured_ = 0;
   measure_unsaved(now);
@@ -86,7 +96,12 @@ bool stream_store::measure_next() {
 }
 
 // What a table counts against the cap: its size if it is all live, or else what cleaning leaves.
+// That is not known for a compressed one, so assume that its dead records did not shrink at all.
 std::uint64_t stream_store::capped_bytes(const storage::run_file& table) const {
+  if (const storage::run_file_info& info = table.info; info.compressed()) {
+    const std::uint64_t dead_bytes = std::min(info.file_bytes, info.run_bytes - table.live_bytes);
+    return std::min(kept_bytes(table), info.file_bytes - dead_bytes);
+  }
   const auto facts = facts_.find(table.info.number);
   if (facts == facts_.end()) return kept_bytes(table);
   if (table.info.cleaned || table.live_bytes == table.info.run_bytes) return kept_bytes(table);
@@ -188,6 +203,14 @@ status stream_store::measure(storage::run_file& table, std::uint64_t read_bytes)
   return {};
 }
 
+// `now` must be from before the call.
+status stream_store::measure_at(storage::run_file& table, const streams_summary& now) {
+  if (auto measured = measure(table, 0); !measured) return measured;
+  facts_[table.info.number].removals = now.removals;
+  facts_[table.info.number].applied = now.applied.entry.index;
+  return {};
+}
+
 // Returns the end of the range of tables, starting at `first`, whose live records fill one segment.
 // Includes at least one table, unless that one is damaged.
 std::size_t stream_store::fill_segment(std::size_t first, std::size_t end) const {
@@ -195,13 +218,18 @@ std::size_t stream_store::fill_segment(std::size_t first, std::size_t end) const
       short_of_space() ? 0
                        : std::min(config_.segment_bytes, applied_streams::k_checkpoint_bytes_max);
   std::uint64_t bytes = 0;
+  std::uint64_t oldest_ms = 0;  // of the tables with live records
   for (std::size_t i = first; i < end; ++i) {
     const storage::run_file& table = *manifest_.tables[i];
+    if (table.live_bytes > 0 && config_.span_ms != 0) {
+      if (oldest_ms != 0 && table.info.last_ms > oldest_ms + config_.span_ms) return i;
+      if (oldest_ms == 0) oldest_ms = table.info.first_ms;
+    }
     const auto facts = facts_.find(table.info.number);
     if ((facts != facts_.end() && facts->second.damage) ||
-        (bytes > 0 && bytes + kept_bytes(table) > limit))
+        (bytes > 0 && bytes + kept_plain_bytes(table) > limit))
       return i;
-    bytes += kept_bytes(table);
+    bytes += kept_plain_bytes(table);
   }
   return end;
 }
@@ -218,8 +246,8 @@ void stream_store::evacuate(record_offset position) {
   evacuate_to_ = std::max(evacuate_to_, end);
 }
 
-// Chooses tables to move out of the log. A log without dead records is never copied, and one whose
-// oldest records die first is rarely copied.
+// Chooses tables to move out of the log. It chooses none in a log without dead records, and few
+// in one whose oldest records die first.
 std::pair<std::size_t, std::size_t> stream_store::choose_in_log() const {
   const std::size_t first = cleaned_count();
   std::size_t end = first;
@@ -265,11 +293,13 @@ std::pair<std::size_t, std::size_t> stream_store::choose_cleaned() const {
   const std::size_t count = cleaned_count();
   const std::uint64_t small_bytes =
       std::min(config_.segment_bytes, applied_streams::k_checkpoint_bytes_max) / 4;
-  const std::uint64_t urgency = short_of_space() || dead_above_cap() ? 3 : 1;
+  const bool capped = dead_above_cap();
+  const std::uint64_t urgency = capped || short_of_space() ? 3 : 1;
   std::pair<std::size_t, std::size_t> best;
   std::uint64_t most = 0;
   for (std::size_t i = 0; i < count; ++i) {
-    const std::uint64_t dead_bytes = tables[i]->dead_bytes();
+    const std::uint64_t dead_bytes =
+        capped ? tables[i]->info.file_bytes - capped_bytes(*tables[i]) : tables[i]->dead_bytes();
     if (dead_bytes > most && worth_cleaning(urgency * dead_bytes, tables[i]->info.file_bytes) &&
         fill_segment(i, i + 1) > i) {
       best = {i, i + 1};
@@ -277,16 +307,23 @@ std::pair<std::size_t, std::size_t> stream_store::choose_cleaned() const {
     }
     // Merge only if the older one is not much larger, so that no record is copied often.
     const bool merges = most == 0 && i + 1 < count &&
-                        tables[i + 1]->info.file_bytes < small_bytes &&
-                        tables[i]->info.file_bytes <= 2 * tables[i + 1]->info.file_bytes;
+                        tables[i + 1]->info.plain_bytes() < small_bytes &&
+                        tables[i]->info.plain_bytes() <= 2 * tables[i + 1]->info.plain_bytes();
     if (merges && fill_segment(i, i + 2) == i + 2) best = {i, i + 2};
   }
   return best;
 }
 
+bool stream_store::has_room_to_rewrite(std::size_t first, std::size_t end) const {
+  std::uint64_t bytes = 0;
+  for (const auto& table : std::span(manifest_.tables).subspan(first, end - first))
+    bytes += kept_bytes(*table);
+  return bytes <= room_bytes();
+}
+
 status stream_store::rewrite(std::size_t first, std::size_t end) {
   const std::uint64_t begin = manifest_.tables[first]->begin;
-  cleaned_writer to(files_, ++manifest_.last_number, begin);
+  cleaned_writer to(files_, ++manifest_.last_number, begin, compresses(first, end));
   std::uint64_t disk_bytes = 0;
   for (const auto& table : std::span(manifest_.tables).subspan(first, end - first)) {
     disk_bytes += table->info.disk_bytes();
@@ -307,7 +344,8 @@ status stream_store::rewrite(std::size_t first, std::size_t end) {
   counts_.rewritten_bytes += info.file_bytes;
   counts_.freed_bytes += disk_bytes - std::min(disk_bytes, info.file_bytes);
   if (disk_bytes > 0)
-    tell(stream_event::kind::cleaned, fmt::format("cleaned positions {} to {}: kept {} of {} bytes",
+    tell(stream_event::kind::cleaned, fmt::format("{} positions {} to {}: kept {} of {} bytes",
+                                                  info.compressed() ? "compressed" : "cleaned",
                                                   begin, info.end, info.file_bytes, disk_bytes));
   manifest_.whole_at = std::max(manifest_.whole_at, streams_->summary().applied.entry.index);
   replace_tables(first, end, {*made});

@@ -15,6 +15,27 @@ constexpr std::uint64_t k_repair_pause_ns = 30'000'000'000;
 
 const error k_bad_piece{errc::corruption, "a member has sent damaged data"};
 
+/// Reads and checks the runs of an answer, and leaves `piece` at their records. False: damaged.
+bool read_piece(const wire::copy_request& request, const wire::copy_answer& answer,
+                varint_reader& piece, std::vector<storage::run>& runs) {
+  const auto checksum = piece.fixed<std::uint64_t>();
+  const std::string_view rows = piece.text();
+  if (checksum != checksum64(as_byte_span(rows), answer.next) || !storage::decode_runs(rows, runs))
+    return false;
+  std::uint64_t position = request.from;
+  if (answer.next <= position || answer.next > request.end) return false;
+  varint_reader unchecked = piece;
+  for (const storage::run& r : runs) {
+    const bool fits = r.position >= position && r.position < answer.next &&
+                      (r.previous <= r.position || r.stream == storage::k_event_stream) &&
+                      r.count > r.cut && r.count <= answer.next - r.position;
+    if (!fits || checksum32(as_byte_span(unchecked.bytes(r.size))) != r.checksum || !unchecked.ok())
+      return false;
+    position = r.position + r.count;
+  }
+  return true;
+}
+
 }  // namespace
 
 status stream_store::receive(raft::node_id from, peer_kind kind, const shared_bytes& head,
@@ -23,6 +44,10 @@ status stream_store::receive(raft::node_id from, peer_kind kind, const shared_by
   if (kind == peer_kind::copy) {
     const auto request = wire::decode_copy_request(head, body);
     if (!request) return request.error();
+    if (const auto& report = request->erasure) {
+      ledger_.hear(from, *report, now_ns());
+      return {};
+    }
     wire::copy_answer answer{request->id};
     if (!request->sizes) log_hold_.asked(now_ns());
     const status served = request->state == log_index{} ? serve_runs(*request, answer)
@@ -93,6 +118,7 @@ status stream_store::serve_runs(const wire::copy_request& request, wire::copy_an
     for (const shared_bytes& bytes : live->bytes)
       records += bytes.text();
     answer.next = live->next;
+    answer.compressed |= live->compressed_to.has_value();
   }
   std::string rows;
   storage::encode_runs(rows, runs);
@@ -233,45 +259,41 @@ status stream_store::take_state(const wire::copy_answer& answer) {
 status stream_store::take_runs(const wire::copy_answer& answer) {
   copy_job& job = *job_;
   varint_reader piece(answer.piece.text());
-  const auto checksum = piece.fixed<std::uint64_t>();
-  const std::string_view rows = piece.text();
   std::vector<storage::run> runs;
-  if (checksum != checksum64(as_byte_span(rows), answer.next) || !storage::decode_runs(rows, runs))
-    return k_bad_piece;
-  std::uint64_t position = job.request.from;
-  if (answer.next <= position || answer.next > job.request.end) return k_bad_piece;
-  varint_reader unchecked = piece;
-  for (const storage::run& r : runs) {
-    const bool fits = r.position >= position && r.position < answer.next &&
-                      (r.previous <= r.position || r.stream == storage::k_event_stream) &&
-                      r.count > r.cut && r.count <= answer.next - r.position;
-    if (!fits || checksum32(as_byte_span(unchecked.bytes(r.size))) != r.checksum || !unchecked.ok())
-      return k_bad_piece;
-    position = r.position + r.count;
-  }
+  if (!read_piece(job.request, answer, piece, runs)) return k_bad_piece;
   if (!job.wanted && answer.origin != 0 && answer.origin != own_origin()) {
     const auto& own = job.room ? job.room->stale.front() : job.damaged;
     if (auto counted = count_bytes_like(*own, runs); !counted)
       return error{errc::unavailable, counted.error().detail};
   }
   manifest_.whole_at = std::max(manifest_.whole_at, answer.applied);
-  if (job.room) return take_fresh(job, *job.room, runs, piece, answer.next);
+  if (job.room) return take_fresh(job, *job.room, runs, piece, answer);
   if (!job.wanted) {
     // Members that lacked a good copy of an earlier record may have one of the next.
     const raft::node_id source = std::exchange(job.sources, peers_).back();
     std::erase(job.sources, source);
     job.sources.push_back(source);
   }
-  if (!job.writer)
-    job.writer =
-        std::make_unique<cleaned_writer>(files_, ++manifest_.last_number, job.request.from);
-  for (const storage::run& r : runs)
-    job.writer->add(r, piece.bytes(r.size));
+  if (!job.writer) {
+    // Otherwise the records might not fit where they did before, or where the sender has them.
+    const bool compress = answer.compressed || (job.damaged && job.damaged->info.compressed());
+    job.writer = std::make_unique<cleaned_writer>(files_, ++manifest_.last_number, job.request.from,
+                                                  compress);
+  }
+  std::size_t at = answer.piece.size() - piece.rest().size();
+  for (storage::run& r : runs) {
+    shared_bytes bytes = answer.piece.slice(at, r.size);
+    at += r.size;
+    // A member that is behind sends records that this node may have erased.
+    if (job.wanted || reader_.cut_to_live(r, bytes)) job.writer->add(r, bytes.text());
+  }
+  if (!job.wanted)
+    manifest_.whole_at = std::max(manifest_.whole_at, streams_->summary().applied.entry.index);
   ask(answer.next);
 
   const bool complete = answer.next == job.request.end;
   const bool full =
-      job.wanted && job.writer->size_bytes() >=
+      job.wanted && job.writer->plain_bytes() >=
                         std::min(config_.segment_bytes, applied_streams::k_checkpoint_bytes_max);
   if (!complete && !full) return {};
   const auto made = std::exchange(job.writer, {})->finish(answer.next);
@@ -311,6 +333,7 @@ status stream_store::finish_catch_up() {
   saved_ = at;
   unwritten_.reset();
   state_damaged_ = false;
+  runs_dropped_ = true;
   for (auto& [number, facts] : facts_)
     facts.removals.reset();
   caught_up_ = at.entry.index;

@@ -12,11 +12,14 @@ namespace {
 
 const std::string k_manifest_name = "manifest";
 constexpr std::uint64_t k_streams_version = 1;
+/// Only written if a file is compressed, so that older programs can read all other manifests.
+constexpr std::uint64_t k_compressed_version = 2;
 
 template <class Info, class Use>
-void with_fields(Info& i, Use use) {
+void with_fields(Info& i, std::uint64_t version, Use use) {
   use(i.number, i.cleaned, i.begin, i.end, i.file_bytes, i.directory_at, i.log_bytes, i.run_bytes,
       i.void_bytes, i.first_ms, i.last_ms);
+  if (version >= k_compressed_version) use(i.compressed_bytes, i.run_count);
 }
 
 /// Rows of one kind mostly have neighbouring numbers, so a bit for each fits the processor's cache.
@@ -70,7 +73,8 @@ result<manifest> stream_files::read_manifest() const {
   if (bytes.code() == errc::not_found) return manifest{};
   if (!bytes) return bytes.error();
   varint_reader from(bytes->text());
-  if (from.number() != k_streams_version)
+  const std::uint64_t version = from.number();
+  if (version != k_streams_version && version != k_compressed_version)
     return error{errc::unsupported, path(k_manifest_name) + ": another version of Cairn wrote it"};
   manifest found;
   found.last_number = from.number();
@@ -81,26 +85,36 @@ result<manifest> stream_files::read_manifest() const {
   for (run_files* list : {&found.tables, &found.copied}) {
     for (auto count = from.number(); count > 0 && from.ok(); --count) {
       storage::run_file_info info;
-      with_fields(info, [&](auto&... fields) { from.numbers(fields...); });
+      with_fields(info, version, [&](auto&... fields) { from.numbers(fields...); });
       list->push_back(open(info));
     }
   }
   if (!from.empty()) from.numbers(found.whole_at, found.copied_origin);
+  if (erased_point& erased = found.erased; !from.empty())
+    from.numbers(erased.index, erased.position, erased.time_ms, found.all_erased_to,
+                 found.erasure_lags_at, found.erasure_lags_since_ms);
   if (!from.ok()) return error{errc::corruption, path(k_manifest_name) + ": malformed"};
   return found;
 }
 
 status stream_files::write_manifest(const manifest& content) const {
   std::string bytes;
-  put_numbers(bytes, k_streams_version, content.last_number, content.states.size());
+  const auto is_compressed = [](const auto& file) { return file->info.compressed(); };
+  const bool compressed = std::ranges::any_of(content.tables, is_compressed) ||
+                          std::ranges::any_of(content.copied, is_compressed);
+  const std::uint64_t version = compressed ? k_compressed_version : k_streams_version;
+  put_numbers(bytes, version, content.last_number, content.states.size());
   for (const state_file_info& state : content.states)
     put_numbers(bytes, state.number, state.bytes, state.index.value());
   for (const run_files* list : {&content.tables, &content.copied}) {
     put_numbers(bytes, list->size());
     for (const auto& file : *list)
-      with_fields(file->info, [&](auto... fields) { put_numbers(bytes, fields...); });
+      with_fields(file->info, version, [&](auto... fields) { put_numbers(bytes, fields...); });
   }
   put_numbers(bytes, content.whole_at.value(), content.copied_origin);
+  put_numbers(bytes, content.erased.index.value(), content.erased.position.value(),
+              content.erased.time_ms, content.all_erased_to.value(),
+              content.erasure_lags_at.value(), content.erasure_lags_since_ms);
   std::string block;
   storage::put_block(block, bytes);
   return storage::replace_with_copy(env_, path(k_manifest_name), as_byte_span(block));
@@ -215,14 +229,32 @@ result<std::unique_ptr<stream_state>> stream_files::read_state(
   return state;
 }
 
+cleaned_writer::cleaned_writer(const stream_files& files, std::uint64_t number, std::uint64_t begin,
+                               bool compress)
+    : files_(files),
+      info_{.number = number, .cleaned = true, .begin = begin},
+      to_(files.env(), files.path(info_.name())) {
+  if (compress) compressor_.emplace(to_, number);
+}
+
 void cleaned_writer::add(storage::run r, std::string_view bytes) {
-  r.at = to_.size_bytes();
+  if (compressor_) {
+    r.at = compressor_->add(bytes);
+    r.checksum = 0;
+  } else {
+    r.at = to_.size_bytes();
+    to_.add_bytes(bytes);
+  }
   runs_.push_back(r);
-  to_.add_bytes(bytes);
+  record_bytes_ += bytes.size();
 }
 
 result<std::shared_ptr<storage::run_file>> cleaned_writer::finish(std::uint64_t end) {
   info_.end = end;
+  if (compressor_) {
+    compressor_->flush();
+    info_.compressed_bytes = to_.size_bytes();
+  }
   if (auto written = storage::write_run_file(to_, runs_, info_); !written) return written.error();
   return files_.open(info_);
 }

@@ -3,6 +3,8 @@
 #pragma once
 
 #include "actors/streams/applied_streams.hpp"
+#include "actors/streams/erasure_schedule.hpp"
+#include "storage/runs/compressed_records.hpp"
 
 namespace cairn::actors {
 
@@ -25,7 +27,11 @@ struct manifest {
   run_files copied;  ///< of an unfinished copy; they follow the leading cleaned `tables`
   /// The files lack records that were dead at this entry, so an earlier state may have holes.
   log_index whole_at{};
-  std::uint64_t copied_origin = 0;  ///< byte_origin() of the member that sent `copied`
+  std::uint64_t copied_origin = 0;    ///< byte_origin() of the member that sent `copied`
+  erased_point erased{};              ///< this node has no record that was dead there
+  record_offset all_erased_to{};      ///< see erasure_status::erased_to
+  log_index erasure_lags_at{};        ///< likewise
+  unix_ms erasure_lags_since_ms = 0;  ///< by this node's wall clock
 };
 
 /// Blocks on the disk. Reads fail like block_reader; writes fail with disk_full or io_error.
@@ -76,16 +82,20 @@ private:
 /// Writes one cleaned segment.
 class cleaned_writer {
 public:
-  cleaned_writer(const stream_files& files, std::uint64_t number, std::uint64_t begin)
-      : files_(files),
-        info_{.number = number, .cleaned = true, .begin = begin},
-        to_(files.env(), files.path(info_.name())) {}
+  /// `compress` needs proto::k_cluster_version_history.
+  cleaned_writer(const stream_files& files, std::uint64_t number, std::uint64_t begin,
+                 bool compress = false);
 
   /// @pre positions rise.
   void add(storage::run r, std::string_view bytes);
   /// Including the memory for its runs.
   [[nodiscard]] std::uint64_t size_bytes() const {
-    return to_.size_bytes() + runs_.size() * sizeof(storage::run);
+    return to_.size_bytes() + (compressor_ ? compressor_->unwritten_bytes() : 0) +
+           runs_.size() * sizeof(storage::run);
+  }
+  /// The same without compression.
+  [[nodiscard]] std::uint64_t plain_bytes() const {
+    return record_bytes_ + runs_.size() * sizeof(storage::run);
   }
   /// Durable on return. It covers the positions up to `end`.
   [[nodiscard]] result<std::shared_ptr<storage::run_file>> finish(std::uint64_t end);
@@ -94,7 +104,9 @@ private:
   const stream_files& files_;
   storage::run_file_info info_;
   storage::block_writer to_;
+  std::optional<storage::record_compressor> compressor_;  // writes to to_
   std::vector<storage::run> runs_;
+  std::uint64_t record_bytes_ = 0;
 };
 
 }  // namespace cairn::actors

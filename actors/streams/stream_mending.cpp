@@ -30,7 +30,7 @@ status stream_store::check_files() {
     if (facts.checked) continue;
     if (bytes >= k_step_bytes) break;
     const storage::run_file_info& info = (*table)->info;
-    bytes += info.file_bytes - (info.cleaned ? info.run_bytes : 0) + 64 * k_kib_bytes;
+    bytes += info.file_bytes - info.table_at() + 64 * k_kib_bytes;
     const auto mended = mend_table(**table);
     if (mended.code() == errc::io_error) return mended.error();
     if (mended.code() == errc::corruption) note_damage(**table, mended.error());

@@ -519,15 +519,28 @@ result<live_runs> stream_reader::read_live(std::uint64_t from, std::uint64_t end
       bytes += r.size;
     }
   });
+  if (const auto file = tables->cleaned(table); file && file->info.compressed()) {
+    live.compressed_to = static_cast<double>(file->info.compressed_bytes) /
+                         static_cast<double>(file->info.run_bytes);
+  }
   if (bytes_max == 0) return live;
   if (auto read = read_runs(*log_, *tables, table, live.runs, false, live.bytes); !read) {
     if (live.bytes.empty()) return read.error();
     live.next = live.runs[live.bytes.size()].position;  // the next call fails
     live.runs.resize(live.bytes.size());
   }
-  for (std::size_t i = 0; i < live.runs.size(); ++i)
+  for (std::size_t i = 0; i < live.runs.size(); ++i) {
+    if (live.compressed_to) live.runs[i].checksum = checksum32(live.bytes[i].span());
     cut_front(live.runs[i], live.bytes[i], trimmed[i]);
+  }
   return live;
+}
+
+bool stream_reader::cut_to_live(run& r, shared_bytes& bytes) const {
+  const auto floor = streams_->with_state(
+      [&r](const stream_state& state, const auto&) { return state.floor_if_live(r); });
+  if (floor) cut_front(r, bytes, records_below(r, floor->offset));
+  return floor.has_value();
 }
 
 }  // namespace cairn::actors

@@ -62,6 +62,8 @@ struct live_runs {
   std::uint64_t live_bytes = 0;     ///< estimated; 0 only without runs
   std::uint64_t dead_bytes = 0;
   bool can_expire = false;  ///< retention will remove at least one of them
+  /// If their segment is compressed: the share of their bytes that they take on the disk.
+  std::optional<double> compressed_to;
 };
 
 /// Thread-safe. Copies share the log.
@@ -87,6 +89,8 @@ public:
   /// without bytes). There may be none although `next < end`. @pre from < end; both are applied.
   [[nodiscard]] result<live_runs> read_live(std::uint64_t from, std::uint64_t end,
                                             std::uint64_t bytes_max) const;
+  /// Cuts the dead records off a run from another member. False: all are dead. @pre it is applied.
+  [[nodiscard]] bool cut_to_live(storage::run& r, shared_bytes& bytes) const;
 
 private:
   std::shared_ptr<const applied_streams> streams_;

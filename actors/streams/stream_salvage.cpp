@@ -138,12 +138,33 @@ result<bool> stream_salvage::salvage(const storage::run_file& table, cleaned_wri
   if (!runs) return runs.error();
   storage::file_remains own;
   if (auto opened = own.open(files_.env(), table.path); !opened) return opened.error();
+  if (table.info.compressed()) return salvage_compressed(table, *runs, to);
   bool lost = false;
   for (const storage::run& r : *runs) {
     const result<byte_span> bytes =
         table.info.cleaned ? result<byte_span>(own.at(r.at, r.size)) : log_.bytes_of(r);
     if (!bytes) return bytes.error();
     lost = keep(r, *bytes, to) || lost;
+  }
+  return lost;
+}
+
+result<bool> stream_salvage::salvage_compressed(const storage::run_file& table,
+                                                std::span<const storage::run> runs,
+                                                cleaned_writer* to) {
+  constexpr std::size_t k_runs_at_once = 256;
+  bool lost = false;
+  while (!runs.empty()) {
+    std::vector<shared_bytes> found;
+    const status read = table.read(runs.first(std::min(runs.size(), k_runs_at_once)), false, found);
+    if (!read && read.code() != errc::corruption) return read.error();
+    if (!read) found.emplace_back();
+    for (const shared_bytes& bytes : found) {
+      storage::run r = runs.front();
+      runs = runs.subspan(1);
+      r.checksum = checksum32(bytes.span());
+      lost = keep(r, bytes.span(), to) || lost;
+    }
   }
   return lost;
 }
@@ -176,6 +197,12 @@ bool stream_salvage::keep(storage::run r, byte_span found, cleaned_writer* to) {
 
 status stream_salvage::accept(const shared_bytes& configuration) {
   if (auto made = files_.env().make_directories(files_.directory()); !made) return made;
+  if (loss_.cut) {  // its positions will be used again
+    manifest_.erased = {};
+    manifest_.all_erased_to = {};
+    manifest_.erasure_lags_at = {};
+    if (auto written = files_.write_manifest(manifest_); !written) return written;
+  }
   for (std::size_t i = 0; i < manifest_.tables.size(); ++i) {
     const storage::run_file_info& info = manifest_.tables[i]->info;
     if (info.cleaned ? !damaged_files_.contains(info.number) : !log_damaged_) continue;
@@ -195,7 +222,7 @@ status stream_salvage::accept(const shared_bytes& configuration) {
 // Frees what it has replaced at once, so that little free space is enough.
 status stream_salvage::replace_table(std::size_t i) {
   const auto old = manifest_.tables[i];
-  cleaned_writer to(files_, ++manifest_.last_number, old->begin);
+  cleaned_writer to(files_, ++manifest_.last_number, old->begin, old->info.compressed());
   if (const auto copied = salvage(*old, &to); !copied) return copied.error();
   const auto made = to.finish(old->info.end);
   if (!made) return made.error();

@@ -45,6 +45,9 @@ private:
   [[nodiscard]] status note_dropped(log_index last);
   /// Passes the live runs to keep(). True if any is lost.
   [[nodiscard]] result<bool> salvage(const storage::run_file& table, cleaned_writer* to);
+  [[nodiscard]] result<bool> salvage_compressed(const storage::run_file& table,
+                                                std::span<const storage::run> runs,
+                                                cleaned_writer* to);
   /// Without `to`, it only notes a loss. True if the run is lost.
   bool keep(storage::run r, byte_span found, cleaned_writer* to);
   [[nodiscard]] status replace_table(std::size_t i);

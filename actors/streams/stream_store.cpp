@@ -45,6 +45,7 @@ status stream_store::load(const std::function<bool(raft::log_position, bool)>& f
   if (!first_try) state_is_damaged(first_try.error());
   manifest_ = *std::move(found);
   saved_ = at;
+  resume_erasure();
   CAIRN_CHECK(streams_->replace(*std::move(state), manifest_.tables),
               "entries were applied before the checkpoint was loaded");
   streams_->set_saved(saved_);
@@ -77,9 +78,14 @@ stream_effects stream_store::work() {
     }
   }
   if (fenced_.empty() && !uncommitted_) release();
+  if (fenced_.empty()) report_erasure();
   out_.fenced = fenced_;
-  out_.due_ns = now_ns() + k_idle_look_ns;
-  if (!why_unready().empty()) out_.due_ns = now_ns() + k_idle_look_ns / 5;
+  out_.due_ns = now_ns() + std::min(k_idle_look_ns, schedule_.look_ns());
+  if (!why_unready().empty()) out_.due_ns = std::min(out_.due_ns, now_ns() + k_idle_look_ns / 5);
+  if (fenced_.empty() && stored_erased_to_ != manifest_.all_erased_to)
+    out_.due_ns = std::min(out_.due_ns, write_at_ns_);
+  if (fenced_.empty() && round_)
+    out_.due_ns = std::min(out_.due_ns, std::max(write_at_ns_, round_->next_ns));
   if (fenced_.empty())
     out_.due_ns =
         std::min(out_.due_ns, job_ ? job_->again_ns : std::max(write_at_ns_, clean_at_ns_));
@@ -99,12 +105,13 @@ bool stream_store::holds_unused_segment() const {
 status stream_store::step() {
   const bool wanted = unwritten_ || state_damaged_ || streams_->checkpoint_due() ||
                       saved_.next_position.value() < evacuate_to_ || room_is_due() ||
-                      holds_unused_segment();
+                      holds_unused_segment() || holds_old_runs();
   const status saved = wanted ? save() : commit();
   if (saved.code() == errc::io_error) return saved;
   if (room_is_due()) {
     if (auto begun = begin_room(); !begun) return begun;
   }
+  if (auto erased = erase(); !erased) return erased;
   // A fast writer must not get far beyond the cap while the cleaner rests.
   if (wanted && now_ns() < clean_at_ns_ && above_cap()) static_cast<void>(measure_next());
   // Clean even if the disk was too full for the checkpoint, because cleaning makes room.
@@ -207,10 +214,16 @@ void stream_store::replace_tables(std::size_t first, std::size_t end, const run_
   const auto is_cleaned = [](const auto& table) { return table->info.cleaned; };
   if (std::ranges::any_of(gone, is_cleaned) || std::ranges::any_of(with, is_cleaned))
     out_.cleaned_changed = true;
+  std::uint64_t old_bytes = 0;
+  std::uint64_t new_bytes = 0;
   for (const auto& old : gone) {
+    old_bytes += old->info.run_bytes;
     facts_.erase(old->info.number);
     old_tables_.push_back(old);
   }
+  for (const auto& table : with)
+    new_bytes += table->info.run_bytes;
+  runs_dropped_ |= !gone.empty() && new_bytes != old_bytes;
   tables.insert(tables.erase(gone.begin(), gone.end()), with.begin(), with.end());
   streams_->set_files(tables);
   capped_at_ = {};
@@ -238,7 +251,10 @@ void stream_store::release() {
       saved_.entry.index.next()};
   const bool trims = unused != trimmed_ && (unused.begin.value() > 0 || cleaned_count() > 0);
   trim_waits_ = trims && keeps_log();
-  if (trims && !trim_waits_) out_.trim = trimmed_ = unused;
+  if (trims && !trim_waits_) {
+    trimmed_ = unused;
+    out_.trim = {unused.begin, unused.first_kept, out_.trim.value_or(trim_log{}).seal_through};
+  }
 
   std::uint64_t memory_bytes = 0;
   for (auto table = manifest_.tables.rbegin(); table != manifest_.tables.rend(); ++table) {
@@ -313,7 +329,8 @@ bool stream_store::keeps_log() {
     }
     const std::uint64_t limit =
         std::max(4 * config_.segment_bytes, live_bytes / 4) + 2 * counts().state_bytes;
-    return held_bytes > limit || short_of_space() || dead_above_cap();
+    return held_bytes > limit || short_of_space() || dead_above_cap() ||
+           (round_ && round_->clears_log && schedule_.is_urgent(now_ns()));
   });
 }
 
@@ -340,11 +357,14 @@ void stream_store::continue_alone() {
 stream_store_counts stream_store::counts() const {
   stream_store_counts counts = counts_;
   counts.unready = why_unready();
+  counts.erasure = ledger_.status();
+  counts.erasure.erased_to = stored_erased_to_;
   for (const state_file_info& state : manifest_.states)
     counts.state_bytes += state.bytes;
   for (const auto& table : manifest_.tables) {
     counts.table_bytes += table->info.file_bytes;
     counts.dead_bytes += table->dead_bytes();
+    counts.saved_bytes += table->info.saved_bytes();
   }
   for (const auto& [number, facts] : facts_)
     counts.damaged_files += facts.damage.has_value();

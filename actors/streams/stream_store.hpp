@@ -1,12 +1,13 @@
-// Keeps the streams of one log on disk: writes checkpoints, cleans, and copies from other members
-// what this node lacks or has lost. No CAF and no threads, so both the StreamsActor and the
-// simulator can drive it. See docs/adr/0040-streams.md.
+// Keeps the streams of one log on disk: writes checkpoints, cleans, compresses and erases, and
+// copies from other members what this node lacks or has lost. No CAF and no threads, so both the
+// StreamsActor and the simulator can drive it. See docs/adr/0040-streams.md.
 //
 //   store.receive(...); store.catch_up(...);   // as many as there are
 //   stream_effects out = store.work();         // again at out.due_ns, or when a checkpoint is due
 #pragma once
 
 #include "actors/streams/copy_hold.hpp"
+#include "actors/streams/erasure_ledger.hpp"
 #include "actors/streams/stream_files.hpp"
 #include "actors/streams/stream_reader.hpp"
 #include "actors/wire/copy_codec.hpp"
@@ -20,17 +21,29 @@ namespace cairn::actors {
 inline constexpr std::string_view k_accept_loss_advice =
     "To see what is lost and go on without it, run 'cairnd accept-loss' on the stopped node";
 
+/// What becomes of old and of dead records. 0: off.
+struct history_config {
+  std::uint64_t compress_after_ms =
+      0;                              ///< segments whose newest record has this age are compressed
+  std::uint64_t erase_within_ms = 0;  ///< dead records leave the disk within this time
+};
+
 struct stream_store_config {
   std::string log_directory;
   std::uint64_t segment_bytes = 64 * k_mib_bytes;
   std::uint64_t scrub_interval_ns = 0;  ///< all files are read once in this time; 0: never
   std::uint64_t cap_bytes = 0;          ///< see applied_streams::over_cap_below(); 0: none
+  history_config history{};
+  /// The log's retention by age removes whole segments, so cleaned ones must not span more time
+  /// than those of the log. 0: no limit.
+  std::uint64_t span_ms = 0;
 };
 
 /// The log may drop entries that lie below both limits.
 struct trim_log {
   record_offset begin;
   log_index first_kept;
+  log_index seal_through{};  ///< first seal the segment with this entry, so that it can be dropped
 
   bool operator==(const trim_log&) const = default;
 };
@@ -77,7 +90,9 @@ struct stream_store_counts {
   std::uint64_t state_bytes = 0;
   std::uint64_t table_bytes = 0;  ///< run files and cleaned segments
   std::uint64_t dead_bytes = 0;   ///< in those and in the log
+  std::uint64_t saved_bytes = 0;  ///< by compressing records
   std::uint64_t damaged_files = 0;
+  erasure_status erasure;
   std::string unready;  ///< why this node is not a whole copy; empty: it is
   // Since the start.
   std::uint64_t checkpoints = 0;
@@ -108,6 +123,10 @@ public:
 
   /// The other members.
   void set_peers(std::vector<raft::node_id> peers) { peers_ = std::move(peers); }
+  /// For erasure, see erasure_ledger.
+  void set_members(raft::node_id self, std::vector<raft::node_id> members) {
+    ledger_.set_members(self, std::move(members));
+  }
   /// Starts a copy. Replaces an earlier request, but keeps the records already copied. If the copy
   /// does not fit on the disk, it fails, and the store makes room for the next one.
   void catch_up(const copy_wanted& wanted);
@@ -136,6 +155,7 @@ private:
   static constexpr int k_looks_per_answer = 64;
   /// The least that a run takes in a run table.
   static constexpr std::uint64_t k_row_bytes_min = 32;
+  static constexpr std::uint64_t k_compact_row_bytes_min = 2;
 
   /// Cleaner and repair state of a run file.
   struct table_facts {
@@ -181,6 +201,19 @@ private:
     std::unique_ptr<cleaned_writer> writer;
   };
 
+  /// Erases what was dead at one entry.
+  struct erase_round {
+    erased_point at;
+    std::uint64_t last_number = 0;   // of the files that existed then
+    bool clears_log = false;         // the log may have dead records
+    std::uint64_t searched_to = 0;   // no cleaned segment below this position has any, or `skipped`
+    std::optional<error> skipped{};  // why one of them still has
+    std::optional<std::uint64_t> sealed_ns{};
+    std::optional<std::uint64_t> trim_asked_ns{};  // when it first waited for the log
+    std::uint64_t next_ns = 0;                     // of its next step
+  };
+  enum class erase_progress : std::uint8_t { works, waits, done };
+
   // stream_store.cpp
   [[nodiscard]] status step();
   [[nodiscard]] bool holds_unused_segment() const;
@@ -219,11 +252,32 @@ private:
   [[nodiscard]] bool above_cap() const;
   [[nodiscard]] bool dead_above_cap() const;
   [[nodiscard]] status measure(storage::run_file& table, std::uint64_t read_bytes);
+  [[nodiscard]] status measure_at(storage::run_file& table, const streams_summary& now);
   [[nodiscard]] std::pair<std::size_t, std::size_t> choose_in_log() const;
   [[nodiscard]] std::pair<std::size_t, std::size_t> choose_cleaned() const;
   [[nodiscard]] std::pair<std::size_t, std::size_t> choose_damaged();
   [[nodiscard]] std::size_t fill_segment(std::size_t first, std::size_t end) const;
   [[nodiscard]] status rewrite(std::size_t first, std::size_t end);
+  [[nodiscard]] bool has_room_to_rewrite(std::size_t first, std::size_t end) const;
+
+  // stream_compressing.cpp
+  [[nodiscard]] bool is_older(std::uint64_t time_ms, std::uint64_t age_ms) const;
+  [[nodiscard]] bool is_old(std::uint64_t time_ms) const;
+  [[nodiscard]] bool compresses(std::size_t first, std::size_t end) const;
+  [[nodiscard]] bool holds_old_runs() const;
+  [[nodiscard]] std::pair<std::size_t, std::size_t> choose_old() const;
+
+  // stream_erasing.cpp
+  void resume_erasure();
+  [[nodiscard]] status erase();
+  [[nodiscard]] status end_round(const std::string& failure);
+  [[nodiscard]] result<erase_progress> erase_step(erase_round& round);
+  [[nodiscard]] status erase_in_next_table(erase_round& round);
+  [[nodiscard]] result<erase_progress> clear_log(erase_round& round);
+  [[nodiscard]] result<erase_progress> move_from_log(std::uint64_t end);
+  [[nodiscard]] status rewrite_if_room(std::size_t first, std::size_t end);
+  [[nodiscard]] std::string erase_activity() const;
+  void report_erasure();
 
   // stream_copy.cpp
   [[nodiscard]] status serve_state(const wire::copy_request& request, wire::copy_answer& answer);
@@ -252,7 +306,7 @@ private:
   [[nodiscard]] status next_in_room(copy_job& job, room_search& room);
   [[nodiscard]] status take_fresh(copy_job& job, room_search& room,
                                   std::span<const storage::run> runs, varint_reader records,
-                                  std::uint64_t next);
+                                  const wire::copy_answer& answer);
   [[nodiscard]] status replace_stale(copy_job& job, room_search& room, std::uint64_t end);
   [[nodiscard]] result<std::shared_ptr<storage::run_file>> write_rest(
       const storage::run_file& table, std::uint64_t begin);
@@ -300,6 +354,14 @@ private:
   copy_hold states_hold_{600'000'000'000};  // another member is copying them
   copy_hold log_hold_{30'000'000'000};      // and will need the entries after them
   bool trim_waits_ = false;
+
+  erasure_schedule schedule_{config_.history.erase_within_ms};
+  erasure_ledger ledger_{config_.history.erase_within_ms};
+  std::optional<erase_round> round_;
+  record_offset stored_erased_to_;  // only this is shown, so that a crash does not lower it
+  std::string erase_failure_;       // of the last round
+  // A table has lost dead runs since the last round began. The log may still have their bytes.
+  bool runs_dropped_ = true;
 };
 
 }  // namespace cairn::actors

@@ -25,7 +25,13 @@ status stream_store::serve_sizes(const wire::copy_request& request, wire::copy_a
       return live.error();
     }
     answer.end += live->live_bytes;
-    answer.other_bytes += k_row_bytes_min * live->runs.size();
+    if (const auto share = live->compressed_to) {  // as if the dead records had not shrunk at all
+      const auto all_bytes = static_cast<double>(live->live_bytes + live->dead_bytes);
+      const auto saved = static_cast<std::uint64_t>((1 - std::min(*share, 1.0)) * all_bytes);
+      answer.saved_bytes += std::min(saved, live->live_bytes);
+    }
+    answer.other_bytes +=
+        (live->compressed_to ? k_compact_row_bytes_min : k_row_bytes_min) * live->runs.size();
     answer.next = live->next;
   }
   if (answer.next == request.end) answer.other_bytes += counts().state_bytes;
@@ -56,7 +62,8 @@ status stream_store::take_sizes(copy_job& job, const wire::copy_answer& answer) 
   const bool complete = answer.next == job.request.end;
   if (!complete && (answer.next <= job.request.from || answer.next > job.request.end))
     return error{errc::corruption, "a member has sent wrong sizes"};
-  job.live_bytes += answer.end + (job.wanted ? answer.other_bytes : 0);
+  job.live_bytes += answer.end;
+  if (job.wanted) job.live_bytes += answer.other_bytes - std::min(answer.saved_bytes, answer.end);
   if (const std::uint64_t room = room_bytes(); job.wanted && job.live_bytes > room) {
     return error{errc::disk_full,
                  fmt::format("the copy needs at least {} bytes, and the disk has room for {}",
@@ -144,10 +151,12 @@ status stream_store::next_in_room(copy_job& job, room_search& room) {
 // then makes room for the others.
 status stream_store::take_fresh(copy_job& job, room_search& room,
                                 std::span<const storage::run> runs, varint_reader records,
-                                std::uint64_t next) {
+                                const wire::copy_answer& answer) {
   const storage::run_file_info info = room.stale.front()->info;
+  std::uint64_t next = answer.next;
   if (!job.writer) {
-    job.writer = std::make_unique<cleaned_writer>(files_, ++manifest_.last_number, info.begin);
+    job.writer = std::make_unique<cleaned_writer>(files_, ++manifest_.last_number, info.begin,
+                                                  answer.compressed || info.compressed());
     room.bytes = room_bytes();
     if (!info.cleaned) room.bytes -= std::min(room.bytes, info.file_bytes);  // for the rest
   }

@@ -13,6 +13,16 @@ envelope_parts encode_copy(const copy_request& request) {
   head.set_from(request.from);
   head.set_end(request.end);
   head.set_sizes(request.sizes);
+  if (const auto& report = request.erasure) {
+    v1::ErasureReport& to = *head.mutable_erasure();
+    to.set_erased_to(report->erased_to.value());
+    to.set_all_erased_to(report->all_erased_to.value());
+    for (const raft::node_id member : report->members)
+      to.add_members(member.value());
+    to.set_activity(clean_text(report->activity));
+    to.set_has_deadline(report->has_deadline);
+    to.set_erased_index(report->erased_index.value());
+  }
   return {peer_kind::copy, peer_lane::control, head_bytes(head), {}};
 }
 
@@ -25,20 +35,42 @@ envelope_parts encode_copy(const copy_answer& answer) {
   head.set_applied(answer.applied.value());
   head.set_other_bytes(answer.other_bytes);
   head.set_origin(answer.origin);
+  head.set_compressed(answer.compressed);
+  head.set_saved_bytes(answer.saved_bytes);
   return {peer_kind::copy_answer, peer_lane::bulk, head_bytes(head), answer.piece};
 }
 
 result<copy_request> decode_copy_request(const shared_bytes& head, const shared_bytes& body) {
   v1::CopyRequest from;
   if (auto parsed = parse_head(head, body, from); !parsed) return parsed.error();
-  return copy_request{from.id(), log_index(from.state()), from.from(), from.end(), from.sizes()};
+  copy_request request{from.id(), log_index(from.state()), from.from(), from.end(), from.sizes()};
+  if (!from.has_erasure()) return request;
+  const v1::ErasureReport& told = from.erasure();
+  erasure_report report{record_offset(told.erased_to()),
+                        record_offset(told.all_erased_to()),
+                        {},
+                        clean_text(told.activity()),
+                        told.has_deadline(),
+                        log_index(told.erased_index())};
+  for (const std::uint64_t member : told.members())
+    report.members.emplace_back(member);
+  request.erasure = std::move(report);
+  return request;
 }
 
 result<copy_answer> decode_copy_answer(const shared_bytes& head, const shared_bytes& body) {
   v1::CopyAnswer from;
   if (auto parsed = parse_head(head, body, from); !parsed) return parsed.error();
-  return copy_answer{from.id(), clean_text(from.refusal()), from.next(),        from.end(),
-                     body,      log_index(from.applied()),  from.other_bytes(), from.origin()};
+  return copy_answer{from.id(),
+                     clean_text(from.refusal()),
+                     from.next(),
+                     from.end(),
+                     body,
+                     log_index(from.applied()),
+                     from.other_bytes(),
+                     from.origin(),
+                     from.compressed(),
+                     from.saved_bytes()};
 }
 
 }  // namespace cairn::wire

@@ -2,19 +2,35 @@
 // CopyAnswer). docs/protocol/peer.md.
 #pragma once
 
+#include "actors/raft/types.hpp"
 #include "actors/wire/envelope_parts.hpp"
 #include "storage/base/ids.hpp"
 
+#include <optional>
+
 namespace cairn::wire {
+
+/// See actors/streams/erasure_ledger.hpp.
+struct erasure_report {
+  record_offset erased_to;      ///< on the sender's disk
+  record_offset all_erased_to;  ///< on all members, as far as the sender knows
+  std::vector<raft::node_id> members;
+  std::string activity;
+  bool has_deadline = false;
+  log_index erased_index{};  ///< the entry that ends at `erased_to`
+
+  bool operator==(const erasure_report&) const = default;
+};
 
 /// Asks for the next piece: of the checkpoint at entry `state` from byte `from` on, or, if `state`
 /// is 0, of the live runs in the positions [from, end).
 struct copy_request {
   std::uint64_t id = 0;
-  log_index state;
+  log_index state{};
   std::uint64_t from = 0;
   std::uint64_t end = 0;
   bool sizes = false;  ///< asks only how large the runs are; cluster version 2 ignores it
+  std::optional<erasure_report> erasure{};  ///< if set, nothing is asked for
 };
 
 struct copy_answer {
@@ -29,6 +45,9 @@ struct copy_answer {
   /// With `sizes`: the least that their run tables take; in the last answer, plus the checkpoint.
   std::uint64_t other_bytes = 0;
   std::uint64_t origin = 0;  ///< see actors/streams/byte_origin.hpp
+  /// The sender stores some of these records compressed. The piece itself never is.
+  bool compressed = false;
+  std::uint64_t saved_bytes = 0;  ///< with `sizes`: how much less than `end` they take there
 };
 
 [[nodiscard]] envelope_parts encode_copy(const copy_request& request);

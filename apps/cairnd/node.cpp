@@ -109,6 +109,7 @@ node_actors_config actors_config(const node_config& config, const data_directory
   out.log.directory = data.log_path(k_log_name);
   out.log.log = config.log;
   out.log.retention = config.retention;
+  out.log.history = config.history;
   out.limits = config.limits;
   out.readers = config.readers;
   out.retention_interval = milliseconds(config.retention_check_ms);

@@ -76,6 +76,7 @@ struct node_config {
   std::uint32_t readers = 2;
   storage::log_config log;
   actors::retention_config retention;
+  actors::history_config history{.compress_after_ms = 86'400'000};
   std::uint64_t retention_check_ms = 30'000;
   std::uint64_t scrub_interval_ms = 7 * 86'400'000;
   std::uint64_t max_record_bytes = k_mib_bytes;

@@ -337,8 +337,8 @@ std::vector<node_option> log_options() {
        parsed(
            number(1, 100'000), [](node_config & c) -> auto& { return c.log.open_segments_max; })},
       {"retention-bytes", "SIZE", "0",
-       "delete the oldest records of all streams when the live records exceed this size; 0: keep "
-       "everything",
+       "delete the oldest records of all streams when the live records take more disk space; "
+       "0: keep everything",
        parsed(
            bytes(0), [](node_config & c) -> auto& { return c.retention.bytes; })},
       {"retention-ms", "TIME", "0",
@@ -355,6 +355,24 @@ std::vector<node_option> log_options() {
              return ms;
            },
            [](node_config & c) -> auto& { return c.retention_check_ms; })},
+      {"compress-after-ms", "TIME", "1d",
+       "compress a sealed segment when its newest record is this old; 0: never",
+       parsed(
+           parse_milliseconds,
+           [](node_config & c) -> auto& { return c.history.compress_after_ms; })},
+      {"erase-within-ms", "TIME", "0",
+       "remove deleted, trimmed and expired records from the disk within this time, at least 1s; "
+       "0: no deadline. Set it on all nodes",
+       parsed(
+           [](const std::string& text) -> result<std::uint64_t> {
+             auto ms = parse_milliseconds(text);
+             if (ms && *ms != 0 && *ms < 1000)
+               return error{errc::invalid_argument,
+                            fmt::format("'{}' is {} ms; expected 0, or at least 1s, such as 30d",
+                                        text, *ms)};
+             return ms;
+           },
+           [](node_config & c) -> auto& { return c.history.erase_within_ms; })},
       {"scrub-interval", "TIME", "7d",
        "check the whole log for damage at least this often; 0: never",
        parsed(

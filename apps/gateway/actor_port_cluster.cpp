@@ -47,6 +47,23 @@ std::vector<net::replica_info> replicas_of(const actors::raft_report& group,
   return replicas;
 }
 
+net::erasure_description erasure_of(const actors::erasure_status& status,
+                                    const actors::cluster_report& cluster, const std::string& self,
+                                    record_offset end) {
+  net::erasure_description erasure{status.within_ms, status.erased_to, {}};
+  for (const auto& [node, reason] : status.waits) {
+    for (const auto& member : cluster.members) {
+      if (member.number == node.value()) erasure.waits.emplace_back(member.node_id, reason);
+    }
+  }
+  // An empty list means that all is erased. But the status may be older than `end`.
+  if (erasure.waits.empty() && erasure.erased_to < end) {
+    erasure.waits.emplace_back(
+        self, status.within_ms == 0 ? actors::k_erasure_is_off : actors::k_erasure_rests);
+  }
+  return erasure;
+}
+
 caf::message inspect_message(v1::InspectRequest question, std::chrono::milliseconds deadline) {
   question.set_id(0);
   question.set_forwarded(false);
@@ -73,10 +90,12 @@ request_id actor_port::describe_log(net::completion<net::log_description> done) 
   if (auto missing = missing_log()) return fail_later(id, std::move(done), *std::move(missing));
   const auto ask_storage = [this, id, done](const actors::raft_report& group) {
     const auto answer = [this, done, group](const actors::log_report& log) {
+      const auto cluster = backend_.actors().cluster_view()->get();
+      const auto counts = backend_.actors().admission()->stream_counts.get();
       done(net::log_description{
           log.streams.streams, log.streams.streams_max, log.range, log.size_bytes, group.lead.term,
-          backend_.leader(), log.segments,
-          replicas_of(group, *backend_.actors().cluster_view()->get(), backend_.node_id())});
+          backend_.leader(), log.segments, replicas_of(group, *cluster, backend_.node_id()),
+          erasure_of(counts->erasure, *cluster, backend_.node_id(), log.range.next)});
     };
     ask(backend_.actors().writer(), caf::make_message(actors::ask_log{}), id,
         on_response<actors::log_report>(done, answer));

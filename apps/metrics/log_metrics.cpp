@@ -86,13 +86,22 @@ void collect_streams(const node_metric_sources& from, singles& log) {
             files->state_bytes + files->table_bytes);
   log.gauge("cairn_streams_dead_bytes", "Estimated disk space that cleaning could free",
             files->dead_bytes);
+  log.gauge("cairn_streams_saved_bytes", "Disk space that compression saves", files->saved_bytes);
+  log.gauge("cairn_erasure_position",
+            "Records that died before this position are gone from all members",
+            files->erasure.erased_to.value());
+  log.gauge("cairn_erasure_deadline_seconds", "The value of --erase-within-ms; 0: none",
+            static_cast<double>(files->erasure.within_ms) / 1e3);
+  log.gauge("cairn_erasure_delay_seconds",
+            "How long erasure has lagged behind the log; 0 without a deadline",
+            static_cast<double>(files->erasure.delay_ms) / 1e3);
   log.gauge("cairn_streams_damaged_files",
             "Damaged run tables and cleaned segments that are not repaired yet",
             files->damaged_files);
   log.counter("cairn_streams_checkpoints_total", "Checkpoints written", files->checkpoints);
   log.counter("cairn_streams_rewritten_bytes_total", "Bytes that the cleaner has written",
               files->rewritten_bytes);
-  log.counter("cairn_streams_freed_bytes_total", "Bytes that the cleaner has freed",
+  log.counter("cairn_streams_freed_bytes_total", "Bytes freed by cleaning or compression",
               files->freed_bytes);
   log.counter("cairn_streams_copied_bytes_total", "Bytes of streams copied from other nodes",
               files->copied_bytes);

@@ -21,6 +21,7 @@ cairn_library(sim
     world_clients.cpp
     world_coordinator.cpp
     world_durable.cpp
+    world_erasure.cpp
     world_faults.cpp
     world_machines.cpp
     world_members.cpp

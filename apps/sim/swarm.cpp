@@ -198,6 +198,14 @@ void draw_kafka(swarm& s, testing::sim_random& random) {
   s.stall_one_in = d.between(10, 60);
 }
 
+// Likewise. Both remove entries from the log, which could be the last good copy of a rotten one.
+void draw_history(swarm& s, testing::sim_random& random) {
+  if (s.rot_ms != 0) return;
+  dice d(random);
+  s.compress_ms = d.sometimes(4, 100, 8000);
+  s.erase_ms = d.sometimes(4, 1000, 9000);
+}
+
 }  // namespace
 
 swarm swarm::draw(testing::sim_random& random, std::uint64_t nodes) {
@@ -216,6 +224,7 @@ swarm swarm::draw(testing::sim_random& random, std::uint64_t nodes) {
   s.file_rot_ms = dice(random).sometimes(3, 50, 2000);
   draw_workers(s, random);
   draw_kafka(s, random);
+  draw_history(s, random);
   return s;
 }
 
@@ -250,6 +259,8 @@ std::string swarm::text() const {
   interval("manage", manage_ms);
   interval("durable-streams", durable_ms);
   if (retention_ms != 0) text += fmt::format(" (older than {} ms)", retention_ms);
+  if (compress_ms != 0) text += fmt::format("; compress after {} ms", compress_ms);
+  if (erase_ms != 0) text += fmt::format("; erase within {} ms", erase_ms);
   if (small_disks != 0) text += fmt::format("; {} small disks", small_disks);
   if (failed_copy_percent != 0) text += fmt::format("; {} % of copies fail", failed_copy_percent);
   if (wrong_clocks != 0) text += fmt::format("; {} wrong clocks", wrong_clocks);

@@ -58,6 +58,8 @@ struct swarm {
   std::uint64_t retention_ms = 0;  ///< older records expire; 0: retention by size
 
   std::uint64_t cap_segments = 3;  ///< the limit of retention by size
+  std::uint64_t compress_ms = 0;   ///< older records are compressed; 0: none
+  std::uint64_t erase_ms = 0;      ///< the deadline for dead records; 0: none
 
   std::uint64_t streams = 1;
   std::uint64_t lasting_streams = 1;  ///< this many streams are never deleted

@@ -45,6 +45,7 @@ actors::log_store_config world::store_config() const {
   config.log.prefill_bytes = 4096;
   config.log.spare_segments_max = 0;
   config.retention.ms = swarm_.retention_ms;
+  config.history = {swarm_.compress_ms, swarm_.erase_ms};
   if (swarm_.trim_ms != 0 && swarm_.retention_ms == 0) {
     config.retention.bytes = swarm_.cap_segments * swarm_.segment_bytes;
   }
@@ -149,11 +150,13 @@ run_report world::run() {
   restart_workers();
   plan(fault_kind::topic, swarm_.topic_ms);
   start_kafka_clients();
+  watch_deaths();
   const std::uint64_t fault_end_ns = swarm_.fault_ms * k_ns_per_ms;
   while (failure_.empty() && time_.run_one(fault_end_ns)) {
   }
   if (failure_.empty()) calm_down();
   if (failure_.empty()) wait_for_agreement();
+  if (failure_.empty()) wait_for_erasure();
   if (failure_.empty()) settle_kafka();
   if (failure_.empty()) drain_subscriptions();
   if (failure_.empty()) wait_for_expiry();

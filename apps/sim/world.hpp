@@ -296,6 +296,11 @@ private:
   void watch_cap(machine& m) const;
   void check_cap(std::uint64_t index, record_offset begin);
 
+  // world_erasure.cpp
+  void watch_deaths();
+  void check_erased(std::uint64_t index, record_offset erased_to);
+  void wait_for_erasure();
+
   // world_rot.cpp
   void rot();
   void rot_file();
@@ -359,6 +364,8 @@ private:
   std::vector<batch_producer> producers_;
   work_phase phase_ = work_phase::wild;
   record_offset acknowledged_;
+  std::map<std::uint64_t, record_offset> deaths_;  // of values: the log's end when first seen dead
+  record_offset erased_to_;                        // the highest that any node has named
   std::uint64_t cleanings_ = 0;
   std::uint64_t copies_ = 0;
   std::uint64_t history_time_ = 0;  // logical clock for the histories

@@ -77,6 +77,8 @@ void world::carry_out(std::uint64_t index, actors::replica_effects& out) {
          out.lead->term.value(), out.lead->leader.value());
   }
   if (out.lead || out.members_changed) update_seat(index);
+  if (out.lead || out.members_changed)
+    m.streams->set_members(m.node, m.replica->members().members());
   send_messages(index, out.messages);
   send_appends(index, out);
   if (out.persist) persist(index, std::move(out.persist));

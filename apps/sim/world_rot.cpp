@@ -71,7 +71,7 @@ void world::rot_file() {
   const auto table = std::ranges::find(tables->files, path, &storage::run_file::path);
   const bool is_table = table != tables->files.end();
   if (!is_table && name != "manifest" && !name.ends_with(".state")) return;
-  const std::uint64_t start = is_table && (*table)->info.cleaned ? (*table)->info.run_bytes : 0;
+  const std::uint64_t start = is_table ? (*table)->info.table_at() : 0;
   const auto bytes = m.disk.bytes(path);
   const auto copy = m.disk.durable_bytes(storage::copy_path(path));
   // A copy that was just removed may still be in the durable directory.

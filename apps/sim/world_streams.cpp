@@ -40,6 +40,7 @@ void world::drive_streams(std::uint64_t index) {
   }
   m.store->admission().stream_counts.set(m.streams->counts());
   check_dead_records(index);
+  check_erased(index, m.store->admission().stream_counts.get()->erasure.erased_to);
   if (out.copied || (out.cleaned_changed && cleanings_ % 8 == 0)) check_holes(index);
   for (auto& [to, parts] : out.messages) {
     packet p{index, to.value() - 1, parts.kind, std::move(parts.head), std::move(parts.body)};

@@ -150,14 +150,19 @@ def node_in(folder, **options):
 
 
 def write_archive():
-    """Each command occurs three times: cleaned, in a checkpoint, and only in the log of the killed node."""
+    """Each command occurs three times: compressed, in a checkpoint, and only in the log of the killed node."""
     with tempfile.TemporaryDirectory() as name, node_in(Path(name)) as node:
+        usual, node.args = node.args, [*node.args, "--compress-after-ms", "1", "--erase-within-ms", "1s"]
         folder, api, leases, topics = Path(name), Streams(node.start()), {}, {}
         requests = write_and_restore(node, "cleaned", leases, topics)
         for _ in range(40):
             api.append("junk", "x" * 4000)
         api.call("DELETE", path("junk"), status=204)
-        wait_until(lambda: not list(folder.rglob(f"{1:020}.store")), 60, "the cleaner")
+        wait_until(lambda: (log := api.get("/v1/log"))["erased_to"] == log["next_position"], 60, "the cleaner")
+        assert api.get("/v1/log")["segments"][0]["compressed"]
+        node.stop()
+        node.args = usual
+        api = Streams(node.start())
         requests += write_and_restore(node, "checkpoint", leases, topics)
         for _ in range(40):
             api.append("filler", "y" * 4000)

@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""soak_test.py [--minutes M] [--seed S] [--nodes N] [--only FAULT,FAULT]
+"""soak_test.py [--minutes M] [--seed S] [--nodes N] [--only FAULT,FAULT] [--history]
 
 Injects the faults of rig/faults.py and rig/space_faults.py in random order, under light load on every node, and prints
 the seed. The cluster is repaired after each fault. At the end the whole history is checked, and a backup is restored
 into a new cluster and compared. A run with fewer than 1,000 acknowledged appends or without a change of leader proves
-nothing, and fails.
+nothing, and fails. With --history, the nodes also compress and erase every few seconds.
 """
 
 import argparse
@@ -21,7 +21,8 @@ from harness.node import Node, cairn
 from harness.streams import Streams
 from harness.workload import read_all
 
-options = argparse.Namespace(minutes=1.0, seed=None, nodes=3, only=None)
+options = argparse.Namespace(minutes=1.0, seed=None, nodes=3, only=None, history=False)
+HISTORY = ("--compress-after-ms", "10s", "--erase-within-ms", "30s")
 
 
 class Soak(ClusterCase):
@@ -40,7 +41,8 @@ class Soak(ClusterCase):
         for missing in faults.left_out:
             say(f"  soak: LEFT OUT, {missing}")
         names = options.only.split(",") if options.only else faults.all()
-        self.begin(faults.make_cluster(options.nodes, self.args), pace_s=0.05, ranges=options.nodes, batch_max=6,
+        args = (*self.args, *HISTORY) if options.history else self.args
+        self.begin(faults.make_cluster(options.nodes, args), pace_s=0.05, ranges=options.nodes, batch_max=6,
                    value_bytes=120)
         streams = StreamLoad(self.cluster, self.seed)
         self.addCleanup(streams.stop)
@@ -90,6 +92,7 @@ if __name__ == "__main__":
     parser.add_argument("--seed", type=int)
     parser.add_argument("--nodes", type=int, default=3)
     parser.add_argument("--only")
+    parser.add_argument("--history", action="store_true")
     options, rest = parser.parse_known_args()
     sys.argv[1:] = rest
     main()

@@ -34,7 +34,7 @@ def highest_version_of(folder):
     return int(found[1]) if found else 1
 
 
-NEW = 5
+NEW = 6
 OLD_BIN_DIR = os.environ.get("CAIRN_OLD_BIN_DIR")
 OLD = highest_version_of(OLD_BIN_DIR) if OLD_BIN_DIR else NEW - 1
 APPENDS_PER_S = 50
@@ -196,7 +196,12 @@ class Upgrades(ClusterCase):
     def test_kafka_clients_wait_for_version_5_and_then_read_older_records(self):
         if not shutil.which("kcat"):
             self.skipTest("no kcat: run scripts/test")
+        first = OLD if OLD_BIN_DIR else 4
+        if first >= 5:
+            self.skipTest("the old programs have a Kafka port")
         n1, n2, n3 = self.nodes
+        for node in self.nodes:
+            node.held_at = first
         ports = {node: (node.host, free_ports(node.host, 1)[0]) for node in self.nodes}
         named = {node.node_id: ["%s:%d" % address] for node, address in ports.items()}
 
@@ -233,7 +238,7 @@ class Upgrades(ClusterCase):
                 self.assertNotEqual(kafka.create("never", 2), wire.Error.NONE)
                 self.assertNotEqual(kafka.commit("orders", 1, group="never"), wire.Error.NONE)
         self.assertEqual((stored(), producer.poll()), ([["old"]], None))
-        self.wait_version(OLD)
+        self.wait_version(first)
 
         upgrade(n1)
         self.wait_version(NEW)

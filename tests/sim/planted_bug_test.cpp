@@ -37,7 +37,7 @@ void calm(sim::swarm& s) {
   s.sync_error_ms = s.disk_full_ms = s.disk_hang_ms = s.bit_flip_ms = s.clock_jump_ms = 0;
   s.member_ms = s.transfer_ms = s.trim_ms = s.coup_percent = s.identity_percent = 0;
   s.rot_ms = s.manage_ms = s.durable_ms = s.workers = s.topic_ms = 0;
-  s.small_disks = s.failed_copy_percent = s.whole_streams = 0;
+  s.small_disks = s.failed_copy_percent = s.whole_streams = s.compress_ms = s.erase_ms = 0;
   s.net = calm_swarm.net;
   s.disk_delay_us = calm_swarm.disk_delay_us;
   s.fault_ms = 10'000;
@@ -185,6 +185,22 @@ TEST_CASE("planted bug 64: the run table is off by one") {
 
 TEST_CASE("planted bug 65: the cleaner drops a live run") {
   must_be_found(65, 20, changing_streams);
+}
+
+TEST_CASE("planted bug 77: erasure forgets the Raft log") {
+  must_be_found(77, 20, [](sim::swarm& s) {
+    changing_streams(s);
+    s.erase_ms = 2000;
+  });
+}
+
+TEST_CASE("planted bug 78: erasure does not wait for a member that is down") {
+  must_be_found(78, 20, [](sim::swarm& s) {
+    changing_streams(s);
+    s.erase_ms = 2000;
+    s.kill_ms = 3000;
+    s.down_ms = 4000;
+  });
 }
 
 void busy_workers(sim::swarm& s) {

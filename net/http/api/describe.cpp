@@ -10,6 +10,17 @@ namespace cairn::net {
 
 namespace {
 
+void append_erasure(std::string& out, const erasure_description& erasure) {
+  member(out, "erase_within_ms", erasure.within_ms);
+  member(out, "erased_to", erasure.erased_to.value());
+  list_member(out, "erasure_waits_for", erasure.waits, [&](const auto& wait) {
+    out += '{';
+    member(out, "node", wait.first);
+    member(out, "reason", wait.second);
+    out += '}';
+  });
+}
+
 void append_log(std::string& out, const log_description& log) {
   out += '{';
   member(out, "streams", log.streams);
@@ -18,9 +29,14 @@ void append_log(std::string& out, const log_description& log) {
   member(out, "next_position", log.bounds.next.value());
   member(out, "bytes", log.size_bytes);
   std::uint64_t live_bytes = log.size_bytes;
-  for (const segment_info& segment : log.segments)
+  std::uint64_t saved_bytes = 0;
+  for (const segment_info& segment : log.segments) {
     live_bytes -= segment.dead_bytes;
+    saved_bytes += segment.saved_bytes;
+  }
   member(out, "live_bytes", live_bytes);
+  member(out, "saved_bytes", saved_bytes);
+  append_erasure(out, log.erasure);
   member(out, "term", log.term.value());
   append_json_key(out, "leader");
   append_or_null(out, log.leader);
@@ -31,6 +47,7 @@ void append_log(std::string& out, const log_description& log) {
     member(out, "bytes", segment.size_bytes);
     member(out, "live_bytes", segment.size_bytes - segment.dead_bytes);
     member(out, "sealed", segment.sealed);
+    member(out, "compressed", segment.compressed);
     out += '}';
   });
   list_member(out, "replicas", log.replicas, [&](const replica_info& replica) {

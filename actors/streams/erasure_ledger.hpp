@@ -1,0 +1,88 @@
+// Knows how far each member has erased its dead records, and so how far the cluster has. Members
+// tell each other directly, so every node can say what erasure waits for. See
+// docs/adr/0090-compression-and-erasure.md.
+#pragma once
+
+#include "actors/streams/erasure_schedule.hpp"
+#include "actors/wire/copy_codec.hpp"
+
+#include <deque>
+#include <map>
+#include <optional>
+
+namespace cairn::actors {
+
+inline constexpr const char* k_erasure_is_off = "runs without --erase-within-ms";
+inline constexpr const char* k_erasure_rests = "waits for its next round";
+
+struct erasure_wait {
+  raft::node_id node;
+  std::string reason;  ///< follows the node's name: "does not answer"
+};
+
+struct erasure_status {
+  std::uint64_t within_ms = 0;  ///< this node's deadline; 0: it has none
+  /// No member has a record that was dead when the log reached this position. Never falls.
+  record_offset erased_to;
+  // The rest goes by entries, because records also expire at entries that take no position.
+  log_index lags_at;                ///< an early entry that some member has not passed; 0: none
+  std::uint64_t delay_ms = 0;       ///< its age
+  std::vector<erasure_wait> waits;  ///< the members that have not passed the last applied entry
+};
+
+/// Pure. Owner: one thread. Nothing here is durable.
+class erasure_ledger {
+public:
+  /// What this node knows about itself.
+  struct own_facts {
+    erased_point erased;
+    log_index applied;
+    std::string activity;   ///< why it has not erased further, as in erasure_wait
+    bool may_tell = false;  ///< the cluster version allows reports
+  };
+
+  explicit erasure_ledger(std::uint64_t within_ms) { status_.within_ms = within_ms; }
+
+  /// All members, sorted. Until they include `self`, nothing counts as erased.
+  void set_members(raft::node_id self, std::vector<raft::node_id> members);
+  /// Continues with values of erasure_status that were stored. Call it before update().
+  void resume(record_offset erased_to, log_index lags_at, std::uint64_t delay_ms,
+              std::uint64_t now_ns);
+  /// Ignores nodes that are not members.
+  void hear(raft::node_id from, wire::erasure_report report, std::uint64_t now_ns);
+  /// Renews status(), and returns the report to send, with its receivers. They may be none.
+  [[nodiscard]] std::pair<wire::erasure_report, std::vector<raft::node_id>> update(
+      const own_facts& own, std::uint64_t now_ns);
+
+  [[nodiscard]] const erasure_status& status() const { return status_; }
+
+private:
+  struct heard {
+    wire::erasure_report report;
+    std::uint64_t at_ns = 0;
+  };
+  /// This entry had been applied at this time.
+  struct mark {
+    log_index index;
+    std::uint64_t at_ns = 0;
+    std::uint64_t earlier_ms = 0;  // its age at `at_ns`
+  };
+
+  void raise(record_offset erased_to);
+  [[nodiscard]] std::uint64_t report_pause_ns() const;
+  /// How far a peer counts as erased, and why no further.
+  [[nodiscard]] std::pair<erased_point, std::string> judge(raft::node_id peer, bool may_tell,
+                                                           std::uint64_t now_ns) const;
+  void measure_delay(log_index erased, log_index applied, std::uint64_t now_ns);
+
+  raft::node_id self_;
+  std::vector<raft::node_id> members_;
+  std::map<raft::node_id, heard> heard_;  // only members
+  std::vector<raft::node_id> to_answer_;
+  std::optional<wire::erasure_report> told_;
+  std::uint64_t tell_at_ns_ = 0;
+  std::deque<mark> marks_;  // both fields rise; erasure has passed none
+  erasure_status status_;
+};
+
+}  // namespace cairn::actors
