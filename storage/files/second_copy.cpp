@@ -5,6 +5,16 @@
 #include "storage/files/whole_file.hpp"
 
 namespace cairn::storage {
+namespace {
+
+/// disk_full also stands for a lack of descriptors, and removing a file does not help then.
+bool lacks_space(env& env, const std::string& path, std::uint64_t bytes) {
+  constexpr std::uint64_t k_file_overhead_bytes = 1U << 20U;
+  const auto free = env.free_bytes(parent_path(path));
+  return free && *free < bytes + k_file_overhead_bytes;
+}
+
+}  // namespace
 
 status refresh_copy(env& env, const std::string& path, byte_span bytes) {
   const auto found = read_whole_file(env, copy_path(path), bytes.size());
@@ -15,7 +25,7 @@ status refresh_copy(env& env, const std::string& path, byte_span bytes) {
 
 status replace_with_copy(env& env, const std::string& path, byte_span bytes) {
   status written = replace_whole_file(env, path, bytes);
-  if (written.code() == errc::disk_full) {
+  if (written.code() == errc::disk_full && lacks_space(env, path, bytes.size())) {
     // Deletions wait for these files, so nothing else may be able to make room.
     if (auto removed = remove_copy(env, path); !removed) return removed;
     written = replace_whole_file(env, path, bytes);
