@@ -48,16 +48,13 @@ def wait_for(what: str, holds: Callable[[], bool]) -> None:
 
 
 def store(node: clusters.Cairn, packages: list[dict[str, str]]) -> None:
-    """Stores each package as a run of its own, and has all of them moved out of the Raft log."""
+    """Stores the packages, 500 in a request, and has all of them moved out of the Raft log."""
     call = partial(clusters.http_json, node.http[0], timeout_s=60)
     for first in range(0, len(packages), 500):
-        batches: list[dict[str, list[dict[str, object]]]] = [{}]
+        streams: dict[str, list[dict[str, object]]] = {}
         for package in packages[first:first + 500]:
-            if stream_of(package) in batches[-1]:  # a request names a stream only once
-                batches.append({})
-            batches[-1][stream_of(package)] = [{"value": package}]
-        for batch in batches:
-            call("POST", "/v1/append", {"appends": [{"stream": s, "records": r} for s, r in batch.items()]})
+            streams.setdefault(stream_of(package), []).append({"value": package})
+        call("POST", "/v1/append", {"appends": [{"stream": s, "records": r} for s, r in streams.items()]})
     call("POST", "/v1/streams/scrap/records", 1)
     call("DELETE", "/v1/streams/scrap")
     end = node.records()
