@@ -35,6 +35,15 @@ def fill_with_other_file(disk):
                 os.fsync(file.fileno())
 
 
+def settled_free_pages(disk):
+    """Leaves out what the cleaner takes for a moment. It works at least once a second, and may go on for long."""
+    seen = []
+    while len(seen) < 15 or (len(seen) < 60 and len(set(seen[-15:])) > 1):
+        seen.append(os.statvfs(disk).f_bavail)
+        time.sleep(0.1)
+    return max(seen[-15:])
+
+
 def append_until_refused(api, stream, value):
     """Returns the number of stored records."""
     for count in range(100_000):
@@ -101,13 +110,15 @@ class WayOut(Case):
     def test_repeated_commands_and_restarts_leave_room_for_a_deletion(self):
         node = self.begin()
         self.fill(node)
+        reserve = os.statvfs(self.disk).f_bavail
         Streams(node).call("PATCH", path("big"), {"max_record_bytes": 50_000}, 200)
         use_up_the_reserve(node)
         restart(node, gracefully=True)
-        free = os.statvfs(self.disk).f_bavail
+        # The cleaner may free more than the reserve. A node that stops may then write a checkpoint.
+        free = min(settled_free_pages(self.disk), reserve)
         for i in range(6):
             restart(node, gracefully=i % 2 == 0)
-        self.assertGreaterEqual(os.statvfs(self.disk).f_bavail, free - 2, "restarts take pages")
+        self.assertGreaterEqual(settled_free_pages(self.disk), free - 2, "restarts take pages of the reserve")
         use_up_the_reserve(node)
         api = Streams(node)
         api.call("DELETE", path("tiny"), status=204)
