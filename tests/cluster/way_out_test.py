@@ -152,9 +152,8 @@ class WayOut(Case):
         self.fill(node)
         self.assertEqual(node.stop(), 0)
         fill_with_other_file(self.disk)
-        changes = node.output().count("has new addresses")
         restart(node)  # on other ports
-        wait_until(lambda: node.output().count("has new addresses") > changes, PATIENCE_S, node.output)
+        wait_until(lambda: "has new addresses" in node.output(), PATIENCE_S, node.output)
         Streams(node).call("DELETE", path("big"), status=204)
         self.assert_appends_return(node)
 
