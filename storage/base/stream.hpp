@@ -61,6 +61,9 @@ struct stream_info {
   stream_settings settings;
   durable_info durable{};
   std::uint64_t stream_id = 0;  ///< on the node that describes it; see read_reply::stream_id
+  /// Its oldest records are in the bucket, which was not asked. `bounds.lowest` and `bytes` are
+  /// estimates, and the true lowest offset is not below this one.
+  bool estimated = false;
 };
 
 struct cursor_info {

@@ -14,7 +14,7 @@ void put_block(std::string& to, std::string_view content) {
 }
 
 block_writer::~block_writer() {
-  if (file_ && !finished_) static_cast<void>(env_.remove(path_));
+  if (file_ && !finished_) static_cast<void>(env_->remove(path_));
 }
 
 void block_writer::add_block(std::string_view content) {
@@ -25,14 +25,14 @@ void block_writer::add_block(std::string_view content) {
 void block_writer::add_bytes(std::string_view bytes) {
   buffer_ += bytes;
   // Sync in pieces: one large sync would delay those of the log.
-  if (buffer_.size() < 4 * k_mib_bytes) return;
+  if (buffer_.size() < 4 * k_mib_bytes || env_ == nullptr) return;
   if (outcome_) outcome_ = flush();
   buffer_.clear();
 }
 
 status block_writer::flush() {
   if (!file_) {
-    auto made = env_.open(path_, open_mode::create);
+    auto made = env_->open(path_, open_mode::create);
     if (!made) return made.error();
     file_ = std::move(*made);
   }
@@ -47,7 +47,7 @@ status block_writer::flush() {
 
 status block_writer::finish() {
   if (outcome_) outcome_ = flush();
-  if (outcome_) outcome_ = env_.sync_directory(parent_path(path_));
+  if (outcome_) outcome_ = env_->sync_directory(parent_path(path_));
   finished_ = outcome_.ok();
   return outcome_;
 }
@@ -57,6 +57,7 @@ error block_reader::damage(std::uint64_t at) const {
 }
 
 result<shared_bytes> block_reader::bytes(std::uint64_t at, std::uint64_t size) {
+  if (source_ != nullptr) return source_->read(at, size);
   if (!file_) {
     auto opened = env_.open(path_, open_mode::read);
     if (!opened)

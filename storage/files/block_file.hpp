@@ -16,7 +16,9 @@ void put_block(std::string& to, std::string_view content);
 /// Owner: one thread. Removes the file on destruction, unless finish() has succeeded.
 class block_writer {
 public:
-  block_writer(env& env, std::string path) : env_(env), path_(std::move(path)) {}
+  block_writer(env& env, std::string path) : env_(&env), path_(std::move(path)) {}
+  /// Writes no file. End with take_bytes() instead of finish().
+  block_writer() = default;
   ~block_writer();
   block_writer(const block_writer&) = delete;
   block_writer& operator=(const block_writer&) = delete;
@@ -27,11 +29,12 @@ public:
   [[nodiscard]] std::uint64_t size_bytes() const { return written_ + buffer_.size(); }
   /// File and name are durable on return. disk_full, io_error.
   [[nodiscard]] status finish();
+  [[nodiscard]] std::string take_bytes() { return std::move(buffer_); }
 
 private:
   [[nodiscard]] status flush();
 
-  env& env_;
+  env* const env_ = nullptr;
   const std::string path_;
   std::unique_ptr<file> file_;
   std::string buffer_;
@@ -40,12 +43,21 @@ private:
   bool finished_ = false;
 };
 
+/// The bytes of a file that is not on the disk. Thread-safe.
+class byte_source {
+public:
+  virtual ~byte_source() = default;
+  /// Exactly that range, or any error. May wait for the network.
+  [[nodiscard]] virtual result<shared_bytes> read(std::uint64_t at, std::uint64_t size) = 0;
+};
+
 /// Opens the file at the first read. Errors: corruption if it is missing, unreadable or damaged;
 /// overloaded without a free descriptor; would_block only with `cached_only`.
 class block_reader {
 public:
-  block_reader(env& env, std::string path, bool cached_only = false)
-      : env_(env), path_(std::move(path)), cached_only_(cached_only) {}
+  /// With a `source`, which must outlive this, `path` is only for messages.
+  block_reader(env& env, std::string path, bool cached_only = false, byte_source* source = nullptr)
+      : env_(env), path_(std::move(path)), cached_only_(cached_only), source_(source) {}
 
   [[nodiscard]] result<shared_bytes> bytes(std::uint64_t at, std::uint64_t size);
   /// Reads the block that starts at `at`. It must end at or before `end`.
@@ -56,6 +68,7 @@ private:
   env& env_;
   const std::string path_;
   const bool cached_only_;
+  byte_source* const source_;
   std::unique_ptr<file> file_;
 };
 

@@ -105,16 +105,30 @@ status write_run_file(block_writer& to, std::span<const run> runs, run_file_info
 }
 
 run_file::run_file(env& env, const std::string& directory, const run_file_info& facts)
+    : run_file(env, join_path(directory, facts.name()), facts, nullptr, {}) {}
+
+run_file::run_file(env& env, std::string name, const run_file_info& facts,
+                   std::shared_ptr<byte_source> from, byte_shift shifted)
     : run_table(facts.begin),
       info(facts),
-      path(join_path(directory, facts.name())),
+      path(std::move(name)),
+      source(std::move(from)),
+      shift(shifted),
       live_bytes(facts.run_bytes),
       env_(env) {}
+
+bool run_file::decode(std::string_view bytes, std::vector<run>& to) const {
+  if (!decode_runs(bytes, to, info.coding())) return false;
+  if (shift.bytes == 0) return true;
+  for (run& r : to)
+    r.bytes_before += r.stream == shift.stream ? shift.bytes : 0;
+  return true;
+}
 
 result<std::shared_ptr<const run_file::block_list>> run_file::blocks(bool cached_only) const {
   if (auto known = directory_.get(); !known->firsts.empty() || info.file_bytes == 0) return known;
   if (cached_only) return error{errc::would_block, "the run table is not in memory"};
-  block_reader file(env_, path);
+  block_reader file(env_, path, false, source.get());
   const auto bytes = file.block(info.directory_at, info.file_bytes);
   if (!bytes) return bytes.error();
   varint_reader from(bytes->text());
@@ -122,7 +136,7 @@ result<std::shared_ptr<const run_file::block_list>> run_file::blocks(bool cached
   auto list = std::make_shared<block_list>();
   for (varint_reader starts(from.text()); !starts.empty();)
     list->starts.push_back(starts.number());
-  if (number != info.number || !decode_runs(from.rest(), list->firsts, info.coding()) ||
+  if (number != info.number || !decode(from.rest(), list->firsts) ||
       list->firsts.size() != list->starts.size())
     return file.damage(info.directory_at);
   list->starts.push_back(info.directory_at);
@@ -145,14 +159,14 @@ status run_file::search(bool by_stream, Before before, After after, std::size_t 
     if (!after(firsts[0])) to.push_back(firsts[0]);
     return {};
   }
-  block_reader file(env_, path, cached_only);
+  block_reader file(env_, path, cached_only, source.get());
   std::vector<run> block;
   block.reserve(k_block_runs);
   for (i -= i > 0 ? 1 : 0; i < half && !after(firsts[i]); ++i) {
     const auto bytes = file.block(starts[i], starts[i + 1]);
     if (!bytes) return bytes.error();
     block.clear();
-    if (!decode_runs(bytes->text(), block, info.coding()) || block.empty() || block[0] != firsts[i])
+    if (!decode(bytes->text(), block) || block.empty() || block[0] != firsts[i])
       return file.damage(starts[i]);
     for (const run& r : block) {
       if (before(r) || after(r)) continue;
@@ -197,7 +211,7 @@ status run_file::scan(std::uint64_t position, std::uint64_t time_ms, std::size_t
 
 status run_file::read(std::span<const run> runs, bool cached_only,
                       std::vector<shared_bytes>& to) const {
-  block_reader file(env_, path, cached_only);
+  block_reader file(env_, path, cached_only, source.get());
   if (info.compressed()) {
     if (cached_only && compressed_blocks_of(runs) > k_quick_blocks_max)
       return error{errc::would_block, "decompressing may be slow"};
@@ -224,7 +238,9 @@ status run_file::read(std::span<const run> runs, bool cached_only,
 }
 
 status run_file::verify() const {
-  if (auto opened = env_.open(path, open_mode::read)) (*opened)->drop_cache();
+  if (!source) {
+    if (auto opened = env_.open(path, open_mode::read)) (*opened)->drop_cache();
+  }
   unload();
   const auto never = [](const run&) { return false; };
   std::vector<run> runs;

@@ -111,10 +111,19 @@ struct run_file_info {
 [[nodiscard]] status write_run_file(block_writer& to, const memory_run_table& runs,
                                     run_file_info& info);
 
+/// Added to the `bytes_before` of one stream's runs when they are read. It may wrap around.
+struct byte_shift {
+  std::uint64_t stream = 0;
+  std::uint64_t bytes = 0;
+};
+
 /// Keeps no descriptor open. The first run of each block stays in memory after the first use.
 class run_file final : public run_table {
 public:
   run_file(env& env, const std::string& directory, const run_file_info& facts);
+  /// A file that is not on the disk. Its functions also return the errors of `from`.
+  run_file(env& env, std::string name, const run_file_info& facts,
+           std::shared_ptr<byte_source> from, byte_shift shifted);
 
   status find(std::uint64_t stream, const run_floor& from, std::size_t count_max, bool cached_only,
               std::vector<run>& to) const override;
@@ -135,6 +144,8 @@ public:
 
   const run_file_info info;
   const std::string path;
+  const std::shared_ptr<byte_source> source;  ///< null: it is on the disk
+  const byte_shift shift;
   std::atomic<std::uint64_t> live_bytes;  ///< part of info.run_bytes, at the cleaner's last check
 
 private:
@@ -144,6 +155,7 @@ private:
     std::vector<std::uint64_t> starts;  // and the end of the last block
   };
 
+  [[nodiscard]] bool decode(std::string_view bytes, std::vector<run>& to) const;
   [[nodiscard]] result<std::shared_ptr<const block_list>> blocks(bool cached_only) const;
   template <class Before, class After>
   [[nodiscard]] status search(bool by_stream, Before before, After after, std::size_t count_max,

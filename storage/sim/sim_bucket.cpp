@@ -75,6 +75,11 @@ void sim_bucket::damage(const std::string& name) {
   flip_bit(objects_[name].bytes);
 }
 
+const std::string* sim_bucket::find(const std::string& name) const {
+  const auto found = objects_.find(name);
+  return found == objects_.end() ? nullptr : &found->second.bytes;
+}
+
 std::vector<std::string> sim_bucket::names() const {
   std::vector<std::string> all;
   all.reserve(objects_.size());

@@ -37,6 +37,8 @@ public:
   void lose(const std::string& name);
   /// Flips a bit of an object for good. @pre it exists, and is not empty.
   void damage(const std::string& name);
+  /// Null: there is no such object. Has no faults.
+  [[nodiscard]] const std::string* find(const std::string& name) const;
   /// Sorted. Has no faults.
   [[nodiscard]] std::vector<std::string> names() const;
 

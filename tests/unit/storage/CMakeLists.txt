@@ -7,6 +7,11 @@ cairn_test(storage_env_tests
   DEPS cairn::storage cairn::sim_env SANITIZE address LABELS unit)
 
 # The log beside a naive model, under crashes, faults and damage.
+# ThreadSanitizer finds nothing in the other files, whose tests have one thread and take minutes under it.
+if(CAIRN_SANITIZE MATCHES thread)
+  set(only_with_threads
+    --source-file=*log_faults_test.cpp,*log_room_test.cpp,*posix_env_test.cpp,*segmented_log_test.cpp)
+endif()
 cairn_test(storage_log_tests
   SRCS
     frame_test.cpp
@@ -24,7 +29,12 @@ cairn_test(storage_log_tests
     segment_check_test.cpp
     log_start_test.cpp
     log_time_test.cpp
-  DEPS cairn::storage cairn::sim_env rapidcheck SANITIZE address thread LABELS unit TIMEOUT 600)
+  DEPS cairn::storage cairn::sim_env rapidcheck SANITIZE address thread LABELS unit TIMEOUT 600
+  ARGS ${only_with_threads})
+
+cairn_test(object_reader_tests
+  SRCS object_reader_test.cpp
+  DEPS cairn::objects SANITIZE address thread LABELS unit)
 
 # Large logs: seconds, not milliseconds.
 cairn_test(storage_scale_tests
