@@ -3,6 +3,7 @@ cairn_library(streams
   SRCS
     state/first_release_rules.cpp
     state/group_table.cpp
+    state/history_table.cpp
     state/identity_table.cpp
     state/kafka_backup.cpp
     state/log_cursor_table.cpp
@@ -24,6 +25,8 @@ cairn_library(streams
     streams/consumer_lists.cpp
     streams/consumer_search.cpp
     streams/kafka_lists.cpp
+    streams/pack_reader.cpp
+    streams/pack_search.cpp
     streams/run_search.cpp
     streams/stream_backup.cpp
     streams/stream_compressing.cpp
@@ -35,15 +38,21 @@ cairn_library(streams
     streams/stream_salvage.cpp
     streams/stream_store.cpp
     streams/stream_thinning.cpp
+    streams/table_view.cpp
   PLANTED state/identity_batches.cpp state/stream_commands.cpp state/stream_groups.cpp
     state/stream_state.cpp state/subscription.cpp state/subscription_leases.cpp
     streams/erasure_ledger.cpp streams/stream_cleaner.cpp streams/stream_erasing.cpp
-  DEPS cairn::storage cairn::proto cairn::wire)
+    streams/stream_history.cpp
+  DEPS cairn::storage cairn::objects cairn::proto cairn::wire)
 
 # One replica, without actors or threads. The RaftActor and the LogActor are thin adapters around
 # it, and the simulator (apps/sim) drives it directly.
 cairn_library(replica
   SRCS
+    history/pack_builder.cpp
+    history/pack_check.cpp
+    history/pack_sweep.cpp
+    history/upload_survey.cpp
     reads/read_scheduler.cpp
     replica/append_times.cpp
     replica/commit_notices.cpp
@@ -65,7 +74,7 @@ cairn_library(replica
     subscriptions/dead_letters.cpp
     subscriptions/dispatcher.cpp
     subscriptions/lease_reader.cpp
-  PLANTED replica/replica_apply.cpp
+  PLANTED history/history_keeper.cpp replica/replica_apply.cpp
   DEPS cairn::storage cairn::raft cairn::recorder cairn::streams cairn::wire)
 
 cairn_library(actors
@@ -74,6 +83,8 @@ cairn_library(actors
     events/node_events.cpp
     events/raft_chronicle.cpp
     events/raft_peers.cpp
+    log/bucket_actor.cpp
+    log/history_actor.cpp
     log/log_actor.cpp
     log/maintenance_actor.cpp
     log/raft_actor.cpp

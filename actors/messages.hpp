@@ -19,9 +19,11 @@
 //                               ask_timeline -> entry_timeline
 //   ClusterActor                raft_changed, link_changed, change_cluster -> cluster_change_done
 //   SegmentActor                segment_read -> segment_records, repair_segment -> repair_result,
-//                               segment_facts
+//                               pack_read -> read_outcome, segment_facts
+//   BucketActor                 pack_read -> read_outcome
+//   HistoryActor                raft_changed, append_outcomes
 //   ReaderActor                 read_request -> read_outcome, segment_read -> segment_records,
-//                               load_entries -> loaded
+//                               pack_read -> read_outcome, load_entries -> loaded
 //   MaintenanceActor            watch_log, run_chores
 //   RepairActor                 await_repair -> repair_result, raft_changed, peer_envelope
 //   StreamsActor                run_chores, copy_wanted, await_repair -> repair_result,
@@ -103,7 +105,7 @@ struct attach_raft {
 struct segment_id {
   bool cleaned = false;
   record_offset begin;
-  std::uint64_t number = 0;  ///< its base index or, if cleaned, the number of its file
+  std::uint64_t number = 0;  ///< its base index or, if cleaned, the number of its file or pack
 
   auto operator<=>(const segment_id&) const = default;
 };
@@ -114,6 +116,7 @@ struct segment_facts {
   record_offset end{};
   std::uint64_t size_bytes = 0;
   segment_health health = segment_health::good;
+  bool is_pack = false;
 
   bool operator==(const segment_facts&) const = default;
 };

@@ -93,6 +93,19 @@ groups:
         annotations:
           summary: "Erasure has lagged for {{ $value | humanizeDuration }}, as {{ $labels.instance }} sees it, and may miss its deadline"
           what_to_do: "erasure_waits_for in GET /v1/log names the members and the reasons (docs/compression_and_erasure.md)."
+      - alert: CairnHistoryLags
+        expr: cairn_history_delay_seconds > 3600
+        labels: {severity: warning}
+        annotations:
+          summary: "Uploads to the bucket have been behind for {{ $value | humanizeDuration }}, as {{ $labels.instance }} sees it"
+          what_to_do: "Old records stay on the nodes' disks: watch the free space. Check the bucket and the network to it (docs/history.md)."
+      - alert: CairnHistoryTrouble
+        expr: cairn_history_trouble == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has trouble with the history in the bucket"
+          what_to_do: "history.trouble in that node's GET /v1/log gives the reason (docs/history.md)."
       # Only the leader's values count: a follower that is cut off shows a lag that does not exist.
       - alert: CairnSubscriptionNearRetention
         expr: max without (instance, pod) (cairn_subscription_lag_seconds / cairn_subscription_retention_seconds and on (job, instance) cairn_raft_leads == 1) > 0.8

@@ -74,6 +74,20 @@ struct erasure_description {
   std::vector<std::pair<std::string, std::string>> waits;  ///< nodes, each with the reason
 };
 
+/// See docs/history.md.
+struct history_description {
+  std::string target;
+  record_offset next_position;
+  record_offset local_from;
+  std::uint64_t packs = 0;
+  std::uint64_t bytes = 0;
+  std::uint64_t record_bytes = 0;
+  std::uint64_t trash = 0;
+  std::uint64_t cache_bytes = 0;
+  std::uint64_t delay_ms = 0;
+  std::string trouble;  ///< empty: none
+};
+
 struct log_description {
   std::uint64_t streams = 0;
   std::uint64_t streams_max = 0;
@@ -84,6 +98,7 @@ struct log_description {
   std::vector<segment_info> segments;
   std::vector<replica_info> replicas;
   erasure_description erasure{};
+  std::optional<history_description> history{};
 };
 
 /// A membership change or a leadership transfer.

@@ -16,7 +16,7 @@ inline constexpr std::uint32_t k_cluster_version_safeguards = 3;
 inline constexpr std::uint32_t k_cluster_version_consumers = 4;
 /// Allows what Kafka clients write: topics, groups, their producers, and new fields in records.
 inline constexpr std::uint32_t k_cluster_version_kafka = 5;
-/// Allows compressed segments, and reports about erasure between members.
+/// Allows compressed segments, reports about erasure between members, and history in a bucket.
 inline constexpr std::uint32_t k_cluster_version_history = 6;
 /// This program supports all versions up to this one.
 inline constexpr std::uint32_t k_cluster_version_max = 6;

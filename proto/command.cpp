@@ -52,6 +52,7 @@ arguments arguments_of(const command& c) {
   if (const auto* o = c.as<op::set_streams_max>()) return {.number = o->streams_max};
   if (const auto* o = c.as<op::consumer>()) return {.cursor = o->body};
   if (const auto* o = c.as<op::kafka>()) return {.cursor = o->body};
+  if (const auto* o = c.as<op::history>()) return {.cursor = o->body};
   return {};
 }
 
@@ -67,7 +68,8 @@ operation operation_of(std::uint64_t kind, const arguments& a) {
                                   op::set_streams_max{a.number},
                                   op::renew{},
                                   op::consumer{a.cursor},
-                                  op::kafka{a.cursor}};
+                                  op::kafka{a.cursor},
+                                  op::history{a.cursor}};
   const auto* const found = std::ranges::find(candidates, kind, &operation::index);
   CAIRN_CHECK(found != std::end(candidates), "commands of kind {} have no arguments", kind);
   return *found;

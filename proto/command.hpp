@@ -100,13 +100,17 @@ struct remove_topic {
   byte_span removals{};  ///< proto::removals_of()
   std::uint32_t partitions = 0;
 };
+/// About the objects in the bucket. From k_cluster_version_history.
+struct history {
+  std::string_view body{};  ///< cairn.v1.HistoryCommand
+};
 }  // namespace op
 
 /// The index is the kind's number on disk.
 using operation =
     std::variant<op::append, op::create, op::configure, op::remove, op::expire, op::trim,
                  op::set_cursor, op::remove_cursor, op::set_defaults, op::set_streams_max,
-                 op::renew, op::restore, op::consumer, op::kafka, op::remove_topic>;
+                 op::renew, op::restore, op::consumer, op::kafka, op::remove_topic, op::history>;
 
 /// What a request of the Durable Streams protocol adds to its command.
 struct durable_write {

@@ -2,6 +2,7 @@
 
 #include "actors/log/reader_actor.hpp"
 #include "actors/log/segment_actor.hpp"
+#include "actors/streams/pack_reader.hpp"
 #include "storage/base/log_line.hpp"
 #include "storage/log/background_work.hpp"
 
@@ -208,6 +209,12 @@ std::map<segment_id, segment_facts> log_state::list_segments() const {
     all[{true, record_offset(info.begin), info.number}] = {true, record_offset(info.end),
                                                            info.file_bytes};
   }
+  for (const auto& pack : tables->history ? tables->history->packs : run_files{}) {
+    if (const storage::run_file_info& info = pack->info; info.compressed()) {
+      all[{true, record_offset(info.begin), info.number}] = {
+          true, record_offset(info.end), info.file_bytes, {}, true};
+    }
+  }
   for (auto& [id, facts] : all) {
     const damaged_segments& damage = id.cleaned ? cleaned_damage_ : log_damage_;
     if (damage.contains(id.number)) facts.health = damage.at(id.number);
@@ -240,8 +247,9 @@ void log_state::match_segments() {
 void log_state::start_segment(const segment_id& id, const segment_facts& facts,
                               std::uint64_t restarts) {
   const std::string& log = store_->config().name;
-  const std::string file = id.cleaned ? fmt::format("{}/{:010}.cleaned", log, id.number)
-                                      : fmt::format("{}/{:020}", log, id.number);
+  const std::string file = facts.is_pack ? fmt::format("{}/{:016x}.pack", log, id.number)
+                           : id.cleaned  ? fmt::format("{}/{:010}.cleaned", log, id.number)
+                                         : fmt::format("{}/{:020}", log, id.number);
   auto actor = self_->spawn<segment_actor, caf::monitored + caf::lazy_init>(
       segment_actor_config{.env = &store_->env(),
                            .name = file,
@@ -251,7 +259,8 @@ void log_state::start_segment(const segment_id& id, const segment_facts& facts,
                            .reader = store_->reader(),
                            .readers = config_.readers,
                            .id = id,
-                           .facts = facts});
+                           .facts = facts,
+                           .bucket = config_.bucket});
   config_.directory->put(id, actor);
   self_->send(config_.node,
               actor_started{.who = actor, .kind = "segment", .name = file, .parent = self_->id()});

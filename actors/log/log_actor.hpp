@@ -6,9 +6,9 @@
 // does background work. Reads of published entries for lagging peers go to a ReaderActor, so that
 // they never delay a write.
 //
-// Supervises the SegmentActors: one for each segment, in the log or cleaned. It starts and stops
-// them as segments come and go, and restarts one that fails. It keeps what each must know, so a
-// restart loses only counters. A failed write or sync is not retried: the log is fenced, and the
+// Supervises the SegmentActors: one for each segment, in the log, cleaned or a pack. It starts and
+// stops them as segments come and go, and restarts one that fails. It keeps what each must know, so
+// a restart loses only counters. A failed write or sync is not retried: the log is fenced, and the
 // NodeActor stops the node.
 
 #include "actors/events/actor_stats.hpp"
@@ -34,6 +34,7 @@ struct log_actor_config {
   std::vector<caf::actor> readers;  ///< ReaderActors, at least one
   std::shared_ptr<segment_directory> directory;
   node_events_ptr events{};  ///< may be null
+  caf::actor bucket{};       ///< takes the reads of packs; may be null if there are none
 };
 
 class log_state {

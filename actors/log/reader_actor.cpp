@@ -15,6 +15,12 @@ caf::behavior reader_state::make_behavior() {
   return {
       [this](const read_request& request) { return find(request); },
       [this](const segment_read& work) { return read(work); },
+      [this](const pack_read& work) {
+        const auto busy = stats_.enter();
+        auto outcome = stream_reader(config_.streams, config_.reader).read_history(work.request);
+        read_bytes_ += payload_bytes(outcome.reply);
+        return outcome;
+      },
       [this](const load_entries& work) { return load(work); },
       [this](describe) {
         const auto busy = stats_.enter();

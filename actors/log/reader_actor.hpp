@@ -1,6 +1,6 @@
 #pragma once
-// ReaderActor: reads that may wait for the disk. apps/ spawns a few of them detached; a scheduler
-// thread must not run one.
+// ReaderActor: reads that may wait for the disk, or for the bucket. apps/ spawns a few for each,
+// detached; a scheduler thread must not run one.
 
 #include "actors/events/actor_stats.hpp"
 #include "actors/messages.hpp"

@@ -13,6 +13,7 @@ segment_state::segment_state(caf::event_based_actor* self, segment_actor_config 
 caf::behavior segment_state::make_behavior() {
   return {
       [this](segment_read& wanted) { return read(wanted); },
+      [this](const pack_read& wanted) { return download(wanted); },
       [this](const repair_segment& wanted) { return repair(wanted); },
       [this](const segment_facts& facts) {
         const auto busy = stats_.enter();
@@ -43,6 +44,16 @@ caf::result<segment_records> segment_state::read(segment_read& wanted) {
   return promise;
 }
 
+// Each read_scheduler limits how many reads it lets wait here.
+caf::result<read_outcome> segment_state::download(const pack_read& wanted) {
+  const auto busy = stats_.enter();
+  const std::size_t jobs = downloads_.open.size();
+  auto promise = share<read_outcome>(downloads_, wanted, config_.bucket);
+  ++read_count_;
+  if (downloads_.open.size() == jobs) ++merged_count_;
+  return promise;
+}
+
 caf::result<repair_result> segment_state::repair(const repair_segment& wanted) {
   const auto busy = stats_.enter();
   if (frame_repairs_.waiting + table_repairs_.waiting >= k_repair_waiters_max)
@@ -60,6 +71,8 @@ caf::response_promise segment_state::share(shared_jobs<Question>& jobs, const Qu
     const auto done = [this, &jobs, job](const Answer& answer) {
       const auto busy = stats_.enter();
       if constexpr (std::is_same_v<Answer, segment_records>) count(answer);
+      if constexpr (std::is_same_v<Answer, read_outcome>)
+        read_bytes_ += payload_bytes(answer.reply);
       for (caf::response_promise& promise : job->second)
         promise.deliver(answer);
       jobs.waiting -= job->second.size();
@@ -82,6 +95,7 @@ std::string segment_state::state_line() const {
   const segment_facts& facts = config_.facts;
   const std::size_t for_repair = frame_repairs_.waiting + table_repairs_.waiting;
   const char* state = facts.closed ? "closed" : "open";
+  if (facts.is_pack) state = "in the bucket";
   if (facts.health == segment_health::damaged) state = "damaged";
   if (facts.health == segment_health::repairing || for_repair > 0) state = "being repaired";
   // An open segment grows with each append, which sends no message to this actor.
@@ -91,7 +105,7 @@ std::string segment_state::state_line() const {
       "{}, positions [{}, {}), {} bytes; {} reads, {} merged, {} waiting, {} bytes read", state,
       config_.id.begin.value(), end.value(),
       facts.closed ? facts.size_bytes : config_.reader->active_bytes(), read_count_, merged_count_,
-      reads_.waiting + for_repair, read_bytes_);
+      reads_.waiting + downloads_.waiting + for_repair, read_bytes_);
 }
 
 }  // namespace cairn::actors

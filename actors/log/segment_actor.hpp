@@ -1,8 +1,8 @@
 #pragma once
-// SegmentActor: one for each segment, in the log or cleaned. All reads of the segment's records
-// that need the disk wait here, and so do those that need a repair. Equal ones share one job, which
-// runs on a thread that may block. The actor has no thread or timer, so ten thousand of them cost
-// only memory.
+// SegmentActor: one for each segment, in the log, cleaned or a pack. All reads of its records
+// that need the disk or the bucket wait here, and so do those that need a repair. Equal ones share
+// one job, which runs on a thread that may block. The actor has no thread or timer, so ten thousand
+// of them cost only memory.
 //
 //   open ──► closed ◄──► being repaired ◄──► damaged        removed: the LogActor ends the actor
 //
@@ -32,6 +32,7 @@ struct segment_actor_config {
   std::vector<caf::actor> readers;                    ///< ReaderActors, at least one
   segment_id id;
   segment_facts facts;
+  caf::actor bucket{};  ///< takes the reads of a pack
 };
 
 class segment_state {
@@ -52,6 +53,7 @@ private:
   };
 
   caf::result<segment_records> read(segment_read& wanted);
+  caf::result<read_outcome> download(const pack_read& wanted);
   caf::result<repair_result> repair(const repair_segment& wanted);
   /// Lets the current request wait for `worker`'s answer to `question`, or to an equal one.
   template <class Answer, class Question>
@@ -64,6 +66,7 @@ private:
   segment_actor_config config_;
   actor_stats stats_;
   shared_jobs<segment_read> reads_;
+  shared_jobs<pack_read> downloads_;
   shared_jobs<await_repair> frame_repairs_;
   shared_jobs<await_repair> table_repairs_;
   std::uint64_t read_count_ = 0;

@@ -80,6 +80,7 @@ void read_scheduler::take(request_id id, read_outcome outcome) {
   if (admission_.reads_fenced()) return finish(id, {errc::unavailable, admission_.closed_reason()});
   open_read& read = reads_.at(id);
   const errc code = outcome.code;
+  if (code == errc::would_block && outcome.pack) return go_to_bucket(id, std::move(outcome.pack));
   if (code == errc::would_block) return go_to_disk(id, std::move(outcome));
   read.losses = 0;
   if (outcome.lost) return finish(id, std::move(outcome));
@@ -141,6 +142,39 @@ void read_scheduler::fetched(request_id id, segment_records records) {
   add_records(outcome, std::move(records));
   take(id, std::move(outcome));
 }
+
+// --- the bucket ----------------------------------------------------------------------------------
+
+bool read_scheduler::has_turn_at(std::uint64_t pack) const {
+  const auto same = std::ranges::count(remote_, pack, [](const auto& read) { return read.second; });
+  return remote_.size() < k_remote_max && static_cast<std::size_t>(same) < k_pack_reads_max;
+}
+
+void read_scheduler::go_to_bucket(request_id id, std::shared_ptr<const storage::run_file> pack) {
+  if (has_turn_at(pack->info.number)) {
+    remote_.emplace(id, pack->info.number);
+    out_.questions.emplace_back(id, pack_read{std::move(pack), reads_.at(id).request});
+  } else if (remote_queue_.size() < k_remote_queue_max) {
+    remote_queue_.emplace_back(id, std::move(pack));
+  } else {
+    finish(id, {errc::overloaded,
+                fmt::format("{} reads are already waiting for the bucket", remote_queue_.size())});
+  }
+}
+
+void read_scheduler::downloaded(request_id id, read_outcome outcome) {
+  CAIRN_CHECK(remote_.erase(id) == 1, "read {} was not waiting for the bucket", id);
+  std::erase_if(remote_queue_, [this](const auto& read) { return !reads_.contains(read.first); });
+  const auto next = std::ranges::find_if(
+      remote_queue_, [this](const auto& read) { return has_turn_at(read.second->info.number); });
+  if (next != remote_queue_.end()) {
+    go_to_bucket(next->first, next->second);
+    remote_queue_.erase(next);
+  }
+  if (reads_.contains(id)) take(id, std::move(outcome));
+}
+
+// --- repairs -------------------------------------------------------------------------------------
 
 // Repairs the log's frames first. If they were not the cause, or no member has a good copy, repairs
 // the run table and its records.

@@ -8,6 +8,7 @@
 // A read first tries the page cache. What it finds there decides the next step:
 //   - the run tables need the disk: a `search`, on a thread that may block;
 //   - only the records do: a `segment_read`, for the segment that has them;
+//   - they are in the bucket: a `pack_read`, which takes none of the turns at the disk;
 //   - damage: a `repair_step`, and then it starts again;
 //   - not there: `ask_leader` and start again, because this node may be behind;
 //   - no record yet: it waits for a change of its streams, or for the end of its `wait`.
@@ -41,8 +42,8 @@ struct repair_step {
 
 struct read_effects {
   /// The driver answers each exactly once, also for a cancelled read. It answers a segment_read
-  /// with fetched().
-  using question = std::variant<ask_leader, search, segment_read, repair_step>;
+  /// with fetched(), and a pack_read with downloaded().
+  using question = std::variant<ask_leader, search, segment_read, pack_read, repair_step>;
 
   std::vector<std::pair<request_id, read_outcome>> answers;
   std::vector<std::pair<request_id, question>> questions;
@@ -55,6 +56,10 @@ class read_scheduler {
 public:
   /// More reads wait for their turn, because a refusal would abort a response that has started.
   static constexpr std::size_t k_cold_max = 8;
+  /// Likewise for the bucket, and for one pack. Beyond the third number, reads are refused.
+  static constexpr std::size_t k_remote_max = 32;
+  static constexpr std::size_t k_pack_reads_max = 8;
+  static constexpr std::size_t k_remote_queue_max = 4096;
   /// One work() reads no more than this, so that many readers do not delay appends.
   static constexpr std::size_t k_work_reads_max = 128;
   static constexpr std::uint64_t k_work_bytes_max = 2 * k_mib_bytes;
@@ -78,6 +83,7 @@ public:
   void found(request_id id, read_outcome outcome);
   /// unavailable means that the segment or its actor is gone: the read starts again.
   void fetched(request_id id, segment_records records);
+  void downloaded(request_id id, read_outcome outcome);
   void repaired(request_id id, repair_result result);
   /// Wakes the reads whose streams have changed.
   void log_grew();
@@ -107,6 +113,8 @@ private:
   void go_to_disk(request_id id, read_outcome outcome);
   /// Frees the read's turn at the disk, and returns what it had found before.
   read_outcome leave_disk(request_id id);
+  void go_to_bucket(request_id id, std::shared_ptr<const storage::run_file> pack);
+  [[nodiscard]] bool has_turn_at(std::uint64_t pack) const;
   void wait(request_id id, const read_outcome& seen);
   void stop_waiting(request_id id);
   void await_commit();
@@ -119,10 +127,12 @@ private:
   read_effects out_;
 
   std::unordered_map<request_id, open_read> reads_;
-  // These three may have cancelled reads.
+  // These five may have cancelled reads.
   std::deque<request_id> queue_;
   std::deque<request_id> cold_queue_;                  // for a place in cold_
   std::unordered_map<request_id, read_outcome> cold_;  // each counts in admission_.cold_reads
+  std::deque<std::pair<request_id, std::shared_ptr<const storage::run_file>>> remote_queue_;
+  std::unordered_map<request_id, std::uint64_t> remote_;  // with the number of their pack
 
   std::set<std::pair<std::uint64_t, request_id>> waiting_;  // each counts in waiting_readers
   std::set<std::pair<std::size_t, request_id>> waiting_by_stream_;  // by the hash of the name

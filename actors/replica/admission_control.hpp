@@ -107,6 +107,8 @@ public:
   std::atomic<std::uint64_t> damaged_entries{0};
   // Likewise; written by the StreamsActor.
   latest<stream_store_counts> stream_counts;
+  // Likewise; written by the HistoryActor.
+  latest<upload_status> uploads;
   /// The times that retention uses (log_clock::now() and settled()). At most a few ticks old; 0:
   /// not known yet.
   std::atomic<unix_ms> log_time_ms{0};

@@ -42,7 +42,7 @@ std::uint64_t left_by(const std::vector<raft::entry>& entries) {
       if (!proto::next_write(rest, write)) return k_left_by_follower;
       const proto::command& c = write[0];
       if (!c.is<op::remove>() && !c.is<op::expire>() && !c.is<op::trim>() &&
-          !c.is<op::configure>() && !c.is<op::renew>())
+          !c.is<op::configure>() && !c.is<op::renew>() && !c.is<op::history>())
         return k_left_by_follower;
     }
   }
@@ -467,11 +467,21 @@ std::optional<record_offset> log_store::find_expired(const retention_time& now) 
   const record_offset published = reader_->end_offset();
   const record_offset lowest = range().lowest;
   record_offset begin = lowest;
+  const std::vector<segment_info> packs = streams_->packs_as_segments();
+  for (const segment_info& pack : packs) {
+    if (pack.next_offset <= begin) continue;
+    if (!is_old(pack)) break;
+    begin = pack.next_offset;
+  }
+  // The cap is for the disk. It must not take the bucket's records, which lie before the disk's.
+  const std::uint64_t cap_bytes = packs.empty() ? keep.bytes : 0;
+  if (!packs.empty() && begin < packs.back().next_offset)
+    return begin > lowest ? std::optional(begin) : std::nullopt;
   std::uint64_t size_bytes = 0;
   for (const auto& segment : segments)
     size_bytes += segment.size_bytes;
   for (const auto& segment : segments) {
-    const bool too_much = keep.bytes != 0 && size_bytes > keep.bytes &&
+    const bool too_much = cap_bytes != 0 && size_bytes > cap_bytes &&
                           segment.base_offset < streams_->over_cap_below();
     if (!segment.sealed || segment.next_offset > published || !(too_much || is_old(segment))) break;
     size_bytes -= segment.size_bytes;

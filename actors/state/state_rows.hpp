@@ -31,6 +31,9 @@ enum class row_subkind : std::uint8_t {
   topic = 14,
   group = 15,
   commit = 16,
+  history = 17,
+  pack = 18,
+  trash = 19,
 };
 inline constexpr unsigned k_row_subkind_bits = 8;
 

@@ -1,5 +1,6 @@
 // Applies the commands that are not appends.
 #include "actors/state/group_table.hpp"
+#include "actors/state/history_table.hpp"
 #include "actors/state/stream_state.hpp"
 #include "actors/state/subscription_table.hpp"
 #include "actors/state/topic_table.hpp"
@@ -70,6 +71,11 @@ append_outcome stream_state::manage(const proto::command& c, const context& at) 
   if (const auto* consumer = c.as<op::consumer>()) return apply_consumer(consumer->body, at);
   if (const auto* kafka = c.as<op::kafka>()) return apply_kafka(kafka->body, at);
   if (c.is<op::remove_topic>()) return remove_topic(c, at);
+  if (const auto* history = c.as<op::history>()) {
+    const stream* const first = lookup(k_default_stream);
+    return history_->apply(history->body, {at.entry.index, at.entry.base_offset,
+                                           at.entry.timestamp_ms, first->total_bytes});
+  }
   if (const auto* limit = c.as<op::set_streams_max>()) {
     streams_max_ = limit->streams_max;
     return {};

@@ -46,6 +46,7 @@ room_use stream_state::use_of(const proto::command& c) const {
   namespace op = proto::op;
   if (const auto* const consumer = c.as<op::consumer>()) return use_of_consumer(consumer->body);
   if (const auto* const kafka = c.as<op::kafka>()) return use_of_kafka(kafka->body);
+  if (c.is<op::history>()) return room_use::frees;
   const stream* const s = find(c.stream);
   if (c.is<op::renew>()) {
     const bool has_ttl = s != nullptr && s->durable && s->durable->expiry.ttl_s;

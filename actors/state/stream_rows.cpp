@@ -1,5 +1,6 @@
 // Saves and restores the state as rows. See docs/formats/streams.md.
 #include "actors/state/group_table.hpp"
+#include "actors/state/history_table.hpp"
 #include "actors/state/log_cursor_table.hpp"
 #include "actors/state/stream_state.hpp"
 #include "actors/state/subscription_table.hpp"
@@ -61,6 +62,7 @@ void stream_state::put_head(state_rows& to) const {
     to.add(row_subkind::time_jumps, 0, jumps.SerializeAsString());
   }
   identities_.put_head(to);
+  history_->put_head(to);
 }
 
 void stream_state::take_streams(state_rows& to) {
@@ -111,6 +113,7 @@ void stream_state::take_piece(state_rows& to) {
   log_cursors_->take_piece(to);
   topics_->take_piece(to);
   groups_->take_piece(to);
+  history_->take_piece(to);
   take_held(to);
   for (row_owners* const owners : {&stream_owners_, &cursor_owners_, &defaults_owners_})
     owners->take_piece(to);
@@ -124,6 +127,7 @@ void stream_state::mark_all_changed() {
   log_cursors_->mark_all_changed();
   topics_->mark_all_changed();
   groups_->mark_all_changed();
+  history_->mark_all_changed();
   subscriptions_->mark_all_changed();
   for (row_owners* const owners : {&stream_owners_, &cursor_owners_, &defaults_owners_})
     owners->mark_all_changed();
@@ -199,7 +203,8 @@ status stream_state::restore_other(std::uint64_t number, varint_reader& from) {
              !subscriptions_->restore(subkind, row, body, from) &&
              !log_cursors_->restore(subkind, row, body, from) &&
              !topics_->restore(subkind, row, body, from) &&
-             !groups_->restore(subkind, row, body, from)) {
+             !groups_->restore(subkind, row, body, from) &&
+             !history_->restore(subkind, row, body, from)) {
     return newer("a row of subkind", static_cast<unsigned>(subkind));
   }
   return from.ok() && from.empty() ? status() : error{errc::corruption, "malformed row"};

@@ -2,6 +2,7 @@
 #include "actors/state/stream_state.hpp"
 
 #include "actors/state/group_table.hpp"
+#include "actors/state/history_table.hpp"
 #include "actors/state/log_cursor_table.hpp"
 #include "actors/state/subscription_table.hpp"
 #include "actors/state/topic_table.hpp"
@@ -29,7 +30,8 @@ stream_state::stream_state(const identity_limits& limits)
       subscriptions_(std::make_unique<subscription_table>()),
       log_cursors_(std::make_unique<log_cursor_table>()),
       topics_(std::make_unique<topic_table>()),
-      groups_(std::make_unique<group_table>()) {
+      groups_(std::make_unique<group_table>()),
+      history_(std::make_unique<history_table>()) {
   create(k_default_stream, {});
 }
 

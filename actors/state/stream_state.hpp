@@ -29,6 +29,7 @@ class KafkaCommand_Topic;
 namespace cairn::actors {
 
 class group_table;
+class history_table;
 class log_cursor_table;
 class subscription_table;
 class topic_table;
@@ -145,6 +146,7 @@ public:
   [[nodiscard]] const group_table& groups() const { return *groups_; }
   /// Only for group_table::take_expired().
   [[nodiscard]] group_table& groups() { return *groups_; }
+  [[nodiscard]] const history_table& history() const { return *history_; }
   [[nodiscard]] const identity_table& identities() const { return identities_; }
 
   /// Where the live records start. Never falls.
@@ -343,6 +345,7 @@ private:
   std::unique_ptr<log_cursor_table> log_cursors_;                   // likewise
   std::unique_ptr<topic_table> topics_;                             // likewise
   std::unique_ptr<group_table> groups_;                             // likewise
+  std::unique_ptr<history_table> history_;                          // likewise
   row_owners stream_owners_{row_subkind::stream_owner, "streams"};  // held names too
   row_owners cursor_owners_{row_subkind::cursor_owner, "cursors"};
   shared_limit stream_cursor_shares_{"cursors of this stream"};

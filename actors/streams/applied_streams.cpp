@@ -1,6 +1,7 @@
 #include "actors/streams/applied_streams.hpp"
 
 #include "actors/state/group_table.hpp"
+#include "actors/state/history_table.hpp"
 #include "actors/state/stream_state.hpp"
 #include "actors/state/subscription_table.hpp"
 
@@ -194,6 +195,21 @@ std::vector<segment_info> applied_streams::all_segments(
   return all;
 }
 
+std::vector<segment_info> applied_streams::packs_as_segments() const {
+  const auto packs = with_state([](const stream_state& state, const auto&) {
+    return state.history().packs_in(0, UINT64_MAX);
+  });
+  std::vector<segment_info> all;
+  for (const pack_row& pack : packs) {
+    if (pack->file_bytes() == 0) continue;
+    segment_info& segment = all.emplace_back();
+    segment.base_offset = record_offset(pack->begin());
+    segment.next_offset = record_offset(pack->end());
+    segment.last_timestamp_ms = static_cast<unix_ms>(pack->last_ms());
+  }
+  return all;
+}
+
 checkpoint applied_streams::take_checkpoint(bool complete, const std::function<void()>& between) {
   std::vector<state_rows> pieces;
   std::unique_lock lock(mutex_);
@@ -228,7 +244,17 @@ void applied_streams::set_files(run_files files) {
   old = tables_;
   auto recent = tables_->recent;
   if (recent.back()->begin == end) recent = {recent.back()};
-  tables_ = std::make_shared<run_tables>(run_tables{std::move(files), std::move(recent)});
+  tables_ = std::make_shared<run_tables>(
+      run_tables{std::move(files), std::move(recent), old->local_from, old->history});
+}
+
+void applied_streams::set_history(std::shared_ptr<const pack_list> packs,
+                                  std::uint64_t local_from) {
+  std::shared_ptr<const run_tables> old;  // freed without the lock
+  const std::lock_guard lock(mutex_);
+  old = tables_;
+  tables_ = std::make_shared<run_tables>(
+      run_tables{old->files, old->recent, local_from, std::move(packs)});
 }
 
 void applied_streams::set_saved(const applied_point& saved) {
@@ -244,7 +270,7 @@ bool applied_streams::replace(std::unique_ptr<stream_state> state, run_files fil
   may_limit_records_ = state_->may_limit_records();
   changes_.clear();
   changes_from_ = state_->applied().next_position;
-  start_table({std::move(files), {}});
+  start_table({std::move(files), {}, tables_->local_from, tables_->history});
   return true;
 }
 

@@ -21,14 +21,18 @@ namespace cairn::actors {
 
 class stream_state;
 struct applied_entry;
+struct pack_list;
 
 using run_files = std::vector<std::shared_ptr<storage::run_file>>;
 
-/// All run tables, by position and without gaps.
+/// This node's run tables, by position and without gaps. Readers go through a table_view.
 struct run_tables {
   run_files files;
   /// The last one takes new runs. An earlier one is being written to a file.
   std::vector<std::shared_ptr<storage::memory_run_table>> recent;
+  /// The tables may lack live runs below this position. `history` has them.
+  std::uint64_t local_from = 0;
+  std::shared_ptr<const pack_list> history{};  ///< null before a stream_store has loaded
 
   [[nodiscard]] std::size_t size() const { return files.size() + recent.size(); }
   [[nodiscard]] const storage::run_table& operator[](std::size_t i) const;
@@ -120,9 +124,15 @@ public:
   /// Puts the cleaned segments in front of the log's own, and estimates the dead bytes of all.
   [[nodiscard]] std::vector<segment_info> all_segments(
       const std::vector<segment_info>& of_log) const;
+  /// The packs with an object, with only their positions and times.
+  [[nodiscard]] std::vector<segment_info> packs_as_segments() const;
   /// The cap on the log's size may remove segments that start below this position: from there on,
   /// the live records alone have exceeded it.
   [[nodiscard]] record_offset over_cap_below() const { return over_cap_below_; }
+
+  /// For the history_keeper: this node has seen the objects of all packs below this position.
+  void confirm_to(record_offset position) { confirmed_to_ = position; }
+  [[nodiscard]] record_offset confirmed_to() const { return confirmed_to_; }
 
   // --- for the stream_store ----------------------------------------------------------------------
 
@@ -134,6 +144,8 @@ public:
   [[nodiscard]] checkpoint take_checkpoint(bool complete,
                                            const std::function<void()>& between = {});
   void set_files(run_files files);
+  /// `packs` cover the positions below `local_from`.
+  void set_history(std::shared_ptr<const pack_list> packs, std::uint64_t local_from);
   /// For all_segments(): the share of the newest table that is dead, from 0 to 1.
   void set_unsaved_dead(double share) { unsaved_dead_ = share; }
   void set_over_cap_below(record_offset position) { over_cap_below_ = position; }
@@ -149,6 +161,7 @@ private:
   std::atomic<bool> may_limit_records_ = false;  // see stream_state
   std::atomic<record_offset> released_;
   std::atomic<record_offset> over_cap_below_;
+  std::atomic<record_offset> confirmed_to_;
   std::atomic<double> unsaved_dead_ = 0;
 
   mutable fair_mutex mutex_;  // guards the rest

@@ -70,8 +70,15 @@ result<std::optional<consumer_search::oldest_record>> consumer_search::first_liv
   if (view.id == 0) return found;
   storage::run_floor floor = view.floor;
   floor.offset = std::max(floor.offset, from);
-  const auto first = find_first(view, floor);
-  if (!first) return first.error();
+  result<record_offset> first = record_offset{};
+  status searched;
+  const auto pack = with_bucket_if_up(searched, [&] {
+    first = find_first(view, floor);
+    return first ? status() : first.error();
+  });
+  if (pack && floor.offset < end) found = {stream, floor.offset, pack->info.last_ms};
+  if (pack) return found;
+  if (!searched) return searched.error();
   if (!runs_.empty() && first->value() < end) found = {stream, first->value(), runs_[0].time_ms};
   return found;
 }
@@ -79,11 +86,18 @@ result<std::optional<consumer_search::oldest_record>> consumer_search::first_liv
 result<std::optional<consumer_search::oldest_record>> consumer_search::first_selected(
     const v1::SubscriptionSettings& selection, stretch where) {
   std::optional<oldest_record> found;
-  const auto next = scan(selection, where, k_oldest_runs_max, [&](const found_records& records) {
+  const auto take_first = [&](const found_records& records) {
     found = {records.stream.id, records.offset, records.time_ms};
     return false;
+  };
+  result<std::uint64_t> next = where.end;
+  status searched;
+  const auto pack = with_bucket_if_up(searched, [&] {
+    next = scan(selection, where, k_oldest_runs_max, take_first);
+    return next ? status() : next.error();
   });
-  if (!next) return next.error();
+  if (pack) return {oldest_record{0, 0, pack->info.last_ms}};
+  if (!searched) return searched.error();
   if (!found && *next < where.end) found = {0, 0, scanned_ms_};
   return found;
 }

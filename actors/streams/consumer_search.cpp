@@ -34,19 +34,17 @@ result<std::uint64_t> consumer_search::scan(const v1::SubscriptionSettings& sele
                                             const visitor& visit) {
   if (where.from >= where.end) return where.end;
   if (!selection.has_prefix()) return look_up(selection.stream(), where, visit);
-  const auto tables = streams_.tables();
+  const auto held = streams_.tables();
+  const table_view tables(*held);
   std::uint64_t next = where.from;
   // Starts small, because the first run is often all that the visitor wants.
   for (std::size_t seen = 0, step = 16; next < where.end && seen < runs_max;
        step = std::min(4 * step, k_look_rows)) {
-    const std::size_t table = tables->find(next);
-    out_.last_position = record_offset(next);
-    runs_.clear();
-    if (auto read = (*tables)[table].scan(next, 0, step, cached_only_, runs_); !read)
-      return read.error();
+    const std::size_t table = tables.number_of(next);
+    if (auto read = scan_table(tables, table, next, 0, step); !read) return read.error();
     seen += runs_.size() + 1;
     const std::uint64_t from = next;
-    next = table + 1 < tables->size() ? (*tables)[table + 1].begin : where.end;
+    next = tables.end_of(table, where.end);
     if (runs_.size() == step) next = runs_.back().position + runs_.back().count;
     const bool stopped = streams_.with_state([&](const stream_state& state, const auto&) {
       for (const storage::run& r : runs_) {

@@ -11,8 +11,8 @@ namespace cairn::actors {
 /// One read. Errors as in stream_reader::read().
 class consumer_search : run_search {
 public:
-  consumer_search(const applied_streams& streams, bool cached_only, read_outcome& out)
-      : run_search(cached_only, out), streams_(streams) {}
+  consumer_search(const applied_streams& streams, disk_use disk, read_outcome& out)
+      : run_search(disk, out), streams_(streams) {}
 
   /// Nothing: the request is of another kind.
   [[nodiscard]] std::optional<status> answer(const read_request& request);

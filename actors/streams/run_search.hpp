@@ -3,6 +3,7 @@
 
 #include "actors/state/stream_state.hpp"
 #include "actors/streams/stream_reader.hpp"
+#include "actors/streams/table_view.hpp"
 
 namespace cairn::actors {
 
@@ -31,34 +32,84 @@ struct stream_view {
 /// Estimates the size of the run's first `records`. Less than the run's size if any record remains.
 [[nodiscard]] std::uint64_t bytes_of_first(const storage::run& r, std::uint64_t records);
 
-/// Appends the bytes of runs from one table, and stops at the first failure.
-[[nodiscard]] status read_runs(const storage::log_reader& log, const run_tables& tables,
-                               std::size_t table, std::span<const storage::run> runs,
-                               bool cached_only, std::vector<shared_bytes>& to);
+/// What a read may wait for. Each includes those before it.
+enum class disk_use : std::uint8_t { nothing, tables, records, bucket };
 
-/// The searches of one read. Keeps `out.last_position` up to date.
+/// The searches of one read. Keeps `out.last_position` up to date. Where it would need the bucket
+/// and may not wait for it, it fails with would_block and sets `out.pack`.
 class run_search {
 protected:
-  run_search(bool cached_only, read_outcome& out) : cached_only_(cached_only), out_(out) {}
+  run_search(disk_use disk, read_outcome& out)
+      : disk_(disk), cached_only_(disk == disk_use::nothing), out_(out) {}
 
   /// Replaces runs_ with the stream's runs in one table.
   status find(const stream_view& s, std::size_t table, const storage::run_floor& from,
               std::size_t count_max);
+  /// Replaces runs_ with the first runs of one table from `position` and `time_ms` on.
+  status scan_table(const table_view& tables, std::size_t table, std::uint64_t position,
+                    std::uint64_t time_ms, std::size_t count_max);
   /// The tables that have the stream's first runs from `from` on, oldest first.
   result<std::vector<std::size_t>> locate(const stream_view& s, const storage::run_floor& from);
   /// Leaves the first run that `from` keeps in runs_, and returns its first offset or the end.
   result<record_offset> find_first(const stream_view& s, const storage::run_floor& from);
   /// Completes `s` with its lowest offset and its live bytes.
   status find_lowest(stream_view& s);
+  /// Likewise, but with estimates if that would need the bucket.
+  status estimate_lowest(stream_view& s);
 
+  /// Calls `search` without the use of the bucket. Returns the pack that it has stopped at, if any.
+  template <class Search>
+  std::shared_ptr<const storage::run_file> without_bucket(Search search) {
+    const disk_use allowed = std::exchange(disk_, std::min(disk_, disk_use::records));
+    search();
+    disk_ = allowed;
+    return std::exchange(out_.pack, nullptr);
+  }
+
+  /// Likewise for a `search` that returns a status, but it first tries the bucket, unless this read
+  /// can neither wait for it nor start again.
+  template <class Search>
+  std::shared_ptr<const storage::run_file> with_bucket_if_up(status& outcome, Search search) {
+    if (disk_ != disk_use::records) outcome = search();
+    if (disk_ != disk_use::records && outcome.code() != errc::unavailable) return nullptr;
+    return without_bucket([&] { outcome = search(); });
+  }
+
+  /// Counts a run against the limits. False: the reply is full without it.
+  bool take(const read_page& page, const storage::run& r, std::uint64_t records);
+  /// Takes the first `runs` that follow offset `next` without a gap, and advances it.
+  std::size_t take_runs(const read_page& page, std::span<const storage::run> runs,
+                        std::uint64_t& next);
+  /// Adds frames from `out.reply.start` on (pack_search.cpp). @pre `chain` starts with a pack.
+  status read_packs(const storage::log_reader& log, const stream_view& s,
+                    std::span<const std::size_t> chain, const read_page& page);
+
+  disk_use disk_;
   const bool cached_only_;
   read_outcome& out_;
   std::vector<storage::run> runs_;
+  std::uint64_t records_ = 0;  ///< taken so far
+  std::uint64_t bytes_ = 0;    ///< likewise
+
+private:
+  /// The tables in which a search may still end. The stream has a run in `high`.
+  struct table_range {
+    std::size_t low = 0;
+    std::size_t high = 0;
+    std::size_t probes = 4;
+    std::size_t stride = SIZE_MAX;  // of the last probes
+  };
+
+  status enter(const table_view& tables, std::size_t table, std::uint64_t time_ms = 0);
+  /// Both return true if they have lowered `range.high`.
+  result<bool> narrow_own(const stream_view& s, const storage::run_floor& from, table_range& range);
+  bool narrow_packs(const stream_view& s, const storage::run_floor& from,
+                    std::uint64_t records_between, table_range& range);
 };
 
 /// Answers saved_streams_query and saved_runs_query (stream_backup.cpp). Waits for the disk.
 [[nodiscard]] status read_backup_page(const applied_streams& streams,
                                       const storage::log_reader& log, const read_request& request,
-                                      read_outcome& out);
+                                      disk_use disk, read_outcome& out);
 
 }  // namespace cairn::actors

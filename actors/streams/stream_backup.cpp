@@ -65,8 +65,9 @@ proto::saved_stream row_of_stream(const stream_state& state, const stream_state:
 
 class page_reader : run_search {
 public:
-  page_reader(const applied_streams& streams, const storage::log_reader& log, read_outcome& out)
-      : run_search(false, out), streams_(streams), log_(log) {}
+  page_reader(const applied_streams& streams, const storage::log_reader& log, disk_use disk,
+              read_outcome& out)
+      : run_search(disk, out), streams_(streams), log_(log) {}
 
   // Lists streams by id, so that those created during the backup come at the end. The consumers
   // are read together with the last streams, so both are of one position.
@@ -120,16 +121,15 @@ public:
 
   // Includes dead runs that are still on disk, because a restore to an earlier time needs them.
   status save(const saved_runs_query& query, proto::backup_page& page) {
-    const auto [applied, tables] = streams_.with_state(
+    const auto [applied, held] = streams_.with_state(
         [](const stream_state& state, const auto& now) { return std::pair(state.applied(), now); });
     page.begin = query.from;
     page.end = std::min(query.to, applied.next_position.value());
     const std::uint64_t from = std::max(page.begin, applied.first_position.value());
-    const std::size_t table = tables->find(from);
-    if (table + 1 < tables->size()) page.end = std::min(page.end, (*tables)[table + 1].begin);
-    out_.last_position = record_offset(from);
-    if (auto found = (*tables)[table].scan(from, 0, proto::k_page_rows, false, runs_); !found)
-      return found;
+    const table_view tables(*held);
+    const std::size_t table = tables.number_of(from);
+    page.end = tables.end_of(table, page.end);
+    if (auto found = scan_table(tables, table, from, 0, proto::k_page_rows); !found) return found;
     if (runs_.size() == proto::k_page_rows) page.end = std::min(page.end, runs_.back().position);
     std::vector<run> chosen;
     for (std::size_t i = 0; i < runs_.size() && runs_[i].position < page.end;) {
@@ -144,14 +144,13 @@ public:
       });
     }
     if (from > page.begin) page.cleaned_to = std::min(from, page.end);
-    if (table < tables->files.size() && tables->files[table]->info.cleaned)
-      page.cleaned_to = page.end;
+    if (tables.cleaned(table)) page.cleaned_to = page.end;
     // The start of the log takes events of any age with it.
     page.next_id = page.cleaned_to;
     page.time_ms =
         std::max<unix_ms>(from > page.begin ? applied.timestamp_ms : events_expired_ms(), 1);
     std::vector<shared_bytes> bytes;
-    const status read = read_runs(log_, *tables, table, chosen, false, bytes);
+    const status read = tables.read(log_, table, chosen, false, bytes);
     if (!read) out_.last_position = record_offset(chosen[bytes.size()].position);
     for (std::size_t i = 0; i < bytes.size(); ++i) {
       const record_frame f = frame_of(chosen[i]);
@@ -188,14 +187,13 @@ private:
 
   const applied_streams& streams_;
   const storage::log_reader& log_;
-  std::uint64_t bytes_ = 0;
 };
 
 }  // namespace
 
 status read_backup_page(const applied_streams& streams, const storage::log_reader& log,
-                        const read_request& request, read_outcome& out) {
-  page_reader reader(streams, log, out);
+                        const read_request& request, disk_use disk, read_outcome& out) {
+  page_reader reader(streams, log, disk, out);
   proto::backup_page page;
   const auto* const runs = request.as<saved_runs_query>();
   const status saved = runs != nullptr

@@ -55,6 +55,7 @@ status stream_store::receive(raft::node_id from, peer_kind kind, const shared_by
     if (!served) answer.refusal = served.error().detail;
     answer.applied = std::max(manifest_.whole_at, streams_->summary().applied.entry.index);
     answer.origin = own_origin();
+    answer.local_from = manifest_.local_from;
     out_.messages.emplace_back(from, wire::encode_copy(answer));
     return {};
   }
@@ -62,6 +63,10 @@ status stream_store::receive(raft::node_id from, peer_kind kind, const shared_by
   if (!answer) return answer.error();
   if (!job_ || answer->id != job_->request.id || from != job_->sources.back()) return {};
   counts_.copied_bytes += answer->piece.size();
+  // Only what is stored from this answer on lacks those records.
+  if (answer->refusal.empty() && !job_->request.sizes && !job_->state_writer &&
+      job_->request.from < answer->local_from)
+    let_go_below(answer->local_from);
   status taken = error{errc::corruption, answer->refusal};
   if (answer->refusal.empty() && job_->request.sizes) {
     taken = take_sizes(*job_, *answer);
@@ -330,6 +335,8 @@ status stream_store::finish_catch_up() {
 
   replace_tables(kept, manifest_.tables.size(), std::exchange(manifest_.copied, {}));
   replace_states(job_->state);
+  packs_version_.reset();
+  follow_packs();
   saved_ = at;
   unwritten_.reset();
   state_damaged_ = false;

@@ -12,6 +12,7 @@ namespace {
 // What a node says about itself, after its name.
 constexpr std::string_view k_erasing = "is rewriting its files";
 constexpr std::string_view k_copying = "is copying records from another member";
+constexpr std::string_view k_in_bucket = "waits for the leader to erase in the bucket";
 /// Longer than the log is held for a member that copies.
 constexpr std::uint64_t k_trim_patience_ns = 40'000'000'000;
 
@@ -123,7 +124,7 @@ status stream_store::erase_in_next_table(erase_round& round) {
   while (!worked && round.searched_to < end && !round.clears_log) {  // after the last checkpoint
     const auto live = reader_.read_live(round.searched_to, end, 0);
     if (!live) return error{errc::unavailable, live.error().detail};
-    round.clears_log = live->dead_bytes > 0;
+    round.clears_log = live->dead_bytes > 0 || round.searched_to < manifest_.local_from;
     round.searched_to = live->next;
   }
   if (!worked) round.searched_to = std::max(round.searched_to, end);
@@ -187,6 +188,7 @@ std::string stream_store::erase_activity() const {
   if (!erase_failure_.empty()) return "cannot erase: " + erase_failure_;
   if (round_ && round_->trim_asked_ns && now_ns() - *round_->trim_asked_ns > k_trim_patience_ns)
     return "has not removed the oldest files of its log";
+  if (!round_ && bucket_erased_.index < manifest_.erased.index) return std::string(k_in_bucket);
   return std::string(round_ ? k_erasing : k_erasure_rests);
 }
 
@@ -194,7 +196,7 @@ void stream_store::report_erasure() {
   const streams_summary now = streams_->summary();
   const bool was_late = ledger_.status().delay_ms > config_.history.erase_within_ms;
   auto [report, receivers] =
-      ledger_.update({.erased = manifest_.erased,
+      ledger_.update({.erased = erased_here_and_in_bucket(),
                       .applied = now.applied.entry.index,
                       .activity = erase_activity(),
                       .may_tell = now.rules >= proto::k_cluster_version_history},

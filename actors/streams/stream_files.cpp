@@ -12,7 +12,7 @@ namespace {
 
 const std::string k_manifest_name = "manifest";
 constexpr std::uint64_t k_streams_version = 1;
-/// Only written if a file is compressed, so that older programs can read all other manifests.
+/// Only written for compressed files and packs, so that older programs can read all others.
 constexpr std::uint64_t k_compressed_version = 2;
 
 template <class Info, class Use>
@@ -93,6 +93,7 @@ result<manifest> stream_files::read_manifest() const {
   if (erased_point& erased = found.erased; !from.empty())
     from.numbers(erased.index, erased.position, erased.time_ms, found.all_erased_to,
                  found.erasure_lags_at, found.erasure_lags_since_ms);
+  if (!from.empty()) found.local_from = from.number();
   if (!from.ok()) return error{errc::corruption, path(k_manifest_name) + ": malformed"};
   return found;
 }
@@ -102,7 +103,8 @@ status stream_files::write_manifest(const manifest& content) const {
   const auto is_compressed = [](const auto& file) { return file->info.compressed(); };
   const bool compressed = std::ranges::any_of(content.tables, is_compressed) ||
                           std::ranges::any_of(content.copied, is_compressed);
-  const std::uint64_t version = compressed ? k_compressed_version : k_streams_version;
+  const std::uint64_t version =
+      compressed || content.local_from != 0 ? k_compressed_version : k_streams_version;
   put_numbers(bytes, version, content.last_number, content.states.size());
   for (const state_file_info& state : content.states)
     put_numbers(bytes, state.number, state.bytes, state.index.value());
@@ -115,6 +117,7 @@ status stream_files::write_manifest(const manifest& content) const {
   put_numbers(bytes, content.erased.index.value(), content.erased.position.value(),
               content.erased.time_ms, content.all_erased_to.value(),
               content.erasure_lags_at.value(), content.erasure_lags_since_ms);
+  if (content.local_from != 0) put_numbers(bytes, content.local_from);
   std::string block;
   storage::put_block(block, bytes);
   return storage::replace_with_copy(env_, path(k_manifest_name), as_byte_span(block));

@@ -32,6 +32,7 @@ struct manifest {
   record_offset all_erased_to{};      ///< see erasure_status::erased_to
   log_index erasure_lags_at{};        ///< likewise
   unix_ms erasure_lags_since_ms = 0;  ///< by this node's wall clock
+  std::uint64_t local_from = 0;       ///< see run_tables::local_from
 };
 
 /// Blocks on the disk. Reads fail like block_reader; writes fail with disk_full or io_error.

@@ -8,10 +8,14 @@ namespace {
 /// Follows the live runs of all streams, in the order of their positions.
 class hole_search {
 public:
+  explicit hole_search(std::uint64_t local_from) : local_from_(local_from) {}
+
   void add(const stream_state& state, const storage::run& r, bool readable) {
     const auto* const s = state.find(r.stream);
     if (s == nullptr) return;  // an event
-    std::uint64_t& next = next_.try_emplace(s->id, first_offset(state, *s, r.offset)).first->second;
+    const std::uint64_t first =
+        r.previous < local_from_ ? r.offset + r.cut : first_offset(state, *s, r.offset);
+    std::uint64_t& next = next_.try_emplace(s->id, first).first->second;
     if (r.offset + r.cut > next) holes_[s->name] = r.offset + r.cut;
     next = r.offset + r.count;
     if (!readable) holes_[s->name] = next;
@@ -19,6 +23,7 @@ public:
 
   std::map<std::string, std::uint64_t> finish(const stream_state& state) {
     for (const auto* const s : state.streams()) {
+      if (s->last_position < local_from_) continue;
       const auto seen = next_.find(s->id);
       const std::uint64_t next =
           seen == next_.end() ? first_offset(state, *s, s->next_offset) : seen->second;
@@ -36,6 +41,7 @@ private:
                                                                : std::max(floor.offset, found);
   }
 
+  const std::uint64_t local_from_;  // the bucket has the runs below it
   boost::unordered_flat_map<std::uint64_t, std::uint64_t> next_;  // offsets, by stream id
   std::map<std::string, std::uint64_t> holes_;
 };
@@ -47,7 +53,7 @@ result<std::map<std::string, std::uint64_t>> find_holes(
     const std::shared_ptr<const storage::log_reader>& log, record_offset in_log_from) {
   const stream_reader reader(streams, log);
   const std::uint64_t end = streams->summary().applied.next_position.value();
-  hole_search search;
+  hole_search search(streams->tables()->local_from);
   for (std::uint64_t from = 0; from < end;) {
     const auto live = reader.read_live(from, end, 0);
     if (!live) return live.error();

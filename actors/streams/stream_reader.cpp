@@ -60,19 +60,12 @@ void stop_at_loss(read_outcome& out) {
   frames.erase(lost, frames.end());
 }
 
-/// What a read may wait for.
-enum class disk_use : std::uint8_t { nothing, tables, everything };
-
 /// One read.
 class reading : run_search {
 public:
   reading(const applied_streams& streams, const storage::log_reader& log, disk_use disk,
           read_outcome& out)
-      : run_search(disk == disk_use::nothing, out),
-        disk_(disk),
-        streams_(streams),
-        log_(log),
-        reply_(out.reply) {}
+      : run_search(disk, out), streams_(streams), log_(log), reply_(out.reply) {}
 
   status answer(const read_request& request) {
     if (const auto* query = request.as<records_query>()) return read_records(*query);
@@ -86,9 +79,9 @@ public:
       return open_stream({.name = query->stream, .id = query->stream_id, .cursor = &query->name},
                          s);
     }
-    if (auto done = consumer_search(streams_, cached_only_, out_).answer(request)) return *done;
+    if (auto done = consumer_search(streams_, disk_, out_).answer(request)) return *done;
     if (cached_only_) return error{errc::would_block, "reading a backup page may be slow"};
-    return read_backup_page(streams_, log_, request, out_);
+    return read_backup_page(streams_, log_, request, disk_, out_);
   }
 
 private:
@@ -111,7 +104,10 @@ private:
                                .generation_record = query.generation_record,
                                .durable = query.durable};
     if (auto found = open_stream(wanted, s); !found) return found;
-    const status described = find_lowest(s);
+    // Many requests begin with this one, and need only the end. They must outlast an outage.
+    status described;
+    if (with_bucket_if_up(described, [&] { return find_lowest(s); }))
+      described = estimate_lowest(s);
     reply_.streams.push_back(std::move(s.info));
     return described;
   }
@@ -161,11 +157,19 @@ private:
 
   status find_start(const records_query& query, stream_view& s) {
     if (s.floor != run_floor{.offset = s.floor.offset}) {
-      if (auto found = find_lowest(s); !found) return found;
+      if (auto found = estimate_lowest(s); !found) return found;
     }
-    if (!std::holds_alternative<start_at_time>(query.page.start))
-      return set_start(query.page, "offset", query.needs_record);
     run_floor from = s.floor;
+    if (!std::holds_alternative<start_at_time>(query.page.start)) {
+      const status set = set_start(query.page, "offset", query.needs_record);
+      if (!set || !s.info.estimated) return set;
+      // The lowest offset matters only if the start is below it, and then it is the next live one.
+      from.offset = std::max(from.offset, reply_.start.value());
+      const auto first = find_first(s, from);
+      if (!first) return first.error();
+      if (*first != reply_.start) reply_.bounds.lowest = *first;
+      return set_start(query.page, "offset", query.needs_record);
+    }
     from.time_ms = std::max(from.time_ms, wanted_ms(query.page));
     const auto first = find_first(s, from);
     if (!first) return first.error();
@@ -190,21 +194,12 @@ private:
     return at == nullptr ? 0 : static_cast<std::uint64_t>(std::max<unix_ms>(at->time_ms, 0));
   }
 
-  /// Counts a run against the limits. False: the reply is full without it.
-  bool take(const read_page& page, const run& r, std::uint64_t records) {
-    if (records_ > 0 && (records_ >= page.max_records || bytes_ + r.size > page.max_bytes))
-      return false;
-    records_ += records;
-    bytes_ += r.size;
-    return true;
-  }
-
   /// Appends the records of `runs` to `bytes`, as far as this read may fetch them itself.
-  status fetch(const run_tables& tables, std::size_t table, std::span<const run> runs,
+  status fetch(const table_view& tables, std::size_t table, std::span<const run> runs,
                std::vector<shared_bytes>& bytes) const {
     if (runs.empty()) return {};
     if (disk_ == disk_use::tables) return error{errc::would_block, "left to the segment"};
-    return read_runs(log_, tables, table, runs, cached_only_, bytes);
+    return tables.read(log_, table, runs, cached_only_, bytes);
   }
 
   status find_ready(const set_query& query) {
@@ -251,47 +246,51 @@ private:
                                reply_.bounds.lowest.value())};
     }
     if (reply_.start == reply_.bounds.next) return {};
-    std::uint64_t next = reply_.start.value();
-    const auto chain = locate(s, {.offset = next});
+    const auto chain = locate(s, {.offset = reply_.start.value()});
     if (!chain) return chain.error();
-    for (const std::size_t table : *chain) {
+    const bool in_bucket = !chain->empty() && chain->front() < table_view(*s.tables).pack_count();
+    const status read =
+        in_bucket ? read_packs(log_, s, *chain, query.page) : read_own(s, *chain, query.page);
+    if (!read || !reply_.frames.empty()) return read;
+    // The records were removed by a cleaner that had applied later entries: this node's, or that of
+    // the node it copied from.
+    return error{errc::unavailable,
+                 fmt::format("offset {} is being removed, and this node is still catching up",
+                             reply_.start.value())};
+  }
+
+  status read_own(const stream_view& s, std::span<const std::size_t> chain, const read_page& page) {
+    const table_view tables(*s.tables);
+    std::uint64_t next = reply_.start.value();
+    for (const std::size_t table : chain) {
       const std::size_t wanted =
-          std::clamp<std::uint64_t>(query.page.max_records - records_, 1, k_look_rows);
+          std::clamp<std::uint64_t>(page.max_records - records_, 1, k_look_rows);
       if (auto found = find(s, table, {.offset = next}, wanted); !found) return found;
-      std::size_t count = 0;
-      for (const run& r : runs_) {
-        if (r.offset + r.cut > next || !take(query.page, r, r.offset + r.count - next)) break;
-        next = r.offset + r.count;
-        ++count;
-      }
+      const std::size_t count = take_runs(page, runs_, next);
       std::vector<shared_bytes> bytes;
       const auto chosen = std::span(runs_).first(count);
-      const status read = fetch(*s.tables, table, chosen, bytes);
+      const status read = fetch(tables, table, chosen, bytes);
       for (std::size_t i = 0; i < bytes.size(); ++i)
         reply_.frames.emplace_back(frame_of(runs_[i])).payload = std::move(bytes[i]);
       if (!read) {
         out_.last_position = record_offset(runs_[bytes.size()].position);
         if (read.code() == errc::would_block && reply_.frames.empty()) {
           out_.unread = std::make_shared<unread_runs>(
-              unread_runs{{s.tables->cleaned(table), {chosen.begin(), chosen.end()}}});
+              unread_runs{{tables.cleaned(table), {chosen.begin(), chosen.end()}}});
         }
         return read;
       }
-      if (count < runs_.size() || count == wanted || records_ >= query.page.max_records) break;
+      if (count < runs_.size() || count == wanted || records_ >= page.max_records) break;
     }
-    if (!reply_.frames.empty()) return {};
-    // The records were removed by a cleaner that had applied later entries: this node's, or that of
-    // the node it copied from.
-    return error{
-        errc::unavailable,
-        fmt::format("offset {} is being removed, and this node is still catching up", next)};
+    return {};
   }
 
   status read_log(const log_query& query) {
-    const auto tables = streams_.with_state([&](const stream_state& state, const auto& now) {
+    const auto held = streams_.with_state([&](const stream_state& state, const auto& now) {
       reply_.bounds = {state.applied().first_position, state.applied().next_position};
       return now;
     });
+    const table_view tables(*held);
     const record_offset end = out_.applied_to = reply_.bounds.next;
     if (auto found = set_start(query.page, "position", false); !found) return found;
     record_offset& next = reply_.searched_to = std::max(reply_.start, reply_.bounds.lowest);
@@ -299,30 +298,26 @@ private:
          next < end && reply_.frames.empty() && searched < k_search_bytes_max;) {
       if (cached_only_ && rows >= k_look_rows)
         return error{errc::would_block, "the search may be slow"};
-      out_.last_position = next;
-      const std::size_t table = tables->find(next.value());
-      runs_.clear();
-      if (auto found = (*tables)[table].scan(next.value(), wanted_ms(query.page), k_look_rows,
-                                             cached_only_, runs_);
+      const std::size_t table = tables.number_of(next.value());
+      if (auto found = scan_table(tables, table, next.value(), wanted_ms(query.page), k_look_rows);
           !found)
         return found;
       std::erase_if(runs_, [&](const run& r) { return r.position >= end.value(); });
       rows += runs_.size();
       for (const run& r : runs_)
         searched += r.size + sizeof(run);
-      const record_offset table_end =
-          table + 1 < tables->size() ? record_offset((*tables)[table + 1].begin) : end;
+      const record_offset table_end(tables.end_of(table, end.value()));
       const record_offset from =
           std::exchange(next, runs_.size() < k_look_rows
                                   ? table_end
                                   : record_offset(runs_.back().position + runs_.back().count));
-      if (auto read = read_matching(query, *tables, table, from.value()); !read) return read;
+      if (auto read = read_matching(query, tables, table, from.value()); !read) return read;
     }
     return {};
   }
 
   /// Adds the live runs in runs_ whose stream has the prefix.
-  status read_matching(const log_query& query, const run_tables& tables, std::size_t table,
+  status read_matching(const log_query& query, const table_view& tables, std::size_t table,
                        std::uint64_t from) {
     std::vector<run> chosen;
     std::vector<run_label> labels;
@@ -347,7 +342,7 @@ private:
     // so that what is left to a segment always yields a frame.
     const auto records = std::ranges::find_if(
         chosen, [](const run& r) { return r.stream != storage::k_event_stream; });
-    status read = read_runs(log_, tables, table, {chosen.begin(), records}, cached_only_, bytes);
+    status read = tables.read(log_, table, {chosen.begin(), records}, cached_only_, bytes);
     const bool has_events = read.ok();
     if (has_events) read = fetch(tables, table, {records, chosen.end()}, bytes);
     for (std::size_t i = 0; i < bytes.size(); ++i)
@@ -414,18 +409,15 @@ private:
           last = reply_.groups.emplace_back(group);
           continue;
         }
-        if (auto found = find_lowest(s); !found) return found;
+        if (auto found = estimate_lowest(s); !found) return found;
         last = reply_.streams.emplace_back(std::move(s.info)).name;
       }
     }
   }
 
-  const disk_use disk_;
   const applied_streams& streams_;
   const storage::log_reader& log_;
   read_reply& reply_;
-  std::uint64_t records_ = 0;
-  std::uint64_t bytes_ = 0;
 };
 
 read_outcome attempt(const applied_streams& streams, const storage::log_reader& log,
@@ -435,7 +427,8 @@ read_outcome attempt(const applied_streams& streams, const storage::log_reader& 
     const status done = reading(streams, log, disk, out).answer(request);
     stop_at_loss(out);
     if (done || out.lost || !out.reply.frames.empty()) return out;
-    if (done.code() == errc::unavailable && !again) continue;  // the cleaner has just moved them
+    // The cleaner has just moved them, or the bucket has sent wrong bytes.
+    if (done.code() == errc::unavailable && !again) continue;
     out.code = done.code();
     out.detail = done.error().detail;
     return out;
@@ -445,7 +438,11 @@ read_outcome attempt(const applied_streams& streams, const storage::log_reader& 
 }  // namespace
 
 read_outcome stream_reader::read(const read_request& request, bool cached_only) const {
-  return attempt(*streams_, *log_, request, cached_only ? disk_use::nothing : disk_use::everything);
+  return attempt(*streams_, *log_, request, cached_only ? disk_use::nothing : disk_use::records);
+}
+
+read_outcome stream_reader::read_history(const read_request& request) const {
+  return attempt(*streams_, *log_, request, disk_use::bucket);
 }
 
 read_outcome stream_reader::find(const read_request& request) const {
@@ -492,6 +489,11 @@ std::uint64_t payload_bytes(const read_reply& reply) {
 result<live_runs> stream_reader::read_live(std::uint64_t from, std::uint64_t end,
                                            std::uint64_t bytes_max) const {
   const auto tables = streams_->tables();
+  if (from < tables->local_from) {
+    live_runs none;
+    none.next = std::min(end, tables->local_from);
+    return none;
+  }
   const std::size_t table = tables->find(from);
   std::vector<run> runs;
   if (auto found = (*tables)[table].scan(from, 0, k_look_rows, false, runs); !found)
@@ -519,12 +521,15 @@ result<live_runs> stream_reader::read_live(std::uint64_t from, std::uint64_t end
       bytes += r.size;
     }
   });
-  if (const auto file = tables->cleaned(table); file && file->info.compressed()) {
+  const auto file = tables->cleaned(table);
+  if (file && file->info.compressed()) {
     live.compressed_to = static_cast<double>(file->info.compressed_bytes) /
                          static_cast<double>(file->info.run_bytes);
   }
   if (bytes_max == 0) return live;
-  if (auto read = read_runs(*log_, *tables, table, live.runs, false, live.bytes); !read) {
+  const status read = file ? file->read(live.runs, false, live.bytes)
+                           : log_->read_runs(live.runs, false, live.bytes);
+  if (!read) {
     if (live.bytes.empty()) return read.error();
     live.next = live.runs[live.bytes.size()].position;  // the next call fails
     live.runs.resize(live.bytes.size());

@@ -16,6 +16,14 @@ struct segment_read {
   bool operator==(const segment_read&) const = default;
 };
 
+/// A read that needs the bucket. It may need more packs than this one.
+struct pack_read {
+  std::shared_ptr<const storage::run_file> pack;
+  read_request request;
+
+  bool operator==(const pack_read&) const = default;
+};
+
 /// The verified bytes of the first runs of a segment_read. `code` says why there are none:
 /// unavailable (they have moved), corruption, io_error, overloaded.
 struct segment_records {
@@ -44,6 +52,7 @@ struct read_outcome {
   record_offset applied_to{};     ///< the end of the log that the read has seen
   record_offset last_position{};  ///< the last position examined; near the cause of a failure
   std::shared_ptr<const unread_runs> unread{};  ///< with would_block, if only records are missing
+  std::shared_ptr<const storage::run_file> pack{};  ///< with would_block, if it needs the bucket
   /// With stream_deleted: this node has not given out the id yet, so it may only be behind.
   bool id_unknown = false;
   bool lost = false;  ///< with corruption: the loss was accepted, so no repair can help
@@ -77,8 +86,10 @@ public:
   /// return fewer records than there are, for example those before damage. Errors: not_found
   /// (stream or cursor), subscription_not_found, stream_deleted, offset_not_written (beyond the
   /// end), offset_trimmed, corruption, io_error, overloaded; would_block if `cached_only` and it
-  /// would need the disk or take long.
+  /// would need the disk or take long, and always if it would need the bucket.
   [[nodiscard]] read_outcome read(const read_request& request, bool cached_only) const;
+  /// Like read(), but it also waits for the bucket. unavailable: that has failed.
+  [[nodiscard]] read_outcome read_history(const read_request& request) const;
   /// The first part of a read that may wait for the disk. Like read(), but it leaves the records of
   /// streams to fetch(): it then returns would_block and `unread`. Backup pages are read whole.
   [[nodiscard]] read_outcome find(const read_request& request) const;
@@ -86,7 +97,8 @@ public:
   [[nodiscard]] segment_records fetch(const segment_read& wanted) const;
 
   /// The first live runs in the positions [from, end), with about `bytes_max` of their bytes (0:
-  /// without bytes). There may be none although `next < end`. @pre from < end; both are applied.
+  /// without bytes). There may be none although `next < end`. Leaves out those below
+  /// run_tables::local_from. @pre from < end; both are applied.
   [[nodiscard]] result<live_runs> read_live(std::uint64_t from, std::uint64_t end,
                                             std::uint64_t bytes_max) const;
   /// Cuts the dead records off a run from another member. False: all are dead. @pre it is applied.

@@ -171,7 +171,7 @@ result<bool> stream_salvage::salvage_compressed(const storage::run_file& table,
 
 bool stream_salvage::keep(storage::run r, byte_span found, cleaned_writer* to) {
   const auto floor = state_->floor_if_live(r);
-  if (!floor) return false;
+  if (!floor || r.position < manifest_.local_from) return false;
   if (found.size() == r.size && checksum32(found) == r.checksum) {
     if (to != nullptr) to->add(r, as_text(found));
     return false;

@@ -2,6 +2,7 @@
 #include "actors/streams/stream_store.hpp"
 
 #include "actors/state/stream_state.hpp"
+#include "actors/streams/pack_reader.hpp"
 
 namespace cairn::actors {
 namespace {
@@ -20,7 +21,8 @@ stream_store::stream_store(storage::env& env, const stream_store_config& config,
       streams_(std::move(streams)),
       log_(std::move(log)),
       reader_(streams_, log_),
-      last_request_(env.random_u64()) {}
+      last_request_(env.random_u64()),
+      packs_(std::make_shared<pack_reader>(env, config.history, files_.directory())) {}
 
 stream_store::~stream_store() = default;
 
@@ -50,12 +52,14 @@ status stream_store::load(const std::function<bool(raft::log_position, bool)>& f
               "entries were applied before the checkpoint was loaded");
   streams_->set_saved(saved_);
   files_.remove_others(manifest_);
+  follow_packs();
   next_scrubbed_ = last_request_ % (manifest_.tables.size() + 1);  // a node may restart often
   return {};
 }
 
 status stream_store::reset() {
   files_.remove_others({});
+  follow_packs();
   return files_.env().sync_directory(files_.directory());
 }
 
@@ -78,6 +82,7 @@ stream_effects stream_store::work() {
     }
   }
   if (fenced_.empty() && !uncommitted_) release();
+  if (fenced_.empty()) follow_packs();
   if (fenced_.empty()) report_erasure();
   out_.fenced = fenced_;
   out_.due_ns = now_ns() + std::min(k_idle_look_ns, schedule_.look_ns());
@@ -106,11 +111,13 @@ status stream_store::step() {
   const bool wanted = unwritten_ || state_damaged_ || streams_->checkpoint_due() ||
                       saved_.next_position.value() < evacuate_to_ || room_is_due() ||
                       holds_unused_segment() || holds_old_runs();
-  const status saved = wanted ? save() : commit();
+  status saved = wanted ? save() : commit();
   if (saved.code() == errc::io_error) return saved;
   if (room_is_due()) {
     if (auto begun = begin_room(); !begun) return begun;
   }
+  if (saved) saved = let_go_of_uploaded();
+  if (saved.code() == errc::io_error) return saved;
   if (auto erased = erase(); !erased) return erased;
   // A fast writer must not get far beyond the cap while the cleaner rests.
   if (wanted && now_ns() < clean_at_ns_ && above_cap()) static_cast<void>(measure_next());
@@ -153,7 +160,8 @@ status stream_store::write_checkpoint() {
   }
   replace_tables(manifest_.tables.size(), manifest_.tables.size(),
                  info.log_bytes == 0 ? run_files{} : run_files{files_.open(info)});
-  if (unwritten_->live_at_removals && info.log_bytes != 0) {  // the cleaner need not measure it
+  // The cleaner need not measure it.
+  if (unwritten_->live_at_removals && info.log_bytes != 0 && info.begin >= manifest_.local_from) {
     facts_[info.number].removals = unwritten_->live_at_removals;
     facts_[info.number].live_runs = unwritten_->table->size();
   }
@@ -335,6 +343,8 @@ bool stream_store::keeps_log() {
 }
 
 std::string stream_store::why_unready() const {
+  if (manifest_.local_from != 0 && counts_.history.packs != 0 && !config_.history.target)
+    return k_no_history_target;
   const log_index applied = streams_->summary().applied.entry.index;
   if (applied >= std::max(offered_, manifest_.whole_at)) return {};
   if (applied < offered_ && !copy_trouble_.empty()) return copy_trouble_;

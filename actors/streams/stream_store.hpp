@@ -8,6 +8,7 @@
 
 #include "actors/streams/copy_hold.hpp"
 #include "actors/streams/erasure_ledger.hpp"
+#include "actors/streams/history_config.hpp"
 #include "actors/streams/stream_files.hpp"
 #include "actors/streams/stream_reader.hpp"
 #include "actors/wire/copy_codec.hpp"
@@ -15,18 +16,17 @@
 #include <deque>
 #include <map>
 
+namespace cairn::v1 {
+class PackRow;
+}
+
 namespace cairn::actors {
+
+class pack_reader;
 
 /// For errors about damage that no other member can repair.
 inline constexpr std::string_view k_accept_loss_advice =
     "To see what is lost and go on without it, run 'cairnd accept-loss' on the stopped node";
-
-/// What becomes of old and of dead records. 0: off.
-struct history_config {
-  std::uint64_t compress_after_ms =
-      0;                              ///< segments whose newest record has this age are compressed
-  std::uint64_t erase_within_ms = 0;  ///< dead records leave the disk within this time
-};
 
 struct stream_store_config {
   std::string log_directory;
@@ -80,7 +80,7 @@ struct stream_effects {
   std::optional<trim_log> trim;
   std::optional<copy_ended> copied;
   std::vector<stream_event> events;
-  bool cleaned_changed = false;  ///< a cleaned segment was added or removed
+  bool cleaned_changed = false;  ///< a cleaned segment or a pack was added or removed
   bool over_cap = false;         ///< applied_streams::over_cap_below() has risen
   std::string fenced;            ///< not empty: a write has failed, and the node must stop
   std::uint64_t due_ns = 0;
@@ -93,6 +93,7 @@ struct stream_store_counts {
   std::uint64_t saved_bytes = 0;  ///< by compressing records
   std::uint64_t damaged_files = 0;
   erasure_status erasure;
+  history_counts history;
   std::string unready;  ///< why this node is not a whole copy; empty: it is
   // Since the start.
   std::uint64_t checkpoints = 0;
@@ -279,6 +280,14 @@ private:
   [[nodiscard]] std::string erase_activity() const;
   void report_erasure();
 
+  // stream_history.cpp
+  [[nodiscard]] status let_go_of_uploaded();
+  /// @pre some member has applied packs up to `position`.
+  void let_go_below(std::uint64_t position);
+  void follow_packs();
+  void show_packs(std::span<const std::shared_ptr<const v1::PackRow>> rows);
+  [[nodiscard]] erased_point erased_here_and_in_bucket() const;
+
   // stream_copy.cpp
   [[nodiscard]] status serve_state(const wire::copy_request& request, wire::copy_answer& answer);
   [[nodiscard]] status serve_runs(const wire::copy_request& request, wire::copy_answer& answer);
@@ -362,6 +371,12 @@ private:
   std::string erase_failure_;       // of the last round
   // A table has lost dead runs since the last round began. The log may still have their bytes.
   bool runs_dropped_ = true;
+
+  const std::shared_ptr<pack_reader> packs_;
+  // The last commit and the `local_from` of the packs that readers see.
+  std::optional<std::pair<std::uint64_t, std::uint64_t>> packs_version_;
+  erased_point bucket_erased_;  // in the bucket, and in this node's cache
+  bool cache_changed_ = false;  // since the directory was synced
 };
 
 }  // namespace cairn::actors

@@ -37,6 +37,7 @@ envelope_parts encode_copy(const copy_answer& answer) {
   head.set_origin(answer.origin);
   head.set_compressed(answer.compressed);
   head.set_saved_bytes(answer.saved_bytes);
+  head.set_local_from(answer.local_from);
   return {peer_kind::copy_answer, peer_lane::bulk, head_bytes(head), answer.piece};
 }
 
@@ -70,7 +71,8 @@ result<copy_answer> decode_copy_answer(const shared_bytes& head, const shared_by
                      from.other_bytes(),
                      from.origin(),
                      from.compressed(),
-                     from.saved_bytes()};
+                     from.saved_bytes(),
+                     from.local_from()};
 }
 
 }  // namespace cairn::wire

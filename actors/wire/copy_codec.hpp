@@ -48,6 +48,7 @@ struct copy_answer {
   /// The sender stores some of these records compressed. The piece itself never is.
   bool compressed = false;
   std::uint64_t saved_bytes = 0;  ///< with `sizes`: how much less than `end` they take there
+  std::uint64_t local_from = 0;   ///< runs below this position are in the bucket, and left out
 };
 
 [[nodiscard]] envelope_parts encode_copy(const copy_request& request);

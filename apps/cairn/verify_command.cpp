@@ -1,8 +1,11 @@
+#include "actors/history/pack_check.hpp"
 #include "actors/streams/stream_files.hpp"
+#include "apps/backup/history_target.hpp"
 #include "apps/cairn/commands.hpp"
 #include "apps/cairn/progress_bar.hpp"
 #include "apps/first_release_data/migration.hpp"
 #include "net/records/record_format.hpp"
+#include "storage/base/text.hpp"
 #include "storage/files/paths.hpp"
 #include "storage/files/posix_env.hpp"
 #include "storage/log/verify.hpp"
@@ -16,6 +19,7 @@ namespace {
 
 struct verify_options {
   std::string directory;
+  std::string history_target;
   bool json_output = false;
 };
 
@@ -84,8 +88,36 @@ std::string report_json(const std::string& directory, const storage::verify_repo
   return out + "]}";
 }
 
+void add_pack_findings(const result<actors::pack_report>& packs, const std::string& where,
+                       bool has_target, storage::verify_report& to) {
+  using severity = storage::verify_finding::severity;
+  const auto add = [&](severity level, const std::string& what) {
+    to.findings.push_back({.level = level, .file = where, .what = clean_text(what, 1000)});
+  };
+  if (!packs) {
+    if (has_target) add(severity::damage, "cannot check the bucket: " + packs.error().detail);
+    return;
+  }
+  for (const error& found : packs->damage)
+    add(severity::damage, found.detail);
+  for (const std::string& name : packs->unknown)
+    add(severity::note, name + ": unknown to this node. It may be newer; do not delete it");
+  if (!has_target && packs->packs == 0) return;
+  add(severity::note,
+      fmt::format("{} packs with {} are in the bucket. {}", packs->packs, bytes_text(packs->bytes),
+                  has_target ? fmt::format("{} are good", packs->packs - packs->damage.size())
+                             : "To check them, add --history-target"));
+}
+
 int run_verify(const verify_options& options, const global_options& global) {
   const auto env = storage::make_posix_env();
+  result<std::shared_ptr<storage::object_target>> target =
+      std::shared_ptr<storage::object_target>();
+  if (!options.history_target.empty()) target = backup::open_history_target(options.history_target);
+  if (!target) {
+    print_error(target.error().detail);
+    return exit_usage;
+  }
   std::vector<std::string> logs;
   if (auto good = find_logs(*env, options.directory, 0, logs); !good) {
     print_error(good.error().detail);
@@ -117,6 +149,9 @@ int run_verify(const verify_options& options, const global_options& global) {
       report->findings.push_back({.level = storage::verify_finding::severity::damage,
                                   .file = streams.directory(),
                                   .what = found.detail});
+    const auto packs = actors::check_packs(streams, *target, progress);
+    bar.clear();
+    add_pack_findings(packs, streams.directory(), *target != nullptr, *report);
     damaged = damaged || report->damaged();
     if (options.json_output) {
       fmt::print("{}\n", report_json(log, *report));
@@ -134,6 +169,8 @@ void add_verify_command(CLI::App& app, const global_options& global, int& code) 
   auto* command =
       app.add_subcommand("verify", "Check the files of a stopped node without changing them");
   command->add_option("DIR", options->directory, "A data directory or log directory")->required();
+  command->add_option("--history-target", options->history_target,
+                      "Also download and check the packs in this bucket or directory");
   command->add_flag("--json,-j", options->json_output, "Print one JSON object per log");
   command->footer(
       "Checks every header, checksum and index entry. 'note': the next start repairs this without\n"

@@ -184,6 +184,21 @@ status check_kafka(const node_config& config) {
   return {};
 }
 
+status check_history(const node_config& config) {
+  if (!config.history.target) return {};
+  if (config.retention.bytes != 0) {
+    return bad("--history-target and --retention-bytes",
+               "use one of them: a cap on the disk would delete the oldest records, which are in "
+               "the bucket. To limit the history, use --retention-ms");
+  }
+  const auto bare = [](std::string_view path) {
+    return path.substr(0, path.find_last_not_of('/') + 1);
+  };
+  if (bare(config.history.target->name()) == bare(config.backup.target))
+    return bad("--history-target and --backup-target", "give each its own path");
+  return {};
+}
+
 status check_together(const node_config& config) {
   if (config.bootstrap && (!config.join.empty() || config.wait_to_be_added)) {
     return bad("--bootstrap and --join",
@@ -200,6 +215,7 @@ status check_together(const node_config& config) {
                "other nodes cannot connect to this address: add --advertise-host");
   }
   if (auto done = check_kafka(config); !done) return done;
+  if (auto done = check_history(config); !done) return done;
   return check_security(config);
 }
 

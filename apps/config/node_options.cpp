@@ -1,5 +1,6 @@
 #include "apps/config/node_options.hpp"
 
+#include "apps/backup/history_target.hpp"
 #include "apps/backup/target.hpp"
 #include "apps/config/config_values.hpp"
 #include "apps/logging/log_format.hpp"
@@ -373,6 +374,33 @@ std::vector<node_option> log_options() {
              return ms;
            },
            [](node_config & c) -> auto& { return c.history.erase_within_ms; })},
+      {"history-target", "TARGET", "",
+       "move old records to s3://BUCKET/PATH, or to a directory that all nodes share. Set it on "
+       "all nodes",
+       [](node_config& c, const std::string& text) -> status {
+         c.history.target = nullptr;
+         if (text.empty()) return {};
+         auto opened = backup::open_history_target(text);
+         if (!opened) return opened.error();
+         c.history.target = *std::move(opened);
+         return {};
+       }},
+      {"history-after-ms", "TIME", "1d",
+       "move records of this age to --history-target, and younger ones if the disk is half full",
+       parsed(
+           [](const std::string& text) -> result<std::uint64_t> {
+             auto ms = parse_milliseconds(text);
+             if (ms && *ms < 1000)
+               return error{
+                   errc::invalid_argument,
+                   fmt::format("'{}' is {} ms; expected at least 1s, such as 7d", text, *ms)};
+             return ms;
+           },
+           [](node_config & c) -> auto& { return c.history.upload_after_ms; })},
+      {"history-cache-bytes", "SIZE", "1GiB",
+       "disk space for what was read from --history-target; 0: keep a little in memory only",
+       parsed(
+           bytes(0), [](node_config & c) -> auto& { return c.history.cache_bytes; })},
       {"scrub-interval", "TIME", "7d",
        "check the whole log for damage at least this often; 0: never",
        parsed(

@@ -36,6 +36,7 @@ constexpr std::size_t k_stream_names_max = 5;
 constexpr double k_expiry_warning_s = 14 * 86'400;
 constexpr double k_open_files_share_max = 0.8;
 constexpr double k_backup_intervals_max = 1.5;
+constexpr double k_upload_delay_s_max = 3600;
 
 result<json::object> get_object(net::log_client& client, const std::string& target) {
   const auto body = client.get(target);
@@ -240,6 +241,27 @@ void check_backup(const scrape& of, std::vector<finding>& into) {
   }
 }
 
+void check_history(const scrape& of, std::vector<finding>& into) {
+  const double delay_s = of.find("cairn_history_delay_seconds").value_or(0);
+  const char* const advice = "The cause is in 'history' of GET /v1/log, here or on the leader.";
+  const auto size = [&](std::string_view name) {
+    return bytes_text(
+        static_cast<std::uint64_t>(std::fmin(std::abs(of.find(name).value_or(0)), 1e18)));
+  };
+  if (of.find("cairn_history_trouble") > 0) {
+    into.push_back({"history", weight::bad, of.node + " has trouble with the bucket.", advice});
+  } else if (delay_s > k_upload_delay_s_max) {
+    into.push_back(
+        {"history", weight::bad,
+         fmt::format("{} has waited {} for uploads to the bucket.", of.node, seconds_text(delay_s)),
+         advice});
+  } else if (of.find("cairn_history_packs") > 0) {
+    into.push_back({"history", weight::good,
+                    fmt::format("{} sees {} in the bucket, and caches {}.", of.node,
+                                size("cairn_history_bytes"), size("cairn_history_cache_bytes"))});
+  }
+}
+
 void check_restores(net::log_client& client, std::vector<finding>& into) {
   const auto read = [&](const read_request& request) -> result<shared_bytes> {
     const std::uint64_t from = std::get<saved_streams_query>(request.what).from;
@@ -318,7 +340,8 @@ void check_member(const json::object& member, net::log_client& client,
                             : "Run 'cairn --server ADDRESS doctor --node " + node + "'."});
     return;
   }
-  for (const auto check : {check_disk, check_open_files, check_certificates, check_backup})
+  for (const auto check :
+       {check_disk, check_open_files, check_certificates, check_backup, check_history})
     check(of, into);
 }
 

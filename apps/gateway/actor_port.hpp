@@ -96,6 +96,7 @@ private:
   void pass_on(request_id id, actors::ask_leader question);
   void pass_on(request_id id, actors::search question);
   void pass_on(request_id id, actors::segment_read question);
+  void pass_on(request_id id, actors::pack_read question);
   void pass_on(request_id id, actors::repair_step question);
   /// Calls `answered` with the response, or `lost` once the LogActor has replaced or dropped an
   /// actor that is missing or has ended.

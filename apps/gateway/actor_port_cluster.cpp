@@ -64,6 +64,23 @@ net::erasure_description erasure_of(const actors::erasure_status& status,
   return erasure;
 }
 
+std::optional<net::history_description> history_of(const node_actors& node,
+                                                   const actors::history_counts& counts) {
+  const auto& target = node.config().log.history.target;
+  if (!target && counts.packs == 0) return std::nullopt;
+  const auto uploads = node.admission()->uploads.get();
+  return net::history_description{target ? target->name() : "",
+                                  counts.next_position,
+                                  counts.local_from,
+                                  counts.packs,
+                                  counts.bytes,
+                                  counts.record_bytes,
+                                  counts.trash,
+                                  counts.cache_bytes,
+                                  uploads->delay_ms(node.env().monotonic_ns()),
+                                  target ? uploads->trouble : actors::k_no_history_target};
+}
+
 caf::message inspect_message(v1::InspectRequest question, std::chrono::milliseconds deadline) {
   question.set_id(0);
   question.set_forwarded(false);
@@ -95,7 +112,8 @@ request_id actor_port::describe_log(net::completion<net::log_description> done) 
       done(net::log_description{
           log.streams.streams, log.streams.streams_max, log.range, log.size_bytes, group.lead.term,
           backend_.leader(), log.segments, replicas_of(group, *cluster, backend_.node_id()),
-          erasure_of(counts->erasure, *cluster, backend_.node_id(), log.range.next)});
+          erasure_of(counts->erasure, *cluster, backend_.node_id(), log.range.next),
+          history_of(backend_.actors(), counts->history)});
     };
     ask(backend_.actors().writer(), caf::make_message(actors::ask_log{}), id,
         on_response<actors::log_report>(done, answer));

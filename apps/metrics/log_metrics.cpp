@@ -107,6 +107,24 @@ void collect_streams(const node_metric_sources& from, singles& log) {
               files->copied_bytes);
 }
 
+void collect_history(const node_metric_sources& from, singles& log) {
+  const actors::history_counts counts = from.admission->stream_counts.get()->history;
+  const auto uploads = from.admission->uploads.get();
+  log.gauge("cairn_history_bytes", "Size of the packs in the bucket", counts.bytes);
+  log.gauge("cairn_history_packs", "Packs in the bucket", counts.packs);
+  log.gauge("cairn_history_position", "All positions below this one are in the bucket",
+            counts.next_position.value());
+  log.gauge("cairn_history_cache_bytes", "Disk space of the cache for the bucket",
+            counts.cache_bytes);
+  log.gauge("cairn_history_delay_seconds", "How long uploads have been behind; 0: they are not",
+            static_cast<double>(uploads->delay_ms(from.env->monotonic_ns())) / 1e3);
+  log.gauge("cairn_history_trouble", "1 if this node's work with the bucket fails",
+            uploads->trouble.empty() ? 0 : 1);
+  log.counter("cairn_history_reads_total", "Requests for parts of packs", counts.reads);
+  log.counter("cairn_history_read_bytes_total", "Bytes that those have fetched", counts.read_bytes);
+  log.counter("cairn_history_read_failures_total", "Those that have failed", counts.read_failures);
+}
+
 }  // namespace
 
 void collect_log(const node_metric_sources& from, metric_families& to) {
@@ -130,6 +148,7 @@ void collect_log(const node_metric_sources& from, metric_families& to) {
   log.gauge("cairn_log_damaged_entries", "Damaged entries that are not repaired yet",
             admission.damaged_entries.load());
   collect_streams(from, log);
+  collect_history(from, log);
   log.gauge("cairn_log_size_bytes", "Size of the log on disk", admission.size_bytes.load());
   log.gauge("cairn_log_first_position", "Records of all streams below this position have expired",
             from.streams->summary().applied.first_position.value());

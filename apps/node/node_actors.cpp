@@ -5,6 +5,8 @@
 #include "actors/cluster/roster.hpp"
 #include "actors/coordinator/coordinator_actor.hpp"
 #include "actors/inspect/trace_actor.hpp"
+#include "actors/log/bucket_actor.hpp"
+#include "actors/log/history_actor.hpp"
 #include "actors/log/log_actor.hpp"
 #include "actors/log/maintenance_actor.hpp"
 #include "actors/log/raft_actor.hpp"
@@ -200,19 +202,49 @@ void node_actors::introduce(const caf::actor& who, const char* kind, const std::
       node_, actors::actor_started{.who = who, .kind = kind, .name = name, .parent = node_.id()});
 }
 
+caf::actor node_actors::spawn_reader(const std::string& name) {
+  return spawn_blocking<actors::reader_actor>(
+      "reader", name,
+      actors::reader_actor_config{.env = &env_,
+                                  .name = name,
+                                  .parent = node_.id(),
+                                  .observer = config_.observer,
+                                  .reader = reader_,
+                                  .streams = streams_});
+}
+
+// Without a target, reads of packs fail without waiting, so any reader can take them.
+void node_actors::spawn_bucket() {
+  bucket_ = any_reader();
+  if (!config_.log.history.target) return;
+  for (std::size_t i = 0; i < actors::bucket_state::k_readers; ++i)
+    bucket_readers_.push_back(spawn_reader(fmt::format("bucket-reader-{}", i)));
+  bucket_ = system_.spawn<actors::bucket_actor>(
+      actors::bucket_actor_config{&env_, node_.id(), config_.log.name, bucket_readers_});
+  introduce(bucket_, "bucket", config_.log.name);
+}
+
+void node_actors::spawn_history() {
+  if (!config_.log.history.target) return;
+  history_ = spawn_blocking<actors::history_actor>(
+      "history", config_.log.name,
+      std::make_unique<actors::history_keeper>(
+          env_, actors::keeper_config(config_.log, member_.cluster_id), streams_, reader_),
+      actors::history_actor_config{.env = &env_,
+                                   .parent = node_.id(),
+                                   .raft = raft_,
+                                   .streams = streams_actor_,
+                                   .log_name = config_.log.name,
+                                   .self = raft::node_id(member_.self.number),
+                                   .admission = admission_,
+                                   .events = config_.events});
+}
+
 void node_actors::spawn(std::unique_ptr<actors::log_store> store, raft::boot_state boot,
                         actors::stream_boot streams) {
-  for (std::uint32_t i = 0; i < config_.readers; ++i) {
-    const auto name = fmt::format("reader-{}", i);
-    readers_.push_back(spawn_blocking<actors::reader_actor>(
-        "reader", name,
-        actors::reader_actor_config{.env = &env_,
-                                    .name = name,
-                                    .parent = node_.id(),
-                                    .observer = config_.observer,
-                                    .reader = reader_,
-                                    .streams = streams_}));
-  }
+  for (std::uint32_t i = 0; i < config_.readers; ++i)
+    readers_.push_back(spawn_reader(fmt::format("reader-{}", i)));
+  spawn_bucket();
   maintenance_ = spawn_blocking<actors::maintenance_actor>(
       "maintenance", "maintenance",
       actors::maintenance_actor_config{.env = &env_,
@@ -227,7 +259,8 @@ void node_actors::spawn(std::unique_ptr<actors::log_store> store, raft::boot_sta
                                                                   .maintenance = maintenance_,
                                                                   .readers = readers_,
                                                                   .directory = directory_,
-                                                                  .events = config_.events});
+                                                                  .events = config_.events,
+                                                                  .bucket = bucket_});
   streams_actor_ = spawn_blocking<actors::streams_actor>(
       "streams", config_.log.name, std::move(streams.store),
       actors::streams_actor_config{.env = &env_,
@@ -250,6 +283,7 @@ void node_actors::spawn(std::unique_ptr<actors::log_store> store, raft::boot_sta
     spawn_membership();
   }
   spawn_coordinator();
+  spawn_history();
   spawn_tracer();
   if (!config_.detached) return;
   // Once the LogActor answers, reads can find its segments.
@@ -419,15 +453,17 @@ status node_actors::close(const caf::actor& writer, std::chrono::milliseconds de
 status node_actors::stop(std::chrono::milliseconds deadline) {
   if (std::exchange(stopped_, true)) return {};
   status outcome = has_log_ ? close(raft_, deadline) : status();
+  if (config_.log.history.target) config_.log.history.target->interrupt();
   if (has_log_ && outcome) outcome = close(streams_actor_, deadline);
   end_join();
   // Stop the root first, or it would treat the exit of the others as a failure.
   for (const auto& actor : {node_, cluster_, membership_, coordinator_, inspect_, tracer_, raft_,
-                            log_, maintenance_, repair_, streams_actor_}) {
+                            log_, maintenance_, repair_, streams_actor_, history_, bucket_}) {
     if (actor) caf::anon_send_exit(actor, caf::exit_reason::user_shutdown);
   }
-  for (const auto& reader : readers_) {
-    caf::anon_send_exit(reader, caf::exit_reason::user_shutdown);
+  for (const auto* const readers : {&readers_, &bucket_readers_}) {
+    for (const auto& reader : *readers)
+      caf::anon_send_exit(reader, caf::exit_reason::user_shutdown);
   }
   return outcome;
 }

@@ -125,6 +125,8 @@ public:
   [[nodiscard]] const caf::actor& repair() const { return repair_; }
   [[nodiscard]] const caf::actor& streams_actor() const { return streams_actor_; }
   [[nodiscard]] const caf::actor& log() const { return log_; }
+  /// Takes a pack_read.
+  [[nodiscard]] const caf::actor& bucket() const { return bucket_; }
   /// One of the ReaderActors. Callers that vary `turn` spread their work.
   [[nodiscard]] const caf::actor& any_reader(std::uint64_t turn = 0) const {
     return readers_[turn % readers_.size()];
@@ -169,6 +171,9 @@ private:
   caf::actor spawn_hosted(const char* kind, actors::strand::kind how, Args... args);
   void spawn_raft(const storage::log_publisher& publisher, raft::boot_state boot,
                   std::vector<raft::entry> unapplied);
+  [[nodiscard]] caf::actor spawn_reader(const std::string& name);
+  void spawn_bucket();
+  void spawn_history();
   void spawn_cluster();
   void spawn_membership();
   void spawn_coordinator();
@@ -207,6 +212,9 @@ private:
   caf::actor streams_actor_;
   std::shared_ptr<actors::applied_streams> streams_;
   std::vector<caf::actor> readers_;
+  caf::actor history_;
+  caf::actor bucket_;
+  std::vector<caf::actor> bucket_readers_;
   bool stopped_ = false;
   std::list<actors::actor_host> hosts_;  // they wait for their actors, so they end first
 };

@@ -16,7 +16,9 @@ cairn_library(sim
     swarm.cpp
     trace.cpp
     truth.cpp
+    watched_bucket.cpp
     world.cpp
+    world_bucket.cpp
     world_checks.cpp
     world_clients.cpp
     world_coordinator.cpp

@@ -1,6 +1,7 @@
 #pragma once
 // One simulated machine: a persistent disk and a process that can crash and restart.
 
+#include "actors/history/history_keeper.hpp"
 #include "actors/reads/read_scheduler.hpp"
 #include "actors/replica/log_repair.hpp"
 #include "actors/replica/log_store.hpp"
@@ -75,7 +76,10 @@ struct machine {
   std::shared_ptr<actors::flight_recorder> recorder;  // usually null
   std::unique_ptr<actors::replica> replica;
   std::unique_ptr<actors::stream_store> streams;
-  std::uint64_t streams_alarm = 0;  // number of the latest alarm; others are ignored
+  std::uint64_t streams_alarm = 0;                 // number of the latest alarm; others are ignored
+  std::unique_ptr<actors::history_keeper> keeper;  // null in runs without a bucket
+  std::uint64_t keeper_alarm = 0;                  // like streams_alarm
+  bool keeper_waits = false;                       // for the outcome of a command
   dead_watch dead;
   std::unique_ptr<actors::log_repair> repair;  // null in runs without rot
   std::unique_ptr<actors::read_scheduler> reads;

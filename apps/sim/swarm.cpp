@@ -206,6 +206,17 @@ void draw_history(swarm& s, testing::sim_random& random) {
   s.erase_ms = d.sometimes(4, 1000, 9000);
 }
 
+// Likewise. A node refuses a bucket together with a cap on the log's size.
+void draw_bucket(swarm& s, testing::sim_random& random) {
+  if (s.rot_ms != 0 || (s.trim_ms != 0 && s.retention_ms == 0) || !random.one_in(3)) return;
+  dice d(random);
+  s.upload_ms = d.between(100, 5000);
+  s.cache_bytes = d.sometimes(2, 1000, 200'000);
+  s.outage_ms = d.sometimes(3, 3000, 10'000);
+  s.bucket_fault_one_in = d.sometimes(2, 10, 100);
+  s.late_changes = random.coin();
+}
+
 }  // namespace
 
 swarm swarm::draw(testing::sim_random& random, std::uint64_t nodes) {
@@ -225,6 +236,7 @@ swarm swarm::draw(testing::sim_random& random, std::uint64_t nodes) {
   draw_workers(s, random);
   draw_kafka(s, random);
   draw_history(s, random);
+  draw_bucket(s, random);
   return s;
 }
 
@@ -261,6 +273,11 @@ std::string swarm::text() const {
   if (retention_ms != 0) text += fmt::format(" (older than {} ms)", retention_ms);
   if (compress_ms != 0) text += fmt::format("; compress after {} ms", compress_ms);
   if (erase_ms != 0) text += fmt::format("; erase within {} ms", erase_ms);
+  if (upload_ms != 0) {
+    text += fmt::format("; upload after {} ms, cache {} B, outages {} ms, faults 1 in {}{}",
+                        upload_ms, cache_bytes, outage_ms, bucket_fault_one_in,
+                        late_changes ? ", also late ones" : "");
+  }
   if (small_disks != 0) text += fmt::format("; {} small disks", small_disks);
   if (failed_copy_percent != 0) text += fmt::format("; {} % of copies fail", failed_copy_percent);
   if (wrong_clocks != 0) text += fmt::format("; {} wrong clocks", wrong_clocks);

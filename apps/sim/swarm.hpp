@@ -57,9 +57,14 @@ struct swarm {
   std::uint64_t trim_ms = 0;       ///< retention is checked
   std::uint64_t retention_ms = 0;  ///< older records expire; 0: retention by size
 
-  std::uint64_t cap_segments = 3;  ///< the limit of retention by size
-  std::uint64_t compress_ms = 0;   ///< older records are compressed; 0: none
-  std::uint64_t erase_ms = 0;      ///< the deadline for dead records; 0: none
+  std::uint64_t cap_segments = 3;         ///< the limit of retention by size
+  std::uint64_t compress_ms = 0;          ///< older records are compressed; 0: none
+  std::uint64_t erase_ms = 0;             ///< the deadline for dead records; 0: none
+  std::uint64_t upload_ms = 0;            ///< older records go to a bucket; 0: there is none
+  std::uint64_t cache_bytes = 0;          ///< for that bucket
+  std::uint64_t outage_ms = 0;            ///< the bucket is down for a few seconds
+  std::uint64_t bucket_fault_one_in = 0;  ///< of its requests go wrong in each way; 0: none
+  bool late_changes = false;              ///< one way is that a failed request takes effect later
 
   std::uint64_t streams = 1;
   std::uint64_t lasting_streams = 1;  ///< this many streams are never deleted

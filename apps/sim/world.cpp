@@ -33,6 +33,7 @@ world::world(std::uint64_t seed, const swarm& config)
   flips_max_ = config.member_ms == 0 ? (config.voters - 1) / 2 : 0;
   if (config.workers != 0) checker_ = std::make_unique<delivery_checker>(model_);
   if (config.topic_ms != 0) groups_ = std::make_unique<group_checker>();
+  if (config.upload_ms != 0) bucket_ = std::make_shared<watched_bucket>(random_.next());
 }
 
 world::~world() = default;
@@ -45,7 +46,8 @@ actors::log_store_config world::store_config() const {
   config.log.prefill_bytes = 4096;
   config.log.spare_segments_max = 0;
   config.retention.ms = swarm_.retention_ms;
-  config.history = {swarm_.compress_ms, swarm_.erase_ms};
+  config.history = {swarm_.compress_ms, swarm_.erase_ms, bucket_, swarm_.upload_ms,
+                    swarm_.cache_bytes};
   if (swarm_.trim_ms != 0 && swarm_.retention_ms == 0) {
     config.retention.bytes = swarm_.cap_segments * swarm_.segment_bytes;
   }
@@ -151,12 +153,15 @@ run_report world::run() {
   plan(fault_kind::topic, swarm_.topic_ms);
   start_kafka_clients();
   watch_deaths();
+  set_bucket_down(false);
+  plan(fault_kind::outage, swarm_.outage_ms);
   const std::uint64_t fault_end_ns = swarm_.fault_ms * k_ns_per_ms;
   while (failure_.empty() && time_.run_one(fault_end_ns)) {
   }
   if (failure_.empty()) calm_down();
   if (failure_.empty()) wait_for_agreement();
   if (failure_.empty()) wait_for_erasure();
+  if (failure_.empty()) wait_for_uploads();
   if (failure_.empty()) settle_kafka();
   if (failure_.empty()) drain_subscriptions();
   if (failure_.empty()) wait_for_expiry();
@@ -174,6 +179,7 @@ run_report world::run() {
   report.replays = replays_;
   report.cleanings = cleanings_;
   report.copies = copies_;
+  if (bucket_) report.packs = bucket_->packs().size();
   for (const auto& [stream, calls] : histories_)
     report.reads_ok += calls.reads.size();
   report.leaders = truth_.leader_count();
@@ -197,6 +203,7 @@ void world::calm_down() {
   swarm_.down_ms = 1;
   ++cut_number_;
   net_.heal(true);
+  set_bucket_down(false);
   fit_small_disks();
   // The nodes with a Kafka port may have been removed or ruined.
   if (swarm_.member_ms != 0 || swarm_.bit_flip_ms != 0) swarm_.without_kafka = 0;
@@ -315,6 +322,8 @@ std::string world::states() const {
           fmt::format("  disk: {} of {} bytes used\n", m->disk.used_bytes(), *m->capacity_bytes);
     if (const auto why = m->up() ? m->streams->counts().unready : ""; !why.empty())
       text += fmt::format("  not ready: {}\n", why);
+    if (const auto why = m->up() ? m->store->admission().uploads.get()->trouble : ""; !why.empty())
+      text += fmt::format("  bucket: {}\n", why);
     for (const auto& [node, peer] : s.peers) {
       text += fmt::format("  peer {}: match {} next {} state {} window {}\n", node.value(),
                           peer.match.value(), peer.next.value(), static_cast<int>(peer.state),

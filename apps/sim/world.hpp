@@ -17,6 +17,7 @@
 #include "apps/sim/swarm.hpp"
 #include "apps/sim/trace.hpp"
 #include "apps/sim/truth.hpp"
+#include "apps/sim/watched_bucket.hpp"
 
 #include <functional>
 #include <map>
@@ -39,6 +40,7 @@ struct run_report {
   std::uint64_t appends_unknown = 0;
   std::uint64_t cleanings = 0;
   std::uint64_t copies = 0;  ///< of the streams, to a node that was too far behind
+  std::uint64_t packs = 0;
   std::uint64_t reads_ok = 0;
   std::uint64_t leaders = 0;  ///< terms that had a leader
   std::uint64_t restarts = 0;
@@ -60,6 +62,7 @@ private:
   static constexpr std::uint64_t k_world = ~std::uint64_t{0};  // in place of a machine's index
   static constexpr actors::client_token k_operator = 1000;
   static constexpr actors::client_token k_readers = 1001;
+  static constexpr actors::client_token k_keepers = 1005;
 
   enum class fault_kind : std::uint8_t {
     power_cut,
@@ -82,7 +85,8 @@ private:
     manage,
     durable,
     subscribe,
-    topic
+    topic,
+    outage
   };
   /// How the workers behave.
   enum class work_phase : std::uint8_t {
@@ -299,7 +303,18 @@ private:
   // world_erasure.cpp
   void watch_deaths();
   void check_erased(std::uint64_t index, record_offset erased_to);
+  void check_erased_packs(std::uint64_t index, const std::map<std::uint64_t, record_offset>& dead);
   void wait_for_erasure();
+
+  // world_bucket.cpp
+  void start_keeper(std::uint64_t index);
+  void keeper_later(std::uint64_t index, std::uint64_t delay_ns);
+  void drive_keeper(std::uint64_t index);
+  void take_keeper_outcomes(std::uint64_t index, const append_outcomes& outcomes);
+  void pass_on(std::uint64_t index, std::uint64_t call, actors::pack_read question);
+  /// Also sets its other faults.
+  void set_bucket_down(bool down);
+  void wait_for_uploads();
 
   // world_rot.cpp
   void rot();
@@ -349,6 +364,8 @@ private:
   network net_;
   trace trace_;
   truth truth_;
+  std::shared_ptr<watched_bucket> bucket_;  // null in runs without one
+  bool keepers_rest_ = false;
   std::vector<std::unique_ptr<machine>> machines_;
   std::vector<client> clients_;
   std::map<std::uint64_t, open_call> calls_;

@@ -142,6 +142,7 @@ void world::end_calls_of(std::uint64_t index) {
 
 void world::take_outcomes(std::uint64_t index, const actors::client_outcomes& answer) {
   if (answer.client == k_operator) return;
+  if (answer.client == k_keepers) return take_keeper_outcomes(index, answer.outcomes);
   if (answer.client == kafka_port::k_coordinator || answer.client == kafka_port::k_clients)
     return take_kafka_outcomes(index, answer);
   if (answer.client == consumer_port::k_client)

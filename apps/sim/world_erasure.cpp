@@ -91,6 +91,29 @@ void world::check_erased(std::uint64_t index, record_offset erased_to) {
       });
     }
   }
+  if (bucket_) check_erased_packs(index, dead);
+}
+
+// A PUT that arrives after the deletion of its object is removed only by the second deletion.
+void world::check_erased_packs(std::uint64_t index,
+                               const std::map<std::uint64_t, record_offset>& dead) {
+  for (const auto& [token, pack] : bucket_->packs()) {
+    std::string place;
+    if (!swarm_.late_changes && bucket_->objects().find(pack.name) != nullptr) place = "the bucket";
+    for (const raft::node_id node : machines_[index]->replica->members().members()) {
+      const auto names = machines_[node.value() - 1]->disk.names(k_log_directory + "/streams");
+      const std::string start = fmt::format("{:016x}-", token);
+      if (std::ranges::any_of(names, [&](const auto& name) { return name.starts_with(start); }))
+        place = fmt::format("the cache of node {}", node.value());
+    }
+    for (const shared_bytes& records : place.empty() ? std::vector<shared_bytes>() : pack.records) {
+      find_values(records.span(), last_value_, [&, &name = pack.name](std::uint64_t value) {
+        if (!dead.contains(value)) return;
+        fail(index, fmt::format("says that all is erased, but {} has the dead record {} in {}",
+                                place, value, name));
+      });
+    }
+  }
 }
 
 // A damaged file or a small disk may hold erasure up for good, and so do the old rules.

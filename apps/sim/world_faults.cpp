@@ -57,6 +57,8 @@ void world::happen(fault_kind kind) {
       return manage_stream();
     case fault_kind::durable:
       return use_durable_stream();
+    case fault_kind::outage:
+      return set_bucket_down(true);
     case fault_kind::topic:
       return manage_topic();
     case fault_kind::subscribe:

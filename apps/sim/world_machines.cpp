@@ -283,6 +283,7 @@ void world::start(std::uint64_t index) {
   m.links.assign(machines_.size(), false);
   tick(index);
   begin_repair(index);
+  start_keeper(index);
   streams_later(index, 0);
   drive_soon(index);
   links_changed();
@@ -318,6 +319,7 @@ void world::end(std::uint64_t index, testing::crash_keep keep) {
   m.reads.reset();
   m.read_alarm_ns = UINT64_MAX;
   m.repair.reset();
+  m.keeper.reset();
   m.streams.reset();
   m.replica.reset();
   m.store.reset();

@@ -16,6 +16,15 @@ void add_records(std::vector<model_record>& to, const record_frame& frame,
   }
 }
 
+/// A read gives up after wrong bytes from two packs, and the cache may still have those of more.
+actors::read_outcome read_at_last(const machine& m, const read_request& request) {
+  const actors::stream_reader reader(m.store->streams(), m.store->reader());
+  for (int attempts = 10;; --attempts) {
+    actors::read_outcome got = reader.read_history(request);
+    if (got.code != errc::unavailable || attempts == 1) return got;
+  }
+}
+
 }  // namespace
 
 std::string world::stream_name(std::uint64_t number) {
@@ -161,8 +170,7 @@ std::optional<read_call> world::read_directly(machine& m, std::uint64_t stream,
                                               std::optional<std::uint64_t> from) {
   records_query query{.stream = stream_name(stream), .page = {.max_records = 1000}};
   if (from) query.page.start = record_offset(*from);
-  const actors::stream_reader reader(m.store->streams(), m.store->reader());
-  return check_read(m, stream, reader.read({query}, false));
+  return check_read(m, stream, read_at_last(m, {query}));
 }
 
 void world::read_everything(machine& m) {
@@ -182,10 +190,9 @@ void world::read_everything(machine& m) {
     histories_[stream].reads.push_back(*std::move(read));
   }
 
-  const actors::stream_reader reader(m.store->streams(), m.store->reader());
   std::vector<model_record> records;
   for (record_offset next; next < truth_.end();) {
-    const auto got = reader.read({log_query{.page = {next}}}, false);
+    const auto got = read_at_last(m, {log_query{.page = {next}}});
     if (got.code != errc::none || got.reply.searched_to <= next)
       return fail(index, "cannot read the whole log: " + got.detail);
     for (const record_frame& frame : got.reply.frames)

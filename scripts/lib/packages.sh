@@ -13,7 +13,7 @@ readonly packages_build=(
 # To run the tests: clients, the loop mount of the full-disk test, network and clock faults, the style checks.
 readonly packages_test=(
   python3-grpcio python3-protobuf protobuf-compiler-grpc python3-hpack chromium nghttp2-client wrk
-  curl jq openssl procps e2fsprogs btrfs-progs mount clang-format-14 git
+  curl jq zstd openssl procps e2fsprogs btrfs-progs mount clang-format-14 git
   iproute2 iptables util-linux libnetfilter-queue-dev
   python3-httpx python3-pip python3-setuptools python3-venv python3-wheel
   kcat python3-confluent-kafka python3-kafka python3-lz4 python3-snappy python3-zstandard

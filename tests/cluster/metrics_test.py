@@ -184,6 +184,22 @@ class Metrics(Case):
                               capture_output=True, text=True, timeout=60, check=False)
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
 
+    def test_the_history_alerts_ignore_short_problems(self):
+        inputs = {'cairn_history_delay_seconds{instance="bad"}': "3601x10",
+                  'cairn_history_delay_seconds{instance="fine"}': "3600x10",
+                  'cairn_history_trouble{instance="bad"}': "1x10", 'cairn_history_trouble{instance="fine"}': "0 1x9"}
+        (self.dir / "test.yml").write_text(json.dumps({
+            "rule_files": [str(REPOSITORY / "docs/alerts.yml")],
+            "tests": [{"interval": "1m", "input_series": [{"series": s, "values": v} for s, v in inputs.items()],
+                       "promql_expr_test": [{
+                           "expr": 'count by (alertname, instance) (ALERTS{alertstate="firing",instance!=""})',
+                           "eval_time": "10m",
+                           "exp_samples": [{"labels": f'{{alertname="CairnHistory{alert}",instance="bad"}}', "value": 1}
+                                           for alert in ("Lags", "Trouble")]}]}]}))
+        done = subprocess.run([program("promtool"), "test", "rules", str(self.dir / "test.yml")], capture_output=True,
+                              text=True, timeout=60, check=False)
+        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+
     def test_everything_is_documented(self):
         """docs/metrics.md lists every metric family, and the alerts use only those."""
         said = (REPOSITORY / "docs" / "metrics.md").read_text()

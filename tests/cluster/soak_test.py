@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
-"""soak_test.py [--minutes M] [--seed S] [--nodes N] [--only FAULT,FAULT] [--history]
+"""soak_test.py [--minutes M] [--seed S] [--nodes N] [--only FAULT,FAULT] [--history] [--bucket]
 
 Injects the faults of rig/faults.py and rig/space_faults.py in random order, under light load on every node, and prints
 the seed. The cluster is repaired after each fault. At the end the whole history is checked, and a backup is restored
 into a new cluster and compared. A run with fewer than 1,000 acknowledged appends or without a change of leader proves
-nothing, and fails. With --history, the nodes also compress and erase every few seconds.
+nothing, and fails. With --history, the nodes also compress and erase every few seconds. With --bucket, they
+move their records to MinIO, and the faults are those of rig/bucket_faults.py.
 """
 
 import argparse
@@ -12,6 +13,7 @@ import sys
 import time
 from datetime import datetime
 
+from rig.bucket_faults import BucketFaults
 from rig.case import ClusterCase, main, say
 from rig.faults import wait_free_of_faults
 from rig.space_faults import PATIENCE_S, SpaceFaults
@@ -21,7 +23,7 @@ from harness.node import Node, cairn
 from harness.streams import Streams
 from harness.workload import read_all
 
-options = argparse.Namespace(minutes=1.0, seed=None, nodes=3, only=None, history=False)
+options = argparse.Namespace(minutes=1.0, seed=None, nodes=3, only=None, history=False, bucket=False)
 HISTORY = ("--compress-after-ms", "10s", "--erase-within-ms", "30s")
 
 
@@ -37,11 +39,11 @@ class Soak(ClusterCase):
 
     def test_every_fault(self):
         say(f"  soak: seed {self.seed}, {options.minutes} minutes, {options.nodes} nodes")
-        faults = self.faults = SpaceFaults(self, options.nodes)
+        faults = self.faults = (BucketFaults if options.bucket else SpaceFaults)(self, options.nodes)
         for missing in faults.left_out:
             say(f"  soak: LEFT OUT, {missing}")
         names = options.only.split(",") if options.only else faults.all()
-        args = (*self.args, *HISTORY) if options.history else self.args
+        args = (*self.args, *(HISTORY if options.history else ()), *(faults.args if options.bucket else ()))
         self.begin(faults.make_cluster(options.nodes, args), pace_s=0.05, ranges=options.nodes, batch_max=6,
                    value_bytes=120)
         streams = StreamLoad(self.cluster, self.seed)
@@ -58,6 +60,10 @@ class Soak(ClusterCase):
             wait_free_of_faults(self)
         say(f"  soak: faults {faults.done}")
         say(f"  soak: {streams.conclude()}")
+        if options.bucket:
+            history = Streams(self.cluster.wait_leader()).get("/v1/log")["history"]
+            say(f"  soak: history {history}")
+            self.assertGreater(history["local_from"], 0, "no record has left the leader's disk")
         self.conclude()
         say(f"  soak: CLEAN after {number} faults; seed {self.seed}")
 
@@ -93,6 +99,7 @@ if __name__ == "__main__":
     parser.add_argument("--nodes", type=int, default=3)
     parser.add_argument("--only")
     parser.add_argument("--history", action="store_true")
+    parser.add_argument("--bucket", action="store_true")
     options, rest = parser.parse_known_args()
     sys.argv[1:] = rest
     main()

@@ -49,6 +49,7 @@ TEST_CASE("cluster: all invariants hold for every seed") {
   std::uint64_t replays = 0;
   std::uint64_t cleanings = 0;
   std::uint64_t copies = 0;
+  std::uint64_t packs = 0;
   std::array<std::uint64_t, 6> deliveries{};
   std::array<std::uint64_t, 7> kafka{};
   for (std::uint64_t seed = only != 0 ? only : 1; seed <= last; ++seed) {
@@ -59,6 +60,7 @@ TEST_CASE("cluster: all invariants hold for every seed") {
     replays += result.report.replays;
     cleanings += result.report.cleanings;
     copies += result.report.copies;
+    packs += result.report.packs;
     const sim::delivery_counts& d = result.report.deliveries;
     std::ranges::transform(
         deliveries,
@@ -73,8 +75,8 @@ TEST_CASE("cluster: all invariants hold for every seed") {
   }
   MESSAGE(
       fmt::format("{} acknowledged appends, {} of them replayed, {} leaders, {} restarts, {} "
-                  "cleanings, {} copies",
-                  appends, replays, leaders, restarts, cleanings, copies));
+                  "cleanings, {} copies, {} packs",
+                  appends, replays, leaders, restarts, cleanings, copies, packs));
   MESSAGE(fmt::format("done, dead letters, resumed, timeouts, lost acks, acks with appends: {}",
                       fmt::join(deliveries, ", ")));
   MESSAGE(fmt::format("generations, replacements, commits, refused, batches, replays, wraps: {}",
@@ -83,7 +85,7 @@ TEST_CASE("cluster: all invariants hold for every seed") {
   CHECK(appends > 100);
   CHECK(leaders > 1);
   if (only == 0) CHECK(replays > 0);
-  if (only == 0) CHECK(std::min(cleanings, copies) > 0);
+  if (only == 0) CHECK(std::min({cleanings, copies, packs}) > 0);
   if (only == 0) CHECK(std::ranges::min(deliveries) > 0);
   if (only == 0) CHECK(std::ranges::min(kafka) > 0);
 }

@@ -38,6 +38,7 @@ void calm(sim::swarm& s) {
   s.member_ms = s.transfer_ms = s.trim_ms = s.coup_percent = s.identity_percent = 0;
   s.rot_ms = s.manage_ms = s.durable_ms = s.workers = s.topic_ms = 0;
   s.small_disks = s.failed_copy_percent = s.whole_streams = s.compress_ms = s.erase_ms = 0;
+  s.upload_ms = s.outage_ms = s.bucket_fault_one_in = 0;
   s.net = calm_swarm.net;
   s.disk_delay_us = calm_swarm.disk_delay_us;
   s.fault_ms = 10'000;
@@ -200,6 +201,22 @@ TEST_CASE("planted bug 78: erasure does not wait for a member that is down") {
     s.erase_ms = 2000;
     s.kill_ms = 3000;
     s.down_ms = 4000;
+  });
+}
+
+TEST_CASE("planted bug 79: a pack is deleted before its successor is committed") {
+  must_be_found(79, 20, [](sim::swarm& s) {
+    changing_streams(s);
+    s.upload_ms = 500;
+  });
+}
+
+TEST_CASE("planted bug 80: erasure forgets the bucket") {
+  must_be_found(80, 20, [](sim::swarm& s) {
+    changing_streams(s);
+    s.upload_ms = 100;
+    s.erase_ms = 2000;
+    s.late_changes = false;
   });
 }
 

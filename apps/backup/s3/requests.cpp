@@ -12,9 +12,9 @@ using namespace std::chrono_literals;
 constexpr unix_ms k_skew_ms_max = 4 * 60'000;
 
 net::outbound::options network_of(const settings& chosen, const std::atomic<bool>& stop) {
-  return {.connect_timeout = 10s,
-          .stall_timeout = 30s,
-          .total_timeout = 10min,
+  return {.connect_timeout = chosen.is_urgent ? 3s : 10s,
+          .stall_timeout = chosen.is_urgent ? 3s : 30s,
+          .total_timeout = chosen.is_urgent ? 20s : 600s,
           .interrupted = &stop,
           .ca_file = chosen.ca_file};
 }

@@ -127,14 +127,17 @@ private:
 
 result<std::unique_ptr<storage::object_store>> open_store(std::string_view path,
                                                           const variables& lookup,
-                                                          const std::atomic<bool>& stop) {
+                                                          const std::atomic<bool>& stop,
+                                                          bool is_urgent) {
   const auto invalid = [path](const error& cause) {
     return error{errc::invalid_argument, fmt::format("s3://{}: {}", path, cause.detail)};
   };
   auto where = parse_location(path);
   if (!where) return invalid(where.error());
-  const auto chosen = load_settings(lookup);
+  auto chosen = load_settings(lookup);
   if (!chosen) return invalid(chosen.error());
+  chosen->is_urgent = is_urgent;
+  if (is_urgent) chosen->attempts_max = std::min(chosen->attempts_max, 2);
   if (const auto url = bucket_url(*chosen, where->bucket); !url) return invalid(url.error());
   return {std::make_unique<s3_store>(*std::move(where), *chosen, lookup, stop)};
 }

@@ -13,8 +13,10 @@ namespace cairn::s3 {
 /// the profile's files, but uses no network yet. invalid_argument.
 ///
 /// The store repeats failed requests, and corrects the region, the time and an expired key. It
-/// never follows a Location field: requests go only to the endpoint that the settings give.
+/// never follows a Location field: requests go only to the endpoint that the settings give. With
+/// `is_urgent`, it makes two attempts at most.
 [[nodiscard]] result<std::unique_ptr<storage::object_store>> open_store(
-    std::string_view path, const variables& lookup, const std::atomic<bool>& stop);
+    std::string_view path, const variables& lookup, const std::atomic<bool>& stop,
+    bool is_urgent = false);
 
 }  // namespace cairn::s3

@@ -46,7 +46,8 @@ struct settings {
   bool fips = false;
   bool dual_stack = false;
   std::string ca_file{};
-  int attempts_max = 6;  ///< of one request; at least 1
+  int attempts_max = 6;    ///< of one request; at least 1
+  bool is_urgent = false;  ///< a client waits, so a silent server is given up on within seconds
 };
 
 /// invalid_argument: a value is invalid, there are no credentials, or they come from a source

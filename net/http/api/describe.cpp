@@ -21,6 +21,24 @@ void append_erasure(std::string& out, const erasure_description& erasure) {
   });
 }
 
+void append_history(std::string& out, const std::optional<history_description>& history) {
+  append_json_key(out, "history");
+  out += history ? "{" : "null";
+  if (!history) return;
+  member(out, "target", history->target);
+  member(out, "next_position", history->next_position.value());
+  member(out, "local_from", history->local_from.value());
+  member(out, "packs", history->packs);
+  member(out, "bytes", history->bytes);
+  member(out, "record_bytes", history->record_bytes);
+  member(out, "trash", history->trash);
+  member(out, "cache_bytes", history->cache_bytes);
+  member(out, "delay_ms", history->delay_ms);
+  append_json_key(out, "trouble");
+  append_or_null(out, history->trouble);
+  out += '}';
+}
+
 void append_log(std::string& out, const log_description& log) {
   out += '{';
   member(out, "streams", log.streams);
@@ -37,6 +55,7 @@ void append_log(std::string& out, const log_description& log) {
   member(out, "live_bytes", live_bytes);
   member(out, "saved_bytes", saved_bytes);
   append_erasure(out, log.erasure);
+  append_history(out, log.history);
   member(out, "term", log.term.value());
   append_json_key(out, "leader");
   append_or_null(out, log.leader);

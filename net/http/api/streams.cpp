@@ -28,6 +28,7 @@ void append_stream(std::string& out, const stream_info& stream, const backend& n
   member(out, "lowest_offset", stream.bounds.lowest.value());
   member(out, "next_offset", stream.bounds.next.value());
   member(out, "bytes", stream.bytes);
+  if (stream.estimated) member(out, "estimated", true);
   time_member(out, "created", stream.created_ms);
   time_member(out, "last_append", stream.last_append_ms);
   if (partitions > 1) member(out, "partitions", partitions);

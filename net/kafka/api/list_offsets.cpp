@@ -111,6 +111,9 @@ private:
       const auto* const found = std::get_if<read_reply>(&got);
       if (found == nullptr) return fail(s, std::get<failure>(got));
       const stream_info& stream = found->streams.at(0);
+      // A consumer that starts too low may be reset to the end, and miss records.
+      if (s.time_ms == k_earliest && stream.estimated)
+        return fail(s, {.code = errc::unavailable, .detail = "the bucket is unavailable"});
       if (s.time_ms == k_latest || s.time_ms == k_earliest) {
         const auto offset = s.time_ms == k_latest ? stream.bounds.next : stream.bounds.lowest;
         s.answer->offset = static_cast<std::int64_t>(offset.value());

@@ -186,6 +186,7 @@ TEST_CASE("gateway: what the node says about itself comes as JSON") {
         "{\"streams\":1,\"streams_max\":0,"
         "\"first_position\":0,\"next_position\":1,\"bytes\":0,\"live_bytes\":0,"
         "\"saved_bytes\":0,\"erase_within_ms\":0,\"erased_to\":0,\"erasure_waits_for\":[],"
+        "\"history\":null,"
         "\"term\":3,\"leader\":\"n1\",\"segments\":[{\"base_position\":0,\"next_position\":1,"
         "\"bytes\":4096,\"live_bytes\":4096,\"sealed\":false,\"compressed\":false}],"
         "\"replicas\":[{\"node\":\"n1\","

@@ -5,7 +5,7 @@
 namespace cairn::testing {
 namespace {
 
-constexpr actors::history_config k_after_a_minute{.compress_after_ms = 60'000};
+const actors::history_config k_after_a_minute{.compress_after_ms = 60'000};
 
 actors::run_files compressed_files(const stored_streams& s) {
   actors::run_files files = s.log->streams()->tables()->files;

@@ -5,7 +5,7 @@ namespace cairn::testing {
 namespace {
 
 constexpr int k_deadline_s = 30;
-constexpr actors::history_config k_with_deadline{.erase_within_ms = 1000 * k_deadline_s};
+const actors::history_config k_with_deadline{.erase_within_ms = 1000 * k_deadline_s};
 const std::string k_secret = fmt::format("{:>500}", "a secret");
 
 bool has_secret(const stored_streams& s) {

@@ -1,0 +1,162 @@
+#include "actors/history/pack_sweep.hpp"
+
+#include "actors/history/pack_builder.hpp"
+#include "actors/state/stream_state.hpp"
+
+namespace cairn::actors {
+namespace {
+
+/// Without a deadline, sweeps are this many times the age for uploads apart: a week by default.
+constexpr std::uint64_t k_ages_per_sweep = 7;
+constexpr std::uint64_t k_sweep_pause_ms_min = 10'000;
+
+std::uint64_t plain_bytes(const v1::PackRow& pack) {
+  return pack.run_bytes() + k_pack_row_bytes * pack.run_count();
+}
+
+// Only if the older one is not much larger, so that no record is uploaded often.
+bool are_worth_merging(const v1::PackRow& older, const v1::PackRow& newer,
+                       const pack_limits& limits) {
+  return plain_bytes(newer) < limits.bytes / 4 && plain_bytes(older) <= 2 * plain_bytes(newer) &&
+         (limits.span_ms == 0 || newer.last_ms() <= older.first_ms() + limits.span_ms);
+}
+
+/// An erasure_schedule begins a round every third of its deadline.
+std::uint64_t deadline_ms(const history_config& config) {
+  if (config.erase_within_ms != 0) return config.erase_within_ms;
+  const std::uint64_t age_ms = std::min(config.upload_after_ms, UINT64_MAX / 3 / k_ages_per_sweep);
+  return 3 * std::max(k_ages_per_sweep * age_ms, k_sweep_pause_ms_min);
+}
+
+}  // namespace
+
+std::optional<pack_span> choose_packs(std::span<const pack_row> packs, record_offset first_position,
+                                      const pack_limits& limits) {
+  std::optional<pack_span> expired;
+  const v1::PackRow* older = nullptr;
+  for (const pack_row& pack : packs) {
+    if (pack->file_bytes() == 0) continue;
+    if (pack->end() <= first_position.value()) {
+      expired = {0, pack->end()};
+      continue;
+    }
+    if (expired) break;
+    if (older != nullptr && are_worth_merging(*older, *pack, limits))
+      return pack_span{older->begin(), pack->end()};
+    older = pack.get();
+  }
+  return expired;
+}
+
+pack_sweep::pack_sweep(const history_config& config, const applied_streams& streams,
+                       pack_reader& packs)
+    : erases_(config.erase_within_ms != 0),
+      streams_(streams),
+      packs_(packs),
+      schedule_(deadline_ms(config)) {}
+
+bool pack_sweep::is_settled(const v1::PackRow& pack, std::uint64_t removals) const {
+  const auto found = settled_.find(pack.job());
+  return pack.file_bytes() == 0 || (found != settled_.end() && found->second == removals);
+}
+
+// The report takes an entry, after which the next sweep is due. Erasure needs that, because it
+// must follow the end of the log. Otherwise an idle cluster stays idle.
+bool pack_sweep::begin_if_due(unix_ms wall_ms, std::uint64_t now_ns) {
+  if (now_ns < rest_until_ns_) return false;
+  streams_.with_state([&](const stream_state& state, const auto&) {
+    const history_table& history = state.history();
+    const applied_point& at = state.applied();
+    if (history.head().last_job() == 0 ||
+        !schedule_.is_due({{}, {}, history.head().swept_ms()}, at, wall_ms, now_ns))
+      return;
+    const auto settled = [&](const auto& row) { return is_settled(*row.second, state.removals()); };
+    if (!erases_ && std::ranges::all_of(history.packs(), settled)) {
+      rest_until_ns_ = now_ns + k_sweep_pause_ms_min * 1'000'000;
+      return;
+    }
+    round_ = round{{at.entry.index, at.next_position, std::max<unix_ms>(wall_ms, 0)},
+                   history.head().last_job(),
+                   now_ns};
+    schedule_.begin(now_ns);
+    std::erase_if(settled_, [&](const auto& known) { return known.second != state.removals(); });
+  });
+  return round_.has_value();
+}
+
+pack_sweep::step pack_sweep::advance(unix_ms wall_ms, std::uint64_t now_ns) {
+  if (!round_ && !begin_if_due(wall_ms, now_ns)) return {};
+  CAIRN_CHECK(round_.has_value(), "no sweep is running");
+  for (round& now = *round_;;) {
+    const auto [pack, removals, waits] =
+        streams_.with_state([&](const stream_state& state, const auto&) {
+          return std::tuple(state.history().object_after(now.next), state.removals(),
+                            state.history().has_undeleted(now.last_job));
+        });
+    if (!pack) return erases_ && waits && !now.has_skipped ? step{} : finish(round(now), now_ns);
+    if (pack->job() > now.last_job || is_settled(*pack, removals)) {
+      now.next = pack->end();
+      continue;
+    }
+    const auto rewrites = needs_rewrite(*pack, removals);
+    if (rewrites && *rewrites) return {.rewrite = pack_span{pack->begin(), pack->end()}};
+    if (!rewrites) skip(pack->end(), rewrites.error());
+    now.next = pack->end();
+    return {.has_more = true};
+  }
+}
+
+void pack_sweep::skip(std::uint64_t position, const error& why) {
+  if (!round_) return;
+  round_->next = std::max(round_->next, position);
+  round_->has_skipped = true;
+  trouble_ = "cannot remove dead records from the bucket: " + why.detail;
+}
+
+result<bool> pack_sweep::needs_rewrite(const v1::PackRow& pack, std::uint64_t removals) {
+  std::uint64_t dead_bytes = 0;
+  bool can_expire = false;
+  const auto file = packs_.open(pack);
+  const status scanned = scan_pack(*file, [&](const std::vector<storage::run>& runs) {
+    streams_.with_state([&](const stream_state& state, const auto&) {
+      for (const storage::run& r : runs) {
+        const auto floor = state.floor_if_live(r);
+        const std::uint64_t stored = r.count - r.cut;
+        const std::uint64_t dead =
+            floor ? floor->offset - std::min(floor->offset, r.offset + r.cut) : stored;
+        dead_bytes += (r.size * dead + stored - 1) / stored;
+        const auto* const s = state.find(r.stream);
+        const stream_settings keep = s == nullptr ? stream_settings{} : s->settings();
+        can_expire |= (keep.retention_ms | keep.retention_bytes | keep.retention_records) != 0;
+      }
+    });
+    return status();
+  });
+  packs_.used(file, scanned.code());
+  if (!scanned) return scanned.error();
+  if (erases_ ? dead_bytes > 0 : 10 * dead_bytes >= 3 * pack.run_bytes()) return true;
+  if (!can_expire) settled_[pack.job()] = removals;
+  return false;
+}
+
+pack_sweep::step pack_sweep::finish(const round& ended, std::uint64_t now_ns) {
+  round_.reset();
+  schedule_.end(now_ns);
+  if (!erases_) rest_until_ns_ = now_ns + 20 * (now_ns - ended.begun_ns);
+  if (ended.has_skipped) {  // it is still due, and each attempt costs requests
+    rest_until_ns_ = std::max(rest_until_ns_, now_ns + schedule_.grace_ns());
+    return {};
+  }
+  trouble_.clear();
+  v1::HistoryCommand report;
+  v1::HistoryCommand::Swept& swept = *report.mutable_swept();
+  swept.set_last_job(ended.last_job);
+  swept.set_begun_ms(ended.at.time_ms);
+  if (erases_) {
+    swept.set_erased_index(ended.at.index.value());
+    swept.set_erased_position(ended.at.position.value());
+  }
+  return {.report = std::move(report)};
+}
+
+}  // namespace cairn::actors

@@ -1,0 +1,64 @@
+// Decides which packs to rewrite: those that have expired, small neighbours, and those with dead
+// records. Only a sweep through the packs' tables finds the last kind.
+#pragma once
+
+#include "actors/history/upload_survey.hpp"
+#include "actors/state/history_table.hpp"
+#include "actors/streams/erasure_schedule.hpp"
+#include "actors/streams/pack_reader.hpp"
+
+namespace cairn::actors {
+
+/// Positions [first, second) that begin and end where packs do.
+using pack_span = std::pair<std::uint64_t, std::uint64_t>;
+
+/// The packs that lie wholly below the log's first position; else two to merge.
+[[nodiscard]] std::optional<pack_span> choose_packs(std::span<const pack_row> packs,
+                                                    record_offset first_position,
+                                                    const pack_limits& limits);
+
+/// The sweeps of one leader. Owner: one thread. Nothing here is durable.
+class pack_sweep {
+public:
+  struct step {
+    std::optional<pack_span> rewrite{};          ///< then call again; a failure goes to skip()
+    std::optional<v1::HistoryCommand> report{};  ///< the sweep has ended
+    bool has_more = false;                       ///< call again soon
+  };
+
+  /// `streams` and `packs` must outlive this.
+  pack_sweep(const history_config& config, const applied_streams& streams, pack_reader& packs);
+
+  /// Begins a sweep if one is due, and reads at most one pack's table. @pre no job is open.
+  [[nodiscard]] step advance(unix_ms wall_ms, std::uint64_t now_ns);
+  /// The running sweep goes on after this position, but it no longer proves an erasure.
+  void skip(std::uint64_t position, const error& why);
+  /// Why the running sweep, or else the last one, has left a pack out; empty: it has not.
+  [[nodiscard]] const std::string& trouble() const { return trouble_; }
+
+private:
+  struct round {
+    erased_point at;
+    std::uint64_t last_job = 0;  // later ones leave out what was dead at `at`
+    std::uint64_t begun_ns = 0;
+    std::uint64_t next = 0;  // a position
+    bool has_skipped = false;
+  };
+
+  [[nodiscard]] bool begin_if_due(unix_ms wall_ms, std::uint64_t now_ns);
+  [[nodiscard]] bool is_settled(const v1::PackRow& pack, std::uint64_t removals) const;
+  [[nodiscard]] result<bool> needs_rewrite(const v1::PackRow& pack, std::uint64_t removals);
+  [[nodiscard]] step finish(const round& ended, std::uint64_t now_ns);
+
+  const bool erases_;
+  const applied_streams& streams_;
+  pack_reader& packs_;
+  erasure_schedule schedule_;
+  std::uint64_t rest_until_ns_ = 0;
+  std::optional<round> round_;
+  std::string trouble_;
+  /// By job: no run of the pack dies while stream_state::removals() has this value.
+  std::map<std::uint64_t, std::uint64_t> settled_;
+};
+
+}  // namespace cairn::actors

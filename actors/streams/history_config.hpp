@@ -1,0 +1,47 @@
+// What becomes of old and of dead records, and what a node reports about it.
+#pragma once
+
+#include "storage/base/units.hpp"
+#include "storage/objects/object_target.hpp"
+
+namespace cairn::actors {
+
+inline constexpr const char* k_no_history_target =
+    "the oldest records are in a bucket, but this node runs without --history-target";
+
+struct history_config {
+  /// Segments whose newest record has this age are compressed. 0: never.
+  std::uint64_t compress_after_ms = 0;
+  /// Dead records leave all files and objects within this time. 0: no deadline.
+  std::uint64_t erase_within_ms = 0;
+  /// Where records go at the age of `upload_after_ms`. Null: nowhere.
+  std::shared_ptr<storage::object_target> target{};
+  std::uint64_t upload_after_ms = 86'400'000;
+  std::uint64_t cache_bytes = 1024 * k_mib_bytes;
+};
+
+/// The bucket as one node sees it.
+struct history_counts {
+  record_offset next_position;  ///< all positions below it are in the bucket
+  record_offset local_from;     ///< this node has let go of the records below it
+  std::uint64_t packs = 0;
+  std::uint64_t bytes = 0;
+  std::uint64_t record_bytes = 0;  ///< uncompressed
+  std::uint64_t trash = 0;         ///< objects that wait for their deletion
+  std::uint64_t cache_bytes = 0;
+  // Since the start.
+  std::uint64_t reads = 0;
+  std::uint64_t read_bytes = 0;
+  std::uint64_t read_failures = 0;
+};
+
+struct upload_status {
+  std::uint64_t behind_since_ns = 0;  ///< env::monotonic_ns(); 0: no upload is overdue
+  std::string trouble;                ///< empty: none
+
+  [[nodiscard]] std::uint64_t delay_ms(std::uint64_t now_ns) const {
+    return behind_since_ns == 0 ? 0 : (now_ns - std::min(now_ns, behind_since_ns)) / 1'000'000;
+  }
+};
+
+}  // namespace cairn::actors

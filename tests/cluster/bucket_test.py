@@ -1,0 +1,223 @@
+#!/usr/bin/env python3
+"""History in MinIO and in a directory: reads, outages, new members, erasure, and wrong settings."""
+
+import concurrent.futures
+import json
+import secrets
+import subprocess
+import threading
+
+from rig.case import Case, main, wait_until
+from rig.cluster import Cluster
+
+from harness.buckets import KEY, SECRET, Front, Minio
+from harness.node import Node, cairn, have
+from harness.streams import Streams, disk_bytes, path
+
+PATIENCE_S = 90
+SMALL = ("--segment-bytes", "64KiB", "--history-after-ms", "1s")
+
+
+def history_of(node):
+    return Streams(node).get("/v1/log")["history"]
+
+
+def fill(node):
+    """Returns the position after the records."""
+    api = Streams(node)
+    for first in range(0, 3000, 30):
+        api.append_many({f"orders/{i % 3}": [{"order": i + 3 * k, "note": secrets.token_hex(100)} for k in range(10)]
+                         for i in range(first, first + 3)})
+    return api.log()[-1]["position"] + 1
+
+
+def wait_moved(nodes, end):
+    for node in nodes:
+        wait_until(lambda node=node: history_of(node)["local_from"] >= end, PATIENCE_S,
+                   lambda node=node: f"{history_of(node)}\n{node.output()}")
+
+
+def wait_trouble(node, text):
+    wait_until(lambda: text in (history_of(node)["trouble"] or ""), PATIENCE_S, lambda: str(history_of(node)))
+
+
+class InMinio(Case):
+    def setUp(self):
+        super().setUp()
+        (self.dir / "minio").mkdir()
+        self.minio = self.enterContext(Minio(self.dir / "minio", "us-east-1"))
+        self.front = self.enterContext(Front(self.minio))
+        self.bucket = self.minio.bucket()
+        self.target = f"s3://{self.bucket}/history"
+        self.args = [*SMALL, "--history-target", self.target]
+        self.env = {"HOME": str(self.dir), "AWS_ENDPOINT_URL": self.front.url, "AWS_ACCESS_KEY_ID": KEY,
+                    "AWS_SECRET_ACCESS_KEY": SECRET}
+
+    def cluster(self, size, *more):
+        return self.enterContext(Cluster(self.dir, size, [*self.args, *more], environment=lambda _: self.env)).start()
+
+    def test_every_kind_of_reader_gets_the_same_answers_and_a_new_member_copies_nothing(self):
+        cluster = self.cluster(3)
+        self.front.fault = lambda *_: (503, {}, b"")  # nothing moves before we have the answers
+        api = Streams(cluster["n1"])
+        end = fill(cluster["n1"])
+        middle = api.get(path("orders/1", "/records?from=500&limit=1"))["records"][0]
+        reads = [path("orders/1", f"/records?{query}&limit=50")
+                 for query in ("from=0", "from=634", "from=-70", f"from_time={middle['timestamp']}")]
+        answers, records = [api.get(target) for target in reads], api.log()
+        self.front.fault = None
+        wait_moved(cluster, end)
+        for node in cluster:
+            wait_until(lambda node=node: Streams(node).get("/v1/log")["bytes"] < 200_000, PATIENCE_S, "the space")
+
+        new = cluster.make().start()
+        cluster.wait_voters(["n1", "n2", "n3", "n4"])
+        self.assertLess(new.metric('cairn_streams_copied_bytes_total{log="default"}'), 20_000)
+        for node in cluster:
+            self.assertEqual([Streams(node).get(target) for target in reads], answers)
+            self.assertEqual(Streams(node).log(), records)
+        self.assertTrue(any(actor["state"].startswith("in the bucket") for actor in api.get("/v1/actors")["actors"]))
+
+        api.call("PUT", "/v1/subscriptions/all", {"prefix": "orders/"}, 201)
+        leases = api.call("POST", "/v1/subscriptions/all/pull", {"leases": 3, "wait_ms": 20_000}, 200)["leases"]
+        self.assertEqual(sorted(lease["records"][0]["value"]["order"] for lease in leases), [0, 1, 2])
+        self.assertIn(b"in the bucket", cairn("-s", new.url, "doctor").stdout)
+
+        cairn("-s", new.url, "backup", self.dir / "backup", check=True)
+        with Node(self.dir / "restored").start() as restored:
+            cairn("-s", restored.url, "restore", self.dir / "backup", check=True)
+            self.assertEqual(Streams(restored).log_by_stream(), api.log_by_stream())
+
+        self.assertEqual(cluster["n2"].stop(), 0)
+        verify = ("verify", cluster["n2"].directory, "--history-target", self.target)
+        cairn(*verify, env=self.env, check=True)
+        lost = min(key for key in self.minio.keys(self.bucket) if key.endswith(".pack"))
+        self.minio.call("DELETE", f"/{self.bucket}/{lost}")
+        damaged = cairn(*verify, env=self.env)
+        self.assertEqual(damaged.returncode, 1)
+        self.assertIn(f"{lost}: missing".encode(), damaged.stdout)
+
+    def test_while_the_bucket_fails_only_old_records_are_unavailable(self):
+        node = self.cluster(1, "--history-cache-bytes", "0")["n1"]
+        end = fill(node)
+        values = Streams(node).values("orders/0")
+        wait_moved([node], end)
+        hang = threading.Event()
+        self.addCleanup(hang.set)
+        faults = {
+            "down": lambda *_: (503, {}, b""),
+            "forbidden": lambda *_: (403, {}, b"<Error><Code>AccessDenied</Code></Error>"),
+            "lost": lambda *_: (404, {}, b"<Error><Code>NoSuchKey</Code></Error>"),
+            "wrong bytes": lambda _, forward: (lambda status, fields, body: (status, fields, body[::-1]))(*forward()),
+            "silent": lambda *_: hang.wait() and None,
+        }
+        for name, fault in faults.items():
+            with self.subTest(name):
+                self.front.fault = fault
+                self.assertEqual(node.stop(), 0)  # also with requests that hang
+                api = Streams(node.start())
+                with concurrent.futures.ThreadPoolExecutor(8) as pool:
+                    old = [pool.submit(Streams(node).call, "GET", target)
+                           for target in (path("orders/0", "/records?from=0"), "/v1/log/records?from=0") * 4]
+                    offset = api.append("orders/0", name)["offset"]
+                    values.append(name)
+                    self.assertEqual(api.values("orders/0", offset), [name])
+                    api.get("/v1/streams")
+                    self.assertEqual(api.call("GET", "/readyz").status, 200)
+                    for answer in (one.result() for one in old):
+                        self.assertEqual((answer.status, answer.headers.get("retry-after")), (503, "1"), answer)
+                        self.assertIn("bucket", answer.json()["detail"])
+        self.assertEqual(node.stop(), 0)
+        self.front.fault = None
+        self.assertEqual(Streams(node.start()).values("orders/0"), values)
+
+    def test_a_wrong_key_shows_before_any_record_is_old(self):
+        self.env["AWS_SECRET_ACCESS_KEY"] = "wrong"
+        wait_trouble(self.cluster(1)["n1"], "SignatureDoesNotMatch")
+
+
+class InDirectory(Case):
+    def setUp(self):
+        super().setUp()
+        self.target = self.dir / "history"
+        self.args = [*SMALL, "--history-target", str(self.target)]
+
+    def places_with(self, text):
+        """Searches all files, and all zstd frames in them."""
+        found = set()
+        for file in (one for one in self.dir.rglob("*") if one.is_file()):
+            try:
+                data = file.read_bytes()
+            except FileNotFoundError:
+                continue
+            magic = b"\x28\xb5\x2f\xfd"
+            frames = [subprocess.run(["zstd", "-dc"], input=magic + rest, capture_output=True, check=False).stdout
+                      for rest in data.split(magic)[1:]]
+            if any(text.encode() in one for one in [data, *frames]):
+                found.add(file.suffix)
+        return found
+
+    def test_a_deleted_stream_leaves_all_objects_and_caches(self):
+        if not have("zstd"):
+            self.skipTest("zstd is not installed")
+        cluster = self.enterContext(Cluster(self.dir, 3, [*self.args, "--erase-within-ms", "4s"])).start()
+        api, mark = Streams(cluster["n1"]), secrets.token_hex(16)
+        api.append_many({"user": [mark * 10], "kept": ["stays"]})
+        wait_moved(cluster, api.log()[-1]["position"] + 1)
+        for node in cluster:
+            self.assertEqual(node.stop(), 0)
+            self.assertEqual(Streams(node.start()).values("user"), [mark * 10])
+        self.assertLessEqual({".pack", ".cache"}, self.places_with(mark))
+
+        api = Streams(cluster["n1"])
+        api.call("DELETE", path("user"), status=204)
+        end = api.get("/v1/log/records?from=latest&consistency=linearizable")["end_position"]
+        wait_until(lambda: api.get("/v1/log")["erased_to"] >= end, PATIENCE_S,
+                   lambda: json.dumps(api.get("/v1/log")) + cluster.said())
+        self.assertEqual(self.places_with(mark), set())
+        self.assertEqual(api.log_by_stream(), {"kept": ["stays"]})
+
+    def test_an_existing_directory_moves_over_and_then_needs_the_target(self):
+        node = self.enterContext(Node(self.dir / "n1", args=SMALL)).start()
+        end = fill(node)
+        records, before = Streams(node).log(), disk_bytes(node.directory)
+        self.assertIsNone(history_of(node))
+        self.assertEqual(node.stop(), 0)
+        node.args = [*self.args, "--history-cache-bytes", "0", "--max-cluster-version", "6"]
+        wait_moved([node.start()], end)
+        wait_until(lambda: disk_bytes(node.directory) < before / 2, PATIENCE_S, "the space")
+        self.assertEqual(Streams(node).log(), records)
+
+        self.assertEqual(node.stop(), 0)
+        node.args = list(SMALL)
+        api = Streams(node.spawn().wait_listening())
+        wait_until(lambda: b"--history-target" in api.call("GET", "/readyz").body, PATIENCE_S, node.output)
+        self.assertIn("--history-target", api.get(path("orders/0", "/records?from=0"), 503)["detail"])
+
+    def test_a_member_that_cannot_see_the_packs_keeps_its_records(self):
+        cluster = self.enterContext(Cluster(self.dir, 2, self.args))
+        cluster["n2"].args = [*SMALL, "--history-target", str(self.dir / "not-shared")]
+        end = fill(cluster.start()["n1"])
+        wait_moved([cluster["n1"]], end)
+        wait_trouble(cluster["n2"], "Do all nodes share")
+        self.assertEqual(history_of(cluster["n2"])["local_from"], 0)
+        self.assertEqual(Streams(cluster["n2"]).log(), Streams(cluster["n1"]).log())
+
+    def test_nothing_moves_while_a_rollback_is_possible(self):
+        node = self.enterContext(Node(self.dir / "n1", args=[*self.args, "--max-cluster-version", "5"])).start()
+        Streams(node).append("s", 1)
+        wait_trouble(node, "cluster version 6")
+        self.assertFalse(self.target.exists())
+
+    def test_settings_that_would_lose_records_are_refused(self):
+        for more, text in ((("--retention-bytes", "1GiB"), "--retention-ms"),
+                           (("--backup-target", f"{self.target}/"), "its own path"),
+                           (("--history-after-ms", "7"), "at least 1s")):
+            args = ("--history-target", str(self.target), *more)
+            with self.subTest(more), Node(self.dir / "n1", args=args).spawn() as node:
+                self.assertEqual(node.process.wait(PATIENCE_S), 2)
+                self.assertIn(text, node.output())
+
+
+if __name__ == "__main__":
+    main()

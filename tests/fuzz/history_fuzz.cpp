@@ -1,0 +1,63 @@
+// Commands about the bucket. The input is texts. Whatever they say, the packs have no gap, no
+// object is both needed and trash, and the rows restore the same table.
+#include "actors/state/history_table.hpp"
+#include "storage/base/check.hpp"
+
+namespace history_fuzzer {
+
+using namespace cairn;
+
+/// Most random commands are refused, so this fills in what an honest sender knows.
+std::string completed(std::string_view text, const actors::history_table& table) {
+  v1::HistoryCommand c;
+  if (!c.ParseFromString(std::string(text))) return std::string(text);
+  if (c.has_begin() && c.begin().last_job() == 0) {
+    c.mutable_begin()->set_last_job(table.head().last_job());
+    c.mutable_begin()->set_token(c.begin().token() | actors::k_pack_token_bit);
+  }
+  if (c.has_commit() && c.commit().pack().job() == 0) {
+    c.mutable_commit()->mutable_pack()->set_job(table.head().last_job());
+    c.mutable_commit()->mutable_pack()->set_token(table.head().open_token());
+  }
+  return c.SerializeAsString();
+}
+
+actors::state_rows rows_of(actors::history_table& table) {
+  actors::state_rows rows;
+  table.put_head(rows);
+  table.mark_all_changed();
+  table.take_piece(rows);
+  return rows;
+}
+
+extern "C" int history_fuzz(const std::uint8_t* data, std::size_t size) {
+  actors::history_table table;
+  std::uint64_t entry = 1;
+  for (varint_reader from(as_text(std::as_bytes(std::span(data, size)))); !from.empty(); ++entry) {
+    static_cast<void>(table.apply(completed(from.text(), table),
+                                  {log_index(entry), record_offset(100 + entry), 1, entry}));
+    std::uint64_t end = 0;
+    for (const auto& [begin, pack] : table.packs()) {
+      CAIRN_CHECK(begin == end && pack->begin() == end && pack->end() > end, "a gap at {}", end);
+      CAIRN_CHECK(!table.trash().contains(pack->job()), "pack {} is trash", pack->job());
+      end = pack->end();
+    }
+  }
+  actors::history_table restored;
+  const actors::state_rows rows = rows_of(table);
+  for (const std::string& block : rows.blocks) {
+    for (varint_reader from(block); !from.empty();) {
+      const std::uint64_t key = from.number() >> actors::k_row_kind_bits;
+      varint_reader value(from.text());
+      const auto subkind = static_cast<actors::row_subkind>(key % 256);
+      const std::string body(value.text());
+      CAIRN_CHECK(
+          restored.restore(subkind, key >> actors::k_row_subkind_bits, body, value) && value.ok(),
+          "a row is refused");
+    }
+  }
+  CAIRN_CHECK(rows_of(restored).blocks == rows.blocks, "the restored table differs");
+  return 0;
+}
+
+}  // namespace history_fuzzer
