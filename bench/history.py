@@ -14,7 +14,6 @@ import time
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
-from statistics import median
 from urllib.parse import quote
 
 sys.path.insert(0, str(Path(__file__).resolve().parent / "compare"))
@@ -47,14 +46,31 @@ def wait_for(what: str, holds: Callable[[], bool]) -> None:
         time.sleep(0.1)
 
 
-def store(node: clusters.Cairn, packages: list[dict[str, str]]) -> None:
-    """Stores the packages, 500 in a request, and has all of them moved out of the Raft log."""
+def append_packages(node: clusters.Cairn, packages: list[dict[str, str]]) -> int:
+    """Appends 500 in a request, and returns the position after the last."""
     call = partial(clusters.http_json, node.http[0], timeout_s=60)
+    end = 0
     for first in range(0, len(packages), 500):
         streams: dict[str, list[dict[str, object]]] = {}
         for package in packages[first:first + 500]:
             streams.setdefault(stream_of(package), []).append({"value": package})
         call("POST", "/v1/append", {"appends": [{"stream": s, "records": r} for s, r in streams.items()]})
+        end = node.records()
+    return end
+
+
+def append_backlog(options: argparse.Namespace, cluster: clusters.Cairn, lines: list[bytes]) -> None:
+    file = cluster.work / "packages.ndjson"
+    file.write_bytes(b"\n".join(lines) + b"\n")
+    for _ in range(options.copies):
+        subprocess.run([options.bin / "cairn", "--server", f"{clusters.HOST}:{cluster.http[0]}", "--quiet",
+                        "append", "--stream", "old", file], stdout=subprocess.DEVNULL, check=True)
+
+
+def store(node: clusters.Cairn, packages: list[dict[str, str]]) -> None:
+    """Stores the packages, and has all of them moved out of the Raft log."""
+    append_packages(node, packages)
+    call = partial(clusters.http_json, node.http[0], timeout_s=60)
     call("POST", "/v1/streams/scrap/records", 1)
     call("DELETE", "/v1/streams/scrap")
     end = node.records()
@@ -96,40 +112,36 @@ def space_and_reads(options: argparse.Namespace, lines: list[bytes]) -> None:
                             for name, node in nodes.items()}, options.rounds)
 
 
-def appends(options: argparse.Namespace, lines: list[bytes]) -> None:
-    """One cluster is restarted with and without compression, while it has a backlog of old records."""
-    with clusters.running(options, clusters.Cairn, options.bin / "cairnd", 3, NEVER) as cluster:
-        file = cluster.work / "packages.ndjson"
-        file.write_bytes(b"\n".join(lines) + b"\n")
-        for _ in range(options.copies):
-            subprocess.run([options.bin / "cairn", "--server", f"{clusters.HOST}:{cluster.http[0]}", "--quiet",
-                            "append", "--stream", "old", file], stdout=subprocess.DEVNULL, check=True)
+def appends(options: argparse.Namespace, lines: list[bytes], work: str, idle: list[str], busy: list[str]) -> None:
+    """One cluster is restarted with each set of flags in turn, while it has a backlog of old records."""
+    with clusters.running(options, clusters.Cairn, options.bin / "cairnd", 3, idle) as cluster:
+        append_backlog(options, cluster, lines)
         backlog_end = cluster.records()
         p99: dict[str, list[float]] = {}
-        speeds: list[float] = []
 
         def rate(name: str, flags: list[str]) -> float:
             cluster.stop()
             cluster.flags = flags
             cluster.start()
             leader = cluster.leader()
-            saved = cluster.describe(leader)["saved_bytes"]
             load = json.loads(subprocess.run(
                 [options.bin / "compare_load", "--peer", "cairn", "--work", "append", "--name", cluster.name,
                  "--address", f"{clusters.HOST}:{cluster.http[leader]}", "--connections", "64", "--bytes", "100",
                  "--warm-up", "0.2", "--seconds", str(options.seconds)], stdout=subprocess.PIPE, check=True).stdout)
             log = cluster.describe(leader)
-            if any(one["compressed"] and one["next_position"] >= backlog_end for one in log["segments"]):
+            done_to[:] = [max((one["next_position"] for one in log["segments"] if one["compressed"]), default=0),
+                          log["history"]["next_position"] if log["history"] else 0]
+            if max(done_to) >= backlog_end:
                 raise clusters.Trouble("the backlog has run out; use more --copies")
-            if flags == AT_ONCE:
-                speeds.append((log["saved_bytes"] - saved) / load["seconds"])
             p99.setdefault(name, []).append(load["p99_us"])
             return float(load["records"] / load["seconds"])
 
-        cases = {"appends": NEVER, "appends while compressing": AT_ONCE}
+        done_to = [0, 0]
+        cases = {"appends": idle, f"appends while {work}": busy}
         rounds.compare({name: partial(rate, name, flags) for name, flags in cases.items()}, options.rounds)
-        rounds.show("p99 while compressing", rounds.ratio(p99["appends while compressing"], p99["appends"]))
-        rounds.show("space that a node gains meanwhile", f"{median(speeds) / 1e6:.0f} MB/s")
+        rounds.show(f"p99 while {work}", rounds.ratio(p99[f"appends while {work}"], p99["appends"]))
+        speed = max(done_to) * sum(map(len, lines)) / len(lines) / options.rounds / options.seconds
+        rounds.show("JSON that a node gets through meanwhile", f"{speed / 1e6:.0f} MB/s")
 
 
 def main() -> None:
@@ -144,7 +156,7 @@ def main() -> None:
         options.rounds, options.seconds, options.copies = 1, 0.1, 1
     lines = package_index(1000 if options.smoke else sys.maxsize)
     space_and_reads(options, lines)
-    appends(options, lines)
+    appends(options, lines, "compressing", NEVER, AT_ONCE)
 
 
 if __name__ == "__main__":
