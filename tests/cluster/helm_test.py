@@ -86,7 +86,7 @@ class Chart(Case):
 
     def test_an_upgrade_that_reuses_older_values_renders_the_same(self):
         later = ("env envFrom volumes volumeMounts serviceAccount service startupProbe livenessProbe readinessProbe "
-                 "auth.issuer auth.audience tls.publicSecretName webhooks kafka").split()
+                 "auth.issuer auth.audience tls.publicSecretName webhooks kafka history").split()
         objects = render(*TLS, "--set", ",".join(f"{name}=null" for name in later))
         self.assertEqual(objects, render(*TLS))
         _, container = pod_of(objects)
@@ -117,6 +117,26 @@ class Chart(Case):
         [mount] = [one for one in container["volumeMounts"] if one["name"] == volume["name"]]
         self.assertIn(f"--webhook-key-file={mount['mountPath']}/key", container["args"])
         self.assertIn("webhooks.keySecret", helm("template", ".", "--set", "webhooks.allow={a.example}").stderr)
+
+    def test_history_gets_its_flags(self):
+        def flags(*values):
+            return {one for one in pod_of(render(*values))[1]["args"] if one.startswith("--history")}
+        self.assertEqual(flags(), set())
+        self.assertEqual(flags(*example(self.dir, "cacheSize"), *example(self.dir, "cairn-s3")),
+                         {"--history-target=s3://history/cairn", "--history-after-ms=6h", "--history-cache-bytes=2GiB"})
+        self.assertEqual(flags(*example(self.dir, "claimName"), "--set", "args={--retention-bytes=0}",
+                               "--set-json", 'history={"target":"/backups/old","after":0,"cacheSize":20000000}'),
+                         {"--history-target=/backups/old", "--history-after-ms=0", "--history-cache-bytes=20000000"})
+
+    def test_history_that_cannot_work_is_refused(self):
+        values = (*example(self.dir, "cacheSize"), *example(self.dir, "claimName"))
+        for value, named in (("history.target=", "need history.target"), ("history.target=s3://", "s3://BUCKET"),
+                             ("history.target=/var/lib/cairn/old", "share"), ("history.target=/backups2", "share"),
+                             ("history.target=/backups/old,volumeMounts[0].readOnly=true", "share"),
+                             ("history.target=/backups/old,volumes[0].persistentVolumeClaim=null", "share"),
+                             ("args={--retention-bytes=1GiB}", "combined"), ("args={--retention-bytes,5}", "combined"),
+                             ("env[0].name=CAIRN_RETENTION_BYTES,env[0].value=1GiB", "combined")):
+            self.assertIn(named, helm("template", ".", *values, "--set", value).stderr, value)
 
     def test_outside_clients_reach_the_client_ports_and_never_the_peer_port(self):
         outside = (*example(self.dir, "LoadBalancer"), "--set", "tls.issuerRef.name=ca,hosts={log.example,192.0.2.1}")

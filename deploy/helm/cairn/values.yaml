@@ -67,6 +67,12 @@ webhooks:
   # A Secret with the key file under the name "key". Changes need no restart.
   keySecret: ""
 
+# Moves old records to a bucket (docs/history.md). The credentials are the same as for backups.
+history:
+  target: "" # s3://BUCKET/PATH, or a directory on a volume that all pods share. Empty: off
+  after: "" # the age at which records move; 1d if empty
+  cacheSize: "" # takes part of storage.size; 1GiB if empty
+
 # Pod anti-affinity. false lets pods share a machine; if that machine fails, the cluster may lose its majority.
 separateMachines: true
 nodeSelector: {}

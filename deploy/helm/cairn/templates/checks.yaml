@@ -72,6 +72,33 @@
 {{- fail (printf "volumeMounts: %s is not in volumes" .name) }}
 {{- end }}
 {{- end }}
+{{- with $target := (.history).target }}
+{{- $usable := regexMatch "^s3://[^/]" $target }}
+{{- range $volume := $.Values.volumes }}
+{{- range $.Values.volumeMounts }}
+{{- $inside := hasPrefix (print (clean .mountPath) "/") (print (clean $target) "/") }}
+{{- if and $inside (eq .name $volume.name) (not .readOnly) (or $volume.persistentVolumeClaim $volume.nfs) }}
+{{- $usable = true }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- if not $usable }}
+{{- fail (printf "history.target is %s: expected s3://BUCKET/PATH, or a directory that all pods share: a writable persistentVolumeClaim or nfs in volumes and volumeMounts" $target) }}
+{{- end }}
+{{- $flags := join " " $.Values.args }}
+{{- range $.Values.env }}
+{{- if eq .name "CAIRN_RETENTION_BYTES" }}
+{{- $flags = print $flags " --retention-bytes=" .value }}
+{{- end }}
+{{- end }}
+{{- if regexMatch `--retention-bytes[= ][0.]*[1-9]` $flags }}
+{{- fail "history.target cannot be combined with --retention-bytes: remove it from args and env" }}
+{{- end }}
+{{- else }}
+{{- if or (.history).after (.history).cacheSize }}
+{{- fail "history.after and history.cacheSize need history.target" }}
+{{- end }}
+{{- end }}
 {{- if and $tls (not .auth.jwks) (or (eq .tls.clientCerts "off") .serviceMonitor.tokenSecret) }}
 {{- fail "tls.clientCerts=off and serviceMonitor.tokenSecret need tokens: set auth.jwks" }}
 {{- end }}

@@ -87,6 +87,11 @@ spec:
             - {{ print "--webhook-allow=" (join "," .) | quote }}
             - --webhook-key-file=/etc/cairn-webhook-key/key
             {{- end }}
+            {{- range $key, $flag := dict "target" "target" "after" "after-ms" "cacheSize" "cache-bytes" }}
+            {{- with get ($.Values.history | default dict) $key | include "cairn.string" }}
+            - {{ print "--history-" $flag "=" . | quote }}
+            {{- end }}
+            {{- end }}
             {{- range .Values.args }}
             - {{ quote . }}
             {{- end }}
