@@ -207,6 +207,42 @@ const steps = {
     await until(async () => (await node.ask(`${EU}2`)).status === 404);
   },
 
+  async "the bucket is shown only if there is one, and its trouble stays text"(page) {
+    const log = await node.ask("/v1/log");
+    const trouble = "<img src=x onerror=alert(1)>";
+    const history = { packs: 1200, bytes: 3 * 2 ** 30, cache_bytes: 2 ** 20, delay_ms: 90_000, trouble };
+    await page.route("**/v1/log", (route) => route.fulfill({ json: log, headers: { "Cairn-Node": "n1" } }));
+    for (const path of ["/", "/log"]) {
+      log.history = history;
+      await page.goto(`${node.url}/ui/#${path}`);
+      await sees(page, ".bucket", /3.00 GiB in 1,200 packs.* n1 takes 1.00 MiB.* behind for 1 min 30 s/);
+      await sees(page, ".bucket .warn", trouble);
+    }
+    await audit(page, "bucket");
+    log.history = { ...history, delay_ms: 0, trouble: null };
+    await sees(page, ".bucket", /1.00 MiB.$/);
+    log.history = null;
+    await page.locator(".bucket").waitFor({ state: "detached" });
+    await page.unrouteAll();
+  },
+
+  async "estimates say so, and do not hide a record"(page) {
+    await node.fill("old", 10);
+    const json = { ...(await node.ask("/v1/streams/old")), estimated: true, lowest_offset: 2, bytes: 2048 };
+    const headers = { "Cairn-Node": "n1" };
+    await page.route("**/v1/streams/old", (route) => route.fulfill({ json, headers }));
+    await page.route(/v1\/streams\?/, (route) => route.fulfill({ json: { streams: [json] }, headers }));
+    await open(page, "");
+    await sees(page, "tr", /about 8about 2.00 KiB/);
+    await audit(page, "estimates");
+    await open(page, "/old?offset=1");
+    await sees(page, ".facts", "about 8 records, about 2.00 KiB. Offsets about 2 to 9");
+    await sees(page, ".panel", /"n": ?1/);
+    await open(page, "/old?panel=delete");
+    await sees(page, ".danger", "about 8 records");
+    await page.unrouteAll();
+  },
+
   async "another version offers a reload"(page) {
     const json = await node.ask("/v1/cluster");
     json.members[0].version = "99.0";

@@ -1,6 +1,6 @@
 // The field in the header: finds streams, and takes commands after ">".
 import { useRef, useState } from "preact/hooks";
-import { counted } from "./format";
+import { about, counted } from "./format";
 import { useField, useKeys, useLoad } from "./hooks";
 import { nodes } from "./live";
 import { entriesOf, listPath } from "./pages/streams";
@@ -41,7 +41,7 @@ function useChoices(text: string) {
       stream
         ? {
             name,
-            note: counted(stream.next_offset - stream.lowest_offset, "record"),
+            note: about(stream) + counted(stream.next_offset - stream.lowest_offset, "record"),
             run: () => go(`/streams/${name}`),
           }
         : { name, note: "group" },

@@ -4,6 +4,8 @@ import { utc } from "./settings";
 export const count = (n: number) => String(Math.round(n)).replace(/\B(?=(\d{3})+$)/g, ",");
 export const counted = (n: number, noun: string) => `${count(n)} ${noun}${n === 1 ? "" : "s"}`;
 export const rate = (n: number) => (n > 0 && n < 10 ? n.toFixed(1) : count(n));
+/** Goes before a number that comes from the lowest_offset or bytes of these streams. */
+export const about = (...streams: { estimated?: boolean }[]) => (streams.some((one) => one.estimated) ? "about " : "");
 export const listed = (names: string[]) => names.join(", ").replace(/, ([^,]*)$/, " and $1");
 const threeDigits = (n: number) => n.toFixed(n < 9.995 ? 2 : n < 99.95 ? 1 : 0);
 

@@ -26,7 +26,11 @@ export type Sample = {
   lag: Partial<Record<string, number>>;
 };
 export type Segment = Record<"base_position" | "next_position" | "bytes" | "live_bytes", number> & { sealed: boolean };
-export type Log = Record<"streams" | "next_position" | "bytes" | "live_bytes", number> & { segments: Segment[] };
+export type History = Record<"packs" | "bytes" | "cache_bytes" | "delay_ms", number> & { trouble: string | null };
+export type Log = Record<"streams" | "next_position" | "bytes" | "live_bytes", number> & {
+  segments: Segment[];
+  history?: History | null;
+};
 export type Stream = {
   stream: string;
   /** Absent on a node of the previous release. */
@@ -34,6 +38,8 @@ export type Stream = {
   lowest_offset: number;
   next_offset: number;
   bytes: number;
+  /** The oldest records are in the bucket, so lowest_offset and bytes are estimates. */
+  estimated?: boolean;
   created: string | null;
   last_append: string | null;
   settings: Record<string, number>;

@@ -1,5 +1,5 @@
 import { through } from "../api";
-import { count, counted, size } from "../format";
+import { count, counted, duration, size } from "../format";
 import { useLoad } from "../hooks";
 import { nodes } from "../live";
 import { Headline, Num, Pending, Stone, Table, Wrong } from "../parts";
@@ -8,10 +8,26 @@ import type { Log, Segment } from "../types";
 
 const ROWS = 30;
 
-export const logSentence = (log: Log) =>
-  size(log.live_bytes) === size(log.bytes)
-    ? `All of its ${size(log.bytes)} are in use.`
-    : `${size(log.live_bytes)} of its ${size(log.bytes)} are in use. Cairn frees the rest when it cleans segments.`;
+export function logSentence(log: Log) {
+  const all = `its ${size(log.bytes)}${log.history ? " on disk" : ""}`;
+  return size(log.live_bytes) === size(log.bytes)
+    ? `All of ${all} are in use.`
+    : `${size(log.live_bytes)} of ${all} are in use. Cairn frees the rest when it cleans segments.`;
+}
+
+export function Bucket({ log: { history } }: { log: Log }) {
+  if (!history) return null;
+  return (
+    <div class="bucket">
+      <p>
+        The bucket holds {size(history.bytes)} in {counted(history.packs, "pack")}. The cache on {through.value} takes{" "}
+        {size(history.cache_bytes)}.
+        {history.delay_ms > 0 && ` Uploads have been behind for ${duration(history.delay_ms)}.`}
+      </p>
+      {history.trouble && <p class="warn">Trouble with the bucket: {history.trouble}</p>}
+    </div>
+  );
+}
 
 /** Where each segment stands, in percent of all bytes. */
 function placed({ segments }: Log) {
@@ -80,6 +96,7 @@ function Segments({ log }: { log: Log }) {
         {logSentence(log)} Each bar is a segment file on {through.value}, oldest first. Its width shows its size.{" "}
         <a href="#/streams">Streams</a> shows the size of each stream.
       </p>
+      <Bucket log={log} />
       <Strata log={log} marked={log.segments[at]} />
       {nodes.value.map(({ id, sample, stone, lag }) => (
         <div class={`replica ${stone}`}>

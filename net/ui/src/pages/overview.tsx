@@ -6,7 +6,7 @@ import { Headline, Num, Pending, Stone, Table, Wrong } from "../parts";
 import { AppendForm } from "../stream/append";
 import type { Finding, Log } from "../types";
 import { EventList } from "./events";
-import { logSentence, Strata } from "./log";
+import { Bucket, logSentence, Strata } from "./log";
 import { JoinCommand, statusOf } from "./nodes";
 import { Plots } from "./plots";
 
@@ -141,6 +141,7 @@ export function Overview() {
               {logSentence(log.data)}
             </span>
           </p>
+          <Bucket log={log.data} />
           <Strata log={log.data} />
         </section>
       )}

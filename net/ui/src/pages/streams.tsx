@@ -1,5 +1,5 @@
 import { durablePath, streamPath } from "../api";
-import { counted, rate, size } from "../format";
+import { about, counted, rate, size } from "../format";
 import { useField, useLoad } from "../hooks";
 import { explanation } from "../live";
 import { Change, Headline, Num, Panel, Pending, Table, When, Wrong } from "../parts";
@@ -67,8 +67,11 @@ const rowsOf = (last: StreamList | undefined, before: StreamList | undefined, se
     const old = before?.streams.find((one) => one.stream === name && one.created === stream.created);
     return [
       <a href={`#/streams/${name}`}>{name}</a>,
-      <Num n={stream.next_offset - stream.lowest_offset} />,
-      size(stream.bytes),
+      <>
+        {about(stream)}
+        <Num n={stream.next_offset - stream.lowest_offset} />
+      </>,
+      about(stream) + size(stream.bytes),
       old ? rate(Math.max(0, stream.next_offset - old.next_offset) / seconds) : "–",
       stream.last_append ? <When time={stream.last_append} /> : "never",
     ];

@@ -1,7 +1,7 @@
 // The forms that trim, change and delete a stream.
 import { useLayoutEffect, useState } from "preact/hooks";
 import { durablePath, streamPath, withJson } from "../api";
-import { amount, counted, duration, moment, parseAmount, size, SIZES, TIMES, type Units } from "../format";
+import { about, amount, counted, duration, moment, parseAmount, size, SIZES, TIMES, type Units } from "../format";
 import { useAction, useField, useLoad } from "../hooks";
 import { Change, Num, Pending, Table, Wrong } from "../parts";
 import { change, go, withQuery } from "../route";
@@ -44,10 +44,11 @@ function TrimEffects({ stream, keep }: { stream: Stream; keep: number }) {
     <>
       <p>
         <b>
-          {counted(keep - lowest, "record")} will be deleted, about{" "}
+          {about(stream) + counted(keep - lowest, "record")} will be deleted, about{" "}
           {size((stream.bytes * (keep - lowest)) / (next - lowest))}.
         </b>{" "}
-        Offsets <Num n={lowest} /> to <Num n={keep - 1} />
+        Offsets {about(stream)}
+        <Num n={lowest} /> to <Num n={keep - 1} />
         {oldest && `, the oldest from ${moment(oldest.time)}`}.
       </p>
       <p>
@@ -99,7 +100,7 @@ export function Trim({ stream, keep, done }: Props & { keep?: number }) {
       ) : (
         <Change
           call={withJson("POST", `${streamPath(stream.stream)}/trim`, { before_offset: keep })}
-          label={`Trim ${counted(going, "record")}`}
+          label={`Trim ${about(stream)}${counted(going, "record")}`}
           danger
           disabled={text !== `${keep}`}
           done={done}
@@ -183,10 +184,12 @@ export function Delete({ stream }: { stream: Stream }) {
   if (stream.partitions && !others.data) return <Pending problem={others.problem} />;
   const all = [stream, ...(others.data?.streams ?? [])];
   const total = (of: (one: Stream) => number) => all.reduce((sum, one) => sum + of(one), 0);
-  const records = counted(
-    total((one) => one.next_offset - one.lowest_offset),
-    "record",
-  );
+  const records =
+    about(...all) +
+    counted(
+      total((one) => one.next_offset - one.lowest_offset),
+      "record",
+    );
   const partitions = stream.partitions && counted(stream.partitions, "partition");
   return (
     <Change
@@ -199,7 +202,7 @@ export function Delete({ stream }: { stream: Stream }) {
       <p>
         This deletes the {partitions ? `Kafka topic with all ${partitions}` : "stream"}, its settings, its cursors and{" "}
         <b>
-          {records}, {size(total((one) => one.bytes))}
+          {records}, {about(...all) + size(total((one) => one.bytes))}
         </b>
         . This cannot be undone.
       </p>

@@ -1,7 +1,7 @@
 // The page of one stream.
 import { useLayoutEffect, useMemo, useRef } from "preact/hooks";
 import { send, streamPath } from "../api";
-import { count, counted, duration, rate, size } from "../format";
+import { about, count, counted, duration, rate, size } from "../format";
 import { useAction, useField, useKeys, useLoad } from "../hooks";
 import { listPath } from "../pages/streams";
 import { Headline, Num, Panel, Pending, Wrong } from "../parts";
@@ -35,11 +35,11 @@ function Facts({ stream, growth }: { stream: Stream; growth: number }) {
   const topic = topicOf(stream.stream);
   return (
     <p class="facts">
-      <b>{counted(next - lowest, "record")}</b>, <b>{size(stream.bytes)}</b>.
+      <b>{about(stream) + counted(next - lowest, "record")}</b>, <b>{about(stream) + size(stream.bytes)}</b>.
       {next > lowest && (
         <>
           {" "}
-          Offsets{" "}
+          Offsets {about(stream)}
           <b>
             <Num n={lowest} />
           </b>{" "}
@@ -134,7 +134,7 @@ function Progress({ stream, records }: Props) {
   if (route.value.query.filter)
     return (
       <>
-        Searched {count(to - from)} of {counted(next - lowest, "record")}, {count(rows.length)} found.{" "}
+        Searched {count(to - from)} of {about(stream) + counted(next - lowest, "record")}, {count(rows.length)} found.{" "}
         {(from > lowest || (!following.value && to < next)) &&
           (rows.length >= ROWS_MAX / 2 && !stopped.value ? (
             "Scroll for more."

@@ -181,7 +181,8 @@ function Stored({ name, offset }: { name: string; offset: number }) {
 
 export function RecordView({ stream, offset }: { stream: Stream; offset: number }) {
   const { lowest_offset: lowest, next_offset: next } = stream;
-  if (offset < lowest)
+  // Below an estimate, only the node knows whether the record exists.
+  if (offset < lowest && !stream.estimated)
     return (
       <p>
         Record <Num n={offset} /> was trimmed. The first one is now <Num n={lowest} />.{" "}
