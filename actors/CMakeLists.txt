@@ -49,6 +49,7 @@ cairn_library(streams
 # it, and the simulator (apps/sim) drives it directly.
 cairn_library(replica
   SRCS
+    history/loss_search.cpp
     history/pack_builder.cpp
     history/pack_check.cpp
     history/pack_sweep.cpp

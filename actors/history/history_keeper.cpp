@@ -14,6 +14,10 @@ constexpr std::uint64_t k_retry_ns_max = 15 * k_keeper_second_ns;
 constexpr std::uint64_t k_tidy_retry_ns = 600 * k_keeper_second_ns;
 constexpr std::uint64_t k_day_ms = 86'400'000;
 constexpr int k_deletions_at_once = 100;
+constexpr int k_packs_probed_max = 16;
+/// After that many failed PUTs, a job makes way for others, which may free space in the bucket.
+constexpr int k_upload_attempts_max = 20;
+constexpr int k_rewrite_attempts_max = 3;
 /// A stalled node may still write an object after its deletion, so that is repeated much later.
 constexpr std::uint64_t k_graces_to_second_deletion = 7;
 
@@ -53,7 +57,9 @@ void history_keeper::set_leading(bool leads) {
   if (leads) sweep_.emplace(config_.history, *streams_, *packs_);
   job_.reset();
   owns_ = false;
-  owning_ = uploads_ = tidying_ = deleting_ = {};
+  loss_.reset();
+  missing_at_.reset();
+  owning_ = uploads_ = tidying_ = deleting_ = losses_ = {};
 }
 
 void history_keeper::command_ended(errc code) {
@@ -70,7 +76,10 @@ history_effects history_keeper::work() {
     lead(now);
 
   out_.status = {behind_since_ns_, sweep_ ? sweep_->trouble() : ""};
-  for (const chore* one : {&tidying_, &deleting_, &uploads_, &surveys_, &confirming_, &owning_}) {
+  if (const auto failed = packs_->recent_failure(); failed && out_.status.trouble.empty())
+    out_.status.trouble = std::string(k_bucket_read_failed) + failed->why.detail;
+  for (const chore* one :
+       {&tidying_, &deleting_, &uploads_, &surveys_, &confirming_, &losses_, &owning_}) {
     if (!one->trouble.empty()) out_.status.trouble = one->trouble;
   }
   if (behind_since_ns_ != 0 && now.rules < proto::k_cluster_version_history)
@@ -84,7 +93,9 @@ history_effects history_keeper::work() {
 
 history_keeper::facts history_keeper::look() const {
   return streams_->with_state([](const stream_state& state, const auto&) {
-    return facts{state.history().head(), state.history().end(), state.applied(), state.rules()};
+    const pack_row oldest = state.history().object_after(0);
+    return facts{state.history().head(), state.history().end(), state.applied(), state.rules(),
+                 oldest && oldest->end() <= state.applied().first_position.value()};
   });
 }
 
@@ -112,7 +123,7 @@ void history_keeper::survey(const facts& now) {
   if (is_due(surveys_)) {
     const status found =
         survey_.extend(reader_, now.applied.next_position.value(), crowded_ ? UINT64_MAX : old_ms);
-    if (!settle(surveys_, "read records for the bucket", found))
+    if (!settle(surveys_, "read local records for an upload", found))
       out_.damaged = record_offset(survey_.end());
   }
   const bool overdue =
@@ -148,12 +159,13 @@ void history_keeper::confirm() {
     const auto file = packs_->open(*pack);
     std::vector<storage::run> first;
     seen = file->scan(0, 0, 1, false, first);
-    packs_->used(file, seen.code());
+    packs_->used(file, seen);
   }
   const bool is_lost = seen.code() == errc::not_found || seen.code() == errc::corruption;
   lost_ = is_lost && pack->begin() >= from ? pack : nullptr;
   if (seen.code() == errc::not_found)
-    seen = error{seen.code(), seen.error().detail + ". Do all nodes share this --history-target?"};
+    seen = error{seen.code(),
+                 seen.error().detail + "; check that all nodes share this --history-target"};
   if (!settle(confirming_, "read a new pack, so this node keeps its records", seen)) return;
   streams_->confirm_to(record_offset(std::max(from, pack ? pack->end() : end)));
   has_more_ |= pack != nullptr;
@@ -164,10 +176,13 @@ void history_keeper::confirm() {
 void history_keeper::lead(const facts& now) {
   if (job_ && job_->row.token() != now.head.open_token()) {
     if (job_->verified && now.head.last_commit() == job_->row.job()) {
-      out_.events.push_back(fmt::format("{} positions {} to {}: {} bytes in the bucket",
-                                        job_->kind == job_kind::upload ? "uploaded" : "rewrote",
-                                        job_->row.begin(), job_->row.end(),
-                                        job_->built ? job_->built->bytes.size() : 0));
+      (job_->kind == job_kind::drop ? out_.warnings : out_.events)
+          .push_back(fmt::format("{} positions {} to {}: {} bytes in the bucket",
+                                 job_->kind == job_kind::upload ? "uploaded"
+                                 : job_->kind == job_kind::drop ? "gave up the lost"
+                                                                : "rewrote",
+                                 job_->row.begin(), job_->row.end() - 1,
+                                 job_->built ? job_->built->bytes.size() : 0));
     }
     job_.reset();
     lost_ = nullptr;
@@ -183,7 +198,8 @@ void history_keeper::lead(const facts& now) {
   if (is_due(deleting_)) empty_trash();  // first, because the bucket may be full
   if (out_.command) return;
   if (!job_) return choose_job(now);
-  if (is_due(chore_of(job_->kind))) advance_job(now, *job_);
+  // An expired pack must not wait for the pause after another job's failure.
+  if (job_->failures == 0 || is_due(chore_of(job_->kind))) advance_job(now, *job_);
 }
 
 bool history_keeper::owns_bucket() {
@@ -202,23 +218,38 @@ status history_keeper::check_owner() {
   const std::string own = config_.cluster_id + "\n";
   auto owner = bucket_->get(k_owner_name);
   if (owner.code() == errc::not_found) {
-    const pack_row pack = streams_->with_state(
-        [](const stream_state& state, const auto&) { return state.history().object_after(0); });
-    // A place without the packs is the wrong one.
-    const auto byte =
-        pack ? bucket_->get_range(pack_name(pack->job(), pack->token()), 0, 1) : shared_bytes();
-    if (!byte) return byte.error();
+    if (auto found = find_some_pack(); !found) return found;
     if (auto claimed = bucket_->put(k_owner_name, own); !claimed) return claimed;
     owner = bucket_->get(k_owner_name);
   }
   if (!owner) return owner.error();
   const std::string_view named = owner->text();
   if (named == own) return {};
+  // With packs here, this cluster comes from a recovery, and another path would hide them.
   return error{errc::locked,
-               fmt::format("{} names cluster {}, and this is cluster {}. Use another path; or, if "
-                           "that cluster is gone for good, delete this object",
+               fmt::format("{} names cluster {}, and this is cluster {}. {} that cluster is gone "
+                           "for good, delete this object",
                            bucket_->describe(k_owner_name),
-                           clean_text(named.substr(0, named.find('\n')), 64), config_.cluster_id)};
+                           clean_text(named.substr(0, named.find('\n')), 64), config_.cluster_id,
+                           look().packs_end == 0 ? "Use another path; or, if" : "If")};
+}
+
+// A place without the packs is the wrong one. A few of them may be lost, most likely the oldest.
+status history_keeper::find_some_pack() {
+  const auto packs = streams_->with_state([](const stream_state& state, const auto&) {
+    return state.history().packs_in(0, UINT64_MAX);
+  });
+  status found;
+  int attempts = 0;
+  for (auto it = packs.rbegin(); it != packs.rend() && attempts < k_packs_probed_max; ++it) {
+    if ((*it)->file_bytes() == 0) continue;
+    ++attempts;
+    const auto byte = bucket_->get_range(pack_name((*it)->job(), (*it)->token()), 0, 1);
+    if (byte) return {};
+    found = byte.error();
+    if (byte.code() != errc::not_found) break;
+  }
+  return found;
 }
 
 void history_keeper::empty_trash() {
@@ -244,7 +275,14 @@ void history_keeper::empty_trash() {
     row.deleted() ? c.mutable_deleted()->add_twice(job) : c.mutable_deleted()->add_once(job);
   }
   settle(deleting_, "delete an old pack", removed);
-  if (c.has_deleted()) submit(c);
+  if (!c.has_deleted()) return;
+  submit(c);
+  if (config_.history.erase_within_ms != 0 && !std::exchange(asked_for_versions_, true) &&
+      bucket_->keeps_versions()) {
+    out_.warnings.emplace_back(
+        "the bucket keeps old versions of deleted packs, so their records are not erased. Remove "
+        "those versions with a lifecycle rule");
+  }
 }
 
 history_keeper::chore& history_keeper::chore_of(job_kind kind) {
@@ -257,6 +295,8 @@ void history_keeper::choose_job(const facts& now) {
     const pack_row lost = std::exchange(lost_, nullptr);
     return begin_job(now, job_kind::upload, {lost->begin(), lost->end()});
   }
+  if (now.has_expired_packs) return tidy(now);  // needs no PUT
+  if (const auto unneeded = search_loss()) return begin_job(now, job_kind::drop, *unneeded);
   // A sweep gets a step between two uploads, or a busy cluster would never erase.
   const bool uploads = upload_due_ && is_due(uploads_) && confirming_.trouble.empty() &&
                        streams_->tables()->local_from <= now.packs_end;
@@ -271,8 +311,12 @@ void history_keeper::choose_job(const facts& now) {
     swept_last_ = false;
     return begin_job(now, job_kind::upload, {survey_.begin(), survey_.end()});
   }
+  tidy(now);
+}
+
+void history_keeper::tidy(const facts& now) {
   const std::pair version(now.head.last_commit(), now.applied.first_position);
-  if (version == tidy_at_ || now_ns() < tidy_retry_ns_) return;
+  if (!now.has_expired_packs && (version == tidy_at_ || now_ns() < tidy_retry_ns_)) return;
   const auto packs = streams_->with_state([](const stream_state& state, const auto&) {
     return state.history().packs_in(0, UINT64_MAX);
   });
@@ -280,6 +324,37 @@ void history_keeper::choose_job(const facts& now) {
     return begin_job(now, job_kind::tidy, *chosen);
   tidy_at_ = version;
   tidying_ = {};
+}
+
+// A search costs as much as a sweep, so it is repeated only when records may have died.
+std::optional<pack_span> history_keeper::search_loss() {
+  const auto failed = packs_->recent_failure();
+  if (!missing_at_ && failed && failed->why.code == errc::not_found &&
+      failed->at_ns > searched_ns_ &&
+      failed->position < streams_->tables()->local_from)  // otherwise it is uploaded again
+    missing_at_ = failed->position;
+  if (!missing_at_ || !is_due(losses_)) return std::nullopt;
+  if (!loss_) {
+    const std::uint64_t removals = streams_->with_state(
+        [](const stream_state& state, const auto&) { return state.removals(); });
+    if (!losses_.trouble.empty() && removals == searched_removals_ &&
+        now_ns() < searched_ns_ + k_tidy_retry_ns)
+      return std::nullopt;
+    searched_removals_ = removals;
+    searched_ns_ = now_ns();
+    loss_.emplace(*missing_at_, *streams_, reader_, *packs_);
+  }
+  const auto ended = loss_->advance();
+  if (!ended) settle(losses_, "search for the streams of a lost pack", ended.error());
+  has_more_ |= ended.ok();
+  if (!ended || !*ended) return std::nullopt;
+  const auto lost = loss_->lost();
+  const bool is_needed = !loss_->needed().empty();
+  losses_ = {now_ns() + k_keeper_second_ns + 4 * (now_ns() - searched_ns_), 0,
+             is_needed ? loss_->advice() : ""};
+  loss_.reset();
+  if (!lost) missing_at_.reset();
+  return is_needed ? std::nullopt : lost;
 }
 
 void history_keeper::begin_job(const facts& now, job_kind kind, pack_span positions) {
@@ -295,17 +370,26 @@ void history_keeper::begin_job(const facts& now, job_kind kind, pack_span positi
   submit(c);
 }
 
-// A failed upload keeps its job. Another would take entries, and the disk may be nearly full.
+// A failed upload keeps its job for a while. Another would take entries, and the disk may be nearly
+// full.
 void history_keeper::advance_job(const facts& now, own_job& job) {
   chore& own = chore_of(job.kind);
   const std::uint64_t begun_ns = now_ns();
   if (!job.built) {
     auto built = build(job);
+    job.failures += built ? 0 : 1;
     if (!built) return give_up(job, built.error());
     job.built = *std::move(built);
     job.build_ns = now_ns() - begun_ns;
   }
-  if (!job.verified && !settle(own, "upload a pack", upload(*job.built))) return;
+  if (const status sent = job.verified ? status() : upload(*job.built);
+      !settle(own, "upload a pack", sent)) {
+    const bool is_new = job.kind == job_kind::upload;
+    if (++job.failures < (is_new ? k_upload_attempts_max : k_rewrite_attempts_max) &&
+        !now.has_expired_packs)
+      return;
+    return is_new ? job_.reset() : give_up(job, sent.error());
+  }
   job.verified = true;
   if (planted(79) && job.kind != job_kind::upload) {
     const pack_row old = streams_->with_state([&](const stream_state& state, const auto&) {
@@ -325,7 +409,7 @@ void history_keeper::advance_job(const facts& now, own_job& job) {
 // A rewrite that cannot read its packs must not keep uploads waiting.
 void history_keeper::give_up(const own_job& job, const error& why) {
   if (job.kind == job_kind::upload) {
-    settle(uploads_, "read records for the bucket", why);
+    settle(uploads_, "read local records for an upload", why);
     if (streams_->tables()->local_from <= job.row.begin()) return;  // a repair will help
   } else if (job.kind == job_kind::sweep && sweep_) {
     sweep_->skip(job.row.end(), why);
@@ -339,6 +423,7 @@ void history_keeper::give_up(const own_job& job, const error& why) {
 
 result<built_pack> history_keeper::build(const own_job& job) {
   pack_builder builder(job.row, *streams_, reader_);
+  if (job.kind == job_kind::drop) return builder.finish();
   if (job.kind == job_kind::upload) {
     const status added = builder.add_own();
     if (added) return builder.finish();
@@ -354,7 +439,7 @@ result<built_pack> history_keeper::build(const own_job& job) {
     if (pack->end() <= first_position.value()) continue;
     const auto file = packs_->open(*pack);
     const status added = builder.add_pack(*file);
-    packs_->used(file, added.code());
+    packs_->used(file, added);
     if (!added) return added.error();
   }
   return builder.finish();
@@ -368,7 +453,8 @@ status history_keeper::upload(const built_pack& pack) {
   const auto back = bucket_->get(name);
   if (!back) return back.error();
   if (back->text() == pack.bytes) return {};
-  return error{errc::corruption, bucket_->describe(name) + ": it reads back with other bytes"};
+  return error{errc::corruption,
+               bucket_->describe(name) + ": the bytes read back differ from those sent"};
 }
 
 void history_keeper::submit(const v1::HistoryCommand& c) {

@@ -7,6 +7,7 @@
 // deposed leader can repeat or waste work, but cannot remove an object that is needed.
 #pragma once
 
+#include "actors/history/loss_search.hpp"
 #include "actors/history/pack_builder.hpp"
 #include "actors/history/pack_sweep.hpp"
 
@@ -32,6 +33,7 @@ struct history_effects {
   std::optional<append_item> command;    ///< submit it, and then call command_ended()
   std::optional<record_offset> damaged;  ///< pass it to stream_store::repair()
   std::vector<std::string> events;
+  std::vector<std::string> warnings;
   upload_status status;
   std::uint64_t due_ns = 0;
 };
@@ -57,13 +59,14 @@ private:
     std::uint64_t pause_ns = 0;
     std::string trouble;
   };
-  enum class job_kind : std::uint8_t { upload, tidy, sweep };
+  enum class job_kind : std::uint8_t { upload, tidy, sweep, drop };
   /// A job that this node has asked for.
   struct own_job {
     job_kind kind = job_kind::upload;
     v1::PackRow row;                  // its number, token and positions
     std::optional<built_pack> built;  // once, so that a late PUT cannot bring other bytes
     std::uint64_t build_ns = 0;
+    int failures = 0;
     bool verified = false;
   };
   /// A copy of the applied state.
@@ -72,6 +75,7 @@ private:
     std::uint64_t packs_end = 0;
     applied_point applied;
     std::uint64_t rules = 0;
+    bool has_expired_packs = false;
   };
 
   [[nodiscard]] facts look() const;
@@ -81,6 +85,9 @@ private:
   void lead(const facts& now);
   void empty_trash();
   void choose_job(const facts& now);
+  void tidy(const facts& now);
+  /// Takes a step if a pack is missing. Returns lost positions that no stream needs.
+  [[nodiscard]] std::optional<pack_span> search_loss();
   void begin_job(const facts& now, job_kind kind, pack_span positions);
   void advance_job(const facts& now, own_job& job);
   void give_up(const own_job& job, const error& why);
@@ -88,6 +95,7 @@ private:
   [[nodiscard]] status upload(const built_pack& pack);
   [[nodiscard]] bool owns_bucket();
   [[nodiscard]] status check_owner();
+  [[nodiscard]] status find_some_pack();
   void submit(const v1::HistoryCommand& c);
   /// Notes the outcome of a chore's attempt, and returns whether it was good.
   bool settle(chore& which, std::string_view attempted, const status& outcome) const;
@@ -114,10 +122,16 @@ private:
   std::optional<own_job> job_;
   std::uint64_t command_until_ns_ = 0;  // no other is submitted before
   bool owns_ = false;
+  bool asked_for_versions_ = false;
   bool swept_last_ = false;  // the last choice of a job has given the sweep its turn
   std::uint64_t tidy_retry_ns_ = 0;
   // The last commit and first position at which choose_packs() has found nothing.
   std::pair<std::uint64_t, record_offset> tidy_at_;
+  std::optional<std::uint64_t> missing_at_;  // a position in a pack that was not found
+  std::optional<loss_search> loss_;
+  std::uint64_t searched_ns_ = 0;        // when the last search began
+  std::uint64_t searched_removals_ = 0;  // stream_state::removals() then
+  chore losses_;
   chore surveys_;
   chore confirming_;
   chore owning_;

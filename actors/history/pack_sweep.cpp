@@ -132,7 +132,7 @@ result<bool> pack_sweep::needs_rewrite(const v1::PackRow& pack, std::uint64_t re
     });
     return status();
   });
-  packs_.used(file, scanned.code());
+  packs_.used(file, scanned);
   if (!scanned) return scanned.error();
   if (erases_ ? dead_bytes > 0 : 10 * dead_bytes >= 3 * pack.run_bytes()) return true;
   if (!can_expire) settled_[pack.job()] = removals;

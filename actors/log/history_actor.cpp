@@ -45,6 +45,8 @@ void history_state::drive() {
   config_.admission->uploads.set(out.status);
   for (const std::string& text : out.events)
     events_.info(event_kind::segment).sparsely().field("what", "uploaded").say("{}", text);
+  for (const std::string& text : out.warnings)
+    events_.warning(event_kind::segment).field("what", "uploaded").say("{}", text);
   if (std::exchange(trouble_, out.status.trouble) != out.status.trouble && !trouble_.empty()) {
     events_.warning(event_kind::segment)
         .sparsely()

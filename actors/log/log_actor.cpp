@@ -11,6 +11,15 @@
 #include <fmt/format.h>
 
 namespace cairn::actors {
+namespace {
+
+constexpr std::size_t k_pack_actors_max = 256;
+
+segment_id id_of_pack(const storage::run_file_info& info) {
+  return {true, record_offset(info.begin), info.number};
+}
+
+}  // namespace
 
 log_state::log_state(caf::event_based_actor* self, std::unique_ptr<log_store> store,
                      log_actor_config config)
@@ -64,6 +73,12 @@ caf::behavior log_state::make_behavior() {
         match_segments();
       },
       [this](const sync_segments& request) { return sync(request); },
+      [this](pack_read& wanted) -> caf::result<read_outcome> {
+        const auto busy = stats_.enter();
+        const caf::actor next = actor_of_pack(wanted.pack->info);
+        self_->make_response_promise().delegate(next, std::move(wanted));
+        return caf::delegated<read_outcome>{};
+      },
       [this](ask_log) {
         const auto busy = stats_.enter();
         return report();
@@ -209,11 +224,9 @@ std::map<segment_id, segment_facts> log_state::list_segments() const {
     all[{true, record_offset(info.begin), info.number}] = {true, record_offset(info.end),
                                                            info.file_bytes};
   }
-  for (const auto& pack : tables->history ? tables->history->packs : run_files{}) {
-    if (const storage::run_file_info& info = pack->info; info.compressed()) {
-      all[{true, record_offset(info.begin), info.number}] = {
-          true, record_offset(info.end), info.file_bytes, {}, true};
-    }
+  for (const storage::run_file_info& info : read_packs_) {
+    if (tables->history && tables->history->has(info))
+      all[id_of_pack(info)] = {true, record_offset(info.end), info.file_bytes, {}, true};
   }
   for (auto& [id, facts] : all) {
     const damaged_segments& damage = id.cleaned ? cleaned_damage_ : log_damage_;
@@ -242,6 +255,17 @@ void log_state::match_segments() {
   log_segments_ = store_->log().segment_count();
   active_ = store_->log().active_base_index();
   store_->admission().segment_count.store(log_segments_, std::memory_order_relaxed);
+}
+
+// There may be a million packs, so only those that were read lately have an actor.
+caf::actor log_state::actor_of_pack(const storage::run_file_info& pack) {
+  if (!segments_.contains(id_of_pack(pack))) {
+    read_packs_.push_back(pack);
+    if (read_packs_.size() > k_pack_actors_max) read_packs_.pop_front();
+    match_segments();
+  }
+  const auto found = segments_.find(id_of_pack(pack));
+  return found == segments_.end() ? config_.bucket : found->second.actor;
 }
 
 void log_state::start_segment(const segment_id& id, const segment_facts& facts,

@@ -6,10 +6,10 @@
 // does background work. Reads of published entries for lagging peers go to a ReaderActor, so that
 // they never delay a write.
 //
-// Supervises the SegmentActors: one for each segment, in the log, cleaned or a pack. It starts and
-// stops them as segments come and go, and restarts one that fails. It keeps what each must know, so
-// a restart loses only counters. A failed write or sync is not retried: the log is fenced, and the
-// NodeActor stops the node.
+// Supervises the SegmentActors: one for each segment, in the log, cleaned or a pack in use. It
+// starts and stops them as segments come and go, and restarts one that fails. It keeps what each
+// must know, so a restart loses only counters. A failed write or sync is not retried: the log is
+// fenced, and the NodeActor stops the node.
 
 #include "actors/events/actor_stats.hpp"
 #include "actors/events/node_events.hpp"
@@ -21,6 +21,7 @@
 
 #include <caf/event_based_actor.hpp>
 #include <caf/stateful_actor.hpp>
+#include <deque>
 #include <map>
 #include <memory>
 #include <vector>
@@ -71,6 +72,8 @@ private:
   /// Makes the children match the segments and their health.
   void match_segments();
   [[nodiscard]] std::map<segment_id, segment_facts> list_segments() const;
+  /// Starts it if needed. For a pack that has been replaced, it is the BucketActor.
+  [[nodiscard]] caf::actor actor_of_pack(const storage::run_file_info& pack);
   void start_segment(const segment_id& id, const segment_facts& facts, std::uint64_t restarts);
   caf::result<sync_segments> sync(const sync_segments& request);
   void segment_down(const caf::down_msg& down);
@@ -90,6 +93,7 @@ private:
   bool closed_ = false;
   bool fence_reported_ = false;
   std::map<segment_id, child> segments_;
+  std::deque<storage::run_file_info> read_packs_;  // the oldest first
   std::size_t log_segments_ = 0;  // the log's count and active segment, at the last match
   log_index active_;
   damaged_segments log_damage_;

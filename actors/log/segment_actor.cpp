@@ -47,11 +47,8 @@ caf::result<segment_records> segment_state::read(segment_read& wanted) {
 // Each read_scheduler limits how many reads it lets wait here.
 caf::result<read_outcome> segment_state::download(const pack_read& wanted) {
   const auto busy = stats_.enter();
-  const std::size_t jobs = downloads_.open.size();
-  auto promise = share<read_outcome>(downloads_, wanted, config_.bucket);
   ++read_count_;
-  if (downloads_.open.size() == jobs) ++merged_count_;
-  return promise;
+  return share<read_outcome>(downloads_, wanted, config_.bucket);
 }
 
 caf::result<repair_result> segment_state::repair(const repair_segment& wanted) {
@@ -66,7 +63,8 @@ template <class Answer, class Question>
 caf::response_promise segment_state::share(shared_jobs<Question>& jobs, const Question& question,
                                            const caf::actor& worker) {
   auto job = std::ranges::find_if(jobs.open, [&](const auto& j) { return j.first == question; });
-  if (job == jobs.open.end()) {
+  // An earlier read of a pack may have seen an older state. They share their requests instead.
+  if (job == jobs.open.end() || std::is_same_v<Question, pack_read>) {
     job = jobs.open.insert(job, {question, {}});
     const auto done = [this, &jobs, job](const Answer& answer) {
       const auto busy = stats_.enter();

@@ -1,8 +1,8 @@
 #pragma once
-// SegmentActor: one for each segment, in the log, cleaned or a pack. All reads of its records
-// that need the disk or the bucket wait here, and so do those that need a repair. Equal ones share
-// one job, which runs on a thread that may block. The actor has no thread or timer, so ten thousand
-// of them cost only memory.
+// SegmentActor: one for each segment, in the log, cleaned or a pack in use. All reads of its
+// records that need the disk or the bucket wait here, and so do those that need a repair. Equal
+// ones share one job, which runs on a thread that may block. The actor has no thread or timer, so
+// ten thousand of them cost only memory.
 //
 //   open ──► closed ◄──► being repaired ◄──► damaged        removed: the LogActor ends the actor
 //

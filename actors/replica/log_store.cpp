@@ -467,16 +467,12 @@ std::optional<record_offset> log_store::find_expired(const retention_time& now) 
   const record_offset published = reader_->end_offset();
   const record_offset lowest = range().lowest;
   record_offset begin = lowest;
-  const std::vector<segment_info> packs = streams_->packs_as_segments();
-  for (const segment_info& pack : packs) {
-    if (pack.next_offset <= begin) continue;
-    if (!is_old(pack)) break;
-    begin = pack.next_offset;
+  while (const auto pack = streams_->pack_after(begin)) {
+    if (!is_old(*pack)) return begin > lowest ? std::optional(begin) : std::nullopt;
+    begin = pack->next_offset;
   }
   // The cap is for the disk. It must not take the bucket's records, which lie before the disk's.
-  const std::uint64_t cap_bytes = packs.empty() ? keep.bytes : 0;
-  if (!packs.empty() && begin < packs.back().next_offset)
-    return begin > lowest ? std::optional(begin) : std::nullopt;
+  const std::uint64_t cap_bytes = streams_->pack_after({}) ? 0 : keep.bytes;
   std::uint64_t size_bytes = 0;
   for (const auto& segment : segments)
     size_bytes += segment.size_bytes;

@@ -195,19 +195,15 @@ std::vector<segment_info> applied_streams::all_segments(
   return all;
 }
 
-std::vector<segment_info> applied_streams::packs_as_segments() const {
-  const auto packs = with_state([](const stream_state& state, const auto&) {
-    return state.history().packs_in(0, UINT64_MAX);
+std::optional<segment_info> applied_streams::pack_after(record_offset position) const {
+  const pack_row pack = with_state([position](const stream_state& state, const auto&) {
+    return state.history().object_after(position.value());
   });
-  std::vector<segment_info> all;
-  for (const pack_row& pack : packs) {
-    if (pack->file_bytes() == 0) continue;
-    segment_info& segment = all.emplace_back();
-    segment.base_offset = record_offset(pack->begin());
-    segment.next_offset = record_offset(pack->end());
-    segment.last_timestamp_ms = static_cast<unix_ms>(pack->last_ms());
-  }
-  return all;
+  if (!pack) return std::nullopt;
+  segment_info segment;
+  segment.next_offset = record_offset(pack->end());
+  segment.last_timestamp_ms = static_cast<unix_ms>(pack->last_ms());
+  return segment;
 }
 
 checkpoint applied_streams::take_checkpoint(bool complete, const std::function<void()>& between) {

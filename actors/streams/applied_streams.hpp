@@ -124,8 +124,8 @@ public:
   /// Puts the cleaned segments in front of the log's own, and estimates the dead bytes of all.
   [[nodiscard]] std::vector<segment_info> all_segments(
       const std::vector<segment_info>& of_log) const;
-  /// The packs with an object, with only their positions and times.
-  [[nodiscard]] std::vector<segment_info> packs_as_segments() const;
+  /// The first pack with an object that ends after `position`, with only its end and time.
+  [[nodiscard]] std::optional<segment_info> pack_after(record_offset position) const;
   /// The cap on the log's size may remove segments that start below this position: from there on,
   /// the live records alone have exceeded it.
   [[nodiscard]] record_offset over_cap_below() const { return over_cap_below_; }

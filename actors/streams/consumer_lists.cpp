@@ -71,14 +71,10 @@ result<std::optional<consumer_search::oldest_record>> consumer_search::first_liv
   storage::run_floor floor = view.floor;
   floor.offset = std::max(floor.offset, from);
   result<record_offset> first = record_offset{};
-  status searched;
-  const auto pack = with_bucket_if_up(searched, [&] {
-    first = find_first(view, floor);
-    return first ? status() : first.error();
-  });
+  const auto pack = without_bucket([&] { first = find_first(view, floor); });
   if (pack && floor.offset < end) found = {stream, floor.offset, pack->info.last_ms};
   if (pack) return found;
-  if (!searched) return searched.error();
+  if (!first) return first.error();
   if (!runs_.empty() && first->value() < end) found = {stream, first->value(), runs_[0].time_ms};
   return found;
 }
@@ -91,13 +87,10 @@ result<std::optional<consumer_search::oldest_record>> consumer_search::first_sel
     return false;
   };
   result<std::uint64_t> next = where.end;
-  status searched;
-  const auto pack = with_bucket_if_up(searched, [&] {
-    next = scan(selection, where, k_oldest_runs_max, take_first);
-    return next ? status() : next.error();
-  });
+  const auto pack =
+      without_bucket([&] { next = scan(selection, where, k_oldest_runs_max, take_first); });
   if (pack) return {oldest_record{0, 0, pack->info.last_ms}};
-  if (!searched) return searched.error();
+  if (!next) return next.error();
   if (!found && *next < where.end) found = {0, 0, scanned_ms_};
   return found;
 }

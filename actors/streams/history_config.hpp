@@ -29,6 +29,7 @@ struct history_counts {
   std::uint64_t record_bytes = 0;  ///< uncompressed
   std::uint64_t trash = 0;         ///< objects that wait for their deletion
   std::uint64_t cache_bytes = 0;
+  bool lacks_target = false;  ///< there are packs, and this node cannot read them
   // Since the start.
   std::uint64_t reads = 0;
   std::uint64_t read_bytes = 0;

@@ -8,6 +8,7 @@ namespace cairn::actors {
 namespace {
 
 constexpr std::uint64_t k_directory_memory_bytes = 32 * k_mib_bytes;
+constexpr std::uint64_t k_failure_shown_ns = 30'000'000'000;
 
 /// The bytes of a pack. Without `objects`, it has none, for the reason `missing`.
 class pack_source final : public storage::byte_source {
@@ -93,10 +94,11 @@ std::shared_ptr<storage::run_file> pack_reader::open_unknown(std::uint64_t begin
                                              storage::byte_shift{});
 }
 
-void pack_reader::used(const std::shared_ptr<storage::run_file>& pack, errc outcome) {
-  if (outcome == errc::corruption && objects_) objects_->cache().forget(pack->info.number);
+void pack_reader::used(const std::shared_ptr<storage::run_file>& pack, const status& outcome) {
+  if (outcome.code() == errc::corruption && objects_) objects_->cache().forget(pack->info.number);
   const std::uint64_t bytes = pack->memory_bytes();
   const std::lock_guard lock(mutex_);
+  if (!outcome) failure_ = {pack->info.begin, outcome.error(), env_.monotonic_ns()};
   if (bytes == 0 || !is_loaded_.insert(pack.get()).second) return;
   // Counts the pack itself too, which may be in no list any more.
   loaded_bytes_ += loaded_.emplace_back(pack, bytes + k_kib_bytes).second;
@@ -106,6 +108,12 @@ void pack_reader::used(const std::shared_ptr<storage::run_file>& pack, errc outc
     is_loaded_.erase(oldest.get());
     loaded_bytes_ -= oldest_bytes;
   }
+}
+
+std::optional<pack_failure> pack_reader::recent_failure() {
+  const std::lock_guard lock(mutex_);
+  if (failure_ && env_.monotonic_ns() - failure_->at_ns > k_failure_shown_ns) failure_.reset();
+  return failure_;
 }
 
 void pack_reader::look_ahead(const storage::run_file& pack, const storage::run_file* next) const {

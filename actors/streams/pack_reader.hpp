@@ -11,6 +11,12 @@ class PackRow;
 
 namespace cairn::actors {
 
+struct pack_failure {
+  std::uint64_t position = 0;  ///< the pack's first
+  error why;
+  std::uint64_t at_ns = 0;
+};
+
 /// Thread-safe. The functions of a pack wait for the network; never pass them `cached_only`.
 class pack_reader {
 public:
@@ -24,7 +30,9 @@ public:
                                                                 std::uint64_t end) const;
   /// Call it after each use of a pack. It bounds the memory of their directories, and drops cached
   /// bytes that were wrong.
-  void used(const std::shared_ptr<storage::run_file>& pack, errc outcome);
+  void used(const std::shared_ptr<storage::run_file>& pack, const status& outcome);
+  /// The last one that used() was told, if that was less than 30 s ago.
+  [[nodiscard]] std::optional<pack_failure> recent_failure();
   /// Fetches `pack` and `next` (which may be null) in the background, if much of `pack` was read.
   void look_ahead(const storage::run_file& pack, const storage::run_file* next) const;
 
@@ -40,12 +48,19 @@ private:
   std::deque<std::pair<std::shared_ptr<storage::run_file>, std::uint64_t>> loaded_;  // with bytes
   std::set<const storage::run_file*> is_loaded_;
   std::uint64_t loaded_bytes_ = 0;
+  std::optional<pack_failure> failure_;
 };
 
 /// The packs that stand in for the records which a node has let go of. Never changes.
 struct pack_list {
   run_files packs;  ///< from position 0 on, without gaps
   std::shared_ptr<pack_reader> reader;
+
+  [[nodiscard]] bool has(const storage::run_file_info& pack) const {
+    const auto found = std::ranges::partition_point(
+        packs, [&pack](const auto& one) { return one->info.begin < pack.begin; });
+    return found != packs.end() && (*found)->info.number == pack.number;
+  }
 };
 
 }  // namespace cairn::actors

@@ -66,15 +66,6 @@ protected:
     return std::exchange(out_.pack, nullptr);
   }
 
-  /// Likewise for a `search` that returns a status, but it first tries the bucket, unless this read
-  /// can neither wait for it nor start again.
-  template <class Search>
-  std::shared_ptr<const storage::run_file> with_bucket_if_up(status& outcome, Search search) {
-    if (disk_ != disk_use::records) outcome = search();
-    if (disk_ != disk_use::records && outcome.code() != errc::unavailable) return nullptr;
-    return without_bucket([&] { outcome = search(); });
-  }
-
   /// Counts a run against the limits. False: the reply is full without it.
   bool take(const read_page& page, const storage::run& r, std::uint64_t records);
   /// Takes the first `runs` that follow offset `next` without a gap, and advances it.

@@ -84,6 +84,7 @@ void stream_store::show_packs(std::span<const std::shared_ptr<const v1::PackRow>
   if (end < manifest_.local_from)
     shown->packs.push_back(packs_->open_unknown(end, manifest_.local_from));
   counts.next_position = record_offset(rows.empty() ? 0 : rows.back()->end());
+  counts.lacks_target = counts.packs != 0 && !config_.history.target;
   counts.local_from = record_offset(manifest_.local_from);
   streams_->set_history(std::move(shown), manifest_.local_from);
   out_.cleaned_changed = true;

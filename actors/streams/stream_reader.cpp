@@ -104,10 +104,8 @@ private:
                                .generation_record = query.generation_record,
                                .durable = query.durable};
     if (auto found = open_stream(wanted, s); !found) return found;
-    // Many requests begin with this one, and need only the end. They must outlast an outage.
-    status described;
-    if (with_bucket_if_up(described, [&] { return find_lowest(s); }))
-      described = estimate_lowest(s);
+    status described = query.estimate ? estimate_lowest(s) : find_lowest(s);
+    if (described.code() == errc::unavailable) described = estimate_lowest(s);
     reply_.streams.push_back(std::move(s.info));
     return described;
   }

@@ -343,8 +343,7 @@ bool stream_store::keeps_log() {
 }
 
 std::string stream_store::why_unready() const {
-  if (manifest_.local_from != 0 && counts_.history.packs != 0 && !config_.history.target)
-    return k_no_history_target;
+  if (manifest_.local_from != 0 && counts_.history.lacks_target) return k_no_history_target;
   const log_index applied = streams_->summary().applied.entry.index;
   if (applied >= std::max(offered_, manifest_.whole_at)) return {};
   if (applied < offered_ && !copy_trouble_.empty()) return copy_trouble_;

@@ -41,10 +41,9 @@ bool table_view::needs_bucket(std::size_t table, std::uint64_t time_ms) const {
 }
 
 status table_view::after_use(std::size_t pack, const status& outcome) const {
-  tables_.history->reader->used(tables_.history->packs[pack], outcome.code());
+  tables_.history->reader->used(tables_.history->packs[pack], outcome);
   if (outcome) return outcome;
-  return error{errc::unavailable,
-               "cannot read old records from the bucket: " + outcome.error().detail};
+  return error{errc::unavailable, std::string(k_bucket_read_failed) + outcome.error().detail};
 }
 
 status table_view::find(std::size_t table, std::uint64_t stream, storage::run_floor from,

@@ -7,6 +7,7 @@
 #include "apps/cairn/read_start.hpp"
 #include "apps/cairn/record_printer.hpp"
 #include "net/client/answers.hpp"
+#include "storage/base/read.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>
@@ -80,7 +81,8 @@ public:
 private:
   bool goes_on(const error& why) {
     const auto& refused = client_.failure().refused;
-    const bool no_leader = refused && (refused->status == 503 || refused->status == 504);
+    const bool no_leader = refused && (refused->status == 503 || refused->status == 504) &&
+                           why.detail.find(k_bucket_read_failed) == std::string::npos;
     if (!no_leader || without_leader_ || count_ > 0) return false;
     without_leader_ = true;
     bar_.clear();

@@ -15,6 +15,10 @@ namespace cairn::cli {
 
 namespace {
 
+bool is_estimated(const net::stream_summary& stream) {
+  return net::answer_object(stream.json).contains("estimated");
+}
+
 constexpr std::uint64_t k_page_streams = 10'000;
 
 struct streams_options {
@@ -60,8 +64,9 @@ result<std::string> list_streams(net::log_client& client, const streams_options&
       if (as_json) {
         fmt::print("{}{}", std::exchange(comma, ","), one.json);
       } else {
-        fmt::print(k_row, one.name, one.lowest_offset, one.next_offset, bytes_text(one.bytes),
-                   one.last_append.empty() ? "-" : one.last_append);
+        const char* const about = is_estimated(one) ? "~" : "";
+        fmt::print(k_row, one.name, about + std::to_string(one.lowest_offset), one.next_offset,
+                   about + bytes_text(one.bytes), one.last_append.empty() ? "-" : one.last_append);
       }
     }
     left -= std::min<std::uint64_t>(left, page->streams.size() + page->groups.size());
@@ -86,6 +91,8 @@ result<std::string> describe_stream(net::log_client& client, const streams_optio
   fmt::print("lowest offset   {}\n", stream->lowest_offset);
   fmt::print("next offset     {}\n", stream->next_offset);
   fmt::print("bytes           {} ({})\n", stream->bytes, bytes_text(stream->bytes));
+  if (is_estimated(*stream))
+    fmt::print("estimated       lowest offset and bytes, because the bucket is unavailable\n");
   if (const auto count = net::number_of(net::answer_object(stream->json), "partitions"))
     fmt::print("partitions      {} (this is the first)\n", *count);
   if (!stream->created.empty()) fmt::print("created         {}\n", stream->created);

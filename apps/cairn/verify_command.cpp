@@ -104,8 +104,8 @@ void add_pack_findings(const result<actors::pack_report>& packs, const std::stri
     add(severity::note, name + ": unknown to this node. It may be newer; do not delete it");
   if (!has_target && packs->packs == 0) return;
   add(severity::note,
-      fmt::format("{} packs with {} are in the bucket. {}", packs->packs, bytes_text(packs->bytes),
-                  has_target ? fmt::format("{} are good", packs->packs - packs->damage.size())
+      fmt::format("packs in the bucket: {} ({}). {}", packs->packs, bytes_text(packs->bytes),
+                  has_target ? fmt::format("Good ones: {}", packs->packs - packs->damage.size())
                              : "To check them, add --history-target"));
 }
 

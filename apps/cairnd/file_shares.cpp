@@ -25,9 +25,9 @@ status fit_to_open_files(node_config& config, std::uint64_t open_files_max) {
   const std::uint64_t needed = has_history ? k_history_open_files_min : k_open_files_min;
   if (open_files_max < needed) {
     return error{errc::unavailable,
-                 fmt::format("a node needs at least {} open files, but the limit is {}; raise it "
+                 fmt::format("a node{} needs at least {} open files, but the limit is {}; raise it "
                              "with 'ulimit -n' or LimitNOFILE=",
-                             needed, open_files_max)};
+                             has_history ? " with --history-target" : "", needed, open_files_max)};
   }
   const std::uint64_t share = open_files_max / k_small_share;
   auto& segments = config.log.open_segments_max;

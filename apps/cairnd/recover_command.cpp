@@ -190,7 +190,9 @@ void print_next_steps(const node_identity& node) {
       "Node {} is now the only member of cluster {}.\n"
       "1. If it has a backup target, set a new one. Keep the old one: it may have lost records.\n"
       "2. Start the node as usual.\n"
-      "3. Add nodes with empty data directories and --join.\n",
+      "3. Add nodes with empty data directories and --join.\n"
+      "With --history-target, keep the target. Before step 2, check it with 'cairn verify DIR\n"
+      "--history-target TARGET', and delete its object 'owner' (see history.md).\n",
       node.node_id, node.cluster_id);
 }
 

@@ -8,6 +8,7 @@
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <cstdlib>
+#include <filesystem>
 #include <fmt/format.h>
 #include <fstream>
 #include <sstream>
@@ -188,7 +189,7 @@ status check_history(const node_config& config) {
   if (!config.history.target) return {};
   if (config.retention.bytes != 0) {
     return bad("--history-target and --retention-bytes",
-               "use one of them: a cap on the disk would delete the oldest records, which are in "
+               "use one of them: --retention-bytes would delete the oldest records, also in "
                "the bucket. To limit the history, use --retention-ms");
   }
   const auto bare = [](std::string_view path) {
@@ -196,6 +197,15 @@ status check_history(const node_config& config) {
   };
   if (bare(config.history.target->name()) == bare(config.backup.target))
     return bad("--history-target and --backup-target", "give each its own path");
+  const auto resolved = [](const std::string& path) {
+    std::error_code ignored;
+    return (std::filesystem::weakly_canonical(std::filesystem::absolute(path, ignored), ignored) /
+            "")
+        .string();
+  };
+  if (!config.history.target->name().starts_with("s3://") &&
+      resolved(config.history.target->name()).starts_with(resolved(config.data_dir)))
+    return bad("--history-target", "it must be outside --data-dir, because it outlives each node");
   return {};
 }
 

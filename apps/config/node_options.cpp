@@ -356,6 +356,23 @@ std::vector<node_option> log_options() {
              return ms;
            },
            [](node_config & c) -> auto& { return c.retention_check_ms; })},
+      {"scrub-interval", "TIME", "7d",
+       "check the whole log for damage at least this often; 0: never",
+       parsed(
+           parse_milliseconds, [](node_config & c) -> auto& { return c.scrub_interval_ms; })},
+      {"auto-create", "BOOL", "true", "create a stream with its first append; false: answer 404",
+       parsed(
+           parse_bool, [](node_config & c) -> auto& { return c.auto_create; })},
+      {"max-record-bytes", "SIZE", "1MiB",
+       "largest record for streams without their own limit; larger ones get 413",
+       parsed(
+           bytes(1, 16 * k_mib_bytes),
+           [](node_config & c) -> auto& { return c.max_record_bytes; })},
+  };
+}
+
+std::vector<node_option> history_options() {
+  return {
       {"compress-after-ms", "TIME", "1d",
        "compress a sealed segment when its newest record is this old; 0: never",
        parsed(
@@ -386,7 +403,8 @@ std::vector<node_option> log_options() {
          return {};
        }},
       {"history-after-ms", "TIME", "1d",
-       "move records of this age to --history-target, and younger ones if the disk is half full",
+       "move records of this age to --history-target, and younger ones if they take more disk "
+       "space than is free",
        parsed(
            [](const std::string& text) -> result<std::uint64_t> {
              auto ms = parse_milliseconds(text);
@@ -401,18 +419,6 @@ std::vector<node_option> log_options() {
        "disk space for what was read from --history-target; 0: keep a little in memory only",
        parsed(
            bytes(0), [](node_config & c) -> auto& { return c.history.cache_bytes; })},
-      {"scrub-interval", "TIME", "7d",
-       "check the whole log for damage at least this often; 0: never",
-       parsed(
-           parse_milliseconds, [](node_config & c) -> auto& { return c.scrub_interval_ms; })},
-      {"auto-create", "BOOL", "true", "create a stream with its first append; false: answer 404",
-       parsed(
-           parse_bool, [](node_config & c) -> auto& { return c.auto_create; })},
-      {"max-record-bytes", "SIZE", "1MiB",
-       "largest record for streams without their own limit; larger ones get 413",
-       parsed(
-           bytes(1, 16 * k_mib_bytes),
-           [](node_config & c) -> auto& { return c.max_record_bytes; })},
   };
 }
 
@@ -561,8 +567,8 @@ const std::vector<node_option>& node_options() {
   static const std::vector<node_option> options = [] {
     std::vector<node_option> all;
     for (auto group : {identity_options(), kafka_options(), tls_options(), auth_options(),
-                       web_options(), cluster_options(), log_options(), limit_options(),
-                       trace_options(), backup_options(), webhook_options()}) {
+                       web_options(), cluster_options(), log_options(), history_options(),
+                       limit_options(), trace_options(), backup_options(), webhook_options()}) {
       all.insert(all.end(), group.begin(), group.end());
     }
     return all;

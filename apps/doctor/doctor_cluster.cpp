@@ -241,20 +241,25 @@ void check_backup(const scrape& of, std::vector<finding>& into) {
   }
 }
 
-void check_history(const scrape& of, std::vector<finding>& into) {
+void check_history(const scrape& of, net::log_client& node, std::vector<finding>& into) {
   const double delay_s = of.find("cairn_history_delay_seconds").value_or(0);
-  const char* const advice = "The cause is in 'history' of GET /v1/log, here or on the leader.";
   const auto size = [&](std::string_view name) {
     return bytes_text(
         static_cast<std::uint64_t>(std::fmin(std::abs(of.find(name).value_or(0)), 1e18)));
   };
   if (of.find("cairn_history_trouble") > 0) {
-    into.push_back({"history", weight::bad, of.node + " has trouble with the bucket.", advice});
+    auto log = get_object(node, "/v1/log");
+    const auto* const history = log ? (*log)["history"].if_object() : nullptr;
+    const std::string cause = history != nullptr ? text_in(*history, "trouble") : "";
+    into.push_back({"history", weight::bad,
+                    fmt::format("{} has trouble with the bucket{}{}.", of.node,
+                                cause.empty() ? "" : ": ", cause),
+                    "See /usr/share/doc/cairn/history.md."});
   } else if (delay_s > k_upload_delay_s_max) {
-    into.push_back(
-        {"history", weight::bad,
-         fmt::format("{} has waited {} for uploads to the bucket.", of.node, seconds_text(delay_s)),
-         advice});
+    into.push_back({"history", weight::bad,
+                    fmt::format("{} sees uploads to the bucket behind for {}.", of.node,
+                                seconds_text(delay_s)),
+                    "Check the leader, and its network to the bucket."});
   } else if (of.find("cairn_history_packs") > 0) {
     into.push_back({"history", weight::good,
                     fmt::format("{} sees {} in the bucket, and caches {}.", of.node,
@@ -284,8 +289,9 @@ void check_restores(net::log_client& client, std::vector<finding>& into) {
   if (!listed) {
     // All other checks need only the permission 'observe'.
     const bool denied = listed.error().detail.find("(HTTP 403") != std::string::npos;
+    const bool of_bucket = listed.error().detail.find(k_bucket_read_failed) != std::string::npos;
     into.push_back(
-        {"restore", denied ? weight::note : weight::bad,
+        {"restore", denied || of_bucket ? weight::note : weight::bad,
          fmt::format("Cannot check for unfinished restores: {}.", listed.error().detail)});
   }
   // Only a note: the log's time cannot be set back.
@@ -340,9 +346,9 @@ void check_member(const json::object& member, net::log_client& client,
                             : "Run 'cairn --server ADDRESS doctor --node " + node + "'."});
     return;
   }
-  for (const auto check :
-       {check_disk, check_open_files, check_certificates, check_backup, check_history})
+  for (const auto check : {check_disk, check_open_files, check_certificates, check_backup})
     check(of, into);
+  check_history(of, reached ? **direct : client, into);
 }
 
 }  // namespace

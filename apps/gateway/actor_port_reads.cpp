@@ -93,7 +93,7 @@ void actor_port::pass_on(request_id id, actors::segment_read question) {
       });
 }
 
-// A pack's actor may not have started yet, or may end meanwhile. The read does not depend on it.
+// The LogActor starts a pack's actor for its first read, and may end it during a later one.
 void actor_port::pass_on(request_id id, actors::pack_read question) {
   const node_actors& node = backend_.actors();
   const auto segment = node.directory()->find({}, question.pack.get());
@@ -101,14 +101,11 @@ void actor_port::pass_on(request_id id, actors::pack_read question) {
     scheduler_->downloaded(id, outcome_of<actors::read_outcome>(response));
   };
   const auto message = caf::make_message(std::move(question));
-  if (!segment) {
-    ask(node.bucket(), message, k_scheduler, take);
-    return;
-  }
-  ask(segment, message, k_scheduler, [this, take, message](caf::message& response) {
-    if (!response.match_elements<caf::error>()) return take(response);
-    ask(backend_.actors().bucket(), message, k_scheduler, take);
-  });
+  ask(segment ? segment : node.log(), message, k_scheduler,
+      [this, take, message](caf::message& response) {
+        if (!response.match_elements<caf::error>()) return take(response);
+        ask(backend_.actors().bucket(), message, k_scheduler, take);
+      });
 }
 
 void actor_port::pass_on(request_id id, actors::repair_step question) {

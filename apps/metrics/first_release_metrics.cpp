@@ -14,8 +14,9 @@ void collect_first_release(const node_metric_sources& from, metric_families& to)
   gauge("cairn_log_session_producers", "Old name of cairn_log_producers", now.producers);
   if (const auto next = from.streams->next_offset(k_default_stream))
     gauge("cairn_log_next_offset", "Next offset of the stream 'default'", next->value());
-  const auto described = actors::stream_reader(from.streams, from.reader)
-                             .read({stream_query{std::string(k_default_stream)}}, true);
+  const auto described =
+      actors::stream_reader(from.streams, from.reader)
+          .read({stream_query{.stream = std::string(k_default_stream), .estimate = true}}, true);
   if (described.code != errc::none) return;
   gauge("cairn_log_lowest_offset", "Lowest offset of the stream 'default'",
         described.reply.streams.at(0).bounds.lowest.value());

@@ -119,10 +119,11 @@ void collect_history(const node_metric_sources& from, singles& log) {
   log.gauge("cairn_history_delay_seconds", "How long uploads have been behind; 0: they are not",
             static_cast<double>(uploads->delay_ms(from.env->monotonic_ns())) / 1e3);
   log.gauge("cairn_history_trouble", "1 if this node's work with the bucket fails",
-            uploads->trouble.empty() ? 0 : 1);
-  log.counter("cairn_history_reads_total", "Requests for parts of packs", counts.reads);
-  log.counter("cairn_history_read_bytes_total", "Bytes that those have fetched", counts.read_bytes);
-  log.counter("cairn_history_read_failures_total", "Those that have failed", counts.read_failures);
+            uploads->trouble.empty() && !counts.lacks_target ? 0 : 1);
+  log.counter("cairn_history_reads_total", "GET requests for parts of packs", counts.reads);
+  log.counter("cairn_history_read_bytes_total", "Bytes read from the bucket", counts.read_bytes);
+  log.counter("cairn_history_read_failures_total", "Failed reads from the bucket",
+              counts.read_failures);
 }
 
 }  // namespace

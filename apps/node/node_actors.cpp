@@ -226,6 +226,7 @@ void node_actors::spawn_bucket() {
 
 void node_actors::spawn_history() {
   if (!config_.log.history.target) return;
+  log_info(log_component::log).say("old records move to {}", config_.log.history.target->name());
   history_ = spawn_blocking<actors::history_actor>(
       "history", config_.log.name,
       std::make_unique<actors::history_keeper>(

@@ -1,9 +1,9 @@
 # Adds MinIO to the three nodes, which move records there after a minute (docs/history.md). Only for trying it out.
 #
-#   export CAIRN_MINIO_IMAGE=REGISTRY/minio/minio:RELEASE.2025-09-07T16-13-09Z
+#   export CAIRN_MINIO_IMAGE=YOUR_IMAGE
 #   docker compose -f docker-compose.yml -f deploy/compose/history.yml up --build
 #
-# MinIO's image is on Quay, not on Docker Hub. Another image works if it has the programs minio and mc.
+# MinIO's makers publish no public image. Choose one that you trust; it needs the programs minio and mc.
 # Keep using both files for this cluster: its old records are only in the volume "minio".
 #
 # The password is fixed, so MinIO has no published port, and its network has no route to or from other machines.
@@ -35,6 +35,7 @@ services:
       MINIO_CALLHOME_ENABLE: "off"
       MINIO_BROWSER: "off"
       MC_UPDATE: "off"
+      MC_CONFIG_DIR: /tmp/mc
     volumes: ["minio:/data"]
     healthcheck: { test: [CMD, mc, ready, local], interval: 2s, timeout: 5s, retries: 30 }
     restart: unless-stopped
@@ -44,6 +45,7 @@ services:
     environment:
       MC_HOST_minio: http://cairn:not-a-secret@minio:9000
       MC_UPDATE: "off"
+      MC_CONFIG_DIR: /tmp/mc
     depends_on: { minio: { condition: service_healthy } }
   n1: *history
   n2: *history

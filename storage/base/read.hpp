@@ -86,6 +86,10 @@ struct set_query {
   bool operator==(const set_query&) const = default;
 };
 
+/// Starts the detail of a read that is unavailable because of the bucket.
+inline constexpr std::string_view k_bucket_read_failed =
+    "cannot read old records from the bucket: ";
+
 /// The description of one stream.
 struct stream_query {
   std::string stream{};
@@ -96,6 +100,8 @@ struct stream_query {
   std::uint64_t generation = 0;
   std::uint64_t generation_record = 0;
   std::uint64_t stream_id = 0;  ///< as in records_query
+  /// Do not wait for the bucket: the lowest offset and the bytes may be estimates.
+  bool estimate = false;
   bool operator==(const stream_query&) const = default;
 };
 

@@ -117,7 +117,14 @@ result<shared_bytes> object_reader::request(const stored_object& object, std::ui
   ++counts_.requests;
   counts_.bytes += bytes ? size_bytes : 0;
   counts_.failures += bytes ? 0 : 1;
-  outage_ = bytes.code() == errc::unavailable ? std::optional(bytes.error()) : std::nullopt;
+  if (bytes.code() != errc::unavailable) {
+    failing_.reset();
+    outage_.reset();
+  } else if (failing_ && (outage_ || *failing_ != object.id)) {
+    outage_ = bytes.error();
+  } else {
+    failing_ = object.id;
+  }
   try_at_ns_ = env_.monotonic_ns() + k_outage_ns;
   return bytes;
 }

@@ -30,7 +30,7 @@ struct object_read_counts {
 class object_reader {
 public:
   static constexpr std::uint64_t k_chunk_bytes = 64 * k_kib_bytes;
-  /// After a request has found the store unavailable, others fail at once for this long, and then
+  /// After two objects in a row were unavailable, requests fail at once for this long, and then
   /// until one attempt has succeeded.
   static constexpr std::uint64_t k_outage_ns = 1'000'000'000;
 
@@ -73,7 +73,8 @@ private:
   std::condition_variable fetched_;
   std::set<chunk_id> fetching_;
   std::vector<std::unique_ptr<object_store>> idle_stores_;
-  std::size_t threads_ = 0;  // of in_parallel()
+  std::size_t threads_ = 0;               // of in_parallel()
+  std::optional<std::uint64_t> failing_;  // the first object that was unavailable, since a success
   std::optional<error> outage_;
   std::uint64_t try_at_ns_ = 0;  // in an outage
   object_read_counts counts_;

@@ -118,7 +118,8 @@ class InMinio(Case):
                 api = Streams(node.start())
                 with concurrent.futures.ThreadPoolExecutor(8) as pool:
                     old = [pool.submit(Streams(node).call, "GET", target)
-                           for target in (path("orders/0", "/records?from=0"), "/v1/log/records?from=0") * 4]
+                           for target in (path("orders/0", "/records?from=0"), "/v1/log/records?from=0",
+                                          "/v1/stream/orders/0?offset=-1&live=sse") * 2]
                     offset = api.append("orders/0", name)["offset"]
                     values.append(name)
                     self.assertEqual(api.values("orders/0", offset), [name])
@@ -127,9 +128,37 @@ class InMinio(Case):
                     for answer in (one.result() for one in old):
                         self.assertEqual((answer.status, answer.headers.get("retry-after")), (503, "1"), answer)
                         self.assertIn("bucket", answer.json()["detail"])
+        self.front.fault = faults["forbidden"]
+        self.assertEqual(node.stop(), 0)
+        self.assertNotIn(b"one node", cairn("-s", node.start().url, "--retry", "0", "read", "--stream", "orders/0").stderr)
+        wait_trouble(node, "AccessDenied")
+        self.assertIn(b"permissions to list", cairn("-s", node.url, "doctor").stdout)
         self.assertEqual(node.stop(), 0)
         self.front.fault = None
         self.assertEqual(Streams(node.start()).values("orders/0"), values)
+
+    def test_a_read_does_not_get_the_answer_of_one_that_began_before_a_write(self):
+        node = self.cluster(1)["n1"]
+        end = fill(node)
+        Streams(node).call("POST", path("orders/0", "/trim"), {"before_offset": 5}, 200)
+        wait_moved([node], end)
+        self.assertEqual(node.stop(), 0)
+        api, asked, go_on = Streams(node.start()), threading.Event(), threading.Event()
+        self.addCleanup(go_on.set)
+        self.front.fault = lambda _, forward: (asked.set(), go_on.wait(), forward())[-1]
+
+        def reads():
+            return sum(int(actor["state"].split(" waiting")[0].split()[-1]) for actor in api.get("/v1/actors")["actors"]
+                       if actor["state"].startswith("in the bucket"))
+        target = path("orders/0", "?consistency=linearizable")
+        with concurrent.futures.ThreadPoolExecutor(2) as pool:
+            pool.submit(Streams(node).get, target)
+            wait_until(lambda: asked.is_set() and reads() == 1, PATIENCE_S, "the first read")
+            offset = api.append("orders/0", "new")["offset"]
+            second = pool.submit(Streams(node).get, target)
+            wait_until(lambda: second.done() or reads() == 2, PATIENCE_S, "the second read")
+            go_on.set()
+            self.assertEqual(second.result()["next_offset"], offset + 1)
 
     def test_a_wrong_key_shows_before_any_record_is_old(self):
         self.env["AWS_SECRET_ACCESS_KEY"] = "wrong"
@@ -199,7 +228,7 @@ class InDirectory(Case):
         cluster["n2"].args = [*SMALL, "--history-target", str(self.dir / "not-shared")]
         end = fill(cluster.start()["n1"])
         wait_moved([cluster["n1"]], end)
-        wait_trouble(cluster["n2"], "Do all nodes share")
+        wait_trouble(cluster["n2"], "all nodes share")
         self.assertEqual(history_of(cluster["n2"])["local_from"], 0)
         self.assertEqual(Streams(cluster["n2"]).log(), Streams(cluster["n1"]).log())
 
@@ -210,10 +239,11 @@ class InDirectory(Case):
         self.assertFalse(self.target.exists())
 
     def test_settings_that_would_lose_records_are_refused(self):
-        for more, text in ((("--retention-bytes", "1GiB"), "--retention-ms"),
-                           (("--backup-target", f"{self.target}/"), "its own path"),
-                           (("--history-after-ms", "7"), "at least 1s")):
-            args = ("--history-target", str(self.target), *more)
+        for more, text in (((self.target, "--retention-bytes", "1GiB"), "--retention-ms"),
+                           ((self.target, "--backup-target", f"{self.target}/"), "its own path"),
+                           ((self.target, "--history-after-ms", "7"), "at least 1s"),
+                           (("bucket/path",), "s3://BUCKET"), ((self.dir / "n1/old",), "outside --data-dir")):
+            args = ("--history-target", *map(str, more))
             with self.subTest(more), Node(self.dir / "n1", args=args).spawn() as node:
                 self.assertEqual(node.process.wait(PATIENCE_S), 2)
                 self.assertIn(text, node.output())

@@ -137,6 +137,12 @@ error bucket_client::explain(const refusal& refused) const {
   } else if (refused.code == "SignatureDoesNotMatch") {
     advise(fmt::format("Check {}. A proxy must pass on the Host header and the path unchanged",
                        credentials_.origin()));
+  } else if (refused.code == "InvalidObjectState") {
+    advise("The object is archived; restore it, and remove that lifecycle rule");
+  } else if (refused.code == "AccessDenied") {
+    // Without the permission to list, a missing object is denied too.
+    advise(fmt::format("Check {}, and its permissions to list, get, put and delete",
+                       credentials_.origin()));
   } else if (refused.status == 403 || is_about_key(refused)) {
     advise(fmt::format("Check {}", credentials_.origin()));
   } else if (refused.status == 413 && refused.code.empty()) {

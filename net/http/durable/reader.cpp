@@ -103,11 +103,12 @@ std::optional<problem> durable_reader::parse(check_input& in) {
 
 // "Up to date" must include what other nodes have acknowledged, so this asks the leader.
 void durable_reader::start() {
-  x_.read({.what = from_.value_or(durable_offset{}).query(x_.stream), .linearizable = true},
-          [this](const outcome<read_reply>& got) {
-            if (const auto* failed = std::get_if<failure>(&got)) return fail(*failed);
-            on_described(std::get<read_reply>(got));
-          });
+  stream_query query = from_.value_or(durable_offset{}).query(x_.stream);
+  query.estimate = !from_ || from_->generation != 0;  // otherwise it starts at the lowest offset
+  x_.read({.what = std::move(query), .linearizable = true}, [this](const outcome<read_reply>& got) {
+    if (const auto* failed = std::get_if<failure>(&got)) return fail(*failed);
+    on_described(std::get<read_reply>(got));
+  });
 }
 
 void durable_reader::on_described(const read_reply& reply) {
@@ -140,10 +141,7 @@ void durable_reader::on_described(const read_reply& reply) {
   }
   renew();
   if (mode_ == mode::events) {
-    std::string lines = "Cache-Control: no-cache\r\nX-Accel-Buffering: no\r\n";
-    if (kind_ == proto::value_kind::bytes) lines += "Stream-SSE-Data-Encoding: base64\r\n";
-    x_.begin_stream(200, "text/event-stream", lines);
-    if (next() == end_) on_records(reply);
+    next() == end_ ? on_records(reply) : ask();
   } else if (mode_ == mode::long_poll && next() == end_ && !x_.service().draining) {
     x_.waits = true;
     ask();
@@ -179,6 +177,11 @@ void durable_reader::on_records(const read_reply& reply) {
   end_ = reply.bounds.next;
   info_.closed = reply.closed;
   if (mode_ != mode::events) return begin_page(last);
+  if (x_.status == 0) {  // only now, so that a failure of the first read gets its status
+    std::string lines = "Cache-Control: no-cache\r\nX-Accel-Buffering: no\r\n";
+    if (kind_ == proto::value_kind::bytes) lines += "Stream-SSE-Data-Encoding: base64\r\n";
+    x_.begin_stream(200, "text/event-stream", lines);
+  }
   batch_start_ = std::exchange(batch_end_, last);
   if (next() < batch_end_) return resume(x_);
   std::string control;

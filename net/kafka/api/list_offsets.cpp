@@ -107,7 +107,9 @@ private:
   }
 
   void describe(const search& wanted) {
-    read({stream_query{.stream = wanted.query.stream}}, [this, s = wanted](auto got) mutable {
+    const stream_query query{.stream = wanted.query.stream,
+                             .estimate = wanted.time_ms != k_earliest};
+    read({query}, [this, s = wanted](auto got) mutable {
       const auto* const found = std::get_if<read_reply>(&got);
       if (found == nullptr) return fail(s, std::get<failure>(got));
       const stream_info& stream = found->streams.at(0);

@@ -1,4 +1,4 @@
-"""Faults for a cluster whose history is in MinIO: those of the bucket, and those of nodes that leave the files alone."""
+"""Faults for a cluster whose history is in MinIO: those of the bucket, and those of nodes that spare the files."""
 
 import time
 

@@ -13,10 +13,19 @@ namespace {
 
 constexpr std::uint64_t k_chunk = object_reader::k_chunk_bytes;
 
+struct folder_with_bad_objects final : directory_store {
+  using directory_store::directory_store;
+  result<shared_bytes> get_range(const std::string& name, std::uint64_t first,
+                                 std::uint64_t size_bytes) override {
+    if (name == "bad") return error{errc::unavailable, "500"};
+    return directory_store::get_range(name, first, size_bytes);
+  }
+};
+
 struct folder_target final : object_target {
   explicit folder_target(std::string folder) : path(std::move(folder)) {}
   result<std::unique_ptr<object_store>> open(patience /*how*/) override {
-    return {std::make_unique<directory_store>(files, path)};
+    return {std::make_unique<folder_with_bad_objects>(files, path)};
   }
   [[nodiscard]] std::size_t threads_max() const override { return 8; }
   [[nodiscard]] std::string name() const override { return path; }
@@ -76,6 +85,13 @@ TEST_CASE("object reader: any range is right while the cache is changed and pref
     good += right && o.reader.cache().disk_bytes() <= 5 * k_chunk ? 1 : 0;
   });
   CHECK(good == 400);
+}
+
+TEST_CASE("object reader: one object that is unavailable does not fail the reads of others") {
+  one_object o(3 * k_chunk, 0);
+  for (int i = 0; i < 3; ++i)
+    CHECK(o.reader.read({2, "bad", 1, 1}, 0, 1).code() == errc::unavailable);
+  CHECK(o.reads(0, 100));
 }
 
 }  // namespace

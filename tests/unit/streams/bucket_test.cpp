@@ -1,96 +1,9 @@
-// History in a bucket, on one node with a simulated disk and bucket.
-#include "actors/history/history_keeper.hpp"
+// History in a bucket, on one node.
 #include "actors/history/pack_check.hpp"
 #include "actors/state/stream_state.hpp"
-#include "storage/sim/sim_bucket.hpp"
-#include "tests/unit/streams/stored_streams.hpp"
+#include "tests/unit/streams/tiered_streams.hpp"
 
 namespace cairn::testing::bucket_test {
-
-using actors::read_outcome;
-
-struct test_target final : storage::object_target {
-  result<std::unique_ptr<storage::object_store>> open(patience /*how*/) override {
-    return bucket.open();
-  }
-  [[nodiscard]] std::string name() const override { return "sim:/"; }
-  [[nodiscard]] std::vector<std::string> packs() const {
-    std::vector<std::string> names = bucket.names();
-    std::erase(names, actors::k_owner_name);
-    return names;
-  }
-
-  sim_env dice{1};
-  sim_bucket bucket{dice};
-};
-
-struct tiered : stored_streams {
-  explicit tiered(std::shared_ptr<test_target> to = std::make_shared<test_target>(),
-                  std::uint64_t erase_ms = 0, std::uint64_t cache_bytes = k_mib_bytes)
-      : stored_streams({0, erase_ms, to, 2000, cache_bytes}), target(std::move(to)) {
-    start_keeper();
-  }
-
-  void start_keeper(const std::string& cluster = "c1") {
-    keeper.emplace(env, actors::keeper_config(log->config(), cluster), log->streams(),
-                   log->reader());
-    keeper->set_leading(true);
-  }
-
-  /// One step of the keeper. Its command is returned, not written.
-  std::optional<append_item> step() {
-    actors::history_effects out = keeper->work();
-    status = out.status;
-    return std::move(out.command);
-  }
-  void submit(const append_item& item) {
-    commit({log->log().next_index(), term_id(1), raft::entry_kind::data, 0, item.record_count,
-            log->log().next_offset(), env.now_ms(), item.payload});
-  }
-  void run(int seconds = 60) {
-    for (; seconds > 0; --seconds) {
-      for (int i = 0; i < 10; ++i) {
-        const auto command = step();
-        if (!command) continue;
-        submit(*command);
-        keeper->command_ended(errc::none);
-      }
-      work(1);
-    }
-  }
-
-  [[nodiscard]] read_outcome ask(const read_request& request, bool bucket = true) const {
-    const actors::stream_reader reader(log->streams(), log->reader());
-    return bucket ? reader.read_history(request) : reader.read(request, false);
-  }
-  [[nodiscard]] static read_request page(std::uint64_t offset, std::uint32_t count = 100,
-                                         const std::string& stream = "kept") {
-    return {records_query{.stream = stream, .page = {record_offset(offset), count}}};
-  }
-  [[nodiscard]] std::string text(std::uint64_t from = 0) const {
-    std::string all;
-    for (;;) {
-      const read_outcome got = ask(page(from + all.size() / 500));
-      REQUIRE_MESSAGE(got.code == errc::none, got.detail);
-      if (got.reply.frames.empty()) return all;
-      for (const record_frame& frame : got.reply.frames)
-        all += frame.payload.text();
-    }
-  }
-  [[nodiscard]] std::uint64_t reads() const {
-    return log->streams()->tables()->history->reader->objects()->counts().requests;
-  }
-  [[nodiscard]] actors::history_counts counts() const { return store->counts().history; }
-  void restart() {
-    keeper.reset();
-    REQUIRE(open().ok());
-    start_keeper();
-  }
-
-  std::shared_ptr<test_target> target;
-  std::optional<actors::history_keeper> keeper;
-  actors::upload_status status;
-};
 
 TEST_CASE("bucket: old records leave the disk, and read as before, also after a restart") {
   tiered s;
@@ -140,6 +53,8 @@ TEST_CASE("bucket: in an outage, recent reads go on, and old ones are unavailabl
   CHECK(s.ask(tiered::page(300), false).reply.frames.size() == 10);
   const read_outcome listed = s.ask({list_query{.prefix = "kept"}}, false);
   CHECK(listed.reply.streams.at(0).estimated);
+  const read_outcome end = s.ask({stream_query{.stream = "kept", .estimate = true}}, false);
+  CHECK(end.reply.streams.at(0).bounds.next == record_offset(310));
   CHECK(s.reads() == 0);
   for (const read_request& old : {tiered::page(0), tiered::page(299), {log_query{}}})
     CHECK(s.ask(old).code == errc::unavailable);
@@ -317,16 +232,7 @@ TEST_CASE("bucket: the log's retention by age removes packs, and its cap does no
   s.restart();
   s.run(5);
   CHECK(!s.log->find_expired({s.env.now_ms(), s.env.now_ms()}));
-  s.retention = {.ms = 1000};
-  s.restart();
-  const record_offset begin = s.log->find_expired({s.env.now_ms(), s.env.now_ms()}).value();
-  CHECK(begin.value() >= 300);
-  s.commit({.index = s.log->log().next_index(),
-            .term = term_id(1),
-            .kind = raft::entry_kind::control,
-            .base_offset = s.log->log().next_offset(),
-            .timestamp_ms = s.env.now_ms(),
-            .payload = actors::encode_control({begin, s.env.now_ms()})});
+  CHECK(s.expire().value() >= 300);
   s.run();
   CHECK(s.target->packs().empty());
   CHECK(s.ask(tiered::page(0)).code == errc::offset_trimmed);
