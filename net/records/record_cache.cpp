@@ -94,9 +94,12 @@ status format_log(record_text& to, read_format format, const read_reply& reply,
 /// Stops at a malformed frame; that is an error only if there is no record before it.
 status format_reply(record_text& to, read_format format, const read_reply& reply,
                     std::uint64_t records_max) {
-  // Frames are read whole. Format at least a quarter of a large one, to limit how often it is read.
+  // Frames are read whole, and may have to be decompressed each time. So format a batch of 1 MiB at
+  // once, and at least a quarter of a larger one.
+  const std::uint64_t frame_bytes = reply.frames.front().payload.size();
   const std::uint64_t bytes_max =
-      std::max<std::uint64_t>(2 * k_read_step_bytes, reply.frames.front().payload.size() / 4);
+      std::max(std::clamp(frame_bytes * 3 / 2, 2 * k_read_step_bytes, 6 * k_read_step_bytes),
+               frame_bytes / 4);
   to.text.reserve(std::min(bytes_max, estimated_text_bytes(reply, records_max)));
   if (reply.stream_id == 0) return format_log(to, format, reply, records_max, bytes_max);
   record_formatter formatter;
