@@ -3,6 +3,8 @@
 #include "storage/files/block_file.hpp"
 #include "storage/files/paths.hpp"
 
+#include <algorithm>
+
 namespace cairn::storage {
 
 const chunk_cache::level::entry* chunk_cache::level::use(chunk_id id) {

@@ -130,7 +130,9 @@ class InMinio(Case):
                         self.assertIn("bucket", answer.json()["detail"])
         self.front.fault = faults["forbidden"]
         self.assertEqual(node.stop(), 0)
-        self.assertNotIn(b"one node", cairn("-s", node.start().url, "--retry", "0", "read", "--stream", "orders/0").stderr)
+        said = cairn("-s", node.start().url, "--retry", "0", "read", "--stream", "orders/0").stderr
+        self.assertIn(b"from the bucket", said)
+        self.assertNotIn(b"one node", said)
         wait_trouble(node, "AccessDenied")
         self.assertIn(b"permissions to list", cairn("-s", node.url, "doctor").stdout)
         self.assertEqual(node.stop(), 0)
