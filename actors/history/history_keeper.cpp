@@ -69,6 +69,7 @@ void history_keeper::command_ended(errc code) {
 
 history_effects history_keeper::work() {
   has_more_ = false;
+  packs_->objects()->close_idle();
   const facts now = look();
   survey(now);
   if (is_due(confirming_)) confirm();

@@ -8,6 +8,7 @@ namespace {
 constexpr std::uint64_t k_chunk_bytes = object_reader::k_chunk_bytes;
 constexpr std::uint64_t k_request_chunks_max = 64;
 constexpr std::size_t k_prefetches_max = 4;
+constexpr std::uint64_t k_idle_store_ns = 20'000'000'000;
 
 // Chunks are counted so that the last one is full, because most readers start at the end.
 std::uint64_t padding_of(const stored_object& object) {
@@ -106,14 +107,14 @@ result<shared_bytes> object_reader::request(const stored_object& object, std::ui
   try_at_ns_ = UINT64_MAX;
   result<std::unique_ptr<object_store>> store = std::unique_ptr<object_store>();
   if (!idle_stores_.empty()) {
-    store = std::move(idle_stores_.back());
+    store = std::move(idle_stores_.back().first);
     idle_stores_.pop_back();
   }
   lock.unlock();
   if (*store == nullptr) store = target_->open(object_target::patience::client_waits);
   auto bytes = store ? (*store)->get_range(object.name, at, size_bytes) : store.error();
   lock.lock();
-  if (store) idle_stores_.push_back(*std::move(store));
+  if (store) idle_stores_.emplace_back(*std::move(store), env_.monotonic_ns());
   ++counts_.requests;
   counts_.bytes += bytes ? size_bytes : 0;
   counts_.failures += bytes ? 0 : 1;
@@ -127,6 +128,16 @@ result<shared_bytes> object_reader::request(const stored_object& object, std::ui
   }
   try_at_ns_ = env_.monotonic_ns() + k_outage_ns;
   return bytes;
+}
+
+void object_reader::close_idle() {
+  std::vector<std::unique_ptr<object_store>> closed;  // without the lock
+  const std::lock_guard lock(mutex_);
+  while (!idle_stores_.empty() &&
+         env_.monotonic_ns() - idle_stores_.front().second >= k_idle_store_ns) {
+    closed.push_back(std::move(idle_stores_.front().first));
+    idle_stores_.pop_front();
+  }
 }
 
 void object_reader::prefetch(const stored_object& object) {

@@ -50,6 +50,8 @@ public:
   void prefetch(const stored_object& object);
   /// Calls `work` for each number below `count`, on as many threads as are free, and waits.
   void in_parallel(std::size_t count, const std::function<void(std::size_t)>& work);
+  /// Closes the connections that have had no request for 20 s. Call it now and then.
+  void close_idle();
 
   [[nodiscard]] chunk_cache& cache() { return cache_; }
   [[nodiscard]] object_read_counts counts() const;
@@ -72,7 +74,8 @@ private:
   mutable std::mutex mutex_;  // guards the rest; the cache's own lock comes after it
   std::condition_variable fetched_;
   std::set<chunk_id> fetching_;
-  std::vector<std::unique_ptr<object_store>> idle_stores_;
+  // With the time of their last use, the oldest first.
+  std::deque<std::pair<std::unique_ptr<object_store>, std::uint64_t>> idle_stores_;
   std::size_t threads_ = 0;               // of in_parallel()
   std::optional<std::uint64_t> failing_;  // the first object that was unavailable, since a success
   std::optional<error> outage_;

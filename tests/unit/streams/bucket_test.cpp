@@ -33,6 +33,27 @@ TEST_CASE("bucket: old records leave the disk, and read as before, also after a 
   CHECK(records == 630);
 }
 
+TEST_CASE("bucket: reads share a connection, which is closed when it is idle") {
+  tiered s;
+  s.fill(300, 1);
+  s.run(120);
+  s.restart();
+  s.run(1);
+  const int before = s.target->opened;
+  REQUIRE(s.ask(tiered::page(0, 1)).code == errc::none);
+  s.env.advance_ms(19'000);
+  s.keeper->set_leading(false);
+  CHECK(!s.step());
+  REQUIRE(s.ask(tiered::page(100, 1)).code == errc::none);
+  const int in_use = s.target->opened;
+  CHECK(in_use <= before + 1);
+  s.log->streams()->tables()->history->reader->objects()->cache().keep_only({});
+  s.env.advance_ms(20'000);
+  CHECK(!s.step());
+  REQUIRE(s.ask(tiered::page(200, 1)).code == errc::none);
+  CHECK(s.target->opened == in_use + 1);
+}
+
 TEST_CASE("bucket: an idle log writes no more entries") {
   tiered s;
   s.fill(100, 1);

@@ -11,6 +11,7 @@ using actors::read_outcome;
 
 struct test_target final : storage::object_target {
   result<std::unique_ptr<storage::object_store>> open(patience /*how*/) override {
+    ++opened;
     return bucket.open();
   }
   [[nodiscard]] std::string name() const override { return "sim:/"; }
@@ -20,6 +21,7 @@ struct test_target final : storage::object_target {
     return names;
   }
 
+  int opened = 0;
   sim_env dice{1};
   sim_bucket bucket{dice};
 };
