@@ -51,7 +51,7 @@ void history_state::drive() {
     events_.warning(event_kind::segment)
         .sparsely()
         .field("what", "delayed")
-        .say("{}. The node keeps trying.", trouble_);
+        .say("{}{} The node keeps trying.", trouble_, trouble_.ends_with('.') ? "" : ".");
   }
   if (out.damaged) caf::anon_send(config_.streams, await_repair{out.damaged});
   if (out.command) submit(*std::move(out.command));

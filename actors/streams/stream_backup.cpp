@@ -112,10 +112,9 @@ public:
     if (consumers) consumers->AppendToString(&attached);
     if (consumers || !attached.empty())
       page.runs.push_back({.bytes = shared_bytes::from(std::move(attached))});
-    for (std::size_t i = 0; i < views.size(); ++i) {
-      if (auto found = find_lowest(views[i]); !found) return found;
+    if (auto found = find_all_lowest(views); !found) return found;
+    for (std::size_t i = 0; i < views.size(); ++i)
       static_cast<stream_info&>(page.streams[i]) = std::move(views[i].info);
-    }
     return {};
   }
 
@@ -162,6 +161,26 @@ public:
   }
 
 private:
+  // One after the other, the searches in packs could take longer than those packs are kept.
+  status find_all_lowest(std::vector<stream_view>& views) {
+    status outcome;
+    if (disk_ != disk_use::bucket || views.empty()) {
+      for (std::size_t i = 0; i < views.size() && outcome; ++i)
+        outcome = find_lowest(views[i]);
+      return outcome;
+    }
+    std::atomic<bool> failed = false;
+    table_view(*views[0].tables).in_parallel(views.size(), [&](std::size_t i) {
+      if (failed) return;
+      read_outcome own;
+      const status found = page_reader(streams_, log_, disk_, own).find_lowest(views[i]);
+      if (found || failed.exchange(true)) return;
+      outcome = found;
+      out_.last_position = own.last_position;
+    });
+    return outcome;
+  }
+
   /// Events that are newer than this have not expired, if they are in the range of `runs_`.
   [[nodiscard]] unix_ms events_expired_ms() const {
     const auto [now_ms, floor] = streams_.with_state([](const stream_state& state, const auto&) {

@@ -83,6 +83,8 @@ class InMinio(Case):
         self.assertEqual(sorted(lease["records"][0]["value"]["order"] for lease in leases), [0, 1, 2])
         self.assertIn(b"in the bucket", cairn("-s", new.url, "doctor").stdout)
 
+        for number in range(3):
+            api.call("POST", path(f"orders/{number}", "/trim"), {"before_offset": 15 + 300 * number}, 200)
         cairn("-s", new.url, "backup", self.dir / "backup", check=True)
         with Node(self.dir / "restored").start() as restored:
             cairn("-s", restored.url, "restore", self.dir / "backup", check=True)
