@@ -95,11 +95,18 @@ class Metrics(Case):
             before = samples(metrics(leader))
             self.append(leader, APPENDS)
             self.append(follower, APPENDS)
-            page = samples(metrics(leader))
-            there = samples(metrics(follower))
+            page, there = {}, {}
 
             def grown(suffix, stage):
                 return of_stage(page, suffix, stage) - of_stage(before, suffix, stage)
+
+            # An answer is counted after it is sent, and two followers can commit before the leader has synced.
+            def all_counted():
+                page.update(samples(metrics(leader)))
+                there.update(samples(metrics(follower)))
+                return (all(grown("count", stage) >= 2 * APPENDS for stage in STAGES - {"forward", "total"})
+                        and min(grown("count", "total"), of_stage(there, "count", "total")) >= APPENDS)
+            wait_until(all_counted, 30, lambda: {stage: grown("count", stage) for stage in STAGES})
             for stage in STAGES - {"forward", "total"}:
                 self.assertEqual(grown("count", stage), 2 * APPENDS, stage)
             self.assertEqual(grown("count", "total"), APPENDS)
