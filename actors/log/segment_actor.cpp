@@ -44,11 +44,19 @@ caf::result<segment_records> segment_state::read(segment_read& wanted) {
   return promise;
 }
 
-// Each read_scheduler limits how many reads it lets wait here.
+// Each read_scheduler limits how many reads it lets wait here. Equal reads share no job, because an
+// earlier one may have seen an older state. The object_reader lets them share their requests.
 caf::result<read_outcome> segment_state::download(const pack_read& wanted) {
   const auto busy = stats_.enter();
   ++read_count_;
-  return share<read_outcome>(downloads_, wanted, config_.bucket);
+  ++downloads_;
+  caf::response_promise promise = self_->make_response_promise();
+  ask<read_outcome>(config_.bucket, wanted, [this, promise](const read_outcome& got) mutable {
+    --downloads_;
+    read_bytes_ += payload_bytes(got.reply);
+    promise.deliver(got);
+  });
+  return promise;
 }
 
 caf::result<repair_result> segment_state::repair(const repair_segment& wanted) {
@@ -63,25 +71,31 @@ template <class Answer, class Question>
 caf::response_promise segment_state::share(shared_jobs<Question>& jobs, const Question& question,
                                            const caf::actor& worker) {
   auto job = std::ranges::find_if(jobs.open, [&](const auto& j) { return j.first == question; });
-  // An earlier read of a pack may have seen an older state. They share their requests instead.
-  if (job == jobs.open.end() || std::is_same_v<Question, pack_read>) {
+  if (job == jobs.open.end()) {
     job = jobs.open.insert(job, {question, {}});
-    const auto done = [this, &jobs, job](const Answer& answer) {
-      const auto busy = stats_.enter();
+    ask<Answer>(worker, question, [this, &jobs, job](const Answer& answer) {
       if constexpr (std::is_same_v<Answer, segment_records>) count(answer);
-      if constexpr (std::is_same_v<Answer, read_outcome>)
-        read_bytes_ += payload_bytes(answer.reply);
       for (caf::response_promise& promise : job->second)
         promise.deliver(answer);
       jobs.waiting -= job->second.size();
       jobs.open.erase(job);
-    };
-    self_->request(worker, caf::infinite, question).then(done, [done](const caf::error& why) {
-      done({errc::unavailable, "an actor stopped before it answered: " + caf::to_string(why)});
     });
   }
   ++jobs.waiting;
   return job->second.emplace_back(self_->make_response_promise());
+}
+
+template <class Answer, class Question, class Done>
+void segment_state::ask(const caf::actor& worker, const Question& question, Done done) {
+  auto answered = [this, done](const Answer& answer) mutable {
+    const auto busy = stats_.enter();
+    done(answer);
+  };
+  self_->request(worker, caf::infinite, question)
+      .then(answered, [answered](const caf::error& why) mutable {
+        answered(
+            {errc::unavailable, "an actor stopped before it answered: " + caf::to_string(why)});
+      });
 }
 
 void segment_state::count(const segment_records& got) {
@@ -103,7 +117,7 @@ std::string segment_state::state_line() const {
       "{}, positions [{}, {}), {} bytes; {} reads, {} merged, {} waiting, {} bytes read", state,
       config_.id.begin.value(), end.value(),
       facts.closed ? facts.size_bytes : config_.reader->active_bytes(), read_count_, merged_count_,
-      reads_.waiting + downloads_.waiting + for_repair, read_bytes_);
+      reads_.waiting + downloads_ + for_repair, read_bytes_);
 }
 
 }  // namespace cairn::actors

@@ -59,6 +59,9 @@ private:
   template <class Answer, class Question>
   caf::response_promise share(shared_jobs<Question>& jobs, const Question& question,
                               const caf::actor& worker);
+  /// Calls `done` once, with an answer of unavailable if `worker` ends first.
+  template <class Answer, class Question, class Done>
+  void ask(const caf::actor& worker, const Question& question, Done done);
   void count(const segment_records& got);
   [[nodiscard]] std::string state_line() const;
 
@@ -66,9 +69,9 @@ private:
   segment_actor_config config_;
   actor_stats stats_;
   shared_jobs<segment_read> reads_;
-  shared_jobs<pack_read> downloads_;
   shared_jobs<await_repair> frame_repairs_;
   shared_jobs<await_repair> table_repairs_;
+  std::size_t downloads_ = 0;  // reads of a pack that wait for their answer
   std::uint64_t read_count_ = 0;
   std::uint64_t merged_count_ = 0;  // of read_count_: needed no disk read of their own
   std::uint64_t read_bytes_ = 0;

@@ -20,8 +20,6 @@ struct segment_read {
 struct pack_read {
   std::shared_ptr<const storage::run_file> pack;
   read_request request;
-
-  bool operator==(const pack_read&) const = default;
 };
 
 /// The verified bytes of the first runs of a segment_read. `code` says why there are none:
