@@ -55,7 +55,8 @@ private:
 result<std::shared_ptr<storage::object_target>> open_history_target(const std::string& where) {
   const std::atomic<bool> stop = false;
   // A forgotten s3:// must not move the only copy into the working directory.
-  if (where.find(':') == std::string::npos && !where.starts_with('/') && !where.starts_with('.'))
+  if (!where.starts_with("s3://") && !where.starts_with('/') && !where.starts_with("./") &&
+      !where.starts_with("../"))
     return error{errc::invalid_argument,
                  "expected s3://BUCKET/PATH, or a directory that starts with / or ./"};
   if (const auto checked = open_target(where, stop); !checked) return checked.error();
