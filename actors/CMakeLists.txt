@@ -50,6 +50,8 @@ cairn_library(streams
 cairn_library(replica
   SRCS
     history/loss_search.cpp
+    history/loss_watch.cpp
+    history/owned_bucket.cpp
     history/pack_builder.cpp
     history/pack_check.cpp
     history/pack_sweep.cpp

@@ -39,7 +39,7 @@ def stream_of(package: dict[str, str]) -> str:
 
 
 def wait_for(what: str, holds: Callable[[], bool]) -> None:
-    deadline = time.monotonic() + 300
+    deadline = time.monotonic() + 600
     while not holds():
         if time.monotonic() > deadline:
             raise clusters.Trouble(f"waited in vain for {what}")

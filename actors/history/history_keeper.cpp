@@ -3,18 +3,15 @@
 #include "actors/replica/log_store.hpp"
 #include "actors/state/stream_state.hpp"
 #include "storage/base/planted_bug.hpp"
-#include "storage/base/text.hpp"
 
 namespace cairn::actors {
 namespace {
 
 constexpr std::uint64_t k_keeper_second_ns = 1'000'000'000;
 constexpr std::uint64_t k_command_ns = 10 * k_keeper_second_ns;
-constexpr std::uint64_t k_retry_ns_max = 15 * k_keeper_second_ns;
 constexpr std::uint64_t k_tidy_retry_ns = 600 * k_keeper_second_ns;
 constexpr std::uint64_t k_day_ms = 86'400'000;
 constexpr int k_deletions_at_once = 100;
-constexpr int k_packs_probed_max = 16;
 /// After that many failed PUTs, a job makes way for others, which may free space in the bucket.
 constexpr int k_upload_attempts_max = 20;
 constexpr int k_rewrite_attempts_max = 3;
@@ -47,19 +44,20 @@ history_keeper::history_keeper(storage::env& env, history_keeper_config config,
       streams_(std::move(streams)),
       reader_(streams_, std::move(log)),
       packs_(streams_->tables()->history->reader),
-      survey_(0, config_.pack) {
-  CAIRN_CHECK(config_.history.target != nullptr, "there is no target");
-}
+      bucket_(config_.history.target, config_.cluster_id, *streams_),
+      survey_(0, config_.pack) {}
 
 void history_keeper::set_leading(bool leads) {
   if (leads == sweep_.has_value()) return;
   sweep_.reset();
-  if (leads) sweep_.emplace(config_.history, *streams_, *packs_);
+  losses_.reset();
+  if (leads) {
+    sweep_.emplace(config_.history, *streams_, *packs_);
+    losses_.emplace(env_, *streams_, reader_, *packs_);
+  }
   job_.reset();
   owns_ = false;
-  loss_.reset();
-  missing_at_.reset();
-  owning_ = uploads_ = tidying_ = deleting_ = losses_ = {};
+  owning_ = uploads_ = tidying_ = deleting_ = {};
 }
 
 void history_keeper::command_ended(errc code) {
@@ -72,24 +70,31 @@ history_effects history_keeper::work() {
   packs_->objects()->close_idle();
   const facts now = look();
   survey(now);
-  if (is_due(confirming_)) confirm();
+  if (confirming_.is_due(now_ns())) confirm();
   if (sweep_ && now.rules >= proto::k_cluster_version_history && now_ns() >= command_until_ns_)
     lead(now);
 
-  out_.status = {behind_since_ns_, sweep_ ? sweep_->trouble() : ""};
-  if (const auto failed = packs_->recent_failure(); failed && out_.status.trouble.empty())
-    out_.status.trouble = std::string(k_bucket_read_failed) + failed->why.detail;
-  for (const chore* one :
-       {&tidying_, &deleting_, &uploads_, &surveys_, &confirming_, &losses_, &owning_}) {
-    if (!one->trouble.empty()) out_.status.trouble = one->trouble;
-  }
-  if (behind_since_ns_ != 0 && now.rules < proto::k_cluster_version_history)
-    out_.status.trouble = "uploads need cluster version 6; finish the upgrade";
+  out_.status = {behind_since_ns_, worst_trouble(now)};
   out_.due_ns = now_ns() + erasure_schedule(config_.history.erase_within_ms).look_ns();
-  if (sweep_ && upload_due_ && !is_due(uploads_))
+  if (sweep_ && upload_due_ && !uploads_.is_due(now_ns()))
     out_.due_ns = std::min(out_.due_ns, uploads_.at_ns);
   if (has_more_) out_.due_ns = now_ns();
   return std::exchange(out_, {});
+}
+
+// Causes come before their effects.
+std::string history_keeper::worst_trouble(const facts& now) const {
+  if (behind_since_ns_ != 0 && now.rules < proto::k_cluster_version_history)
+    return "uploads need cluster version 6; finish the upgrade";
+  // A new leader fails once if it has not applied its predecessor's last job yet.
+  if (!owning_.trouble.empty() && owning_.pause_ns > chore::k_pause_ns_min) return owning_.trouble;
+  if (losses_ && !losses_->trouble().empty()) return losses_->trouble();
+  for (const chore* one : {&confirming_, &surveys_, &uploads_, &deleting_, &tidying_}) {
+    if (!one->trouble.empty()) return one->trouble;
+  }
+  if (sweep_ && !sweep_->trouble().empty()) return sweep_->trouble();
+  const auto failed = packs_->recent_failure();
+  return failed ? std::string(k_bucket_read_failed) + failed->why.detail : "";
 }
 
 history_keeper::facts history_keeper::look() const {
@@ -98,18 +103,6 @@ history_keeper::facts history_keeper::look() const {
     return facts{state.history().head(), state.history().end(), state.applied(), state.rules(),
                  oldest && oldest->end() <= state.applied().first_position.value()};
   });
-}
-
-bool history_keeper::settle(chore& which, std::string_view attempted, const status& outcome) const {
-  if (outcome) {
-    which.pause_ns = 0;
-    which.trouble.clear();
-    return true;
-  }
-  which.pause_ns = std::clamp(2 * which.pause_ns, k_keeper_second_ns, k_retry_ns_max);
-  which.at_ns = now_ns() + which.pause_ns;
-  which.trouble = fmt::format("cannot {}: {}", attempted, outcome.error().detail);
-  return false;
 }
 
 // --- every member --------------------------------------------------------------------------------
@@ -121,10 +114,10 @@ void history_keeper::survey(const facts& now) {
   const std::uint64_t old_ms =
       earlier(static_cast<std::uint64_t>(std::max<unix_ms>(env_.now_ms(), 0)), age_ms);
   crowded_ = disk_is_crowded();
-  if (is_due(surveys_)) {
+  if (surveys_.is_due(now_ns())) {
     const status found =
         survey_.extend(reader_, now.applied.next_position.value(), crowded_ ? UINT64_MAX : old_ms);
-    if (!settle(surveys_, "read local records for an upload", found))
+    if (!surveys_.settle(now_ns(), "read local records for an upload", found))
       out_.damaged = record_offset(survey_.end());
   }
   const bool overdue =
@@ -167,7 +160,8 @@ void history_keeper::confirm() {
   if (seen.code() == errc::not_found)
     seen = error{seen.code(),
                  seen.error().detail + "; check that all nodes share this --history-target"};
-  if (!settle(confirming_, "read a new pack, so this node keeps its records", seen)) return;
+  if (!confirming_.settle(now_ns(), "read a new pack, so this node keeps its records", seen))
+    return;
   streams_->confirm_to(record_offset(std::max(from, pack ? pack->end() : end)));
   has_more_ |= pack != nullptr;
 }
@@ -176,15 +170,7 @@ void history_keeper::confirm() {
 
 void history_keeper::lead(const facts& now) {
   if (job_ && job_->row.token() != now.head.open_token()) {
-    if (job_->verified && now.head.last_commit() == job_->row.job()) {
-      (job_->kind == job_kind::drop ? out_.warnings : out_.events)
-          .push_back(fmt::format("{} positions {} to {}: {} bytes in the bucket",
-                                 job_->kind == job_kind::upload ? "uploaded"
-                                 : job_->kind == job_kind::drop ? "gave up the lost"
-                                                                : "rewrote",
-                                 job_->row.begin(), job_->row.end() - 1,
-                                 job_->built ? job_->built->bytes.size() : 0));
-    }
+    if (job_->verified && now.head.last_commit() == job_->row.job()) report(*job_);
     job_.reset();
     lost_ = nullptr;
     confirming_.at_ns = 0;
@@ -196,61 +182,26 @@ void history_keeper::lead(const facts& now) {
   }
   // Also without work, so that a wrong setting shows at once, not when the first records are old.
   if (!owns_ && !owns_bucket()) return;
-  if (is_due(deleting_)) empty_trash();  // first, because the bucket may be full
+  if (deleting_.is_due(now_ns())) empty_trash();  // first, because the bucket may be full
   if (out_.command) return;
   if (!job_) return choose_job(now);
   // An expired pack must not wait for the pause after another job's failure.
-  if (job_->failures == 0 || is_due(chore_of(job_->kind))) advance_job(now, *job_);
+  if (job_->failures == 0 || chore_of(job_->kind).is_due(now_ns())) advance_job(now, *job_);
+}
+
+void history_keeper::report(const own_job& job) {
+  const std::string positions =
+      fmt::format("positions {} to {}", job.row.begin(), job.row.end() - 1);
+  if (job.kind == job_kind::drop)
+    return out_.warnings.push_back("dropped the lost packs with " + positions);
+  out_.events.push_back(fmt::format("{} {}: {} bytes in the bucket",
+                                    job.kind == job_kind::upload ? "uploaded" : "rewrote",
+                                    positions, job.built ? job.built->bytes.size() : 0));
 }
 
 bool history_keeper::owns_bucket() {
-  owns_ = is_due(owning_) && settle(owning_, "use the bucket", check_owner());
+  owns_ = owning_.is_due(now_ns()) && owning_.settle(now_ns(), "use the bucket", bucket_.check());
   return owns_;
-}
-
-// If two new clusters claim a path at the same moment, both may upload a pack. That does no harm:
-// the names differ, and each deletes only its own trash.
-status history_keeper::check_owner() {
-  if (!bucket_) {
-    auto opened = config_.history.target->open(storage::object_target::patience::background);
-    if (!opened) return opened.error();
-    bucket_ = *std::move(opened);
-  }
-  const std::string own = config_.cluster_id + "\n";
-  auto owner = bucket_->get(k_owner_name);
-  if (owner.code() == errc::not_found) {
-    if (auto found = find_some_pack(); !found) return found;
-    if (auto claimed = bucket_->put(k_owner_name, own); !claimed) return claimed;
-    owner = bucket_->get(k_owner_name);
-  }
-  if (!owner) return owner.error();
-  const std::string_view named = owner->text();
-  if (named == own) return {};
-  // With packs here, this cluster comes from a recovery, and another path would hide them.
-  return error{errc::locked,
-               fmt::format("{} names cluster {}, and this is cluster {}. {} that cluster is gone "
-                           "for good, delete this object",
-                           bucket_->describe(k_owner_name),
-                           clean_text(named.substr(0, named.find('\n')), 64), config_.cluster_id,
-                           look().packs_end == 0 ? "Use another path; or, if" : "If")};
-}
-
-// A place without the packs is the wrong one. A few of them may be lost, most likely the oldest.
-status history_keeper::find_some_pack() {
-  const auto packs = streams_->with_state([](const stream_state& state, const auto&) {
-    return state.history().packs_in(0, UINT64_MAX);
-  });
-  status found;
-  int attempts = 0;
-  for (auto it = packs.rbegin(); it != packs.rend() && attempts < k_packs_probed_max; ++it) {
-    if ((*it)->file_bytes() == 0) continue;
-    ++attempts;
-    const auto byte = bucket_->get_range(pack_name((*it)->job(), (*it)->token()), 0, 1);
-    if (byte) return {};
-    found = byte.error();
-    if (byte.code() != errc::not_found) break;
-  }
-  return found;
 }
 
 void history_keeper::empty_trash() {
@@ -271,35 +222,37 @@ void history_keeper::empty_trash() {
   v1::HistoryCommand c;
   status removed;
   for (const auto& [job, row] : due) {
-    removed = bucket_->remove(pack_name(job, row.token()));
+    removed = bucket_.remove(job, row.token());
     if (!removed) break;
     row.deleted() ? c.mutable_deleted()->add_twice(job) : c.mutable_deleted()->add_once(job);
   }
-  settle(deleting_, "delete an old pack", removed);
+  deleting_.settle(now_ns(), "delete an old pack", removed);
   if (!c.has_deleted()) return;
   submit(c);
   if (config_.history.erase_within_ms != 0 && !std::exchange(asked_for_versions_, true) &&
-      bucket_->keeps_versions()) {
+      bucket_.keeps_versions()) {
     out_.warnings.emplace_back(
         "the bucket keeps old versions of deleted packs, so their records are not erased. Remove "
         "those versions with a lifecycle rule");
   }
 }
 
-history_keeper::chore& history_keeper::chore_of(job_kind kind) {
+chore& history_keeper::chore_of(job_kind kind) {
   return kind == job_kind::upload ? uploads_ : tidying_;
 }
 
 void history_keeper::choose_job(const facts& now) {
-  CAIRN_CHECK(sweep_.has_value() && now.head.open_token() == 0, "a job cannot begin");
-  if (lost_ && is_due(uploads_)) {
+  CAIRN_CHECK(sweep_ && losses_ && now.head.open_token() == 0, "a job cannot begin");
+  if (lost_ && uploads_.is_due(now_ns())) {
     const pack_row lost = std::exchange(lost_, nullptr);
     return begin_job(now, job_kind::upload, {lost->begin(), lost->end()});
   }
   if (now.has_expired_packs) return tidy(now);  // needs no PUT
-  if (const auto unneeded = search_loss()) return begin_job(now, job_kind::drop, *unneeded);
+  const loss_watch::step searched = losses_->advance();
+  has_more_ |= searched.has_more;
+  if (searched.unneeded) return begin_job(now, job_kind::drop, *searched.unneeded);
   // A sweep gets a step between two uploads, or a busy cluster would never erase.
-  const bool uploads = upload_due_ && is_due(uploads_) && confirming_.trouble.empty() &&
+  const bool uploads = upload_due_ && uploads_.is_due(now_ns()) && confirming_.trouble.empty() &&
                        streams_->tables()->local_from <= now.packs_end;
   if (!uploads || !swept_last_) {
     const pack_sweep::step swept = sweep_->advance(env_.now_ms(), now_ns());
@@ -327,37 +280,6 @@ void history_keeper::tidy(const facts& now) {
   tidying_ = {};
 }
 
-// A search costs as much as a sweep, so it is repeated only when records may have died.
-std::optional<pack_span> history_keeper::search_loss() {
-  const auto failed = packs_->recent_failure();
-  if (!missing_at_ && failed && failed->why.code == errc::not_found &&
-      failed->at_ns > searched_ns_ &&
-      failed->position < streams_->tables()->local_from)  // otherwise it is uploaded again
-    missing_at_ = failed->position;
-  if (!missing_at_ || !is_due(losses_)) return std::nullopt;
-  if (!loss_) {
-    const std::uint64_t removals = streams_->with_state(
-        [](const stream_state& state, const auto&) { return state.removals(); });
-    if (!losses_.trouble.empty() && removals == searched_removals_ &&
-        now_ns() < searched_ns_ + k_tidy_retry_ns)
-      return std::nullopt;
-    searched_removals_ = removals;
-    searched_ns_ = now_ns();
-    loss_.emplace(*missing_at_, *streams_, reader_, *packs_);
-  }
-  const auto ended = loss_->advance();
-  if (!ended) settle(losses_, "search for the streams of a lost pack", ended.error());
-  has_more_ |= ended.ok();
-  if (!ended || !*ended) return std::nullopt;
-  const auto lost = loss_->lost();
-  const bool is_needed = !loss_->needed().empty();
-  losses_ = {now_ns() + k_keeper_second_ns + 4 * (now_ns() - searched_ns_), 0,
-             is_needed ? loss_->advice() : ""};
-  loss_.reset();
-  if (!lost) missing_at_.reset();
-  return is_needed ? std::nullopt : lost;
-}
-
 void history_keeper::begin_job(const facts& now, job_kind kind, pack_span positions) {
   if (!owns_bucket()) return;
   own_job& job = job_.emplace(own_job{kind, {}, {}});
@@ -371,8 +293,7 @@ void history_keeper::begin_job(const facts& now, job_kind kind, pack_span positi
   submit(c);
 }
 
-// A failed upload keeps its job for a while. Another would take entries, and the disk may be nearly
-// full.
+// A failed upload retries its job: a new job would add entries to a disk that may be nearly full.
 void history_keeper::advance_job(const facts& now, own_job& job) {
   chore& own = chore_of(job.kind);
   const std::uint64_t begun_ns = now_ns();
@@ -383,8 +304,8 @@ void history_keeper::advance_job(const facts& now, own_job& job) {
     job.built = *std::move(built);
     job.build_ns = now_ns() - begun_ns;
   }
-  if (const status sent = job.verified ? status() : upload(*job.built);
-      !settle(own, "upload a pack", sent)) {
+  if (const status sent = job.verified ? status() : bucket_.upload(*job.built);
+      !own.settle(now_ns(), "upload a pack", sent)) {
     const bool is_new = job.kind == job_kind::upload;
     if (++job.failures < (is_new ? k_upload_attempts_max : k_rewrite_attempts_max) &&
         !now.has_expired_packs)
@@ -396,7 +317,7 @@ void history_keeper::advance_job(const facts& now, own_job& job) {
     const pack_row old = streams_->with_state([&](const stream_state& state, const auto&) {
       return state.history().object_after(job.row.begin());
     });
-    if (old) static_cast<void>(bucket_->remove(pack_name(old->job(), old->token())));
+    if (old) static_cast<void>(bucket_.remove(old->job(), old->token()));
   }
   // Building keeps a core busy, so it gets a tenth of the time, unless the disk needs the room.
   if (job.kind == job_kind::upload && !crowded_)
@@ -410,13 +331,14 @@ void history_keeper::advance_job(const facts& now, own_job& job) {
 // A rewrite that cannot read its packs must not keep uploads waiting.
 void history_keeper::give_up(const own_job& job, const error& why) {
   if (job.kind == job_kind::upload) {
-    settle(uploads_, "read local records for an upload", why);
+    uploads_.settle(now_ns(), "read local records for an upload", why);
     if (streams_->tables()->local_from <= job.row.begin()) return;  // a repair will help
   } else if (job.kind == job_kind::sweep && sweep_) {
     sweep_->skip(job.row.end(), why);
   } else {
     tidying_.trouble = "cannot merge packs: " + why.detail;
-    tidy_retry_ns_ = now_ns() + (why.code == errc::unavailable ? k_retry_ns_max : k_tidy_retry_ns);
+    tidy_retry_ns_ =
+        now_ns() + (why.code == errc::unavailable ? chore::k_pause_ns_max : k_tidy_retry_ns);
   }
   job_.reset();
   has_more_ = true;
@@ -444,18 +366,6 @@ result<built_pack> history_keeper::build(const own_job& job) {
     if (!added) return added.error();
   }
   return builder.finish();
-}
-
-// Not every store checks what it receives.
-status history_keeper::upload(const built_pack& pack) {
-  if (pack.bytes.empty()) return {};
-  const std::string name = pack_name(pack.row.job(), pack.row.token());
-  if (auto put = bucket_->put(name, pack.bytes); !put) return put;
-  const auto back = bucket_->get(name);
-  if (!back) return back.error();
-  if (back->text() == pack.bytes) return {};
-  return error{errc::corruption,
-               bucket_->describe(name) + ": the bytes read back differ from those sent"};
 }
 
 void history_keeper::submit(const v1::HistoryCommand& c) {

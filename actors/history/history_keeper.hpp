@@ -7,14 +7,12 @@
 // deposed leader can repeat or waste work, but cannot remove an object that is needed.
 #pragma once
 
-#include "actors/history/loss_search.hpp"
-#include "actors/history/pack_builder.hpp"
+#include "actors/history/chore.hpp"
+#include "actors/history/loss_watch.hpp"
+#include "actors/history/owned_bucket.hpp"
 #include "actors/history/pack_sweep.hpp"
 
 namespace cairn::actors {
-
-/// The object that names the cluster which may write and delete there.
-inline constexpr const char* k_owner_name = "owner";
 
 struct history_keeper_config {
   history_config history;  ///< with a target
@@ -53,12 +51,6 @@ public:
   [[nodiscard]] history_effects work();
 
 private:
-  /// One kind of work, which rests after a failure without holding up the others.
-  struct chore {
-    std::uint64_t at_ns = 0;
-    std::uint64_t pause_ns = 0;
-    std::string trouble;
-  };
   enum class job_kind : std::uint8_t { upload, tidy, sweep, drop };
   /// A job that this node has asked for.
   struct own_job {
@@ -79,27 +71,21 @@ private:
   };
 
   [[nodiscard]] facts look() const;
+  [[nodiscard]] std::string worst_trouble(const facts& now) const;
   void survey(const facts& now);
   [[nodiscard]] bool disk_is_crowded() const;
   void confirm();
   void lead(const facts& now);
+  void report(const own_job& job);
   void empty_trash();
   void choose_job(const facts& now);
   void tidy(const facts& now);
-  /// Takes a step if a pack is missing. Returns lost positions that no stream needs.
-  [[nodiscard]] std::optional<pack_span> search_loss();
   void begin_job(const facts& now, job_kind kind, pack_span positions);
   void advance_job(const facts& now, own_job& job);
   void give_up(const own_job& job, const error& why);
   [[nodiscard]] result<built_pack> build(const own_job& job);
-  [[nodiscard]] status upload(const built_pack& pack);
   [[nodiscard]] bool owns_bucket();
-  [[nodiscard]] status check_owner();
-  [[nodiscard]] status find_some_pack();
   void submit(const v1::HistoryCommand& c);
-  /// Notes the outcome of a chore's attempt, and returns whether it was good.
-  bool settle(chore& which, std::string_view attempted, const status& outcome) const;
-  [[nodiscard]] bool is_due(const chore& which) const { return now_ns() >= which.at_ns; }
   [[nodiscard]] chore& chore_of(job_kind kind);
   [[nodiscard]] std::uint64_t now_ns() const { return env_.monotonic_ns(); }
 
@@ -108,7 +94,7 @@ private:
   const std::shared_ptr<applied_streams> streams_;
   const stream_reader reader_;
   const std::shared_ptr<pack_reader> packs_;
-  std::unique_ptr<storage::object_store> bucket_;  // opened by check_owner()
+  owned_bucket bucket_;
   history_effects out_;
   bool has_more_ = false;
 
@@ -118,7 +104,8 @@ private:
   std::uint64_t behind_since_ns_ = 0;
   pack_row lost_;  // the first pack that is not confirmed, if its object is missing or damaged
 
-  std::optional<pack_sweep> sweep_;  // exactly while this node leads
+  std::optional<pack_sweep> sweep_;   // exactly while this node leads
+  std::optional<loss_watch> losses_;  // likewise
   std::optional<own_job> job_;
   std::uint64_t command_until_ns_ = 0;  // no other is submitted before
   bool owns_ = false;
@@ -127,11 +114,6 @@ private:
   std::uint64_t tidy_retry_ns_ = 0;
   // The last commit and first position at which choose_packs() has found nothing.
   std::pair<std::uint64_t, record_offset> tidy_at_;
-  std::optional<std::uint64_t> missing_at_;  // a position in a pack that was not found
-  std::optional<loss_search> loss_;
-  std::uint64_t searched_ns_ = 0;        // when the last search began
-  std::uint64_t searched_removals_ = 0;  // stream_state::removals() then
-  chore losses_;
   chore surveys_;
   chore confirming_;
   chore owning_;

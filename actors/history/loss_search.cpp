@@ -17,10 +17,12 @@ result<bool> loss_search::advance() {
   });
   if (pack) {
     const auto file = packs_.open(*pack);
-    const status scanned = scan_pack(*file, [this](const std::vector<storage::run>& runs) {
-      if (lost_) look_at(runs);
+    const auto look = [this](const std::vector<storage::run>& runs) {
+      look_at(runs);
       return status();
-    });
+    };
+    // The cache may still have the table of the pack in question.
+    const status scanned = lost_ ? scan_pack(*file, look) : pack_reader::probe(*file);
     packs_.used(file, scanned);
     if (!scanned && scanned.code() != errc::not_found) return scanned.error();
     if (!scanned) note_lost(*pack);
@@ -42,7 +44,7 @@ result<bool> loss_search::advance() {
   });
 }
 
-// A later loss hides the runs that would name an earlier one, so it must be settled first.
+// A later lost pack hides the runs that point into an earlier one, so the last is reported first.
 void loss_search::note_lost(const v1::PackRow& pack) {
   if (!lost_ || has_looked_) {
     lost_ = {pack.begin(), pack.end()};
@@ -90,8 +92,9 @@ void loss_search::look_at(const stream_state& state, std::uint64_t stream, std::
 std::string loss_search::advice() const {
   CAIRN_CHECK(lost_.has_value() && !needed_.empty(), "no stream needs a lost pack");
   std::string text = fmt::format(
-      "the bucket has lost positions {} to {}. Put the objects back; or give their records up, by "
-      "deleting or trimming these streams:",
+      "the bucket has lost positions {} to {}. Put the objects back, or accept the loss: delete "
+      "each "
+      "of these streams, or trim it as shown:",
       lost_->first, lost_->second - 1);
   std::size_t named = 0;
   for (const auto& [name, offset] : needed_) {

@@ -1,6 +1,6 @@
 #include "actors/history/pack_check.hpp"
 
-#include "actors/history/history_keeper.hpp"
+#include "actors/history/owned_bucket.hpp"
 #include "actors/state/stream_state.hpp"
 
 namespace cairn::actors {

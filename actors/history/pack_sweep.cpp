@@ -71,7 +71,7 @@ bool pack_sweep::begin_if_due(unix_ms wall_ms, std::uint64_t now_ns) {
         !schedule_.is_due({{}, {}, history.head().swept_ms()}, at, wall_ms, now_ns))
       return;
     const auto settled = [&](const auto& row) { return is_settled(*row.second, state.removals()); };
-    if (!erases_ && std::ranges::all_of(history.packs(), settled)) {
+    if (!erases_ && trouble_.empty() && std::ranges::all_of(history.packs(), settled)) {
       rest_until_ns_ = now_ns + k_sweep_pause_ms_min * 1'000'000;
       return;
     }

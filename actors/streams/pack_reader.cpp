@@ -32,6 +32,10 @@ public:
     read_bytes_ = 0;
     return true;
   }
+  [[nodiscard]] status probe() const {
+    if (!objects_) return error{errc::unavailable, std::string(missing_)};
+    return objects_->probe(object_);
+  }
   void prefetch() const {
     if (objects_) objects_->prefetch(object_);
   }
@@ -92,6 +96,10 @@ std::shared_ptr<storage::run_file> pack_reader::open_unknown(std::uint64_t begin
                                               "this node is still catching up");
   return std::make_shared<storage::run_file>(env_, target_name_, info, std::move(source),
                                              storage::byte_shift{});
+}
+
+status pack_reader::probe(const storage::run_file& pack) {
+  return source_of(pack).probe();
 }
 
 void pack_reader::used(const std::shared_ptr<storage::run_file>& pack, const status& outcome) {

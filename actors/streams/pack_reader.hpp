@@ -28,6 +28,8 @@ public:
   /// Stands for packs that this node does not know yet. Reading it fails.
   [[nodiscard]] std::shared_ptr<storage::run_file> open_unknown(std::uint64_t begin,
                                                                 std::uint64_t end) const;
+  /// Asks the bucket, not the cache. not_found: the object is missing.
+  [[nodiscard]] static status probe(const storage::run_file& pack);
   /// Call it after each use of a pack. It bounds the memory of their directories, and drops cached
   /// bytes that were wrong.
   void used(const std::shared_ptr<storage::run_file>& pack, const status& outcome);

@@ -130,6 +130,11 @@ result<shared_bytes> object_reader::request(const stored_object& object, std::ui
   return bytes;
 }
 
+status object_reader::probe(const stored_object& object) {
+  const auto byte = request(object, 0, 1);
+  return byte ? status() : byte.error();
+}
+
 void object_reader::close_idle() {
   std::vector<std::unique_ptr<object_store>> closed;  // without the lock
   const std::lock_guard lock(mutex_);

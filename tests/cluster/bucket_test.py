@@ -4,6 +4,7 @@
 import concurrent.futures
 import json
 import secrets
+import shutil
 import subprocess
 import threading
 
@@ -11,6 +12,7 @@ from rig.case import Case, main, wait_until
 from rig.cluster import Cluster
 
 from harness.buckets import KEY, SECRET, Front, Minio
+from harness.mounts import tmpfs
 from harness.node import Node, cairn, have
 from harness.streams import Streams, disk_bytes, path
 
@@ -227,6 +229,44 @@ class InDirectory(Case):
         wait_until(lambda: b"--history-target" in api.call("GET", "/readyz").body, PATIENCE_S, node.output)
         self.assertIn("--history-target", api.get(path("orders/0", "/records?from=0"), 503)["detail"])
 
+    def test_a_node_holds_ten_times_its_disk(self):
+        """With the default age and cache, so it is the lack of space that moves records and shrinks the cache."""
+        disk_mb, record_bytes = 8, 64 * 1024
+        disk = self.enterContext(tmpfs(self.dir / "disk", disk_mb))
+        args = ("--segment-bytes", "256KiB", "--history-target", str(self.target))
+        api = Streams(self.enterContext(Node(disk / "n1", args=args)).start())
+
+        def store(value):
+            answer = api.call("POST", path("big", "/records"), value)
+            self.assertTrue(answer.status == 201 or answer.json()["code"] == "disk-full", answer)
+            return answer.status == 201
+        values = [secrets.token_hex(record_bytes // 2) for _ in range(10 * disk_mb * 2**20 // record_bytes)]
+        for value in values:
+            wait_until(lambda value=value: store(value), PATIENCE_S, lambda: str(api.get("/v1/log")))
+        self.assertTrue(api.values("big") == values, "the records differ")
+        wait_until(lambda: store("after the cache has filled"), PATIENCE_S, lambda: str(api.get("/v1/log")))
+
+    def test_a_started_snapshot_leaves_the_packs_alone(self):
+        node = self.enterContext(Node(self.dir / "n1", args=self.args)).start()
+        wait_moved([node], fill(node))
+        self.assertEqual(node.stop(), 0)
+        shutil.copytree(node.directory, self.dir / "snapshot")
+        wait_moved([node], fill(node.start()))
+        records = Streams(node).log()
+        self.assertEqual(node.stop(), 0)
+
+        node.directory.rename(self.dir / "original")
+        (self.dir / "snapshot").rename(node.directory)
+        objects = sorted(self.target.iterdir())
+        wait_trouble(node.start(), "a copy of the cluster")
+        self.assertEqual(node.stop(), 0)
+        self.assertEqual(sorted(self.target.iterdir()), objects)
+
+        shutil.rmtree(node.directory)
+        (self.dir / "original").rename(node.directory)
+        self.assertEqual(Streams(node.start()).log(), records)
+        wait_moved([node], fill(node))
+
     def test_a_member_that_cannot_see_the_packs_keeps_its_records(self):
         cluster = self.enterContext(Cluster(self.dir, 2, self.args))
         cluster["n2"].args = [*SMALL, "--history-target", str(self.dir / "not-shared")]
@@ -246,7 +286,8 @@ class InDirectory(Case):
         for more, text in (((self.target, "--retention-bytes", "1GiB"), "--retention-ms"),
                            ((self.target, "--backup-target", f"{self.target}/"), "its own path"),
                            ((self.target, "--history-after-ms", "7"), "at least 1s"),
-                           (("bucket/path",), "s3://BUCKET"), ((self.dir / "n1/old",), "outside --data-dir")):
+                           (("bucket/path",), "s3://BUCKET"), (("bucket/a:b",), "s3://BUCKET"),
+                           (("https://s3.example/bucket",), "s3://BUCKET"), ((self.dir / "n1/old",), "outside --data-dir")):
             args = ("--history-target", *map(str, more))
             with self.subTest(more), Node(self.dir / "n1", args=args).spawn() as node:
                 self.assertEqual(node.process.wait(PATIENCE_S), 2)

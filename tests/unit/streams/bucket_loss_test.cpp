@@ -29,7 +29,7 @@ TEST_CASE("bucket: lost packs are given up once the streams that it names are tr
   s.write({.stream = "ended", .what = proto::op::remove{}});
   s.write({.stream = "kept", .what = proto::op::trim{after - 1}});
   s.run(10);
-  CHECK(s.status.trouble.ends_with(fmt::format("streams: 'kept' before offset {}", after)));
+  CHECK(s.status.trouble.ends_with(fmt::format("as shown: 'kept' before offset {}", after)));
   CHECK(s.ask(tiered::page(after - 1)).code == errc::unavailable);
 
   s.write({.stream = "kept", .what = proto::op::trim{after}});
@@ -37,6 +37,126 @@ TEST_CASE("bucket: lost packs are given up once the streams that it names are tr
   CHECK(s.status.trouble == "");
   CHECK(s.ask({log_query{}}).code == errc::none);
   CHECK(s.text(after) == s.kept.substr(after * 500));
+}
+
+namespace {
+
+/// A few streams that grow, shrink and end at random, and what they should hold.
+struct random_streams {
+  struct stream {
+    std::uint64_t lowest = 0;
+    std::vector<std::string> records;
+  };
+
+  explicit random_streams(std::uint64_t seed) : dice(seed) {}
+
+  void append(tiered& s, int count) {
+    for (int i = 0; i < count; ++i) {
+      // Streams with high numbers are rare, so they are in only some of the packs.
+      const std::string name = fmt::format("s{}", dice.below(1 + dice.below(1 + dice.below(8))));
+      const std::string& record = all[name].records.emplace_back(fmt::format("{:500}", ++written));
+      s.write(append_of(record, name));
+    }
+  }
+  void shrink(tiered& s) {
+    if (all.empty()) return;
+    const auto chosen = std::next(all.begin(), static_cast<int>(dice.below(all.size())));
+    auto& [name, one] = *chosen;
+    if (dice.one_in(3)) {
+      s.write({.stream = name, .what = proto::op::remove{}});
+      all.erase(chosen);
+      return;
+    }
+    one.lowest += dice.below(one.records.size() - one.lowest + 1);
+    s.write({.stream = name, .what = proto::op::trim{one.lowest}});
+  }
+  /// Trims what the trouble names. False: it names nothing.
+  bool follow_advice(tiered& s) {
+    const std::string advice = s.status.trouble;
+    bool found = false;
+    for (auto& [name, one] : all) {
+      const std::string words = fmt::format("'{}' before offset ", name);
+      const std::size_t at = advice.find(words);
+      if (at == std::string::npos) continue;
+      const std::uint64_t offset = std::stoull(advice.substr(at + words.size()));
+      REQUIRE(offset > one.lowest);
+      one.lowest = offset;
+      s.write({.stream = name, .what = proto::op::trim{offset}});
+      found = true;
+    }
+    return found;
+  }
+  void check(const tiered& s) const {
+    for (const auto& [name, one] : all) {
+      for (std::uint64_t offset = one.lowest; offset < one.records.size();) {
+        const read_outcome got = s.ask(tiered::page(offset, 100, name));
+        REQUIRE_MESSAGE(got.code == errc::none, got.detail);
+        REQUIRE(!got.reply.frames.empty());
+        for (const record_frame& frame : got.reply.frames)
+          REQUIRE(frame.payload.text() == one.records.at(offset++));
+      }
+    }
+  }
+
+  sim_random dice;
+  std::map<std::string, stream> all;
+  int written = 0;
+};
+
+}  // namespace
+
+TEST_CASE("bucket: after any loss, all live records survive but those that the advice gives up") {
+  int advised = 0;
+  for (std::uint64_t seed = 1; seed <= 30; ++seed) {
+    CAPTURE(seed);
+    tiered s;
+    random_streams streams(seed);
+    streams.append(s, 300);
+    s.run(40);
+    std::map<std::string, std::string> lost;
+    for (const std::string& name : s.target->packs()) {
+      if (!streams.dice.one_in(4)) continue;
+      lost[name] = *s.target->bucket.find(name);
+      s.target->bucket.lose(name);
+    }
+    s.restart();
+    for (int step = 0; step < 12; ++step) {
+      streams.append(s, 5);
+      streams.shrink(s);
+      s.run(5);
+    }
+    if (seed % 2 == 0) {
+      for (const auto& [name, bytes] : lost)
+        REQUIRE(s.target->bucket.open()->put(name, bytes).ok());
+    } else {
+      for (s.run(60); streams.follow_advice(s); s.run(60))
+        ++advised;
+    }
+    s.run(700);
+    CHECK(s.status.trouble == "");
+    streams.check(s);
+  }
+  CHECK(advised > 0);
+}
+
+TEST_CASE("bucket: a lost pack is reported although its table is in the cache") {
+  tiered s;
+  // The table shares its chunk of the cache with the last records, so the pack needs several.
+  s.keeper.emplace(s.env, actors::history_keeper_config{s.history, {k_mib_bytes, 0}, "/log", "c1"},
+                   s.log->streams(), s.log->reader());
+  s.keeper->set_leading(true);
+  sim_random dice(1);
+  for (int i = 0; i < 300; ++i) {
+    std::string noise(1000, ' ');
+    std::ranges::generate(noise, [&] { return static_cast<char>(dice.next()); });
+    s.write(append_of(noise, "kept"));
+  }
+  s.run();
+  REQUIRE(s.target->packs().size() == 1);
+  s.target->bucket.lose(s.target->packs().at(0));
+  CHECK(s.ask(tiered::page(0)).code == errc::unavailable);
+  s.run(10);
+  CHECK(s.status.trouble.starts_with("the bucket has lost"));
 }
 
 TEST_CASE("bucket: a pack that is put back is not given up") {

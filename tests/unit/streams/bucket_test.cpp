@@ -204,6 +204,52 @@ TEST_CASE("bucket: a second cluster does not write until the owner is removed") 
   CHECK(first.text() == first.kept);
 }
 
+TEST_CASE("bucket: an upload that is tried again does not take the bucket back") {
+  tiered s;
+  s.run(2);
+  s.target->bucket.set_faults({.forgotten_one_in = 1});
+  s.fill(10, 1);
+  s.run(10);
+  REQUIRE(s.status.trouble.starts_with("cannot upload"));
+  s.target->bucket.set_faults({});
+  REQUIRE(s.target->bucket.open()->put(actors::k_owner_name, "c2\n").ok());
+  s.run();
+  CHECK(s.status.trouble.find("names cluster c2") != std::string::npos);
+  CHECK(s.target->packs().empty());
+
+  REQUIRE(s.target->bucket.open()->put(actors::k_owner_name, "").ok());
+  s.run();
+  CHECK(s.counts().packs == 1);
+}
+
+TEST_CASE("bucket: a copy of a cluster that has fallen behind neither writes nor deletes") {
+  tiered original;
+  tiered copy;  // the same seeds, so it gets the same packs
+  for (tiered* const one : {&original, &copy}) {
+    one->fill(100, 2);
+    one->run();
+  }
+  REQUIRE(copy.target->packs() == original.target->packs());
+  original.fill(10, 1);
+  original.run();
+
+  copy.history.target = original.target;
+  copy.restart();
+  const std::vector<std::string> packs = original.target->packs();
+  copy.write({.stream = "kept", .what = proto::op::remove{}});
+  copy.fill(10, 1);
+  copy.run(200);
+  CHECK(copy.status.trouble.find("a copy of the cluster writes there") != std::string::npos);
+  CHECK(original.target->packs() == packs);
+  original.restart();
+  CHECK(original.text() == original.kept);
+
+  original.target->bucket.lose(actors::k_owner_name);
+  copy.run();
+  CHECK(copy.status.trouble == "");
+  CHECK(original.target->packs() != packs);
+}
+
 TEST_CASE("bucket: sweeps free space, and small packs are merged") {
   tiered s;
   s.fill(300, 10);
