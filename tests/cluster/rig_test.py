@@ -181,6 +181,12 @@ class Replicas(Case):
                         found = [str(error)]
                     self.assertNotEqual(found, [])
 
+    def test_a_log_that_begins_after_the_end_does_not_hide_or_make_a_difference(self):
+        frames = frames_of(self.log)
+        late, end = frames[-10:], frames[-10].base_offset
+        self.assertEqual(differences({"a": frames, "b": late, "c": frames}, end), [])
+        self.assertNotEqual(differences({"a": late, "b": frames, "c": frames[:5] + frames[6:]}, end), [])
+
     def test_records_that_all_lack_are_missed(self):
         self.assertNotEqual(self.compare(end=self.end + 1), [])
 

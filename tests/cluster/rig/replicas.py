@@ -2,6 +2,7 @@
 
 import ctypes
 import hashlib
+import itertools
 import os
 import struct
 from dataclasses import dataclass, field
@@ -120,10 +121,11 @@ def differences(replicas, end):
         last = max(with_records, default=0)
         committed[name] = {frame.index: frame for frame in frames if frame.index <= last}
         have = frames[last - frames[0].index].next_offset if with_records else 0
-        if have != end and frames and frames[0].base_offset < end:  # otherwise it is all in cleaned segments
+        if frames and frames[0].base_offset >= end:  # it is all in cleaned segments, or in the bucket
+            del committed[name]
+        elif have != end and frames:
             found.append(f"{name} holds records up to {have} of {end}")
-    first_name, *others = committed
-    for name in others:
+    for first_name, name in itertools.combinations(committed, 2):
         here, there = committed[first_name], committed[name]
         # A log may start later than the others, but must not end earlier.
         for index in range(max(min(here, default=0), min(there, default=0)), max([*here, *there], default=0) + 1):
