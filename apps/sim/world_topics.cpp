@@ -78,7 +78,9 @@ void world::produce(std::uint64_t id) {
       value = ++last_value_;
     p.who.seq = proto::sequence_after(fresh.seq, fresh.values.size());
   }
-  if (!machines_[p.machine]->up() || random_.one_in(4)) p.machine = any_machine();
+  // In the end it must find a member, although most machines may have been removed.
+  if (!machines_[p.machine]->up() || random_.one_in(4))
+    p.machine = faults_ ? any_machine() : leader_or_any();
   std::uint64_t order_ns = 0;
   for (batch_producer::batch& b : p.open) {
     if (b.stream_id != 0 || b.again_ns > time_.now_ns()) continue;
