@@ -136,7 +136,9 @@ void durable_mark::clear() {
   current_.reset();
 }
 
+// If a power cut tears a later write, the other slot counts. So neither may keep a higher mark.
 status durable_mark::sync() {
+  if (last_set_) current_ ? set(*current_) : clear();
   return last_set_ ? file_->sync_data() : last_set_;
 }
 

@@ -124,6 +124,21 @@ TEST_CASE(
   check_shown(*open_shown_log(env), 5);
 }
 
+TEST_CASE("mark: one that was lowered durably stays low if either slot is torn") {
+  for (const std::size_t slot : {0U, 2048U}) {
+    sim_env env(1);
+    const auto mark = storage::durable_mark::open(env, "/durable.mark");
+    REQUIRE(mark.ok());
+    (*mark)->set({.identity = 2, .base_index = 87});
+    (*mark)->set({.identity = 1, .base_index = 60});
+    REQUIRE((*mark)->sync().ok());
+    auto bytes = env.bytes("/durable.mark");
+    bytes.at(slot) ^= std::byte{1};
+    env.put_file("/torn.mark", bytes);
+    CHECK(storage::durable_mark::read(env, "/torn.mark")->value().base_index == 60);
+  }
+}
+
 TEST_CASE("shown: nothing of the old log is visible after a reset") {
   sim_env env(1);
   auto log = open_shown_log(env);
