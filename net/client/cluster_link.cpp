@@ -269,7 +269,10 @@ result<http_answer> cluster_link::run(cluster_call& call) {
     // connection.
     const bool at_once = count == 0 && (failure_.outcome_unknown ||
                                         (reused_ && failure_.phase == client_phase::lost));
-    if (!at_once && !pause(call, failing_since, count)) return answer;
+    // Before the first answer there is no failover, but each node that was named gets its turn.
+    const bool tries_next = !found_cluster_ && !writes && failure_.phase == client_phase::lost &&
+                            count + 1 < nodes_.size();
+    if (!at_once && !tries_next && !pause(call, failing_since, count)) return answer;
     call.was_in_doubt = failure_.outcome_unknown;
   }
 }

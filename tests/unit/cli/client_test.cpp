@@ -209,6 +209,20 @@ TEST_CASE("client: tries one server after the other, and names all when none ans
   CHECK(failed.error().detail.find("localhost:" + dead) != std::string::npos);
 }
 
+TEST_CASE("client: goes to the next server if the first dies during the first request") {
+  fake_node node;
+  boost::asio::io_context io;
+  boost::asio::ip::tcp::acceptor dying(io, {boost::asio::ip::address_v4::loopback(), 0});
+  const std::jthread closer([&dying] {
+    char first = 0;
+    dying.accept().read_some(boost::asio::buffer(&first, 1));
+  });
+  const auto client =
+      client_of(fmt::format("127.0.0.1:{},{}", dying.local_endpoint().port(), node.url()));
+  CHECK(client->learn_servers().ok());
+  CHECK(node.connection_count() == 1);
+}
+
 TEST_CASE("client: an answer that refuses a body early is read, not lost") {
   fake_node node;
   const auto client = client_of(node.url());
