@@ -289,6 +289,8 @@ class CopyOnWrite(Case):
         node = Node(self.disk / "n1", args=("--segment-bytes", "1MiB"), log=self.dir / "node.log")
         self.enterContext(node).start()
         self.api = Streams(node)
+        # Its new address goes into a new file, which would meet the full disk before any overwrite.
+        wait_until(lambda: self.api.get("/v1/cluster")["members"][0]["http"], PATIENCE_S, node.output)
         self.api.append_many({"s": ["first"], "gone": [0]})
         return node
 
