@@ -287,7 +287,8 @@ class InDirectory(Case):
                            ((self.target, "--backup-target", f"{self.target}/"), "its own path"),
                            ((self.target, "--history-after-ms", "7"), "at least 1s"),
                            (("bucket/path",), "s3://BUCKET"), (("bucket/a:b",), "s3://BUCKET"),
-                           (("https://s3.example/bucket",), "s3://BUCKET"), ((self.dir / "n1/old",), "outside --data-dir")):
+                           (("https://s3.example/bucket",), "s3://BUCKET"),
+                           ((self.dir / "n1/old",), "outside --data-dir")):
             args = ("--history-target", *map(str, more))
             with self.subTest(more), Node(self.dir / "n1", args=args).spawn() as node:
                 self.assertEqual(node.process.wait(PATIENCE_S), 2)
