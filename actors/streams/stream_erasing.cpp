@@ -142,7 +142,9 @@ result<stream_store::erase_progress> stream_store::clear_log(erase_round& round)
       return erase_progress::works;
     }
     if (!round.sealed_ns) round.sealed_ns = now_ns();
-    if (cleaned_end() < edge->offset.value()) {
+    // After a copy, the edge may lie in uncommitted entries of the old log, which no table has.
+    if (const std::size_t first = cleaned_count();
+        first < manifest_.tables.size() && manifest_.tables[first]->begin < edge->offset.value()) {
       round.trim_asked_ns.reset();
       if (now_ns() - *round.sealed_ns < schedule_.grace_ns() && !schedule_.is_urgent(now_ns()))
         return erase_progress::waits;
