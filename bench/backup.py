@@ -7,14 +7,11 @@ By default the node, its load and the target share one machine and disk. Records
 import argparse
 import shutil
 import subprocess
-import sys
 import tempfile
 import time
 from contextlib import ExitStack
 from pathlib import Path
 from statistics import median
-
-sys.path.append(str(Path(__file__).resolve().parents[1] / "tests/e2e"))
 
 from harness.case import bin_dir
 from harness.node import Node, cairn

@@ -20,9 +20,8 @@ from statistics import median
 
 ROOT = Path(__file__).resolve().parents[1]
 sys.dont_write_bytecode = True
-sys.path.append(str(ROOT / "tests/cluster"))
 
-from rig.cluster import Cluster
+from harness.cluster import Cluster
 
 parser = argparse.ArgumentParser(description=__doc__)
 parser.add_argument("--smoke", action="store_true", help="only check that it runs")

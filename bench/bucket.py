@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures history in a bucket: MinIO, behind a relay that adds 30 ms to each request.
 
-The records are Debian's package index, as in history.py. scripts/test fetches MinIO.
+The records are Debian's package index, as in compression.py. scripts/test fetches MinIO.
 """
 
 import argparse
@@ -23,7 +23,7 @@ ROOT = Path(__file__).resolve().parents[1]
 sys.path[:0] = [str(ROOT / folder) for folder in ("bench", "bench/compare", "tests/e2e")]
 
 import clusters
-import history
+import compression
 import rounds
 from harness.buckets import KEY, SECRET, Minio
 
@@ -64,12 +64,12 @@ def restart(node: clusters.Cairn) -> None:
 
 
 def wait_moved(node: clusters.Cairn, end: int) -> None:
-    history.wait_for("uploads", lambda: bool(node.describe(0)["history"]["local_from"] >= end))
+    compression.wait_for("uploads", lambda: bool(node.describe(0)["history"]["local_from"] >= end))
 
 
 def space(options: argparse.Namespace, bucket: str, lines: list[bytes]) -> None:
     with clusters.running(options, clusters.Cairn, options.bin / "cairnd", 1, uploading(bucket)) as node:
-        end = history.append_packages(node, [json.loads(line) for line in lines])
+        end = compression.append_packages(node, [json.loads(line) for line in lines])
         wait_moved(node, end)
         stored = node.describe(0)["history"]["bytes"]
         rounds.show("bytes in the bucket for each byte of JSON", f"{stored / sum(map(len, lines)):.3f}")
@@ -79,13 +79,13 @@ def replay(options: argparse.Namespace, bucket: str, lines: list[bytes]) -> None
     start = partial(clusters.running, options, clusters.Cairn, options.bin / "cairnd", 1)
     with start([]) as local, start(uploading(bucket)) as remote:
         for node in (local, remote):
-            history.append_backlog(options, node, lines)
+            compression.append_backlog(options, node, lines)
         count = len(lines) * options.copies
         wait_moved(remote, count)
 
         def rate(node: clusters.Cairn, target: str) -> float:
             restart(node)
-            return history.read_rate(node, [target], count)
+            return compression.read_rate(node, [target], count)
         for what, target in (("the log", "/v1/log/records?limit=all"),
                              ("a stream", "/v1/streams/old/records?limit=all")):
             rounds.compare({f"replay of {what} from local segments": partial(rate, local, target),
@@ -121,12 +121,12 @@ def slow(options: argparse.Namespace, bucket: str, _: list[bytes]) -> None:
             others = [{"stream": f"other/{i}", "records": [{"value": secrets.token_hex(640)}]} for i in range(200)]
             appends = [{"stream": "slow", "records": [{"value": day}]}, *others]
             clusters.http_json(node.http[0], "POST", "/v1/append", {"appends": appends}, timeout_s=60)
-        history.wait_for("uploads", lambda: bool(node.describe(0)["history"]["packs"] >= options.packs * 3 // 4))
+        compression.wait_for("uploads", lambda: bool(node.describe(0)["history"]["packs"] >= options.packs * 3 // 4))
         wait_moved(node, 201 * options.packs)
         delays = []
         for _round in range(options.rounds):
             restart(node)
-            rate = history.read_rate(node, ["/v1/streams/slow/records?limit=all"], options.packs)
+            rate = compression.read_rate(node, ["/v1/streams/slow/records?limit=all"], options.packs)
             delays.append(options.packs / rate * 1000 / DELAY_MS)
         rounds.show(f"{options.packs:,} records in {node.describe(0)['history']['packs']:,} packs, cold",
                     f"{median(delays):.0f} request delays ({min(delays):.0f} to {max(delays):.0f})")
@@ -134,8 +134,8 @@ def slow(options: argparse.Namespace, bucket: str, _: list[bytes]) -> None:
 
 def appends(options: argparse.Namespace, bucket: str, lines: list[bytes]) -> None:
     target = uploading(bucket)[:2]
-    busy = [*target, "--history-after-ms", "1s", *history.AT_ONCE]
-    history.appends(options, lines, "compressing and uploading", [*target, *history.NEVER], busy)
+    busy = [*target, "--history-after-ms", "1s", *compression.AT_ONCE]
+    compression.appends(options, lines, "compressing and uploading", [*target, *compression.NEVER], busy)
 
 
 def main() -> None:
@@ -150,7 +150,7 @@ def main() -> None:
     options = parser.parse_args()
     if options.smoke:
         options.rounds, options.copies, options.packs, options.only = 1, 1, 4, PARTS[:3]
-    lines = history.package_index(1000 if options.smoke else sys.maxsize)
+    lines = compression.package_index(1000 if options.smoke else sys.maxsize)
     with distant_bucket(options) as bucket:
         for name, part in zip(PARTS, (space, replay, slow, appends), strict=True):
             if name in options.only:

@@ -12,10 +12,7 @@ import tempfile
 import time
 from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "tests/cluster"))
-
-from rig.cluster import STREAM, Cluster
-
+from harness.cluster import STREAM, Cluster
 from harness.rpc import DATA, WINDOW_UPDATE, Raw, frame, header_block, prefixed, produced, request
 
 

@@ -23,14 +23,14 @@ from pathlib import Path
 
 sys.dont_write_bytecode = True
 ROOT = Path(__file__).resolve().parents[1]
-sys.path[:0] = [str(ROOT / folder) for folder in ("bench/compare", "tests/kafka", "tests/e2e")]
+sys.path.insert(0, str(ROOT / "bench/compare"))
 
 import clusters
-import wire
+from harness.kafka import wire
 from clusters import HOST, Trouble
 from kafka_clusters import Brokers, CairnBrokers, Kafka
 from rounds import measure, ratio, show
-from wire_batch import batch
+from harness.kafka.batch import batch
 
 try:
     import confluent_kafka  # type: ignore[import]

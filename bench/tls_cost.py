@@ -10,13 +10,10 @@ import os
 import re
 import resource
 import subprocess
-import sys
 import tempfile
 from contextlib import ExitStack
 from pathlib import Path
 from statistics import median
-
-sys.path.append(str(Path(__file__).resolve().parents[1] / "tests/e2e"))
 
 from harness.node import Node
 from harness.rpc import prefixed, produced

@@ -4,9 +4,9 @@ import subprocess
 import time
 from pathlib import Path
 
-import wire
+from harness.kafka import wire
 from clusters import HOST, START_DEADLINE_S, Cairn, Cluster, Trouble, free_ports
-from wire import Connection, Error
+from harness.kafka.wire import Connection, Error
 
 
 class Brokers(Cluster):

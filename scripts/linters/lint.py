@@ -22,8 +22,8 @@ HERE = Path(__file__).resolve().parent
 NPM_PROGRAMS = HERE / "node_modules/.bin"
 CACHE = Path(os.environ.get("CAIRN_CACHE") or Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "cairn"))
 RUFF = CACHE / "ruff/bin/ruff"
-# The folders that benchmarks and tests add to sys.path.
-PYTHON_PATH = ("bench/compare", "bench", "tests/e2e", "tests/cluster", "tests/kafka")
+# The folder that benchmarks add to sys.path.
+PYTHON_PATH = ("bench/compare",)
 
 
 @dataclass(frozen=True)

@@ -9,7 +9,7 @@ from collections import defaultdict
 
 import cairn
 from harness.case import Case, main, wait_until
-from rig.cluster import Cluster
+from harness.cluster import Cluster
 
 STREAMS = 5
 

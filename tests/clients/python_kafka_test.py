@@ -1,15 +1,12 @@
 """The Python client reads what a Kafka client has stored."""
 
-import sys
 from datetime import UTC, datetime
 
-from python_support import TESTS, cairn
-
-sys.path.append(str(TESTS / "kafka"))
+from python_support import cairn
 
 from harness.case import main
-from wire_batch import Record, batch
-from wire_case import WireCase
+from harness.kafka.batch import Record, batch
+from harness.kafka.case import WireCase
 
 
 class KafkaRecords(WireCase):

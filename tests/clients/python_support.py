@@ -14,7 +14,7 @@ from pathlib import Path
 DEBIAN_PYTHON = "/usr/bin/python3"  # another Python does not see Debian's packages
 TESTS = Path(__file__).resolve().parents[1]
 CLIENT = TESTS.parent / "clients/python"
-sys.path[:0] = [str(CLIENT), str(TESTS / "e2e"), str(TESTS / "cluster")]
+sys.path.insert(0, str(CLIENT))
 
 from harness.case import SKIPPED, Case
 from harness.node import Node, clean_environment

@@ -5,10 +5,9 @@ import shutil
 import time
 from datetime import datetime
 
-from rig.case import main, wait_until
-from rig.clocks import Clocks
-
 from harness.backups import BackupCase, contents, fill, holders, wait_cleaned
+from harness.cluster_case import main, wait_until
+from harness.faults.clocks import Clocks
 from harness.streams import path
 
 

@@ -8,11 +8,10 @@ import time
 import unittest
 from datetime import datetime
 
-from rig.case import main, wait_until
-from rig.clocks import Clocks
-
 from harness.backups import BackupCase, contents, fill, wait_cleaned
 from harness.case import REPOSITORY
+from harness.cluster_case import main, wait_until
+from harness.faults.clocks import Clocks
 from harness.node import cairn
 from harness.streams import path
 

@@ -8,10 +8,9 @@ import shutil
 import subprocess
 import threading
 
-from rig.case import Case, main, wait_until
-from rig.cluster import Cluster
-
 from harness.buckets import KEY, SECRET, Front, Minio
+from harness.cluster import Cluster
+from harness.cluster_case import Case, main, wait_until
 from harness.mounts import tmpfs
 from harness.node import Node, cairn, have
 from harness.streams import Streams, disk_bytes, path

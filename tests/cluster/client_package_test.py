@@ -6,10 +6,9 @@ import os
 import re
 import subprocess
 
-from rig.case import Case, main, wait_until
-from rig.cluster import STREAM, Cluster
-
 from harness.case import REPOSITORY, bin_dir
+from harness.cluster import STREAM, Cluster
+from harness.cluster_case import Case, main, wait_until
 
 RECORDS = 1_000_000
 

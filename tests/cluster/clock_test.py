@@ -4,14 +4,13 @@ idempotency keys."""
 
 from datetime import datetime, timezone
 
-import rig  # noqa: F401 (adds the package harness to the path)
+from harness.cluster import LOG, STREAM, Cluster
+from harness.cluster_case import Case, ClusterCase, main, wait_until
+from harness.faults.clocks import Clocks
 from harness.history import OK, History
 from harness.identity import append_as, is_replay, key, place_of
 from harness.node import Node
 from harness.workload import append, read_values
-from rig.case import Case, ClusterCase, main, wait_until
-from rig.clocks import Clocks
-from rig.cluster import LOG, STREAM, Cluster
 
 PATIENCE_S = 60
 SMALL = ("--segment-bytes", "65536", "--retention-check-ms", "100")

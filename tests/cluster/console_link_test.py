@@ -4,10 +4,9 @@
 import json
 import subprocess
 
-from rig.case import Case, main, wait_until
-from rig.cluster import Cluster, Member
-
 from harness.case import bin_dir
+from harness.cluster import Cluster, Member
+from harness.cluster_case import Case, main, wait_until
 from harness.node import cairn, clean_environment
 
 UNREACHABLE = 3

@@ -11,10 +11,9 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-from rig.case import Case, main, wait_until
-from rig.cluster import Cluster
-
 from harness.case import bin_dir
+from harness.cluster import Cluster
+from harness.cluster_case import Case, main, wait_until
 from harness.node import cairn, clean_environment, start_all
 from harness.terminal import CTRL_C, CTRL_D, TAB, UP, Terminal
 

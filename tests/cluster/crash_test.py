@@ -1,9 +1,8 @@
 #!/usr/bin/env python3
 """Killed and paused processes: kill -9 of the leader, a follower or all; SIGSTOP of the leader; a rolling restart."""
 
-from rig.case import Case, ClusterCase, main, wait_until
-from rig.cluster import STREAM, Cluster
-
+from harness.cluster import STREAM, Cluster
+from harness.cluster_case import Case, ClusterCase, main, wait_until
 from harness.history import History
 from harness.workload import append, read_all
 

@@ -1,15 +1,14 @@
 #!/usr/bin/env python3
 """Disks that are slow, hang, fail, fill up, lose unsynced data or flip bits, on one node or on all."""
 
-from rig.case import ClusterCase, main, wait_until
-from rig.cluster import Cluster
-from rig.disks import Images, Shims
-from rig.replicas import places_in, stores_of
-
+from harness.cluster import Cluster
+from harness.cluster_case import ClusterCase, main, wait_until
+from harness.faults.disks import Images, Shims
 from harness.history import check
 from harness.http import NotSent, Unknown
 from harness.mounts import skip_unless_root, tmpfs
 from harness.node import start_all
+from harness.replicas import places_in, stores_of
 from harness.workload import RECORDS, read_values
 
 HUNG_MS = 600_000

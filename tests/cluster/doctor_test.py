@@ -6,17 +6,16 @@ import os
 import resource
 import subprocess
 
-import rig  # noqa: F401 (adds the package harness to the path)
 from harness import mounts
 from harness.case import bin_dir
+from harness.cluster import Cluster
+from harness.cluster_case import Case, main, wait_until
+from harness.faults.clocks import Clocks
+from harness.faults.network import Network
 from harness.node import Node, cairn
 from harness.secure import SecureCase
 from harness.shim import Shim
 from harness.streams import Streams
-from rig.case import Case, main, wait_until
-from rig.clocks import Clocks
-from rig.cluster import Cluster
-from rig.network import Network
 
 SMALL = ("--prefill-bytes", "1MiB")
 

@@ -5,8 +5,8 @@ import http.client
 import json
 import threading
 
-from rig.case import Case, main, wait_until
-from rig.cluster import Cluster
+from harness.cluster import Cluster
+from harness.cluster_case import Case, main, wait_until
 
 
 class Stream:

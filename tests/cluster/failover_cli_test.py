@@ -5,10 +5,9 @@ which counts lost records."""
 import json
 import subprocess
 
-from rig.case import Case, main, wait_until
-from rig.cluster import STREAM, Cluster, end_of
-
 from harness.case import bin_dir
+from harness.cluster import STREAM, Cluster, end_of
+from harness.cluster_case import Case, main, wait_until
 from harness.node import clean_environment
 from harness.workload import read_values
 

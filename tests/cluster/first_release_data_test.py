@@ -16,12 +16,11 @@ import tempfile
 import time
 from pathlib import Path
 
-from rig.case import Case, main, wait_until
-from rig.clocks import Clocks, together
-from rig.cluster import Cluster, Member
-
 from harness import mounts
 from harness.case import REPOSITORY, bin_dir, helper_path
+from harness.cluster import Cluster, Member
+from harness.cluster_case import Case, main, wait_until
+from harness.faults.clocks import Clocks, together
 from harness.http import Unknown
 from harness.node import Node, cairn
 from harness.streams import Streams, path

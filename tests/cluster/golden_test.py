@@ -13,11 +13,10 @@ import tempfile
 import time
 from pathlib import Path
 
-from rig.case import Case, main, wait_until
-from rig.clocks import Clocks
-from rig.golden_kafka import check_kafka, connect, write_kafka
-
 from harness.case import REPOSITORY
+from harness.cluster_case import Case, main, wait_until
+from harness.faults.clocks import Clocks
+from harness.kafka.golden import check_kafka, connect, write_kafka
 from harness.node import Node, cairn
 from harness.streams import Streams, path
 from harness.subscriptions import NEVER_MS, Subscription

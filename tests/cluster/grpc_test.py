@@ -1,9 +1,8 @@
 #!/usr/bin/env python3
 """gRPC in a cluster: any node takes any call."""
 
-from rig.case import main, wait_until
-from rig.cluster import Cluster
-
+from harness.cluster import Cluster
+from harness.cluster_case import main, wait_until
 from harness.rpc import RpcCase, api, health, log, produced
 
 

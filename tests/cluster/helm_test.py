@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The Helm chart renders valid objects, and its pods work when run as real processes (rig/pods.py)."""
+"""The Helm chart renders valid objects, and its pods work when run as real processes (harness/pods.py)."""
 
 import contextlib
 import itertools
@@ -11,13 +11,12 @@ import socket
 import subprocess
 import threading
 
-from rig.case import Case, main, wait_until
-from rig.network import Network
-from rig.pods import CHART, PATIENCE_S, SERVICE, Release, helm, render, validate
-
 from harness.backups import holders
 from harness.case import REPOSITORY, bin_dir
+from harness.cluster_case import Case, main, wait_until
+from harness.faults.network import Network
 from harness.node import clean_environment
+from harness.pods import CHART, PATIENCE_S, SERVICE, Release, helm, render, validate
 from harness.provider import Pair, Provider, SigningKey
 
 QUICK = ("--set", "drainSeconds=0,args={--prefill-bytes=1MiB}")

@@ -1,12 +1,11 @@
 #!/usr/bin/env python3
 """Members that know each other by host name. Each node has its own table of names (hosts_shim.c)."""
 
-import rig  # noqa: F401 (adds the package harness to the path)
 from harness.case import helper_path
+from harness.cluster import HEAL_TIMEOUT_S, Cluster
+from harness.cluster_case import Case, main, wait_until
 from harness.node import Node
 from harness.streams import Streams
-from rig.case import Case, main, wait_until
-from rig.cluster import HEAL_TIMEOUT_S, Cluster
 
 
 def port_of(address):

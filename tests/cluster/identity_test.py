@@ -5,10 +5,9 @@ import json
 import subprocess
 import threading
 
-from rig.case import Case, main, wait_until
-from rig.cluster import STREAM, Cluster, end_of
-
 from harness.case import bin_dir
+from harness.cluster import STREAM, Cluster, end_of
+from harness.cluster_case import Case, main, wait_until
 from harness.identity import append_as, is_replay, key, place_of, producer
 from harness.node import clean_environment, start_all
 from harness.workload import read_values

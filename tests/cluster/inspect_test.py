@@ -3,8 +3,8 @@
 
 import time
 
-from rig.case import Case, main, wait_until
-from rig.cluster import Cluster, Member
+from harness.cluster import Cluster, Member
+from harness.cluster_case import Case, main, wait_until
 
 NODES = ["n1", "n2", "n3"]
 ASKED_S = 3  # the timeout for a silent node; the checks allow more, because the machine may be busy

@@ -4,9 +4,8 @@
 import json
 import socket
 
-from rig.case import Case, main, wait_until
-from rig.cluster import Cluster
-
+from harness.cluster import Cluster
+from harness.cluster_case import Case, main, wait_until
 from harness.node import Node, cairn
 
 SMALL = ["--prefill-bytes", "1MiB"]

@@ -6,10 +6,9 @@ import random
 import subprocess
 import threading
 
-from rig.case import RSS_KEPT_MB_MAX, Case, main, wait_until
-from rig.cluster import STREAM, Cluster, end_of
-
 from harness.case import bin_dir
+from harness.cluster import STREAM, Cluster, end_of
+from harness.cluster_case import RSS_KEPT_MB_MAX, Case, main, wait_until
 from harness.node import cairn, clean_environment
 from harness.workload import RECORDS
 

@@ -5,10 +5,9 @@ import re
 import subprocess
 import time
 
-from rig.case import Case, main, wait_until
-from rig.cluster import LOG, Cluster
-
 from harness.case import bin_dir
+from harness.cluster import LOG, Cluster
+from harness.cluster_case import Case, main, wait_until
 from harness.node import cairn, start_all
 from harness.streams import Streams, path
 

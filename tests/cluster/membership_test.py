@@ -3,8 +3,7 @@
 
 import shutil
 
-from rig.case import ClusterCase, main, wait_until
-
+from harness.cluster_case import ClusterCase, main, wait_until
 from harness.history import OK
 
 

@@ -11,10 +11,9 @@ import threading
 import unittest
 import urllib.parse
 
-from rig.case import Case, main, wait_until
-from rig.cluster import Cluster, free_ports
-
 from harness.case import REPOSITORY, cache_dir
+from harness.cluster import Cluster, free_ports
+from harness.cluster_case import Case, main, wait_until
 from harness.http import Http, NotSent, Unknown
 
 RECORDS = "/v1/streams/default/records"

@@ -3,9 +3,8 @@
 
 import shutil
 
-from rig.case import Case, main, wait_until
-from rig.cluster import LOG, STREAM, Cluster
-
+from harness.cluster import LOG, STREAM, Cluster
+from harness.cluster_case import Case, main, wait_until
 from harness.history import OK, History
 from harness.workload import append
 

@@ -5,10 +5,9 @@ Covers one-way and two-way partitions, chains and rings of majorities, and delay
 must not acknowledge appends or answer linearizable reads. The history checker sees all its responses.
 """
 
-from rig.case import ClusterCase, main, wait_until
-from rig.cluster import LOG, Cluster
-from rig.network import Network, faulty
-
+from harness.cluster import LOG, Cluster
+from harness.cluster_case import ClusterCase, main, wait_until
+from harness.faults.network import Network, faulty
 from harness.history import OK
 from harness.workload import RECORDS, append
 

@@ -4,12 +4,11 @@
 import json
 from datetime import datetime, timedelta
 
-import rig  # noqa: F401 (adds the package harness to the path)
+from harness.cluster_case import Case, main, wait_until
+from harness.faults.clocks import Clocks
 from harness.identity import append_as, is_replay, producer
 from harness.node import Node
 from harness.workload import RECORDS
-from rig.case import Case, main, wait_until
-from rig.clocks import Clocks
 
 DURABLE = "/v1/stream/durable"
 TEXT = {"Content-Type": "text/plain"}

@@ -3,9 +3,8 @@
 
 import json
 
-from rig.case import Case, main
-from rig.cluster import Cluster
-
+from harness.cluster import Cluster
+from harness.cluster_case import Case, main
 from harness.node import cairn
 
 RECORDS = "/v1/streams/default/records"

@@ -7,13 +7,12 @@ import subprocess
 import sys
 import time
 
-import rig  # noqa: F401 (adds the package harness to the path)
+from harness.cluster_case import Case, main
+from harness.faults.clocks import Clocks
 from harness.history import History
 from harness.node import Node
+from harness.replicas import differences, frames_of
 from harness.workload import append
-from rig.case import Case, main
-from rig.clocks import Clocks
-from rig.replicas import differences, frames_of
 
 # Prints the clocks of a running process, one line per query.
 WATCH = """

@@ -3,11 +3,10 @@
 
 import os
 
-from rig.case import Case, main, wait_until
-from rig.cluster import STREAM, Cluster
-from rig.replicas import Place, places_in, places_of, stores_of
-
+from harness.cluster import STREAM, Cluster
+from harness.cluster_case import Case, main, wait_until
 from harness.node import cairn, start_all
+from harness.replicas import Place, places_in, places_of, stores_of
 from harness.workload import RECORDS, read_all
 
 VALUES = [f"{number}/" + "x" * 4000 for number in range(70)]

@@ -6,9 +6,8 @@ import shutil
 import time
 
 from lost_majority_test import recover
-from rig.case import Case, main, wait_until
-from rig.cluster import Cluster
-
+from harness.cluster import Cluster
+from harness.cluster_case import Case, main, wait_until
 from harness.mounts import skip_unless_root, tmpfs
 from harness.node import Node
 from harness.streams import Streams, disk_bytes, path

@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
-"""soak_test.py [--minutes M] [--seed S] [--nodes N] [--only FAULT,FAULT] [--history] [--bucket]
+"""soak_test.py [--minutes M] [--seed S] [--nodes N] [--only FAULT,FAULT] [--compression] [--bucket]
 
-Injects the faults of rig/faults.py and rig/space_faults.py in random order, under light load on every node, and prints
+Injects the faults of harness/faults/{nodes,space}.py in random order, under light load on every node, and prints
 the seed. The cluster is repaired after each fault. At the end the whole history is checked, and a backup is restored
 into a new cluster and compared. A run with fewer than 1,000 acknowledged appends or without a change of leader proves
-nothing, and fails. With --history, the nodes also compress and erase every few seconds. With --bucket, they
-move their records to MinIO, and the faults are those of rig/bucket_faults.py.
+nothing, and fails. With --compression, the nodes also compress and erase every few seconds. With --bucket, they
+move their records to MinIO, and the faults are those of harness/faults/bucket.py.
 """
 
 import argparse
@@ -13,18 +13,17 @@ import sys
 import time
 from datetime import datetime
 
-from rig.bucket_faults import BucketFaults
-from rig.case import ClusterCase, main, say
-from rig.faults import wait_free_of_faults
-from rig.space_faults import PATIENCE_S, SpaceFaults
-from rig.stream_load import StreamLoad
-
+from harness.cluster_case import ClusterCase, main, say
+from harness.faults.bucket import BucketFaults
+from harness.faults.nodes import wait_free_of_faults
+from harness.faults.space import PATIENCE_S, SpaceFaults
 from harness.node import Node, cairn
+from harness.stream_load import StreamLoad
 from harness.streams import Streams
 from harness.workload import read_all
 
-options = argparse.Namespace(minutes=1.0, seed=None, nodes=3, only=None, history=False, bucket=False)
-HISTORY = ("--compress-after-ms", "10s", "--erase-within-ms", "30s")
+options = argparse.Namespace(minutes=1.0, seed=None, nodes=3, only=None, compression=False, bucket=False)
+COMPRESSION = ("--compress-after-ms", "10s", "--erase-within-ms", "30s")
 
 
 class Soak(ClusterCase):
@@ -43,7 +42,7 @@ class Soak(ClusterCase):
         for missing in faults.left_out:
             say(f"  soak: LEFT OUT, {missing}")
         names = options.only.split(",") if options.only else faults.all()
-        args = (*self.args, *(HISTORY if options.history else ()), *(faults.args if options.bucket else ()))
+        args = (*self.args, *(COMPRESSION if options.compression else ()), *(faults.args if options.bucket else ()))
         self.begin(faults.make_cluster(options.nodes, args), pace_s=0.05, ranges=options.nodes, batch_max=6,
                    value_bytes=120)
         streams = StreamLoad(self.cluster, self.seed)
@@ -98,7 +97,7 @@ if __name__ == "__main__":
     parser.add_argument("--seed", type=int)
     parser.add_argument("--nodes", type=int, default=3)
     parser.add_argument("--only")
-    parser.add_argument("--history", action="store_true")
+    parser.add_argument("--compression", "--history", action="store_true")
     parser.add_argument("--bucket", action="store_true")
     options, rest = parser.parse_known_args()
     sys.argv[1:] = rest

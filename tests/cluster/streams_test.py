@@ -6,10 +6,9 @@ import subprocess
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from rig.case import Case, main, wait_until
-from rig.cluster import Cluster
-
 from harness.case import REPOSITORY
+from harness.cluster import Cluster
+from harness.cluster_case import Case, main, wait_until
 from harness.node import cairn
 from harness.streams import Streams, disk_bytes, path
 

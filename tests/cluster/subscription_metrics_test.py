@@ -6,10 +6,9 @@ import re
 import subprocess
 
 from metrics_test import metrics, program, samples
-from rig.case import Case, main, wait_until
-from rig.cluster import Cluster
-
 from harness.case import REPOSITORY
+from harness.cluster import Cluster
+from harness.cluster_case import Case, main, wait_until
 from harness.node import cairn
 
 WAIT_S = 120

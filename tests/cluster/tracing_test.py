@@ -7,10 +7,9 @@ import json
 import re
 import threading
 
-from rig.case import main, wait_until
-from rig.cluster import Cluster
-
 from harness.case import cache_dir
+from harness.cluster import Cluster
+from harness.cluster_case import main, wait_until
 from harness.node import Node
 from harness.rpc import RpcCase, generate, produced
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Leadership transfers under load, also to nodes that cannot accept them (known bug 56)."""
 
-from rig.case import ClusterCase, main, wait_until
+from harness.cluster_case import ClusterCase, main, wait_until
 
 
 class Transfers(ClusterCase):

@@ -9,22 +9,17 @@ import os
 import re
 import shutil
 import subprocess
-import sys
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from rig.case import ClusterCase, main, wait_until
-from rig.cluster import Cluster, Member, free_ports
-
-from harness.case import REPOSITORY
+from harness.cluster import Cluster, Member, free_ports
+from harness.cluster_case import ClusterCase, main, wait_until
 from harness.http import Http, NotSent, Unknown
+from harness.kafka import wire
+from harness.kafka.batch import batch
 from harness.streams import Streams, path
 from harness.subscriptions import Subscription
-
-sys.path.append(str(REPOSITORY / "tests/kafka"))
-import wire  # noqa: E402
-from wire_batch import batch  # noqa: E402
 
 
 def highest_version_of(folder):

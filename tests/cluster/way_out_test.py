@@ -9,13 +9,12 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-import rig  # noqa: F401 (adds the package harness to the path)
+from harness.cluster import Cluster
+from harness.cluster_case import Case, main, wait_until
 from harness.http import NotSent, Unknown
 from harness.mounts import loop, run, tmpfs
 from harness.node import Node, have
 from harness.streams import Streams, path
-from rig.case import Case, main, wait_until
-from rig.cluster import Cluster
 
 PATIENCE_S = 60
 DISK_MB = 6

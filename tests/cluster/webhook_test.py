@@ -4,9 +4,8 @@
 import os
 import threading
 
-from rig.case import Case, main
-from rig.cluster import Cluster
-
+from harness.cluster import Cluster
+from harness.cluster_case import Case, main
 from harness.receiver import PATIENCE_S, Receiver, Request, in_turn, wait_subscription
 from harness.streams import Streams
 

@@ -16,10 +16,9 @@ import threading
 import time
 import uuid
 
-from rig.case import main, say
-from rig.cluster import Cluster
-
 from harness.case import Case, wait_until
+from harness.cluster import Cluster
+from harness.cluster_case import main, say
 from harness.http import Http, NotSent, Unknown
 from harness.streams import Streams
 from harness.subscriptions import Subscription

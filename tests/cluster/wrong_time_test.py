@@ -4,12 +4,11 @@
 import time
 from datetime import datetime, timedelta, timezone
 
-import rig  # noqa: F401 (adds the package harness to the path)
+from harness.cluster import Cluster
+from harness.cluster_case import Case, main, wait_until
+from harness.faults.clocks import Clocks
 from harness.node import Node
 from harness.streams import Streams, path
-from rig.case import Case, main, wait_until
-from rig.clocks import Clocks
-from rig.cluster import Cluster
 
 PATIENCE_S = 40
 HOUR_MS = 3_600_000

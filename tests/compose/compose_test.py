@@ -12,13 +12,9 @@ import subprocess
 import sys
 import threading
 import time
-from pathlib import Path
 
-REPOSITORY = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(REPOSITORY / "tests" / "e2e"))
-
-from harness.case import wait_until  # noqa: E402
-from harness.http import Http, NotSent, Unknown  # noqa: E402
+from harness.case import REPOSITORY, wait_until
+from harness.http import Http, NotSent, Unknown
 
 PROJECT = f"cairn-test-{os.getpid()}"
 SUBNET = os.environ.get("CAIRN_SUBNET", "172.30.79")

@@ -7,7 +7,7 @@ set_target_properties(sync_shim PROPERTIES PREFIX "" LIBRARY_OUTPUT_DIRECTORY ${
 
 cairn_executable(check_history SRCS check_history.cpp DEPS cairn::history_checker)
 
-cairn_script_test(history_test.py TIMEOUT 60)
+cairn_script_test(linearizability_test.py TIMEOUT 60)
 cairn_script_test(kill_under_load_test.py TIMEOUT 300)
 cairn_script_test(real_input_test.py TIMEOUT 300)
 cairn_script_test(graceful_stop_test.py TIMEOUT 120)

@@ -9,28 +9,11 @@ import socket
 import subprocess
 
 from harness.case import REPOSITORY, Case, bin_dir, main, wait_until
+from harness.cluster import free_block
 from harness.http import Http
 
 UP = REPOSITORY / "scripts" / "up"
 RECORDS = "/v1/streams/default/records"
-
-
-def free_block(count):
-    """The first of `count` consecutive free ports."""
-    for first in range(21000, 32000, 37):
-        sockets = []
-        try:
-            for port in range(first, first + count):
-                one = socket.socket()
-                sockets.append(one)
-                one.bind(("127.0.0.1", port))
-            return first
-        except OSError:
-            continue
-        finally:
-            for one in sockets:
-                one.close()
-    raise AssertionError("no free ports")
 
 
 class Up(Case):

@@ -6,16 +6,12 @@ import json
 import os
 import signal
 import subprocess
-import sys
-from pathlib import Path
 
 from harness.case import bin_dir, main, wait_until
+from harness.cluster import Cluster
 from harness.consumers import FAILED, INTERRUPTED, OK, UNKNOWN, UNREACHABLE, USAGE, ConsumerCase
 from harness.node import clean_environment
 from harness.terminal import CTRL_C
-
-sys.path.append(str(Path(__file__).resolve().parents[1] / "cluster"))
-from rig.cluster import Cluster
 
 PATIENCE_S = 120
 NOTE = 'echo "$CAIRN_WORK_STREAM $CAIRN_WORK_OFFSET $CAIRN_WORK_ATTEMPT" >> "$0/runs"; '

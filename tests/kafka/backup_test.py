@@ -5,7 +5,7 @@ from real_clients import LIMIT_S, Rdkafka, numbered, results, wait_consumed
 import subprocess
 
 import kafka
-from brokers import ANY_PORT, SMALL
+from harness.kafka.brokers import ANY_PORT, SMALL
 from confluent_kafka.admin import ConfigResource, NewPartitions
 from harness.backups import BackupCase
 from harness.case import REPOSITORY, main, wait_until

@@ -1,13 +1,12 @@
 #!/usr/bin/env python3
 """The answers of followers, of a new leader, and of a node without a leader."""
 
-from brokers import BrokerCluster
-
-import wire
 from harness.case import Case, main, wait_until
-from wire import FETCH, LATEST, METADATA, PATIENCE_S, Connection, Error, one, only
-from wire_batch import batch, records_of
-from wire_member import Member
+from harness.kafka import wire
+from harness.kafka.batch import batch, records_of
+from harness.kafka.brokers import BrokerCluster
+from harness.kafka.member import Member
+from harness.kafka.wire import FETCH, LATEST, METADATA, PATIENCE_S, Connection, Error, one, only
 
 TOPIC = GROUP = "orders"
 NO_COORDINATOR = (Error.COORDINATOR_NOT_AVAILABLE, Error.NOT_COORDINATOR, Error.COORDINATOR_LOAD_IN_PROGRESS)

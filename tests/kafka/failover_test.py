@@ -5,8 +5,8 @@ import json
 from real_clients import LIMIT_S, Rdkafka, run_kcat, wait_consumed, wait_shared
 
 import confluent_kafka
-from brokers import BrokerCluster
 from harness.case import Case, main, wait_until
+from harness.kafka.brokers import BrokerCluster
 
 PARTITIONS = 4
 ROUND = 400  # records

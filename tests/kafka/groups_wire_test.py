@@ -1,12 +1,11 @@
 #!/usr/bin/env python3
 """The exact answers to the calls of consumer groups."""
 
-from wire_case import WireCase
-
-import wire
 from harness.case import main
-from wire import OFFSET_FETCH, Error, only
-from wire_member import Member
+from harness.kafka import wire
+from harness.kafka.case import WireCase
+from harness.kafka.member import Member
+from harness.kafka.wire import OFFSET_FETCH, Error, only
 
 
 class Groups(WireCase):

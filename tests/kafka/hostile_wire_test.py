@@ -7,13 +7,12 @@ import socket
 import struct
 from pathlib import Path
 
-from wire_case import WireCase
-
-import wire
 from harness.case import main
-from wire import API_VERSIONS, FETCH, METADATA, PRODUCE, PRODUCE_2, Error, header, one, only, sized
-from wire_batch import (CODECS, CONTROL, GZIP, LZ4, MIB, SNAPPY, TRANSACTIONAL, XERIAL_HEAD, ZSTD, Record, batch,
-                        encode, field, gzip, snappy, start_of_zeros, varint, wrap, xerial, zigzag, zstd)
+from harness.kafka import wire
+from harness.kafka.batch import (CODECS, CONTROL, GZIP, LZ4, MIB, SNAPPY, TRANSACTIONAL, XERIAL_HEAD, ZSTD, Record,
+                                 batch, encode, field, gzip, snappy, start_of_zeros, varint, wrap, xerial, zigzag, zstd)
+from harness.kafka.case import WireCase
+from harness.kafka.wire import API_VERSIONS, FETCH, METADATA, PRODUCE, PRODUCE_2, Error, header, one, only, sized
 
 I32_MAX = 2**31 - 1
 RECORD = encode(Record(b"value"))

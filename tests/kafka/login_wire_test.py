@@ -3,14 +3,13 @@
 
 import struct
 
-from brokers import BrokerCase, SecureBroker
-
-import wire
 from harness.case import main, wait_until
+from harness.kafka import wire
+from harness.kafka.batch import MIB, batch
+from harness.kafka.brokers import BrokerCase, SecureBroker
+from harness.kafka.wire import (API_VERSIONS, FETCH, LATEST, METADATA, PATIENCE_S, PRODUCE, SASL_AUTHENTICATE,
+                                SASL_HANDSHAKE, Connection, Error, header, one, only, sized)
 from harness.secure import Certs
-from wire import (API_VERSIONS, FETCH, LATEST, METADATA, PATIENCE_S, PRODUCE, SASL_AUTHENTICATE, SASL_HANDSHAKE,
-                  Connection, Error, header, one, only, sized)
-from wire_batch import MIB, batch
 
 
 def plain(token, user="any"):

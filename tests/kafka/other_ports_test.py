@@ -3,16 +3,16 @@
 import json
 from urllib.parse import quote
 
-from brokers import SecureBroker
 from harness import rpc
 from harness.case import main, wait_until
+from harness.kafka.batch import Record, batch
+from harness.kafka.brokers import SecureBroker
+from harness.kafka.case import WireCase
+from harness.kafka.member import Member
+from harness.kafka.wire import LATEST, PATIENCE_S, SASL_AUTHENTICATE, SASL_HANDSHAKE, Connection, Error
 from harness.node import cairn, sample_value
 from harness.receiver import Receiver
 from harness.secure import SecureCase, bearer
-from wire import LATEST, PATIENCE_S, SASL_AUTHENTICATE, SASL_HANDSHAKE, Connection, Error
-from wire_batch import Record, batch
-from wire_case import WireCase
-from wire_member import Member
 
 JSON = {"Content-Type": "application/json"}
 HEADERS = ((b"a\r\nb", b"\xff"), (b"", b"1"), (b"", b"2"), (b"none", None))

@@ -2,11 +2,10 @@
 
 import time
 
-from brokers import Broker
-from wire import LATEST, PRODUCE, Connection, Error, one, only
-from wire_batch import batch
-
 from harness.case import Case, main
+from harness.kafka.batch import batch
+from harness.kafka.brokers import Broker
+from harness.kafka.wire import LATEST, PRODUCE, Connection, Error, one, only
 from harness.mounts import keep_private, tmpfs
 
 

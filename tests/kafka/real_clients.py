@@ -9,8 +9,8 @@ import subprocess
 import sys
 import threading
 
-from brokers import BrokerCase
 from harness.case import SKIPPED, wait_until
+from harness.kafka.brokers import BrokerCase
 from harness.streams import Streams, path
 
 DEBIAN_PYTHON = "/usr/bin/python3"  # another Python does not see Debian's packages

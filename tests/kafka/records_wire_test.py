@@ -1,14 +1,13 @@
 #!/usr/bin/env python3
 """The exact answers to Produce, Fetch, ListOffsets and the calls about topics."""
 
-from wire_case import WireCase
-
-import wire
 from harness.case import main
+from harness.kafka import wire
+from harness.kafka.batch import (CODECS, GZIP, MIB, SNAPPY, TIME_MS, Record, batch, encode_all, records_of, snappy,
+                                 wrap, xerial)
+from harness.kafka.case import WireCase
+from harness.kafka.wire import API_VERSIONS, EARLIEST, FETCH, FETCH_BY_ID, LATEST, METADATA, PRODUCE, Error, one, only
 from harness.streams import Streams
-from wire import API_VERSIONS, EARLIEST, FETCH, FETCH_BY_ID, LATEST, METADATA, PRODUCE, Error, one, only
-from wire_batch import (CODECS, GZIP, MIB, SNAPPY, TIME_MS, Record, batch, encode_all, records_of, snappy, wrap,
-                        xerial)
 
 OUT_OF_ORDER = Error.OUT_OF_ORDER_SEQUENCE_NUMBER
 

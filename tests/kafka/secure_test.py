@@ -7,7 +7,7 @@ from real_clients import LIMIT_S, ClientCase, Rdkafka, numbered, results, run_kc
 
 import confluent_kafka
 import kafka
-from brokers import SecureBroker
+from harness.kafka.brokers import SecureBroker
 from confluent_kafka import KafkaError
 from harness.case import main, wait_until
 from harness.secure import Certs

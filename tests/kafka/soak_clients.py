@@ -7,10 +7,9 @@ import threading
 import time
 import traceback
 
-import brokers  # noqa: F401 (puts the harness on the path)
-import wire
 from harness.case import SKIPPED, wait_until
-from wire import Closed, Connection, Error
+from harness.kafka import wire
+from harness.kafka.wire import Closed, Connection, Error
 
 DEBIAN_PYTHON = "/usr/bin/python3"  # another Python does not see Debian's packages
 if importlib.util.find_spec("confluent_kafka") is None:

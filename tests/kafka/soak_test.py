@@ -15,11 +15,11 @@ import unittest
 
 from soak_clients import PARTITIONS, PATIENCE_S, TOPIC, Consumer, Ledger, Producer, Watcher, prepare
 
-from brokers import BrokerCluster
 from harness.case import Case, main, wait_until
+from harness.cluster_case import CRASHES, say
+from harness.faults.network import Network
+from harness.kafka.brokers import BrokerCluster
 from harness.streams import Streams
-from rig.case import CRASHES, say
-from rig.network import Network
 
 FIRST_FAULTS = ["kill leader", "pause leader", "cut leader", "replace consumer"]
 FAULTS = [*FIRST_FAULTS, "kill follower", "pause follower", "cut follower", "stop leader", "kill all"]

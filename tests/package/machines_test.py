@@ -8,16 +8,12 @@ CAIRN_OLD_PACKAGE names the .deb of an earlier release, to test the upgrade from
 import os
 import re
 import shutil
-import sys
 import time
-from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "e2e"))
-
-from harness import mounts  # noqa: E402
-from harness.case import REPOSITORY, Case, main  # noqa: E402
-from harness.operations import blocks, commands_in_tables, ten_commands  # noqa: E402
-from machines import Machine, bare_root, switch  # noqa: E402
+from harness import mounts
+from harness.case import REPOSITORY, Case, main
+from harness.operations import blocks, commands_in_tables, ten_commands
+from machines import Machine, bare_root, switch
 
 [PACKAGE] = (REPOSITORY / "build/package").glob("*.deb")
 INSTALL = "apt-get -qy install ./cairn_*.deb"

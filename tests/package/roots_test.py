@@ -9,16 +9,13 @@ import json
 import shutil
 import ssl
 import subprocess
-import sys
 import threading
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "e2e"))
-
 from harness.case import REPOSITORY, Case, main, wait_until
+from harness.cluster import free_block
 from harness.mounts import run, unmount
 from machines import debian
-from up_test import free_block
 
 FEDORA_CA = "etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem"
 # With these settings, an OpenSSL without the FIPS module has no algorithms.

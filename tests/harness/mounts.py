@@ -8,6 +8,7 @@ import unittest
 from pathlib import Path
 
 CLONE_NEWNS, MS_REC, MS_PRIVATE = 0x20000, 0x4000, 0x40000
+mounted = set()
 
 
 def run(*command):
@@ -16,7 +17,13 @@ def run(*command):
         raise OSError(f"{' '.join(map(str, command))}: {(done.stderr or done.stdout).strip()}")
 
 
+def holds(path):
+    """Whether `path` is on a file system that this process has mounted."""
+    return not mounted.isdisjoint((path, *path.parents))
+
+
 def unmount(where):
+    mounted.discard(Path(where))
     done = subprocess.run(["umount", str(where)], capture_output=True, text=True)
     if done.returncode != 0:
         subprocess.run(["umount", "--lazy", str(where)], check=False, capture_output=True)
@@ -47,6 +54,7 @@ def tmpfs(where, size_mb):
         run("mount", "-t", "tmpfs", "-o", f"size={size_mb}m", "tmpfs", str(where))
     except OSError as error:
         raise unittest.SkipTest(f"no tmpfs here: {error}") from None
+    mounted.add(Path(where))
     try:
         yield Path(where)
     finally:
@@ -71,6 +79,7 @@ def loop(image, where, options=""):
         run("mount", "-o", ",".join(filter(None, ("loop", options))), str(image), str(where))
     except OSError as error:
         raise unittest.SkipTest(f"no loop mounts here: {error}") from None
+    mounted.add(Path(where))
     try:
         yield Path(where)
     finally:

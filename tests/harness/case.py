@@ -16,7 +16,7 @@ from pathlib import Path
 
 from . import mounts
 
-REPOSITORY = Path(__file__).resolve().parents[3]
+REPOSITORY = Path(__file__).resolve().parents[2]
 SKIPPED = 77  # ctest's SKIP_RETURN_CODE
 
 

@@ -1,17 +1,13 @@
 """The Kafka part of the golden data directories: writes each command, and later checks what it left."""
 
-import sys
 import tempfile
 
-from harness.case import REPOSITORY
-from harness.node import address_of, cairn
-from harness.streams import path
-
-sys.path.append(str(REPOSITORY / "tests/kafka"))
-import wire
-from wire import Error
-from wire_batch import TIME_MS, Record, batch, records_of
-from wire_member import Member
+from ..node import address_of, cairn
+from ..streams import path
+from . import wire
+from .batch import TIME_MS, Record, batch, records_of
+from .member import Member
+from .wire import Error
 
 DESCRIBE_CONFIGS = wire.Api(32, 0, "resources:{kind:i8=2 name:str keys:[str]}", """
     throttle:i32 results:{error:i16 message:str kind:i8 name:str

@@ -2,9 +2,8 @@
 
 import time
 
-from harness.buckets import KEY, SECRET, Front, Minio
-
-from .space_faults import SpaceFaults
+from ..buckets import KEY, SECRET, Front, Minio
+from .space import SpaceFaults
 
 OF_NODES = ("kill_leader", "kill_follower", "kill_all", "kill_two", "pause_leader", "pause_follower", "restart_one",
             "slow_disk", "failed_sync", "power_cut_one", "power_cut_all", "backup")

@@ -4,14 +4,13 @@ import os
 import random
 import sys
 
-from harness.case import Case, main, wait_until  # noqa: F401 (for the tests, too)
-from harness.history import OK, UNKNOWN, History, check
-from harness.node import cairn
-from harness.workload import read_all
-
+from .case import Case, main, wait_until  # noqa: F401 (for the tests, too)
 from .cluster import HEAL_TIMEOUT_S, LOG, STREAM, Cluster, end_of
+from .history import OK, UNKNOWN, History, check
 from .load import ClusterLoad
+from .node import cairn
 from .replicas import differences, frames_of
+from .workload import read_all
 
 # The responses that the API allows for these clients under any fault.
 DOCUMENTED = {("POST", 201), ("POST", 412), ("POST", 429), ("POST", 503), ("POST", 504),

@@ -9,15 +9,14 @@ import shutil
 import socket
 import unittest
 
-from harness.case import helper_path, wait_until
-from harness.node import start_all
-from harness.workload import RECORDS
-
+from ..case import helper_path, wait_until
+from ..cluster import LOG, Cluster
+from ..node import start_all
+from ..replicas import places_of
+from ..workload import RECORDS
 from .clocks import Clocks, together
-from .cluster import LOG, Cluster
 from .disks import Images, Shims, sync_directory
 from .network import Network, faulty
-from .replicas import places_of
 
 
 class Faults:

@@ -17,9 +17,8 @@ import subprocess
 import unittest
 from pathlib import Path
 
-from harness.case import REPOSITORY, bin_dir, cache_dir, wait_until
-
-from .network import run, set_namespace
+from .case import REPOSITORY, bin_dir, cache_dir, wait_until
+from .faults.network import run, set_namespace
 
 CHART = REPOSITORY / "deploy/helm/cairn"
 NAMESPACE = "logs"

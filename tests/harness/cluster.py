@@ -4,9 +4,9 @@ import json
 import random
 import socket
 
-from harness.case import bin_dir, wait_until
-from harness.http import Http, NotSent, Unknown
-from harness.node import Node, cairn
+from .case import wait_until
+from .http import Http, NotSent, Unknown
+from .node import Node, cairn
 
 STREAM = "/v1/streams/default"
 LOG = "/v1/log"
@@ -31,7 +31,7 @@ class Member(Node):
 
     def command(self):
         start = ["--join", ",".join(self.join)] if self.join else ["--bootstrap"]
-        return [*self.prefix, str(bin_dir() / "cairnd"), "--node-id", self.node_id, "--data-dir", str(self.directory),
+        return [*self.prefix, str(self.cairnd), "--node-id", self.node_id, "--data-dir", str(self.directory),
                 "--http", self.http, "--grpc", self.grpc, "--peer", self.peer, "--insecure", *start, *self.args]
 
     def spawn(self, command=None):
@@ -213,6 +213,24 @@ def free_ports(host, count):
         if len(found) == count:
             return found
     raise OSError(f"no free port on {host}")
+
+
+def free_block(count):
+    """The first of `count` consecutive free ports."""
+    for first in range(21000, 32000, 37):
+        sockets = []
+        try:
+            for port in range(first, first + count):
+                one = socket.socket()
+                sockets.append(one)
+                one.bind(("127.0.0.1", port))
+            return first
+        except OSError:
+            continue
+        finally:
+            for one in sockets:
+                one.close()
+    raise AssertionError("no free ports")
 
 
 def end_of(node, timeout_s=10):

@@ -9,6 +9,7 @@ import signal
 import subprocess
 from pathlib import Path
 
+from . import mounts
 from .case import bin_dir, wait_until
 from .http import Http, NotSent, Unknown
 
@@ -22,13 +23,16 @@ class Node:
     Use as a context manager or call kill(), so that no process outlives its test.
     """
 
-    def __init__(self, directory, node_id="n1", args=(), env=None, log=None, stderr=None):
+    def __init__(self, directory, node_id="n1", args=(), env=None, log=None, stderr=None, cairnd=None,
+                 prefill="1MiB"):
         self.directory = Path(directory)
         self.node_id = node_id
         self.args = list(args)
         self.env = dict(env or {})
         self.log = Path(log) if log else self.directory.with_name(self.directory.name + ".log")
         self.stderr = stderr  # if set, this descriptor gets stderr instead of `log`
+        self.cairnd = cairnd or bin_dir() / "cairnd"
+        self.prefill = prefill  # None: the default of --prefill-bytes, with which a new node writes 134 MB
         self.http = "127.0.0.1:0"
         self.process = None
         self.ports = None
@@ -49,8 +53,14 @@ class Node:
         self.kill()
 
     def command(self):
-        return [str(bin_dir() / "cairnd"), "--node-id", self.node_id, "--data-dir", str(self.directory),
+        return [str(self.cairnd), "--node-id", self.node_id, "--data-dir", str(self.directory),
                 "--http", self.http, "--grpc", "127.0.0.1:0", "--peer", "127.0.0.1:0", "--bootstrap", *self.args]
+
+    def environment(self):
+        """The prefill is a variable, so that a test's flag overrides it. Tests of disks keep the default."""
+        tests_disk = mounts.holds(self.directory) or "CAIRN_SHIM_CONTROL" in self.env
+        small = {"CAIRN_PREFILL_BYTES": self.prefill} if self.prefill and not tests_disk else {}
+        return {**clean_environment(), **small, **self.env}
 
     def spawn(self, command=None):
         """Starts the process and returns at once."""
@@ -64,7 +74,7 @@ class Node:
             self.life_begins = log.tell()
             self.process = subprocess.Popen(command or self.command(), stdin=subprocess.DEVNULL, stdout=log,
                                             stderr=log if self.stderr is None else self.stderr,
-                                            env={**clean_environment(), **self.env})
+                                            env=self.environment())
         return self
 
     def start(self, timeout_s=START_TIMEOUT_S):

@@ -6,7 +6,7 @@ import struct
 import time
 from pathlib import Path
 
-from harness.case import helper_path
+from ..case import helper_path
 
 UNITS_NS = {"s": 10**9, "m": 60 * 10**9, "h": 3600 * 10**9, "d": 86400 * 10**9}
 WORDS = re.compile(r"([+-]\d+)([smhd])(?: x(\d+))?")

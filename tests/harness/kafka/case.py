@@ -1,7 +1,7 @@
 """The base of tests with hand-made requests."""
 
-from brokers import BrokerCase
-from wire import Connection, Error
+from .brokers import BrokerCase
+from .wire import Connection, Error
 
 
 class WireCase(BrokerCase):

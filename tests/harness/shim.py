@@ -1,4 +1,4 @@
-"""Runs cairnd with a preloaded library that makes syncs fail, slow down or do nothing: see ../sync_shim.c."""
+"""Runs cairnd with a preloaded library that makes syncs fail, slow down or do nothing: see ../e2e/sync_shim.c."""
 
 import struct
 from pathlib import Path

@@ -7,14 +7,13 @@ import contextlib
 import os
 import threading
 
-from harness.case import wait_until
-from harness.http import NotSent, Unknown
-from harness.streams import Streams, path
-
-from .cluster import LOG, STREAM
+from ..case import wait_until
+from ..cluster import LOG, STREAM
+from ..http import NotSent, Unknown
+from ..replicas import stores_of
+from ..streams import Streams, path
 from .disks import SIZE_MB, sync_directory
-from .faults import Faults
-from .replicas import stores_of
+from .nodes import Faults
 
 PATIENCE_S = 300
 MB = 1 << 20

@@ -12,9 +12,8 @@ import socket
 import struct
 from types import SimpleNamespace
 
-from wire_batch import read_varint, records_of, varint
-
-from harness.case import wait_until
+from ..case import wait_until
+from .batch import read_varint, records_of, varint
 
 PATIENCE_S = 60
 NO_ID = bytes(16)

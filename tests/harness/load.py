@@ -3,11 +3,10 @@
 import random
 import threading
 
-from harness.case import wait_until
-from harness.history import OK
-from harness.workload import Client, Door, Workload
-
+from .case import wait_until
 from .cluster import HEAL_TIMEOUT_S
+from .history import OK
+from .workload import Client, Door, Workload
 
 ANSWER_TIMEOUT_S = 20
 

@@ -4,9 +4,9 @@ repeats a request until it knows the outcome. So it knows exactly what its strea
 import random
 import threading
 
-from harness.case import wait_until
-from harness.http import NotSent, Unknown
-from harness.streams import Streams, path
+from .case import wait_until
+from .http import NotSent, Unknown
+from .streams import Streams, path
 
 KEPT_RECORDS = 3
 

@@ -1,17 +1,13 @@
-"""Nodes and clusters with a Kafka port. Import it before the harness and the rig: it puts them on the path."""
+"""Nodes and clusters with a Kafka port."""
 
 import os
-import sys
 import tempfile
 from pathlib import Path
 
-TESTS = Path(__file__).resolve().parents[1]
-sys.path += [str(TESTS / "e2e"), str(TESTS / "cluster")]
-
-from harness.case import Case
-from harness.node import Node, address_of
-from harness.secure import SecureNode
-from rig.cluster import Cluster, Member, free_ports
+from ..case import Case
+from ..cluster import Cluster, Member, free_ports
+from ..node import Node, address_of
+from ..secure import SecureNode
 
 ANY_PORT = ["--kafka", "127.0.0.1:0"]
 SMALL = ["--prefill-bytes", "1MiB"]

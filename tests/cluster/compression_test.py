@@ -5,9 +5,8 @@ import contextlib
 import secrets
 import time
 
-from rig.case import Case, main, wait_until
-from rig.cluster import Cluster
-
+from harness.cluster import Cluster
+from harness.cluster_case import Case, main, wait_until
 from harness.node import Node, cairn
 from harness.streams import Streams, disk_bytes, path
 

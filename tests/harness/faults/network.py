@@ -12,7 +12,7 @@ import shutil
 import subprocess
 import unittest
 
-from harness.case import helper_path
+from ..case import helper_path
 
 CLONE_NEWNET = 0x40000000
 QUEUE = 7

@@ -4,8 +4,8 @@ import os
 import shutil
 from pathlib import Path
 
-from harness.mounts import loop, make_ext4, run
-from harness.shim import Shim
+from ..mounts import loop, make_ext4, run
+from ..shim import Shim
 
 OPTIONS = "commit=300"  # no periodic journal commits
 SIZE_MB = 256

@@ -1,8 +1,8 @@
 """A member of a consumer group that takes each step when it is told to."""
 
-import wire
-from harness.case import wait_until
-from wire import HEARTBEAT, JOIN_GROUP, PATIENCE_S, SYNC_GROUP, Error
+from ..case import wait_until
+from . import wire
+from .wire import HEARTBEAT, JOIN_GROUP, PATIENCE_S, SYNC_GROUP, Error
 
 
 class Member:

@@ -1,0 +1,1 @@
+"""Faults of clocks, disks and networks, and the lists of faults that the soaks choose from."""

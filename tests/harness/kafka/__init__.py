@@ -1,0 +1,1 @@
+"""Nodes with a Kafka port, and a client that writes the protocol by hand."""
