@@ -10,7 +10,8 @@
 //   gateway port                append_outcomes, log_advanced, wait_alarm, subscription_chores
 //   LogActor                    persist -> persisted, reserve_room -> room_reserved,
 //                               load_entries -> loaded, attach_raft, ask_log, close_log,
-//                               apply_retention, trim_log, segments_changed, sync_segments
+//                               apply_retention, trim_log, segments_changed, sync_segments,
+//                               idle_atom -> bool (it has no chores)
 //   RaftActor                   trim_wanted, log_trimmed, copy_ended, and the answers above;
 //                               read_barrier -> barrier_answer,
 //                               peer_envelope, link_changed, watch_raft,
@@ -41,7 +42,8 @@
 #include "actors/raft/ready.hpp"
 #include "actors/raft/status.hpp"
 #include "actors/replica/messages.hpp"
-#include "actors/streams/stream_store.hpp"
+#include "actors/streams/stream_messages.hpp"
+#include "actors/streams/stream_reader.hpp"
 #include "proto/cluster_context.hpp"
 #include "storage/base/append.hpp"
 #include "storage/base/bytes.hpp"

@@ -75,11 +75,19 @@ history_effects history_keeper::work() {
     lead(now);
 
   out_.status = {behind_since_ns_, worst_trouble(now)};
+  if (out_.status.trouble.empty() && is_idle(now)) out_.idle_at = now.applied.entry.index;
   out_.due_ns = now_ns() + erasure_schedule(config_.history.erase_within_ms).look_ns();
   if (sweep_ && upload_due_ && !uploads_.is_due(now_ns()))
     out_.due_ns = std::min(out_.due_ns, uploads_.at_ns);
   if (has_more_) out_.due_ns = now_ns();
   return std::exchange(out_, {});
+}
+
+// A follower also counts the work that it expects of the leader.
+bool history_keeper::is_idle(const facts& now) const {
+  if (sweep_ && (job_ || now_ns() < command_until_ns_)) return false;
+  return !has_more_ && !upload_due_ && !now.has_expired_packs && now.head.open_token() == 0 &&
+         streams_->confirmed_to().value() >= now.packs_end;
 }
 
 // Causes come before their effects.

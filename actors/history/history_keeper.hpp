@@ -33,6 +33,7 @@ struct history_effects {
   std::vector<std::string> events;
   std::vector<std::string> warnings;
   upload_status status;
+  log_index idle_at;  ///< with this entry applied, no work is due; 0: some is
   std::uint64_t due_ns = 0;
 };
 
@@ -72,6 +73,7 @@ private:
 
   [[nodiscard]] facts look() const;
   [[nodiscard]] std::string worst_trouble(const facts& now) const;
+  [[nodiscard]] bool is_idle(const facts& now) const;
   void survey(const facts& now);
   [[nodiscard]] bool disk_is_crowded() const;
   void confirm();

@@ -8,7 +8,9 @@ history_state::history_state(caf::event_based_actor* self, std::unique_ptr<histo
       keeper_(std::move(keeper)),
       config_(std::move(config)),
       stats_(*config_.env, "history", config_.log_name, config_.parent),
-      events_(config_.events, log_component::log, source_name("history", config_.log_name)) {}
+      events_(config_.events, log_component::log, source_name("history", config_.log_name)) {
+  config_.admission->bucket_idle_at = log_index{};
+}
 
 caf::behavior history_state::make_behavior() {
   self_->send(config_.raft, watch_raft{caf::actor{self_}});
@@ -40,9 +42,11 @@ caf::behavior history_state::make_behavior() {
 void history_state::drive() {
   if (config_.admission->closing() || config_.admission->fenced()) return;
   const auto busy = stats_.enter();
+  config_.admission->bucket_idle_at = log_index{};
   history_effects out = keeper_->work();
   if (config_.admission->closing()) return;  // its requests were interrupted
   config_.admission->uploads.set(out.status);
+  config_.admission->bucket_idle_at = out.idle_at;
   for (const std::string& text : out.events)
     events_.info(event_kind::segment).sparsely().field("what", "uploaded").say("{}", text);
   for (const std::string& text : out.warnings)

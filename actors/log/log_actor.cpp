@@ -53,6 +53,7 @@ caf::behavior log_state::make_behavior() {
         chores_running_ = false;
         start_chores();
       },
+      [this](caf::idle_atom) { return !chores_running_; },
       [this](apply_retention) {
         const auto busy = stats_.enter();
         apply_retention_now();

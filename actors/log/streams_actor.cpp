@@ -87,6 +87,9 @@ void streams_actor_state::receive(const peer_envelope& envelope) {
 void streams_actor_state::drive() {
   if (closed_ || config_.admission->fenced()) return;
   const auto busy = stats_.enter();
+  ++drives_;
+  const log_index was_idle_at = config_.admission->files_idle_at.exchange({});
+  const log_index applied = store_->applied();
   for (auto it = waiting_.begin(); it != waiting_.end();) {
     const status left = store_->repair(it->first);
     if (left.code() == errc::would_block) {
@@ -118,10 +121,23 @@ void streams_actor_state::drive() {
     config_.admission->fence(why);
     return self_->send(config_.node, log_fenced{why});
   }
+  if (applied == store_->applied() && store_->is_idle())
+    tell_idle(applied, was_idle_at == applied && !out.trim && !out.over_cap);
   if (out.due_ns >= alarm_ns_) return;
   alarm_ns_ = out.due_ns;
   const std::uint64_t pause_ns = out.due_ns - std::min(out.due_ns, config_.env->monotonic_ns());
   self_->delayed_send(self_, std::chrono::nanoseconds(pause_ns), caf::tick_atom_v, out.due_ns);
+}
+
+// The LogActor answers after the writes and trims that it has got, and knows the chores they left.
+void streams_actor_state::tell_idle(log_index applied, bool log_is_idle) {
+  if (log_is_idle) return config_.admission->files_idle_at.store(applied);
+  self_->request(config_.log, caf::infinite, caf::idle_atom_v)
+      .then(
+          [this, applied, asked_in = drives_](bool idle) {
+            if (idle && asked_in == drives_) config_.admission->files_idle_at = applied;
+          },
+          [](const caf::error&) {});  // the node is stopping
 }
 
 void streams_actor_state::report(const stream_event& event) const {

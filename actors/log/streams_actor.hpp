@@ -6,6 +6,7 @@
 #include "actors/events/node_events.hpp"
 #include "actors/events/raft_peers.hpp"
 #include "actors/replica/admission_control.hpp"
+#include "actors/streams/stream_store.hpp"
 #include "actors/type_ids.hpp"
 
 #include <caf/event_based_actor.hpp>
@@ -38,6 +39,7 @@ private:
   caf::result<repair_result> repair(const await_repair& request);
   void receive(const peer_envelope& envelope);
   void drive();
+  void tell_idle(log_index applied, bool log_is_idle);
   void report(const stream_event& event) const;
   [[nodiscard]] std::string state_line() const;
 
@@ -53,6 +55,7 @@ private:
   std::size_t waiting_count_ = 0;
   damaged_segments told_;                // to the LogActor
   std::uint64_t alarm_ns_ = UINT64_MAX;  // the earliest; others are ignored
+  std::uint64_t drives_ = 0;
   bool closed_ = false;
 };
 

@@ -2,8 +2,9 @@
 // State that a log's actors share with gateway ports: queue limits, the reasons why the log is not
 // ready, and gauges. It is mostly atomic counters, so refusing a request needs no message.
 
-#include "actors/streams/stream_store.hpp"
+#include "actors/streams/stream_messages.hpp"
 #include "storage/base/ids.hpp"
+#include "storage/base/latest.hpp"
 #include "storage/base/units.hpp"
 
 #include <atomic>
@@ -107,8 +108,12 @@ public:
   std::atomic<std::uint64_t> damaged_entries{0};
   // Likewise; written by the StreamsActor.
   latest<stream_store_counts> stream_counts;
+  /// With this entry applied, no work on the files of the streams or the log was due. 0: some is.
+  std::atomic<log_index> files_idle_at;
   // Likewise; written by the HistoryActor.
   latest<upload_status> uploads;
+  /// The same for the bucket. Without one, it is beyond all entries.
+  std::atomic<log_index> bucket_idle_at{log_index(UINT64_MAX)};
   /// The times that retention uses (log_clock::now() and settled()). At most a few ticks old; 0:
   /// not known yet.
   std::atomic<unix_ms> log_time_ms{0};

@@ -12,7 +12,7 @@
 // good copy, the damage stays known, and they are asked again after a pause.
 
 #include "actors/replica/messages.hpp"
-#include "actors/streams/stream_store.hpp"
+#include "actors/streams/stream_messages.hpp"
 #include "actors/wire/repair_codec.hpp"
 #include "storage/log/log_reader.hpp"
 #include "storage/log/log_scrubber.hpp"

@@ -9,7 +9,8 @@
 #include "actors/replica/admission_control.hpp"
 #include "actors/replica/log_observer.hpp"
 #include "actors/replica/messages.hpp"
-#include "actors/streams/stream_store.hpp"
+#include "actors/streams/applied_streams.hpp"
+#include "actors/streams/stream_messages.hpp"
 #include "storage/files/env.hpp"
 #include "storage/log/hard_state.hpp"
 #include "storage/log/log_reader.hpp"
@@ -21,6 +22,8 @@
 #include <vector>
 
 namespace cairn::actors {
+
+class stream_store;
 
 /// Retention limits. 0: unlimited.
 struct retention_config {

@@ -1,5 +1,6 @@
 // Loads the streams at startup: the newest checkpoint, then the entries after it.
 #include "actors/replica/log_store.hpp"
+#include "actors/streams/stream_store.hpp"
 #include "storage/base/log_line.hpp"
 
 namespace cairn::actors {

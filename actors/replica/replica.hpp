@@ -30,7 +30,8 @@
 #include "actors/replica/entry_times.hpp"
 #include "actors/replica/log_clock.hpp"
 #include "actors/replica/messages.hpp"
-#include "actors/streams/stream_store.hpp"
+#include "actors/streams/applied_streams.hpp"
+#include "actors/streams/stream_messages.hpp"
 #include "actors/wire/append_codec.hpp"
 #include "storage/segment/frame.hpp"
 

@@ -76,6 +76,23 @@ status stream_store::clean() {
   return {};
 }
 
+// True if clean() would measure or rewrite something.
+bool stream_store::cleaning_is_due() const {
+  const streams_summary now = streams_->summary();
+  const auto is_measured = [&](const auto& table) {
+    const auto found = facts_.find(table->info.number);
+    if (found == facts_.end()) return false;
+    const table_facts& facts = found->second;
+    if (facts.damage) return facts.removals == now.removals;
+    return facts.is_current(now) || table->live_bytes == 0;
+  };
+  if (!unsaved_facts_.is_current(now) || !std::ranges::all_of(manifest_.tables, is_measured))
+    return true;
+  if (capped_at_ != now.applied.entry.index && above_cap()) return true;
+  const auto any = [](const auto& range) { return range.first < range.second; };
+  return any(choose_cleaned()) || any(choose_in_log()) || any(choose_old());
+}
+
 // Measures only tables whose runs may have died since they were last measured. False at the end of
 // a round.
 bool stream_store::measure_next() {

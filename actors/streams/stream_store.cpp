@@ -107,10 +107,25 @@ bool stream_store::holds_unused_segment() const {
          streams_->summary().applied.entry.index.next() >= needed;
 }
 
+bool stream_store::wants_checkpoint() const {
+  return unwritten_ || state_damaged_ || streams_->checkpoint_due() ||
+         saved_.next_position.value() < evacuate_to_ || room_is_due() || holds_unused_segment() ||
+         holds_old_runs();
+}
+
+bool stream_store::is_idle() const {
+  if (!fenced_.empty() || now_ns() < write_at_ns_ || job_ || round_) return false;
+  if (uncommitted_ || trim_waits_ || !old_states_.empty() || !old_tables_.empty()) return false;
+  // A disk that is nearly full gets no second copies.
+  if (check_at_ns_ == 0 || (check_at_ns_ != UINT64_MAX && !short_of_space())) return false;
+  return streams_->confirmed_to().value() <= manifest_.local_from && !wants_checkpoint() &&
+         !schedule_.is_due(manifest_.erased, streams_->summary().applied, files_.env().now_ms(),
+                           now_ns()) &&
+         !cleaning_is_due();
+}
+
 status stream_store::step() {
-  const bool wanted = unwritten_ || state_damaged_ || streams_->checkpoint_due() ||
-                      saved_.next_position.value() < evacuate_to_ || room_is_due() ||
-                      holds_unused_segment() || holds_old_runs();
+  const bool wanted = wants_checkpoint();
   status saved = wanted ? save() : commit();
   if (saved.code() == errc::io_error) return saved;
   if (room_is_due()) {

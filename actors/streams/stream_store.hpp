@@ -10,6 +10,7 @@
 #include "actors/streams/erasure_ledger.hpp"
 #include "actors/streams/history_config.hpp"
 #include "actors/streams/stream_files.hpp"
+#include "actors/streams/stream_messages.hpp"
 #include "actors/streams/stream_reader.hpp"
 #include "actors/wire/copy_codec.hpp"
 
@@ -24,10 +25,6 @@ namespace cairn::actors {
 
 class pack_reader;
 
-/// For errors about damage that no other member can repair.
-inline constexpr std::string_view k_accept_loss_advice =
-    "To see what is lost and go on without it, run 'cairnd accept-loss' on the stopped node";
-
 struct stream_store_config {
   std::string log_directory;
   std::uint64_t segment_bytes = 64 * k_mib_bytes;
@@ -39,41 +36,11 @@ struct stream_store_config {
   std::uint64_t span_ms = 0;
 };
 
-/// The log may drop entries that lie below both limits.
-struct trim_log {
-  record_offset begin;
-  log_index first_kept;
-  log_index seal_through{};  ///< first seal the segment with this entry, so that it can be dropped
-
-  bool operator==(const trim_log&) const = default;
-};
-
-/// The leader no longer has the entries that this node needs, and offers a checkpoint instead.
-struct copy_wanted {
-  raft::node_id from;
-  log_index index;    ///< the checkpoint's last entry
-  record_offset end;  ///< the position after it
-};
-
-/// Answers the latest copy_wanted.
-struct copy_ended {
-  log_index index;
-  bool done = false;  ///< the streams are durable up to `index`, without the log
-};
-
 struct stream_event {
   enum class kind : std::uint8_t { cleaned, copying, copied, damaged, repaired, trouble };
   kind what = kind::cleaned;
   std::string text;
 };
-
-enum class segment_health : std::uint8_t {
-  good,
-  repairing,  ///< a good copy is being fetched
-  damaged,    ///< no good copy was found; the node keeps trying
-};
-/// Segments that are not good, by their base index or, if cleaned, by the number of their file.
-using damaged_segments = std::map<std::uint64_t, segment_health>;
 
 struct stream_effects {
   std::vector<std::pair<raft::node_id, wire::envelope_parts>> messages;  ///< may be lost
@@ -84,22 +51,6 @@ struct stream_effects {
   bool over_cap = false;         ///< applied_streams::over_cap_below() has risen
   std::string fenced;            ///< not empty: a write has failed, and the node must stop
   std::uint64_t due_ns = 0;
-};
-
-struct stream_store_counts {
-  std::uint64_t state_bytes = 0;
-  std::uint64_t table_bytes = 0;  ///< run files and cleaned segments
-  std::uint64_t dead_bytes = 0;   ///< in those and in the log
-  std::uint64_t saved_bytes = 0;  ///< by compressing records
-  std::uint64_t damaged_files = 0;
-  erasure_status erasure;
-  history_counts history;
-  std::string unready;  ///< why this node is not a whole copy; empty: it is
-  // Since the start.
-  std::uint64_t checkpoints = 0;
-  std::uint64_t rewritten_bytes = 0;
-  std::uint64_t freed_bytes = 0;
-  std::uint64_t copied_bytes = 0;
 };
 
 /// Owner: one thread, which may wait for the disk.
@@ -121,6 +72,9 @@ public:
 
   /// Does the work that is due, up to about one segment's worth.
   [[nodiscard]] stream_effects work();
+  /// True if work() has nothing left to do, until an entry is applied or time passes. Work that
+  /// rests or has failed is still due. Scrubbing never ends, so it does not count.
+  [[nodiscard]] bool is_idle() const;
 
   /// The other members.
   void set_peers(std::vector<raft::node_id> peers) { peers_ = std::move(peers); }
@@ -136,6 +90,7 @@ public:
   void make_room(raft::node_id leader);
   /// This node leads a group of one, so it will never get what it lacks: see `cairnd recover`.
   void continue_alone();
+  [[nodiscard]] log_index applied() const { return streams_->summary().applied.entry.index; }
   /// See manifest::whole_at.
   [[nodiscard]] log_index whole_at() const { return manifest_.whole_at; }
   /// invalid_argument: malformed.
@@ -218,6 +173,7 @@ private:
   // stream_store.cpp
   [[nodiscard]] status step();
   [[nodiscard]] bool holds_unused_segment() const;
+  [[nodiscard]] bool wants_checkpoint() const;
   [[nodiscard]] status write_checkpoint();
   [[nodiscard]] status merge_states();
   void replace_states(const state_file_info& only);
@@ -246,6 +202,7 @@ private:
 
   // stream_cleaner.cpp
   [[nodiscard]] status clean();
+  [[nodiscard]] bool cleaning_is_due() const;
   [[nodiscard]] bool measure_next();
   void measure_unsaved(const streams_summary& now);
   void measure_cap();

@@ -7,6 +7,7 @@
 #include "actors/replica/log_store.hpp"
 #include "actors/streams/stream_files.hpp"
 #include "actors/streams/stream_holes.hpp"
+#include "actors/streams/stream_store.hpp"
 #include "apps/cairnd/node.hpp"
 #include "apps/cairnd/stopped_node.hpp"
 #include "storage/base/checksum.hpp"

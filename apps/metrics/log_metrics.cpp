@@ -126,11 +126,23 @@ void collect_history(const node_metric_sources& from, singles& log) {
               counts.read_failures);
 }
 
+// Looks in the order in which work is handed on, so that none is missed on its way.
+bool upkeep_is_idle(const node_metric_sources& from) {
+  const log_index applied = from.streams->summary().applied.entry.index;
+  if (applied == log_index{} || from.admission->bucket_idle_at.load() < applied) return false;
+  const std::uint64_t confirmed = from.streams->confirmed_to().value();
+  return confirmed <= from.streams->tables()->local_from &&
+         from.admission->files_idle_at.load() == applied;
+}
+
 }  // namespace
 
 void collect_log(const node_metric_sources& from, metric_families& to) {
   singles log{to, {{"log", from.log}}};
   const auto& admission = *from.admission;
+  // First, so that the values after a 1 include all the work.
+  log.gauge("cairn_upkeep_idle", "1 if no work on files or the bucket is due or running",
+            upkeep_is_idle(from) ? 1 : 0);
   log.gauge("cairn_log_queued_appends", "Appends accepted but not yet answered",
             admission.queued_appends());
   log.gauge("cairn_log_queued_bytes", "Payload bytes accepted but not yet answered",

@@ -6,6 +6,7 @@
 #include "actors/replica/log_repair.hpp"
 #include "actors/replica/log_store.hpp"
 #include "actors/replica/replica.hpp"
+#include "actors/streams/stream_store.hpp"
 #include "apps/sim/consumer_port.hpp"
 #include "apps/sim/durable_log.hpp"
 #include "apps/sim/kafka_port.hpp"

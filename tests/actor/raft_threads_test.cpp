@@ -7,6 +7,7 @@
 #include "actors/log/raft_actor.hpp"
 #include "actors/log/reader_actor.hpp"
 #include "actors/node/node_actor.hpp"
+#include "actors/streams/stream_store.hpp"
 #include "apps/node/node_actors.hpp"
 #include "storage/files/posix_env.hpp"
 #include "tests/support/fake_hub.hpp"

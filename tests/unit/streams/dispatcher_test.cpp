@@ -3,6 +3,7 @@
 
 #include "actors/reads/read_scheduler.hpp"
 #include "actors/replica/log_store.hpp"
+#include "actors/streams/stream_store.hpp"
 #include "proto/record_codec.hpp"
 #include "storage/sim/sim_env.hpp"
 #include "tests/unit/streams/subscribed_state.hpp"

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "actors/replica/log_store.hpp"
+#include "actors/streams/stream_store.hpp"
 #include "storage/sim/sim_env.hpp"
 #include "tests/support/writes.hpp"
 
@@ -21,14 +22,15 @@ struct stored_streams {
     write_control();
   }
 
-  /// Sets the time for retention, and the newest rules.
-  void write_control() {
-    commit({.index = log->log().next_index(),
-            .term = term_id(1),
-            .kind = raft::entry_kind::control,
-            .base_offset = log->log().next_offset(),
-            .timestamp_ms = env.now_ms(),
-            .payload = actors::encode_control({{}, env.now_ms(), proto::k_cluster_version_max})});
+  /// Sets the time for retention, and the newest rules. The records below `begin` expire.
+  void write_control(record_offset begin = {}) {
+    commit(
+        {.index = log->log().next_index(),
+         .term = term_id(1),
+         .kind = raft::entry_kind::control,
+         .base_offset = log->log().next_offset(),
+         .timestamp_ms = env.now_ms(),
+         .payload = actors::encode_control({begin, env.now_ms(), proto::k_cluster_version_max})});
   }
 
   status open() {
@@ -64,6 +66,13 @@ struct stored_streams {
     std::vector<append_outcome> outcomes;
     REQUIRE(log->streams()->apply(e, outcomes).ok());
     if (log->streams()->checkpoint_due()) REQUIRE(store->save().ok());
+  }
+
+  /// Ends the active segment of the log.
+  void seal() const {
+    log->trim(
+        {.begin = {}, .first_kept = {}, .seal_through = raft::prior(log->log().next_index())});
+    REQUIRE(log->log().active_base_index() == log->log().next_index());
   }
 
   /// Every `step`th of `count` appends goes to "kept", the others to "junk".

@@ -43,6 +43,7 @@ struct tiered : stored_streams {
   std::optional<append_item> step() {
     actors::history_effects out = keeper->work();
     status = out.status;
+    idle_at = out.idle_at;
     return std::move(out.command);
   }
   void submit(const append_item& item) {
@@ -107,6 +108,7 @@ struct tiered : stored_streams {
 
   std::shared_ptr<test_target> target;
   std::optional<actors::history_keeper> keeper;
+  log_index idle_at;
   actors::upload_status status;
 };
 

@@ -1,0 +1,67 @@
+// What a stream_store and the rest of the node tell each other. Most of the node includes this
+// instead of stream_store.hpp, and so is not compiled again when the store changes.
+#pragma once
+
+#include "actors/raft/types.hpp"
+#include "actors/streams/erasure_ledger.hpp"
+#include "actors/streams/history_config.hpp"
+#include "storage/base/ids.hpp"
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <string_view>
+
+namespace cairn::actors {
+
+/// For errors about damage that no other member can repair.
+inline constexpr std::string_view k_accept_loss_advice =
+    "To see what is lost and go on without it, run 'cairnd accept-loss' on the stopped node";
+
+/// The log may drop entries that lie below both limits.
+struct trim_log {
+  record_offset begin;
+  log_index first_kept;
+  log_index seal_through{};  ///< first seal the segment with this entry, so that it can be dropped
+
+  bool operator==(const trim_log&) const = default;
+};
+
+/// The leader no longer has the entries that this node needs, and offers a checkpoint instead.
+struct copy_wanted {
+  raft::node_id from;
+  log_index index;    ///< the checkpoint's last entry
+  record_offset end;  ///< the position after it
+};
+
+/// Answers the latest copy_wanted.
+struct copy_ended {
+  log_index index;
+  bool done = false;  ///< the streams are durable up to `index`, without the log
+};
+
+enum class segment_health : std::uint8_t {
+  good,
+  repairing,  ///< a good copy is being fetched
+  damaged,    ///< no good copy was found; the node keeps trying
+};
+/// Segments that are not good, by their base index or, if cleaned, by the number of their file.
+using damaged_segments = std::map<std::uint64_t, segment_health>;
+
+struct stream_store_counts {
+  std::uint64_t state_bytes = 0;
+  std::uint64_t table_bytes = 0;  ///< run files and cleaned segments
+  std::uint64_t dead_bytes = 0;   ///< in those and in the log
+  std::uint64_t saved_bytes = 0;  ///< by compressing records
+  std::uint64_t damaged_files = 0;
+  erasure_status erasure;
+  history_counts history;
+  std::string unready;  ///< why this node is not a whole copy; empty: it is
+  // Since the start.
+  std::uint64_t checkpoints = 0;
+  std::uint64_t rewritten_bytes = 0;
+  std::uint64_t freed_bytes = 0;
+  std::uint64_t copied_bytes = 0;
+};
+
+}  // namespace cairn::actors
