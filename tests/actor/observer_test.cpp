@@ -301,12 +301,10 @@ TEST_CASE("observer: an interrupt ends the wait") {
       std::this_thread::yield();
     interrupted = true;
   });
-  const auto begun = std::chrono::steady_clock::now();
-  const auto got = console->ask("", node_facts(), 60s);
+  const auto got = console->ask("", node_facts(), 1h);  // longer than the test may run
   user.join();
   CHECK(got.code() == errc::unavailable);
   CHECK(got.error().detail == "interrupted");
-  CHECK(std::chrono::steady_clock::now() - begun < k_patience);
 }
 
 TEST_CASE("observer: if no node answers, the error lists each address and its failure") {

@@ -21,7 +21,8 @@ std::size_t resident_bytes() {
 
 /// Two nodes that are linked, and that have to stay so.
 struct hostile_world : hub_world {
-  hostile_world() {
+  explicit hostile_world(std::chrono::milliseconds hello = apps::peer_hub_limits{}.hello)
+      : n1(start(patient("n1", hello))), n2(start(patient("n2", hello))) {
     link(*n1, *n2, "n2");
     REQUIRE(n1->got.wait_up("n2"));
     REQUIRE(n2->got.wait_up("n1"));
@@ -43,14 +44,15 @@ struct hostile_world : hub_world {
   }
 
   /// The intruders send no heartbeats, and a busy machine is slow.
-  static apps::peer_hub_config patient(const std::string& node) {
+  static apps::peer_hub_config patient(const std::string& node, std::chrono::milliseconds hello) {
     auto config = settings(node);
     config.limits.silence = 60s;
+    config.limits.hello = hello;
     return config;
   }
 
-  std::unique_ptr<hub_node> n1 = start(patient("n1"));
-  std::unique_ptr<hub_node> n2 = start(patient("n2"));
+  std::unique_ptr<hub_node> n1;
+  std::unique_ptr<hub_node> n2;
 };
 
 TEST_CASE("hostile peer: a correct peer is served") {
@@ -282,20 +284,19 @@ TEST_CASE("hostile peer: a valid hello with an invalid transport gets no link") 
 }
 
 TEST_CASE("hostile peer: idle and noisy connections do not delay an envelope") {
-  hostile_world world;
+  hostile_world world(1h);
   std::vector<raw_peer> strangers;
   for (int i = 0; i < 200; ++i) {
     strangers.emplace_back(world.n1->hub->port());
     if (i % 2 == 0) strangers.back().send("babble babble babble");
   }
-  const auto begun = std::chrono::steady_clock::now();
   for (std::size_t i = 0; i < 100; ++i) {
     REQUIRE(world.n1->hub->send("n2", peer_lane::control, text_envelope("ping")));
     REQUIRE(world.n2->got.wait_count(1));
     (void)world.n2->got.take();
   }
-  // A hundred envelopes in a row arrive within the timeout of one silent connection.
-  CHECK(std::chrono::steady_clock::now() - begun < 5s);
+  // The envelopes have not waited for the end of the silent connections.
+  CHECK(std::ranges::any_of(strangers, [](raw_peer& one) { return !one.closed_within(10ms); }));
 }
 
 TEST_CASE("hostile peer: what is on the control lane does not wait behind bulk data") {

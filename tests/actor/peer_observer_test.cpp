@@ -332,7 +332,7 @@ TEST_CASE("observer: claiming a node's plane does not close that node's link") {
 }  // the fixture checks that n2 is still linked
 
 TEST_CASE("observer: an observer that never reads uses limited memory, and delays no vote") {
-  observed_world world;
+  observed_world world({.silence = 1h});  // a vote that waits for the observer never arrives
   raw_node x(world.n1->hub->port(), observer_hello("console-1"), 4096);
   REQUIRE(world.n1->got.wait_line("observer console-1 connected"));
   const auto half = text_envelope("x", std::string(512 << 10, 'b'), peer_kind::inspect_answer);
@@ -345,13 +345,11 @@ TEST_CASE("observer: an observer that never reads uses limited memory, and delay
   const auto small = text_envelope("x", std::string(32 << 10, 'b'), peer_kind::inspect_answer);
   for (int i = 0; i < 1'000; ++i)
     (void)world.n1->hub->send("console-1", peer_lane::control, small);
-  const auto begun = std::chrono::steady_clock::now();
   for (int i = 0; i < 100; ++i) {
     REQUIRE(world.n1->hub->send("n2", peer_lane::control, text_envelope("vote")));
     REQUIRE(world.n2->got.wait_count(1));
     (void)world.n2->got.take();
   }
-  CHECK(std::chrono::steady_clock::now() - begun < 5s);
 }
 
 TEST_CASE("observer: unread questions are dropped beyond a limit, and the link stays") {

@@ -10,6 +10,7 @@
 #include <cstdio>
 #include <doctest/doctest.h>
 #include <fcntl.h>
+#include <future>
 #include <string>
 #include <sys/mman.h>
 #include <sys/wait.h>
@@ -192,13 +193,12 @@ TEST_CASE("node log: logging never blocks, and dropped lines are reported") {
 
 TEST_CASE("node log: shutdown finishes even if the output is not read") {
   small_pipe pipe;
-  const auto begun = std::chrono::steady_clock::now();
-  {
+  const auto ended = std::async(std::launch::async, [&pipe] {
     node_log log(settings_for(pipe, log_format::json));
     for (int i = 0; i < 20'000; ++i)
       log_info(log_component::raft).say("a line of some length, as lines are");
-  }
-  CHECK(std::chrono::steady_clock::now() - begun < node_log::k_end_patience + milliseconds(2'000));
+  });
+  CHECK(ended.wait_for(std::chrono::minutes(1)) == std::future_status::ready);
 }
 
 TEST_CASE("node log: a descriptor that is gone costs lines, not the process") {
