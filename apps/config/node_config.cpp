@@ -93,6 +93,20 @@ struct given_flags {
   std::string config_path;
 };
 
+/// The help of a setting and its default, broken into lines, which CLI11 does not do.
+std::string description_of(const node_option& option) {
+  constexpr std::size_t k_columns = 70;  // after 30 columns for the flag
+  auto text = option.help;
+  if (!option.value.empty() && !option.fallback.empty()) text += " [" + option.fallback + "]";
+  for (std::size_t line = 0; text.size() - line > k_columns;) {
+    const auto space = text.rfind(' ', line + k_columns);
+    if (space == std::string::npos || space < line) break;
+    text[space] = '\n';
+    line = space + 1;
+  }
+  return text;
+}
+
 void declare(CLI::App& app, given_flags& given) {
   const auto& options = node_options();
   given.values.resize(options.size());
@@ -100,15 +114,14 @@ void declare(CLI::App& app, given_flags& given) {
     const auto& option = options[i];
     if (option.value.empty()) {
       app.add_flag_function(
-          option.flag(),
-          [&given, i](std::int64_t count) { given.values[i] = count > 0 ? "true" : "false"; },
-          option.help);
+             option.flag(),
+             [&given, i](std::int64_t count) { given.values[i] = count > 0 ? "true" : "false"; },
+             description_of(option))
+          ->group(option.heading);
       continue;
     }
-    auto help = option.help;
-    if (!option.fallback.empty()) help += fmt::format(" [{}]", option.fallback);
-    auto* const flag = app.add_option(option.flag(), given.values[i], help);
-    flag->type_name(option.value);
+    auto* const flag = app.add_option(option.flag(), given.values[i], description_of(option));
+    flag->type_name(option.value)->group(option.heading);
     // Values of a repeated flag are joined with line feeds.
     if (option.is_list()) flag->multi_option_policy(CLI::MultiOptionPolicy::Join);
   }

@@ -530,6 +530,11 @@ std::vector<node_option> limit_options() {
       {"cold-reads-max", "N", "256", "maximum reads waiting for the disk; further ones get 429",
        parsed(
            number(1, k_most_32), [](node_config & c) -> auto& { return c.limits.cold_reads_max; })},
+  };
+}
+
+std::vector<node_option> diagnostic_options() {
+  return {
       {"recorder-bytes", "SIZE", "4MiB",
        "memory for the flight recorder, which keeps the latest Raft messages without record data "
        "(see 'cairn recorder save' and 'cairn replay'); 64KiB to 16MiB, 0: off",
@@ -566,11 +571,23 @@ std::string node_option::key() const {
 const std::vector<node_option>& node_options() {
   static const std::vector<node_option> options = [] {
     std::vector<node_option> all;
-    for (auto group : {identity_options(), kafka_options(), tls_options(), auth_options(),
-                       web_options(), cluster_options(), log_options(), history_options(),
-                       limit_options(), trace_options(), backup_options(), webhook_options()}) {
-      all.insert(all.end(), group.begin(), group.end());
-    }
+    const auto add = [&all](const char* heading, std::vector<node_option> group) {
+      for (auto& option : group)
+        all.emplace_back(std::move(option)).heading = heading;
+    };
+    add("Node", identity_options());
+    add("Cluster", cluster_options());
+    add("Kafka", kafka_options());
+    add("TLS", tls_options());
+    add("Access", auth_options());
+    add("Access", web_options());
+    add("Storage", log_options());
+    add("Old records", history_options());
+    add("Backups", backup_options());
+    add("Webhooks", webhook_options());
+    add("Limits", limit_options());
+    add("Diagnostics", diagnostic_options());
+    add("Diagnostics", trace_options());
     return all;
   }();
   return options;

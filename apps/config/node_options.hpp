@@ -16,6 +16,7 @@ struct node_option {
   std::string help;
   /// Parses and stores the value; invalid_argument says what is wrong with it.
   std::function<status(node_config&, const std::string& text)> set;
+  std::string heading{};  ///< in --help; node_options() sets it
 
   [[nodiscard]] std::string flag() const { return "--" + name; }
   [[nodiscard]] std::string variable() const;  ///< CAIRN_NODE_ID

@@ -12,7 +12,7 @@ from pathlib import Path
 
 COMPLETION = {"bash": "bash-completion/completions/cairn", "zsh": "zsh/vendor-completions/_cairn",
               "fish": "fish/vendor_completions.d/cairn.fish"}
-LISTS = ("Options:", "Positionals:", "Subcommands:")
+LISTS = ("Positionals:", "Subcommands:")  # and every section that starts with a flag
 
 
 def output(program, *words):
@@ -59,7 +59,7 @@ def write_pages(words, version):
             description.append(prose(paragraph))
             continue
         sections.append(f".SH {title[:-1].upper()}")
-        if title not in LISTS:
+        if title not in LISTS and not body.startswith("  -"):
             sections.append(prose(body))
             continue
         for item, text in items(body):
@@ -75,7 +75,7 @@ def write_pages(words, version):
 def main():
     if len(sys.argv) != 3:
         sys.exit(__doc__)
-    for words in (["cairn"], ["cairnd"], ["cairnd", "recover"]):
+    for words in (["cairn"], ["cairnd"], ["cairnd", "recover"], ["cairnd", "accept-loss"]):
         write_pages(words, output("cairnd", "--version").split()[1])
     for shell, name in COMPLETION.items():
         write(name, output("cairn", "completion", shell).encode())

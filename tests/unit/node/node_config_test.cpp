@@ -6,6 +6,7 @@
 #include <doctest/doctest.h>
 #include <map>
 #include <set>
+#include <sstream>
 
 namespace cairn::apps {
 namespace {
@@ -247,6 +248,25 @@ TEST_CASE("node config: help names every setting and the exit codes, and wins ov
     CHECK(contains(*line->text, option.flag()));
   CHECK(contains(*line->text, "Exit codes"));
   CHECK(fake_sources{}.read({"--version"})->text.has_value());
+}
+
+TEST_CASE("node config: help has each whole setting under its heading, within 100 columns") {
+  std::istringstream help(fake_sources{}.read({"--help"})->text.value());
+  std::map<std::string, std::string> sections;  // the words below each heading
+  std::string heading;
+  for (std::string line; std::getline(help, line);) {
+    CHECK_MESSAGE(line.size() <= 100, line);
+    if (!line.starts_with(' ')) heading = line;
+    std::istringstream words(line);
+    for (std::string word; words >> word;)
+      sections[heading] += word + " ";
+  }
+  for (const auto& option : node_options()) {
+    const bool is_switch = option.value.empty();
+    auto entry = option.flag() + " " + (is_switch ? "" : option.value + " ") + option.help;
+    if (!is_switch && !option.fallback.empty()) entry += " [" + option.fallback + "]";
+    CHECK_MESSAGE(contains(sections[option.heading + ":"], entry), entry);
+  }
 }
 
 TEST_CASE("node config: no two settings share a name") {
