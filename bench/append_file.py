@@ -10,16 +10,12 @@ import argparse
 import json
 import resource
 import subprocess
-import sys
 import time
 from functools import partial
 from pathlib import Path
 from statistics import median
 
-sys.path.insert(0, str(Path(__file__).resolve().parent / "compare"))
-
-import clusters
-import rounds
+from compare import clusters, rounds
 
 RECORDS_A_REQUEST = 1000
 

@@ -29,7 +29,7 @@ MEGABYTES, ROUNDS, IDLE_S = (2, 1, 0.1) if OPTIONS.smoke else (OPTIONS.megabytes
 def main(stack):
     folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
     targets = Path(stack.enter_context(tempfile.TemporaryDirectory(dir=OPTIONS.target)))
-    node = stack.enter_context(Node(folder / "node")).start()
+    node = stack.enter_context(Node(folder / "node", prefill=None)).start()
     api, server, target = Streams(node), ["-s", node.ports["http"]], targets / "target"
     body = (b'"' + b"x" * 998 + b'"\n') * 100
     for i in range(MEGABYTES * 10):

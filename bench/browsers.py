@@ -148,7 +148,7 @@ resource.setrlimit(resource.RLIMIT_NOFILE, resource.getrlimit(resource.RLIMIT_NO
 with ExitStack() as resources:
     folder = Path(resources.enter_context(tempfile.TemporaryDirectory()))
     flags = ("--max-connections", "12000", "--election-ms", "3000")
-    cluster = resources.enter_context(Cluster(folder, 3, flags)).start()
+    cluster = resources.enter_context(Cluster(folder, 3, flags, prefill=None)).start()
     for part in (idle, start, live, appends):
         if options.only in (None, part.__name__):
             with ExitStack() as own:

@@ -19,12 +19,8 @@ from functools import partial
 from pathlib import Path
 from statistics import median
 
-ROOT = Path(__file__).resolve().parents[1]
-sys.path[:0] = [str(ROOT / folder) for folder in ("bench", "bench/compare", "tests/e2e")]
-
-import clusters
 import compression
-import rounds
+from compare import clusters, rounds
 from harness.buckets import KEY, SECRET, Minio
 
 DELAY_MS = 30
@@ -97,18 +93,15 @@ def replay(options: argparse.Namespace, bucket: str, lines: list[bytes]) -> None
 
 def join(options: argparse.Namespace, old: clusters.Cairn) -> None:
     def seconds(cluster: clusters.Cairn) -> float:
-        member = clusters.Cairn(cluster.program, 2, cluster.work / "new", cluster.flags)
-        member.peer[0] = cluster.peer[0]
-        began = time.monotonic()
-        member.start_node(1)
-        try:
+        with cluster.make_member() as member:
+            member.args = cluster.flags_of(1)
+            began = time.monotonic()
+            member.spawn()
             while [one["role"] for one in cluster.describe(0)["replicas"]] != ["voter", "voter"]:
                 if time.monotonic() > began + 300:
                     raise clusters.Trouble("the new node did not become a voter")
                 time.sleep(0.01)
             return time.monotonic() - began
-        finally:
-            member.stop()
     with clusters.running(options, clusters.Cairn, options.bin / "cairnd", 1, []) as empty:
         rounds.show("until a new node is a voter", f"{seconds(old):.2f} s; without records {seconds(empty):.2f} s")
 

@@ -14,14 +14,9 @@ import subprocess
 import sys
 import threading
 import time
-from pathlib import Path
 
-HERE = Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE / "compare"))
-
-import clusters  # noqa: E402
-import report  # noqa: E402
-from report import say  # noqa: E402
+from compare import clusters, report
+from compare.report import say
 
 GROWTH_LIMIT_MB, SPEED_LIMIT_MB = 64, 200
 CATCH_UP_DEADLINE_S = 600

@@ -16,10 +16,7 @@ from functools import partial
 from pathlib import Path
 from urllib.parse import quote
 
-sys.path.insert(0, str(Path(__file__).resolve().parent / "compare"))
-
-import clusters
-import rounds
+from compare import clusters, rounds
 
 CONVERTER = Path(__file__).resolve().parents[1] / "tests/data/packages_to_ndjson.py"
 NEVER, AT_ONCE = ["--compress-after-ms", "0"], ["--compress-after-ms", "1"]

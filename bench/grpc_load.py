@@ -41,7 +41,7 @@ def read(node, count):
 
 flags = [word for word in sys.argv[1:] if word != "--smoke"]
 scale = 2 if "--smoke" in sys.argv else 1000
-with tempfile.TemporaryDirectory() as folder, Cluster(Path(folder), 3, flags) as cluster:
+with tempfile.TemporaryDirectory() as folder, Cluster(Path(folder), 3, flags, prefill=None) as cluster:
     leader = cluster.start().wait_leader()
     write(leader, "ProduceStream", 100, 16 * scale, 64)
     read(leader, 900 * scale)

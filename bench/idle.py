@@ -4,13 +4,8 @@
 import argparse
 import sys
 import time
-from pathlib import Path
 
-HERE = Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE / "compare"))
-
-import clusters  # noqa: E402
-import report  # noqa: E402
+from compare import clusters, report
 
 LIMIT_PERCENT = 1.0
 

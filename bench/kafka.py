@@ -22,14 +22,12 @@ from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 
 sys.dont_write_bytecode = True
-ROOT = Path(__file__).resolve().parents[1]
-sys.path.insert(0, str(ROOT / "bench/compare"))
 
-import clusters
+from compare import clusters
+from compare.clusters import HOST, Trouble
+from compare.kafka_clusters import Brokers, CairnBrokers, Kafka
+from compare.rounds import measure, ratio, show
 from harness.kafka import wire
-from clusters import HOST, Trouble
-from kafka_clusters import Brokers, CairnBrokers, Kafka
-from rounds import measure, ratio, show
 from harness.kafka.batch import batch
 
 try:

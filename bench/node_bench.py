@@ -15,12 +15,10 @@ import time
 import urllib.request
 from pathlib import Path
 
+from compare import clusters
+from compare.report import say
+
 HERE = Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE / "compare"))
-
-import clusters  # noqa: E402
-from report import say  # noqa: E402
-
 RECORDS = "/v1/streams/default/records"
 RECORD_BYTES = 200
 LINES_A_BODY = 1000

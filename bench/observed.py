@@ -17,14 +17,9 @@ import subprocess
 import sys
 import threading
 import time
-from pathlib import Path
 
-HERE = Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE / "compare"))
-
-import clusters  # noqa: E402
-import report  # noqa: E402
-from report import say  # noqa: E402
+from compare import clusters, report
+from compare.report import say
 
 SHARE_LIMIT, ANSWER_LIMIT_MS = 0.97, 100
 PLAIN, OBSERVED, BLIND = "default settings", "with top and scrapes", "without a flight recorder"

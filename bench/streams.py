@@ -21,14 +21,11 @@ import time
 from collections import Counter
 from collections.abc import Callable, Iterable
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 
 sys.dont_write_bytecode = True
-sys.path.insert(0, str(Path(__file__).resolve().parent / "compare"))
 
-import clusters
-import failover
-from clusters import HOST, Cairn, Nats, Trouble, http_json, nats_request
+from compare import clusters, failover
+from compare.clusters import HOST, Cairn, Nats, Trouble, http_json, nats_request
 
 SEGMENT_BYTES = 16 << 20
 RECORD = json.dumps({"value": "x" * 98})

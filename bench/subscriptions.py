@@ -16,15 +16,13 @@ import statistics
 import subprocess
 import sys
 import time
-from pathlib import Path
 from typing import Any
 
 sys.dont_write_bytecode = True
-sys.path.insert(0, str(Path(__file__).resolve().parent / "compare"))
 
-import clusters
-from clusters import HOST, STREAM, Cairn, Nats, Trouble, http_json, nats_request
-from rounds import compare, show
+from compare import clusters
+from compare.clusters import HOST, STREAM, Cairn, Nats, Trouble, http_json, nats_request
+from compare.rounds import compare, show
 
 Cluster = Cairn | Nats
 WORKERS = 64

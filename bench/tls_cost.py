@@ -33,7 +33,7 @@ class Variant(Node):
     """The variants differ only in their security flags."""
 
     def __init__(self, folder, name, flags=(), tls=None, headers=()):
-        super().__init__(folder / name, args=["--max-connections", "11000", *map(str, flags)])
+        super().__init__(folder / name, args=["--max-connections", "11000", *map(str, flags)], prefill=None)
         self.name, self.tls, self.headers = name, tls, headers
 
     def client(self, timeout_s=30):

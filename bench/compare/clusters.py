@@ -12,6 +12,8 @@ import tempfile
 import time
 from pathlib import Path
 
+from harness.cluster import Member, free_ports
+
 HOST = "127.0.0.1"
 RELAY_HOST = "127.0.0.2"  # where delay_relay listens
 START_DEADLINE_S = 60
@@ -24,15 +26,8 @@ class Trouble(Exception):
     """A failure with a message for the user."""
 
 
-def free_ports(count):
-    """Ports that are free now. Another process could take one before the server does."""
-    sockets = [socket.socket() for _ in range(count)]
-    for one in sockets:
-        one.bind((HOST, 0))
-    ports = [one.getsockname()[1] for one in sockets]
-    for one in sockets:
-        one.close()
-    return ports
+def port_of(address):
+    return int(address.rpartition(":")[2])
 
 
 def http_json(port, method, path, body=None, timeout_s=5):
@@ -120,7 +115,6 @@ class Cluster:
         self.work = Path(work)
         self.work.mkdir(parents=True)
         self.processes = [None] * nodes
-        self.environments = [{} for _ in range(nodes)]  # added to this program's
         self.next_key = 0  # etcd's records need keys
 
     def command(self, index):
@@ -145,8 +139,7 @@ class Cluster:
     def start_node(self, index):
         with open(self.work / f"n{index + 1}.log", "ab") as log:
             self.processes[index] = subprocess.Popen(self.command(index), stdout=log, stderr=log,
-                                                     stdin=subprocess.DEVNULL, start_new_session=True,
-                                                     env={**os.environ, **self.environments[index]})
+                                                     stdin=subprocess.DEVNULL, start_new_session=True)
 
     def wait_ready(self, deadline_s=START_DEADLINE_S):
         deadline = time.monotonic() + deadline_s
@@ -249,17 +242,37 @@ class Cairn(Cluster):
         super().__init__(program, nodes, work)
         self.flags = list(flags) + ([] if peer_host == HOST else ["--advertise-host", peer_host])
         self.peer_host = peer_host
-        ports = free_ports(3 * nodes)
-        self.http, self.grpc, self.peer = ports[:nodes], ports[nodes:2 * nodes], ports[2 * nodes:]
+        self.members = []
+        for _ in range(nodes):
+            self.members.append(self.make_member())
+
+    def make_member(self):
+        """The next node, not yet started."""
+        name = f"n{len(self.members) + 1}"
+        join = [f"{self.peer_host}:{port}" for port in self.peer[:1]]
+        member = Member(self.work / name, name, HOST, join, cairnd=self.program, prefill=None)
+        # Linux may share the processors by session, and the servers of the other systems have their own too.
+        member.prefix = ["setsid"]
+        return member
+
+    @property
+    def http(self):
+        return [port_of(member.http) for member in self.members]
+
+    @property
+    def peer(self):
+        return [port_of(member.peer) for member in self.members]
 
     def client_port(self, index):
         return self.http[index]
 
-    def command(self, index):
-        begin = ["--bootstrap"] if index == 0 else ["--join", f"{self.peer_host}:{self.peer[0]}"]
-        return [self.program, "--node-id", f"n{index + 1}", "--data-dir", self.work / f"n{index + 1}",
-                "--http", f"{HOST}:{self.http[index]}", "--grpc", f"{HOST}:{self.grpc[index]}",
-                "--peer", f"{HOST}:{self.peer[index]}", "--log-level", "warning", *begin, *self.flags]
+    def flags_of(self, index):
+        return ["--log-level", "warning", *self.flags]
+
+    def start_node(self, index):
+        member = self.members[index]
+        member.args = self.flags_of(index)
+        self.processes[index] = member.spawn().process
 
     def describe(self, index):
         return http_json(self.http[index], "GET", "/v1/log")
@@ -300,7 +313,7 @@ class Etcd(Cluster):
 
     def __init__(self, program, nodes, work):
         super().__init__(program, nodes, work)
-        ports = free_ports(2 * nodes)
+        ports = free_ports(HOST, 2 * nodes)
         self.client, self.peer = ports[:nodes], ports[nodes:]
 
     def client_port(self, index):
@@ -343,7 +356,7 @@ class Nats(Cluster):
 
     def __init__(self, program, nodes, work, peer_host=HOST):
         super().__init__(program, nodes, work)
-        ports = free_ports(2 * nodes)
+        ports = free_ports(HOST, 2 * nodes)
         self.client, self.peer = ports[:nodes], ports[nodes:]
         routes = ", ".join(f'"nats://{peer_host}:{port}"' for port in self.peer)
         sync = f"sync_interval: {self.sync_interval}" if self.sync_interval else ""

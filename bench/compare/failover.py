@@ -6,7 +6,7 @@ import selectors
 import socket
 import time
 
-from clusters import HOST, STREAM, Trouble
+from compare.clusters import HOST, STREAM, Trouble
 
 EVERY_S = 0.02
 DEADLINE_S = 30

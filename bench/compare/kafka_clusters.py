@@ -1,11 +1,12 @@
-"""Clusters that speak Kafka's protocol: Cairn, and an installed Apache Kafka. Needs tests/kafka on the path."""
+"""Clusters that speak Kafka's protocol: Cairn, and an installed Apache Kafka."""
 
 import subprocess
 import time
 from pathlib import Path
 
+from compare.clusters import HOST, START_DEADLINE_S, Cairn, Cluster, Trouble
+from harness.cluster import free_ports
 from harness.kafka import wire
-from clusters import HOST, START_DEADLINE_S, Cairn, Cluster, Trouble, free_ports
 from harness.kafka.wire import Connection, Error
 
 
@@ -45,11 +46,10 @@ class Brokers(Cluster):
 class CairnBrokers(Cairn, Brokers):
     def __init__(self, program: Path, nodes: int, work: Path) -> None:
         super().__init__(program, nodes, work)
-        taken = {*self.http, *self.grpc, *self.peer}
-        self.ports = [port for port in free_ports(4 * nodes) if port not in taken][:nodes]
+        self.ports = free_ports(HOST, nodes)
 
-    def command(self, index: int) -> list[object]:
-        return [*super().command(index), "--kafka", f"{HOST}:{self.ports[index]}"]
+    def flags_of(self, index: int) -> list[str]:
+        return [*super().flags_of(index), "--kafka", f"{HOST}:{self.ports[index]}"]
 
 
 class Kafka(Brokers):
@@ -59,7 +59,7 @@ class Kafka(Brokers):
 
     def __init__(self, home: Path, nodes: int, work: Path) -> None:
         super().__init__(home, nodes, work)
-        ports = free_ports(2 * nodes)
+        ports = free_ports(HOST, 2 * nodes)
         self.ports, controllers = ports[:nodes], ports[nodes:]
         voters = ",".join(f"{index + 1}@{HOST}:{port}" for index, port in enumerate(controllers))
         (self.work / "log4j.properties").write_text(

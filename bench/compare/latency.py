@@ -9,8 +9,7 @@ import subprocess
 from collections.abc import Iterator
 from typing import Any
 
-import clusters
-import report
+from compare import clusters, report
 
 Row = dict[str, Any]
 PERCENTS = (10, 50, 80)

@@ -11,8 +11,7 @@ from concurrent.futures import ProcessPoolExecutor
 from pathlib import Path
 from typing import Any
 
-import clusters
-import report
+from compare import clusters, report
 
 Row = dict[str, Any]
 MIB = 1 << 20

@@ -9,7 +9,6 @@ program is reported and skipped.
 
 import argparse
 import json
-import os
 import re
 import shutil
 import statistics
@@ -19,26 +18,16 @@ import tempfile
 import time
 from pathlib import Path
 
-HERE = Path(__file__).resolve().parent
-sys.path.insert(0, str(HERE))
+sys.path[0] = str(Path(__file__).resolve().parents[1])  # as for the benchmarks in that folder
 
-import clusters  # noqa: E402
-import failover  # noqa: E402
-import latency  # noqa: E402
-import limits  # noqa: E402
-import report  # noqa: E402
-import slow_leader  # noqa: E402
-from report import say  # noqa: E402
+from compare import clusters, failover, latency, limits, report, slow_leader
+from compare.report import say
+from harness.case import cache_dir
 
 MODULES = {"latency": latency, "slow-leader": slow_leader, "limits": limits}
 PARTS = ["single", "switches", "batch", "read", "disk", "failover", "idle", *MODULES]
 BATCH_SIZES = [256, 1024, 16384]
 READ_BYTES = 256
-
-
-def cache_dir():
-    return Path(os.environ.get("CAIRN_CACHE") or
-                Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "cairn")
 
 
 def find_program(named, name):

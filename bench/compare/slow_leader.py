@@ -11,8 +11,7 @@ import time
 import urllib.request
 from typing import Any
 
-import clusters
-import report
+from compare import clusters, report
 
 Row = dict[str, Any]
 SLOWER = 10
@@ -52,7 +51,8 @@ def one_round(run: Any, name: str) -> dict[str, Row]:
     run.stop_all()
     cluster = run.create(name, run.options.cairn_nodes)
     controls = [cluster.work / f"n{index + 1}.shim" for index in range(cluster.count)]
-    cluster.environments = [{"LD_PRELOAD": str(shim), "CAIRN_SHIM_CONTROL": str(path)} for path in controls]
+    for member, control in zip(cluster.members, controls, strict=True):
+        member.env = {"LD_PRELOAD": str(shim), "CAIRN_SHIM_CONTROL": str(control)}
     cluster.start()
     slow = leader_of(cluster)
 

@@ -11,7 +11,7 @@ import time
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from pathlib import Path
 
 import tree
@@ -22,8 +22,6 @@ HERE = Path(__file__).resolve().parent
 NPM_PROGRAMS = HERE / "node_modules/.bin"
 CACHE = Path(os.environ.get("CAIRN_CACHE") or Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "cairn"))
 RUFF = CACHE / "ruff/bin/ruff"
-# The folder that benchmarks add to sys.path.
-PYTHON_PATH = ("bench/compare",)
 
 
 @dataclass(frozen=True)
@@ -41,7 +39,6 @@ class Job:
     directory: Path
     # For a tool that also reports on the files that ours include: picks the findings from its exit code and output.
     select: Callable[[Run, int, str], list[str]] | None = None
-    environment: dict[str, str] = field(default_factory=dict)
 
 
 def select_clang_tidy(run: Run, code: int, output: str) -> list[str]:
@@ -66,7 +63,7 @@ def clang_tidy(run: Run, paths: list[str]) -> Iterator[Job]:
     largest_first = sorted(units.group(run.root, run.build, paths).items(), key=lambda unit: -len(unit[1]))
     for number, (command, files) in enumerate(largest_first):
         unit = units.write_unit(run.scratch, number, command, files)
-        yield Job("clang-tidy", ["clang-tidy-16", "--quiet", f"--config-file={HERE / 'clang-tidy.yml'}", unit, "--",
+        yield Job("clang-tidy", ["clang-tidy-19", "--quiet", f"--config-file={HERE / 'clang-tidy.yml'}", unit, "--",
                                  *command.arguments[1:]], Path(command.directory), select_clang_tidy)
 
 
@@ -91,7 +88,7 @@ def mypy(run: Run, paths: list[str]) -> Iterator[Job]:
         folders[Path(path).parent].append(path)
     for number, files in enumerate(folders.values()):
         options = [f"--config-file={HERE / 'mypy.ini'}", f"--cache-dir={run.scratch / f'mypy{number}'}"]
-        yield Job("mypy", ["mypy", *options, "--", *files], run.root, environment={"MYPYPATH": ":".join(PYTHON_PATH)})
+        yield Job("mypy", ["mypy", *options, "--", *files], run.root)
 
 
 def tsc(run: Run, paths: list[str]) -> Iterator[Job]:
@@ -112,7 +109,7 @@ TOOLS = {"clang-tidy": clang_tidy, "ruff": ruff, "eslint": eslint, "shellcheck":
 
 def findings_of(run: Run, job: Job) -> list[str]:
     try:
-        done = subprocess.run(job.command, cwd=job.directory, env=os.environ | job.environment, check=False,
+        done = subprocess.run(job.command, cwd=job.directory, check=False,
                               stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                               text=True, errors="replace")
     except FileNotFoundError:

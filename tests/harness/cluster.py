@@ -76,12 +76,13 @@ class Member(Node):
 class Cluster:
     """Nodes n1 ... nN under one directory. Use as a context manager: no process outlives it."""
 
-    def __init__(self, folder, size=3, args=(), network=None, place=None, environment=None):
+    def __init__(self, folder, size=3, args=(), network=None, place=None, environment=None, **options):
         self.folder = folder
         self.args = list(args)
         self.network = network
         self.place = place or (lambda node_id: folder / node_id)  # where a node keeps its data
         self.environment = environment or (lambda node_id: {})  # additional variables for a node
+        self.options = options  # for every Member
         self.nodes = {}
         self.made = 0
         for _ in range(size):
@@ -89,6 +90,7 @@ class Cluster:
 
     def make(self, make_member=Member, **options):
         """Adds a node without starting it. The first node creates the cluster, and later ones join it."""
+        options = {**self.options, **options}
         self.made += 1
         node_id = f"n{self.made}"
         if self.network is not None:
@@ -198,7 +200,7 @@ def free_ports(host, count):
     found = []
     chooser = random.SystemRandom()
     for _ in range(1000):
-        port = chooser.randrange(10_000, 32_000)
+        port = chooser.randrange(10_100, 32_000)  # browsers and fetch() refuse 10080
         # While a node is down, another test could pick its port. So tests also claim a name for each port.
         claim = socket.socket(socket.AF_UNIX)
         try:
