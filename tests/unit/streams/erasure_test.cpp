@@ -185,6 +185,38 @@ TEST_CASE("erasure: a repair from a member that is behind brings no erased recor
   CHECK_FALSE(has_secret(s));
 }
 
+TEST_CASE("erasure: after a copy, it waits for an old log with entries that were never committed") {
+  stored_streams s(k_with_deadline);
+  stored_streams leader(actors::history_config{});
+  s.fill(5, 1);
+  leader.fill(6, 1);
+  REQUIRE(leader.store->save().ok());
+  // In place of the leader's last entry, this node has one that takes many more positions.
+  const proto::command lost = append_of(k_secret, "secret", 100);
+  raft::persist_batch uncommitted;
+  uncommitted.ticket = raft::persist_ticket(s.log->log().next_index().value());
+  uncommitted.entries = {entry_of_write({&lost, 1}, s.log->log().next_index(),
+                                        s.log->log().next_offset(), s.env.now_ms())};
+  REQUIRE(s.log->write(uncommitted).ok());
+  s.seal();
+
+  s.store->catch_up(offer_of(leader));
+  s.work(k_deadline_s, &leader);
+  REQUIRE(s.copied);
+  CHECK(has_secret(s));
+  CHECK_FALSE(is_erased(s));
+
+  const actors::applied_point copy = s.log->streams()->summary().applied;
+  raft::persist_batch reset;
+  reset.ticket = uncommitted.ticket.next();
+  reset.install = {copy.entry, copy.next_position, {}, copy.timestamp_ms};
+  REQUIRE(s.log->write(reset).ok());
+  s.work(k_deadline_s);
+  CHECK_FALSE(has_secret(s));
+  CHECK(is_erased(s));
+  CHECK(s.has(leader.kept));
+}
+
 TEST_CASE("erasure schedule: rounds follow the deadline, whatever the wall clock says") {
   constexpr std::uint64_t k_day_ms = 86'400'000;
   constexpr std::uint64_t k_day_ns = k_day_ms * 1'000'000;

@@ -1,6 +1,7 @@
 // Streams on a simulated disk: checkpoints, cleaning, copies and damage.
 #include "actors/streams/stream_holes.hpp"
 #include "actors/streams/stream_salvage.hpp"
+#include "proto/backup_page.hpp"
 #include "tests/unit/streams/stored_streams.hpp"
 
 #include <doctest/doctest.h>
@@ -52,6 +53,19 @@ TEST_CASE("store: space comes back from behind and between live records") {
   CHECK(s.env.used_bytes() - s.copy_bytes() < 5 * k_segment);
   CHECK(s.read(289).code == errc::offset_trimmed);
   CHECK(s.read(290).code == errc::none);
+}
+
+TEST_CASE("store: a segment that is sealed after its records have expired leaves an idle log") {
+  stored_streams s;
+  s.fill(5, 1);
+  s.write_control(s.log->log().next_offset());
+  s.work();
+  REQUIRE(s.read(4).code == errc::offset_trimmed);
+  s.write_control();  // no checkpoint has this entry, so the log must keep its segment
+  s.seal();
+  REQUIRE(s.env.exists(k_first_store));
+  s.work();
+  CHECK_FALSE(s.env.exists(k_first_store));
 }
 
 TEST_CASE("store: a power cut at any step of a checkpoint or of cleaning loses nothing") {
@@ -340,6 +354,21 @@ TEST_CASE("store: a copy of a checkpoint has holes where the sender has trimmed 
   s.work(1);
   REQUIRE(s.open().ok());
   CHECK(s.store->counts().unready.empty());
+}
+
+TEST_CASE("store: a copy takes the deletion of a stream whose id is above every position") {
+  stored_streams leader;
+  const std::string page =
+      proto::encode_page({.step = proto::restore_step::cluster, .last_stream_id = 1000});
+  leader.write({.what = proto::op::restore{as_byte_span(page), 1}});
+  leader.fill(4, 2);
+  leader.delete_junk();  // its event has the id where other runs have an earlier position
+  REQUIRE(leader.store->save().ok());
+  stored_streams s;
+  s.store->catch_up(offer_of(leader));
+  s.work(10, &leader);
+  CHECK(s.copied);
+  CHECK(s.has(leader.kept));
 }
 
 TEST_CASE("store: a copy resumes after a restart, and shows nothing before it is complete") {
