@@ -1,5 +1,5 @@
 #pragma once
-// InspectActor: answers operators' questions about a node (docs/protocol/inspect.md). They come
+// InspectActor: answers operators' questions about a node (docs/protocol/peer.md). They come
 // from consoles and other members over peer links, and from the gateway's ports. A question for
 // another member is forwarded once.
 //
