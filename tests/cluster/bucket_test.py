@@ -9,10 +9,11 @@ import subprocess
 import threading
 
 from harness.buckets import KEY, SECRET, Front, Minio
+from harness.case import long
 from harness.cluster import Cluster
 from harness.cluster_case import Case, main, wait_until
 from harness.mounts import tmpfs
-from harness.node import Node, cairn, have
+from harness.node import STEADY_LEADER, Node, cairn, have
 from harness.streams import Streams, disk_bytes, path
 
 PATIENCE_S = 90
@@ -55,7 +56,8 @@ class InMinio(Case):
                     "AWS_SECRET_ACCESS_KEY": SECRET}
 
     def cluster(self, size, *more):
-        return self.enterContext(Cluster(self.dir, size, [*self.args, *more], environment=lambda _: self.env)).start()
+        args = [*self.args, *STEADY_LEADER, *more]
+        return self.enterContext(Cluster(self.dir, size, args, environment=lambda _: self.env)).start()
 
     def test_every_kind_of_reader_gets_the_same_answers_and_a_new_member_copies_nothing(self):
         cluster = self.cluster(3)
@@ -73,7 +75,7 @@ class InMinio(Case):
 
         new = cluster.make().start()
         cluster.wait_voters(["n1", "n2", "n3", "n4"])
-        self.assertLess(new.metric('cairn_streams_copied_bytes_total{log="default"}'), 20_000)
+        self.assertLess(new.wait_idle().metric('cairn_streams_copied_bytes_total{log="default"}'), 20_000)
         for node in cluster:
             self.assertEqual([Streams(node).get(target) for target in reads], answers)
             self.assertEqual(Streams(node).log(), records)
@@ -214,7 +216,7 @@ class InDirectory(Case):
     def test_an_existing_directory_moves_over_and_then_needs_the_target(self):
         node = self.enterContext(Node(self.dir / "n1", args=SMALL)).start()
         end = fill(node)
-        records, before = Streams(node).log(), disk_bytes(node.directory)
+        records, before = Streams(node).log(), disk_bytes(node.wait_idle().directory)
         self.assertIsNone(history_of(node))
         self.assertEqual(node.stop(), 0)
         node.args = [*self.args, "--history-cache-bytes", "0", "--max-cluster-version", "6"]
@@ -228,6 +230,7 @@ class InDirectory(Case):
         wait_until(lambda: b"--history-target" in api.call("GET", "/readyz").body, PATIENCE_S, node.output)
         self.assertIn("--history-target", api.get(path("orders/0", "/records?from=0"), 503)["detail"])
 
+    @long
     def test_a_node_holds_ten_times_its_disk(self):
         """With the default age and cache, so it is the lack of space that moves records and shrinks the cache."""
         disk_mb, record_bytes = 8, 64 * 1024

@@ -2,7 +2,7 @@
 """Wall clocks jump, or run fast or slow, on one node at a time. This must not affect elections, order, retention or
 idempotency keys."""
 
-from datetime import datetime, timezone
+from datetime import datetime, timedelta, timezone
 
 from harness.cluster import LOG, STREAM, Cluster
 from harness.cluster_case import Case, ClusterCase, main, wait_until
@@ -87,10 +87,11 @@ class WrongClocks(Case):
 
     def assert_all_is_kept(self, first):
         """Nothing has expired, the first key is known, and a new record has the right time."""
+        before = datetime.now(timezone.utc)
         for _ in range(3):
             receipt = self.stored("x" * 40_000).json()  # starts another segment
-        age_s = (datetime.now(timezone.utc) - datetime.fromisoformat(receipt["timestamp"].replace("Z", "+00:00")))
-        self.assertLess(abs(age_s.total_seconds()), 30, receipt)
+        stamp, error = datetime.fromisoformat(receipt["timestamp"]), timedelta(seconds=30)
+        self.assertTrue(before - error < stamp < datetime.now(timezone.utc) + error, receipt)
         again = self.stored("first", key("k"))
         self.assertTrue(is_replay(again), again)
         self.assertEqual(place_of(again), first)

@@ -3,11 +3,10 @@
 
 import contextlib
 import secrets
-import time
 
 from harness.cluster import Cluster
 from harness.cluster_case import Case, main, wait_until
-from harness.node import Node, cairn
+from harness.node import STEADY_LEADER, Node, cairn
 from harness.streams import Streams, disk_bytes, path
 
 PATIENCE_S = 60
@@ -41,7 +40,7 @@ def wait_erased(node, said):
 
 class Erasure(Case):
     def test_deleted_trimmed_and_expired_records_leave_every_member(self):
-        cluster = self.enterContext(Cluster(self.dir, 3, ERASE)).start()
+        cluster = self.enterContext(Cluster(self.dir, 3, (*ERASE, *STEADY_LEADER))).start()
         api = Streams(cluster.wait_leader())
         marks = {name: secrets.token_hex(16) for name in ("deleted", "trimmed", "expired", "outnumbered", "kept")}
         api.append_many({name: [mark] for name, mark in marks.items()})
@@ -126,10 +125,12 @@ class Compression(Case):
             segments = log_of(node)["segments"]
             return segments[0]["compressed"] and sum(not one["compressed"] for one in segments) <= 2
         wait_until(done, PATIENCE_S, lambda: str(log_of(node)))
+        node.wait_idle()
 
     def test_an_existing_directory_moves_over_and_gives_the_same_answers(self):
         node = self.enterContext(Node(self.dir / "n1", args=SMALL)).start()
         api = self.fill(node)
+        node.wait_idle()
         middle = api.get(path("orders/1", "/records?from=1000&limit=1"))["records"][0]
         reads = [path("orders/1", f"/records?{query}&limit=50")
                  for query in ("from=0", "from=1234", "from=-70", f"from_time={middle['timestamp']}")]
@@ -144,7 +145,7 @@ class Compression(Case):
         self.assertEqual([api.get(target) for target in reads], answers)
         self.assertEqual(api.log(), records)
         self.assertGreater(log_of(node)["saved_bytes"], 1_000_000)
-        wait_until(lambda: disk_bytes(node.directory) < before / 2, PATIENCE_S, "the space")
+        self.assertLess(disk_bytes(node.directory), before / 2)
 
         cairn("-s", node.url, "backup", self.dir / "backup", check=True)
         with Node(self.dir / "restored").start() as new:
@@ -161,13 +162,13 @@ class Compression(Case):
         new = cluster.make().start()
         cluster.wait_voters(["n1", "n2"])
         self.assertEqual(Streams(new).log(), api.log())
-        self.assertGreater(log_of(new)["saved_bytes"], 1_000_000)
+        self.assertGreater(log_of(new.wait_idle())["saved_bytes"], 1_000_000)
 
     def test_nothing_is_compressed_while_a_rollback_is_possible(self):
         args = [*SMALL, "--compress-after-ms", "1"]
         node = self.enterContext(Node(self.dir / "n1", args=[*args, "--max-cluster-version", "5"])).start()
         self.fill(node)
-        time.sleep(2)  # the cleaner looks once a second
+        node.wait_idle()
         self.assertEqual(log_of(node)["saved_bytes"], 0)
         self.assertEqual(node.stop(), 0)
         node.args = args

@@ -61,13 +61,13 @@ class ConsoleLink(Case):
             first = cluster["n1"]
             with Console(first.peer) as console:
                 self.assertEqual(console.ask("nodes")["via"], "n1")
-                self.assertEqual(first.metric("cairn_peer_observers"), 1)
+                first.wait_metric("cairn_peer_observers", 1)
                 for node in cluster:
-                    self.assertEqual(node.metric("cairn_peer_links"), 2)
+                    node.wait_metric("cairn_peer_links", 2)
                     self.assertEqual({member["id"] for member in node.ask("/v1/cluster")["members"]},
                                      {"n1", "n2", "n3"})
                 console.end()
-            wait_until(lambda: first.metric("cairn_peer_observers") == 0, 20, "n1 noticed that the console has left")
+            first.wait_metric("cairn_peer_observers", 0)
 
     def test_a_ninth_console_is_refused(self):
         with Cluster(self.dir, 1).start() as cluster:

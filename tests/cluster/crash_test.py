@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Killed and paused processes: kill -9 of the leader, a follower or all; SIGSTOP of the leader; a rolling restart."""
 
+from harness.case import long
 from harness.cluster import STREAM, Cluster
 from harness.cluster_case import Case, ClusterCase, main, wait_until
 from harness.history import History
@@ -22,6 +23,7 @@ class Kills(ClusterCase):
             self.load.wait_progress(5, "appends through the old leader", via=leader)
         self.conclude()
 
+    @long
     def test_a_follower_is_killed_again_and_again(self):
         self.least_terms = 1
         self.begin()
@@ -95,6 +97,7 @@ class Pauses(ClusterCase):
             self.load.wait_progress(50, "appends when it is back")
         self.conclude()
 
+    @long
     def test_pairs_are_paused_around_a_kill(self):
         self.begin()
         for _ in range(2):

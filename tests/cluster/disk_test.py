@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Disks that are slow, hang, fail, fill up, lose unsynced data or flip bits, on one node or on all."""
 
+from harness.case import long
 from harness.cluster import Cluster
 from harness.cluster_case import ClusterCase, main, wait_until
 from harness.faults.disks import Images, Shims
@@ -21,6 +22,7 @@ class Syncs(ClusterCase):
         self.shims = Shims(self.dir)
         self.begin(Cluster(self.dir, self.size, self.args, environment=self.shims.environment))
 
+    @long
     def test_a_slow_disk(self):
         """The cluster continues without a slow follower. A slow leader stays correct, or transfers leadership."""
         self.begin_with_shims()
@@ -139,6 +141,7 @@ class PowerCut(ClusterCase):
             self.cut_power(list(self.cluster))
         self.conclude()
 
+    @long
     def test_of_one_node_after_the_other(self):
         self.begin_on_images()
         for pick in ("leader", "follower", "leader"):
@@ -148,6 +151,7 @@ class PowerCut(ClusterCase):
         self.conclude()
 
 
+    @long
     def test_disks_that_lie_would_be_caught(self):
         """With syncs disabled, a power cut must lose data. Otherwise these tests would prove nothing."""
         shims = Shims(self.dir)
@@ -176,6 +180,7 @@ class Rot(ClusterCase):
     # A read checks only the records that it returns. Damage in a header or a refused append is left to the scrubber.
     args = ("--segment-bytes", "65536", "--scrub-interval", "2s")
 
+    @long
     def test_a_flipped_bit_in_a_sealed_segment_of_a_follower(self):
         """The damage is never served or replicated, and the follower repairs it."""
         self.begin()

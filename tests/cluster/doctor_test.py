@@ -7,7 +7,7 @@ import resource
 import subprocess
 
 from harness import mounts
-from harness.case import bin_dir
+from harness.case import bin_dir, long
 from harness.cluster import Cluster
 from harness.cluster_case import Case, main, wait_until
 from harness.faults.clocks import Clocks
@@ -16,8 +16,6 @@ from harness.node import Node, cairn
 from harness.secure import SecureCase
 from harness.shim import Shim
 from harness.streams import Streams
-
-SMALL = ("--prefill-bytes", "1MiB")
 
 
 def worst(*words, **more):
@@ -40,7 +38,7 @@ def expect(*words, env=None, **wanted):
 class Nodes(Case):
     def test_a_wrong_clock_a_low_limit_and_a_dead_node(self):
         clocks = Clocks(self.dir)
-        cluster = self.enterContext(Cluster(self.dir, 3, SMALL, environment=clocks.environment)).start()
+        cluster = self.enterContext(Cluster(self.dir, 3, environment=clocks.environment)).start()
         at = ("-s", cluster["n1"].url)
         expect(*at, leader="good", replicas="good", clocks="good", versions="good", security="note", backup="note",
                fdatasync="note", ports=None, unchecked=None, restore=None, timestamps=None)
@@ -59,12 +57,13 @@ class Nodes(Case):
     def test_a_backup_target_that_fails_and_then_works(self):
         blocker = self.dir / "backups"
         blocker.touch()
-        with Node(self.dir / "n1", args=(*SMALL, "--backup-target", f"{blocker}/n1")).start() as node:
+        with Node(self.dir / "n1", args=("--backup-target", f"{blocker}/n1")).start() as node:
             expect("-s", node.url, backup="bad")
             node.kill()
             blocker.unlink()
             expect("-s", node.start().url, backup="good")
 
+    @long
     def test_backups_that_fail_before_they_are_late(self):
         link = self.dir / "link"
         link.symlink_to(self.dir)
@@ -72,30 +71,29 @@ class Nodes(Case):
         def point_to(place):
             (self.dir / "next").symlink_to(place)
             (self.dir / "next").replace(link)
-        flags = (*SMALL, "--backup-target", f"{link}/b", "--backup-interval-ms", "10s")
+        flags = ("--backup-target", f"{link}/b", "--backup-interval-ms", "10s")
         with Node(self.dir / "n1", args=flags) as node:
             expect("-s", node.start().url, backup="good")
             point_to(os.devnull)
-            wait_until(lambda: b"\ncairn_backup_failing 1" in Streams(node).call("GET", "/metrics").body, 60,
-                       node.output)
+            node.wait_metric("cairn_backup_failing", 1)
             self.assertEqual(worst("-s", node.url)["backup"], "bad")
             point_to(self.dir)
             expect("-s", node.url, backup="good")
 
     def test_timestamps_that_stay_in_the_future(self):
         clocks = Clocks(self.dir)
-        [node] = self.enterContext(Cluster(self.dir, 1, SMALL, environment=clocks.environment))
+        [node] = self.enterContext(Cluster(self.dir, 1, environment=clocks.environment))
         clocks.set(node, "+86400s")
         Streams(node.start()).append("s", 1)
         clocks.set(node, "+0s")
         expect("-s", node.url, clocks="good", timestamps="note")
 
     def test_a_forgotten_limit_of_the_cluster_version(self):
-        with Node(self.dir / "n1", args=(*SMALL, "--max-cluster-version", "1")).start() as node:
+        with Node(self.dir / "n1", args=("--max-cluster-version", "1")).start() as node:
             expect("-s", node.url, leader="good", versions="note", restore=None)
 
     def test_an_unfinished_restore(self):
-        with Node(self.dir / "n1", args=SMALL).start() as node:
+        with Node(self.dir / "n1").start() as node:
             at, target = ("-s", node.url), self.dir / "backups"
             for _ in range(12):
                 Streams(node).append("orders", "x" * 500_000)
@@ -111,12 +109,12 @@ class Nodes(Case):
             expect(*at, restore=None)
 
     def test_a_closed_port_between_followers(self):
-        with Network(3) as network, Cluster(self.dir, 3, (*SMALL, "--election-ms", "3000"), network) as cluster:
+        with Network(3) as network, Cluster(self.dir, 3, ("--election-ms", "3000"), network) as cluster:
             network.cut(2, 3)
             expect("-s", cluster.start()["n1"].url, ports="bad")
 
     def test_a_kafka_port_on_loopback_beside_a_peer_port_that_is_not(self):
-        with Network(1) as network, Cluster(self.dir, 1, (*SMALL, "--kafka", "127.0.0.1:0"), network) as cluster:
+        with Network(1) as network, Cluster(self.dir, 1, ("--kafka", "127.0.0.1:0"), network) as cluster:
             node = cluster.start()["n1"]
             expect("-s", node.url, kafka="note")
             node.stop()
@@ -153,7 +151,7 @@ class Directories(Case):
         self.assertEqual(os.listdir(self.dir), [])
 
     def test_a_log_that_is_gone(self):
-        with Node(self.dir / "n1", args=SMALL).start() as node:
+        with Node(self.dir / "n1").start() as node:
             self.assertEqual(worst(node.directory)["data"], "note")
             self.assertEqual(node.stop(), 0)
         (node.directory / "logs").rename(self.dir / "lost")
@@ -175,7 +173,7 @@ class Directories(Case):
     def test_a_file_of_another_user_beside_a_running_node(self):
         if os.geteuid() != 0:
             self.skipTest("chown needs root")
-        with Node(self.dir / "n1", args=SMALL).start() as node:
+        with Node(self.dir / "n1").start() as node:
             os.chown(node.directory / "logs/default/hard_state", 1, 1)
             expect(node.directory, owners="bad")
 

@@ -8,7 +8,7 @@ import shutil
 import subprocess
 import unittest
 
-from harness.case import REPOSITORY
+from harness.case import REPOSITORY, long
 from harness.cluster import Cluster, free_ports
 from harness.cluster_case import Case, main
 
@@ -35,19 +35,31 @@ class Conformance(Case):
                                           for test in result["testResults"][0]["assertionResults"]
                                           if test["status"] == "failed"}
 
-    def test_all_pass_on_the_leader_on_a_follower_and_spread_over_all_nodes(self):
+    def setUp(self):
+        super().setUp()
         args = ("--long-poll-ms", "1500", "--cors-origin", "https://example.com", "--election-ms", "3000")
-        cluster = self.enterContext(Cluster(self.dir, 3, args)).start()
-        ways = {"leader": [cluster.wait_leader()], "follower": cluster.followers()[:1], "spread": list(cluster)}
-        for way, nodes in ways.items():
-            passed, failed = self.run_suite(nodes)
-            self.note(f"{way}: {passed} passed, failed: {failed}")
-            # A busy machine can miss their timers. The shortest is 500 ms: a faster failure is a wrong answer.
-            if failed and all(TIMED.search(name) and ms > 450 for name, (ms, _) in failed.items()):
-                more, failed = self.run_suite(nodes, "|".join(re.escape(name) + "$" for name in failed))
-                passed += more
-            self.assertFalse(failed, way)
-            self.assertEqual(passed, 332, way)
+        self.cluster = self.enterContext(Cluster(self.dir, 3, args)).start()
+
+    def assert_all_pass(self, nodes):
+        passed, failed = self.run_suite(nodes)
+        self.note(f"{passed} passed, failed: {failed}")
+        # A busy machine can miss their timers. The shortest is 500 ms: a faster failure is a wrong answer.
+        if failed and all(TIMED.search(name) and ms > 450 for name, (ms, _) in failed.items()):
+            more, failed = self.run_suite(nodes, "|".join(re.escape(name) + "$" for name in failed))
+            passed += more
+        self.assertFalse(failed)
+        self.assertEqual(passed, 332)
+
+    def test_all_pass_spread_over_all_nodes(self):
+        self.assert_all_pass(list(self.cluster))
+
+    @long
+    def test_all_pass_on_the_leader(self):
+        self.assert_all_pass([self.cluster.wait_leader()])
+
+    @long
+    def test_all_pass_on_a_follower(self):
+        self.assert_all_pass(self.cluster.followers()[:1])
 
 
 @unittest.skipUnless(NODE.exists(), "run scripts/setup --test")
@@ -72,6 +84,7 @@ class LeaderIsKilled(Case):
         self.assertEqual(script.wait(120), 0)
 
     @unittest.skipUnless(shutil.which("chromium"), "run scripts/setup --test")
+    @long
     def test_the_page_of_the_guide_resumes_its_answer(self):
         *_, script = self.run_script("guide.mjs")
         self.assertEqual(script.wait(120), 0)

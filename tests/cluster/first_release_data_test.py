@@ -17,7 +17,7 @@ import time
 from pathlib import Path
 
 from harness import mounts
-from harness.case import REPOSITORY, bin_dir, helper_path
+from harness.case import REPOSITORY, bin_dir, helper_path, long
 from harness.cluster import Cluster, Member
 from harness.cluster_case import Case, main, wait_until
 from harness.faults.clocks import Clocks, together
@@ -302,6 +302,7 @@ class FirstRelease(Case):
         lead(n3, "/v1/log")
         self.assert_identities(n3)
 
+    @long
     def test_a_kill_at_any_step_loses_nothing(self):
         shim, folder = helper_path("kill_shim.so"), self.dir / "killed"
         for step in itertools.count(1):

@@ -5,7 +5,7 @@ import json
 import subprocess
 import threading
 
-from harness.case import bin_dir
+from harness.case import bin_dir, long
 from harness.cluster import STREAM, Cluster, end_of
 from harness.cluster_case import Case, main, wait_until
 from harness.identity import append_as, is_replay, key, place_of, producer
@@ -94,6 +94,7 @@ class SentAgain(Case):
                 wait_until(lambda: (node.ask(STREAM) or {}).get("next_offset") == end, PATIENCE_S, "all is there")
                 self.assertEqual(read_values(node.http_address), [f"turn {turn}" for turn in range(5)], node.node_id)
 
+    @long
     def test_producers_that_are_killed_and_run_again(self):
         lines = 20_000
         with Cluster(self.dir, 3).start() as cluster:

@@ -8,8 +8,6 @@ from harness.cluster import Cluster
 from harness.cluster_case import Case, main, wait_until
 from harness.node import Node, cairn
 
-SMALL = ["--prefill-bytes", "1MiB"]
-
 
 def listeners(*advertised):
     """Nothing connects to the advertised addresses."""
@@ -35,7 +33,7 @@ class Addresses(Case):
     def test_a_single_node_follows_its_flags(self):
         with Node(self.dir / "n1") as node:
             for args in ([], ["--kafka", "127.0.0.1:0"], ["--kafka", "127.0.0.1:0"], []):
-                node.args = [*SMALL, *args]
+                node.args = [*args]
                 node.start()
                 self.assertEqual("kafka" in node.ports, bool(args))
                 wanted = {"n1": [node.ports["kafka"]] if args else []}
@@ -51,17 +49,17 @@ class Addresses(Case):
                 self.assertIn(f"(--kafka): cannot listen on 127.0.0.1 port {port}", node.output())
 
     def test_members_gain_change_and_lose_their_addresses(self):
-        cluster = self.enterContext(Cluster(self.dir, 3, SMALL))
+        cluster = self.enterContext(Cluster(self.dir, 3))
         wanted = {"n1": ["a.test:1"], "n2": ["b.test:1"], "n3": []}
 
         def restart(node, *advertised):
             self.assertEqual(node.stop(), 0)
-            node.args, wanted[node.node_id] = [*SMALL, *listeners(*advertised)], list(advertised)
+            node.args, wanted[node.node_id] = [*listeners(*advertised)], list(advertised)
             node.start()
             wait_until(lambda: all(addresses_at(one) == wanted for one in cluster), 60, cluster.said)
 
         for node in cluster:
-            node.args = [*SMALL, *listeners(*wanted[node.node_id])]
+            node.args = [*listeners(*wanted[node.node_id])]
         n1, n2, n3 = cluster.start()
         wait_finding(n1, "note", "The Kafka port is missing on n3.")
         restart(n3, "b.test:1")

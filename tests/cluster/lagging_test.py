@@ -6,7 +6,7 @@ import random
 import subprocess
 import threading
 
-from harness.case import bin_dir
+from harness.case import bin_dir, choose_seed, long
 from harness.cluster import STREAM, Cluster, end_of
 from harness.cluster_case import RSS_KEPT_MB_MAX, Case, main, wait_until
 from harness.node import cairn, clean_environment
@@ -52,12 +52,19 @@ class Snapshots(Lagging):
         self.assertEqual(report["failed_requests"], 0, report)
 
     def test_a_follower_that_is_killed_at_the_arrival_of_a_snapshot_comes_back(self):
-        seed = random.SystemRandom().randrange(1 << 32)
+        self.kill_during_copies(2)
+
+    @long
+    def test_the_same_at_more_moments(self):
+        self.kill_during_copies(6)
+
+    def kill_during_copies(self, rounds):
+        seed = choose_seed()
         self.note(f"seed {seed}")
         rng = random.Random(seed)
         with Cluster(self.dir, 3, self.args).start() as cluster:
             self.append(cluster)
-            for _ in range(6):
+            for _ in range(rounds):
                 follower = cluster.followers()[0]
                 known = wait_until(lambda: max(fact(follower, "next_offset"), 0), 30, "its end")
                 follower.kill()
@@ -94,6 +101,7 @@ class Snapshots(Lagging):
 
 
 class StandingStill(Lagging):
+    @long
     def test_a_follower_that_stands_still_costs_the_leader_no_memory(self):
         with Cluster(self.dir, 3, PATIENT).start() as cluster:
             self.finish(bench(cluster, "-c", "8", "--size", "4096", "--batch", "16", "-d", "2"))

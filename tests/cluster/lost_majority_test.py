@@ -42,8 +42,7 @@ class DamagedLeader(Case):
         leader.start()
         cluster.make().spawn()
         api = Streams(leader)
-        wait_until(lambda: re.search(rb"\ncairn_log_damaged_entries\S* [1-9]", api.http.get("/metrics").body), 60,
-                   cluster.said)
+        leader.wait_metric('cairn_log_damaged_entries{log="default"}', bool)
         wait_until(lambda: "n2" in cluster.members(), 60, cluster.said)
         end = time.monotonic() + 3
         while time.monotonic() < end:  # many chances for a promotion

@@ -3,6 +3,7 @@
 
 import shutil
 
+from harness.case import long
 from harness.cluster_case import ClusterCase, main, wait_until
 from harness.history import OK
 
@@ -67,6 +68,7 @@ class Churn(ClusterCase):
         self.add()
         self.conclude()
 
+    @long
     def test_a_node_that_never_starts_does_not_count(self):
         """A failed node stays a member. A node that dies before it has caught up blocks nothing."""
         self.begin()

@@ -11,10 +11,11 @@ import threading
 import unittest
 import urllib.parse
 
-from harness.case import REPOSITORY, cache_dir
+from harness.case import REPOSITORY, cache_dir, long
 from harness.cluster import Cluster, free_ports
 from harness.cluster_case import Case, main, wait_until
 from harness.http import Http, NotSent, Unknown
+from harness.node import STEADY_LEADER
 
 RECORDS = "/v1/streams/default/records"
 APPENDS = 60
@@ -71,7 +72,7 @@ class Metrics(Case):
 
     def test_promtool_accepts_the_metrics(self):
         program("promtool")
-        with Cluster(self.dir, 3).start() as cluster:
+        with Cluster(self.dir, 3, STEADY_LEADER).start() as cluster:
             for node in cluster:
                 self.append(node, 3)
             for node in cluster:
@@ -88,7 +89,7 @@ class Metrics(Case):
 
     def test_stages_of_appends(self):
         """The leader counts every append in every stage. A follower counts the appends that it forwards."""
-        with Cluster(self.dir, 3).start() as cluster:
+        with Cluster(self.dir, 3, STEADY_LEADER).start() as cluster:
             leader = cluster.leader()
             follower = next(node for node in cluster if node is not leader)
             before = samples(metrics(leader))
@@ -127,9 +128,10 @@ class Metrics(Case):
                     self.assertGreaterEqual(
                         page["cairn_raft_peer_ack_seconds_count", (("log", "default"), ("peer", node.node_id))], 1)
 
+    @long
     def test_a_real_prometheus_scrapes_three_nodes(self):
         prometheus = program("prometheus")
-        with Cluster(self.dir, 3).start() as cluster:
+        with Cluster(self.dir, 3, STEADY_LEADER).start() as cluster:
             targets = ["%s:%d" % node.http_address for node in cluster]
             (self.dir / "prometheus.yml").write_text(json.dumps({
                 "global": {"scrape_interval": "1s", "scrape_timeout": "1s"},

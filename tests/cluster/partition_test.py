@@ -5,6 +5,7 @@ Covers one-way and two-way partitions, chains and rings of majorities, and delay
 must not acknowledge appends or answer linearizable reads. The history checker sees all its responses.
 """
 
+from harness.case import long
 from harness.cluster import LOG, Cluster
 from harness.cluster_case import ClusterCase, main, wait_until
 from harness.faults.network import Network, faulty
@@ -59,6 +60,7 @@ class Partitions(PartitionCase):
             self.assertEqual(client.get(f"{RECORDS}/0").status, 200, "a plain read of what it has")
             self.assertEqual(client.get("/livez").status, 200)
 
+    @long
     def test_a_follower_alone_comes_back_without_disturbing(self):
         self.least_terms = 1
         self.begin_on_network()
@@ -74,6 +76,7 @@ class Partitions(PartitionCase):
             self.assertLessEqual(self.cluster.describe()["term"], term + 1, "a node that came back raised the term")
         self.conclude()
 
+    @long
     def test_one_that_is_removed_while_it_is_cut_off_disturbs_nobody(self):
         """A node that missed its removal stands for election when it returns, and is ignored (known bug 18)."""
         # A long timeout prevents accidental elections on a busy machine.
@@ -102,6 +105,7 @@ class Partitions(PartitionCase):
         self.least_terms = 1
         self.conclude()
 
+    @long
     def test_nobody_reaches_anybody(self):
         self.begin_on_network()
         with faulty(self.network):
@@ -114,6 +118,7 @@ class Partitions(PartitionCase):
 
 
 class OneWay(PartitionCase):
+    @long
     def test_hosts_that_hear_but_are_not_heard(self):
         """Each direction, for the leader and for a follower. The term stays bounded."""
         self.begin_on_network()
@@ -159,6 +164,7 @@ class Rings(PartitionCase):
             self.assertLessEqual(self.cluster.describe()["term"] - before, 3, "leaders come and go in a chain")
         self.conclude()
 
+    @long
     def test_a_ring_of_five_each_with_a_majority(self):
         self.begin_on_network(5)
         with faulty(self.network):
@@ -171,8 +177,15 @@ class Rings(PartitionCase):
 
 class BadLinks(PartitionCase):
     def test_delay_loss_and_duplicates(self):
+        self.run_with_losses(5)
+
+    @long
+    def test_a_loss_that_grows_to_a_quarter(self):
+        self.run_with_losses(5, 25)
+
+    def run_with_losses(self, *losses_pct):
         self.begin_on_network()
-        for loss_pct in (5, 25):
+        for loss_pct in losses_pct:
             with faulty(self.network):
                 for node in self.cluster:
                     self.network.delay(self.number(node), 10, 30, loss_pct, 5, self.rng.randrange(1 << 30))
@@ -230,6 +243,7 @@ class Alone(PartitionCase):
 
     size = 1
 
+    @long
     def test_one_host(self):
         self.begin_on_network(1)
         with faulty(self.network):

@@ -4,6 +4,7 @@
 import json
 from datetime import datetime, timedelta
 
+from harness.case import long
 from harness.cluster_case import Case, main, wait_until
 from harness.faults.clocks import Clocks
 from harness.identity import append_as, is_replay, producer
@@ -60,6 +61,7 @@ class QuietProducer(Case):
         self.assertTrue(is_replay(self.native(2, 0)))
         self.assert_fenced_and_in_sequence()
 
+    @long
     def test_next_to_more_producers_than_keep_their_receipts(self):
         request = (f"POST {RECORDS} HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1\r\nCairn-Producer-Id: {{}}\r\n"
                    "Content-Type: text/plain\r\nCairn-Producer-Epoch: 0\r\nCairn-Producer-Seq: 0\r\n\r\n1")

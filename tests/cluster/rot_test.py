@@ -55,7 +55,7 @@ class Rot(Case):
         for node in nodes:
             with node.client() as client:
                 self.assertEqual([record["value"] for record in client.get(RECORDS).json()["records"]], VALUES)
-                self.assertIn(b'cairn_log_repaired_entries_total{log="default"} 1', client.get("/metrics").body)
+            node.wait_metric('cairn_log_repaired_entries_total{log="default"}', 1)
             self.assertEqual(self.disk_events(node), ["damaged", "repaired"])
             wait_until(lambda: self.segment_states(node) == {"closed", "open"}, 30, "healthy segments")
         self.assert_intact()

@@ -13,6 +13,7 @@ import sys
 import time
 from datetime import datetime
 
+from harness.case import choose_seed
 from harness.cluster_case import ClusterCase, main, say
 from harness.faults.bucket import BucketFaults
 from harness.faults.nodes import wait_free_of_faults
@@ -29,12 +30,6 @@ COMPRESSION = ("--compress-after-ms", "10s", "--erase-within-ms", "30s")
 class Soak(ClusterCase):
     args = ("--segment-bytes", str(1 << 20), "--scrub-interval", "5s")
     least_terms = 2
-
-    def setUp(self):
-        super().setUp()
-        if options.seed is not None:
-            self.seed = options.seed
-            self.rng.seed(self.seed)
 
     def test_every_fault(self):
         say(f"  soak: seed {self.seed}, {options.minutes} minutes, {options.nodes} nodes")
@@ -93,12 +88,14 @@ class Soak(ClusterCase):
 
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--minutes", type=float, default=1.0)
+    parser.add_argument("--minutes", type=float, help="with it, the default seed is random")
     parser.add_argument("--seed", type=int)
     parser.add_argument("--nodes", type=int, default=3)
     parser.add_argument("--only")
     parser.add_argument("--compression", "--history", action="store_true")
     parser.add_argument("--bucket", action="store_true")
     options, rest = parser.parse_known_args()
+    Soak.seed = choose_seed(options.seed, soak=options.minutes is not None)
+    options.minutes = options.minutes or 1.0
     sys.argv[1:] = rest
     main()

@@ -6,7 +6,7 @@ import subprocess
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from harness.case import REPOSITORY
+from harness.case import REPOSITORY, long
 from harness.cluster import Cluster
 from harness.cluster_case import Case, main, wait_until
 from harness.node import cairn
@@ -16,16 +16,16 @@ SEGMENT_BYTES = 256 << 10
 ARGS = ("--segment-bytes", str(SEGMENT_BYTES), "--election-ms", "1500")
 
 
-def real_input():
+def real_input(commits_max, packages_max):
     """Appends of {stream: [value]}: each commit to a stream per file, each package to a stream per source package."""
     log = subprocess.run(["git", "log", "--all", "--name-only", "--format=%x00%H %s"], cwd=REPOSITORY,
                          capture_output=True, text=True).stdout
-    for commit in log.split("\0")[1:]:
+    for commit in log.split("\0")[1:][:commits_max]:
         subject, *files = filter(None, commit.splitlines())
         if files:
             yield {"git/" + re.sub(r"[^\w./-]", "-", file, flags=re.A): [subject] for file in files[:900]}
     index = subprocess.run(["apt-cache", "dumpavail"], capture_output=True, text=True).stdout
-    packages = (index or Path("/var/lib/dpkg/status").read_text()).strip().split("\n\n")[:8000]
+    packages = (index or Path("/var/lib/dpkg/status").read_text()).strip().split("\n\n")[:packages_max]
     for first in range(0, len(packages), 20):
         batch = {}
         for text in packages[first:first + 20]:
@@ -42,10 +42,17 @@ class StreamsInACluster(Case):
             self.assertEqual(api.values(stream), expected[stream])
 
     def test_real_input_survives_cleaning_copies_and_damage(self):
+        self.run_on(real_input(100, 1500))
+
+    @long
+    def test_the_same_with_all_commits(self):
+        self.run_on(real_input(None, 8000))
+
+    def run_on(self, batches):
         with Cluster(self.dir, 3, ARGS).start() as cluster:
             late, follower = cluster.followers()
             api, expected = Streams(follower), {}
-            for number, batch in enumerate(real_input()):
+            for number, batch in enumerate(batches):
                 api.append_many({**batch, "junk": ["x" * 30_000]})
                 for stream, values in batch.items():
                     expected.setdefault(stream, []).extend(values)
@@ -68,6 +75,7 @@ class StreamsInACluster(Case):
             for node in cluster:
                 self.assert_has(node, expected)
 
+            late.wait_idle()  # or the file may be one that the cleaner has replaced
             for node in cluster:
                 node.kill()
             with open(min(late.directory.rglob("*.cleaned")), "r+b") as file:

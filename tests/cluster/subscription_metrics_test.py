@@ -90,9 +90,8 @@ class Subscriptions(Case):
             answer = client.request("POST", "/v1/subscriptions/mailer/ack", {"Content-Type": "application/json"},
                                     json.dumps(late).encode())
             self.assertEqual(answer.status, 409, answer)
-        failures = {dict(labels)["code"]: value for (name, labels), value in samples(metrics(node)).items()
-                    if name == "cairn_log_append_failures_total"}
-        self.assertEqual((failures["lease-lost"], failures["internal"]), (1, 0))
+        for code, count in ("lease-lost", 1), ("internal", 0):
+            node.wait_metric(f'cairn_log_append_failures_total{{log="default",code="{code}"}}', count)
 
         call(node, "DELETE", "/v1/subscriptions/mailer")
         self.assertNotIn("cairn_subscription_", metrics(node))

@@ -10,7 +10,7 @@ import threading
 from harness.case import cache_dir
 from harness.cluster import Cluster
 from harness.cluster_case import main, wait_until
-from harness.node import Node
+from harness.node import STEADY_LEADER, Node
 from harness.rpc import RpcCase, generate, produced
 
 from google.protobuf import json_format
@@ -67,7 +67,7 @@ class Tracing(RpcCase):
         return sorted(found, key=lambda span: (span["start"], -span["end"]))
 
     def test_an_append_has_a_span_for_each_stage_on_each_node(self):
-        cluster = self.enterContext(Cluster(self.dir, 3, self.flags)).start()
+        cluster = self.enterContext(Cluster(self.dir, 3, (*self.flags, *STEADY_LEADER))).start()
         leader, follower = cluster.wait_leader(), cluster.followers()[0]
         append(follower, 10)
         answer = append(follower, traceparent=traceparent(1))
@@ -111,8 +111,7 @@ class Tracing(RpcCase):
         def drops():
             for call in [produce.future(produced(b"x"), 30) for _ in range(200)]:
                 call.result()
-            with self.node.client() as client:
-                return re.search(rb'cairn_traces_total{result="dropped"} [1-9]', client.get("/metrics").body)
+            return self.node.metric('cairn_traces_total{result="dropped"}')
         wait_until(drops, 100, "traces are dropped")
         self.assertEqual(self.node.stop(), 0)
 

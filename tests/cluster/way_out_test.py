@@ -34,13 +34,9 @@ def fill_with_other_file(disk):
                 os.fsync(file.fileno())
 
 
-def settled_free_pages(disk):
-    """Leaves out what the cleaner takes for a moment. It works at least once a second, and may go on for long."""
-    seen = []
-    while len(seen) < 15 or (len(seen) < 60 and len(set(seen[-15:])) > 1):
-        seen.append(os.statvfs(disk).f_bavail)
-        time.sleep(0.1)
-    return max(seen[-15:])
+def free_pages(node):
+    """Leaves out what upkeep takes for a moment."""
+    return os.statvfs(node.wait_idle().directory).f_bavail
 
 
 def append_until_refused(api, stream, value):
@@ -109,15 +105,16 @@ class WayOut(Case):
     def test_repeated_commands_and_restarts_leave_room_for_a_deletion(self):
         node = self.begin()
         self.fill(node)
-        reserve = os.statvfs(self.disk).f_bavail
         Streams(node).call("PATCH", path("big"), {"max_record_bytes": 50_000}, 200)
         use_up_the_reserve(node)
         restart(node, gracefully=True)
-        # The cleaner may free more than the reserve. A node that stops may then write a checkpoint.
-        free = min(settled_free_pages(self.disk), reserve)
+        # The cleaner may free more than the reserve. A node with room may write a checkpoint when it stops.
+        while append_until_refused(Streams(node.wait_idle()), "big", LARGE):
+            pass
+        free = free_pages(node)
         for i in range(6):
             restart(node, gracefully=i % 2 == 0)
-        self.assertGreaterEqual(settled_free_pages(self.disk), free - 2, "restarts take pages of the reserve")
+        self.assertGreaterEqual(free_pages(node), free - 2, "restarts take pages")
         use_up_the_reserve(node)
         api = Streams(node)
         api.call("DELETE", path("tiny"), status=204)
@@ -139,6 +136,7 @@ class WayOut(Case):
         api.append_many({LONG: [0] * 3000})
         for _ in range(100):
             api.append("big", LARGE)
+        node.wait_idle()
         fill_with_other_file(self.disk)
         append_until_refused(api, "big", "x" * 300)
         use_up_the_reserve(node)
@@ -162,8 +160,8 @@ class WayOut(Case):
         api = Streams(node)
         for _ in range(60):
             api.append("big", 10 * LARGE)
-        wait_until(lambda: list(node.directory.rglob("*.spare")), PATIENCE_S, "a spare file")
-        time.sleep(1)  # checkpoints that end later would free some space
+        node.wait_idle()  # checkpoints that end later would free some space
+        self.assertTrue(list(node.directory.rglob("*.spare")))
         fill_with_other_file(disk)
         append_until_refused(api, "big", 10 * LARGE)
         api.call("DELETE", path("big"), status=204)
@@ -172,13 +170,13 @@ class WayOut(Case):
     def test_missing_second_copies_leave_the_reserve_alone(self):
         node = self.begin()
         self.fill(node)
-        free = os.statvfs(self.disk).f_bavail * 4096
+        free = free_pages(node) * 4096
         node.kill()
         for file in node.directory.rglob("*.runs.copy"):  # as an earlier release leaves it
             file.unlink()
         (self.disk / "ballast").write_bytes(bytes(max(0, os.statvfs(self.disk).f_bavail * 4096 - free)))
         restart(node)
-        self.assertEqual(list(node.directory.rglob("*.runs.copy")), [])
+        self.assertEqual(list(node.wait_idle().directory.rglob("*.runs.copy")), [])
         Streams(node).call("DELETE", path("big"), status=204)
         self.assert_appends_return(node)
 
@@ -291,7 +289,7 @@ class CopyOnWrite(Case):
         # Its new address goes into a new file, which would meet the full disk before any overwrite.
         wait_until(lambda: self.api.get("/v1/cluster")["members"][0]["http"], PATIENCE_S, node.output)
         self.api.append_many({"s": ["first"], "gone": [0]})
-        return node
+        return node.wait_idle()
 
     def test_a_full_btrfs_refuses_appends_and_takes_a_deletion(self):
         node = self.begin()

@@ -9,7 +9,7 @@ from harness.cluster_case import Case, main
 from harness.receiver import PATIENCE_S, Receiver, Request, in_turn, wait_subscription
 from harness.streams import Streams
 
-ARGS = ("--webhook-allow", "127.0.0.1", "--prefill-bytes", "1MiB", "--election-ms", "1500")
+ARGS = ("--webhook-allow", "127.0.0.1", "--election-ms", "1500")
 
 
 class Webhooks(Case):

@@ -16,7 +16,7 @@ import threading
 import time
 import uuid
 
-from harness.case import Case, wait_until
+from harness.case import Case, choose_seed, wait_until
 from harness.cluster import Cluster
 from harness.cluster_case import main, say
 from harness.http import Http, NotSent, Unknown
@@ -26,7 +26,8 @@ from harness.subscriptions import Subscription
 STREAMS = 40
 WORKERS = 4
 PATIENCE_S = 180
-options = argparse.Namespace(minutes=0.25, seed=None, worker=None)
+SHORT_MINUTES = 0.25  # a longer run takes a random seed
+options = argparse.Namespace(minutes=SHORT_MINUTES, seed=None, worker=None)
 
 
 def is_poison(value):
@@ -117,7 +118,7 @@ class Workers(Case):
         (leader.start if fault == "kill leader" else leader.resume)()
 
     def test_every_result_is_stored_once_and_in_order(self):
-        seed = random.getrandbits(32) if options.seed is None else options.seed
+        seed = choose_seed(options.seed, soak=options.minutes > SHORT_MINUTES)
         say(f"  workers: seed {seed}, {options.minutes} minutes")
         self.rng, self.produced, self.stopped = random.Random(seed), {}, threading.Event()
         self.cluster = self.enterContext(Cluster(self.dir, args=["--segment-bytes", "1MiB"])).start()

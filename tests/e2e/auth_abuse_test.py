@@ -66,7 +66,7 @@ class Abuse(SecureCase):
             strangers.append(self.raw(node))
             strangers[-1].send(request(1, header_block("/grpc.health.v1.Health/Watch"), prefixed(b"")))
             strangers[-1].next(DATA)
-        wait_until(lambda: node.metric("cairn_grpc_connections") in range(13), 30, "room")
+        node.wait_metric("cairn_grpc_connections", lambda count: count <= 12)
         with node.client() as client:
             self.assertEqual(client.request("POST", RECORDS, JSON, b"1").status, 201)
         self.assertTrue(reader.next(DATA))

@@ -74,7 +74,7 @@ class Tokens(SecureCase):
             self.assertEqual({(one.status, "retry-after" in one.headers) for one in answers},
                              {(401, False), (429, True)})
             self.assertEqual(client.get(RECORDS, bearer(token)).status, 200)
-        self.assertEqual(node.metric("cairn_auth_refusals_total"), 200)
+        node.wait_metric("cairn_auth_refusals_total", 200)
         self.assertLess(node.output().count('"audit"'), 20)
 
     def test_keys_rotate_and_a_weak_key_is_refused(self):
@@ -83,7 +83,7 @@ class Tokens(SecureCase):
         node.wait_refusing("keys")
         self.assertEqual(node.get(RECORDS, bearer(old)).status, 200)
         self.trust(new)
-        wait_until(lambda: node.get(RECORDS, bearer(old)).status == 401, 10, "the old key is dropped")
+        wait_until(lambda: node.get(RECORDS, bearer(old)).status == 401, 60, "the old key is dropped")
         self.assertEqual(node.get(RECORDS, bearer(new.token())).status, 200)
 
     def test_open_responses_end_with_their_permission(self):
@@ -101,7 +101,7 @@ class Tokens(SecureCase):
                 pass
         with node.client() as client:
             self.assertEqual(client.request("POST", RECORDS, TEXT, b"later").status, 201)
-        wait_until(lambda: b"later" in stays.socket.recv(4096), 10, "the first reader continues")
+        wait_until(lambda: b"later" in stays.socket.recv(4096), 60, "the first reader continues")
 
 
 class Policy(SecureCase):
@@ -170,7 +170,7 @@ class Policy(SecureCase):
         node.wait_refusing("policy")
         self.assertEqual(node.get(RECORDS, name="admin").status, 200)
         with SecureNode(self.certs, "n2") as other:
-            self.assertEqual(other.spawn().wait(10), 2)
+            self.assertEqual(other.spawn().wait(60), 2)
             self.assertIn("policy.csv: line 2", other.output())
 
     def can(self, policy, *question):

@@ -257,7 +257,8 @@ class Disaster(BackupCase):
                 wait_until(lambda: not (self.target / f"backup-{first + 1:010}").exists()
                            and max(self.target.glob("backup-*[0-9]")).name > f"backup-{first + 2:010}",
                            90, "more backups, and pruning")
-                wait_until(lambda: all(node.metric("cairn_backup_age_seconds") < 60 for node in nodes), 60, "the age")
+                for node in nodes:
+                    node.wait_metric("cairn_backup_age_seconds", lambda age: age < 60)
                 # Otherwise the last backup might be one without load.
                 fcntl.flock(self.enterContext(open(self.target / "lock")), fcntl.LOCK_EX)
             finally:
@@ -279,8 +280,8 @@ class Disaster(BackupCase):
             self.assertEqual(found.pop("window"), [0, 0])
             self.assertTrue(found == expected)
         # The new cluster must not replace the backups of the old one.
-        wait_until(lambda: nodes[0].metric("cairn_backup_failures_total"), 60, "the target is refused")
-        self.assertEqual(nodes[0].metric("cairn_backup_age_seconds"), float("inf"))
+        nodes[0].wait_metric("cairn_backup_failures_total", bool)
+        nodes[0].wait_metric("cairn_backup_age_seconds", float("inf"))
         self.assertEqual(nodes[2].stop(), 0)
 
 

@@ -114,7 +114,7 @@ class Damage(Case):
         def settled():
             answer = client.get(f"{RECORDS}/{offset}")
             return None if answer.status == 503 and "retry-after" in answer.headers else answer
-        return wait_until(settled, 10, f"a settled answer for {offset}")
+        return wait_until(settled, 60, f"a settled answer for {offset}")
 
     def damage_record(self, name, offset):
         directory = self.copy(name)

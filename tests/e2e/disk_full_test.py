@@ -98,8 +98,8 @@ class DiskFull(Case):
                 entry, response = append(client, history, [f"{len(history.appends)}/again"])
                 self.assertIn(entry.outcome, (OK, REJECTED), response)
                 return entry.outcome == OK
-            wait_until(accepted, 15, lambda: f"appends after space was freed; the node said:\n{node.output()[-3000:]}")
-            wait_until(lambda: client.get("/readyz").status == 200, 15, "readyz is well again")
+            wait_until(accepted, 60, lambda: f"appends after space was freed; the node said:\n{node.output()[-3000:]}")
+            wait_until(lambda: client.get("/readyz").status == 200, 60, "readyz is well again")
             for i in range(30):
                 entry, response = append(client, history, [f"{len(history.appends)}/{VALUE}"])
                 self.assertEqual(entry.outcome, OK, response)

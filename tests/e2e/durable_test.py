@@ -79,7 +79,7 @@ class Protocol(Case):
 
     def test_large_bodies_arrive_whole_in_pages_events_and_forks(self):
         numbers = list(range(90_000))
-        for name, kind, body, decode in [("b", BYTES, random.randbytes(3_000_001), base64.b64decode),
+        for name, kind, body, decode in [("b", BYTES, random.Random(1).randbytes(3_000_001), base64.b64decode),
                                          ("t", TEXT, " €€\n\n  x".encode() * 200_000, bytes),
                                          ("j", JSON, json.dumps(numbers, separators=",:").encode(), bytes)]:
             self.call("PUT", name, 201, body, kind, Closed="true")

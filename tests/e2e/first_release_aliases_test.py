@@ -20,7 +20,7 @@ def lines(numbers):
 class WithNode(Case):
     def setUp(self):
         super().setUp()
-        self.node = self.enterContext(Node(self.dir / "n1", args=["--prefill-bytes", "1MiB"])).start()
+        self.node = self.enterContext(Node(self.dir / "n1")).start()
         self.client = self.enterContext(self.node.client())
 
     def post(self, target, body, **headers):
@@ -51,8 +51,8 @@ class Routes(WithNode):
         missed = self.post(RECORDS, b"1", Cairn_Expected_Offset="0").json()
         self.assertLessEqual({"status": 412, "log": "default", "lowest_offset": 1, "next_offset": 3,
                               "outcome": "rejected"}.items(), missed.items())
-        self.assertEqual([self.node.metric(f'cairn_log_{end}_offset{{log="default"}}') for end in ("lowest", "next")],
-                         [1, 3])
+        self.node.wait_metric('cairn_log_lowest_offset{log="default"}', 1)
+        self.node.wait_metric('cairn_log_next_offset{log="default"}', 3)
 
     def test_a_refused_append_has_not_used_its_key(self):
         answers = [self.post(RECORDS, b"1", Idempotency_Key="k", Cairn_Expected_Offset=offset) for offset in "700"]

@@ -12,7 +12,7 @@ import struct
 import threading
 import time
 
-from harness.case import Case, main, wait_until
+from harness.case import Case, long, main, wait_until
 from harness.history import OK, History, check
 from harness.http import Http
 from harness.node import Node
@@ -200,7 +200,14 @@ KINDS = ("slow_headers", "slow_body", "resets", "garbage", "bad_requests", "huge
 
 
 class HostileClients(Case):
+    @long
     def test_a_good_client_does_not_notice(self):
+        self.run_attack(self.assert_served_as_among_polite_clients)
+
+    def test_a_good_client_gets_no_error_and_the_node_keeps_nothing(self):
+        self.run_attack(lambda node, calm, history: self.storm(node, calm, history, 2))
+
+    def run_attack(self, attack):
         history = History()
         with Node(self.dir / "n1").start() as node, Node(self.dir / "n2").start() as calm:
             with node.client() as client:
@@ -210,7 +217,7 @@ class HostileClients(Case):
             self.storm(node, calm, history, 2)  # warms up caches, pools and threads
             self.settle(node)
             base = (node.rss_bytes(), len(node.descriptors()), node.threads())
-            self.assert_served_as_among_polite_clients(node, calm, history)
+            attack(node, calm, history)
             after = wait_until(lambda: self.back_to(node, base), 25, lambda: (
                 f"back to base {base}: RSS {node.rss_bytes()}, {len(node.descriptors())} descriptors, "
                 f"{node.threads()} threads"))

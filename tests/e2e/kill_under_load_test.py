@@ -4,7 +4,7 @@
 import random
 import threading
 
-from harness.case import Case, main, wait_until
+from harness.case import Case, long, main, wait_until
 from harness.history import OK, UNKNOWN, History, check
 from harness.node import Node
 from harness.workload import Workload, read_values
@@ -14,6 +14,7 @@ LEAST_ACKNOWLEDGED = 1000  # fewer would prove nothing
 
 
 class KillUnderLoad(Case):
+    @long
     def test_no_acknowledged_record_is_lost_or_doubled(self):
         self.run_cycles(Node(self.dir / "n1"), seed=1)
 

@@ -1,13 +1,15 @@
 #!/usr/bin/env python3
-"""A directory with 10,000 segments opens quickly, with few descriptors, and reads at any offset."""
+"""A directory with 10,000 segments opens with few reads and descriptors, and reads at any offset."""
 
 import json
 import os
 import random
+import re
 import time
 import unittest
+from pathlib import Path
 
-from harness.case import Case, main
+from harness.case import Case, main, wait_until
 from harness.mounts import loop, make_ext4
 from harness.node import Node, cairn
 from harness.shim import Shim, ShimmedNode
@@ -15,9 +17,15 @@ from harness.workload import RECORDS
 
 SEGMENTS = 10_000
 SEGMENT_BYTES = 4096  # the minimum; a value of 3 KB fills one
-OPEN_S_MAX = 15
+OPEN_READS_MAX = 20 * SEGMENTS  # upkeep begins to read before the test can look
 DESCRIPTORS_MAX = 300
-METRICS_S_MAX = 0.1
+SCRAPE_READS_MAX = 100
+SCRAPE_LINES_MAX = 2000
+
+
+def reads_of(node):
+    """The number of its system calls that have read."""
+    return int(re.search(r"syscr: (\d+)", Path(f"/proc/{node.process.pid}/io").read_text())[1])
 
 
 class ManySegments(Case):
@@ -41,11 +49,11 @@ class ManySegments(Case):
             for how in ("a clean stop", "kill -9"):
                 begun = time.monotonic()
                 node.start()
-                opened = time.monotonic() - begun
+                opened, reads = time.monotonic() - begun, reads_of(node)
                 descriptors = len(node.descriptors())
                 self.note(f"{stores} segments after {how}: ready in {opened:.2f} s, {descriptors} descriptors, "
-                          f"{node.threads()} threads, RSS {node.rss_bytes() >> 20} MB")
-                self.assertLess(opened, OPEN_S_MAX)
+                          f"{reads} reads, {node.threads()} threads, RSS {node.rss_bytes() >> 20} MB")
+                self.assertLess(reads, OPEN_READS_MAX)
                 self.assertLess(descriptors, DESCRIPTORS_MAX)
                 self.look_at_metrics(node)
                 begun = time.monotonic()
@@ -59,16 +67,15 @@ class ManySegments(Case):
             self.assertEqual(verified.returncode, 0, verified.stdout[-2000:] + verified.stderr[-2000:])
 
     def look_at_metrics(self, node):
+        def scrape():
+            before = reads_of(node)
+            answer = client.get("/metrics")
+            self.assertEqual(answer.status, 200, answer)
+            return reads_of(node) - before < SCRAPE_READS_MAX and answer.body  # upkeep reads too, at times
         with node.client() as client:
-            took = []
-            for _ in range(5):
-                begun = time.monotonic()
-                answer = client.get("/metrics")
-                took.append(time.monotonic() - begun)
-                self.assertEqual(answer.status, 200, answer)
-            self.assertIn(b"\ncairn_log_segments", answer.body)
-        self.note(f"/metrics: {len(answer.body) >> 10} KiB, {min(took) * 1e3:.1f} to {max(took) * 1e3:.1f} ms")
-        self.assertLess(min(took), METRICS_S_MAX)
+            page = wait_until(scrape, 120, "a scrape that does not read the segments")
+        self.assertIn(b"\ncairn_log_segments", page)
+        self.assertLess(len(page.splitlines()), SCRAPE_LINES_MAX, "a scrape lists the segments")
 
     def fill(self, directory):
         """Appends values of 3 KB, one per segment. Syncs are disabled, because they would take minutes."""

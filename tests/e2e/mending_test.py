@@ -1,14 +1,13 @@
 #!/usr/bin/env python3
 """A node that is alone mends every damaged file, and `cairnd accept-loss` gives up only records that are lost."""
 
-import contextlib
 import os
 import re
 import shutil
 import subprocess
 
 from harness.backups import contents, cursors
-from harness.case import Case, bin_dir, main, wait_until
+from harness.case import Case, bin_dir, main
 from harness.node import Node, cairn
 from harness.streams import Streams, path
 
@@ -82,7 +81,8 @@ class Mending(Case):
                 api.append("kept", value(offset))
                 api.append("junk", "j" * 6000)
             api.call("DELETE", path("junk"), status=204)
-            wait_until(lambda: not list(self.original.rglob("0*01.store")), 60, "the cleaner")
+            node.wait_idle()
+            self.assertEqual(list(self.original.rglob("0*01.store")), [])
             for offset in range(COUNT // 2, COUNT):
                 api.append("kept", value(offset))
                 api.append("trimmed", value(1000 + offset))
@@ -111,14 +111,15 @@ class Mending(Case):
         self.backup(node, f"{node.directory}.backup{node.lives}")
 
     def assert_cleans(self, node):
-        api = Streams(node)
+        api = Streams(node.wait_idle())
         old = [file for file in node.directory.rglob("*.cleaned") if b"<record" in file.read_bytes()]
         old += sorted(node.directory.rglob("*.store"))[:1]
         for _ in range(4):
             api.append("kept", "k" * 60_000)
         for stream in ("kept", "trimmed"):
             api.call("DELETE", path(stream), status=204)
-        wait_until(lambda: not any(file.exists() for file in old), 60, lambda: f"the cleaner: {node.output()}")
+        node.wait_idle()
+        self.assertEqual([file for file in old if file.exists()], [], node.output())
 
     def assert_verifies(self, directory):
         verified = cairn("verify", directory)
@@ -139,11 +140,11 @@ class Mending(Case):
     def test_every_file_is_mended_after_damage_under_the_running_node(self):
         for name, damage in DAMAGE.items():
             with self.subTest(name), self.node(self.copy()).start() as node:
+                node.wait_idle()
                 written = {"durable.mark", max(node.directory.rglob("*.index")).name} if damage is truncate else set()
                 for file in list(node.directory.rglob("*")):
                     if kind_of(file) in KINDS and file.name not in written:
-                        with contextlib.suppress(FileNotFoundError):  # just merged or cleaned
-                            damage(file)
+                        damage(file)
                 self.assert_whole(node)
                 node.kill()
                 self.assert_whole(node.start())

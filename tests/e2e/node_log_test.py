@@ -70,8 +70,7 @@ class BlockedStandardError(Case):
                 left = PROBES_A_ROUND
                 while left:
                     left -= answers.readline().startswith(b"HTTP/1.1 200")
-        lost = node.metric("cairn_node_log_lost_lines_total")
-        self.assertGreater(lost, 0)
+        lost = node.wait_metric("cairn_node_log_lost_lines_total", lambda lines: lines > 0)
         self.note(f"{ROUNDS_WHILE_BLOCKED} appends and {ROUNDS_WHILE_BLOCKED * PROBES_A_ROUND} probes in "
                   f"{time.monotonic() - begun:.1f} s with nobody reading, {lost:.0f} lines lost")
         pipe.read_on()
@@ -80,7 +79,7 @@ class BlockedStandardError(Case):
         with node.client() as client:
             self.assertEqual(client.request("POST", RECORDS, {"Content-Type": "text/plain"}, b"after").status, 201)
         self.assertEqual(node.stop(), 0)
-        wait_until(lambda: not pipe.thread.is_alive(), 10, "the pipe ends")
+        wait_until(lambda: not pipe.thread.is_alive(), 60, "the pipe ends")
         self.assertIn("node: stopped", pipe.text())
         for line in pipe.text().splitlines():
             self.assertRegex(line, r"^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z (debug|info|warning) n1 \w+: ")
@@ -109,7 +108,7 @@ class JsonLog(Case):
         return node
 
     def append(self, node, headers=None, body=SECRET.encode()):
-        with node.client(timeout_s=5) as client:
+        with node.client() as client:
             try:
                 return client.request("POST", RECORDS, {"Content-Type": "text/plain", **(headers or {})}, body).status
             except (NotSent, Unknown):
@@ -117,12 +116,12 @@ class JsonLog(Case):
 
     def settled(self, node):
         # Read both from one report, because a change could start between two.
-        with node.client(timeout_s=5) as client:
+        with node.client() as client:
             raft = client.get("/v1/log/raft").json()
         return not raft["joint"] and sum(peer["role"] == "voter" for peer in raft["peers"]) == 2
 
     def state_of(self, node, member):
-        with node.client(timeout_s=5) as client:
+        with node.client() as client:
             members = client.get("/v1/cluster").json()["members"]
         return next(one["state"] for one in members if one["id"] == member)
 
@@ -134,11 +133,11 @@ class JsonLog(Case):
         self.append(node, {**secret, "Content-Type": f"{SECRET}/{SECRET}"})
         for target in (f"/{SECRET}", f"/v1/streams/{SECRET}/records", f"{RECORDS}?{SECRET}={SECRET}",
                        f"/v1/actors/{SECRET}"):
-            with node.client(timeout_s=5) as client:
+            with node.client() as client:
                 client.get(target, {"Accept": SECRET})
         for garbage in (f"GET /{SECRET} HTTP/9\r\n\r\n", f"{SECRET}\r\n\r\n", f"\x00\xff{SECRET}\n" * 10):
             for address in (node.http_address, peer_address(node)):
-                with socket.create_connection(address, timeout=5) as raw:
+                with socket.create_connection(address, timeout=30) as raw:
                     raw.sendall(garbage.encode("latin-1"))
 
     def test_every_line_is_json_over_a_session_with_kills(self):

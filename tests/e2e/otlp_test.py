@@ -63,7 +63,7 @@ class Exporter(Case):
         env |= {f"OTEL_EXPORTER_OTLP_{name}": str(value) for name, value in variables.items()}
         flags = ["--trace-endpoint", f"{scheme}://{self.address}"] if scheme else []
         self.nodes += 1
-        node = Node(self.dir / f"n{self.nodes}", args=["--prefill-bytes", "1MiB", *flags], env=env)
+        node = Node(self.dir / f"n{self.nodes}", args=flags, env=env)
         self.node = self.enterContext(node).start()
 
     def append(self):
@@ -182,7 +182,7 @@ class Exporter(Case):
                 (partial(rejectedSpans=1000), "failed", 2 + SPANS, "1000 of 2"),
                 (partial(errorMessage="deprecated"), "exported", 2 + SPANS, "accepted all .*deprecated")):
             self.assertEqual(self.outcome(answer), (word, 1))
-            self.assertEqual(self.node.metric("cairn_trace_spans_rejected_total"), rejected)
+            self.node.wait_metric("cairn_trace_spans_rejected_total", rejected)
             self.logged(logged)
 
 

@@ -7,7 +7,7 @@ import time
 import uuid
 from concurrent.futures import ThreadPoolExecutor
 
-from harness.case import main, wait_until
+from harness.case import long, main, wait_until
 from harness.node import cairn
 from harness.provider import Provider, SigningKey
 from harness.rpc import RpcCase, grpc
@@ -87,6 +87,7 @@ class FetchedKeys(ProviderCase):
                 self.assertEqual(client.get(RECORDS, bearer(unknown)).status, 401)
         self.assertLessEqual(len(self.provider.fetches), 4 + (time.monotonic() - began) / 5)
 
+    @long
     def test_bad_answers_replace_nothing_and_a_removed_key_stops_working_by_itself(self):
         self.provider.publish(self.old.jwk, max_age=1)
         node, old = self.follow(), self.old.token()
@@ -100,7 +101,7 @@ class FetchedKeys(ProviderCase):
             wait_until(lambda cause=cause: cause in node.output(), 60, node.output)
             self.assertEqual(self.status(node, old), 200)
             self.provider.answer = good
-            wait_until(lambda: node.metric('cairn_security_reload_failing{files="keys"}') == 0, 60, node.output)
+            node.wait_metric('cairn_security_reload_failing{files="keys"}', 0)
         self.provider.publish(weak.jwk, {"kty": "oct", "k": "AA"}, self.new.jwk)
         wait_until(lambda: self.status(node, old) == 401, 60, node.output)
         self.assertEqual([self.status(node, key.token()) for key in (self.new, weak)], [200, 401])

@@ -134,11 +134,14 @@ class Pages(OneNode):
     def test_a_page_of_the_log_has_every_record_of_a_sparse_prefix(self):
         with Node(self.dir / "small", args=["--segment-bytes", "4KiB"]).start() as node:
             api = Streams(node)
+            checkpoints = 'cairn_streams_checkpoints_total{log="default"}'
             for number in range(40):
+                before = node.metric(checkpoints)
                 api.append("other", "x" * 3000)
                 api.append("rare", number)
                 api.append("other", "x" * 3000)
-                time.sleep(0.01)  # for a checkpoint, so that most reads of the node find one record
+                # So that most reads of the node find one record.
+                node.wait_metric(checkpoints, lambda count, before=before: count > before)
             self.assertEqual([record["value"] for record in api.log("rare")], list(range(40)))
 
     def test_limit_all_reads_up_to_the_end_that_the_request_found(self):

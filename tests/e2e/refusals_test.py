@@ -138,7 +138,7 @@ class Refusals(Case):
             self.assertGreater(node.http_address[1], 0)
             self.assertIn("http", node.ports)
             self.assertEqual(node.directory.stat().st_mode & 0o077, 0, "others can read the data directory")
-            for path in node.directory.rglob("*"):
+            for path in node.wait_idle().directory.rglob("*"):
                 self.assertEqual(path.stat().st_mode & 0o022, 0, f"others can write {path}")
             node.kill()
             for garbage in ("", "{", '{"http": "127.0.0.1:1"}'):

@@ -56,8 +56,7 @@ class Shares(SecureCase, RpcCase):
         conditions[0]["idempotency_key"] = "rpc"
         self.rpc("hog").cairn.AppendMany(api.AppendManyRequest(appends=conditions), 60)
         self.assertEqual(hog.request("POST", RECORDS, {**JSON, **key("stores")}, b"1").status, 201)
-        counted = wait_until(lambda: self.node.metric('cairn_log_idempotency_keys{log="default"}'), 60, "a key")
-        self.assertEqual(counted, 1)
+        self.node.wait_metric('cairn_log_idempotency_keys{log="default"}', 1)
 
     def test_a_subject_that_may_only_read_takes_no_producers(self):
         self.certs.run("certs", "client", "reader")
@@ -67,7 +66,7 @@ class Shares(SecureCase, RpcCase):
         for n, name in enumerate(("reader", "reader", "hog")):
             producer = {"Cairn-Producer-Id": f"p{n}", "Cairn-Producer-Epoch": "0", "Cairn-Producer-Seq": "0"}
             self.assertEqual(self.http(name).request("POST", "/v1/append", {**JSON, **producer}, body).status, 201)
-        self.assertEqual(wait_until(lambda: self.node.metric('cairn_log_producers{log="default"}'), 60, "one"), 1)
+        self.node.wait_metric('cairn_log_producers{log="default"}', 1)
 
     def test_connections(self):
         self.begin("--max-connections", "20")

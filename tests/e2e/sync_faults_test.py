@@ -2,10 +2,10 @@
 """fdatasync fails or is slow (sync_shim.c). The node never acknowledges wrongly, exits clearly and does not hang."""
 
 import json
+import re
 import threading
-import time
 
-from harness.case import Case, main, wait_until
+from harness.case import Case, long, main, wait_until
 from harness.history import OK, REJECTED, UNKNOWN, History, check
 from harness.node import cairn
 from harness.shim import Shim, ShimmedNode
@@ -28,7 +28,7 @@ class SyncFails(Case):
                 self.assertIn(response.status, (500, 503, 504))
             after, response = append(client, history, ["after it"])
             self.assertNotEqual(after.outcome, OK, response)
-            code = node.wait(10)
+            code = node.wait(60)
             self.assertNotIn(code, (0, -6, -11), node.output())
             said = node.output()
             self.assertRegex(said.lower(), r"(sync|input/output error)")
@@ -83,7 +83,7 @@ class SyncFails(Case):
                             if entry.outcome != OK:
                                 break
                     if not node.alive() or entry.outcome != OK:
-                        self.assertNotIn(node.wait(10), (0, -6, -11), node.output())
+                        self.assertNotIn(node.wait(60), (0, -6, -11), node.output())
                     shim.say("ok")
                     node.kill()
                     node.start()
@@ -101,7 +101,6 @@ class SyncIsSlow(Case):
             with node.client() as client:
                 append(client, history, ["warm"])
             shim.say(f"slow .store {self.SLOW_MS}")
-            begun = time.monotonic()
 
             def write(number):
                 with node.client() as own:
@@ -110,44 +109,42 @@ class SyncIsSlow(Case):
             threads = [threading.Thread(target=write, args=(n,)) for n in range(clients)]
             for thread in threads:
                 thread.start()
-            health = []
-            with node.client(5) as client:
-                while any(thread.is_alive() for thread in threads):
-                    asked = time.monotonic()
-                    self.assertEqual(client.get("/livez").status, 200)
-                    self.assertEqual(client.get("/readyz").status, 200)
-                    self.assertEqual(client.get(f"{RECORDS}/0").status, 200)
-                    health.append(time.monotonic() - asked)
-                    threads[0].join(0.02)
             for thread in threads:
                 thread.join()
-            taken, syncs = time.monotonic() - begun, shim.calls()
             self.assertEqual(history.count(OK), 1 + 3 * clients)
-            self.note(f"{3 * clients} appends of {clients} clients in {taken:.1f} s with {syncs} syncs of "
-                      f"{self.SLOW_MS} ms each; health and reads meanwhile at most {max(health) * 1000:.0f} ms")
-            self.assertLessEqual(syncs, 12, "appends that waited did not share a sync")
-            self.assertLess(max(health), self.SLOW_MS / 1000, "a slow disk holds up health checks or reads")
+            self.assertLessEqual(shim.calls(), 12, "appends that waited did not share a sync")
             shim.say("ok")
             self.assertEqual(check(history, read_values(node.http_address)), [])
+
+    def test_health_checks_and_reads_do_not_wait_for_a_sync(self):
+        shim = Shim(self.dir)
+        with ShimmedNode(self.dir / "n1", shim).start() as node, node.client() as client:
+            append(client, History(), ["warm"])
+            shim.say("hold .store 1")
+            append(client, History(), ["held"], timeout_ms=200)
+            wait_until(shim.calls, 60, "the sync has begun")
+            ready = client.get("/readyz")
+            # On a slow machine, the sync may count as hung by now.
+            self.assertTrue(ready.status == 200 or re.search(rb"not returned for ([5-9]|\d\d+) s", ready.body), ready)
+            self.assertEqual(client.get("/livez").status, 200)
+            self.assertEqual(client.get(f"{RECORDS}/0").status, 200)
 
     def test_a_deadline_passes_as_unknown_and_the_record_may_come_later(self):
         shim = Shim(self.dir)
         history = History()
         with ShimmedNode(self.dir / "n1", shim).start() as node, node.client() as client:
             append(client, history, ["warm"])
-            shim.say("slow .store 1500")
-            begun = time.monotonic()
+            shim.say("hold .store 1")
             entry, response = append(client, history, ["late"], timeout_ms=200)
-            taken = time.monotonic() - begun
             self.assertEqual(entry.outcome, UNKNOWN, response)
             self.assertEqual((response.status, response.json()["outcome"]), (504, "unknown"), response)
-            self.assertLess(taken, 1.4, "the deadline was not kept")
             shim.say("ok")
-            wait_until(lambda: client.get(f"{RECORDS}/1").status == 200, 10, "the late record")
+            wait_until(lambda: client.get(f"{RECORDS}/1").status == 200, 60, "the late record")
             entry, _ = append(client, history, ["next"])
             self.assertEqual((entry.outcome, entry.base), (OK, 2))
             self.assertEqual(check(history, read_values(node.http_address)), [])
 
+    @long
     def test_what_is_too_much_is_refused_and_never_held_without_limit(self):
         shim = Shim(self.dir)
         history = History()

@@ -5,6 +5,7 @@
 //   eio SUFFIX N      the N-th fdatasync (from 1) since this command was written, of a file whose name ends
 //                     in SUFFIX, fails with EIO
 //   slow SUFFIX MS    each fdatasync of such a file takes MS milliseconds longer
+//   hold SUFFIX N     from the N-th on, each fdatasync of such a file waits for the next command
 //   skip              fdatasync and fsync of anything return at once, without doing it: to fill a directory
 //                     quickly, not to test durability
 //
@@ -79,6 +80,13 @@ static int interfere(int file) {
   write_count(seen);
   pthread_mutex_unlock(&guard);
   if (strcmp(mode, "eio") == 0) return mine == (uint64_t)number;
+  if (strcmp(mode, "hold") == 0 && mine >= (uint64_t)number) {
+    char now[sizeof words];
+    do {
+      usleep(5000);
+      read_control(now, sizeof now);
+    } while (strcmp(now, words) == 0);
+  }
   if (strcmp(mode, "slow") == 0) {
     struct timespec rest = {number / 1000, (number % 1000) * 1000000L};
     while (nanosleep(&rest, &rest) != 0 && errno == EINTR) {

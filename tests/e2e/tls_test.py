@@ -9,7 +9,7 @@ import ssl
 import subprocess
 import time
 
-from harness.case import main, wait_until
+from harness.case import main
 from harness.http import Http, NotSent, Unknown
 from harness.node import Node, cairn
 from harness.secure import Certs, Https, SecureCase, bearer
@@ -44,7 +44,7 @@ class Tls(SecureCase):
             done = subprocess.run(["openssl", "s_client", version, "-cipher", "ALL:@SECLEVEL=0", node.ports["http"]],
                                   input=b"", capture_output=True, timeout=30)
             self.assertIn(b"alert protocol version", done.stderr)
-        wait_until(lambda: node.metric('cairn_http_refused_total{reason="tls-handshake"}') == 6, 10, node.output)
+        node.wait_metric('cairn_http_refused_total{reason="tls-handshake"}', 6)
 
     def test_the_alternative_name_wins_over_the_common_name(self):
         node = self.start()
@@ -63,10 +63,10 @@ class Tls(SecureCase):
         shutil.copy(self.certs.dir / "admin.key", self.certs.dir / "n1.key")
         node.wait_refusing("certificates")
         self.certs.run("certs", "node", "n1", "127.0.0.1", "--renew", "--expires", "1d")
-        wait_until(lambda: node.metric(EXPIRY) < time.time() + 90_000, 10, node.output)
+        expiry = node.wait_metric(EXPIRY, lambda at: at < time.time() + 90_000)
         with node.client() as new:
             new.connect()
-            self.assertEqual(ssl.cert_time_to_seconds(new.socket.getpeercert()["notAfter"]), node.metric(EXPIRY))
+            self.assertEqual(ssl.cert_time_to_seconds(new.socket.getpeercert()["notAfter"]), expiry)
         node.wait_refusing("certificates", False)
         self.assertEqual(old.get(RECORDS).status, 200)
 
@@ -99,7 +99,7 @@ class Tls(SecureCase):
                             (tls("n1", Certs(self.dir / "other")) + auth, "other/ca.crt")):
             with Node(self.dir / "n1", args=args) as node:
                 node.http = "0.0.0.0:0"
-                self.assertEqual(node.spawn().wait(10), 2, args)
+                self.assertEqual(node.spawn().wait(60), 2, args)
                 self.assertIn(named, node.output())
         with Node(self.dir / "n1", args=tls("n1") + auth) as node:
             node.http = "0.0.0.0:0"

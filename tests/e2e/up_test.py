@@ -54,7 +54,7 @@ class Up(Case):
     def kill(self, number):
         pid = self.pid(number)
         os.kill(pid, signal.SIGKILL)
-        wait_until(lambda: not alive(pid), 10, f"process {pid} is gone")
+        wait_until(lambda: not alive(pid), 60, f"process {pid} is gone")
 
     def brokers(self):
         """The Kafka addresses of each member, as the first node knows them."""

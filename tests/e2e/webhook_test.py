@@ -27,7 +27,7 @@ class WebhookCase(Case):
             self.key_file.write_text(key + "\n")
             args = (*args, "--webhook-key-file", str(self.key_file))
         args = (*args, "--webhook-allow", allow) if allow else args
-        self.node = self.enterContext(Node(self.dir / "n1", args=("--prefill-bytes", "1MiB", *args), env=env)).start()
+        self.node = self.enterContext(Node(self.dir / "n1", args=args, env=env)).start()
         self.api = Streams(self.node)
 
     def restart(self, *args, **options):
@@ -89,7 +89,7 @@ class Deliveries(WebhookCase):
         self.assertIn("404", letter["headers"]["dead-error"])
         self.assertEqual(elsewhere.requests, [])
         for result, count in (("retry", 5), ("done", 1), ("unavailable", 0)):
-            self.assertEqual(self.node.metric(f'cairn_webhook_requests_total{{result="{result}"}}'), count)
+            self.node.wait_metric(f'cairn_webhook_requests_total{{result="{result}"}}', count)
 
     def test_an_outage_uses_no_attempt(self):
         receiver = self.enterContext(Receiver(in_turn(429, 502, 503, 504)))
@@ -269,7 +269,8 @@ class Settings(WebhookCase):
         self.wait_error("without --webhook-allow")
         self.restart(allow=other.host)
         self.wait_error(f"is not listed in --webhook-allow for port {listed.server_port}")
-        self.assertEqual((self.node.metric("cairn_webhook_subscriptions_refused"), listed.requests), (1, []))
+        self.node.wait_metric("cairn_webhook_subscriptions_refused", 1)
+        self.assertEqual(listed.requests, [])
         self.restart("--webhook-allow", listed.host, allow=other.host)
         self.wait(done=1)
         self.assertEqual((listed.seen(), other.requests), ([("s/1", 0, 1)], []))

@@ -3,9 +3,12 @@
 CAIRN_BIN_DIR      where cairnd and cairn are (ctest sets it; else the newest of build/release/bin, build/dev/bin)
 CAIRN_E2E_DIR      where tests put their data, on a real disk (ctest sets it; else the machine's temporary directory)
 CAIRN_E2E_KEEP=1   keep the data of tests that passed, too
+CAIRN_TIER         default: leave out the cases that are marked with `long`; long: run only those; unset: run all
+CAIRN_CLUSTER_SEED the seed of random faults, instead of the fixed one
 """
 
 import os
+import random
 import shutil
 import sys
 import tempfile
@@ -18,6 +21,7 @@ from . import mounts
 
 REPOSITORY = Path(__file__).resolve().parents[2]
 SKIPPED = 77  # ctest's SKIP_RETURN_CODE
+FIXED_SEED = 1
 
 
 def bin_dir():
@@ -47,15 +51,40 @@ def cache_dir():
 
 def wait_until(condition, timeout_s, what):
     """Returns the first true value of condition(); fails with `what` (text or function) after timeout_s."""
-    deadline = time.monotonic() + timeout_s
+    begun = time.monotonic()
     pause = threading.Event()  # never set: it only delays the next poll
     while True:
         value = condition()
         if value:
             return value
-        if time.monotonic() > deadline:
+        waited_s = time.monotonic() - begun
+        if waited_s > timeout_s:
             raise AssertionError(f"not within {timeout_s} s: {what() if callable(what) else what}")
-        pause.wait(0.01)
+        pause.wait(min(max(0.01, waited_s / 20), 0.05))  # a long wait leaves the processor to the nodes
+
+
+def choose_seed(given=None, soak=False):
+    """Only a soak tries a new seed. Other runs repeat their faults, so that a failure points to the last change."""
+    if given is not None:
+        return given
+    return int(os.environ.get("CAIRN_CLUSTER_SEED") or (random.getrandbits(32) if soak else FIXED_SEED))
+
+
+def long(test):
+    """Marks a test method for `scripts/test --long`: it has large sizes, waits for a real clock, or repeats another."""
+    test.tier = "long"
+    return test
+
+
+class TierLoader(unittest.TestLoader):
+    """Does not load the cases of another tier, so that a skip still means that something is missing."""
+
+    def getTestCaseNames(self, case):
+        tier = os.environ.get("CAIRN_TIER")
+        if tier and tier not in ("default", "long"):
+            sys.exit(f"CAIRN_TIER is '{tier}'; use default or long")
+        return [name for name in super().getTestCaseNames(case)
+                if not tier or getattr(getattr(case, name), "tier", "default") == tier]
 
 
 class Case(unittest.TestCase):
@@ -87,7 +116,7 @@ class Case(unittest.TestCase):
 def main():
     """unittest.main, but exit 77 when every test was skipped (ctest then says Skipped)."""
     mounts.keep_private()
-    program = unittest.main(exit=False, verbosity=2)
+    program = unittest.main(exit=False, verbosity=2, testLoader=TierLoader())
     result = program.result
     if not result.wasSuccessful():
         sys.exit(1)

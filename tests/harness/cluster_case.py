@@ -1,10 +1,9 @@
 """The base class for tests of a cluster under load. It checks the history, the replicas and the processes."""
 
-import os
 import random
 import sys
 
-from .case import Case, main, wait_until  # noqa: F401 (for the tests, too)
+from .case import Case, choose_seed, main, wait_until  # noqa: F401 (for the tests, too)
 from .cluster import HEAL_TIMEOUT_S, LOG, STREAM, Cluster, end_of
 from .history import OK, UNKNOWN, History, check
 from .load import ClusterLoad
@@ -28,6 +27,7 @@ class ClusterCase(Case):
     """begin() starts a cluster and its load. conclude() repairs all faults, runs the checks, and stops both."""
 
     size = 3
+    seed = None  # see choose_seed()
     args = ("--segment-bytes", str(1 << 20))
     least_acknowledged = 1000  # fewer would prove nothing
     least_terms = 1
@@ -35,7 +35,7 @@ class ClusterCase(Case):
 
     def setUp(self):
         super().setUp()
-        self.seed = int(os.environ.get("CAIRN_CLUSTER_SEED") or random.SystemRandom().randrange(1 << 32))
+        self.seed = choose_seed(self.seed)
         self.rng = random.Random(self.seed)
         self.note(f"CAIRN_CLUSTER_SEED={self.seed}")
         self.history = History()

@@ -8,7 +8,7 @@ import time
 
 from .case import Case, wait_until
 from .http import Http, NotSent
-from .node import Node, cairn, sample_value
+from .node import Node, cairn
 
 
 def openssl(*arguments, data=b""):
@@ -121,16 +121,12 @@ class SecureNode(Node):
         with self.client(name=name) as client:
             return client.get(target, headers)
 
-    def metric(self, sample):
-        return sample_value(self.get("/metrics", name="admin").body.decode(), sample)
-
     def wait_refusing(self, files, refusing=True):
-        wait_until(lambda: self.metric(f'cairn_security_reload_failing{{files="{files}"}}') == refusing, 10,
-                   self.output)
+        self.wait_metric(f'cairn_security_reload_failing{{files="{files}"}}', refusing)
 
     def wait_logged(self, **fields):
         wait_until(lambda: any(fields.items() <= json.loads(line).items() for line in self.output().split("\n")[:-1]),
-                   10, lambda: f"{fields} in {self.output()}")
+                   60, lambda: f"{fields} in {self.output()}")
 
 
 class SecureCase(Case):

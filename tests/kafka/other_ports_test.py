@@ -10,7 +10,7 @@ from harness.kafka.brokers import SecureBroker
 from harness.kafka.case import WireCase
 from harness.kafka.member import Member
 from harness.kafka.wire import LATEST, PATIENCE_S, SASL_AUTHENTICATE, SASL_HANDSHAKE, Connection, Error
-from harness.node import cairn, sample_value
+from harness.node import cairn
 from harness.receiver import Receiver
 from harness.secure import SecureCase, bearer
 
@@ -146,10 +146,6 @@ class Partitions(PortsCase):
 
 
 class Groups(PortsCase):
-    def wait_metric(self, name, group, condition):
-        sample = f'cairn_kafka_group_{name}{{group="{group}"}}'
-        wait_until(lambda: condition(sample_value(self.http.get("/metrics").body.decode(), sample)), 120, sample)
-
     def test_lag_counts_the_records_that_exist(self):
         group = self.name
         for partition in range(3):
@@ -169,8 +165,8 @@ class Groups(PortsCase):
         beyond, = (one for one in self.get("/v1/cursors")["cursors"] if one["stream"] == f"{self.name}~2")
         self.assertEqual((beyond["offset"], beyond["lag_ms"]), (2**62, 0))
 
-        self.wait_metric("lag_records", group, lambda value: value == 5)
-        self.wait_metric("lag_seconds", group, lambda value: value)
+        self.node.wait_metric(f'cairn_kafka_group_lag_records{{group="{group}"}}', 5)
+        self.node.wait_metric(f'cairn_kafka_group_lag_seconds{{group="{group}"}}', bool)
 
     def test_a_member_makes_it_stable(self):
         member = Member(self.kafka, self.name, "one")
@@ -181,7 +177,7 @@ class Groups(PortsCase):
                          ["stable", 1, "test", "range"])
         self.assertEqual([(one["id"], one["instance_id"], one["client_id"]) for one in about["members"]],
                          [(member.id, "one", "wire")])
-        self.wait_metric("members", self.name, lambda value: value == 1)
+        self.node.wait_metric(f'cairn_kafka_group_members{{group="{self.name}"}}', 1)
 
     def test_ids_are_any_bytes(self):
         cursors = {b"a/b c": "a=2Fb=20c", b"a=20": "a=3D20", b"\xff\n\0": "=FF=0A=00", b"..": "=2E.", b"_": "=5F"}
@@ -199,7 +195,7 @@ class Groups(PortsCase):
             self.assertEqual((about["id"], len(about["offsets"])), (group.decode(errors="replace"), 1))
         for group in (b"a/b c", b"a=20"):
             self.assertEqual(self.get(f"/v1/groups/{quote(group, safe='')}")["cursor"], cursors[group])
-        self.wait_metric("members", "=FF=0A=00", lambda value: value == 0)
+        self.node.wait_metric('cairn_kafka_group_members{group="=FF=0A=00"}', 0)
 
         self.assertEqual(self.ask(404, "GET", "/v1/groups/nobody")["code"], "not-found")
         for wrong in ("/" + "a" * 501, "/a=2?escaped=true", "/a?escaped=1", "?after=%25", "?limit=0"):

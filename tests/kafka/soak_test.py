@@ -15,7 +15,7 @@ import unittest
 
 from soak_clients import PARTITIONS, PATIENCE_S, TOPIC, Consumer, Ledger, Producer, Watcher, prepare
 
-from harness.case import Case, main, wait_until
+from harness.case import Case, choose_seed, main, wait_until
 from harness.cluster_case import CRASHES, say
 from harness.faults.network import Network
 from harness.kafka.brokers import BrokerCluster
@@ -23,13 +23,14 @@ from harness.streams import Streams
 
 FIRST_FAULTS = ["kill leader", "pause leader", "cut leader", "replace consumer"]
 FAULTS = [*FIRST_FAULTS, "kill follower", "pause follower", "cut follower", "stop leader", "kill all"]
-options = argparse.Namespace(minutes=0.1, seed=None)
+SHORT_MINUTES = 0.1  # a longer run takes a random seed
+options = argparse.Namespace(minutes=SHORT_MINUTES, seed=None)
 
 
 class Soak(Case):
     def setUp(self):
         super().setUp()
-        seed = random.getrandbits(32) if options.seed is None else options.seed
+        seed = choose_seed(options.seed, soak=options.minutes > SHORT_MINUTES)
         say(f"  Kafka soak: seed {seed}, {options.minutes} minutes")
         self.rng, self.ledger, self.clients = random.Random(seed), Ledger(), []
         try:
