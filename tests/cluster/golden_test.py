@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
 """Data directories of all released versions still open and give the same answers.
 
-`golden_test.py --write` adds the archive for the cluster version of the programs in CAIRN_BIN_DIR.
+`golden_test.py --write [RELEASE]` adds the archive for the cluster version of the programs in CAIRN_BIN_DIR.
+It has a data directory, its bucket, a backup, and the answers of those programs.
 """
 
 import contextlib
 import json
-import socket
 import sys
 import tarfile
 import tempfile
@@ -16,8 +16,9 @@ from pathlib import Path
 from harness.case import REPOSITORY
 from harness.cluster_case import Case, main, wait_until
 from harness.faults.clocks import Clocks
-from harness.kafka.golden import check_kafka, connect, write_kafka
+from harness.kafka.golden import check_kafka, check_kafka_goes_on, connect, write_kafka
 from harness.node import Node, cairn
+from harness.receiver import Receiver
 from harness.streams import Streams, path
 from harness.subscriptions import NEVER_MS, Subscription
 
@@ -25,6 +26,7 @@ GOLDEN = REPOSITORY / "tests/data/golden"
 ARGS = ("--segment-bytes", "16KiB", "--kafka", "127.0.0.1:0")
 KINDS = ("meta.toml", "hard_state", "durable.mark", "log.start", "log.configs", "*.store", "*.index", "manifest",
          "*.state", "*.runs", "*.cleaned")
+PLACES = {"packed": "pack", "cleaned": "compressed", "checkpoint": "plain", "log": "plain"}  # by prefix
 PRODUCER = {"Cairn-Producer-Id": "p", "Cairn-Producer-Epoch": "1", "Cairn-Producer-Seq": "0"}
 
 
@@ -112,9 +114,13 @@ def restore_consumers(node, name):
 
 
 def write_webhook(node, name):
-    """As write_all_commands(). The webhook is paused and has no records, so it never sends."""
-    receiver = node.args[node.args.index("--webhook-allow") + 1]
-    hook = Subscription(node, name).create(stream=name, paused=True, webhook={"url": f"http://{receiver}/"})
+    """As write_all_commands(). The webhook is left paused, because a later run does not own its port."""
+    hook = Subscription(node, name).create(stream=name, webhook={"url": node.receiver.url})
+    Streams(node).append(name, "sent")
+    hook.wait_for(done=1)
+    hook.call("PATCH", body={"paused": True})
+    Streams(node).append(name, "waiting")
+    hook.wait_for(lag_records=1)
     return [("PATCH", hook.path, {}, {})]  # shows the secret
 
 
@@ -141,23 +147,46 @@ def answer_to(api, method, target, body, headers):
 @contextlib.contextmanager
 def node_in(folder, **options):
     """A node that allows webhooks to a port of this test. Its key never changes, so neither may their secrets."""
-    with socket.create_server(("127.0.0.1", 0)) as receiver:
+    with Receiver().start() as receiver:
         (folder / "key").write_text("the key of the golden data directories")
-        args = (*ARGS, "--webhook-allow", "%s:%d" % receiver.getsockname(), "--webhook-key-file", str(folder / "key"))
+        args = (*ARGS, "--webhook-allow", receiver.host, "--webhook-key-file", str(folder / "key"))
+        if (folder / "bucket").exists():
+            args += ("--history-target", str(folder / "bucket"))
         with Node(folder / "data", args=args, **options) as node:
+            node.receiver = receiver
             yield node
 
 
-def write_archive():
-    """Each command occurs three times: compressed, in a checkpoint, and only in the log of the killed node."""
-    with tempfile.TemporaryDirectory() as name, node_in(Path(name)) as node:
+def records_by_stream(api):
+    names = [one["stream"] for one in api.get("/v1/streams?limit=1000&consistency=linearizable")["streams"]]
+    return {name: list(api.pages(path(name, "/records?limit=1000"), "offset", "earliest")) for name in names}
+
+
+def move_to_bucket(node):
+    """Restarts the node, and returns when it reads all its records from the bucket."""
+    assert node.stop() == 0
+    usual, node.args = node.args, [*node.args, "--history-after-ms", "1s"]
+    api = Streams(node.start())
+    node.args, last = usual, api.log()[-1]["position"]
+    wait_until(lambda: api.get("/v1/log")["history"]["local_from"] > last, 60, lambda: api.get("/v1/log"))
+
+
+def write_archive(folder, *release):
+    """Each command occurs four times: in packs, compressed, in a checkpoint, and only in the killed node's log."""
+    (folder / "bucket").mkdir()
+    with node_in(folder) as node:
+        leases, topics = {}, {}
+        requests = write_and_restore(node.start(), "packed", leases, topics)
+        move_to_bucket(node)
+        node.stop()
         usual, node.args = node.args, [*node.args, "--compress-after-ms", "1", "--erase-within-ms", "1s"]
-        folder, api, leases, topics = Path(name), Streams(node.start()), {}, {}
-        requests = write_and_restore(node, "cleaned", leases, topics)
+        api = Streams(node.start())
+        requests += write_and_restore(node, "cleaned", leases, topics)
         for _ in range(40):
             api.append("junk", "x" * 4000)
         api.call("DELETE", path("junk"), status=204)
-        wait_until(lambda: (log := api.get("/v1/log"))["erased_to"] == log["next_position"], 60, "the cleaner")
+        end = api.get("/v1/log")["next_position"]
+        wait_until(lambda: api.get("/v1/log")["erased_to"] >= end, 60, "the cleaner")
         assert api.get("/v1/log")["segments"][0]["compressed"]
         node.stop()
         node.args = usual
@@ -180,13 +209,15 @@ def write_archive():
                     del answer["body"]["position"]
                 if "secret" in answer["body"]:  # a later run allows another port, and its leader reports that
                     del answer["body"]["last_error"], answer["body"]["last_error_time"]
-        recorded = {"time": int(time.time()), "answers": answers, "leases": leases, "topics": topics}
+        recorded = {"time": int(time.time()), "answers": answers, "leases": leases, "topics": topics,
+                    "log": api.log(), "streams": records_by_stream(api)}
+        cairn("-s", node.url, "backup", folder / "backup", check=True)
         (folder / "answers.json").write_text(json.dumps(recorded, indent=1))
         version = api.get("/v1/cluster").get("cluster_version", 1)
         node.kill()
         assert not (missing := [kind for kind in KINDS if not list(folder.rglob(kind))]), missing
-        with tarfile.open(GOLDEN / f"cluster_v{version}.tar.xz", "x:xz") as archive:
-            for part in ("data", "answers.json"):
+        with tarfile.open(GOLDEN / ("_".join([f"cluster_v{version}", *release]) + ".tar.xz"), "x:xz") as archive:
+            for part in ("data", "bucket", "backup", "answers.json"):
                 archive.add(folder / part, part)
 
 
@@ -200,14 +231,35 @@ def known_part(now, then):
 
 
 class Golden(Case):
-    def check(self, folder):
+    def unpack(self, name):
+        """Returns the folder, the recorded answers, and an environment with the clock of that time."""
+        folder = self.dir / name.name
+        with tarfile.open(name) as archive:
+            archive.extractall(folder)
         recorded = json.loads((folder / "answers.json").read_text())
         clocks = Clocks(folder)  # otherwise keys, events and records would have expired
         clocks.write("n1", f"{recorded['time'] + 2 - int(time.time()):+}s")
-        with node_in(folder, env=clocks.environment("n1")) as node:
+        return folder, recorded, clocks.environment("n1")
+
+    def each_archive(self, pattern, check):
+        archives = sorted(GOLDEN.glob(pattern))
+        self.assertTrue(archives)
+        for name in archives:
+            with self.subTest(name.name):
+                check(*self.unpack(name))
+
+    def assert_same(self, now, then):
+        self.assertEqual(len(now), len(then))
+        self.assertEqual(known_part(now, then), then)
+
+    def run_cairn(self, *words):
+        done = cairn(*words)
+        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+
+    def check(self, folder, recorded, env):
+        with node_in(folder, env=env) as node:
             for life in range(2):  # the second run reads what this build has added
-                verified = cairn("verify", node.directory)
-                self.assertEqual(verified.returncode, 0, verified.stdout + verified.stderr)
+                self.run_cairn("verify", node.directory)
                 api = Streams(node.start())
                 api.get("/v1/streams?consistency=linearizable")
                 for request, then in recorded["answers"]:
@@ -235,14 +287,82 @@ class Golden(Case):
             self.assertEqual(work.call("POST", "/resume", {}), {"resumed": 1})
             self.assertEqual(work.drain(), {f"{prefix}/jobs/parked": [1], f"{prefix}/jobs/ready": [1]})
 
+    def check_places(self, api):
+        """The records are where write_archive() says, so reading them does test packs and compressed segments."""
+        log = api.get("/v1/log")
+
+        def place(position):
+            if position < log["history"]["local_from"]:
+                return "pack"
+            segment = [one for one in log["segments"] if one["base_position"] <= position][-1]
+            return "compressed" if segment.get("compressed") else "plain"
+        self.assertEqual({prefix: {place(one["position"]) for one in api.log(f"{prefix}/")} for prefix in PLACES},
+                         {prefix: {expected} for prefix, expected in PLACES.items()})
+
+    def check_consumers_go_on(self, node, recorded, prefix):
+        """Dead letters, cursors, the webhook and the Kafka group are there, and each takes its next step."""
+        api, queue = Streams(node), Subscription(node, f"{prefix}-queue")
+        self.assertEqual(api.values(f"{prefix}/dead"), [0])
+        queue.call("PATCH", body={"paused": False})
+        queue.ack(queue.one(), action="dead", error="poison")
+        queue.wait_for(dead=2, lag_records=0)
+        self.assertEqual(api.values(f"{prefix}/dead"), [0, 1])
+
+        api.call("PUT", path(f"{prefix}/plain", "/cursors/kept"), {"offset": 3, "expected": 2}, 200)
+        self.assertEqual(api.get(f"/v1/log/records?from=cursor:{prefix}")["records"], api.log(f"{prefix}/jobs/")[3:])
+
+        hook = Subscription(node, f"hook-{prefix}")
+        [secret] = [answer["body"]["secret"] for request, answer in recorded["answers"] if request[1] == hook.path]
+        node.receiver.requests.clear()
+        hook.call("PATCH", body={"paused": False, "webhook": {"url": node.receiver.url}})
+        hook.wait_for(done=2)
+        [sent] = node.receiver.requests
+        self.assertEqual((sent.json["value"], sent.headers["webhook-signature"]), ("waiting", sent.signature(secret)))
+        with connect(node) as kafka:
+            check_kafka_goes_on(self, kafka, recorded["topics"][prefix])
+
+    def check_release(self, folder, recorded, env):
+        verify = ("verify", folder / "data", "--history-target", folder / "bucket")
+        self.run_cairn(*verify)
+        with node_in(folder, env=env) as node:
+            api = Streams(node.start())
+            self.assert_same(api.log(), recorded["log"])
+            self.assert_same(records_by_stream(api), recorded["streams"])
+            self.check_places(api)
+            for prefix in PLACES:
+                Subscription(node, f"{prefix}-work").wait_for(leased=1, delayed=1, parked=1, skipped=1)
+                self.check_consumers_go_on(node, recorded, prefix)
+            self.run_cairn("-s", node.url, "backup", folder / "backup")
+            self.run_cairn("backup", "verify", folder / "backup", "--all")
+            records = records_by_stream(api)
+            move_to_bucket(node)
+            self.assertEqual(records_by_stream(Streams(node)), records)
+            self.assertEqual(node.stop(), 0)
+        self.run_cairn(*verify)
+
+    def check_backup(self, folder, recorded, env):
+        (folder / "new").mkdir()
+        with node_in(folder / "new", env=env) as node:
+            self.run_cairn("-s", node.start().url, "restore", folder / "backup")
+            self.assert_same(records_by_stream(Streams(node)), recorded["streams"])
+            for prefix in PLACES:
+                self.assertEqual(Subscription(node, f"{prefix}-work").drain(),  # a restore ends leases
+                                 {f"{prefix}/jobs/leased": [0, 1], f"{prefix}/jobs/ready": [1]})
+                self.check_consumers_go_on(node, recorded, prefix)
+
     def test_every_released_directory_gives_its_answers(self):
-        archives = sorted(GOLDEN.glob("cluster_v*.tar.xz"))
-        self.assertTrue(archives)
-        for name in archives:
-            with self.subTest(name.name), tarfile.open(name) as archive:
-                archive.extractall(self.dir / name.name)
-                self.check(self.dir / name.name)
+        self.each_archive("cluster_v*.tar.xz", self.check)
+
+    def test_the_data_of_a_release_opens_whole_and_work_goes_on(self):
+        self.each_archive("cluster_v*_*.tar.xz", self.check_release)
+
+    def test_the_backup_of_a_release_restores_whole_and_work_goes_on(self):
+        self.each_archive("cluster_v*_*.tar.xz", self.check_backup)
 
 
 if __name__ == "__main__":
-    write_archive() if sys.argv[1:] == ["--write"] else main()
+    if sys.argv[1:2] == ["--write"]:
+        with tempfile.TemporaryDirectory() as scratch:
+            write_archive(Path(scratch), *sys.argv[2:])
+    else:
+        main()

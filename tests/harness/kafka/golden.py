@@ -90,3 +90,18 @@ def check_kafka(case, kafka, written):
     member = Member(kafka, name)
     member.identity = written["member"]
     case.assertEqual((member.heartbeat(), member.send_sync()().assignment), (Error.NONE, b"\xffall"))
+
+
+def check_kafka_goes_on(case, kafka, written):
+    """A new member of the idle group reads on from its commit. This also holds after a restore."""
+    name = written["name"]
+    kafka.wait_coordinating()
+    case.assertEqual(len(kafka.describe(name).partitions), 3)
+    case.assertEqual(kafka.produce(name, batch(b"new")), (Error.NONE, 2))
+    member = Member(kafka, f"{name} idle")
+    case.assertEqual((member.begin_join()().error, member.send_sync([(member, b"")])().error), (Error.NONE, Error.NONE))
+    case.assertEqual(commits_of(kafka, f"{name} idle"), [(name, 0, 1, "é")])
+    for offset, value in ((1, b"kept"), (2, b"new")):
+        case.assertEqual(records_of(kafka.fetch(name, offset, max_wait_ms=30_000).records)[0].value, value)
+    case.assertEqual(member.commit(name, 3), Error.NONE)
+    case.assertEqual(commits_of(kafka, f"{name} idle"), [(name, 0, 3, "")])
