@@ -12,7 +12,14 @@ import subprocess
 from google.protobuf import descriptor_pb2
 
 from .case import bin_dir, wait_until
-from .node import Node, cairn, clean_environment
+from .kafka import wire
+from .kafka.batch import Record, batch as kafka_batch
+from .kafka.member import Member
+from .library_interfaces import library_facts
+from .node import Node, address_of, cairn, clean_environment
+from .receiver import Receiver
+from .streams import Streams
+from .subscriptions import NEVER_MS, Subscription
 
 JSON = {"Content-Type": "application/json"}
 NDJSON = {"Accept": "application/x-ndjson"}
@@ -106,6 +113,20 @@ COMMANDS = [
         "explain --log default", "trace --log default")),
 ]
 
+# The same for the node of optional_facts().
+OPTIONAL_REQUESTS = [
+    (200, "GET /v1/groups?details=true"), (200, "GET /v1/groups/{id}"), (200, "GET /v1/log"), (200, "GET /v1/cluster"),
+    (200, "GET /v1/streams/{stream}"), (200, "GET /v1/streams/{stream}/records?from=0"),
+    (200, "GET /v1/streams/{stream}/cursors"), (200, "GET /v1/subscriptions"),
+    (200, "GET /v1/subscriptions/{name}"), (200, "PATCH /v1/subscriptions/{name}", "{}", JSON),
+    (409, "POST /v1/subscriptions/{name}/pull", "{}", JSON),
+]
+OPTIONAL_COMMANDS = [
+    "subscriptions describe c -o json", "subscriptions pending work -o json", "subscriptions pause work -o json",
+    "subscriptions unpause work -o json", "subscriptions set work --lease-ms 1h -o json", "streams cursors s -o json",
+    "streams cursors --all -o json",
+]
+
 # Below these members are the user's data, names of nodes and stages, or Protobuf messages.
 OPAQUE = {"value", "headers", "failed", "latencies", "lag", "answers"}
 COMMON_HEADERS = {"cairn-node", "cairn-cluster", "traceparent"}  # listed for /livez only
@@ -170,6 +191,19 @@ def request_facts(client, path_words, status, line, body=None, headers=None):
         (" ".join(["answer", method, pattern, str(status), *note]), word) for word in words}
 
 
+def described_fields(document, schema, path=""):
+    """`.a.b` for each member that a schema of openapi.json names."""
+    if "$ref" in schema:
+        yield from described_fields(document, document["components"]["schemas"][schema["$ref"].split("/")[-1]], path)
+    for one in (*schema.get("allOf", ()), *schema.get("anyOf", ()), *schema.get("oneOf", ())):
+        yield from described_fields(document, one, path)
+    if "items" in schema:
+        yield from described_fields(document, schema["items"], path + "[]")
+    for name, one in schema.get("properties", {}).items():
+        yield f"{path}.{name}"
+        yield from described_fields(document, one, f"{path}.{name}")
+
+
 def described_routes(client):
     document = client.get("/openapi.json").json()
     for pattern, operations in document["paths"].items():
@@ -181,6 +215,8 @@ def described_routes(client):
                 named = document["components"]["parameters"][one["$ref"].split("/")[-1]] if "$ref" in one else one
                 if named["in"] != "path":
                     yield subject, named["name"]
+            for body in operation.get("requestBody", {}).get("content", {}).values():
+                yield from ((subject, word) for word in described_fields(document, body.get("schema", {})))
 
 
 def metric_facts(client):
@@ -202,8 +238,10 @@ def help_facts(*command):
     yield from ((subject, name) for name in re.findall(r"\(Env:(\w+)\)", done.stdout))
     for name in re.findall(r"^  (\w\S*)", done.stdout.partition("\nSubcommands:\n")[2].split("\n\n")[0], re.M):
         yield from help_facts(*command, name)
-    if command == ("cairnd",) and "cairnd recover" in done.stdout:
-        yield from help_facts("cairnd", "recover")
+    if command == ("cairnd",):
+        for name in ("recover", "accept-loss"):
+            if f"cairnd {name}" in done.stdout:
+                yield from help_facts("cairnd", name)
 
 
 def command_facts(node, line):
@@ -261,15 +299,6 @@ def protobuf_facts(source):
                 yield f"protobuf {file.package}.{service.name}", f"{one.name}({asked}):{given}"
 
 
-def library_facts(source):
-    """The public functions of the C++ client, if the release installs it."""
-    if (source / "net/client/package").exists():
-        for name in ("log_client", "producer"):
-            public = (source / f"net/client/{name}.hpp").read_text().partition(f"class {name} {{")[2]
-            public = re.sub(r"//.*", "", public.partition("private:")[0])
-            yield from ((f"library {name}", word) for word in re.findall(r"(?<=[>&\w] )(\w+)\(", public))
-
-
 def node_facts(directory):
     """Starts two nodes in `directory`, and uses them."""
     flags = ["--segment-bytes", "4KiB", "--prefill-bytes", "64KiB", "--election-ms", "5s"]
@@ -296,8 +325,47 @@ def node_facts(directory):
             yield from request_facts(client, {"id": "n2"}, 200, "DELETE /v1/cluster/members/{id}")
 
 
+def kafka_facts(kafka):
+    """The versions of each call. Leaves the topic `s`, and the group `g` with a member that lags."""
+    for api in kafka.call(wire.API_VERSIONS).apis:
+        yield from ((f"kafka api {api.key}", f"v{version}") for version in range(api.lowest, api.highest + 1))
+    kafka.wait_coordinating()
+    member = Member(kafka, "g", instance="static")
+    records = kafka_batch(Record(b"1", b"\xff", ((b"h", b"\xff"), (b"h", None))), Record(None, b"k"))
+    errors = [kafka.create("s", 2, {"retention.ms": "86400000"}), kafka.produce("s", records)[0],
+              member.begin_join()().error, member.send_sync([(member, b"")])().error, member.commit("s", 1, text="t")]
+    assert not any(errors), errors
+    kafka.describe("missing")  # for the metric of errors
+
+
+def optional_facts(directory):
+    """Starts a node with Kafka, webhooks, a bucket and scheduled backups, and uses them."""
+    (directory / "bucket").mkdir()
+    with Receiver().start() as receiver, Node(directory / "optional", args=[
+            "--kafka", "127.0.0.1:0", "--webhook-allow", receiver.host, "--history-target", str(directory / "bucket"),
+            "--backup-target", str(directory / "backups")]) as node, node.start().client() as client:
+        with wire.Connection(address_of(node.ports, "kafka")) as kafka:
+            yield from kafka_facts(kafka)
+        Streams(node).call("PUT", "/v1/log/cursors/c", {"position": 0}, 200)
+        Subscription(node, "c").create(stream="s", webhook={"url": receiver.url}).wait_for(done=2)
+        work = Subscription(node).create(stream="s")
+        work.ack(work.one(), action="retry", delay_ms=NEVER_MS, error="later")
+        work.wait_for(lag_records=2)
+        for name in (b"cairn_kafka_group_lag_seconds", b"cairn_subscription_retention_seconds"):
+            wait_until(lambda name=name: name in client.get("/metrics").body, 60, f"the background search for {name}")
+        yield from metric_facts(client)
+        yield from (("file ports.json", name) for name in node.ports)
+        for request in OPTIONAL_REQUESTS:
+            yield from request_facts(client, {**PATH_WORDS, "id": "g"}, *request)
+        for line in OPTIONAL_COMMANDS:
+            yield from command_facts(node, line)
+
+
 def survey(source, directory):
     """All facts about the programs in bin_dir(), which were built from `source`. `directory` is for data."""
     directory.mkdir()
-    return {*help_facts("cairn"), *help_facts("cairnd"), *protobuf_facts(source), *library_facts(source),
-            *node_facts(directory)}
+    facts = {*help_facts("cairn"), *help_facts("cairnd"), *protobuf_facts(source), *library_facts(source),
+             *node_facts(directory)}
+    if ("command cairnd", "--history-target") in facts:
+        facts.update(optional_facts(directory))
+    return facts
