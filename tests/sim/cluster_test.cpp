@@ -1,6 +1,6 @@
 // Whole clusters under faults, one for each seed: `cairn sim` as a test. A failing seed is repeated
-// with  cairn sim --seed N  or  CAIRN_SIM_SEED=N cluster_sim_tests,  and goes into
-// tests/data/seeds.txt. CAIRN_SIM_SEEDS sets how many are tried.
+// with  cairn sim --seed N  or  CAIRN_SIM_SEED=N cluster_sim_tests,  and becomes a scripted case
+// (docs/simulation.md). CAIRN_SIM_SEEDS sets how many are tried.
 
 #include "apps/sim/run.hpp"
 #include "tests/support/paths.hpp"
@@ -24,6 +24,10 @@ std::uint64_t from_environment(const char* name, std::uint64_t otherwise) {
   return value;
 }
 
+std::uint64_t seed_count() {
+  return from_environment("CAIRN_SIM_SEEDS", 100);
+}
+
 // The lines "cluster <seed> <what was wrong>" of tests/data/seeds.txt.
 std::vector<std::uint64_t> seeds_that_failed() {
   std::vector<std::uint64_t> seeds;
@@ -41,8 +45,7 @@ std::vector<std::uint64_t> seeds_that_failed() {
 
 TEST_CASE("cluster: all invariants hold for every seed") {
   const std::uint64_t only = from_environment("CAIRN_SIM_SEED", 0);
-  const std::uint64_t last =
-      only != 0 ? only : from_environment("CAIRN_SIM_SEEDS", CAIRN_CLUSTER_SEED_COUNT);
+  const std::uint64_t last = only != 0 ? only : seed_count();
   std::uint64_t appends = 0;
   std::uint64_t restarts = 0;
   std::uint64_t leaders = 0;
@@ -116,7 +119,7 @@ TEST_CASE("cluster: the same seed gives the same run") {
 }
 
 TEST_CASE("cluster: the recording of a core replays exactly") {
-  for (std::uint64_t seed = 1; seed <= CAIRN_CLUSTER_SEED_COUNT / 2; ++seed) {
+  for (std::uint64_t seed = 1; seed <= seed_count() / 2; ++seed) {
     const sim::seed_result result = sim::run_seed(seed, 0, [seed](sim::swarm& s) {
       s.recorder_bytes = std::uint64_t{8 * 1024} << (seed % 5);
       s.kill_ms = 3000;
