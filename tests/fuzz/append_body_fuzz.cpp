@@ -32,7 +32,7 @@ void check_batch(const encoded_batch& batch) {
     formatter.append_json(line, record_offset(reader.position()), 0, record);
     CAIRN_CHECK(line.find_first_of("\r\n") == std::string::npos, "line end in {}", line);
     // The object around a value of 1,000 levels is one more.
-    const auto good = json_checker().check(line);
+    const auto good = thread_json_checker().check(line);
     CAIRN_CHECK(good.ok() || good.error().detail.starts_with("nested deeper"), "{} in {}",
                 good.error().detail, line);
   }
