@@ -2,12 +2,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { all, build, needs } from "./typescript_rig.mjs";
-import { dir, kcat, startNode, until } from "../ui/rig.mjs";
+import { dir, kcat, startNode } from "../ui/rig.mjs";
 
 needs("/usr/bin/kcat");
 const node = await startNode("n1", "--kafka", "127.0.0.1:0", "--kafka-partitions", "2");
 const { Cairn } = await build(dir);
-await until(async () => (await fetch(`${node.url}/readyz`)).ok);
 
 test("a partition has tombstones, producers' times and all headers", async () => {
   const headers = ["a b=1", "a b=2", "none"].flatMap((one) => ["-H", one]);

@@ -1,1 +1,1 @@
-"""Shared code of the end-to-end tests: processes, clients, histories and mounts. Uses only the standard library."""
+"""Starts, loads and checks real nodes for tests and benchmarks. README.md lists the modules."""

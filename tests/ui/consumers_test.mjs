@@ -8,7 +8,6 @@ const HOUR_MS = 3_600_000;
 const MAILER = "/v1/subscriptions/shop%2Fmailer";
 
 const node = await startNode("n1");
-await until(async () => (await fetch(`${node.url}/readyz`)).ok);
 async function write(method, path, body) {
   const answer = await node.ask(path, method, JSON.stringify(body));
   assert(answer.status < 300, JSON.stringify(answer));

@@ -14,7 +14,6 @@ const HEADER = "<b>name</b>"; // kcat ends a name at the first "="
 const GROUP = `bills/${MARKUP}?`;
 
 const node = await startNode("n1", "--kafka", "127.0.0.1:0", "--kafka-partitions", "2");
-await until(async () => (await fetch(`${node.url}/readyz`)).ok);
 
 test("the console shows tombstones, headers, partitions and groups", () =>
   withPage(async (page) => {

@@ -5,7 +5,6 @@ import { audit, click, sees, startNode, until, withPage } from "./rig.mjs";
 
 const PATIENT = ["--election-ms", "3000"];
 const n1 = await startNode("n1", ...PATIENT);
-await until(async () => (await n1.ask("/readyz")).status === "ready");
 const roles = async () => `${(await n1.ask("/v1/cluster")).members.map((one) => one.role)}`;
 let n2;
 

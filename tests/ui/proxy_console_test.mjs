@@ -119,7 +119,6 @@ const steps = {
 
   async "with --cors-origin '*' they do"(page) {
     const node = await startNode("c1", "--cors-origin", "*");
-    await until(async () => (await node.ask("/readyz")).status === "ready");
     const got = await attempts(page, `http://app.example:${site.address().port}`, node.url);
     assert.deepEqual(got, [true, true, true, true, false]); // a page never sees the answer to no-cors
     assert.equal(await stored(node), 3);

@@ -4,6 +4,8 @@ import { execFileSync, spawn } from "node:child_process";
 import fs from "node:fs";
 import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
+import { resolve } from "node:path";
+import { createInterface } from "node:readline";
 import { setTimeout as pause } from "node:timers/promises";
 
 const require = createRequire(new URL("../../net/ui/", import.meta.url));
@@ -15,7 +17,7 @@ const {
 } = process.env;
 
 fs.mkdirSync(parent, { recursive: true });
-export const dir = fs.mkdtempSync(`${parent}/ui-`);
+export const dir = fs.mkdtempSync(resolve(parent, "ui-"));
 const children = [];
 process.on("SIGTERM", () => process.exit(1));
 process.on("exit", (code) => {
@@ -57,24 +59,24 @@ export function launch(id, program, words, env = {}) {
   return child;
 }
 
-export async function startNode(id, ...flags) {
-  const listeners = ["--http", "--grpc", "--peer"].flatMap((flag) => [flag, "127.0.0.1:0"]);
-  fs.rmSync(`${dir}/${id}/ports.json`, { force: true });
-  const child = launch(id, `${bin}/cairnd`, [
-    "--node-id",
-    id,
-    "--data-dir",
-    `${dir}/${id}`,
-    "--prefill-bytes",
-    "1MiB",
-    "--segment-bytes",
-    "1MiB",
-    ...listeners,
-    ...flags,
-  ]);
-  const ports = await until(() => JSON.parse(fs.readFileSync(`${dir}/${id}/ports.json`)));
-  const [http, peer] = [ports.http, ports.peer].map((one) => `127.0.0.1:${String(one).split(":").at(-1)}`);
-  const url = `${flags.includes("--certs-dir") ? "https" : "http"}://${http}`;
+/** Gets nodes from tests/harness. They are ready, except that a node with TLS only listens. */
+async function startNodes(...words) {
+  const harness = spawn("python3", ["-B", "-m", "harness", dir, "--segment-bytes", "1MiB", ...words], {
+    cwd: new URL("..", import.meta.url),
+    env: { ...process.env, CAIRN_BIN_DIR: resolve(bin) },
+    stdio: ["pipe", "pipe", "inherit"],
+  });
+  for await (const line of createInterface(harness.stdout)) {
+    for (const handle of [harness, harness.stdin, harness.stdout]) handle.unref();
+    const nodes = JSON.parse(line).map((one) => nodeOf(one, words.includes("--certs-dir") ? "https" : "http"));
+    children.push(...nodes);
+    return nodes;
+  }
+  assert.fail(`no node started with ${words.join(" ")}`);
+}
+
+function nodeOf({ id, pid, http, peer, kafka }, scheme) {
+  const url = `${scheme}://${http}`;
   async function ask(path, method, body, headers) {
     const answer = await fetch(url + path, {
       method,
@@ -88,15 +90,15 @@ export async function startNode(id, ...flags) {
     append(name, Array.from({ length }, (_, n) => `${JSON.stringify(make(n))}\n`).join(""), {
       "Content-Type": "application/x-ndjson",
     });
-  return { id, url, peer, kafka: ports.kafka, ask, append, fill, kill: (signal = "SIGKILL") => child.kill(signal) };
+  return { id, url, peer, kafka, ask, append, fill, kill: (signal = "SIGKILL") => process.kill(pid, signal) };
 }
+
+export const startNode = async (id, ...flags) => (await startNodes("--node-id", id, ...flags))[0];
 
 export async function startCluster() {
   // A busy machine must not cause elections. A killed leader is noticed by its closed links.
-  const patient = ["--election-ms", "3000"];
-  const first = await startNode("n1", ...patient);
-  const nodes = [first];
-  for (const id of ["n2", "n3"]) nodes.push(await startNode(id, ...patient, "--join", first.peer));
+  const nodes = await startNodes("--cluster", "3", "--election-ms", "3000");
+  // The harness asks only the leader.
   for (const node of nodes)
     await until(async () => (await node.ask("/v1/cluster")).members.filter((one) => one.role === "voter").length === 3);
   return nodes;
@@ -111,12 +113,21 @@ export function load(work, everyMs = 100) {
   return () => ((running = false), loop);
 }
 
+/** Even headless, chromium renders its address bar's popups. Only the last list counts, so this extends Playwright's. */
+function withoutPopups() {
+  const file = resolve(require.resolve("playwright-core"), "../lib/server/chromium/chromiumSwitches.js");
+  const { chromiumSwitches } = require(file);
+  const disabled = chromiumSwitches().find((one) => one.startsWith("--disable-features="));
+  return `${disabled},WebUIOmniboxPopup,WebUIOmniboxAimPopup,WebUIOmniboxFullPopup`;
+}
+
 /** Runs `use` with a page. Fails on any uncaught error, dialog or breach of the security policy. */
 export async function withPage(use) {
   const browser = await require("playwright-core").chromium.launch({
     executablePath: "/usr/bin/chromium",
     args: [
       "--disable-gpu",
+      withoutPopups(),
       "--no-proxy-server",
       "--host-resolver-rules=MAP *.example 127.0.0.1,MAP localhost 127.0.0.1",
     ],

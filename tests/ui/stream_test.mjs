@@ -7,7 +7,6 @@ import { audit, click, load, sees, startNode, until, withPage } from "./rig.mjs"
 const EU = "/v1/streams/payments%2Feu";
 const SELECTED = ".row[aria-selected=true]";
 const node = await startNode("n1");
-await until(async () => (await node.ask("/readyz")).status === "ready");
 for (const from of [0, 4000, 8000])
   await node.fill("payments/eu", 4000, (n) => ({ n: from + n, type: n === 7 ? "Refund" : "sale" }));
 
