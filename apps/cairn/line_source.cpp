@@ -174,7 +174,9 @@ void line_source::detect_cr_line_ends() {
   if (buffer_.find('\n') != std::string::npos) return;
   const auto count = std::ranges::count(buffer_, '\r');
   if (count == 0) return;
-  if (options_.format == line_format::text ? count == 1 : at_end_ && checker_.check(buffer_).ok())
+  if (options_.format == line_format::text
+          ? count == 1
+          : at_end_ && net::thread_json_checker().check(buffer_).ok())
     return;
   lines_end_with_cr_ = true;
   std::ranges::replace(buffer_, '\r', '\n');
@@ -215,7 +217,7 @@ void line_source::take_json(std::string_view line) {
     return;
   }
   const auto readable = static_cast<std::size_t>(buffer_.data() + buffer_.size() - line.data());
-  const auto good = checker_.check(line, readable);
+  const auto good = net::thread_json_checker().check(line, readable);
   if (good) {
     pending_ = {line, false};
     return;
@@ -247,7 +249,7 @@ void line_source::join_json(std::string_view line) {
   } else if (state == json_joiner::state::followed) {
     refuse_joined(fmt::format("this value ends on line {}, and {}", number, k_second_value));
   } else if (state == json_joiner::state::complete) {
-    if (const auto good = checker_.check(text); !good) {
+    if (const auto good = net::thread_json_checker().check(text); !good) {
       after_invalid_ = after_invalid_.value_or(line_);
       // A position in the joined text would mislead.
       const std::string& why = good.error().detail;

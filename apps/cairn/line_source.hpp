@@ -97,7 +97,6 @@ private:
 
   text_input input_;
   line_source_options options_;
-  net::json_checker checker_;
   json_joiner joiner_;
   std::string buffer_;
   std::size_t taken_ = 0;    // bytes of buffer_ already returned

@@ -112,10 +112,10 @@ result<input_state> text_input::read_bytes(std::string& out, bool wait) {
     if (interrupted().load()) return error{errc::unavailable, "interrupted"};
     if (!wait) return input_state::nothing_yet;
   }
-  const auto before = out.size();
-  out.resize(before + k_read_bytes);
-  const auto got = ::read(descriptor_, out.data() + before, k_read_bytes);
-  out.resize(before + static_cast<std::size_t>(std::max<ssize_t>(got, 0)));
+  // Growing `out` instead would fill all this room with zeros for every short line.
+  thread_local std::string piece(k_read_bytes, 0);
+  const auto got = ::read(descriptor_, piece.data(), piece.size());
+  if (got > 0) out.append(piece, 0, static_cast<std::size_t>(got));
   if (got < 0 && errno != EINTR && errno != EAGAIN)
     return error{errc::io_error, std::generic_category().message(errno)};
   at_end_ = got == 0;
