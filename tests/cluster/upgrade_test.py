@@ -2,6 +2,8 @@
 """Rolling upgrades and rollbacks under load, and what is refused once the cluster version has risen.
 
 CAIRN_OLD_BIN_DIR   programs of an earlier release. Without it, this build is used, limited to the previous version.
+
+A test that needs a lower cluster version than that of the old programs holds them with --max-cluster-version.
 """
 
 import itertools
@@ -13,6 +15,7 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
+from harness.case import bin_dir
 from harness.cluster import Cluster, Member, free_ports
 from harness.cluster_case import ClusterCase, main, wait_until
 from harness.http import Http, NotSent, Unknown
@@ -29,9 +32,10 @@ def highest_version_of(folder):
     return int(found[1]) if found else 1
 
 
-NEW = 6
+NEW = highest_version_of(bin_dir())
 OLD_BIN_DIR = os.environ.get("CAIRN_OLD_BIN_DIR")
-OLD = highest_version_of(OLD_BIN_DIR) if OLD_BIN_DIR else NEW - 1
+RELEASED = highest_version_of(OLD_BIN_DIR) if OLD_BIN_DIR else NEW - 1  # can be NEW
+OLD = min(RELEASED, NEW - 1)
 APPENDS_PER_S = 50
 
 
@@ -40,10 +44,11 @@ class Upgradable(Member):
     held_at = OLD
 
     def command(self):
-        command = super().command()
-        if self.program == "old" and OLD_BIN_DIR:
-            return [f"{OLD_BIN_DIR}/cairnd", *command[1:]]
-        return command if self.program == "new" else [*command, "--max-cluster-version", str(self.held_at)]
+        is_release = self.program == "old" and OLD_BIN_DIR
+        self.cairnd = f"{OLD_BIN_DIR if is_release else bin_dir()}/cairnd"
+        if self.program == "new" or (is_release and self.held_at == RELEASED):
+            return super().command()
+        return [*super().command(), "--max-cluster-version", str(self.held_at)]
 
     def version(self):
         answer = self.ask("/v1/cluster")
@@ -102,14 +107,17 @@ class Upgrades(ClusterCase):
         wait_until(lambda: all(node.version() == version for node in self.nodes), 60, self.cluster.said)
 
     def test_up_and_down_and_up_again_under_load(self):
+        for node in self.nodes:
+            node.held_at = RELEASED
         self.begin(self.cluster, pace_s=0.01)
         stop = threading.Event()
         with ThreadPoolExecutor() as pool:
             timed = pool.submit(append_on_schedule, [node.http_address for node in self.nodes], stop)
             try:
                 self.roll("held", "new", "new")
-                wait_until(lambda: self.nodes[1].allowed() == {"n1": OLD, "n2": NEW, "n3": NEW}, 60, self.cluster.said)
-                self.wait_version(OLD)
+                wait_until(lambda: self.nodes[1].allowed() == {"n1": RELEASED, "n2": NEW, "n3": NEW}, 60,
+                           self.cluster.said)
+                self.wait_version(RELEASED)
                 self.roll("old", "old", "old")
                 self.roll("new", "new", "new")
                 self.wait_version(NEW)
@@ -127,9 +135,7 @@ class Upgrades(ClusterCase):
 
     def test_subscriptions_wait_for_version_4_and_then_deliver_older_records(self):
         n1, n2, n3 = self.nodes
-        first = OLD if OLD_BIN_DIR else 2
-        if first >= 4:
-            self.skipTest("the old programs have subscriptions")
+        first = OLD if OLD < 4 else 2
         stored = {"jobs/a": [], "jobs/b": []}
 
         def change(node, program, held_at=first):
@@ -191,9 +197,7 @@ class Upgrades(ClusterCase):
     def test_kafka_clients_wait_for_version_5_and_then_read_older_records(self):
         if not shutil.which("kcat"):
             self.skipTest("no kcat: run scripts/test")
-        first = OLD if OLD_BIN_DIR else 4
-        if first >= 5:
-            self.skipTest("the old programs have a Kafka port")
+        first = min(OLD, 4)
         n1, n2, n3 = self.nodes
         for node in self.nodes:
             node.held_at = first
