@@ -133,6 +133,12 @@ class Refusals(Case):
             self.assertEqual(code, 0)
             self.assertRegex(said, pattern)
 
+    def test_the_help_of_subcommands_fits_into_100_columns(self):
+        for command in ("recover", "accept-loss"):
+            code, said = self.run_to_end(command, "--help", defaults=False)
+            self.assertEqual((code, [line for line in said.splitlines() if len(line) > 100]), (0, []))
+            self.assertIn("--confirm", said)
+
     def test_ports_json_has_the_chosen_ports_and_files_are_private(self):
         with Node(self.dir / "n1").start() as node:
             self.assertGreater(node.http_address[1], 0)
