@@ -5,7 +5,7 @@ which counts lost records."""
 import json
 import subprocess
 
-from harness.case import bin_dir
+from harness.case import bin_dir, long
 from harness.cluster import STREAM, Cluster, end_of
 from harness.cluster_case import Case, main, wait_until
 from harness.node import clean_environment
@@ -53,6 +53,7 @@ class AppendSurvives(Case):
 
 
 class BenchSurvives(Case):
+    @long
     def test_it_continues_on_another_node_and_counts_failures(self):
         with Cluster(self.dir, 3).start() as cluster:
             leader = cluster.wait_leader()

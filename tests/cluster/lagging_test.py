@@ -48,8 +48,10 @@ class Snapshots(Lagging):
     args = ("--segment-bytes", "65536", "--retention-bytes", "262144", "--retention-check-ms", "100", *PATIENT)
 
     def append(self, cluster):
-        report = self.finish(bench(cluster, "-c", "4", "--size", "1000", "--batch", "50", "-d", "0.5"))
-        self.assertEqual(report["failed_requests"], 0, report)
+        """Many times what the nodes keep."""
+        done = cairn("--server", cluster.wait_leader().http, "append", "--batch-records", 50,
+                     input=b'"%s"\n' % (b"x" * 1000) * 2000)
+        self.assertEqual(done.returncode, 0, done.stderr)
 
     def test_a_follower_that_is_killed_at_the_arrival_of_a_snapshot_comes_back(self):
         self.kill_during_copies(2)

@@ -6,7 +6,7 @@ import json
 import random
 import time
 
-from harness.case import Case, main, wait_until
+from harness.case import Case, long, main, wait_until
 from harness.node import Node
 from harness.secure import SecureCase, bearer
 from harness.streams import Streams, path
@@ -108,6 +108,7 @@ class Protocol(Case):
         wait_until(lambda: self.api.call("GET", path("idle")).status == 404, 30, "the idle stream expires")
         self.call("HEAD", "read", 200)
 
+    @long
     def test_a_pause_of_the_leader_does_not_use_up_a_ttl(self):
         self.call("PUT", "s", 201, TTL=2)
         self.node.pause()

@@ -7,7 +7,7 @@ import random
 import socket
 import struct
 
-from harness.case import main, wait_until
+from harness.case import long, main, wait_until
 from harness.node import address_of
 from harness.rpc import (CONTINUATION, DATA, END_HEADERS, GOAWAY, HEADERS, PING, RST_STREAM, SETTINGS, WINDOW_UPDATE,
                          Raw, RpcCase, api, frame, header_block, prefixed, produced, request)
@@ -34,6 +34,7 @@ class Hostile(RpcCase):
         self.assertLess(len(self.node.output().splitlines()), 50)
         self.assertEqual(self.node.stop(), 0)
 
+    @long
     def test_an_invalid_header_does_not_end_other_calls_later(self):
         with Raw(self.node) as raw:
             longer_than_the_header_timeout = header_block("/log.v1.Log/ConsumeStream", ("grpc-timeout", "11S"))

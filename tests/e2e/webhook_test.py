@@ -9,7 +9,7 @@ import subprocess
 import threading
 import unittest
 
-from harness.case import REPOSITORY, Case, main, wait_until
+from harness.case import REPOSITORY, Case, long, main, wait_until
 from harness.node import Node, have
 from harness.provider import Pair
 from harness.receiver import PATIENCE_S, Receiver, Request, in_turn, wait_subscription
@@ -208,6 +208,7 @@ class Deliveries(WebhookCase):
         for name in names:
             self.wait(name, done=50)
 
+    @long
     def test_large_records_wait_for_memory_and_hold_up_no_other_subscription(self):
         answer = threading.Event()
         slow = self.enterContext(Receiver(lambda _: answer.wait(PATIENCE_S) and 204)).start()
