@@ -11,7 +11,7 @@
 //   LogActor                    persist -> persisted, reserve_room -> room_reserved,
 //                               load_entries -> loaded, attach_raft, ask_log, close_log,
 //                               apply_retention, trim_log, segments_changed, sync_segments,
-//                               idle_atom -> bool (it has no chores)
+//                               flush_atom -> ok_atom (after the messages before it)
 //   RaftActor                   trim_wanted, log_trimmed, copy_ended, and the answers above;
 //                               read_barrier -> barrier_answer,
 //                               peer_envelope, link_changed, watch_raft,

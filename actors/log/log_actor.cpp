@@ -53,7 +53,7 @@ caf::behavior log_state::make_behavior() {
         chores_running_ = false;
         start_chores();
       },
-      [this](caf::idle_atom) { return !chores_running_; },
+      [](caf::flush_atom) { return caf::ok_atom_v; },
       [this](apply_retention) {
         const auto busy = stats_.enter();
         apply_retention_now();
@@ -324,9 +324,10 @@ void log_state::segment_down(const caf::down_msg& down) {
 // --- other messages ------------------------------------------------------------------------------
 
 void log_state::start_chores() {
-  if (chores_running_ || store_->log().background()->empty()) return;
-  chores_running_ = true;
-  self_->send(config_.maintenance, run_chores{});
+  if (chores_running_) return;
+  chores_running_ = !store_->log().background()->empty();
+  store_->admission().log_has_chores.store(chores_running_, std::memory_order_release);
+  if (chores_running_) self_->send(config_.maintenance, run_chores{});
 }
 
 log_report log_state::report() const {

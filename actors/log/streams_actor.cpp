@@ -129,13 +129,13 @@ void streams_actor_state::drive() {
   self_->delayed_send(self_, std::chrono::nanoseconds(pause_ns), caf::tick_atom_v, out.due_ns);
 }
 
-// The LogActor answers after the writes and trims that it has got, and knows the chores they left.
-void streams_actor_state::tell_idle(log_index applied, bool log_is_idle) {
-  if (log_is_idle) return config_.admission->files_idle_at.store(applied);
-  self_->request(config_.log, caf::infinite, caf::idle_atom_v)
+// Writes and trims may still wait in the LogActor's mailbox. It answers after them.
+void streams_actor_state::tell_idle(log_index applied, bool log_is_flushed) {
+  if (log_is_flushed) return config_.admission->files_idle_at.store(applied);
+  self_->request(config_.log, caf::infinite, caf::flush_atom_v)
       .then(
-          [this, applied, asked_in = drives_](bool idle) {
-            if (idle && asked_in == drives_) config_.admission->files_idle_at = applied;
+          [this, applied, asked_in = drives_](caf::ok_atom) {
+            if (asked_in == drives_) config_.admission->files_idle_at = applied;
           },
           [](const caf::error&) {});  // the node is stopping
 }

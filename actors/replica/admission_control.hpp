@@ -106,9 +106,11 @@ public:
   std::atomic<std::uint64_t> checked_bytes{0};
   std::atomic<std::uint64_t> repaired_entries{0};
   std::atomic<std::uint64_t> damaged_entries{0};
+  // Likewise; written by the LogActor.
+  std::atomic<bool> log_has_chores{false};
   // Likewise; written by the StreamsActor.
   latest<stream_store_counts> stream_counts;
-  /// With this entry applied, no work on the files of the streams or the log was due. 0: some is.
+  /// With this entry applied, no work on the files of the streams was due. 0: some is.
   std::atomic<log_index> files_idle_at;
   // Likewise; written by the HistoryActor.
   latest<upload_status> uploads;

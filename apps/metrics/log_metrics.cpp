@@ -132,7 +132,8 @@ bool upkeep_is_idle(const node_metric_sources& from) {
   if (applied == log_index{} || from.admission->bucket_idle_at.load() < applied) return false;
   const std::uint64_t confirmed = from.streams->confirmed_to().value();
   return confirmed <= from.streams->tables()->local_from &&
-         from.admission->files_idle_at.load() == applied;
+         from.admission->files_idle_at.load() == applied && !from.admission->log_has_chores &&
+         !from.admission->fenced();
 }
 
 }  // namespace
