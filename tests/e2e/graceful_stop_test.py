@@ -13,8 +13,6 @@ from harness.workload import RECORDS, Workload, read_values
 def index_entry_bytes():
     return 16
 
-PROMISED_S = 10  # the node cuts off whatever would keep it longer
-
 
 class GracefulStop(Case):
     def test_under_load_it_ends_with_0_and_starts_clean(self):
@@ -29,7 +27,7 @@ class GracefulStop(Case):
                 goal = history.count(OK) + 150
                 wait_until(lambda: history.count(OK) >= goal or load.errors, 60, lambda: f"load: {load.statuses}")
                 begun = time.monotonic()
-                self.assertEqual(node.stop(PROMISED_S), 0, node.output())
+                self.assertEqual(node.stop(), 0, node.output())
                 self.note(f"life {life} ended {time.monotonic() - begun:.2f} s after SIGTERM")
                 load.door.shut()
                 self.assert_no_padding(node)
@@ -53,7 +51,7 @@ class GracefulStop(Case):
                 slow.socket.sendall(
                     b"POST /v1/streams/default/records HTTP/1.1\r\nHost: localhost\r\nContent-Length: 100\r\n\r\nabc")
                 begun = time.monotonic()
-                self.assertEqual(node.stop(PROMISED_S), 0, node.output())
+                self.assertEqual(node.stop(), 0, node.output())
                 self.assertEqual(list(stream.records()) if stream.headers.get("transfer-encoding") else [], [])
             self.note(f"ended {time.monotonic() - begun:.2f} s after SIGTERM with four clients waiting")
             for client in (idle, poll, slow):
@@ -64,7 +62,7 @@ class GracefulStop(Case):
             with node.client() as client:
                 client.request("POST", RECORDS, {"Content-Type": "text/plain"}, b"x")
             node.process.send_signal(2)
-            self.assertEqual(node.wait(PROMISED_S), 0, node.output())
+            self.assertEqual(node.wait(10), 0, node.output())
             self.assert_no_padding(node)
 
     def assert_no_padding(self, node):

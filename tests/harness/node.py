@@ -14,7 +14,7 @@ from .case import bin_dir, wait_until
 from .http import Http, NotSent, Unknown
 
 START_TIMEOUT_S = 60
-STOP_TIMEOUT_S = 30  # more than the promised 10 s, because the machine may be busy
+STOP_TIMEOUT_S = 10  # promised: SIGTERM ends the node within 10 s
 # For clusters whose leader must stay. On a busy machine, the default timeout may pass by accident.
 STEADY_LEADER = ("--election-ms", "3000")
 
