@@ -57,6 +57,15 @@ class Permissions(SecureCase):
         self.assertIn("cannot store the dead letter", work.wait_for(parked=1, dead=0)["last_error"])
 
 
+def fill(api):
+    """Appends until not even one byte fits. Returns the number of records."""
+    count = 0
+    for size in (100_000, 2000, 1):
+        while api.append("junk", "x" * size, None).status == 201:
+            count += 1
+    return count
+
+
 class FullDisk(Case):
     def test_acks_still_work(self):
         with tmpfs(self.dir / "disk", 24), Node(self.dir / "disk" / "n1", args=["--segment-bytes", "1MiB"],
@@ -65,13 +74,17 @@ class FullDisk(Case):
             api.append_many({f"a/{n}": [n] for n in range(20)})
             work = Subscription(node).create(prefix="a/")
             leases = work.pull(leases=19)
-            for size in (100_000, 2000, 1):
-                while api.append("junk", "x" * size, None).status == 201:
-                    pass
-            self.assertEqual(work.commit(leases[0], result("x" * 1000), 503)["code"], "disk-full")
             extension = {"acks": [{"lease": lease["lease"], "action": "extend"} for lease in leases] * 50}
-            for _ in range(100):  # must not use up what is reserved for the acks
-                work.call("POST", "/ack", extension, None)
+
+            def nothing_fits():
+                """The cleaner borrows from the reserve while it runs, and may free space. So it must finish first."""
+                node.wait_idle()
+                stored = fill(api)
+                while work.call("POST", "/ack", extension, None).status == 200:  # must not use up the acks' reserve
+                    stored += 1
+                return stored == 0
+            wait_until(nothing_fits, 2 * PATIENCE_S, "a full disk")
+            self.assertEqual(work.commit(leases[0], result("x" * 1000), 503)["code"], "disk-full")
             for lease in leases:
                 self.assertEqual(work.ack(lease), [])
             work.wait_for(done=19)
