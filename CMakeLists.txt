@@ -12,17 +12,20 @@ include(toolchain)      # ccache, linker, optimisation levels
 include(sanitizers)     # CAIRN_SANITIZE
 include(warnings)       # target cairn_warnings
 include(dependencies)   # every find_package, in one place
-include(cairn_library)  # cairn_library(), cairn_executable(), cairn_test()
+include(target_options) # hot, cold and test code; precompiled headers
+include(cairn_library)  # cairn_library(), cairn_executable()
+include(cairn_test)     # cairn_test(), cairn_script_test(), tiers
 
 enable_testing()
 
 # Dependency order: base <- storage <- actors <- apps; net sees neither storage nor actors.
 # scripts/check_layers.py enforces it on the includes, the link tests on the symbols.
-add_subdirectory(storage)
+# ninja starts units in the order of these lines. The largest come early, so no core works alone at the end.
 add_subdirectory(proto)
+add_subdirectory(apps)
 add_subdirectory(actors)
 add_subdirectory(net)
-add_subdirectory(apps)
+add_subdirectory(storage)
 include(install)
 add_subdirectory(deploy/debian)
 add_subdirectory(tests)

@@ -3,8 +3,19 @@ cairn_library(peer_hub
   SRCS peer/peer_hub.cpp
   DEPS cairn::actors cairn::net_auth cairn::net_peer prometheus-cpp::core)
 
-# All of cairnd except main(), as a library so that tests can link it.
-cairn_library(node
+# Passes the requests of clients to the actors.
+cairn_library(gateway
+  SRCS gateway/actor_backend.cpp gateway/actor_port.cpp gateway/actor_port_cluster.cpp
+    gateway/actor_port_groups.cpp gateway/actor_port_reads.cpp gateway/port_consumers.cpp
+  DEPS cairn::actors cairn::config_values cairn::net
+  PCH <caf/actor_companion.hpp> <caf/send.hpp> <fmt/format.h> <functional> <map> <string> <vector>)
+
+cairn_library(config_values KIND cold
+  SRCS config/config_values.cpp
+  DEPS cairn::net_text cairn::proto)
+
+# The rest of cairnd except main(), as a library so that tests can link it.
+cairn_library(node KIND cold
   SRCS
     cairnd/accept_loss_command.cpp
     cairnd/client_ports.cpp
@@ -19,15 +30,8 @@ cairn_library(node
     cairnd/recover_command.cpp
     cairnd/service_manager.cpp
     cairnd/stopped_node.cpp
-    config/config_values.cpp
     config/node_config.cpp
     config/node_options.cpp
-    gateway/actor_backend.cpp
-    gateway/actor_port.cpp
-    gateway/actor_port_cluster.cpp
-    gateway/actor_port_groups.cpp
-    gateway/actor_port_reads.cpp
-    gateway/port_consumers.cpp
     logging/last_words.cpp
     logging/log_format.cpp
     logging/log_level_hook.cpp
@@ -50,7 +54,7 @@ cairn_library(node
     node/recorder_dumps.cpp
     cairnd/backup_schedule.cpp
   DEPS cairn::actors cairn::cluster_actors cairn::inspect_actor cairn::net cairn::net_webhook
-    cairn::coordinator_actor
+    cairn::coordinator_actor cairn::gateway
     cairn::backup cairn::first_release_data cairn::peer_hub CLI11::CLI11
     tomlplusplus::tomlplusplus spdlog::spdlog
     prometheus-cpp::core
@@ -64,9 +68,14 @@ cairn_library(large_blocks
   SRCS cairnd/large_block_cache.cpp
   DEPS cairn::base)
 
+# The hot libraries come first, because the linker keeps the first copy of an inline function.
 cairn_executable(cairnd
   SRCS cairnd/main.cpp
-  DEPS cairn::node cairn::net_grpc cairn::net_kafka cairn::large_blocks)
+  DEPS cairn::net cairn::net_records cairn::gateway cairn::actors cairn::replica cairn::streams cairn::storage
+    cairn::raft cairn::wire cairn::proto cairn::peer_hub cairn::net_grpc cairn::net_kafka cairn::large_blocks
+    cairn::net_http cairn::net_auth cairn::net_tls cairn::net_text cairn::net_peer cairn::kafka_formats
+    cairn::asio cairn::recorder cairn::proto_generated cairn::base CAF::io CAF::core
+    cairn::node)
 if(NOT CAIRN_SANITIZE)  # a sanitizer has to see every block that is freed
   target_sources(cairnd PRIVATE cairnd/operator_new.cpp)
 endif()

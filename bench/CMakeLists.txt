@@ -1,5 +1,9 @@
 # Benchmarks. docs/performance.md has their commands and results. The tests here only check that
 # they run; none asserts a time.
+function(cairn_smoke_test name)
+  cairn_add_test(${name}_smoke COMMAND ${ARGN} TIER long LABELS bench TIMEOUT 300)
+endfunction()
+
 cairn_library(bench_support
   SRCS support/results.cpp support/scratch_dir.cpp
   DEPS cairn::base)
@@ -7,21 +11,18 @@ cairn_library(bench_support
 cairn_executable(storage_bench
   SRCS storage_bench.cpp storage_append.cpp storage_open.cpp storage_read.cpp log_maker.cpp
   DEPS cairn::storage cairn::bench_support CLI11::CLI11 Threads::Threads)
-add_test(NAME storage_bench_smoke COMMAND storage_bench --smoke)
+cairn_smoke_test(storage_bench storage_bench --smoke)
 
 cairn_executable(checksum_bench
   SRCS checksum_bench.cpp
   DEPS cairn::storage benchmark::benchmark)
-add_test(NAME checksum_bench_smoke COMMAND checksum_bench --benchmark_min_time=0.001)
-
-set_tests_properties(storage_bench_smoke checksum_bench_smoke PROPERTIES LABELS bench TIMEOUT 300)
+cairn_smoke_test(checksum_bench checksum_bench --benchmark_min_time=0.001)
 
 # Latency and throughput of a link between two nodes.
 cairn_executable(peer_link_bench
   SRCS peer_link.cpp
   DEPS cairn::node)
-add_test(NAME peer_link_bench_smoke COMMAND peer_link_bench 50 8)
-set_tests_properties(peer_link_bench_smoke PROPERTIES LABELS bench TIMEOUT 120)
+cairn_smoke_test(peer_link_bench peer_link_bench 50 8)
 
 # Latency of console queries on a running cluster.
 cairn_executable(inspect_bench
@@ -38,7 +39,7 @@ cairn_library(bench_wires
   DEPS cairn::base cairn::net_client)
 cairn_test(bench_wire_tests
   SRCS compare/wire_test.cpp
-  DEPS cairn::bench_wires LABELS bench)
+  DEPS cairn::bench_wires TIER long LABELS bench)
 cairn_executable(compare_load
   SRCS compare/load.cpp compare/load_loop.cpp
   DEPS cairn::bench_wires CLI11::CLI11 cairn::json)
@@ -48,9 +49,7 @@ cairn_executable(delay_relay
 
 # cairn_bench_script(name script ARG...): runs a benchmark script briefly.
 function(cairn_bench_script name script)
-  add_test(NAME ${name}_smoke COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/${script} ${ARGN})
-  set_tests_properties(${name}_smoke PROPERTIES LABELS bench TIMEOUT 300 SKIP_RETURN_CODE 77
-    ENVIRONMENT "CAIRN_BIN_DIR=${PROJECT_BINARY_DIR}/bin;PYTHONDONTWRITEBYTECODE=1")
+  cairn_smoke_test(${name} ${CMAKE_CURRENT_SOURCE_DIR}/${script} ${ARGN})
 endfunction()
 
 set(bin --bin ${PROJECT_BINARY_DIR}/bin)
@@ -68,3 +67,6 @@ cairn_bench_script(observed observed.py ${bin} --rounds 1 --seconds 2 --connecti
 foreach(name backup browsers grpc_load tls_cost)
   cairn_bench_script(${name} ${name}.py --smoke)
 endforeach()
+
+get_directory_property(targets BUILDSYSTEM_TARGETS)
+add_dependencies(long_tier ${targets})

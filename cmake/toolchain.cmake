@@ -3,12 +3,23 @@ if(NOT CMAKE_BUILD_TYPE)
   set(CMAKE_BUILD_TYPE RelWithDebInfo CACHE STRING "" FORCE)
 endif()
 
+if(CMAKE_CXX_COMPILER_ID MATCHES "Clang" AND NOT CMAKE_CROSSCOMPILING)
+  try_run(CAIRN_COMPILER_CHECK CAIRN_COMPILER_CHECK_BUILT
+    SOURCES ${CMAKE_CURRENT_LIST_DIR}/compiler_check.cpp)
+  if(CAIRN_COMPILER_CHECK_BUILT AND NOT CAIRN_COMPILER_CHECK EQUAL 0)
+    message(FATAL_ERROR "Clang ${CMAKE_CXX_COMPILER_VERSION} fails cmake/compiler_check.cpp. It destroys "
+      "temporaries at the wrong time after a consteval call, so a node would crash. Use g++ or clang 19.")
+  endif()
+endif()
+# scripts/lint needs a target for each source.
+add_executable(compiler_check EXCLUDE_FROM_ALL ${CMAKE_CURRENT_LIST_DIR}/compiler_check.cpp)
+
 find_program(CAIRN_CCACHE ccache)
 if(CAIRN_CCACHE)
   # base_dir and the prefix map let different checkouts share hits; the sloppiness is what ccache's
-  # manual asks for with precompiled headers.
+  # manual asks for with precompiled headers. In depend mode, a miss does not run the preprocessor twice.
   set(CMAKE_CXX_COMPILER_LAUNCHER ${CMAKE_COMMAND} -E env
-      CCACHE_BASEDIR=${PROJECT_SOURCE_DIR} CCACHE_NOHASHDIR=1
+      CCACHE_BASEDIR=${PROJECT_SOURCE_DIR} CCACHE_NOHASHDIR=1 CCACHE_DEPEND=1
       CCACHE_SLOPPINESS=pch_defines,time_macros,include_file_mtime,include_file_ctime
       ${CAIRN_CCACHE})
   set(CMAKE_C_COMPILER_LAUNCHER ${CMAKE_CXX_COMPILER_LAUNCHER})
@@ -22,6 +33,28 @@ endif()
 
 # Programs and libraries can only share a precompiled header if they use the same option.
 set(CMAKE_CXX_COMPILE_OPTIONS_PIE ${CMAKE_CXX_COMPILE_OPTIONS_PIC})
+
+if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+  # With -fPIC alone, g++ inlines no function that another library could replace.
+  add_compile_options(-fno-semantic-interposition)
+  # g++ spends a tenth of its time on collecting its own garbage. With 3 GiB for each job of ninja, it need
+  # not.
+  cmake_host_system_information(RESULT memory_mib QUERY TOTAL_PHYSICAL_MEMORY)
+  cmake_host_system_information(RESULT cores QUERY NUMBER_OF_LOGICAL_CORES)
+  foreach(limit memory.max memory/memory.limit_in_bytes)  # of a container
+    if(EXISTS /sys/fs/cgroup/${limit})
+      file(STRINGS /sys/fs/cgroup/${limit} bytes REGEX "^[0-9]+$")
+      math(EXPR limit_mib "(${bytes} + 0) >> 20")
+      if(limit_mib GREATER 0 AND limit_mib LESS memory_mib)
+        set(memory_mib ${limit_mib})
+      endif()
+    endif()
+  endforeach()
+  math(EXPR needed_mib "(${cores} + 2) * 3072")
+  if(memory_mib GREATER needed_mib)
+    add_compile_options(--param=ggc-min-heapsize=2097152)
+  endif()
+endif()
 
 find_program(CAIRN_MOLD mold)
 if(CAIRN_MOLD)

@@ -32,6 +32,8 @@ add_custom_command(
     -P ${CMAKE_CURRENT_SOURCE_DIR}/embed_openapi.cmake
   DEPENDS openapi.json embed_openapi.cmake
   VERBATIM)
+# A library of its own: with a generated source, a target waits until all its dependencies are built.
+cairn_library(net_openapi SRCS ${openapi_source})
 
 # No sockets, so that tests and fuzzers can use it without an event loop.
 cairn_library(net_http
@@ -53,9 +55,9 @@ cairn_library(net
     http/api/consumers.cpp http/api/first_release_routes.cpp http/api/groups.cpp
     http/api/inspect.cpp http/api/inspect_json.cpp http/api/log_levels.cpp
     http/api/node_event_stream.cpp http/api/read.cpp http/api/record_response.cpp
-    http/api/recorder.cpp http/api/routes.cpp http/api/streams.cpp http/api/ui.cpp ${openapi_source}
+    http/api/recorder.cpp http/api/routes.cpp http/api/streams.cpp http/api/ui.cpp
   DEPS cairn::base cairn::proto cairn::net_auth cairn::net_records cairn::net_http cairn::asio fmt::fmt
-    cairn::net_explain cairn::net_trace cairn::net_ui prometheus-cpp::core Threads::Threads
+    cairn::net_explain cairn::net_openapi cairn::net_trace cairn::net_ui prometheus-cpp::core Threads::Threads
   PCH <boost/asio/io_context.hpp> <boost/asio/ip/tcp.hpp> <boost/asio/post.hpp>
     <boost/asio/steady_timer.hpp>
     <boost/smart_ptr/intrusive_ptr.hpp> <fmt/format.h>)

@@ -25,6 +25,7 @@ function(cairn_protos target)
   add_library(cairn_${target} STATIC ${sources})
   # Generated files all use the same names.
   set_target_properties(cairn_${target} PROPERTIES UNITY_BUILD OFF)
+  cairn_compile_as(cairn_${target} hot)
   add_library(cairn::${target} ALIAS cairn_${target})
   target_include_directories(cairn_${target} SYSTEM PUBLIC ${generated_dir})
   target_link_libraries(cairn_${target} PUBLIC protobuf::libprotobuf)

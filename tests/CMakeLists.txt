@@ -1,4 +1,5 @@
 add_subdirectory(support)
+add_subdirectory(sanitizers)
 add_subdirectory(unit)
 add_subdirectory(sim)
 add_subdirectory(actor)

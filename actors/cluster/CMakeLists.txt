@@ -1,11 +1,11 @@
 # Membership rules, without actors: who may join, and how a change is planned.
-cairn_library(cluster
+cairn_library(cluster KIND cold
   SRCS roster.cpp
   DEPS cairn::raft cairn::proto)
 
 # JoinActor runs until a node is a member, ClusterActor from then on. MembershipActor detects failed
 # members.
-cairn_library(cluster_actors
+cairn_library(cluster_actors KIND cold
   SRCS
     cluster_actor.cpp
     cluster_changes.cpp

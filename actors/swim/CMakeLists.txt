@@ -1,5 +1,5 @@
 # The pure membership core.
-cairn_library(swim
+cairn_library(swim KIND cold
   SRCS
     core.cpp
     core_merge.cpp

@@ -1,20 +1,20 @@
-# What the commands read and show. A library of its own, so that its fuzzer needs no commands.
+# What the commands do for each record. It is hot, and its fuzzer needs no commands.
 cairn_library(cli_base
-  SRCS context.cpp json_joiner.cpp line_batch.cpp line_source.cpp read_start.cpp text_input.cpp
-    visible_text.cpp
+  SRCS append_session.cpp bench_load.cpp context.cpp json_joiner.cpp line_batch.cpp line_source.cpp
+    read_start.cpp record_printer.cpp text_input.cpp visible_text.cpp
   DEPS cairn::net_client cairn::net_compression cairn::net_explain cairn::net_records cairn::storage)
 
 # The parts of `cairn work` and `cairn subscriptions` that need no parser of options.
-cairn_library(cli_consumers
+cairn_library(cli_consumers KIND cold
   SRCS consumers/job.cpp consumers/job_process.cpp consumers/subscription_text.cpp consumers/worker.cpp
   DEPS cairn::cli_base cairn::json Threads::Threads)
 
 # The commands are a library, so that tests can link them.
-cairn_library(cli
-  SRCS append_advice.cpp append_command.cpp append_session.cpp backup_commands.cpp bench_command.cpp
-    bench_load.cpp cluster_command.cpp completion_command.cpp first_release_commands.cpp json_fields.cpp
+cairn_library(cli KIND cold
+  SRCS append_advice.cpp append_command.cpp backup_commands.cpp bench_command.cpp
+    cluster_command.cpp completion_command.cpp first_release_commands.cpp json_fields.cpp
     log_level_command.cpp numbers.cpp progress_bar.cpp read_command.cpp ready_command.cpp
-    record_printer.cpp recorder_command.cpp removal.cpp replay_command.cpp replay_printer.cpp
+    recorder_command.cpp removal.cpp replay_command.cpp replay_printer.cpp
     screen.cpp sim_command.cpp streams_command.cpp suggestion.cpp verify_command.cpp
     consumers/cursors_command.cpp consumers/subscriptions_command.cpp consumers/work_command.cpp
   DEPS cairn::backup cairn::cli_base cairn::cli_consumers cairn::first_release_data cairn::json
@@ -22,7 +22,9 @@ cairn_library(cli
   PCH <fmt/format.h> <memory> <string> <vector>)
 
 # apps/console and apps/doctor depend on the library, and add their commands to the program.
-cairn_executable(cairn
+cairn_executable(cairn KIND cold
   SRCS main.cpp security_commands.cpp
-  DEPS cairn::cli cairn::net_auth)
+  DEPS cairn::cli_base cairn::net_client cairn::net_records cairn::json cairn::sim cairn::replica
+    cairn::streams  # hot libraries first, as for cairnd
+    cairn::cli cairn::net_auth)
 target_compile_definitions(cairn PRIVATE CAIRN_VERSION="${PROJECT_VERSION}")

@@ -1,5 +1,5 @@
 # The checks of `cairn doctor`.
-cairn_library(doctor
+cairn_library(doctor KIND cold
   SRCS doctor_cluster.cpp doctor_directory.cpp doctor_kafka.cpp
   DEPS cairn::backup cairn::cli cairn::first_release_data cairn::net_explain cairn::json fmt::fmt)
 

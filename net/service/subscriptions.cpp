@@ -264,7 +264,7 @@ void acknowledge(request& from, const std::string& name, ack_request what,
               parts[0].acks = body;
               append_atomically(from, parts,
                                 [done](const auto& receipts) { done({.receipts = receipts}); });
-            });
+            });  // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): std::function frees it
 }
 
 }  // namespace cairn::net

@@ -14,10 +14,11 @@ readonly caf_sha256=d5c3abe8fd67a729aab1baeece10367637d903ba335f4c79378bcadfbcd3
 caf_cmake_options() { # VARIANT: one option a line
   local flags="-g1 -fno-omit-frame-pointer"
   case $1 in
-    release) ;;
+    release) echo "-DCMAKE_CXX_FLAGS_RELEASE=-O2 -DNDEBUG" ;;
     tsan)
       flags+=" -fsanitize=thread"
-      echo "-DCMAKE_CXX_FLAGS_RELEASE=-O1 -DNDEBUG"  # builds faster, and only tests use it
+      echo "-DCMAKE_CXX_FLAGS_RELEASE=-O0 -DNDEBUG"  # builds faster, and only tests use it
+      echo -DCMAKE_CXX_COMPILER=clang++-19
       ;;
     *) die "unknown CAF variant '$1'" ;;
   esac
@@ -167,7 +168,7 @@ find_caf() { # VARIANT -> caf_root
   if [ ! -f "$caf_root/lib/cmake/CAF/CAFConfig.cmake" ]; then
     # Remove the files of interrupted runs. The lock keeps other runs out.
     rm -rf "$cairn_cache"/build.?????? "$cairn_cache"/fetch.??????
-    note "building CAF $caf_version ($variant) once: about 90 s on 2 cores"
+    note "building CAF $caf_version ($variant) once"
     build_caf "$variant" "$caf_root"
     note "CAF is in $caf_root ($(elapsed "$start"))"
   fi

@@ -11,7 +11,7 @@ caf_variant_of_preset() { # PRESET
 
 package_groups_of_preset() { # PRESET
   case $1 in
-    asan) echo build clang ;;
+    asan | asan-nodes | tsan) echo build clang ;;
     lint) echo build lint ;;
     *) echo build ;;
   esac
@@ -33,17 +33,18 @@ configure_preset() { # PRESET, with caf_root set
   if [ -f "$dir/CMakeCache.txt" ]; then
     # ninja runs CMake again when a CMake file changes, but not when a missing test dependency has been installed
     # (scripts/up installs less than scripts/test). So run CMake here if anything was not found.
-    if grep -qxF "CAF_ROOT:UNINITIALIZED=$caf_root" "$dir/CMakeCache.txt" ||
-      grep -qxF "CAF_ROOT:PATH=$caf_root" "$dir/CMakeCache.txt"; then
+    if grep -qxF -e "CAF_ROOT:UNINITIALIZED=$caf_root" -e "CAF_ROOT:PATH=$caf_root" "$dir/CMakeCache.txt" &&
+      cmp -s "$repo_root/CMakePresets.json" "$dir/presets.json"; then
       if [ -f "$dir/build.ninja" ] && ! grep -qE '^(CAIRN|netfilter)_.*-NOTFOUND$' "$dir/CMakeCache.txt"; then
         return
       fi
     else
-      # find_package has cached the old path of CAF, so discard the cache.
+      # The cache has the old path of CAF, or the old compiler, so discard it.
       args+=(--fresh)
     fi
   fi
   (cd "$repo_root" && run_logged "$dir/configure.log" cmake "${args[@]}")
+  cp "$repo_root/CMakePresets.json" "$dir/presets.json"
 }
 
 # Progress of the build, from ninja's counter: "[57/138] 3 min 10 s, about 4 min left".

@@ -10,21 +10,24 @@ readonly packages_build=(
   libxxhash-dev prometheus-cpp-dev libedit-dev
   doctest-dev librapidcheck-dev libbenchmark-dev
 )
-# To run the tests: clients, the loop mount of the full-disk test, network and clock faults, the style checks.
+# To run the tests: clients, the loop mount of the full-disk test, network and clock faults.
 readonly packages_test=(
   python3-grpcio python3-protobuf protobuf-compiler-grpc python3-hpack chromium nghttp2-client wrk
-  curl jq zstd openssl procps e2fsprogs btrfs-progs mount clang-format-14 git
+  curl jq zstd openssl procps e2fsprogs btrfs-progs mount git
   iproute2 iptables util-linux libnetfilter-queue-dev
-  python3-httpx python3-pip python3-setuptools python3-venv python3-wheel
-  kcat python3-confluent-kafka python3-kafka python3-lz4 python3-snappy python3-zstandard
+  python3-httpx kcat python3-confluent-kafka python3-kafka python3-lz4 python3-snappy python3-zstandard
+)
+# For scripts/test --long: the package of the Python client.
+readonly packages_long=(
+  mypy python3-pip python3-setuptools python3-venv python3-wheel
 )
 # For scripts/lint. The other linters come from fetch_linters (linters.sh). mypy needs the types of httpx.
 readonly packages_lint=(
-  clang-tidy-16 mypy shellcheck python3-httpx
+  clang-19 clang-tidy-22 clang-format-14 mypy shellcheck python3-httpx
 )
-# For the preset asan. 16 is the first clang with std::source_location.
+# For the sanitizers. llvm gives the names in their reports. Clang 16 miscompiles Cairn (cmake/compiler_check.cpp).
 readonly packages_clang=(
-  clang-16 libclang-rt-16-dev
+  clang-19 libclang-rt-19-dev llvm-19
 )
 # For benchmarks, and the plots of bench/compare. etcd and NATS come from fetch_peers (debs.sh).
 readonly packages_bench=(
@@ -49,6 +52,7 @@ packages_of() { # GROUP...: prints one package per line
         [ "$(os_release VERSION_CODENAME)" != bookworm ] || echo grpc-proto # otherwise see pinned.sh
         ;;
       test) printf '%s\n' "${packages_test[@]}" ;;
+      long) printf '%s\n' "${packages_long[@]}" ;;
       lint) printf '%s\n' "${packages_lint[@]}" ;;
       clang) printf '%s\n' "${packages_clang[@]}" ;;
       bench) printf '%s\n' "${packages_bench[@]}" ;;

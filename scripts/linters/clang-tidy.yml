@@ -1,10 +1,14 @@
 # Checks that find bugs, and none about style. Why some are off:
 #   assignment-in-if-condition, easily-swappable-parameters, reserved-identifier   style
+#   inc-dec-in-conditions, multi-level-implicit-pointer-conversion, enum-size   style
 #   implicit-widening-of-multiplication-result   reports constants like 64 * 1024
 #   narrowing-conversions       the build has -Wconversion
 #   exception-escape            any allocation in main or a noexcept function counts, and it is slow
+#   throwing-static-initialization   the same for every constant string
+#   random-generator-seed       tests and the simulator must repeat
+#   suspicious-stringview-data-usage   reports calls that get the size in another way, such as from_chars
 #   suspicious-include          lint.py includes sources on purpose
-#   unchecked-optional-access   may never finish in version 16
+#   unchecked-optional-access   may never finish
 #   unnecessary-value-param     CAF's handlers, and Asio's, take their arguments by value
 Checks: >
   -*,
@@ -13,9 +17,14 @@ Checks: >
   -bugprone-easily-swappable-parameters,
   -bugprone-exception-escape,
   -bugprone-implicit-widening-of-multiplication-result,
+  -bugprone-inc-dec-in-conditions,
+  -bugprone-multi-level-implicit-pointer-conversion,
   -bugprone-narrowing-conversions,
+  -bugprone-random-generator-seed,
   -bugprone-reserved-identifier,
   -bugprone-suspicious-include,
+  -bugprone-suspicious-stringview-data-usage,
+  -bugprone-throwing-static-initialization,
   -bugprone-unchecked-optional-access,
   cert-env33-c,
   cert-err34-c,
@@ -39,6 +48,7 @@ Checks: >
   cppcoreguidelines-slicing,
   misc-redundant-expression,
   performance-*,
+  -performance-enum-size,
   -performance-unnecessary-value-param
 # lint.py drops the findings in exempt files.
 HeaderFilterRegex: '.*'

@@ -63,7 +63,7 @@ def clang_tidy(run: Run, paths: list[str]) -> Iterator[Job]:
     largest_first = sorted(units.group(run.root, run.build, paths).items(), key=lambda unit: -len(unit[1]))
     for number, (command, files) in enumerate(largest_first):
         unit = units.write_unit(run.scratch, number, command, files)
-        yield Job("clang-tidy", ["clang-tidy-19", "--quiet", f"--config-file={HERE / 'clang-tidy.yml'}", unit, "--",
+        yield Job("clang-tidy", ["clang-tidy-22", "--quiet", f"--config-file={HERE / 'clang-tidy.yml'}", unit, "--",
                                  *command.arguments[1:]], Path(command.directory), select_clang_tidy)
 
 

@@ -56,7 +56,7 @@ class Tools(Tree):
 
     def test_clang_tidy_checks_sources_and_headers(self):
         self.compile("tests/a.cpp", "tests/user.cpp")
-        self.check("clang-tidy", "clang-tidy-16",
+        self.check("clang-tidy", "clang-tidy-22",
                    {"tests/a.cpp": ('#include "b.hpp"\n' + DIVIDED, "DivideZero"),
                     "tests/b.hpp": (HALVED, "integer-division"),
                     "tests/c.hpp": (MOVED, "use-after-move")},

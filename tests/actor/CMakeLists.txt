@@ -8,12 +8,15 @@ cairn_test(actor_tests
     cluster_actor_test.cpp
     cluster_limits_test.cpp
     coordinator_test.cpp
+    inspect_test.cpp
     log_actor_test.cpp
+    membership_test.cpp
     node_test.cpp
     raft_actor_test.cpp
     read_test.cpp
     segment_test.cpp
     stage_times_test.cpp
+    trace_test.cpp
   DEPS cairn::node cairn::cluster_actors cairn::fake_hub cairn::sim_env
   PCH ${actor_test_pch} LABELS actor)
 
@@ -22,17 +25,7 @@ cairn_test(event_tests
   SRCS node_events_test.cpp raft_chronicle_test.cpp
   DEPS cairn::actors cairn::sim_env LABELS actor)
 
-cairn_test(membership_tests
-  SRCS membership_test.cpp
-  DEPS cairn::node cairn::cluster_actors cairn::fake_hub cairn::sim_env
-  PCH ${actor_test_pch} LABELS actor)
-
-cairn_test(inspect_tests
-  SRCS inspect_test.cpp trace_test.cpp
-  DEPS cairn::node cairn::inspect_actor cairn::fake_hub cairn::sim_env
-  PCH ${actor_test_pch} LABELS actor)
-
-# The same with real threads and files.
+# Actors with real threads and files.
 cairn_test(actor_thread_tests
   SRCS raft_threads_test.cpp strand_test.cpp threads_test.cpp
   DEPS cairn::node cairn::cluster_actors cairn::fake_hub cairn::sim_env

@@ -275,7 +275,7 @@ TEST_CASE("describe: ten thousand segments are listed, and cost memory only") {
   world.run();
   const auto each_bytes = (apps::process_resident_bytes() - before_bytes) / k_segments;
   MESSAGE("bytes for each segment's actor: ", each_bytes);
-#if !defined(__SANITIZE_ADDRESS__) && !defined(__SANITIZE_THREAD__)
+#ifndef CAIRN_SANITIZED
   CHECK(each_bytes < 8 * k_kib_bytes);
 #endif
   const auto begun = std::chrono::steady_clock::now();

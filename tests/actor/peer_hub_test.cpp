@@ -67,7 +67,7 @@ TEST_CASE("peer hub: large and many small envelopes come whole and in order") {
 }
 
 // The statistics of malloc work only if it has not been replaced.
-#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
+#ifdef CAIRN_SANITIZED
 constexpr bool k_malloc_counts = false;
 #else
 constexpr bool k_malloc_counts = true;

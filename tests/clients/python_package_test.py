@@ -29,7 +29,7 @@ class Package(NodeCase):
     def setUp(self):
         super().setUp()
         if not all(map(importlib.util.find_spec, ("pip", "setuptools", "wheel"))) or not have("git", "mypy"):
-            self.skipTest("pip, setuptools, wheel, git or mypy is missing: scripts/test installs them")
+            self.skipTest("pip, setuptools, wheel, git or mypy is missing: scripts/test --long installs them")
         # A copy, because a build writes into its source.
         self.source = shutil.copytree(CLIENT, self.dir / "repository/clients/python",
                                       ignore=shutil.ignore_patterns("build", "*.egg-info", "__pycache__"))

@@ -274,8 +274,7 @@ class Upgrades(ClusterCase):
         n1.wait_ready()
         self.wait_version(NEW)
         self.assertIn(f"cluster version {NEW}\n", self.cluster.command("cluster", "version").stdout.decode())
-        with n2.client() as http:
-            self.assertIn(f"\ncairn_cluster_version {NEW}\n", http.get("/metrics").body.decode())
+        n2.wait_metric("cairn_cluster_version", NEW)
 
         joiner = self.cluster.make(Upgradable).spawn()
         self.assertEqual(joiner.wait(60), 2)

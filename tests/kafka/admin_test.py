@@ -1,6 +1,6 @@
 """The admin clients of librdkafka and kafka-python."""
 
-from real_clients import LIMIT_S, ClientCase, numbered, results, wait_consumed
+from harness.kafka.clients import LIMIT_S, ClientCase, numbered, results, wait_consumed
 
 import kafka
 from confluent_kafka import KafkaError

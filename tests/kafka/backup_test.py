@@ -1,6 +1,6 @@
 """Topics and groups in backups and restores, as Kafka clients see them."""
 
-from real_clients import LIMIT_S, Rdkafka, numbered, results, wait_consumed
+from harness.kafka.clients import LIMIT_S, Rdkafka, numbered, results, wait_consumed
 
 import subprocess
 

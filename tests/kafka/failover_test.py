@@ -2,7 +2,7 @@
 
 import json
 
-from real_clients import LIMIT_S, Rdkafka, run_kcat, wait_consumed, wait_shared
+from harness.kafka.clients import LIMIT_S, Rdkafka, run_kcat, wait_consumed, wait_shared
 
 import confluent_kafka
 from harness.case import Case, main, wait_until

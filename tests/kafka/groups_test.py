@@ -1,6 +1,6 @@
 """Consumer groups of real clients on one node."""
 
-from real_clients import LIMIT_S, ClientCase, numbered, take, wait_consumed, wait_shared
+from harness.kafka.clients import LIMIT_S, ClientCase, numbered, take, wait_consumed, wait_shared
 
 import kafka
 from confluent_kafka import OFFSET_INVALID, TopicPartition

@@ -3,7 +3,7 @@
 import subprocess
 from pathlib import Path
 
-from real_clients import ENVIRONMENT, LIMIT_S, ClientCase
+from harness.kafka.clients import ENVIRONMENT, LIMIT_S, ClientCase
 
 from harness.case import cache_dir, main, wait_until
 from harness.node import have

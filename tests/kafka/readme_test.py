@@ -3,7 +3,7 @@
 import re
 import subprocess
 
-from real_clients import ENVIRONMENT, LIMIT_S, ClientCase
+from harness.kafka.clients import ENVIRONMENT, LIMIT_S, ClientCase
 
 from harness.case import REPOSITORY, main
 

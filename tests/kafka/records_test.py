@@ -6,7 +6,7 @@ import random
 import time
 from datetime import datetime
 
-from real_clients import LIMIT_S, ClientCase, numbered, take
+from harness.kafka.clients import LIMIT_S, ClientCase, numbered, take
 
 import confluent_kafka
 import kafka

@@ -3,7 +3,7 @@
 import json
 import time
 
-from real_clients import LIMIT_S, ClientCase, Rdkafka, numbered, results, run_kcat, take, wait_consumed
+from harness.kafka.clients import LIMIT_S, ClientCase, Rdkafka, numbered, results, run_kcat, take, wait_consumed
 
 import confluent_kafka
 import kafka

@@ -1,12 +1,15 @@
-# Runs the first seeds, and those that once failed.
-cairn_test(cluster_sim_tests
-  SRCS cluster_test.cpp
-  DEPS cairn::sim SANITIZE address LABELS sim TIMEOUT 900)
-set(cluster_seed_count 300)
+# Each tier runs more seeds. Those that once failed are in the default tier.
 if(CAIRN_SANITIZE)
-  set(cluster_seed_count 20)
+  set(seeds ENVIRONMENT CAIRN_SIM_SEEDS=20)
+else()
+  set(seeds ARGS "--test-case=*every seed" ENVIRONMENT CAIRN_SIM_SEEDS=30)
+  cairn_add_test(cluster_sim_100_seeds COMMAND cluster_sim_tests LABELS sim COST 60)
+  cairn_add_test(cluster_sim_300_seeds COMMAND cluster_sim_tests TIER long LABELS sim COST 120
+    ENVIRONMENT CAIRN_SIM_SEEDS=300)
 endif()
-target_compile_definitions(cluster_sim_tests PRIVATE CAIRN_CLUSTER_SEED_COUNT=${cluster_seed_count})
+cairn_test(cluster_sim_tests KIND hot
+  SRCS cluster_test.cpp
+  DEPS cairn::sim SANITIZE address LABELS sim TIMEOUT 900 ${seeds})
 
 # Known bugs that can be switched on (storage/base/planted_bug.hpp, docs/known_bugs.md), which the
 # simulator must find. The sources that have one are compiled once more; as objects they come before
@@ -17,8 +20,8 @@ if(NOT CAIRN_SANITIZE)
   add_library(planted OBJECT ${planted_sources})
   target_compile_definitions(planted PUBLIC CAIRN_PLANTED_BUGS)
   target_link_libraries(planted PRIVATE cairn::proto)
-  cairn_target_options(planted product)
-  cairn_test(planted_bug_tests
+  cairn_target_options(planted hot)
+  cairn_test(planted_bug_tests KIND hot TIER long COST 60
     SRCS planted_bug_test.cpp
     DEPS planted cairn::sim
     LABELS sim TIMEOUT 900)

@@ -4,16 +4,17 @@ target_link_libraries(doctest_main PUBLIC doctest::doctest)
 target_include_directories(doctest_main PUBLIC ${PROJECT_SOURCE_DIR})
 target_compile_definitions(doctest_main PRIVATE
   CAIRN_SOURCE_DIR="${PROJECT_SOURCE_DIR}" CAIRN_BIN_DIR="${PROJECT_BINARY_DIR}/bin")
-target_compile_options(doctest_main PRIVATE ${cairn_test_options})
+target_compile_definitions(doctest_main PUBLIC DOCTEST_CONFIG_SUPER_FAST_ASSERTS)
+target_compile_options(doctest_main PRIVATE -Og)
 
-cairn_library(fake_backend
+cairn_library(fake_backend KIND test
   SRCS fake_backend.cpp fake_backend_port.cpp fake_backend_state.cpp raw_http.cpp
   DEPS cairn::net cairn::streams)
 
-cairn_library(fake_hub
+cairn_library(fake_hub KIND test
   SRCS fake_hub.cpp
   DEPS cairn::actors)
 
-cairn_library(raw_peer
+cairn_library(raw_peer KIND test
   SRCS raw_peer.cpp
   DEPS cairn::net_peer)

@@ -1,6 +1,7 @@
-#define DOCTEST_CONFIG_IMPLEMENT_WITH_MAIN
+#define DOCTEST_CONFIG_IMPLEMENT
 #include "tests/support/paths.hpp"
 
+#include <cstdlib>
 #include <doctest/doctest.h>
 
 namespace cairn::testing {
@@ -14,3 +15,9 @@ std::string program_path(std::string_view name) {
 }
 
 }  // namespace cairn::testing
+
+int main(int argc, char** argv) {
+  // Otherwise rapidcheck draws a new seed in each run.
+  ::setenv("RC_PARAMS", "seed=1", /*replace=*/0);
+  return doctest::Context(argc, argv).run();
+}

@@ -23,7 +23,7 @@ namespace {
 
 // Twelve gigabytes go through the checksum: too slow for an instrumented program, and nothing in it
 // is of a kind that only sanitizers see.
-#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
+#ifdef CAIRN_SANITIZED
 constexpr bool k_sanitized = true;
 #else
 constexpr bool k_sanitized = false;

@@ -145,6 +145,7 @@ TEST_CASE("otlp exporter: a batch is given up when the collector stays away") {
   address.sin_family = AF_INET;
   address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
   socklen_t size = sizeof address;
+  // NOLINTNEXTLINE(clang-analyzer-unix.StdCLibraryFunctions): without a socket, this check fails
   REQUIRE(::bind(port, reinterpret_cast<sockaddr*>(&address), size) == 0);
   REQUIRE(::getsockname(port, reinterpret_cast<sockaddr*>(&address), &size) == 0);
 

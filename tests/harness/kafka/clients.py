@@ -1,4 +1,7 @@
-"""Debian's Kafka clients, at their default settings unless a test says otherwise. Import it first."""
+"""Debian's Kafka clients, at their default settings unless a test says otherwise.
+
+The import starts the test again with Debian's Python.
+"""
 
 import importlib.util
 import json
@@ -9,9 +12,9 @@ import subprocess
 import sys
 import threading
 
-from harness.case import SKIPPED, wait_until
-from harness.kafka.brokers import BrokerCase
-from harness.streams import Streams, path
+from ..case import SKIPPED, wait_until
+from .brokers import BrokerCase
+from ..streams import Streams, path
 
 DEBIAN_PYTHON = "/usr/bin/python3"  # another Python does not see Debian's packages
 MODULES = ("confluent_kafka", "kafka", "lz4", "snappy", "zstandard")

@@ -1,0 +1,87 @@
+# Tests and their tiers (docs/testing.md). A test is in the tier `quick`, `default` or `long`, and has that
+# label. The target TIER_tier builds what the tier and those before it need.
+add_custom_target(quick_tier)
+add_custom_target(default_tier)
+add_custom_target(long_tier)
+add_dependencies(quick_tier cairnd cairn)
+add_dependencies(default_tier quick_tier)
+add_dependencies(long_tier default_tier)
+
+# cairn_add_test(name COMMAND ... [TIER tier] [LABELS ...] [TIMEOUT s] [COST s] [ENVIRONMENT NAME=VALUE ...]
+#   [WORKING_DIRECTORY dir] [SANITIZE])
+#
+# Exit code 77 means that the test cannot run on this machine. A slow test gives its usual time as COST. It
+# then starts early, and does not run alone at the end. Sanitizer builds have only the tests with SANITIZE.
+function(cairn_add_test name)
+  cmake_parse_arguments(PARSE_ARGV 1 arg "SANITIZE" "TIER;TIMEOUT;COST;WORKING_DIRECTORY"
+    "COMMAND;LABELS;ENVIRONMENT")
+  if(NOT arg_TIER)
+    set(arg_TIER default)
+  elseif(NOT TARGET ${arg_TIER}_tier)
+    message(FATAL_ERROR "${name}: there is no tier ${arg_TIER}")
+  endif()
+  if(CAIRN_SANITIZE AND NOT arg_SANITIZE)
+    return()
+  endif()
+  add_test(NAME ${name} COMMAND ${arg_COMMAND})
+  set_property(TEST ${name} PROPERTY SKIP_RETURN_CODE 77)
+  # A filter that matches no case is a mistake.
+  set_property(TEST ${name} PROPERTY FAIL_REGULAR_EXPRESSION "Ran 0 tests[^(]*$" "test cases: +0 ")
+  set_property(TEST ${name} PROPERTY LABELS ${arg_TIER} ${arg_LABELS})
+  set_property(TEST ${name} PROPERTY ENVIRONMENT CAIRN_BIN_DIR=${PROJECT_BINARY_DIR}/bin
+    CAIRN_E2E_DIR=${PROJECT_BINARY_DIR}/e2e PYTHONDONTWRITEBYTECODE=1 ${arg_ENVIRONMENT})
+  foreach(property TIMEOUT COST WORKING_DIRECTORY)
+    if(arg_${property})
+      set_property(TEST ${name} PROPERTY ${property} ${arg_${property}})
+    endif()
+  endforeach()
+endfunction()
+
+# cairn_test(name SRCS ... DEPS ... [KIND kind] [SANITIZE ...] [PCH ...] [ARGS ...] and as for cairn_add_test)
+#
+# One doctest program, by default of the kind `test` and in the tier `quick`. SANITIZE names the sanitizers
+# that also run it: `address` for code that handles untrusted bytes or shares buffers, `thread` for code that
+# several threads use.
+function(cairn_test name)
+  cmake_parse_arguments(arg "" "KIND;TIER;TIMEOUT;COST" "SRCS;DEPS;SANITIZE;PCH;LABELS;ARGS;ENVIRONMENT"
+    KIND test TIER quick ${ARGN})
+  add_executable(${name} ${arg_SRCS})
+  target_link_libraries(${name} PRIVATE ${arg_DEPS} doctest_main)
+  cairn_target_options(${name} ${arg_KIND} ${arg_PCH})
+  set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests)
+  if(cairn_sanitizer AND NOT cairn_sanitizer IN_LIST arg_SANITIZE)
+    set_target_properties(${name} PROPERTIES EXCLUDE_FROM_ALL ON)
+    return()
+  endif()
+  add_dependencies(${arg_TIER}_tier ${name})
+  cairn_add_test(${name} COMMAND ${name} ${arg_ARGS} TIER ${arg_TIER} LABELS ${arg_LABELS}
+    TIMEOUT ${arg_TIMEOUT} COST ${arg_COST} ENVIRONMENT ${arg_ENVIRONMENT} SANITIZE)
+endfunction()
+
+# cairn_script_test(script TIMEOUT s [SANITIZE] [ARGS ...] [TIER tier] [COST s])
+#
+# A Python test with real processes. Its folder gives it a label and the first part of its name. Its cases
+# that are marked @long form a second test, NAME_long. With SANITIZE, it also runs with nodes under the
+# sanitizers.
+function(cairn_script_test script)
+  cmake_parse_arguments(PARSE_ARGV 1 arg "SANITIZE" "TIER;TIMEOUT;COST" "ARGS")
+  cmake_path(GET CMAKE_CURRENT_SOURCE_DIR FILENAME folder)
+  cmake_path(GET script STEM stem)
+  set(name ${folder}_${stem})
+  set(common COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/${script} ${arg_ARGS}
+    TIMEOUT ${arg_TIMEOUT} COST ${arg_COST})
+  if(CAIRN_SANITIZE)
+    if(arg_SANITIZE)
+      cairn_sanitized_nodes_test(${name} ${common} ENVIRONMENT CAIRN_TIER=default)
+    endif()
+    return()
+  endif()
+  list(APPEND common LABELS ${folder})
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${script})
+  file(STRINGS ${script} long_cases REGEX "^ *@long( |$)")
+  if(long_cases AND NOT arg_TIER STREQUAL "long")
+    cairn_add_test(${name}_long ${common} TIER long ENVIRONMENT CAIRN_TIER=long)
+    list(APPEND common ENVIRONMENT CAIRN_TIER=default)
+  endif()
+  cairn_add_test(${name} ${common} TIER ${arg_TIER})
+endfunction()

@@ -1,0 +1,29 @@
+# shellcheck shell=bash
+# The programs of earlier releases, for the tests of upgrades. Each is built once per user, from the git history and
+# with its own scripts. Needs common.sh.
+
+build_release() { # COMMIT -> $cairn_cache/releases/COMMIT/{cairnd,cairn}
+  local commit=$1 dir=$cairn_cache/releases/$1 start=$SECONDS
+  [ ! -d "$dir" ] || return 0
+  if ! git -C "$repo_root" cat-file -e "$commit^{commit}" 2>/dev/null; then
+    lacking "this copy's git history lacks release $commit (try git fetch --unshallow)" "the upgrade from it is skipped"
+    return
+  fi
+  note "building release $commit once"
+  rm -rf "$dir.work"
+  mkdir -p "$dir.work"
+  git -C "$repo_root" archive "$commit" | tar -x -C "$dir.work"
+  run_logged "$dir.work/log" "$dir.work/scripts/build" release cairnd cairn
+  # Rename last, so that an interrupted build is never used.
+  mv -T "$dir.work/build/release/bin" "$dir"
+  rm -rf "$dir.work"
+  note "release $commit is in $dir ($(elapsed "$start"))"
+}
+
+# tests/cluster/CMakeLists.txt has a test for each. The first release has no rolling upgrade: golden data covers it.
+build_releases() {
+  build_release f41553e  # 0.2.0
+  build_release 32100909 # 0.6.0
+  mkdir -p "$repo_root/build"
+  ln -sfnT "$cairn_cache/releases" "$repo_root/build/releases"
+}

@@ -1,0 +1,185 @@
+#!/usr/bin/env python3
+"""All features at once on three nodes, while the leader changes and nodes stop.
+
+This is the sanitizers' main cluster: they see only threads that run at the same time. Add each new feature here.
+"""
+
+import itertools
+import json
+import os
+import threading
+from concurrent.futures import ThreadPoolExecutor
+
+from harness.buckets import KEY, SECRET, Minio
+from harness.case import Case, main, wait_until
+from harness.http import Http, NotSent, Unknown
+from harness.kafka.brokers import BrokerCluster
+from harness.kafka.clients import Rdkafka, confluent_kafka, wait_shared
+from harness.node import STEADY_LEADER, Node, cairn
+from harness.receiver import Receiver
+from harness.rpc import Client, grpc
+from harness.streams import Streams, path
+from harness.subscriptions import Subscription
+
+PATIENCE_S = 180
+ROUND = 15  # records of each protocol between two events
+PAGES = ("/metrics", "/v1/explain", "/v1/actors", "/v1/cluster", "/v1/streams", "/v1/subscriptions", "/v1/samples",
+         "/v1/log/records?from=0&limit=20")
+
+
+def value(number):
+    return {"n": number, "filler": "x" * 2000}
+
+
+class AllFeatures(Case):
+    def setUp(self):
+        super().setUp()
+        (self.dir / "minio").mkdir()
+        (self.dir / "key").write_bytes(os.urandom(32))
+        minio = self.enterContext(Minio(self.dir / "minio", "us-east-1"))
+        bucket = f"s3://{minio.bucket()}"
+        self.backups = f"{bucket}/backups"
+        self.env = {"HOME": str(self.dir), "AWS_ENDPOINT_URL": minio.url, "AWS_ACCESS_KEY_ID": KEY,
+                    "AWS_SECRET_ACCESS_KEY": SECRET}
+        args = [*STEADY_LEADER, "--segment-bytes", "64KiB", "--compress-after-ms", "1s",
+                "--history-target", f"{bucket}/history", "--history-after-ms", "2s",
+                "--backup-target", self.backups, "--backup-interval-ms", "3s", "--backup-keep", "0",
+                "--webhook-allow", "127.0.0.1", "--webhook-key-file", str(self.dir / "key")]
+        self.receiver = self.enterContext(Receiver()).start()
+        self.cluster = self.enterContext(BrokerCluster(self.dir, 3, args, environment=lambda _: self.env)).start()
+        self.nodes = list(self.cluster)
+        self.rpc = {node: Client(node) for node in self.nodes}
+        self.http = {node: node.http_address for node in self.nodes}
+        self.kafka = Rdkafka(self, self.cluster.bootstrap)
+        self.producer = confluent_kafka.Producer(self.kafka.config(enable_idempotence=True))
+        self.pool = self.enterContext(ThreadPoolExecutor(8))
+        self.ending = threading.Event()
+        self.addCleanup(self.ending.set)
+        self.counts, self.loops = {}, []
+
+    def request(self, node, *request):
+        """The status, or None if the node cannot answer now."""
+        try:
+            with Http(self.http[node], PATIENCE_S) as client:
+                status = client.request(*request).status
+        except (NotSent, Unknown):
+            return None
+        return None if status in (503, 504) else status
+
+    def append_http(self, node, number):
+        headers = {"Content-Type": "application/json", "Idempotency-Key": str(number)}
+        status = self.request(node, "POST", path("http", "/records"), headers, json.dumps(value(number)).encode())
+        self.assertIn(status, (201, None))
+        return status
+
+    def append_grpc(self, node, number):
+        try:
+            return self.rpc[node].append(json.dumps(value(number)).encode(), stream="grpc",
+                                         idempotency_key=f"grpc{number}")
+        except grpc.RpcError as error:
+            self.assertIn(error.code().name, ("UNAVAILABLE", "DEADLINE_EXCEEDED"), error)
+            return None
+
+    def append_kafka(self, _, number):
+        errors = []
+        self.producer.produce("kafka", json.dumps(value(number)).encode(), partition=number % 2,
+                              on_delivery=lambda error, _: errors.append(error))
+        self.producer.flush(PATIENCE_S)
+        self.assertEqual(errors, [None])
+        return True
+
+    def look(self, node, number):
+        status = self.request(node, "GET", PAGES[number % len(PAGES)])
+        self.assertIn(status, (200, None))
+        return status
+
+    def repeat(self, name, step):
+        """Calls step(node, 0), step(node, 1) and so on, in a thread. A step that fails goes to the next node."""
+        nodes = itertools.cycle(self.nodes)
+
+        def loop():
+            while not self.ending.wait(0.1):
+                wait_until(lambda: step(next(nodes), self.counts[name]), PATIENCE_S, self.cluster.said)
+                self.counts[name] += 1
+        self.counts[name] = 0
+        self.loops.append(self.pool.submit(loop))
+
+    def wait_round(self):
+        before = dict(self.counts)
+
+        def all_went_on():
+            for loop in self.loops:
+                if loop.done():
+                    loop.result()  # raises its failure
+            return all(self.counts[name] >= count + ROUND for name, count in before.items())
+        wait_until(all_went_on, PATIENCE_S, lambda: f"{before}, then {self.counts}; {self.cluster.said()}")
+
+    def change_leaders_under_load(self):
+        for name, step in (("http", self.append_http), ("grpc", self.append_grpc), ("kafka", self.append_kafka),
+                           ("pages", self.look)):
+            self.repeat(name, step)
+        self.wait_round()
+        follower = self.cluster.followers()[0]
+        wait_until(lambda: self.cluster.command("cluster", "transfer-leader", follower.node_id).returncode == 0,
+                   PATIENCE_S, self.cluster.said)
+        self.wait_round()
+        leader = self.cluster.wait_leader()
+        self.assertEqual(leader.stop(), 0, leader.output())
+        self.wait_round()
+        leader.start()
+        self.wait_round()
+        self.ending.set()
+        for loop in self.loops:
+            loop.result()
+
+    def wait_received(self, name, numbers):
+        wanted = set(range(self.counts[name]))
+        wait_until(lambda: numbers() == wanted, PATIENCE_S, lambda: f"{name}: {numbers() ^ wanted}")
+
+    def records_of(self, node):
+        """The values in the streams of HTTP and gRPC, read through gRPC."""
+        client = Client(node)
+        with client.channel:
+            pages = {name: client.read(stream=name, linearizable=True, limit=10_000, max_bytes=4_000_000)
+                     for name in ("http", "grpc")}
+        return {name: [json.loads(one.record.value) for one in page.records] for name, page in pages.items()}
+
+    def newest_backup_position(self):
+        lines = cairn("backup", "list", self.backups, env=self.env).stdout.splitlines()[1:]
+        return max((int(line.split()[2]) for line in lines), default=0)
+
+    def test_every_record_reaches_every_reader_the_bucket_and_a_backup(self):
+        first = self.nodes[0]
+        Subscription(first, "hook").create(stream="http", lease_ms=2000, webhook={"url": self.receiver.url})
+        Subscription(first, "work").create(stream="http")
+        self.kafka.create("kafka", 2)
+        members = [self.kafka.member("group", ["kafka"]) for _ in range(2)]
+        wait_shared(members, 1)
+
+        self.change_leaders_under_load()
+
+        self.wait_received("http", lambda: {one.json["value"]["n"] for one in self.receiver.requests})
+        self.wait_received("kafka", lambda: {json.loads(text)["n"] for one in members for text in one.values()})
+        for member in members:
+            member.close()
+        sent = {name: [value(number) for number in range(self.counts[name])] for name in ("http", "grpc")}
+        last = Streams(first).log()[-1]["position"]
+        for node in self.nodes:
+            wait_until(lambda node=node: Streams(node).get("/v1/log")["history"]["local_from"] > last, PATIENCE_S,
+                       self.cluster.said)
+            self.assertEqual(self.records_of(node), sent)
+        self.assertEqual(Subscription(first, "work").drain(), {"http": sent["http"]})
+        wait_until(lambda: self.newest_backup_position() > last, PATIENCE_S, self.cluster.said)
+
+        # LeakSanitizer looks only at a process that exits by itself.
+        for node in self.nodes:
+            self.assertEqual(node.stop(), 0, node.output())
+        with Node(self.dir / "restored").start() as restored:
+            done = cairn("-s", restored.url, "restore", self.backups, env=self.env)
+            self.assertEqual(done.returncode, 0, done.stderr)
+            self.assertEqual(self.records_of(restored), sent)
+            self.assertEqual(restored.stop(), 0, restored.output())
+
+
+if __name__ == "__main__":
+    main()
