@@ -27,7 +27,7 @@ die() {
   exit 1
 }
 usage_error() {
-  printf '%s: %s (see %s --help)\n' "$script_name" "$*" "$script_name" >&2
+  printf '%s: %s (see %s --help)\n' "$script_name" "$*" "$0" >&2
   exit 2
 }
 

@@ -11,7 +11,7 @@ fetch_minio() {
     return
   fi
   if ! command -v micromamba >/dev/null; then
-    lacking "micromamba is not installed" "the tests with MinIO are skipped"
+    lacking "micromamba is not installed (see mamba.readthedocs.io)" "the tests with MinIO are skipped"
     return
   fi
   rm -rf "$dir"

@@ -82,7 +82,7 @@ start_node() { # NUMBER
   local number=$1 dir begin others=() other kafka=
   dir=$(node_dir "$number")
   if [ -n "$(node_pid "$number")" ]; then
-    note "n$number is already running, and keeps its settings until $again --down"
+    note "n$number is already running, and keeps its program and settings until $again --down"
     return
   fi
   if port_taken "$(http_port "$number")"; then

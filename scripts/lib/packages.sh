@@ -3,7 +3,7 @@
 
 # To compile, package and run the node.
 readonly packages_build=(
-  g++ cmake ninja-build ccache mold pkg-config python3 dpkg-dev file
+  g++ cmake ninja-build ccache mold pkg-config python3 dpkg-dev file curl
   libssl-dev libcurl4-openssl-dev libpugixml-dev libzstd-dev zlib1g-dev liblz4-dev libsnappy-dev
   libprotobuf-dev protobuf-compiler libnghttp2-dev
   libfmt-dev libspdlog-dev libcli11-dev libtomlplusplus-dev libsimdjson-dev
@@ -13,7 +13,7 @@ readonly packages_build=(
 # To run the tests: clients, the loop mount of the full-disk test, network and clock faults.
 readonly packages_test=(
   python3-grpcio python3-protobuf protobuf-compiler-grpc python3-hpack chromium nghttp2-client wrk
-  curl jq zstd openssl procps e2fsprogs btrfs-progs mount git
+  jq zstd openssl procps e2fsprogs btrfs-progs mount git
   iproute2 iptables util-linux libnetfilter-queue-dev
   python3-httpx kcat python3-confluent-kafka python3-kafka python3-lz4 python3-snappy python3-zstandard
 )
@@ -103,7 +103,7 @@ install_packages() { # GROUP...
   local missing log start=$SECONDS
   require_debian
   if [[ $(os_release VERSION_CODENAME) != bookworm && " $* " =~ \ (test|lint|clang)\  ]]; then
-    die "the tests and linters need Debian 12, for its versions of clang: run them in a container" \
+    die "the tests and linters need Debian 12, for its versions of their tools: run them in a container" \
       "(debian:bookworm). scripts/up, scripts/build and scripts/package work here."
   fi
   mapfile -t missing < <(missing_packages "$@")

@@ -6,7 +6,7 @@ build_release() { # COMMIT -> $cairn_cache/releases/COMMIT/{cairnd,cairn}
   local commit=$1 dir=$cairn_cache/releases/$1 start=$SECONDS
   [ ! -d "$dir" ] || return 0
   if ! git -C "$repo_root" cat-file -e "$commit^{commit}" 2>/dev/null; then
-    lacking "this copy's git history lacks release $commit (try git fetch --unshallow)" "the upgrade from it is skipped"
+    lacking "release $commit is built from git, which needs a full clone" "the upgrade from it is skipped"
     return
   fi
   note "building release $commit once"

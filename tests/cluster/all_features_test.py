@@ -8,6 +8,7 @@ import itertools
 import json
 import os
 import threading
+import unittest
 from concurrent.futures import ThreadPoolExecutor
 
 from harness.buckets import KEY, SECRET, Minio
@@ -32,15 +33,23 @@ def value(number):
 
 
 class AllFeatures(Case):
+    def make_bucket(self):
+        """Returns a target and its variables. Without MinIO it is a directory, so that this test always runs."""
+        (self.dir / "minio").mkdir()
+        try:
+            minio = self.enterContext(Minio(self.dir / "minio", "us-east-1"))
+        except unittest.SkipTest as missing:
+            self.note(f"using a directory: {missing}")
+            (self.dir / "history").mkdir()
+            return self.dir, {}
+        return f"s3://{minio.bucket()}", {"HOME": str(self.dir), "AWS_ENDPOINT_URL": minio.url,
+                                          "AWS_ACCESS_KEY_ID": KEY, "AWS_SECRET_ACCESS_KEY": SECRET}
+
     def setUp(self):
         super().setUp()
-        (self.dir / "minio").mkdir()
         (self.dir / "key").write_bytes(os.urandom(32))
-        minio = self.enterContext(Minio(self.dir / "minio", "us-east-1"))
-        bucket = f"s3://{minio.bucket()}"
+        bucket, self.env = self.make_bucket()
         self.backups = f"{bucket}/backups"
-        self.env = {"HOME": str(self.dir), "AWS_ENDPOINT_URL": minio.url, "AWS_ACCESS_KEY_ID": KEY,
-                    "AWS_SECRET_ACCESS_KEY": SECRET}
         args = [*STEADY_LEADER, "--segment-bytes", "64KiB", "--compress-after-ms", "1s",
                 "--history-target", f"{bucket}/history", "--history-after-ms", "2s",
                 "--backup-target", self.backups, "--backup-interval-ms", "3s", "--backup-keep", "0",

@@ -149,7 +149,8 @@ class Node:
     def wait_idle(self, timeout_s=120):
         """Waits until the node has applied all acknowledged writes, and has done the upkeep that they made due.
 
-        Its files then stay as they are, until the next write or until an age or interval of its flags passes.
+        Its files then stay as they are, until the next entry, or until an age or an interval passes. The node
+        writes entries of its own too, for example its addresses after a start.
         """
         def has_applied():
             with self.client() as client:

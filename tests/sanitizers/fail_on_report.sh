@@ -12,7 +12,7 @@ rm -f "$dir"/report.*
 # A failed check in a node aborts, and is reported too. A small quarantine lets tests check the node's memory.
 options="log_path='$dir/report':handle_abort=1"
 export ASAN_OPTIONS=${ASAN_OPTIONS:-}:$options:quarantine_size_mb=16
-export UBSAN_OPTIONS=${UBSAN_OPTIONS:-}:$options
+export UBSAN_OPTIONS=${UBSAN_OPTIONS:-}:$options:print_summary=1
 export TSAN_OPTIONS=${TSAN_OPTIONS:-}:$options
 
 code=0
