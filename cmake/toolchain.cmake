@@ -17,9 +17,9 @@ add_executable(compiler_check EXCLUDE_FROM_ALL ${CMAKE_CURRENT_LIST_DIR}/compile
 find_program(CAIRN_CCACHE ccache)
 if(CAIRN_CCACHE)
   # base_dir and the prefix map let different checkouts share hits; the sloppiness is what ccache's
-  # manual asks for with precompiled headers. In depend mode, a miss does not run the preprocessor twice.
+  # manual asks for with precompiled headers. Depend mode would share nothing: unity sources name full paths.
   set(CMAKE_CXX_COMPILER_LAUNCHER ${CMAKE_COMMAND} -E env
-      CCACHE_BASEDIR=${PROJECT_SOURCE_DIR} CCACHE_NOHASHDIR=1 CCACHE_DEPEND=1
+      CCACHE_BASEDIR=${PROJECT_SOURCE_DIR} CCACHE_NOHASHDIR=1
       CCACHE_SLOPPINESS=pch_defines,time_macros,include_file_mtime,include_file_ctime
       ${CAIRN_CCACHE})
   set(CMAKE_C_COMPILER_LAUNCHER ${CMAKE_CXX_COMPILER_LAUNCHER})
