@@ -114,7 +114,7 @@ void streams_actor_state::drive() {
     self_->send(config_.log, segments_changed{.cleaned = true, .damage = told_});
   }
   if (out.trim) self_->send(config_.log, *out.trim);
-  if (out.over_cap) self_->send(config_.log, apply_retention{});
+  if (out.retention_due) self_->send(config_.log, apply_retention{});
   if (out.copied) self_->send(raft_, *out.copied);
   if (!out.fenced.empty()) {
     const std::string why = "cannot write the streams to disk: " + out.fenced;
@@ -122,7 +122,7 @@ void streams_actor_state::drive() {
     return self_->send(config_.node, log_fenced{why});
   }
   if (applied == store_->applied() && store_->is_idle())
-    tell_idle(applied, was_idle_at == applied && !out.trim && !out.over_cap);
+    tell_idle(applied, was_idle_at == applied && !out.trim && !out.retention_due);
   if (out.due_ns >= alarm_ns_) return;
   alarm_ns_ = out.due_ns;
   const std::uint64_t pause_ns = out.due_ns - std::min(out.due_ns, config_.env->monotonic_ns());
@@ -132,9 +132,11 @@ void streams_actor_state::drive() {
 // Writes and trims may still wait in the LogActor's mailbox. It answers after them.
 void streams_actor_state::tell_idle(log_index applied, bool log_is_flushed) {
   if (log_is_flushed) return config_.admission->files_idle_at.store(applied);
+  if (std::exchange(flushing_, true)) return;  // a later look asks again
   self_->request(config_.log, caf::infinite, caf::flush_atom_v)
       .then(
           [this, applied, asked_in = drives_](caf::ok_atom) {
+            flushing_ = false;
             if (asked_in == drives_) config_.admission->files_idle_at = applied;
           },
           [](const caf::error&) {});  // the node is stopping

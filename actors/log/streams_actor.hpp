@@ -56,6 +56,7 @@ private:
   damaged_segments told_;                // to the LogActor
   std::uint64_t alarm_ns_ = UINT64_MAX;  // the earliest; others are ignored
   std::uint64_t drives_ = 0;
+  bool flushing_ = false;  // tell_idle() waits for the LogActor
   bool closed_ = false;
 };
 
