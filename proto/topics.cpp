@@ -26,6 +26,14 @@ std::string_view topic_of_stream(std::string_view stream) {
   return stream.substr(is_reserved ? k_reserved_topic_prefix.size() : 0);
 }
 
+// The Kafka port accepts no other words in a policy.
+bool is_compact_only(const v1::TopicRow& topic) {
+  return std::ranges::any_of(topic.settings(), [](const v1::TopicRow::Setting& one) {
+    return one.name() == "cleanup.policy" && one.value().find("compact") != std::string::npos &&
+           one.value().find("delete") == std::string::npos;
+  });
+}
+
 std::string cursor_of_group(std::string_view id) {
   std::string name;
   for (const char c : id) {

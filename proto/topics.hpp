@@ -38,6 +38,9 @@ inline constexpr unix_ms k_group_idle_ms = unix_ms{7} * 86'400'000;
 /// A subject needs `read` on this name to use the group.
 [[nodiscard]] std::string permission_of_group(std::string_view id);
 
+/// True if its cleanup.policy has `compact` and not `delete`.
+[[nodiscard]] bool is_compact_only(const v1::TopicRow& topic);
+
 /// The stream settings that the command names.
 [[nodiscard]] settings_change settings_of(const v1::KafkaCommand::Topic& topic);
 

@@ -32,18 +32,13 @@ std::uint64_t left_by(room_use use) {
 // A follower cannot know what the commands will free. It must write those that a full leader
 // accepts, or they are never committed. Nothing is committed without the entries of an election.
 std::uint64_t left_by(const std::vector<raft::entry>& entries) {
-  namespace op = proto::op;
   std::uint64_t left = 0;
   std::vector<proto::command> write;
   for (const raft::entry& e : entries) {
     if (e.kind != raft::entry_kind::data) continue;
     left = k_left_by_follower_upkeep;
     for (byte_span rest = e.payload.span(); !rest.empty();) {
-      if (!proto::next_write(rest, write)) return k_left_by_follower;
-      const proto::command& c = write[0];
-      if (!c.is<op::remove>() && !c.is<op::expire>() && !c.is<op::trim>() &&
-          !c.is<op::configure>() && !c.is<op::renew>() && !c.is<op::history>())
-        return k_left_by_follower;
+      if (!proto::next_write(rest, write) || !write[0].is_upkeep()) return k_left_by_follower;
     }
   }
   return left;
@@ -58,6 +53,13 @@ result<raft::configuration> decode(const shared_bytes& payload, log_index index,
 }
 
 }  // namespace
+
+member_flags flags_of(const log_store_config& config) {
+  return {{config.retention.ms, config.retention.bytes, config.backup_keep,
+           config.history.upload_after_ms, config.history.erase_within_ms},
+          config.flags_given,
+          config.history.target != nullptr};
+}
 
 std::string vote_text(raft::node_id vote) {
   return vote == raft::k_nobody ? "" : fmt::format("#{}", vote.value());
@@ -82,8 +84,9 @@ result<std::unique_ptr<log_store>> log_store::open(storage::env& env, log_store_
   if (auto made = env.make_directories(config.directory); !made) return made.error();
   auto hard_state = storage::hard_state_file::open(env, config.directory + "/hard_state");
   if (!hard_state) return hard_state.error();
-  if (config.history.erase_within_ms != 0) config.log.recycles = false;
-  auto log = storage::segmented_log::open(env, config.directory, config.log, report);
+  storage::log_config files = config.log;
+  files.recycles &= config.history.erase_within_ms == 0;
+  auto log = storage::segmented_log::open(env, config.directory, files, report);
   if (!log) return log.error();
   if ((*log)->last_term() > hard_state->current().term) {
     return error{errc::corruption,
@@ -107,6 +110,7 @@ log_store::log_store(storage::env& env, log_store_config config,
       hard_state_(std::move(hard_state)),
       log_(std::move(log)),
       reader_(log_->reader()) {
+  follow_erasure();
   admission_->size_bytes.store(log_->size_bytes(), std::memory_order_relaxed);
   keep_free(k_left_by_follower, 2 * k_left_by_follower);
   measure_room();
@@ -444,17 +448,47 @@ void log_store::report_trim(const char* attempted, const status& outcome) {
           attempted, outcome.error().detail);
 }
 
+// Erasure waits while log_recycles() is true, so that is set first and cleared last.
+void log_store::follow_erasure() {
+  const bool recycles = config_.log.recycles && streams_->settings().erase_within_ms == 0;
+  if (recycles) streams_->set_log_recycles(true);
+  const status changed = log_->set_recycling(recycles);
+  report_trim("clearing reused files", changed);
+  if (changed) streams_->set_log_recycles(recycles);
+}
+
+// Only sealed segments expire or are compressed, and a quiet log fills none. Control entries take
+// no position, so the one that expires a segment does not cause the next.
+void log_store::seal_by_age(unix_ms log_ms, std::uint64_t retention_ms) {
+  constexpr std::uint64_t k_slack_ms = 1000;  // so that tiny ages do not make tiny segments
+  const auto segments = log_->segments();
+  if (segments.empty()) return;
+  const segment_info& active = segments.back();
+  if (active.sealed || active.next_offset == active.base_offset) return;
+  const auto age_ms =
+      static_cast<std::uint64_t>(std::max<unix_ms>(log_ms - active.first_timestamp_ms, 0));
+  const auto is_past = [age_ms](std::uint64_t limit_ms, std::uint64_t slack_ms) {
+    return limit_ms != 0 && age_ms >= limit_ms && age_ms - limit_ms >= slack_ms;
+  };
+  const bool is_old = is_past(config_.retention.segment_ms, 0);
+  // Before that version, one node's flag decides what expires, and no topic is spared.
+  if (streams_->summary().rules < proto::k_cluster_version_settings) {
+    if (is_old) report_trim("rolling by age", log_->roll());
+  } else if (is_old || is_past(retention_ms, k_slack_ms) ||
+             is_past(config_.history.compress_after_ms, k_slack_ms)) {
+    report_trim("sealing a segment", log_->seal());
+  }
+}
+
 std::optional<record_offset> log_store::find_expired(const retention_time& now) {
   if (fenced() || admission_->closing()) return std::nullopt;
-  const auto& keep = config_.retention;
-  if (keep.segment_ms == 0 && keep.ms == 0 && keep.bytes == 0) return std::nullopt;
+  const cluster_settings settings = streams_->settings();
+  const retention_config keep{config_.retention.segment_ms, settings.retention_bytes,
+                              settings.retention_ms};
+  seal_by_age(now.log_ms, keep.ms);
+  if (fenced() || (keep.ms == 0 && keep.bytes == 0)) return std::nullopt;
   const auto segments = streams_->all_segments(log_->segments());
   if (segments.empty()) return std::nullopt;
-  const auto& active = segments.back();
-  if (keep.segment_ms != 0 && !active.sealed && active.next_offset > active.base_offset &&
-      now.log_ms - active.first_timestamp_ms >= static_cast<unix_ms>(keep.segment_ms)) {
-    report_trim("rolling by age", log_->roll());
-  }
   // Entries written while all clocks were wrong have future timestamps. They expire by log time,
   // which continued from them. Older entries expire by clock time.
   const auto is_old = [&](const segment_info& segment) {
@@ -478,8 +512,10 @@ std::optional<record_offset> log_store::find_expired(const retention_time& now) 
     size_bytes += segment.size_bytes;
   for (const auto& segment : segments) {
     const bool too_much = cap_bytes != 0 && size_bytes > cap_bytes &&
-                          segment.base_offset < streams_->over_cap_below();
-    if (!segment.sealed || segment.next_offset > published || !(too_much || is_old(segment))) break;
+                          std::max(segment.base_offset, lowest) < streams_->over_cap_below();
+    // Spared topics keep segments that have expired.
+    const bool expires = too_much || is_old(segment) || segment.next_offset <= lowest;
+    if (!segment.sealed || segment.next_offset > published || !expires) break;
     size_bytes -= segment.size_bytes;
     begin = std::max(begin, segment.next_offset);
   }
@@ -490,6 +526,7 @@ std::optional<log_trimmed> log_store::trim(const trim_log& unused) {
   unused_ = {std::max(unused_.begin, unused.begin),
              std::max(unused_.first_kept, unused.first_kept)};
   log_->hold_from(unused_.first_kept);
+  if (!fenced()) follow_erasure();
   if (fenced()) return std::nullopt;
   if (log_->active_base_index() <= unused.seal_through && unused.seal_through < log_->next_index())
     report_trim("sealing a segment", log_->seal());

@@ -39,13 +39,18 @@ struct retention_time {
   unix_ms jumped_to_ms = 0;  ///< see log_clock::jumped_to()
 };
 
+/// Flags of cluster settings only count towards applied_streams::settings(), which decides.
 struct log_store_config {
   std::string name = "default";
   std::string directory;
   storage::log_config log;
   retention_config retention;
   history_config history{};
+  std::uint64_t backup_keep = 0;
+  std::uint32_t flags_given = 0;  ///< see member_flags
 };
+
+[[nodiscard]] member_flags flags_of(const log_store_config& config);
 
 struct stream_boot {
   std::unique_ptr<stream_store> store;
@@ -118,8 +123,8 @@ public:
   [[nodiscard]] storage::log_publisher publisher() const { return log_->publisher(); }
   [[nodiscard]] const std::shared_ptr<storage::log_reader>& reader() const { return reader_; }
 
-  /// Starts a new segment if the active one is too old. Returns a new start of the log if this
-  /// node's age and size limits require one. Removes nothing: the leader decides for all replicas.
+  /// Starts a new segment if the active one is too old. Returns a new start of the log if the
+  /// cluster's retention requires one. Removes nothing: the leader decides for all replicas.
   [[nodiscard]] std::optional<record_offset> find_expired(const retention_time& now);
   /// Seals a segment if asked to. Removes the sealed and published segments that the streams no
   /// longer need; a later call removes the rest. Returns the new start if it changed. Fences the
@@ -163,6 +168,7 @@ private:
   [[nodiscard]] status save_state(const raft::hard_state& state);
   [[nodiscard]] status append(const std::vector<raft::entry>& entries, commit_facts& facts);
   [[nodiscard]] status append_configuration(const raft::configuration& config, unix_ms time_ms);
+  void seal_by_age(unix_ms log_ms, std::uint64_t retention_ms);
   void report_trim(const char* attempted, const status& outcome);
 
   [[nodiscard]] status load_checkpoint(stream_store& store) const;
@@ -170,11 +176,12 @@ private:
   /// Lets the log use the disk down to this many eighths of the cleaner's room.
   void keep_free(std::uint64_t eighths, std::uint64_t ample_eighths);
   void measure_room();
+  void follow_erasure();
   void leave_spares_to_cleaner();
   [[nodiscard]] std::uint64_t held_back_bytes() const;
 
   const std::shared_ptr<applied_streams> streams_ =
-      std::make_shared<applied_streams>(config_.log.segment_bytes);
+      std::make_shared<applied_streams>(config_.log.segment_bytes, flags_of(config_));
   trim_log unused_;
   raft::persist_ticket ticket_;
   step next_step_ = step::state;

@@ -35,6 +35,7 @@ std::size_t kafka_saver::add(const stream_state& state, const stream_state::stre
     v1::SavedKafka::Topic& topic = *saved_.add_topics();
     topic.set_stream_id(s.id);
     *topic.mutable_row() = *row;
+    topic.mutable_row()->clear_spared();  // ids and positions of this log
     bytes += k_row_bytes + row->ByteSizeLong();
   }
   if (s.cursor_count == 0) return bytes;
@@ -89,7 +90,7 @@ append_outcome import_topics(const stream_state& state, topic_table& topics,
               .detail = fmt::format("cannot restore topic '{}': it lacks some of its {} partitions",
                                     first->name, row.partitions())};
     }
-    topics.put(first->id, std::move(row));
+    topics.put(state, first->id, std::move(row));
   }
   return {};
 }

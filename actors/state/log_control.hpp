@@ -11,7 +11,7 @@
 namespace cairn::actors {
 
 struct log_control {
-  record_offset begin;      ///< records of all streams below this position have expired
+  record_offset begin;      ///< records below this position have expired, except in spared topics
   unix_ms settled_ms = 0;   ///< the time for retention by age, see log_clock::settled()
   std::uint64_t rules = 0;  ///< raises stream_state::rules() to this cluster version; 0: no change
 };
@@ -41,6 +41,7 @@ struct applied_point {
   record_offset next_position;
   unix_ms timestamp_ms = 0;
   record_offset first_position;  ///< see log_control::begin
+  record_offset dead_below{};    ///< see stream_state
 };
 
 }  // namespace cairn::actors

@@ -1,5 +1,6 @@
 // Decides which records and streams have expired. See docs/adr/0025-the-logs-time.md.
 #include "actors/state/stream_state.hpp"
+#include "actors/state/topic_table.hpp"
 
 namespace cairn::actors {
 namespace {
@@ -21,6 +22,13 @@ std::uint64_t all_but(std::uint64_t total, std::uint64_t kept) {
 }  // namespace
 
 void stream_state::follow(const log_control& control) {
+  const bool spared_before = rules_ >= proto::k_cluster_version_settings;
+  rules_ = std::max(rules_, control.rules);
+  identities_.use_rules(rules_);
+  if (!spared_before && rules_ >= proto::k_cluster_version_settings) {
+    topics_->spare_existing(*this);
+    if (topics_->spares_any()) ++removals_;  // the cap must count again
+  }
   if (control.begin > applied_.first_position) {
     applied_.first_position = control.begin;
     ++removals_;
@@ -59,13 +67,15 @@ std::uint64_t stream_state::oldest_kept_ms(std::uint64_t age_ms) const {
 }
 
 storage::run_floor stream_state::floor_of(const stream& s) const {
-  if (!s.limited) return {.position = applied_.first_position.value()};
+  const std::uint64_t position =
+      topics_->spared_from(s.id).value_or(applied_.first_position.value());
+  if (!s.limited) return {.position = position};
   const stream_settings& keep = s.limited->settings;
   const storage::run_floor& floor = s.limited->floor;
   return {.offset = std::max(floor.offset, all_but(s.next_offset, keep.retention_records)),
           .bytes = std::max(floor.bytes, all_but(s.total_bytes, keep.retention_bytes)),
           .time_ms = std::max(floor.time_ms, oldest_kept_ms(keep.retention_ms)),
-          .position = applied_.first_position.value()};
+          .position = position};
 }
 
 std::optional<storage::run_floor> stream_state::floor_if_live(const storage::run& r) const {

@@ -140,7 +140,7 @@ append_outcome stream_state::put_topic(const v1::KafkaCommand_Topic& to, bool cr
       at.out.changed.push_back(std::hash<std::string_view>{}(name));
     }
   }
-  topics_->put(find(to.stream())->id, std::move(row));
+  topics_->put(*this, find(to.stream())->id, std::move(row));
   if (!creates) ++removals_;
   return {};
 }

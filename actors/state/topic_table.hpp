@@ -1,7 +1,9 @@
 // What Kafka clients have said about streams: partitions and settings. A part of stream_state.
 #pragma once
 
+#include "actors/raft/types.hpp"
 #include "actors/state/row_sweep.hpp"
+#include "actors/state/state_table.hpp"
 #include "proto/topics.hpp"
 
 #include <map>
@@ -9,9 +11,14 @@
 
 namespace cairn::actors {
 
+class stream_state;
+
+/// False: applying this entry makes no stream spared.
+[[nodiscard]] bool may_spare(const raft::entry& e);
+
 /// Invariant, kept by stream_state: all partitions of a topic exist, with the same settings. Pure.
 /// Owner: one thread at a time; rows are immutable, and may be shared with other threads.
-class topic_table {
+class topic_table final : public state_table {
 public:
   using row_ptr = std::shared_ptr<const v1::TopicRow>;
   using by_stream_id = std::map<std::uint64_t, row_ptr>;
@@ -21,18 +28,31 @@ public:
   [[nodiscard]] row_ptr find(std::uint64_t stream_id) const;
   [[nodiscard]] std::uint32_t partitions_of(std::uint64_t stream_id) const;
 
-  /// @pre it has 1 to k_partitions_max partitions.
-  void put(std::uint64_t stream_id, v1::TopicRow row);
+  /// The cluster's retention spares the topics that are proto::is_compact_only(). Such a stream
+  /// keeps the first position that the log had when it became spared. Nothing: it is not spared.
+  [[nodiscard]] std::optional<std::uint64_t> spared_from(std::uint64_t stream_id) const;
+  [[nodiscard]] bool spares_any() const { return !spared_.empty(); }
+  /// The lowest of `first_position` and all spared_from().
+  [[nodiscard]] record_offset dead_below(record_offset first_position) const;
+
+  /// Decides whether the topic is spared. @pre it has 1 to k_partitions_max partitions in `state`.
+  void put(const stream_state& state, std::uint64_t stream_id, v1::TopicRow row);
+  /// For the start of k_cluster_version_settings: decides that for the existing topics.
+  void spare_existing(const stream_state& state);
   void remove(std::uint64_t stream_id);
 
-  /// See the functions of subscription_table with the same names.
-  void mark_all_changed();
-  void take_piece(state_rows& to);
+  void mark_all_changed() override;
+  void take_piece(state_rows& to) override;
   bool restore(row_subkind subkind, std::uint64_t number, const std::string& body,
-               varint_reader& from);
+               varint_reader& from) override;
 
 private:
+  /// False: one of its streams was spared already.
+  bool add_spared(const v1::TopicRow& row);
+
   by_stream_id rows_;
+  std::map<std::uint64_t, std::uint64_t> spared_;  // what the rows say, by stream id
+  std::multiset<std::uint64_t> spared_floors_;     // its values
   std::set<std::uint64_t> changed_;
   row_sweep<std::uint64_t> sweep_;
 };

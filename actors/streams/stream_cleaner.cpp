@@ -23,7 +23,8 @@ std::uint64_t kept_plain_bytes(const storage::run_file& table) {
   return static_cast<std::uint64_t>(share * static_cast<double>(table.info.plain_bytes()));
 }
 
-/// The position of the run that completes this share of the live bytes in [begin, end), or `begin`.
+/// The position of the run that completes this share of the bytes that the cap counts in
+/// [begin, end), or `begin`.
 std::uint64_t position_at(const stream_reader& reader, std::uint64_t begin, std::uint64_t end,
                           double share) {
   std::map<std::uint64_t, std::uint64_t> positions;  // by the bytes up to and including their run
@@ -31,8 +32,10 @@ std::uint64_t position_at(const stream_reader& reader, std::uint64_t begin, std:
   for (std::uint64_t from = begin; from < end;) {
     const auto live = reader.read_live(from, end, 0);
     if (!live) return begin;
-    for (const storage::run& r : live->runs)
-      positions.emplace_hint(positions.end(), bytes += r.size, r.position);
+    for (std::size_t i = 0; i < live->runs.size(); ++i) {
+      const storage::run& r = live->runs[i];
+      if (!live->spared[i]) positions.emplace_hint(positions.end(), bytes += r.size, r.position);
+    }
     from = live->next;
   }
   const auto found =
@@ -125,33 +128,49 @@ std::uint64_t stream_store::capped_bytes(const storage::run_file& table) const {
   return std::min(kept_bytes(table), table.live_bytes + k_row_bytes_min * facts->second.live_runs);
 }
 
+std::uint64_t stream_store::unspared_bytes(const live_runs& live) {
+  const auto runs = static_cast<std::uint64_t>(std::ranges::count(live.spared, false));
+  return live.live_bytes - live.spared_bytes + k_row_bytes_min * runs;
+}
+
+// capped_bytes() without spared topics. In doubt it counts too little, so that they cost no other
+// stream a record.
+std::uint64_t stream_store::counted_bytes(storage::run_file& table) {
+  const table_facts& facts = facts_[table.info.number];
+  if (facts.damage) return 0;
+  if (!facts.unspared_bytes && streams_->summary().spares_topics && !measure(table, 0)) return 0;
+  const std::uint64_t bytes = capped_bytes(table);
+  if (facts.spared_bytes == 0) return bytes;
+  return std::min(facts.unspared_bytes.value_or(0), bytes - std::min(bytes, facts.spared_bytes));
+}
+
 // Allows for the entries after the checkpoint, and for the log's padding.
 bool stream_store::above_cap() const {
-  if (config_.cap_bytes == 0) return false;
+  if (settings_.retention_bytes == 0) return false;
   std::uint64_t bytes =
       2 * std::min(config_.segment_bytes, applied_streams::k_checkpoint_bytes_max);
   for (const auto& table : manifest_.tables)
     bytes += table->info.disk_bytes();
-  return bytes > config_.cap_bytes;
+  return bytes > settings_.retention_bytes;
 }
 
 // The cap takes no live records for the sake of dead ones, so the cleaner has to keep it.
 bool stream_store::dead_above_cap() const {
-  if (config_.cap_bytes == 0) return false;
+  if (settings_.retention_bytes == 0) return false;
   std::uint64_t disk_bytes = 0;
   std::uint64_t live_bytes = 0;
   for (const auto& table : manifest_.tables) {
     disk_bytes += table->info.disk_bytes();
     live_bytes += capped_bytes(*table);
   }
-  return disk_bytes > config_.cap_bytes && 10 * live_bytes <= 9 * disk_bytes;
+  return disk_bytes > settings_.retention_bytes && 10 * live_bytes <= 9 * disk_bytes;
 }
 
 // Counts only records that existed when the round began, and were live at some time after that.
 // Dead records stay dead, so the sum is never more than what was live at one moment.
 void stream_store::measure_cap() {
   const applied_point applied = streams_->summary().applied;
-  if (!above_cap()) return streams_->set_over_cap_below({});
+  if (!above_cap()) return streams_->set_over_cap_below({}, settings_.retention_bytes);
   if (capped_at_ == applied.entry.index) return;
   auto table = std::ranges::partition_point(
       manifest_.tables, [this](const auto& t) { return t->info.end <= round_end_; });
@@ -160,23 +179,23 @@ void stream_store::measure_cap() {
   for (std::uint64_t from = begin; from < round_end_;) {
     const auto live = reader_.read_live(from, round_end_, 0);
     if (!live) return;
-    bytes += live->live_bytes + k_row_bytes_min * live->runs.size();
+    bytes += unspared_bytes(*live);
     from = live->next;
   }
   std::uint64_t end = round_end_;
   std::uint64_t later_bytes = 0;  // from `end` on
-  while (later_bytes + bytes <= config_.cap_bytes && table != manifest_.tables.begin()) {
-    const storage::run_file& older = **--table;
-    later_bytes += std::exchange(bytes, facts_[older.info.number].damage ? 0 : capped_bytes(older));
+  while (later_bytes + bytes <= settings_.retention_bytes && table != manifest_.tables.begin()) {
+    storage::run_file& older = **--table;
+    later_bytes += std::exchange(bytes, counted_bytes(older));
     end = std::exchange(begin, older.begin);
   }
   std::uint64_t below = 0;
-  if (later_bytes + bytes > config_.cap_bytes) {
-    const auto excess = static_cast<double>(later_bytes + bytes - config_.cap_bytes);
+  if (later_bytes + bytes > settings_.retention_bytes) {
+    const auto excess = static_cast<double>(later_bytes + bytes - settings_.retention_bytes);
     below = position_at(reader_, begin, end, excess / static_cast<double>(bytes)) + 1;
   }
-  out_.over_cap |= below > streams_->over_cap_below().value();
-  streams_->set_over_cap_below(record_offset(below));
+  out_.retention_due |= below > streams_->over_cap_below().value();
+  streams_->set_over_cap_below(record_offset(below), settings_.retention_bytes);
   if (round_end_ == applied.next_position.value()) capped_at_ = applied.entry.index;
 }
 
@@ -202,6 +221,7 @@ void stream_store::measure_unsaved(const streams_summary& now) {
 status stream_store::measure(storage::run_file& table, std::uint64_t read_bytes) {
   std::uint64_t live_bytes = 0;
   std::uint64_t live_count = 0;
+  std::uint64_t unspared = 0;
   bool can_expire = false;
   for (std::uint64_t from = table.begin; from < table.info.end;) {
     const auto live = reader_.read_live(from, table.info.end, read_bytes);
@@ -211,12 +231,16 @@ status stream_store::measure(storage::run_file& table, std::uint64_t read_bytes)
     }
     live_bytes += live->live_bytes;
     live_count += live->runs.size();
+    unspared += unspared_bytes(*live);
     can_expire = can_expire || live->can_expire;
     from = live->next;
   }
   table.live_bytes = live_bytes;
-  facts_[table.info.number].can_expire = can_expire;
-  facts_[table.info.number].live_runs = live_count;
+  table_facts& facts = facts_[table.info.number];
+  facts.can_expire = can_expire;
+  facts.live_runs = live_count;
+  facts.unspared_bytes = unspared;
+  facts.spared_bytes = live_bytes + k_row_bytes_min * live_count - unspared;
   return {};
 }
 
@@ -235,11 +259,11 @@ std::size_t stream_store::fill_segment(std::size_t first, std::size_t end) const
       short_of_space() ? 0
                        : std::min(config_.segment_bytes, applied_streams::k_checkpoint_bytes_max);
   std::uint64_t bytes = 0;
-  std::uint64_t oldest_ms = 0;  // of the tables with live records
+  std::uint64_t oldest_ms = 0;  // of the tables with records that are still to expire
   for (std::size_t i = first; i < end; ++i) {
     const storage::run_file& table = *manifest_.tables[i];
-    if (table.live_bytes > 0 && config_.span_ms != 0) {
-      if (oldest_ms != 0 && table.info.last_ms > oldest_ms + config_.span_ms) return i;
+    if (table.live_bytes > 0 && span_ms() != 0 && table.info.end > saved_.first_position.value()) {
+      if (oldest_ms != 0 && table.info.last_ms > oldest_ms + span_ms()) return i;
       if (oldest_ms == 0) oldest_ms = table.info.first_ms;
     }
     const auto facts = facts_.find(table.info.number);
@@ -288,7 +312,14 @@ std::pair<std::size_t, std::size_t> stream_store::choose_in_log() const {
   if (first < manifest_.tables.size() && cleaned_end() < evacuate_to_ &&
       counts().damaged_files == 0)
     end = std::max(end, first + 1);
-  return {first, fill_segment(first, end)};
+  if (end > first || saved_.dead_below == saved_.first_position)
+    return {first, fill_segment(first, end)};
+  // The log can drop its expired segments only after the spared topics have left them.
+  while (end < manifest_.tables.size() &&
+         manifest_.tables[end]->info.end <= saved_.first_position.value())
+    ++end;
+  end = fill_segment(first, end);
+  return {first, has_room_to_rewrite(first, end) ? end : first};
 }
 
 // Chooses a damaged table that no member has repaired. It can be rewritten if no live record is

@@ -68,7 +68,9 @@ struct live_runs {
   std::uint64_t next = 0;           ///< the position where the search continues
   std::uint64_t live_bytes = 0;     ///< estimated; 0 only without runs
   std::uint64_t dead_bytes = 0;
-  bool can_expire = false;  ///< retention will remove at least one of them
+  std::vector<bool> spared;        ///< for each run: the cluster's retention does not count it
+  std::uint64_t spared_bytes = 0;  ///< their part of live_bytes
+  bool can_expire = false;         ///< retention will remove at least one of them
   /// If their segment is compressed: the share of their bytes that they take on the disk.
   std::optional<double> compressed_to;
 };

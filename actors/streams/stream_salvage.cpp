@@ -133,7 +133,7 @@ status stream_salvage::note_dropped(log_index last) {
 }
 
 result<bool> stream_salvage::salvage(const storage::run_file& table, cleaned_writer* to) {
-  if (table.info.end <= state_->applied().first_position.value()) return false;
+  if (table.info.end <= state_->dead_below().value()) return false;
   const auto runs = storage::salvage_runs(files_.env(), table);
   if (!runs) return runs.error();
   storage::file_remains own;

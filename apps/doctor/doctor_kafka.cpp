@@ -1,9 +1,11 @@
 // Kafka clients connect to the addresses that members advertise, whichever node they were given.
 // So a wrong address looks like a node that is down.
+#include "apps/backup/kafka.hpp"
 #include "apps/cairn/json_fields.hpp"
 #include "apps/doctor/doctor.hpp"
 #include "net/explain/human.hpp"
 #include "net/outbound/url.hpp"
+#include "proto/topics.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>
@@ -81,6 +83,32 @@ void check_shared_addresses(const std::vector<kafka_member>& members, std::vecto
 }
 
 }  // namespace
+
+// The list is by id, so partition 0 comes before the others.
+status compact_topics::take(const proto::backup_page& page) {
+  backup::saved_kafka kafka;
+  if (auto taken = kafka.take(page); !taken) return taken;
+  for (const proto::saved_stream& s : page.streams) {
+    const auto row = kafka.topics.find(s.id);
+    if (row != kafka.topics.end() && proto::is_compact_only(row->second)) bytes_[s.name] = 0;
+    const auto topic = bytes_.find(std::string(first_partition_of(s.name)));
+    if (topic != bytes_.end()) topic->second += s.bytes;
+  }
+  return {};
+}
+
+void compact_topics::report(bool spared, std::vector<finding>& into) const {
+  for (const auto& [stream, bytes] : bytes_) {
+    into.push_back(
+        {"compaction", weight::note,
+         fmt::format("Topic '{}' has cleanup.policy=compact, but is not compacted. It holds {}.",
+                     proto::topic_of_stream(stream), bytes_text(bytes)),
+         spared ? "The cluster's retention spares it, so it can fill the disks. If its old records "
+                  "may go, add 'delete' to its policy."
+                : "The nodes' retention deletes its records until the upgrade is finished. After "
+                  "that, it can fill the disks."});
+  }
+}
 
 void check_kafka_addresses(const std::vector<boost::json::object>& members,
                            std::vector<finding>& into) {

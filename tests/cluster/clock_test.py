@@ -127,9 +127,8 @@ class WrongClocks(Case):
             self.clocks.set(node, words)
             for _ in range(5):
                 offset = self.stored("x" * 40_000).json()["offset"]
-            # Each record fills one segment. The active segment is never removed.
-            wait_until(lambda: self.lowest() == [offset] * 3, PATIENCE_S,
-                       lambda: f"all but record {offset} expire: {self.lowest()}")
+            wait_until(lambda: self.lowest() == [offset + 1] * 3, PATIENCE_S,
+                       lambda: f"all records up to {offset} expire: {self.lowest()}")
             self.clocks.set(node, "+0s")
 
 
