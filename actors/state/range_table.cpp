@@ -1,5 +1,6 @@
 #include "actors/state/range_table.hpp"
 
+#include "actors/state/stream_state.hpp"
 #include "proto/subscriptions.hpp"
 
 namespace cairn::actors {
@@ -8,6 +9,29 @@ bool range::is_valid() const {
   const bool held = state == v1::PendingRow::LEASED || state == v1::PendingRow::DYING;
   return next < end && v1::PendingRow::State_IsValid(state) && held == (lease != 0) &&
          (!held || (next < lease_end && lease_end <= end && attempt > 0));
+}
+
+v1::QuotedRecord range::front() const {
+  v1::QuotedRecord record;
+  record.set_stream_id(stream);
+  record.set_offset(next);
+  record.set_time_ms(time_ms);
+  record.set_position(position);
+  record.set_last_byte(last_byte);
+  return record;
+}
+
+std::string range::live_error(const stream_state& streams) const {
+  return error.empty() || may_be_dead(front(), streams) ? "" : error;
+}
+
+bool may_be_dead(const v1::QuotedRecord& record, const stream_state& streams) {
+  if (streams.rules() < proto::k_cluster_version_settings) return false;
+  const stream_state::stream* const s = streams.find(record.stream_id());
+  if (s == nullptr || record.offset() >= s->next_offset) return true;
+  const storage::run_floor floor = streams.floor_of(*s);
+  return record.offset() < floor.offset || record.last_byte() < floor.bytes ||
+         record.time_ms() < floor.time_ms || record.position() < floor.position;
 }
 
 void range_table::link(const range& r) {
@@ -102,16 +126,17 @@ void range_table::mark_all_changed() {
   sweep_.start();
 }
 
-void range_table::take_piece(std::uint64_t subscription, state_rows& to) {
+void range_table::take_piece(std::uint64_t subscription, const stream_state& streams,
+                             state_rows& to) {
   const auto put_row = [&](std::uint64_t id) {
-    to.add(row_subkind::range, id, row_of(*find(id), subscription).SerializeAsString());
+    to.add(row_subkind::range, id, row_of(*find(id), subscription, streams).SerializeAsString());
   };
   take_changed(changed_, to, put_row);
   if (changed_.empty()) changed_ = decltype(changed_)();  // frees its memory
   sweep_.take(by_stream_, to, [&](const auto& known) { put_row(known[2]); });
 }
 
-v1::RangeRow row_of(const range& r, std::uint64_t subscription) {
+v1::RangeRow row_of(const range& r, std::uint64_t subscription, const stream_state& streams) {
   v1::RangeRow row;
   row.set_subscription(subscription);
   row.set_stream_id(r.stream);
@@ -125,7 +150,10 @@ v1::RangeRow row_of(const range& r, std::uint64_t subscription) {
   row.set_lease(r.lease);
   row.set_lease_end(r.lease_end);
   row.set_worker(r.worker);
-  row.set_error(r.error);
+  row.set_error(r.live_error(streams));
+  row.set_position(r.position);
+  row.set_last_byte(r.last_byte);
+  row.set_unseen(r.unseen);
   return row;
 }
 
@@ -142,7 +170,10 @@ range range_of(const v1::RangeRow& row, std::uint64_t id) {
           .lease = row.lease(),
           .lease_end = row.lease_end(),
           .worker = row.worker(),
-          .error = row.error()};
+          .error = row.error(),
+          .position = row.position(),
+          .last_byte = row.last_byte(),
+          .unseen = row.unseen() && row.state() == v1::PendingRow::LEASED};
 }
 
 }  // namespace cairn::actors

@@ -11,6 +11,8 @@
 
 namespace cairn::actors {
 
+class stream_state;
+
 using range_state = v1::PendingRow::State;
 
 /// The records [next, end) of a stream. Only those at its front are ever leased.
@@ -29,10 +31,22 @@ struct range {
   std::uint64_t lease = 0;  ///< not 0 exactly while it is leased or dying
   std::uint64_t lease_end = 0;
   std::string worker{};
-  std::string error{};
+  std::string error{};  ///< read it through live_error()
+  /// Like `time_ms`: lower bounds for the run of the record at `next`, if that is live.
+  std::uint64_t position = 0;
+  std::uint64_t last_byte = 0;
+  bool unseen = false;  ///< it is leased, but the node is still reading its records
 
   [[nodiscard]] bool is_valid() const;
+  [[nodiscard]] v1::QuotedRecord front() const;
+  /// Empty once front() may_be_dead().
+  [[nodiscard]] std::string live_error(const stream_state& streams) const;
 };
+
+/// An error text may quote its record, so it must not outlive it. Records expire without a command.
+/// So the text stays in memory, but no answer, checkpoint or backup gets it once this is true. It
+/// never becomes false again, and is never true before k_cluster_version_settings.
+[[nodiscard]] bool may_be_dead(const v1::QuotedRecord& record, const stream_state& streams);
 
 /// What the range tables of all subscriptions share.
 struct range_ledger {
@@ -75,7 +89,7 @@ public:
   /// See the functions of stream_state with the same names. They leave the removed ranges to the
   /// owner of the ledger.
   void mark_all_changed();
-  void take_piece(std::uint64_t subscription, state_rows& to);
+  void take_piece(std::uint64_t subscription, const stream_state& streams, state_rows& to);
   /// Loads a saved range, which does not count as changed. @pre it is valid, and its id is new.
   void restore(range r);
 
@@ -98,7 +112,8 @@ private:
   row_sweep<std::array<std::uint64_t, 3>> sweep_;
 };
 
-[[nodiscard]] v1::RangeRow row_of(const range& r, std::uint64_t subscription);
+[[nodiscard]] v1::RangeRow row_of(const range& r, std::uint64_t subscription,
+                                  const stream_state& streams);
 /// The result may be invalid.
 [[nodiscard]] range range_of(const v1::RangeRow& row, std::uint64_t id);
 

@@ -17,6 +17,9 @@ v1::ConsumerCommand consumer_command(std::string_view body) {
 
 append_outcome stream_state::apply_consumer(std::string_view body, const context& at) {
   const v1::ConsumerCommand c = consumer_command(body);
+  const auto has_error = [](const v1::Ack& ack) { return !ack.error().empty(); };
+  if (c.has_restore() || std::ranges::any_of(c.acknowledge().acks(), has_error))
+    last_error_entry_ = at.entry.index;
   v1::ConsumerAnswer answer;
   const consumer_step step{*this, at.position, static_cast<std::uint64_t>(at.entry.timestamp_ms),
                            answer};

@@ -8,9 +8,11 @@
 namespace cairn::actors {
 
 subscription::subscription(std::uint64_t number, v1::SubscriptionRow row,
-                           const selected_appends& appends, range_ledger& ledger)
+                           const selected_appends& appends, range_ledger& ledger,
+                           const stream_state& streams)
     : id(number),
       row_(std::move(row)),
+      streams_(streams),
       appends_(appends),
       appends_seen_(appends.records),
       ranges_(ledger) {}
@@ -24,6 +26,7 @@ v1::SubscriptionRow subscription::saved() const {
   v1::SubscriptionRow row = row_;
   row.set_match_end(match_end());
   row.set_unscanned(unscanned());
+  if (hides_error()) row.clear_last_error();
   return row;
 }
 
@@ -36,7 +39,7 @@ void subscription::take_piece(state_rows& to) {
   std::string row = saved().SerializeAsString();
   if (row != saved_) to.add(row_subkind::subscription, id, row);
   saved_ = std::move(row);
-  ranges_.take_piece(id, to);
+  ranges_.take_piece(id, streams_, to);
 }
 
 v1::Subscription subscription::describe(std::uint64_t log_end) const {
@@ -60,13 +63,32 @@ v1::Subscription subscription::describe(std::uint64_t log_end) const {
   about.set_skipped(row_.skipped());
   about.set_expired(row_.expired());
   about.set_blocked(is_behind() && ranges_.room() == 0);
-  if (!row_.last_error().empty()) about.set_last_error(row_.last_error());
+  if (!row_.last_error().empty() && !hides_error()) about.set_last_error(row_.last_error());
   about.set_last_error_time_ms(row_.last_error_time_ms());
   return about;
 }
 
-void subscription::note_error(std::string_view error, const consumer_step& at) {
+// Cairn's own texts quote nothing: those about a webhook, and the reasons for a pause.
+void subscription::forget_unplaced_error() {
+  if (streams_.rules() >= proto::k_cluster_version_settings && !row_.has_quoted() &&
+      !settings().has_webhook() && !row_.last_error().starts_with("paused "))
+    row_.clear_last_error();
+}
+
+void subscription::raise_bounds(range& r) const {
+  if (streams_.rules() < proto::k_cluster_version_settings) return;
+  r.error = r.live_error(streams_);
+  const storage::run_floor floor = streams_.floor_of(*streams_.find(r.stream));
+  r.time_ms = std::max(r.time_ms, floor.time_ms);
+  r.position = std::max(r.position, floor.position);
+  r.last_byte = std::max(r.last_byte, floor.bytes);
+}
+
+void subscription::note_error(std::string_view error, const range* about, const consumer_step& at) {
   if (error.empty()) return;
+  row_.clear_quoted();
+  if (about != nullptr && streams_.rules() >= proto::k_cluster_version_settings)
+    *row_.mutable_quoted() = about->front();
   row_.set_last_error(proto::short_error(error));
   row_.set_last_error_time_ms(static_cast<unix_ms>(at.time_ms));
 }
@@ -85,7 +107,7 @@ status subscription::change(const v1::ConsumerCommand::Define& to, const consume
   if (changed.has_webhook() != settings().has_webhook())
     row_.set_salt(changed.has_webhook() ? to.salt() : "");
   *row_.mutable_settings() = std::move(changed);
-  note_error(to.reason(), at);
+  note_error(to.reason(), nullptr, at);
   return {};
 }
 
@@ -135,10 +157,13 @@ void subscription::add_records(const v1::Advance::Records& records) {
   const std::uint64_t end = records.offset() + records.count();
   const range* const last = range_before(records);
   if (last == nullptr) {
+    const bool has_bounds = streams_.rules() >= proto::k_cluster_version_settings;
     return make_ready({.stream = records.stream_id(),
                        .next = records.offset(),
                        .end = end,
-                       .time_ms = records.time_ms()});
+                       .time_ms = records.time_ms(),
+                       .position = has_bounds ? records.position() : 0,
+                       .last_byte = has_bounds ? records.last_byte() : 0});
   }
   // Records between the two have expired, and so has all of `last`. Reading it shows that.
   range longer = *last;
@@ -172,6 +197,7 @@ void subscription::make_ready(range r) {
   r.state = v1::PendingRow::READY;
   r.rank = row_.last_turn();
   r.lease = r.lease_end = 0;
+  r.unseen = false;
   ranges_.put(std::move(r));
 }
 

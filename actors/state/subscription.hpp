@@ -8,6 +8,8 @@
 #include "actors/state/range_table.hpp"
 #include "proto/subscriptions.hpp"
 
+#include <list>
+
 namespace cairn::actors {
 
 class stream_state;
@@ -33,9 +35,9 @@ public:
   /// A dead letter that is not stored after this time is leased again.
   static constexpr std::uint64_t k_dying_ms = 5000;
 
-  /// `appends` and `ledger` outlive it. @pre the row's settings are valid.
+  /// `appends`, `ledger` and `streams` outlive it. @pre the row's settings are valid.
   subscription(std::uint64_t number, v1::SubscriptionRow row, const selected_appends& appends,
-               range_ledger& ledger);
+               range_ledger& ledger, const stream_state& streams);
 
   const std::uint64_t id;
   [[nodiscard]] const std::string& name() const { return row_.name(); }
@@ -68,6 +70,8 @@ public:
   void take_count(const v1::ConsumerCommand::Counted& counted, const consumer_step& at);
   /// The stream's records before `offset` no longer exist. With `deleted`, leases on them end too.
   void forget_records(std::uint64_t stream, std::uint64_t offset, bool deleted);
+  /// A selected record has died. A last error from before k_cluster_version_settings may quote it.
+  void forget_unplaced_error();
 
   // --- subscription_leases.cpp: who works on them -----------------------------------------------
 
@@ -90,6 +94,7 @@ public:
   /// @pre the row has the same selector, and the ranges are valid and have no id.
   void take_restored(v1::SubscriptionRow row, std::vector<range> more) {
     row_ = std::move(row);
+    if (hides_error()) row_.clear_last_error();
     appends_seen_ = appends_.records;
     for (range& r : more)
       ranges_.put(std::move(r));
@@ -117,11 +122,19 @@ private:
   bool pass_removed(range& r, const consumer_step& at);
   /// Stores `r` behind the other ready ranges.
   void make_ready(range r);
-  void note_error(std::string_view error, const consumer_step& at);
+  /// `about`: the range whose first record has failed, or null.
+  void note_error(std::string_view error, const range* about, const consumer_step& at);
+  [[nodiscard]] bool hides_error() const {
+    return row_.has_quoted() && may_be_dead(row_.quoted(), streams_);
+  }
+  /// A worker gets only live records, so the stream's floor is a lower bound for what it can quote.
+  void raise_bounds(range& r) const;
 
   /// With `order: none`, makes the records from `offset` on a ready range of their own, if there is
-  /// room for one.
-  void split(range& r, std::uint64_t offset);
+  /// room for one. Returns its id, or 0.
+  std::uint64_t split(range& r, std::uint64_t offset);
+  /// The ids of the ranges that a lease command names, after splitting them at their offsets.
+  std::list<std::uint64_t> take_named(const v1::ConsumerCommand::Lease& wanted);
   [[nodiscard]] static v1::Grant grant(range& r, std::uint64_t count, std::uint64_t due_ms,
                                        const consumer_step& at);
   void end_lease(range r, const v1::Ack& ack, bool expired, const consumer_step& at);
@@ -132,6 +145,7 @@ private:
   void park(range r, const consumer_step& at);
 
   v1::SubscriptionRow row_;  // `match_end` and `unscanned` lack what appends_ has seen since
+  const stream_state& streams_;
   const selected_appends& appends_;
   std::uint64_t appends_seen_;  // the part of appends_.records that row_ includes
   range_table ranges_;

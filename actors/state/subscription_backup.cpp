@@ -17,8 +17,9 @@ constexpr std::size_t k_restored_ranges_max = proto::k_ranges_max + 4096;
 constexpr std::size_t k_restored_cluster_ranges_max =
     proto::k_cluster_ranges_max + proto::k_subscriptions_max * proto::k_ranges_guaranteed;
 
-void save_range(const range& r, std::uint64_t subscription, v1::SavedConsumers& to) {
-  v1::RangeRow& row = *to.add_ranges() = row_of(r, subscription);
+void save_range(const range& r, std::uint64_t subscription, const stream_state& streams,
+                v1::SavedConsumers& to) {
+  v1::RangeRow& row = *to.add_ranges() = row_of(r, subscription, streams);
   row.set_id(r.id);
 }
 
@@ -41,7 +42,13 @@ v1::SubscriptionRow restored_row(const v1::ConsumerCommand& c, const consumer_st
   row.set_last_turn(std::min(row.last_turn(), k_setting_max));
   row.set_last_error(proto::short_error(row.last_error()));
   row.set_last_error_time_ms(std::clamp<unix_ms>(row.last_error_time_ms(), 0, now_ms));
+  if (at.streams.rules() < proto::k_cluster_version_settings) row.clear_quoted();
+  if (row.has_quoted()) {  // these are of another log
+    row.mutable_quoted()->clear_position();
+    row.mutable_quoted()->clear_last_byte();
+  }
   const auto pause = [&](std::string_view why) {
+    row.clear_quoted();
     row.mutable_settings()->set_paused(true);
     row.set_last_error(proto::short_error(why));
     row.set_last_error_time_ms(now_ms);
@@ -63,7 +70,11 @@ range restored_range(const v1::RangeRow& row, const consumer_step& at) {
   r.time_ms = std::min(r.time_ms, at.time_ms);
   r.attempt = std::min(r.attempt, static_cast<std::uint32_t>(proto::k_attempts_max));
   r.error = proto::short_error(r.error);
+  r.position = r.last_byte = 0;
   r.lease = r.lease_end = 0;
+  if (std::exchange(r.unseen, false) && r.attempt > 0 &&
+      at.streams.rules() >= proto::k_cluster_version_settings)
+    --r.attempt;
   if (r.state == v1::PendingRow::LEASED) {
     r.state = v1::PendingRow::READY;
     r.rank = 0;
@@ -140,7 +151,7 @@ bool subscription_table::save_ranges(backup_place& place, std::uint64_t log_end,
     const auto owner = by_id_.find(next->subscription);
     const range* const r =
         owner == by_id_.end() ? nullptr : owner->second->ranges().find(next->range);
-    r == nullptr ? to.add_removed(next->range) : save_range(*r, next->subscription, to);
+    r == nullptr ? to.add_removed(next->range) : save_range(*r, next->subscription, streams_, to);
   }
   place.since = log_end;
   for (auto s = by_id_.lower_bound(place.subscription); s != by_id_.end(); ++s) {
@@ -150,7 +161,7 @@ bool subscription_table::save_ranges(backup_place& place, std::uint64_t log_end,
          r != ranges.by_time().end(); ++r) {
       std::tie(place.time_ms, place.range) = *r;
       if (looks++ >= k_page_ranges) return false;
-      save_range(*ranges.find(r->second), s->first, to);
+      save_range(*ranges.find(r->second), s->first, streams_, to);
     }
   }
   return true;

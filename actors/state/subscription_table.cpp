@@ -178,7 +178,7 @@ append_outcome subscription_table::create(const ConsumerCommand& c, subject_id w
   if (settings.has_webhook()) row.set_salt(c.create().salt());
   row.set_owner(who);
   row.set_created_ms(static_cast<unix_ms>(at.time_ms));
-  row.set_position(has_past ? at.streams.applied().first_position.value() : at.position);
+  row.set_position(has_past ? at.streams.dead_below().value() : at.position);
   row.set_match_end(at.position);
   row.set_counted(row.position() >= at.position);
   // Receivers of webhooks tell records apart by this id, so it should differ between clusters too.
@@ -196,7 +196,7 @@ subscription& subscription_table::add(std::uint64_t id, v1::SubscriptionRow row)
   if (row.restoring()) restoring_.insert(id);
   std::unique_ptr<subscription>& s = by_name_[row.name()];
   CAIRN_CHECK(!s && !by_id_.contains(id), "subscription '{}' is added twice", row.name());
-  s = std::make_unique<subscription>(id, std::move(row), group.appends, ledger_);
+  s = std::make_unique<subscription>(id, std::move(row), group.appends, ledger_, streams_);
   by_id_.emplace(id, s.get());
   file(*s);
   return *s;
@@ -262,6 +262,7 @@ void subscription_table::removed(std::string_view stream, std::uint64_t stream_i
   selectors_.for_each(stream, [&](const selector_index::group& group) {
     for (const std::uint64_t id : group.members) {
       subscription& s = *by_id_.at(id);
+      s.forget_unplaced_error();
       if (s.ranges().last_of(stream_id) == nullptr) continue;
       s.forget_records(stream_id, before_offset, deleted);
       changed.push_back(proto::change_hash_of(s.name()));

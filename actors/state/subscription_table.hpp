@@ -3,6 +3,7 @@
 #pragma once
 
 #include "actors/state/selector_index.hpp"
+#include "actors/state/state_table.hpp"
 #include "actors/state/subscription_chores.hpp"
 #include "storage/base/shared_limit.hpp"
 
@@ -17,14 +18,19 @@ namespace cairn::actors {
 
 /// Pure. Owner: one thread at a time. Functions with a parameter `changed` add the
 /// proto::change_hash_of() of each subscription for which a waiting pull should look again.
-class subscription_table {
+class subscription_table final : public state_table {
 public:
   using by_name = std::map<std::string, std::unique_ptr<subscription>, std::less<>>;
   using changes = std::vector<std::size_t>;
 
+  /// `streams` owns it.
+  explicit subscription_table(const stream_state& streams) : streams_(streams) {}
+
   /// Null: there is none. Valid until the next command.
   [[nodiscard]] const subscription* find(const subscription_key& key) const { return lookup(key); }
   [[nodiscard]] const by_name& all() const { return by_name_; }
+  /// False: no checkpoint can have an error text.
+  [[nodiscard]] bool was_used() const { return ledger_.last_id != 0 || !by_id_.empty(); }
 
   /// Applies a command that is not about a cursor. Changes nothing if it fails.
   [[nodiscard]] append_outcome apply(const v1::ConsumerCommand& c, subject_id who,
@@ -58,11 +64,10 @@ public:
                                  v1::SavedConsumers& to) const;
 
   // subscription_rows.cpp. See the functions of stream_state with the same names.
-  void mark_all_changed();
-  void take_piece(state_rows& to);
-  /// False: the subkind is not one of this table's. Fails `from` if the body is malformed.
+  void mark_all_changed() override;
+  void take_piece(state_rows& to) override;
   bool restore(row_subkind subkind, std::uint64_t number, const std::string& body,
-               varint_reader& from);
+               varint_reader& from) override;
   void finish_restore(const stream_state& streams);
 
 private:
@@ -92,7 +97,8 @@ private:
   /// Changes nothing if it fails.
   [[nodiscard]] status take_restore(const v1::ConsumerCommand& c, const consumer_step& at);
 
-  // The first two outlive the subscriptions.
+  const stream_state& streams_;
+  // These two outlive the subscriptions.
   range_ledger ledger_;
   selector_index selectors_;
   by_name by_name_;

@@ -36,6 +36,8 @@ status stream_store::erase() {
     round_ = erase_round{.at = {at.entry.index, at.next_position, at.timestamp_ms},
                          .last_number = manifest_.last_number,
                          .clears_log = std::exchange(runs_dropped_, false)};
+    // An error text may quote a record that has died in the bucket, or before the last round.
+    round_->clears_log |= streams_->summary().last_error_entry > manifest_.erased.index;
   }
   if (begun_ns < round_->next_ns) return {};
   const auto progress = erase_step(*round_);
@@ -83,6 +85,12 @@ result<stream_store::erase_progress> stream_store::erase_step(erase_round& round
     auto cleared = clear_log(round);
     if (!cleared || *cleared != erase_progress::done) return cleared;
   }
+  if (streams_->log_recycles()) {
+    out_.trim = trimmed_;  // makes the log follow the settings
+    return erase_progress::waits;
+  }
+  if (auto cleared = clear_states(round); !cleared || *cleared != erase_progress::done)
+    return cleared;
   if (round.skipped) return *round.skipped;
   if (uncommitted_ || !old_tables_.empty()) return erase_progress::waits;
   // Otherwise a power cut could bring the files back.
@@ -164,6 +172,24 @@ result<stream_store::erase_progress> stream_store::clear_log(erase_round& round)
   return erase_progress::waits;
 }
 
+bool stream_store::erases_error_texts() const {
+  return settings_.erase_within_ms != 0 && streams_->summary().had_subscriptions;
+}
+
+// Checkpoints have the error texts of records that have died since. A complete one replaces them.
+result<stream_store::erase_progress> stream_store::clear_states(erase_round& round) {
+  if (!erases_error_texts() || manifest_.states.empty()) return erase_progress::done;
+  if (manifest_.states.front().number == round.state_number)
+    return old_states_.empty() ? erase_progress::done : erase_progress::waits;
+  if (states_hold_.postpones(now_ns(), [this] { return schedule_.is_urgent(now_ns()); }))
+    return erase_progress::waits;
+  if (!has_room_for_state()) return error{errc::disk_full, "the disk has no room for a checkpoint"};
+  state_damaged_ = true;
+  if (auto saved = save(); !saved) return saved.error();
+  round.state_number = manifest_.states.front().number;
+  return erase_progress::works;
+}
+
 // Moves about one segment's worth of the tables that begin below `end`.
 result<stream_store::erase_progress> stream_store::move_from_log(std::uint64_t end) {
   const std::size_t first = cleaned_count();
@@ -196,7 +222,7 @@ std::string stream_store::erase_activity() const {
 
 void stream_store::report_erasure() {
   const streams_summary now = streams_->summary();
-  const bool was_late = ledger_.status().delay_ms > config_.history.erase_within_ms;
+  const bool was_late = ledger_.status().delay_ms > settings_.erase_within_ms;
   auto [report, receivers] =
       ledger_.update({.erased = erased_here_and_in_bucket(),
                       .applied = now.applied.entry.index,
@@ -214,7 +240,7 @@ void stream_store::report_erasure() {
     uncommitted_ |= manifest_.last_number != 0;
   }
   if (!uncommitted_) stored_erased_to_ = all.erased_to;
-  if (!was_late && all.delay_ms > config_.history.erase_within_ms)
+  if (!was_late && all.delay_ms > settings_.erase_within_ms)
     tell(stream_event::kind::trouble, "erasure is overdue; GET /v1/log says what it waits for");
 }
 

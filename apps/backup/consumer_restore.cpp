@@ -77,6 +77,10 @@ status restore_subscriptions(const cluster_access& cluster, const restore_plan& 
     if (dry_run) continue;
     v1::ConsumerCommand c = proto::command_for({name, saved.id()});
     v1::SubscriptionRow& row = *c.mutable_restore()->mutable_subscription() = saved;
+    if (const std::uint64_t id = saved.quoted().stream_id(); id != 0) {
+      if (!plan.streams.contains(id)) row.clear_last_error();
+      row.mutable_quoted()->set_stream_id(plan.streams.contains(id) ? filled.id_of(id) : 0);
+    }
     if (rewinds) {
       row.set_position(0);
       ranges.erase(saved.id());

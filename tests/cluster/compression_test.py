@@ -8,6 +8,7 @@ from harness.cluster import Cluster
 from harness.cluster_case import Case, main, wait_until
 from harness.node import STEADY_LEADER, Node, cairn
 from harness.streams import Streams, disk_bytes, path
+from harness.subscriptions import Subscription
 
 PATIENCE_S = 60
 SMALL = ("--segment-bytes", "64KiB")
@@ -85,8 +86,8 @@ class Erasure(Case):
         self.assertGreater(wait_erased(other, cluster.said), before)
         self.assertEqual(files_with(away.directory, mark), [])
 
-    def test_a_member_without_a_deadline_is_named(self):
-        cluster = self.enterContext(Cluster(self.dir, 2))
+    def test_a_member_without_a_deadline_is_named_below_cluster_version_7(self):
+        cluster = self.enterContext(Cluster(self.dir, 2, ("--max-cluster-version", "6")))
         cluster["n1"].args = [*cluster["n1"].args, *ERASE]
         Streams(cluster.start()["n1"]).append("s", 1)
         waits = [{"node": "n2", "reason": "runs without --erase-within-ms"}]
@@ -94,7 +95,7 @@ class Erasure(Case):
                    cluster.said)
         self.assertEqual([log_of(node)["erased_to"] for node in cluster], [0, 0])
 
-    def test_records_that_died_before_the_deadline_was_set_leave_recycled_files(self):
+    def node_with_dead_records_in_recycled_files(self):
         node = self.enterContext(Node(self.dir / "n1", args=SMALL)).start()
         api, mark = Streams(node), secrets.token_hex(16)
         for _ in range(100):
@@ -102,10 +103,42 @@ class Erasure(Case):
         api.call("DELETE", path("user"), status=204)
         wait_until(lambda: any(name.endswith(".spare") for name in files_with(node.directory, mark)), PATIENCE_S,
                    "a recycled file")
+        return node, mark
+
+    def test_a_deadline_that_is_set_while_the_node_runs_clears_recycled_files(self):
+        node, mark = self.node_with_dead_records_in_recycled_files()
+        api = Streams(node)
+        for _ in range(25):  # into one of those files
+            api.append("kept", "k" * 3000)
+        api.call("PATCH", "/v1/settings", {"erase_within_ms": 2000}, 200)
+        wait_erased(node, node.output)
+        self.assertEqual(files_with(node.directory, mark), [])
+        api.append("kept", "last")
+        node.kill()
+        self.assertEqual(Streams(node.start()).values("kept"), ["k" * 3000] * 25 + ["last"])
+
+    def test_records_that_died_before_the_deadline_was_set_leave_recycled_files(self):
+        node, mark = self.node_with_dead_records_in_recycled_files()
         self.assertEqual(node.stop(), 0)
         node.args = [*SMALL, *ERASE]
         wait_erased(node.start(), node.output)
         self.assertEqual(files_with(node.directory, mark), [])
+
+    def test_an_error_text_goes_with_its_record(self):
+        node = self.enterContext(Node(self.dir / "data", args=ERASE)).start()
+        api, mark = Streams(node), secrets.token_hex(16)
+        work = Subscription(node).create(prefix="users/")
+        for stream, value in (("users/bob", "stays"), ("users/ada", mark)):
+            api.append(stream, value)
+            work.ack(work.one(), action="dead", error=f"cannot parse {value}")
+        wait_erased(node, node.output)
+        self.assertIn(mark, work.describe()["last_error"])
+        api.call("DELETE", path("users/ada"), status=204)
+        wait_erased(node, node.output)
+        cairn("-s", node.url, "backup", self.dir / "backup", check=True)
+        self.assertEqual(files_with(self.dir, mark), [])
+        self.assertIsNone(work.describe()["last_error"])
+        self.assertEqual([row["last_error"] for row in work.pending("parked")], ["cannot parse stays"])
 
     def test_a_deadline_below_a_second_is_refused(self):
         with Node(self.dir / "n1", args=("--erase-within-ms", "30")).spawn() as node:
@@ -153,6 +186,18 @@ class Compression(Case):
             self.assertEqual(Streams(new).log_by_stream(), api.log_by_stream())
         self.assertEqual(node.stop(), 0)
         cairn("verify", node.directory, check=True)
+
+    def test_a_quiet_log_is_compressed_and_expires(self):
+        often = ["--retention-check-ms", "100"]
+        node = self.enterContext(Node(self.dir / "data", args=[*often, "--compress-after-ms", "1"])).start()
+        Streams(node).append_many({"orders": [order(number) for number in range(100)]})
+        wait_until(lambda: log_of(node)["saved_bytes"] > 0, PATIENCE_S, "compression")
+        node.stop()
+        node.args = [*often, "--retention-ms", "1"]
+        api = Streams(node.start())
+        api.append("orders", "the last")
+        wait_until(lambda: api.get(path("orders"))["lowest_offset"] == 101, PATIENCE_S, "expiry")
+        node.wait_idle()
 
     def test_a_new_member_gets_compressed_segments(self):
         cluster = self.enterContext(Cluster(self.dir, 1, (*SMALL, "--compress-after-ms", "1"))).start()
