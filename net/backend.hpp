@@ -12,6 +12,7 @@
 #include "proto/cluster_context.hpp"
 #include "proto/command.hpp"
 #include "storage/base/bytes.hpp"
+#include "storage/base/cluster_settings.hpp"
 #include "storage/base/errc.hpp"
 #include "storage/base/ids.hpp"
 #include "storage/base/lease.hpp"
@@ -86,6 +87,11 @@ struct history_description {
   std::uint64_t cache_bytes = 0;
   std::uint64_t delay_ms = 0;
   std::string trouble;  ///< empty: none
+  bool writes = false;
+  bool taking_over = false;
+  std::uint64_t unknown = 0;
+  std::uint64_t missing = 0;
+  std::string foreign{};  ///< empty: none
 };
 
 struct log_description {
@@ -159,6 +165,10 @@ public:
   /// up to their rebalance timeout. Refusals are part of the answer. Error: unavailable.
   virtual request_id coordinate(std::shared_ptr<const v1::GroupCall> call,
                                 completion<group_answer> done) = 0;
+
+  /// The cluster settings. To change them, write() an op::patch_settings, which fails with the
+  /// error of check_patch(). Errors: unsupported (the cluster's version), unavailable, overloaded.
+  virtual request_id describe_settings(bool linearizable, completion<settings_report> done) = 0;
 
   virtual request_id describe_log(completion<log_description> done) = 0;
   /// Asks this node, or the member that the question names. Fills in its `id`, `forwarded` and

@@ -6,6 +6,7 @@
 #include "apps/gateway/port_consumers.hpp"
 #include "apps/gateway/port_failure.hpp"
 #include "proto/cluster_version.hpp"
+#include "proto/settings_codec.hpp"
 #include "proto/topics.hpp"
 #include "storage/segment/frame.hpp"
 
@@ -97,26 +98,30 @@ std::optional<net::failure> actor_port::admit(request_id id, subject_id who, std
   return std::nullopt;
 }
 
-// Only commands that can take something need their subject. Deletions and trims must not have it,
-// because clients parse them in backups.
 bool actor_port::writes_subject(const proto::command& c) {
-  namespace op = proto::op;
   allows_subjects_ = allows_subjects_ || backend_.actors().cluster_view()->get()->version >=
                                              proto::k_cluster_version_safeguards;
-  return allows_subjects_ &&
-         (c.is<op::append>() || c.is<op::create>() || c.is<op::set_cursor>() ||
-          c.is<op::set_defaults>() || c.is<op::consumer>() || c.is<op::kafka>());
+  return allows_subjects_ && c.traits().has_subject;
 }
 
-status actor_port::check_version(const proto::command& c) const {
-  const actors::cluster_view& cluster = *backend_.actors().cluster_view();
-  if (c.is<proto::op::restore>())
-    return cluster.require_version(proto::k_cluster_version_restore, "restoring a backup");
-  if (c.is<proto::op::kafka>() || (c.identity && c.identity->batch))
-    return cluster.require_version(proto::k_cluster_version_kafka, "the Kafka port");
-  if (!c.is<proto::op::consumer>() && c.acks.empty()) return {};
-  return cluster.require_version(proto::k_cluster_version_consumers,
-                                 "a subscription or a cursor on the log");
+status actor_port::check_allowed(const proto::command& c) const {
+  namespace op = proto::op;
+  // Two fields of an append came with later kinds of commands.
+  proto::command_traits needs = c.traits();
+  if (!c.acks.empty()) needs = proto::command{.what = op::consumer{}}.traits();
+  if (c.identity && c.identity->batch) needs = proto::command{.what = op::kafka{}}.traits();
+  if (needs.version == 0) return {};
+  const node_actors& node = backend_.actors();
+  status reached = node.cluster_view()->require_version(needs.version, needs.feature);
+  if (reached && c.is<op::history>() && !node.config().log.history.target)
+    return error{errc::invalid_argument,
+                 "this node has no bucket: it runs without --history-target"};
+  if (!reached || !c.is<op::patch_settings>()) return reached;
+  const auto patch = proto::decode_patch(std::get<op::patch_settings>(c.what).body);
+  if (!patch) return patch.error();
+  flags_by_member members = node.streams()->report_settings().members;
+  members[backend_.node_id()] = actors::flags_of(node.config().log);
+  return check_patch(*patch, members);
 }
 
 append_item actor_port::encode(std::span<const proto::command> parts) const {
@@ -160,7 +165,7 @@ request_id actor_port::submit(std::span<proto::command> parts, net::steady_time 
     parts[0].forgets_refusal = false;
   }
   append_item item = encode(parts);
-  const status allowed = backend_.actors().has_log() ? check_version(parts[0]) : status();
+  const status allowed = backend_.actors().has_log() ? check_allowed(parts[0]) : status();
   if (auto refused = allowed ? admit(id, who, item.payload.size())
                              : make_failure(allowed.code(), allowed.error().detail)) {
     return fail_later(id, std::move(done), std::move(*refused));

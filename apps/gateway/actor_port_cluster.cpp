@@ -2,6 +2,8 @@
 
 #include "actors/inspect/inspect_question.hpp"
 #include "actors/inspect/inspect_type_ids.hpp"
+#include "actors/state/history_table.hpp"
+#include "actors/state/stream_state.hpp"
 #include "apps/config/config_values.hpp"
 #include "apps/gateway/actor_port.hpp"
 #include "apps/gateway/port_failure.hpp"
@@ -49,8 +51,8 @@ std::vector<net::replica_info> replicas_of(const actors::raft_report& group,
 
 net::erasure_description erasure_of(const actors::erasure_status& status,
                                     const actors::cluster_report& cluster, const std::string& self,
-                                    record_offset end) {
-  net::erasure_description erasure{status.within_ms, status.erased_to, {}};
+                                    record_offset end, std::uint64_t within_ms) {
+  net::erasure_description erasure{within_ms, status.erased_to, {}};
   for (const auto& [node, reason] : status.waits) {
     for (const auto& member : cluster.members) {
       if (member.number == node.value()) erasure.waits.emplace_back(member.node_id, reason);
@@ -58,8 +60,8 @@ net::erasure_description erasure_of(const actors::erasure_status& status,
   }
   // An empty list means that all is erased. But the status may be older than `end`.
   if (erasure.waits.empty() && erasure.erased_to < end) {
-    erasure.waits.emplace_back(
-        self, status.within_ms == 0 ? actors::k_erasure_is_off : actors::k_erasure_rests);
+    erasure.waits.emplace_back(self,
+                               within_ms == 0 ? actors::k_erasure_is_off : actors::k_erasure_rests);
   }
   return erasure;
 }
@@ -68,7 +70,10 @@ std::optional<net::history_description> history_of(const node_actors& node,
                                                    const actors::history_counts& counts) {
   const auto& target = node.config().log.history.target;
   if (!target && counts.packs == 0) return std::nullopt;
-  const auto uploads = node.admission()->uploads.get();
+  const auto uploads =
+      node.admission()->uploads.get()->with_silence(target.get(), node.env().monotonic_ns());
+  const v1::HistoryRow head = node.streams()->with_state(
+      [](const actors::stream_state& state, const auto&) { return state.history().head(); });
   return net::history_description{target ? target->name() : "",
                                   counts.next_position,
                                   counts.local_from,
@@ -77,8 +82,13 @@ std::optional<net::history_description> history_of(const node_actors& node,
                                   counts.record_bytes,
                                   counts.trash,
                                   counts.cache_bytes,
-                                  uploads->delay_ms(node.env().monotonic_ns()),
-                                  target ? uploads->trouble : actors::k_no_history_target};
+                                  uploads.delay_ms(node.env().monotonic_ns()),
+                                  target ? uploads.trouble : actors::k_no_history_target,
+                                  uploads.writes,
+                                  head.takes_over() || uploads.takes_over,
+                                  head.findings().unknown_packs(),
+                                  head.findings().missing_packs(),
+                                  head.findings().foreign()};
 }
 
 caf::message inspect_message(v1::InspectRequest question, std::chrono::milliseconds deadline) {
@@ -109,11 +119,12 @@ request_id actor_port::describe_log(net::completion<net::log_description> done) 
     const auto answer = [this, done, group](const actors::log_report& log) {
       const auto cluster = backend_.actors().cluster_view()->get();
       const auto counts = backend_.actors().admission()->stream_counts.get();
-      done(net::log_description{
-          log.streams.streams, log.streams.streams_max, log.range, log.size_bytes, group.lead.term,
-          backend_.leader(), log.segments, replicas_of(group, *cluster, backend_.node_id()),
-          erasure_of(counts->erasure, *cluster, backend_.node_id(), log.range.next),
-          history_of(backend_.actors(), counts->history)});
+      done(net::log_description{log.streams.streams, log.streams.streams_max, log.range,
+                                log.size_bytes, group.lead.term, backend_.leader(), log.segments,
+                                replicas_of(group, *cluster, backend_.node_id()),
+                                erasure_of(counts->erasure, *cluster, backend_.node_id(),
+                                           log.range.next, log.streams.settings.erase_within_ms),
+                                history_of(backend_.actors(), counts->history)});
     };
     ask(backend_.actors().writer(), caf::make_message(actors::ask_log{}), id,
         on_response<actors::log_report>(done, answer));

@@ -17,6 +17,6 @@ namespace cairn::net {
 /// The reverse of status_slot_of().
 [[nodiscard]] int status_in_slot(std::size_t slot);
 
-inline constexpr std::size_t k_status_count = 27;
+inline constexpr std::size_t k_status_count = 28;
 
 }  // namespace cairn::net

@@ -34,6 +34,17 @@ result<std::vector<body_field>> fields_of(simdjson::dom::element value, std::str
   return found;
 }
 
+/// The fields point into `parser`.
+result<std::vector<body_field>> fields_of_body(simdjson::dom::parser& parser, std::string_view body,
+                                               const std::vector<std::string_view>& names,
+                                               std::size_t required) {
+  const simdjson::padded_string text(body);
+  simdjson::dom::element root;
+  if (parser.parse(text).get(root) != simdjson::SUCCESS)
+    return at("body", "expected a JSON object");
+  return fields_of(root, "body", names, required);
+}
+
 status read_whole_number(simdjson::dom::element value, std::string_view name, std::uint64_t& to) {
   if (value.get_uint64().get(to) == simdjson::SUCCESS) return {};
   return at(name, "expected a whole number, 0 or more");
@@ -94,12 +105,8 @@ status parse_command_body(std::string_view body, proto::command& c, std::string&
 
 result<std::vector<std::string>> parse_string_fields(std::string_view body,
                                                      const std::vector<std::string_view>& names) {
-  const simdjson::padded_string text(body);
   simdjson::dom::parser parser;
-  simdjson::dom::element root;
-  if (parser.parse(text).get(root) != simdjson::SUCCESS)
-    return at("body", "expected a JSON object");
-  const auto fields = fields_of(root, "body", names, names.size());
+  const auto fields = fields_of_body(parser, body, names, names.size());
   if (!fields) return fields.error();
   std::vector<std::string> values;
   for (std::size_t i = 0; i < names.size(); ++i) {
@@ -109,6 +116,32 @@ result<std::vector<std::string>> parse_string_fields(std::string_view body,
     values.emplace_back(value);
   }
   return values;
+}
+
+result<std::uint64_t> parse_number_field(std::string_view body, std::string_view name) {
+  simdjson::dom::parser parser;
+  const auto fields = fields_of_body(parser, body, {name}, 1);
+  if (!fields) return fields.error();
+  std::uint64_t number = 0;
+  if (auto good = read_whole_number(*fields->front(), name, number); !good) return good.error();
+  return number;
+}
+
+result<settings_patch> parse_settings_patch(std::string_view body) {
+  std::vector<std::string_view> names(k_cluster_settings.size());
+  std::ranges::transform(k_cluster_settings, names.begin(), &cluster_setting::name);
+  simdjson::dom::parser parser;
+  const auto fields = fields_of_body(parser, body, names, 0);
+  if (!fields) return fields.error();
+  settings_patch patch;
+  for (std::size_t i = 0; i < names.size(); ++i) {
+    const body_field& field = (*fields)[i];
+    if (field) patch[i] = std::nullopt;
+    if (!field || field->is_null()) continue;
+    if (auto good = read_whole_number(*field, names[i], patch[i].emplace()); !good)
+      return good.error();
+  }
+  return patch;
 }
 
 }  // namespace cairn::net

@@ -1,7 +1,8 @@
-// Parses the JSON bodies of requests that manage streams, members and log levels.
+// Parses the JSON bodies of requests that manage streams and the cluster.
 #pragma once
 
 #include "proto/command.hpp"
+#include "storage/base/cluster_settings.hpp"
 #include "storage/base/result.hpp"
 
 #include <string>
@@ -19,5 +20,11 @@ namespace cairn::net {
 /// exactly once, and no others are allowed. invalid_argument names the field.
 [[nodiscard]] result<std::vector<std::string>> parse_string_fields(
     std::string_view body, const std::vector<std::string_view>& names);
+
+/// Likewise for an object with one whole number.
+[[nodiscard]] result<std::uint64_t> parse_number_field(std::string_view body,
+                                                       std::string_view name);
+/// Checks the names, but not the ranges. invalid_argument names the field.
+[[nodiscard]] result<settings_patch> parse_settings_patch(std::string_view body);
 
 }  // namespace cairn::net

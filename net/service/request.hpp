@@ -112,6 +112,12 @@ public:
           service_->now + service_->limits.read_deadline);
   }
   template <class Done>
+  void describe_settings(bool linearizable, Done done) {
+    await(service_->port_->describe_settings(linearizable,
+                                             settling<settings_report>(std::move(done))),
+          service_->now + service_->limits.read_deadline);
+  }
+  template <class Done>
   void inspect(v1::InspectRequest question, std::chrono::milliseconds timeout, Done done) {
     await(service_->port_->inspect(std::move(question), timeout,
                                    settling<inspect_answer>(std::move(done))),

@@ -77,6 +77,8 @@ extern "C" int append_body_fuzz(const std::uint8_t* data, std::size_t size) {
   proto::command c{.what = kinds[data[0] % std::size(kinds)]};
   std::string prefix;
   (void)parse_command_body(body, c, prefix);
+  (void)parse_number_field(body, "unknown");
+  if (const auto patch = parse_settings_patch(body)) (void)cairn::check_patch(*patch, {});
   const auto type = data[0] % (k_types.size() + 3);
   if (type < k_types.size()) {
     append_body_options options;

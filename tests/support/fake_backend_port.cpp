@@ -70,6 +70,9 @@ public:
     return answer(outcome<net::group_answer>(net::failure{errc::unavailable, "no groups"}), done);
   }
 
+  request_id describe_settings(bool, completion<settings_report> done) override {
+    return answer(outcome<settings_report>(settings_report{}), done);
+  }
   request_id describe_log(completion<net::log_description> done) override {
     return answer(outcome<net::log_description>(describe()), done);
   }

@@ -34,6 +34,12 @@ void append_history(std::string& out, const std::optional<history_description>& 
   member(out, "trash", history->trash);
   member(out, "cache_bytes", history->cache_bytes);
   member(out, "delay_ms", history->delay_ms);
+  member(out, "writes", history->writes);
+  member(out, "taking_over", history->taking_over);
+  member(out, "unknown", history->unknown);
+  member(out, "missing", history->missing);
+  append_json_key(out, "foreign");
+  append_or_null(out, history->foreign);
   append_json_key(out, "trouble");
   append_or_null(out, history->trouble);
   out += '}';

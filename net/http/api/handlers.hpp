@@ -29,6 +29,8 @@ std::optional<problem> check_proglog_produce(exchange& x, check_input& in);
 void run_proglog_produce(exchange& x, const request_head& head, std::string_view body);
 
 // streams.cpp
+/// For routes whose only parameter is `consistency`.
+std::optional<problem> check_description(exchange& x, check_input& in);
 std::optional<problem> check_stream(exchange& x, check_input& in);
 std::optional<problem> check_cursors(exchange& x, check_input& in);
 std::optional<problem> check_list_streams(exchange& x, check_input& in);
@@ -103,6 +105,14 @@ std::optional<problem> check_remove_member(exchange& x, check_input& in);
 void run_remove_member(exchange& x, const request_head& head, std::string_view body);
 
 void run_move_leader(exchange& x, const request_head& head, std::string_view body);
+
+// settings.cpp
+void run_describe_settings(exchange& x, const request_head& head, std::string_view body);
+void run_patch_settings(exchange& x, const request_head& head, std::string_view body);
+
+// history.cpp
+void run_takeover(exchange& x, const request_head& head, std::string_view body);
+void run_discard(exchange& x, const request_head& head, std::string_view body);
 
 // health.cpp
 std::optional<problem> check_health(exchange& x, check_input& in);

@@ -68,7 +68,7 @@ void append_node_facts(std::string& out, const v1::InspectAnswer& answer) {
   member(out, "ready", facts.unready().empty());
   members(out, facts, "unready disk_bytes disk_free_bytes resident_bytes");
   member(out, "cpu_ms", facts.cpu_ns() / 1'000'000);
-  members(out, facts, "threads open_files");
+  members(out, facts, "threads open_files flags");
   objects(out, "links", facts.links(), "node up address since@");
   member(out, "observers", facts.observers());
 }

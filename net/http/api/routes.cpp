@@ -76,6 +76,10 @@ constexpr auto k_routes = std::to_array<route>({
     {get, "/v1/log", observe, check_json_only, run_describe_log},
     {post, "/v1/log/leader", admin, check_change_with_body, run_move_leader},
     {get, "/v1/log/raft", observe, check_inspection, run_describe_raft},
+    {post, "/v1/log/history/takeover", admin, check_change_with_body, run_takeover},
+    {post, "/v1/log/history/discard", admin, check_change_with_body, run_discard},
+    {get, "/v1/settings", observe, check_description, run_describe_settings},
+    {patch, "/v1/settings", admin, check_change_with_body, run_patch_settings},
 
     {get, "/v1/actors", observe, check_inspection, run_list_actors},
     {get, "/v1/actors/{id}", observe, check_actor, run_describe_actor},

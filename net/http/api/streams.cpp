@@ -117,12 +117,12 @@ void on_changed(exchange& x, const proto::operation& kind, const std::string& bo
   answer_read(x, std::holds_alternative<op::create>(kind) && !receipt.replayed ? 201 : 200);
 }
 
+}  // namespace
+
 std::optional<problem> check_description(exchange& x, check_input& in) {
   if (auto wrong = check_json_only(x, in)) return wrong;
   return take_consistency(x, in.query);
 }
-
-}  // namespace
 
 std::optional<problem> check_stream(exchange& x, check_input& in) {
   auto& query = x.parameters.read.what.emplace<stream_query>(stream_query{x.stream});
