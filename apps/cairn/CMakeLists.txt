@@ -11,14 +11,15 @@ cairn_library(cli_consumers KIND cold
 
 # The commands are a library, so that tests can link them.
 cairn_library(cli KIND cold
-  SRCS append_advice.cpp append_command.cpp backup_commands.cpp bench_command.cpp
+  SRCS append_advice.cpp append_command.cpp backup_commands.cpp backup_link.cpp bench_command.cpp
     cluster_command.cpp completion_command.cpp first_release_commands.cpp json_fields.cpp
+    history_command.cpp settings_command.cpp
     log_level_command.cpp numbers.cpp progress_bar.cpp read_command.cpp ready_command.cpp
     recorder_command.cpp removal.cpp replay_command.cpp replay_printer.cpp
     screen.cpp sim_command.cpp streams_command.cpp suggestion.cpp verify_command.cpp
     consumers/cursors_command.cpp consumers/subscriptions_command.cpp consumers/work_command.cpp
   DEPS cairn::backup cairn::cli_base cairn::cli_consumers cairn::first_release_data cairn::json
-    cairn::proto cairn::recorder cairn::sim simdjson::simdjson CLI11::CLI11
+    cairn::history_plan cairn::proto cairn::recorder cairn::sim simdjson::simdjson CLI11::CLI11
   PCH <fmt/format.h> <memory> <string> <vector>)
 
 # apps/console and apps/doctor depend on the library, and add their commands to the program.

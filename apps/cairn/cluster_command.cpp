@@ -3,6 +3,7 @@
 #include "apps/cairn/json_fields.hpp"
 #include "apps/cairn/numbers.hpp"
 #include "apps/cairn/screen.hpp"
+#include "apps/cairn/settings_command.hpp"
 #include "apps/cairn/visible_text.hpp"
 #include "net/client/server_address.hpp"
 
@@ -24,6 +25,7 @@ struct cluster_options {
   std::string node;
   std::string peer;
   std::uint64_t wait_s = 10;
+  bool confirmed = false;
 };
 
 /// "12,345", or "-" if missing.
@@ -169,6 +171,10 @@ std::string members_target(const std::string& node) {
 }
 
 int run_remove(const cluster_options& options, const global_options& global) {
+  const int agreed = confirm_settings(global, options.confirmed, [&](settings_report& report) {
+    report.members.erase(options.node);
+  });
+  if (agreed != exit_ok) return agreed;
   return run_change(
       options, global, "DELETE", members_target(options.node), {},
       fmt::format("{} is no longer a member. Stop it if it is still running. Its data directory "
@@ -272,6 +278,8 @@ void add_cluster_command(CLI::App& app, const global_options& global, int& code)
   add_change_options(*leave, *options);
   leave->footer("Example:\n  cairn --server http://127.0.0.1:8083 cluster leave\n");
   leave->callback([options, &global, &code] { code = run_leave(*options, global); });
+  for (CLI::App* one : {remove, leave})
+    one->add_flag("--yes,-y", options->confirmed, "Do not ask if the other nodes' flags keep less");
 
   auto* transfer = cluster->add_subcommand("transfer-leader", "Move leadership to another voter");
   add_node(*transfer, *options, "The new leader");

@@ -24,6 +24,8 @@ void add_log_level_command(CLI::App& app, const global_options& global, int& cod
 void add_doctor_command(CLI::App& app, const global_options& global, int& code);
 void add_ready_command(CLI::App& app, const global_options& global, int& code);
 void add_cluster_command(CLI::App& app, const global_options& global, int& code);
+void add_settings_command(CLI::App& app, const global_options& global, int& code);
+void add_history_command(CLI::App& app, const global_options& global, int& code);
 void add_console_command(CLI::App& app, const global_options& global, int& code);
 void add_security_commands(CLI::App& app, const global_options& global, int& code);
 void add_verify_command(CLI::App& app, const global_options& global, int& code);

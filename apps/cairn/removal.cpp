@@ -207,11 +207,21 @@ bool user_agrees(const std::string& question) {
   return false;
 }
 
+bool can_ask_user() {
+  return question_screen() != nullptr;
+}
+
+int confirm(const std::string& question) {
+  if (user_agrees(question)) return exit_ok;
+  print_error("nothing was changed");
+  return interrupted().load() ? exit_interrupted : exit_failed;
+}
+
 int run_removal(const removal& change, const global_options& global,
                 const std::function<status(net::log_client&)>& apply, const std::string& done) {
   const auto client = open_client(global);
   if (!client) return exit_usage;
-  const bool asks = !change.confirmed && question_screen() != nullptr;
+  const bool asks = !change.confirmed && can_ask_user();
   std::optional<result<removal_forecast>> counted;
   if (may_remove(change) && (asks || !global.quiet)) {
     auto forecast = forecast_of(*client, change);
@@ -220,10 +230,7 @@ int run_removal(const removal& change, const global_options& global,
     const bool missing = forecast.code() == errc::not_found;  // `apply` will say so
     const std::string question = asks && !missing ? removal_question(change, forecast) : "";
     if (!question.empty()) {
-      if (!user_agrees(question)) {
-        print_error("nothing was changed");
-        return interrupted().load() ? exit_interrupted : exit_failed;
-      }
+      if (const int code = confirm(question); code != exit_ok) return code;
       forecast = forecast_of(*client, change);  // time has passed
     }
     counted = std::move(forecast);

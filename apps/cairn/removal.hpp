@@ -29,5 +29,8 @@ struct removal {
 /// Asks on the terminal. True if the answer is yes, or if nobody is there to ask: standard input or
 /// output is not a terminal, or this is a background job.
 [[nodiscard]] bool user_agrees(const std::string& question);
+[[nodiscard]] bool can_ask_user();
+/// exit_ok if user_agrees(). Otherwise it says that nothing was changed.
+[[nodiscard]] int confirm(const std::string& question);
 
 }  // namespace cairn::cli

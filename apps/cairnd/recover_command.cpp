@@ -4,12 +4,14 @@
 #include "apps/cairnd/recover_command.hpp"
 
 #include "actors/cluster/roster.hpp"
+#include "actors/replica/announced_flags.hpp"
 #include "actors/replica/log_store.hpp"
 #include "actors/streams/stream_files.hpp"
 #include "actors/streams/stream_holes.hpp"
 #include "actors/streams/stream_store.hpp"
 #include "apps/cairnd/node.hpp"
 #include "apps/cairnd/stopped_node.hpp"
+#include "net/explain/settings_text.hpp"
 #include "storage/base/checksum.hpp"
 #include "storage/base/text.hpp"
 #include "storage/files/posix_env.hpp"
@@ -32,6 +34,7 @@ struct remains {
   std::size_t unconfirmed_count = 0;             // entries that are not known to be committed
   bool half_filled = false;                      // it was catching up, and may have holes
   std::map<std::string, std::uint64_t> holes{};  // see actors::find_holes
+  set_values settings{};
 };
 
 /// What the operator has agreed to lose.
@@ -72,7 +75,8 @@ result<remains> read_remains(actors::log_store& store) {
                  .last_ms = boot->last_timestamp_ms,
                  .unconfirmed_count = streams->unapplied.size(),
                  .half_filled = boot->last < streams->store->whole_at(),
-                 .holes = holes ? *std::move(holes) : decltype(remains::holes){}};
+                 .holes = holes ? *std::move(holes) : decltype(remains::holes){},
+                 .settings = store.streams()->report_settings().set};
 }
 
 status check_holes(const std::string& path, const remains& found, bool accepted) {
@@ -129,6 +133,18 @@ std::string confirmation_code(const node_identity& node, const remains& found) {
   return fmt::format("{:08x}", checksum32(as_byte_span(facts)));
 }
 
+void print_changed_settings(const node_identity& node, const remains& found) {
+  flags_by_member members = actors::announced_flags(found.members);
+  const cluster_settings before = settings_in_effect(found.settings, members);
+  std::erase_if(members, [&](const auto& one) { return one.first != node.node_id; });
+  const auto forecast =
+      console::forecast_settings(before, settings_in_effect(found.settings, members));
+  if (members.empty() || forecast.lines.empty()) return;
+  fmt::print(
+      "- Only this node's flags will count. Unless you change them before its start:\n  {}\n",
+      fmt::join(forecast.lines, "\n  "));
+}
+
 void print_remains(const node_identity& node, const remains& found) {
   const std::string time = utc_text(found.last_ms);
   fmt::print("node           {}\ncluster        {}\n", node.node_id, node.cluster_id);
@@ -156,6 +172,15 @@ void print_remains(const node_identity& node, const remains& found) {
   }
   if (!found.members.is_voter(raft::node_id(node.number))) {
     fmt::print("- This node is not a voter, so it may be far behind.\n");
+  }
+  print_changed_settings(node, found);
+  // Also if it knows no pack: the others may have begun to upload while it was down.
+  fmt::print(
+      "- With --history-target, a takeover of the bucket must follow. Packs may have been\n"
+      "  rewritten while this node was down; it cannot read their records until then.\n");
+  if (found.context.version < proto::k_cluster_version_settings) {
+    fmt::print("  Packs that were rewritten below cluster version {} are LOST to it.\n",
+               proto::k_cluster_version_settings);
   }
 }
 
@@ -191,9 +216,10 @@ void print_next_steps(const node_identity& node) {
       "Node {} is now the only member of cluster {}.\n"
       "1. If it has a backup target, set a new one. Keep the old one: it may have lost records.\n"
       "2. Start the node as usual.\n"
-      "3. Add nodes with empty data directories and --join.\n"
-      "With --history-target, keep the target. Before step 2, check it with 'cairn verify DIR\n"
-      "--history-target TARGET', and delete its object 'owner' (see history.md).\n",
+      "3. With --history-target, keep the target, and run 'cairn history takeover'. It rebuilds\n"
+      "   the packs that were rewritten while this node was down. (Below cluster version 7,\n"
+      "   delete the object 'owner' instead; see history.md.)\n"
+      "4. Add nodes with empty data directories and --join.\n",
       node.node_id, node.cluster_id);
 }
 
@@ -227,6 +253,7 @@ status recover_directory(const std::string& path, const std::string& confirmatio
   }
   if (auto begun = data->begin_recovery(); !begun) return begun;
   print_next_steps(data->identity());
+  print_changed_settings(data->identity(), *found);
   return {};
 }
 

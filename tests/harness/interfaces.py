@@ -85,6 +85,7 @@ REQUESTS = [
     (201, "PUT /v1/streams/{stream}", '{"expire_ms":9999999,"max_record_bytes":999}', JSON),
     (200, "PUT /v1/defaults", '{"prefix":"a/","settings":{"retention_records":9}}', JSON), (200, "GET /v1/defaults"),
     (200, "PUT /v1/limits", '{"streams_max":999}', JSON),
+    (200, "GET /v1/settings"), (200, "PATCH /v1/settings", '{"backup_keep":9}', JSON),
     (201, "PUT /v1/stream/{path}", "", JSON), (204, "POST /v1/stream/{path}", "1", JSON),
     (200, "GET /v1/stream/{path}"), (204, "DELETE /v1/stream/{path}"),
     (200, "GET /v1/log"), (200, "GET /v1/log/raft"), (200, "POST /v1/log/leader", '{"node":"n1"}', JSON),
@@ -104,7 +105,7 @@ COMMANDS = [
     "streams list -o json", "streams describe -o json", "cluster members -o json", "cluster log -o json",
     "subscriptions create work --stream default -o json", "subscriptions list -o json",
     "subscriptions pending work -o json", "subscriptions resume work -o json", "subscriptions delete work --yes",
-    "cluster transfer-leader n1 --log default", "log-level -o json",
+    "cluster transfer-leader n1 --log default", "log-level -o json", "settings -o json",
     "bench read --log default -c 1 -b 1 -d 0.1 --warm-up 0 -o json",
     "bench read -l default -c 1 -b 1 -d 0.1 --warm-up 0 -o json",
     "bench read -c 1 -b 1 -d 0.1 --warm-up 0 -o json",
@@ -120,6 +121,7 @@ OPTIONAL_REQUESTS = [
     (200, "GET /v1/streams/{stream}/cursors"), (200, "GET /v1/subscriptions"),
     (200, "GET /v1/subscriptions/{name}"), (200, "PATCH /v1/subscriptions/{name}", "{}", JSON),
     (409, "POST /v1/subscriptions/{name}/pull", "{}", JSON),
+    (409, "POST /v1/log/history/discard", '{"unknown":9}', JSON), (202, "POST /v1/log/history/takeover"),
 ]
 OPTIONAL_COMMANDS = [
     "subscriptions describe c -o json", "subscriptions pending work -o json", "subscriptions pause work -o json",
@@ -128,7 +130,7 @@ OPTIONAL_COMMANDS = [
 ]
 
 # Below these members are the user's data, names of nodes and stages, or Protobuf messages.
-OPAQUE = {"value", "headers", "failed", "latencies", "lag", "answers"}
+OPAQUE = {"value", "headers", "failed", "latencies", "lag", "answers", "flags"}
 COMMON_HEADERS = {"cairn-node", "cairn-cluster", "traceparent"}  # listed for /livez only
 TYPES = {bool: "bool", int: "number", float: "number", str: "text", list: "list", dict: "object"}
 

@@ -1,0 +1,133 @@
+// `cairn history`: the two decisions about the bucket that a cluster leaves to its operator.
+#include "apps/cairn/commands.hpp"
+#include "apps/cairn/json_fields.hpp"
+#include "apps/cairn/numbers.hpp"
+#include "apps/cairn/removal.hpp"
+#include "apps/cairn/visible_text.hpp"
+
+#include <fmt/format.h>
+#include <thread>
+
+namespace cairn::cli {
+namespace {
+
+struct history_options {
+  bool confirmed = false;
+  std::uint64_t wait_s = 600;
+  std::optional<std::uint64_t> unknown;
+};
+
+int tell_takeover(const boost::json::object& history, const global_options& global) {
+  if (const std::string foreign = net::text_of(history, "foreign"); !foreign.empty()) {
+    print_error(fmt::format(
+        "the takeover has failed: another cluster still uses the bucket, and wrote {}. Stop that "
+        "cluster, or give this one a copy of the bucket",
+        foreign));
+    return exit_failed;
+  }
+  std::string text = "This cluster has taken over the bucket.\n";
+  if (const auto missing = net::number_of(history, "missing"); missing > 0U) {
+    text += fmt::format("It lacks {}: see 'cairn doctor'.\n", count_of(*missing, "pack"));
+  } else if (const auto unknown = net::number_of(history, "unknown"); unknown > 0U) {
+    text += fmt::format("It has {}: see 'cairn history discard --help'.\n",
+                        count_of(*unknown, "unknown pack"));
+  }
+  if (!global.quiet) print_visibly(stdout, text);
+  return exit_ok;
+}
+
+// The result is in the log, so any node can tell it once it has applied `position`.
+int await_takeover(net::log_client& client, std::uint64_t position, const history_options& options,
+                   const global_options& global) {
+  const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(options.wait_s);
+  std::string cause;
+  while (!interrupted().load() && std::chrono::steady_clock::now() < deadline) {
+    const auto body = client.get("/v1/log");
+    const auto log = net::answer_object(body ? *body : "");
+    auto history = net::object_of(log, "history");
+    if (net::number_of(log, "next_position") > position && history["taking_over"] == false)
+      return tell_takeover(history, global);
+    cause = body ? net::text_of(history, "trouble") : body.error().detail;
+    if (const auto& refused = client.failure().refused; !body && refused && refused->status == 403)
+      break;
+    std::this_thread::sleep_for(std::chrono::milliseconds(200));
+  }
+  print_error(fmt::format("the takeover goes on; 'cairn doctor' shows its result{}{}",
+                          cause.empty() ? "" : ". Last problem: ", cause));
+  return interrupted().load() ? exit_interrupted : exit_unknown;
+}
+
+int run_history_takeover(const history_options& options, const global_options& global) {
+  const auto client = open_client(global);
+  if (!client) return exit_usage;
+  const char* const question =
+      "After a takeover, this cluster DELETES the packs that it no longer needs, even if a stopped "
+      "cluster needs them.";
+  if (const int code = options.confirmed ? 0 : confirm(question); code != exit_ok) return code;
+  const auto answer = client->change("POST", "/v1/log/history/takeover", "{}");
+  if (!answer) return report_failure(*client, answer.error(), global);
+  if (!global.quiet)
+    fmt::print(stderr, "The takeover has begun. The leader waits for other clusters to answer.\n");
+  if (options.wait_s == 0) return exit_ok;
+  const auto position = net::number_of(net::answer_object(*answer), "position");
+  return await_takeover(*client, position.value_or(0), options, global);
+}
+
+result<std::uint64_t> count_unknown_packs(net::log_client& client) {
+  const auto body = client.get("/v1/log");
+  if (!body) return body.error();
+  const auto log = net::answer_object(*body);
+  return net::number_of(net::object_of(log, "history"), "unknown").value_or(0);
+}
+
+int run_history_discard(const history_options& options, const global_options& global) {
+  const auto client = open_client(global);
+  if (!client) return exit_usage;
+  const auto count = options.unknown ? *options.unknown : count_unknown_packs(*client);
+  if (!count) return report_failure(*client, count.error(), global);
+  const std::string question =
+      fmt::format("This DELETES {} from the bucket, maybe the last copy of some records.",
+                  count_of(*count, "unknown pack"));
+  if (const int code = options.confirmed ? 0 : confirm(question); code != exit_ok) return code;
+  const auto answer =
+      client->change("POST", "/v1/log/history/discard", fmt::format(R"({{"unknown":{}}})", *count));
+  if (!answer) return report_failure(*client, answer.error(), global);
+  if (global.quiet) return exit_ok;
+  const auto after = count_unknown_packs(*client);
+  const std::uint64_t left = after ? std::min(*after, *count) : 0;
+  fmt::print("Moved {} to the trash.{}\n", count_of(*count - left, "unknown pack"),
+             left == 0 ? "" : " Repeat the command for the rest.");
+  return exit_ok;
+}
+
+}  // namespace
+
+void add_history_command(CLI::App& app, const global_options& global, int& code) {
+  auto options = std::make_shared<history_options>();
+  auto* history = app.add_subcommand("history", "Take over the bucket, or discard unknown packs");
+  history->require_subcommand(1);
+  history->footer("Examples:\n  cairn history takeover\n  cairn history discard\n");
+
+  auto* takeover = history->add_subcommand("takeover", "Make this cluster the bucket's writer");
+  takeover->add_option("--wait", options->wait_s, "Seconds to wait for the result; 0: do not wait")
+      ->transform(whole_number(0, 86'400))
+      ->capture_default_str();
+  takeover->footer(
+      "Use it after 'cairnd recover', or when a copy of the cluster has written to the bucket.\n"
+      "It rebuilds missing packs from newer ones. It fails if the other cluster answers.\n\n"
+      "Example:\n  cairn history takeover\n");
+  takeover->callback([options, &global, &code] { code = run_history_takeover(*options, global); });
+
+  auto* discard = history->add_subcommand("discard", "Delete the packs that the log does not name");
+  discard->add_option("--unknown", options->unknown, "Only if there are exactly this many")
+      ->transform(whole_number(0));
+  discard->footer(
+      "Such packs may have records that a recovery has lost: copy the bucket first if you want\n"
+      "those. Erasure waits until the packs are gone.\n\n"
+      "Example:\n  cairn history discard --unknown 3 --yes\n");
+  discard->callback([options, &global, &code] { code = run_history_discard(*options, global); });
+  for (CLI::App* one : {takeover, discard})
+    one->add_flag("--yes,-y", options->confirmed, "Do not ask first");
+}
+
+}  // namespace cairn::cli
