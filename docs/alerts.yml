@@ -106,6 +106,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has trouble with the history in the bucket"
           what_to_do: "history.trouble in that node's GET /v1/log gives the reason (docs/history.md)."
+      - alert: CairnSettingsConflict
+        expr: cairn_settings_conflicts > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} sees flags that differ between the nodes, or that a cluster setting beats"
+          what_to_do: "'cairn settings' names the nodes and the flags (docs/settings.md)."
       # Only the leader's values count: a follower that is cut off shows a lag that does not exist.
       - alert: CairnSubscriptionNearRetention
         expr: max without (instance, pod) (cairn_subscription_lag_seconds / cairn_subscription_retention_seconds and on (job, instance) cairn_raft_leads == 1) > 0.8

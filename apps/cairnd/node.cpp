@@ -110,6 +110,8 @@ node_actors_config actors_config(const node_config& config, const data_directory
   out.log.log = config.log;
   out.log.retention = config.retention;
   out.log.history = config.history;
+  out.log.backup_keep = config.backup.keep;
+  out.log.flags_given = config.flags_given;
   out.limits = config.limits;
   out.readers = config.readers;
   out.retention_interval = milliseconds(config.retention_check_ms);
@@ -205,7 +207,7 @@ struct running_node {
       std::make_shared<cairn::actors::node_events>(*env, env->random_u64());
   std::shared_ptr<node_registry> registry = std::make_shared<node_registry>();
   std::shared_ptr<node_sampler> sampler = std::make_shared<node_sampler>();
-  subscription_watch subscriptions{config.retention.ms};
+  subscription_watch subscriptions;
   node_lifecycle lifecycle{events, config.node_id, std::string(k_version)};
   node_security security;
   std::shared_ptr<cairn::actors::strand_pool> threads =
@@ -241,11 +243,13 @@ actors::inspect_actor_config inspect_of(const running_node& node,
        .http = node.http,
        .started_ms = node.started_ms,
        .subscriptions = node.subscriptions.health,
-       .observers = [hub = node.hub.get()] {
-         const auto links = hub->links();
-         return static_cast<std::uint32_t>(std::count_if(
-             links.begin(), links.end(), [](const auto& link) { return link.observer; }));
-       }});
+       .flags = [&node] { return flags_to_compare(node.config, node.security.webhooks.get()); },
+       .observers =
+           [hub = node.hub.get()] {
+             const auto links = hub->links();
+             return static_cast<std::uint32_t>(std::count_if(
+                 links.begin(), links.end(), [](const auto& link) { return link.observer; }));
+           }});
   return out;
 }
 
@@ -449,7 +453,8 @@ int serve(running_node& node, data_directory& data) {
                              .cluster = actors.cluster_view(),
                              .times = actors.observer().times(),
                              .events = node.events,
-                             .system = &node.system});
+                             .system = &node.system,
+                             .bucket = actors.config().log.history.target});
   add_node_metrics(*node.registry, *node.sampler->sources.get());
   add_node_log_metrics(*node.registry, node.log);
   node.subscriptions.start(*node.registry, *node.sampler->sources.get());
@@ -467,6 +472,7 @@ int serve(running_node& node, data_directory& data) {
   };
   for (push(); node.end.wait_for_wake(k_look_ms); push()) {
     node.subscriptions.tick();
+    node.lifecycle.check_settings(actors.streams()->report_settings());
     node.lifecycle.check_readiness(node.backend->unready_reasons());
     node.lifecycle.check_connections(node.gateway->connections(),
                                      config.http_limits.max_connections);

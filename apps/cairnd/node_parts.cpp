@@ -2,6 +2,7 @@
 
 #include "apps/config/version.hpp"
 
+#include <fmt/format.h>
 #include <utility>
 
 namespace cairn::apps {
@@ -48,10 +49,30 @@ v1::LogState log_limits_of(const node_config& config) {
   v1::LogState out;
   out.set_segment_bytes(config.log.segment_bytes);
   out.set_segment_ms(config.retention.segment_ms);
-  out.set_retention_bytes(config.retention.bytes);
-  out.set_retention_ms(config.retention.ms);
   out.set_max_record_bytes(config.max_record_bytes);
   return out;
+}
+
+std::map<std::string, std::string> flags_to_compare(const node_config& config,
+                                                    const net::webhook::rules* webhooks) {
+  const auto bare = [](const std::string& path) {
+    return path.substr(0, path.find_last_not_of('/') + 1);
+  };
+  return {
+      {"history-target", config.history.target ? bare(config.history.target->name()) : ""},
+      {"backup-target", bare(config.backup.target)},
+      {"backup-interval-ms", fmt::to_string(config.backup.interval_ms)},
+      {"backup-offset-ms", fmt::to_string(config.backup.offset_ms)},
+      {"webhook-allow", fmt::format("{}", fmt::join(config.webhooks.allow.words(), ","))},
+      {"webhook-key-file", webhooks != nullptr ? "fingerprint " + webhooks->fingerprints() : ""},
+      {"heartbeat-ms", fmt::to_string(config.heartbeat_ms)},
+      {"election-ms", fmt::to_string(config.election_ms)},
+      {"auto-create", config.auto_create ? "true" : "false"},
+      {"max-record-bytes", fmt::to_string(config.max_record_bytes)},
+      // Below k_cluster_version_settings, one node's value of these can delete data.
+      {"retention-ms", fmt::to_string(config.retention.ms)},
+      {"retention-bytes", fmt::to_string(config.retention.bytes)},
+      {"backup-keep", fmt::to_string(config.backup.keep)}};
 }
 
 }  // namespace cairn::apps

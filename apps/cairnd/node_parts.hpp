@@ -6,6 +6,7 @@
 #include "apps/peer/peer_hub.hpp"
 #include "net/backend.hpp"
 #include "net/loop/gateway.hpp"
+#include "net/webhook/rules.hpp"
 #include "proto/cairn/v1/inspect.pb.h"
 #include "proto/cluster_context.hpp"
 
@@ -25,5 +26,10 @@ namespace cairn::apps {
 
 /// The log's settings for HTTP clients and for the console.
 [[nodiscard]] v1::LogState log_limits_of(const node_config& config);
+
+/// The flags that `cairn doctor` compares between nodes. Every observer sees them, so they have no
+/// secrets. `webhooks` may be null.
+[[nodiscard]] std::map<std::string, std::string> flags_to_compare(
+    const node_config& config, const net::webhook::rules* webhooks);
 
 }  // namespace cairn::apps

@@ -4,8 +4,10 @@
 
 #include "net/client/log_client.hpp"
 #include "net/explain/explain.hpp"
+#include "proto/backup_page.hpp"
 
 #include <boost/json/object.hpp>
+#include <map>
 
 namespace cairn::console {
 
@@ -24,6 +26,25 @@ inline constexpr std::uint64_t k_free_bytes_min = 1'000'000'000;
 /// Connects to nothing, and adds nothing if no member has a Kafka port.
 void check_kafka_addresses(const std::vector<boost::json::object>& members,
                            std::vector<finding>& into);
+
+/// Reports the conflicts in GET /v1/settings, which covers members that are down too.
+void check_settings(net::log_client& client, std::vector<finding>& into);
+/// Compares the flags in `facts`, which has GET /v1/node by node id. If the cluster `has_settings`,
+/// it leaves their flags to check_settings().
+void compare_flags(const std::map<std::string, boost::json::object>& facts, bool has_settings,
+                   std::vector<finding>& into);
+
+/// Finds the topics that nothing shrinks: those with cleanup.policy=compact and without `delete`.
+class compact_topics {
+public:
+  /// Pass the pages of a backup's list of streams. corruption.
+  [[nodiscard]] status take(const proto::backup_page& page);
+  /// Adds a note for each. `spared`: the cluster version keeps the retention away from them.
+  void report(bool spared, std::vector<finding>& into) const;
+
+private:
+  std::map<std::string, std::uint64_t> bytes_;  // by the stream of partition 0
+};
 
 /// Checks a data directory, or a directory that will become one, and its disk. Writes to a
 /// temporary file there; a node may be running. invalid_argument: not a directory.

@@ -267,7 +267,32 @@ void check_history(const scrape& of, net::log_client& node, std::vector<finding>
   }
 }
 
-void check_restores(net::log_client& client, std::vector<finding>& into) {
+/// What the leader's last listing of the bucket has found. All members know it from the log.
+void check_packs(net::log_client& client, std::vector<finding>& into) {
+  const auto log = get_object(client, "/v1/log");
+  if (!log) {
+    into.push_back({"unchecked", weight::bad, "Cannot check the log: " + log.error().detail + '.'});
+    return;
+  }
+  json::object history = net::object_of(*log, "history");
+  if (history["taking_over"] == true)
+    into.push_back({"packs", weight::note, "A takeover of the bucket is running."});
+  if (const auto missing = number_of(history, "missing"); missing > 0U) {
+    into.push_back({"packs", weight::bad,
+                    fmt::format("The bucket is missing {}.", count_of(*missing, "pack")),
+                    "After a recovery, run 'cairn history takeover'. Otherwise see "
+                    "/usr/share/doc/cairn/history.md."});
+  }
+  if (const auto unknown = number_of(history, "unknown"); unknown > 0U) {
+    const bool erases = number_of(*log, "erase_within_ms") > 0U;
+    into.push_back({"packs", erases ? weight::bad : weight::note,
+                    fmt::format("The bucket has {}{}.", count_of(*unknown, "unknown pack"),
+                                erases ? ", so erased_to waits" : ""),
+                    "See 'cairn history discard --help'."});
+  }
+}
+
+void check_streams(net::log_client& client, bool spares_topics, std::vector<finding>& into) {
   const auto read = [&](const read_request& request) -> result<shared_bytes> {
     const std::uint64_t from = std::get<saved_streams_query>(request.what).from;
     auto page = client.get(fmt::format("/v1/backup/streams?from={}", from));
@@ -277,6 +302,7 @@ void check_restores(net::log_client& client, std::vector<finding>& into) {
   std::vector<std::string> names;
   std::size_t count = 0;
   double ahead_s = 0;
+  compact_topics topics;
   const auto listed =
       backup::cluster_access{{}, read}.list_streams("", [&](proto::backup_page& page) {
         ahead_s = static_cast<double>(page.time_ms - wall_clock_ms()) / 1000;
@@ -284,15 +310,16 @@ void check_restores(net::log_client& client, std::vector<finding>& into) {
           if (!backup::mark_of(stream).empty() && ++count <= k_stream_names_max)
             names.push_back("'" + stream.name + "'");
         }
-        return status();
+        return topics.take(page);
       });
+  topics.report(spares_topics, into);
   if (!listed) {
     // All other checks need only the permission 'observe'.
     const bool denied = listed.error().detail.find("(HTTP 403") != std::string::npos;
     const bool of_bucket = listed.error().detail.find(k_bucket_read_failed) != std::string::npos;
-    into.push_back(
-        {"restore", denied || of_bucket ? weight::note : weight::bad,
-         fmt::format("Cannot check for unfinished restores: {}.", listed.error().detail)});
+    into.push_back({"restore", denied || of_bucket ? weight::note : weight::bad,
+                    fmt::format("Cannot check for unfinished restores and uncompacted topics: {}.",
+                                listed.error().detail)});
   }
   // Only a note: the log's time cannot be set back.
   if (ahead_s > k_log_ahead_s_max) {
@@ -394,8 +421,16 @@ status check_cluster(net::log_client& client, const net::client_options& options
     if (!no_leader->advice.empty()) no_leader->advice += ' ';
     no_leader->advice += "If a majority is lost permanently, see 'cairnd recover --help'.";
   } else if (number_of(*cluster, "cluster_version") > proto::k_cluster_version_first) {
-    check_restores(client, into);
+    check_streams(
+        client, number_of(*cluster, "cluster_version") >= proto::k_cluster_version_settings, into);
   }
+  const bool has_settings =
+      number_of(*cluster, "cluster_version") >= proto::k_cluster_version_settings;
+  if (has_settings) {
+    check_settings(client, into);
+    check_packs(client, into);
+  }
+  compare_flags(facts, has_settings, into);
   check_links(facts, into);
   check_clocks(clocks, into);
   into.push_back({"fdatasync", weight::note, "Mount options were not checked.",

@@ -1,5 +1,7 @@
 // Metrics of the log and its Raft group, collected at each scrape.
 
+#include "actors/state/history_table.hpp"
+#include "actors/state/stream_state.hpp"
 #include "apps/metrics/node_metrics.hpp"
 
 #include <prometheus/metric_type.h>
@@ -90,7 +92,7 @@ void collect_streams(const node_metric_sources& from, singles& log) {
   log.gauge("cairn_erasure_position",
             "Records that died before this position are gone from all members",
             files->erasure.erased_to.value());
-  log.gauge("cairn_erasure_deadline_seconds", "The value of --erase-within-ms; 0: none",
+  log.gauge("cairn_erasure_deadline_seconds", "The setting erase_within_ms; 0: none",
             static_cast<double>(files->erasure.within_ms) / 1e3);
   log.gauge("cairn_erasure_delay_seconds",
             "How long erasure has lagged behind the log; 0 without a deadline",
@@ -109,7 +111,8 @@ void collect_streams(const node_metric_sources& from, singles& log) {
 
 void collect_history(const node_metric_sources& from, singles& log) {
   const actors::history_counts counts = from.admission->stream_counts.get()->history;
-  const auto uploads = from.admission->uploads.get();
+  const auto uploads =
+      from.admission->uploads.get()->with_silence(from.bucket.get(), from.env->monotonic_ns());
   log.gauge("cairn_history_bytes", "Size of the packs in the bucket", counts.bytes);
   log.gauge("cairn_history_packs", "Packs in the bucket", counts.packs);
   log.gauge("cairn_history_position", "All positions below this one are in the bucket",
@@ -117,13 +120,32 @@ void collect_history(const node_metric_sources& from, singles& log) {
   log.gauge("cairn_history_cache_bytes", "Disk space of the cache for the bucket",
             counts.cache_bytes);
   log.gauge("cairn_history_delay_seconds", "How long uploads have been behind; 0: they are not",
-            static_cast<double>(uploads->delay_ms(from.env->monotonic_ns())) / 1e3);
+            static_cast<double>(uploads.delay_ms(from.env->monotonic_ns())) / 1e3);
   log.gauge("cairn_history_trouble", "1 if this node's work with the bucket fails",
-            uploads->trouble.empty() && !counts.lacks_target ? 0 : 1);
+            uploads.trouble.empty() && !counts.lacks_target ? 0 : 1);
+  log.gauge("cairn_history_writes", "1 if this node leads and may upload", uploads.writes ? 1 : 0);
+  const auto found = from.streams->with_state([](const actors::stream_state& state, const auto&) {
+    return state.history().head().findings();
+  });
+  log.gauge("cairn_history_unknown_packs", "Packs in the bucket that the log does not name",
+            found.unknown_packs());
+  log.gauge("cairn_history_missing_packs", "Packs that the log names and the bucket lacks",
+            found.missing_packs());
   log.counter("cairn_history_reads_total", "GET requests for parts of packs", counts.reads);
   log.counter("cairn_history_read_bytes_total", "Bytes read from the bucket", counts.read_bytes);
   log.counter("cairn_history_read_failures_total", "Failed reads from the bucket",
               counts.read_failures);
+}
+
+void collect_settings(const node_metric_sources& from, metric_families& to) {
+  const settings_report report = from.streams->report_settings();
+  auto& values = add_family(to, "cairn_settings_value", "Cluster settings in effect on this node",
+                            MetricType::Gauge);
+  for (const cluster_setting& setting : k_cluster_settings)
+    add_sample(values, {{"setting", std::string(setting.name)}}, report.values.*setting.value);
+  singles{to, {}}.gauge("cairn_settings_conflicts",
+                        "Cluster settings whose flags differ or are ignored",
+                        conflicts_of(report).size());
 }
 
 // Looks in the order in which work is handed on, so that none is missed on its way.
@@ -163,6 +185,7 @@ void collect_log(const node_metric_sources& from, metric_families& to) {
             admission.damaged_entries.load());
   collect_streams(from, log);
   collect_history(from, log);
+  collect_settings(from, to);
   log.gauge("cairn_log_size_bytes", "Size of the log on disk", admission.size_bytes.load());
   log.gauge("cairn_log_first_position", "Records of all streams below this position have expired",
             from.streams->summary().applied.first_position.value());

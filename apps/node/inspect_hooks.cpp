@@ -28,6 +28,8 @@ std::function<void(v1::NodeFacts&)> process_facts_hook(process_sources sources) 
     facts.set_threads(static_cast<std::uint32_t>(process_threads()));
     facts.set_observers(from.observers());
     facts.set_open_files(static_cast<std::uint32_t>(process_open_files()));
+    for (const auto& [name, value] : from.flags())
+      (*facts.mutable_flags())[name] = value;
     if (!from.subscriptions) return;
     if (const auto health = from.subscriptions->get(); health->count() > 0)
       *facts.mutable_subscriptions() = *health;

@@ -57,6 +57,7 @@ result<allow_list> allow_list::parse(std::string_view text) {
           clean_text(word, 300));
     }
     list.entries_.push_back(*std::move(one));
+    list.words_.emplace(word);
   }
   return list;
 }

@@ -7,6 +7,7 @@
 #include "net/outbound/url.hpp"
 #include "net/webhook/address.hpp"
 
+#include <set>
 #include <vector>
 
 namespace cairn::net::webhook {
@@ -20,6 +21,8 @@ public:
   [[nodiscard]] static result<allow_list> parse(std::string_view text);
 
   [[nodiscard]] bool empty() const { return entries_.empty(); }
+  /// The entries as they were given.
+  [[nodiscard]] const std::set<std::string>& words() const { return words_; }
 
   /// invalid_argument says what to change. It does not repeat the URL's path or password.
   [[nodiscard]] result<outbound::url> check_url(std::string_view text) const;
@@ -38,6 +41,7 @@ private:
   [[nodiscard]] bool lists(const outbound::url& where, bool by_star) const;
 
   std::vector<entry> entries_;
+  std::set<std::string> words_;
 };
 
 }  // namespace cairn::net::webhook

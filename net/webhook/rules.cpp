@@ -8,11 +8,9 @@ namespace cairn::net::webhook {
 status rules::take_keys(std::string_view file) {
   auto keys = parse_keys(file);
   if (!keys) return invalid("the webhook key file {}: {}", key_file_, keys.error().detail);
-  std::string fingerprints;
-  for (const std::string& key : *keys)
-    fingerprints += (fingerprints.empty() ? "" : ", ") + fingerprint_of(key);
+  keys_.set(*keys);
   log_info(log_component::node)
-      .say("the webhook keys in {} have the fingerprints {}", key_file_, fingerprints);
+      .say("the webhook keys in {} have the fingerprints {}", key_file_, fingerprints());
   if (std::ranges::any_of(*keys, [](const auto& key) { return key.size() < k_good_key_bytes; })) {
     log_warning(log_component::node)
         .say(
@@ -20,8 +18,15 @@ status rules::take_keys(std::string_view file) {
             "Make one with 'openssl rand -hex 32'.",
             key_file_, k_good_key_bytes);
   }
-  keys_.set(*std::move(keys));
   return {};
+}
+
+std::string rules::fingerprints() const {
+  const auto keys = keys_.get();
+  std::string all;
+  for (const std::string& key : *keys)
+    all += (all.empty() ? "" : ", ") + fingerprint_of(key);
+  return all;
 }
 
 result<bool> rules::reload_keys() {

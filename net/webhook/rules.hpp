@@ -27,6 +27,8 @@ public:
   [[nodiscard]] std::string secret_for(std::string_view salt) const override;
   /// The value of `webhook-signature`: one signature for each key.
   [[nodiscard]] std::string sign(std::string_view salt, const signed_content& content) const;
+  /// Of the keys in use, separated by commas.
+  [[nodiscard]] std::string fingerprints() const;
 
   const allow_list allow;
 

@@ -1,0 +1,54 @@
+// Checks that the members' flags fit together.
+#include "apps/cairn/json_fields.hpp"
+#include "apps/doctor/doctor.hpp"
+#include "storage/base/cluster_settings.hpp"
+
+#include <algorithm>
+#include <fmt/format.h>
+
+namespace cairn::console {
+
+void check_settings(net::log_client& client, std::vector<finding>& into) {
+  const auto body = client.get("/v1/settings");
+  if (!body) {
+    into.push_back({"unchecked", weight::bad,
+                    fmt::format("Cannot check the cluster's settings: {}.", body.error().detail)});
+    return;
+  }
+  const auto conflicts = cli::objects_in(net::answer_object(*body), "conflicts");
+  for (const auto& one : conflicts) {
+    into.push_back(
+        {"settings", weight::bad, cli::text_in(one, "text"), cli::text_in(one, "advice")});
+  }
+  if (conflicts.empty())
+    into.push_back({"settings", weight::good, "The nodes agree on what the cluster keeps."});
+}
+
+void compare_flags(const std::map<std::string, boost::json::object>& facts, bool has_settings,
+                   std::vector<finding>& into) {
+  std::map<std::string, std::map<std::string, std::vector<std::string>>> nodes;  // by flag, value
+  for (const auto& [node, told] : facts) {
+    const auto& flags = net::object_of(told, "flags");
+    for (const auto& flag : flags)
+      nodes["--" + std::string(flag.key())][net::text_of(flags, flag.key())].push_back(node);
+  }
+  // These may differ for a reason, and no request fails because of it.
+  constexpr std::array<std::string_view, 5> k_harmless{"--backup-target", "--backup-interval-ms",
+                                                       "--backup-offset-ms", "--heartbeat-ms",
+                                                       "--election-ms"};
+  for (const auto& [flag, by_value] : nodes) {
+    const bool is_setting =
+        std::ranges::count(k_cluster_settings, flag, &cluster_setting::flag) > 0;
+    if (by_value.size() < 2 || (is_setting && has_settings)) continue;
+    std::string values;
+    for (const auto& [value, names] : by_value) {
+      values += fmt::format("{}{} on {}", values.empty() ? "" : "; ",
+                            value.empty() ? "none" : value, names_text(names));
+    }
+    into.push_back({"flags", std::ranges::count(k_harmless, flag) > 0 ? weight::note : weight::bad,
+                    fmt::format("{} differs between the nodes ({}).", flag, values),
+                    "Each node acts on its own value. Correct the wrong ones."});
+  }
+}
+
+}  // namespace cairn::console
