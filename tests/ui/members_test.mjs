@@ -17,9 +17,14 @@ const steps = {
     // The rig sets these four flags itself.
     const command = (await page.textContent(".panel pre")).replace(/ --(data-dir|http|grpc|peer) \S+/g, "");
     const [, id, flags] = /^cairnd --node-id (\S+) (.*)/.exec(command);
-    n2 = await startNode(id, ...PATIENT, ...flags.split(" "));
+    n2 = await startNode(id, ...PATIENT, "--backup-keep", "30", ...flags.split(" "));
     await until(async () => (await roles()) === "voter,voter");
     await sees(page, "tr", /n2follower/);
+  },
+
+  async "the settings name the node whose flag differs"(page) {
+    await sees(page, "#cluster-settings .warn", /--backup-keep.*30 on n2/);
+    await sees(page, "#cluster-settings tr", /backup_keep30flagsn1: 14, n2: 30/);
   },
 
   async "removing a node asks for its name"(page) {
@@ -27,6 +32,7 @@ const steps = {
     await page.getByLabel("to confirm").fill("n1");
     assert(await page.isDisabled(".danger"));
     await page.getByLabel("to confirm").fill("n2");
+    await sees(page, ".panel .warn", /backup_keep.*30.*14/);
     await audit(page, "remove-node");
     await click(page, "Remove n2", ".panel");
     await until(async () => (await roles()) === "voter");

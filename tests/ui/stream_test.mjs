@@ -217,6 +217,8 @@ const steps = {
       await sees(page, ".bucket", /3.00 GiB in 1,200 packs.* n1 takes 1.00 MiB.* behind for 1 min 30 s/);
       await sees(page, ".bucket .warn", trouble);
     }
+    log.history = { ...history, writes: false, taking_over: true, missing: 2, unknown: 1 };
+    await sees(page, ".bucket", /takeover.*does not upload.*missing 2 packs.*1 unknown pack/s);
     await audit(page, "bucket");
     log.history = { ...history, delay_ms: 0, trouble: null };
     await sees(page, ".bucket", /1.00 MiB.$/);

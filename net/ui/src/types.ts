@@ -1,7 +1,13 @@
 // What the page uses of the answers in net/openapi.json.
 
 export type Member = Record<"id" | "state" | "role" | "http" | "peer" | "version" | "zone", string>;
-export type Cluster = { cluster_id: string | null; node: string; leader: string | null; members: Member[] };
+export type Cluster = {
+  cluster_id: string | null;
+  node: string;
+  leader: string | null;
+  cluster_version?: number | null;
+  members: Member[];
+};
 export type Finding = { topic: string; severity: "good" | "note" | "bad"; text: string; advice: string };
 export type Explanation = {
   headline: string;
@@ -26,8 +32,16 @@ export type Sample = {
   lag: Partial<Record<string, number>>;
 };
 export type Segment = Record<"base_position" | "next_position" | "bytes" | "live_bytes", number> & { sealed: boolean };
-export type History = Record<"packs" | "bytes" | "cache_bytes" | "delay_ms", number> & { trouble: string | null };
+export type History = Record<"packs" | "bytes" | "cache_bytes" | "delay_ms", number> & {
+  trouble: string | null;
+  // Absent on a node of the previous release.
+  writes?: boolean;
+  taking_over?: boolean;
+  unknown?: number;
+  missing?: number;
+};
 export type Log = Record<"streams" | "next_position" | "bytes" | "live_bytes", number> & {
+  leader: string | null;
   segments: Segment[];
   history?: History | null;
 };

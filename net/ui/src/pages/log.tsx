@@ -15,7 +15,7 @@ export function logSentence(log: Log) {
     : `${size(log.live_bytes)} of ${all} are in use. Cairn frees the rest when it cleans segments.`;
 }
 
-export function Bucket({ log: { history } }: { log: Log }) {
+export function Bucket({ log: { history, leader } }: { log: Log }) {
   if (!history) return null;
   return (
     <div class="bucket">
@@ -23,7 +23,15 @@ export function Bucket({ log: { history } }: { log: Log }) {
         The bucket holds {size(history.bytes)} in {counted(history.packs, "pack")}. The cache on {through.value} takes{" "}
         {size(history.cache_bytes)}.
         {history.delay_ms > 0 && ` Uploads have been behind for ${duration(history.delay_ms)}.`}
+        {history.taking_over && " A takeover is running."}
+        {history.writes === false && leader === through.value && " The leader does not upload now."}
       </p>
+      {!!history.missing && <p class="warn">The bucket is missing {counted(history.missing, "pack")}.</p>}
+      {!!history.unknown && (
+        <p class="warn">
+          The bucket has {counted(history.unknown, "unknown pack")}. See <code>cairn history discard --help</code>.
+        </p>
+      )}
       {history.trouble && <p class="warn">Trouble with the bucket: {history.trouble}</p>}
     </div>
   );

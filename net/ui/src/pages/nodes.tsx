@@ -5,6 +5,7 @@ import { explanation, nodes, refresh } from "../live";
 import { Change, Command, Headline, Panel, Pending, Stone, Table } from "../parts";
 import { change, route } from "../route";
 import type { Election, OfAll } from "../types";
+import { ClusterSettings, SettingsWithout } from "./cluster_settings";
 
 type Node = (typeof nodes.value)[number];
 type Facts = { started: string; now: string; links: { node: string; up: boolean }[] };
@@ -60,6 +61,7 @@ function Remove({ id }: { id: string }) {
       <p>
         The cluster will have {counted(voters, "voter")}, and appends will need {Math.floor(voters / 2) + 1} of them.
       </p>
+      <SettingsWithout id={id} />
       <label>
         Type {id} to confirm
         <input {...bound} />
@@ -171,6 +173,7 @@ export function Nodes() {
       <div class="slim">
         <NodePanel />
       </div>
+      <ClusterSettings />
       <div class="columns halves">
         <section>
           <div class="head">
