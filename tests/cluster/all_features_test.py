@@ -11,7 +11,6 @@ import threading
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
-from harness.buckets import KEY, SECRET, Minio
 from harness.case import Case, main, wait_until
 from harness.http import Http, NotSent, Unknown
 from harness.kafka.brokers import BrokerCluster
@@ -21,11 +20,12 @@ from harness.receiver import Receiver
 from harness.rpc import Client, grpc
 from harness.streams import Streams, path
 from harness.subscriptions import Subscription
+from harness.uploads import DirectoryTarget, MinioTarget, wait_history
 
 PATIENCE_S = 180
 ROUND = 15  # records of each protocol between two events
 PAGES = ("/metrics", "/v1/explain", "/v1/actors", "/v1/cluster", "/v1/streams", "/v1/subscriptions", "/v1/samples",
-         "/v1/log/records?from=0&limit=20")
+         "/v1/log/records?from=0&limit=20", "/v1/log", "/v1/node", "/v1/settings")
 
 
 def value(number):
@@ -34,24 +34,21 @@ def value(number):
 
 class AllFeatures(Case):
     def make_bucket(self):
-        """Returns a target and its variables. Without MinIO it is a directory, so that this test always runs."""
-        (self.dir / "minio").mkdir()
+        """Returns the targets of history and backups. Without MinIO they are directories, so this test always runs."""
         try:
-            minio = self.enterContext(Minio(self.dir / "minio", "us-east-1"))
+            history = MinioTarget(self)
         except unittest.SkipTest as missing:
             self.note(f"using a directory: {missing}")
-            (self.dir / "history").mkdir()
-            return self.dir, {}
-        return f"s3://{minio.bucket()}", {"HOME": str(self.dir), "AWS_ENDPOINT_URL": minio.url,
-                                          "AWS_ACCESS_KEY_ID": KEY, "AWS_SECRET_ACCESS_KEY": SECRET}
+            return DirectoryTarget(self.dir / "history"), str(self.dir / "backups")
+        return history, f"s3://{history.bucket}/backups"
 
     def setUp(self):
         super().setUp()
         (self.dir / "key").write_bytes(os.urandom(32))
-        bucket, self.env = self.make_bucket()
-        self.backups = f"{bucket}/backups"
+        self.history, self.backups = self.make_bucket()
+        self.env = self.history.env
         args = [*STEADY_LEADER, "--segment-bytes", "64KiB", "--compress-after-ms", "1s",
-                "--history-target", f"{bucket}/history", "--history-after-ms", "2s",
+                "--history-target", self.history.name, "--history-after-ms", "2s",
                 "--backup-target", self.backups, "--backup-interval-ms", "3s", "--backup-keep", "0",
                 "--webhook-allow", "127.0.0.1", "--webhook-key-file", str(self.dir / "key")]
         self.receiver = self.enterContext(Receiver()).start()
@@ -97,6 +94,13 @@ class AllFeatures(Case):
         self.assertEqual(errors, [None])
         return True
 
+    def change_settings(self, node, number):
+        """To values that keep everything, and back."""
+        values = dict.fromkeys(("retention_ms", "erase_within_ms"), 86_400_000 if number // ROUND % 2 else None)
+        status = self.request(node, "PATCH", "/v1/settings", {}, json.dumps(values).encode())
+        self.assertIn(status, (200, None))
+        return status
+
     def look(self, node, number):
         status = self.request(node, "GET", PAGES[number % len(PAGES)])
         self.assertIn(status, (200, None))
@@ -125,10 +129,14 @@ class AllFeatures(Case):
 
     def change_leaders_under_load(self):
         for name, step in (("http", self.append_http), ("grpc", self.append_grpc), ("kafka", self.append_kafka),
-                           ("pages", self.look)):
+                           ("pages", self.look), ("settings", self.change_settings)):
             self.repeat(name, step)
         self.wait_round()
         follower = self.cluster.followers()[0]
+        wait_history(follower, unknown=1)
+        for decision in (("discard", "--unknown", 1), ("takeover", "--wait", 0)):  # later leaders must finish them
+            done = cairn("-s", follower.url, "history", *decision, "--yes")
+            self.assertEqual(done.returncode, 0, done.stderr)
         wait_until(lambda: self.cluster.command("cluster", "transfer-leader", follower.node_id).returncode == 0,
                    PATIENCE_S, self.cluster.said)
         self.wait_round()
@@ -158,7 +166,7 @@ class AllFeatures(Case):
         return max((int(line.split()[2]) for line in lines), default=0)
 
     def test_every_record_reaches_every_reader_the_bucket_and_a_backup(self):
-        first = self.nodes[0]
+        first, unknown = self.nodes[0], self.history.add_unknown_pack()
         Subscription(first, "hook").create(stream="http", lease_ms=2000, webhook={"url": self.receiver.url})
         Subscription(first, "work").create(stream="http")
         self.kafka.create("kafka", 2)
@@ -179,6 +187,8 @@ class AllFeatures(Case):
             self.assertEqual(self.records_of(node), sent)
         self.assertEqual(Subscription(first, "work").drain(), {"http": sent["http"]})
         wait_until(lambda: self.newest_backup_position() > last, PATIENCE_S, self.cluster.said)
+        wait_history(first, taking_over=False, foreign=None, unknown=0, missing=0)
+        wait_until(lambda: unknown not in self.history.packs(), PATIENCE_S, self.cluster.said)
 
         # LeakSanitizer looks only at a process that exits by itself.
         for node in self.nodes:
