@@ -39,9 +39,25 @@ struct history_counts {
 struct upload_status {
   std::uint64_t behind_since_ns = 0;  ///< env::monotonic_ns(); 0: no upload is overdue
   std::string trouble;                ///< empty: none
+  bool writes = false;                ///< this node leads, and may upload
+  bool takes_over = false;            ///< the other fields do not show a takeover's result yet
 
   [[nodiscard]] std::uint64_t delay_ms(std::uint64_t now_ns) const {
     return behind_since_ns == 0 ? 0 : (now_ns - std::min(now_ns, behind_since_ns)) / 1'000'000;
+  }
+  /// Adds what the keeper cannot report while it waits for `target`, which may be null.
+  [[nodiscard]] upload_status with_silence(const storage::object_target* target,
+                                           std::uint64_t now_ns) const {
+    constexpr std::uint64_t k_silence_ms_max = 6000;
+    const std::uint64_t silence_ms = target == nullptr ? 0 : target->silence_ms();
+    if (silence_ms <= k_silence_ms_max) return *this;
+    upload_status all = *this;
+    if (silence_ms > delay_ms(now_ns))
+      all.behind_since_ns = now_ns - std::min(now_ns - 1, silence_ms * 1'000'000);
+    all.trouble =
+        fmt::format("{} has not served a request for {} s; {}", target->name(), silence_ms / 1000,
+                    trouble.empty() ? "check the bucket and the network" : trouble);
+    return all;
   }
 };
 

@@ -35,8 +35,9 @@ struct node_metric_sources {
   std::shared_ptr<actors::raft_view> raft;
   std::shared_ptr<actors::cluster_view> cluster;
   std::shared_ptr<actors::append_times> times;
-  actors::node_events_ptr events;             ///< may be null
-  const caf::actor_system* system = nullptr;  ///< may be null; outlives the registry
+  actors::node_events_ptr events;                          ///< may be null
+  const caf::actor_system* system = nullptr;               ///< may be null; outlives the registry
+  std::shared_ptr<const storage::object_target> bucket{};  ///< may be null
 };
 
 /// The InspectActor's hook: answers v1::AskMetrics like a scrape.

@@ -88,6 +88,7 @@ status drive(CURLM* multi, transfer& run, const options& chosen) {
     if (code == CURLM_OK && running == 0) break;
     const auto now = transfer_clock::now();
     if (run.moved_bytes() != moved_bytes || !was_connected) moved_at = now;
+    if (run.moved_bytes() != moved_bytes && chosen.on_progress) chosen.on_progress();
     moved_bytes = run.moved_bytes();
     if (now - moved_at > chosen.stall_timeout)
       return error{errc::timeout, fmt::format("nothing was sent or received for {} ms",

@@ -9,6 +9,7 @@
 
 #include <atomic>
 #include <chrono>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -41,6 +42,8 @@ struct options {
   std::string ca_file{};
   std::string certificate_file{};  ///< PEM: an optional client certificate, with its chain
   std::string key_file{};          ///< PEM; empty if the key is in `certificate_file`
+  /// Called by client::send() when bytes of an unfinished request have moved. May be empty.
+  std::function<void()> on_progress{};
 };
 
 struct request {

@@ -64,7 +64,12 @@ result<shared_bytes> object_reader::chunk(const stored_object& object, std::uint
   for (;; lock.unlock()) {
     if (auto found = cache_.find(id(first))) return *std::move(found);
     lock.lock();
-    fetched_.wait(lock, [&] { return !fetching_.contains(id(first)); });
+    while (fetching_.contains(id(first))) {
+      const auto awaited = fetching_.at(id(first));
+      fetched_.wait(lock, [&] { return awaited->has_value(); });
+      // Otherwise each of these readers would wait for a silent bucket in turn.
+      if ((*awaited)->code() == errc::unavailable) return (*awaited)->error();
+    }
     if (!cache_.has(id(first))) break;
   }
   // One chunk before this one proves little, because a block may lie across two.
@@ -73,13 +78,15 @@ result<shared_bytes> object_reader::chunk(const stored_object& object, std::uint
     ++streak;
   end = std::min({std::max(end, first + (streak > 1 ? 4 * streak : 1)),
                   first + k_request_chunks_max, chunk_at(object, object.size_bytes)});
+  const auto outcome = std::make_shared<std::optional<status>>();
   std::uint64_t next = first;
-  while (next < end && !cache_.has(id(next)) && fetching_.insert(id(next)).second)
+  while (next < end && !cache_.has(id(next)) && fetching_.emplace(id(next), outcome).second)
     ++next;
   lock.unlock();
   auto bytes = fetch(object, first, next);
   lock.lock();
   fetching_.erase(fetching_.find(id(first)), fetching_.lower_bound(id(next)));
+  *outcome = bytes ? status() : bytes.error();
   fetched_.notify_all();
   return bytes;
 }

@@ -75,7 +75,7 @@ private:
 
   mutable std::mutex mutex_;  // guards the rest; the cache's own lock comes after it
   std::condition_variable fetched_;
-  std::set<chunk_id> fetching_;
+  std::map<chunk_id, std::shared_ptr<std::optional<status>>> fetching_;  // with the future outcome
   // With the time of their last use, the oldest first.
   std::deque<std::pair<std::unique_ptr<object_store>, std::uint64_t>> idle_stores_;
   std::size_t threads_ = 0;               // of in_parallel()

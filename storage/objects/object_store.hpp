@@ -45,6 +45,8 @@ public:
   /// As remove(), for a program that is ending: one short attempt, even after an interruption.
   virtual status remove_at_exit(const std::string& name) { return remove(name); }
 
+  /// Creates the place itself if it is missing, and if this kind of store can.
+  virtual status create() { return {}; }
   /// Keeps out the writers that also call this, until the store is destroyed. locked: another has
   /// the lock. unsupported: the store has no locks; see guarded_store.hpp.
   virtual status lock() { return error{errc::unsupported, "this store has no locks"}; }

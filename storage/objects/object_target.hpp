@@ -21,6 +21,8 @@ public:
   [[nodiscard]] virtual result<std::unique_ptr<object_store>> open(patience how) = 0;
   /// Makes the requests of all its stores fail soon, now and later.
   virtual void interrupt() {}
+  /// The longest time for which a request that is still being tried has made no progress.
+  [[nodiscard]] virtual std::uint64_t silence_ms() const { return 0; }
   /// How many threads a reader may start for requests. 0: all run on the caller's.
   [[nodiscard]] virtual std::size_t threads_max() const { return 0; }
   /// Its path or URL, for messages.

@@ -30,39 +30,70 @@ result<std::string> exchange_form(const web_identity& identity) {
 
 }  // namespace
 
-credentials::credentials(settings chosen, variables lookup, net::outbound::options network)
-    : settings_(std::move(chosen)), lookup_(std::move(lookup)), http_(std::move(network)) {}
+credentials::credentials(settings chosen, variables lookup)
+    : settings_(std::move(chosen)), lookup_(std::move(lookup)), source_(settings_.credentials) {}
 
-result<access_key> credentials::current(clock::time_point now) {
-  const auto* const identity = std::get_if<web_identity>(&settings_.credentials.what);
-  if (identity == nullptr || (lease_ && now < lease_->renew_at)) return *latest();
-  const bool valid = lease_ && now < lease_->expires_at;
-  auto fresh = exchange(*identity, valid ? 1 : settings_.attempts_max, now);
-  if (fresh) {
-    lease_ = *std::move(fresh);
-  } else if (valid) {
+result<access_key> credentials::current(const patience& how, clock::time_point now) {
+  std::unique_lock lock(mutex_);
+  if (const auto* const key = std::get_if<access_key>(&source_.what)) return *key;
+  const web_identity identity = std::get<web_identity>(source_.what);
+  if (!lease_ || now >= lease_->expires_at) {
+    lock.unlock();
+    return renew(identity, how, now);
+  }
+  if (now >= lease_->renew_at && !is_renewing_.exchange(true)) {
     lease_->renew_at = std::min(now + k_renewal_pause, lease_->expires_at);
-  } else {
+    renewer_ = std::jthread([this, identity, now] {
+      // A failure is left to the caller that finds the key expired.
+      static_cast<void>(renew(
+          identity, {.network = {.interrupted = &ending_, .ca_file = settings_.ca_file}}, now));
+      is_renewing_ = false;
+    });
+  }
+  return lease_->key;
+}
+
+result<bool> credentials::replace(const access_key& refused, bool is_invalid, const patience& how) {
+  if (latest() != refused) return true;  // another thread was faster
+  auto again = load_settings(lookup_);
+  std::unique_lock lock(mutex_);
+  if (again) source_ = std::move(again->credentials);
+  if (const auto* const key = std::get_if<access_key>(&source_.what)) return *key != refused;
+  if (!is_invalid) return false;
+  const web_identity identity = std::get<web_identity>(source_.what);
+  lock.unlock();
+  const auto fresh = renew(identity, how, clock::now());
+  if (!fresh) return fresh.error();
+  return true;
+}
+
+std::string credentials::origin() const {
+  const std::lock_guard lock(mutex_);
+  return source_.origin;
+}
+
+std::optional<access_key> credentials::latest() const {
+  const std::lock_guard lock(mutex_);
+  if (const auto* const key = std::get_if<access_key>(&source_.what)) return *key;
+  return lease_ ? std::optional(lease_->key) : std::nullopt;
+}
+
+result<access_key> credentials::renew(const web_identity& identity, const patience& how,
+                                      clock::time_point now) {
+  const auto fresh = exchange(identity, how, now);
+  if (!fresh) {
     // Callers take other codes for facts about their object.
     const bool passes = fresh.code() == errc::unavailable || fresh.code() == errc::timeout;
     return error{passes ? errc::unavailable : errc::io_error,
                  fmt::format("cannot get a key for the web identity: {}", fresh.error().detail)};
   }
-  return lease_->key;
+  const std::lock_guard lock(mutex_);
+  lease_ = *fresh;
+  return fresh->key;
 }
 
-std::optional<access_key> credentials::latest() const {
-  if (const auto* const key = std::get_if<access_key>(&settings_.credentials.what)) return *key;
-  return lease_ ? std::optional(lease_->key) : std::nullopt;
-}
-
-void credentials::forget() {
-  lease_.reset();
-  if (auto again = load_settings(lookup_)) settings_.credentials = std::move(again->credentials);
-}
-
-result<credentials::lease> credentials::exchange(const web_identity& identity, int attempts_max,
-                                                 clock::time_point now) {
+result<credentials::lease> credentials::exchange(const web_identity& identity, const patience& how,
+                                                 clock::time_point now) const {
   using std::chrono::milliseconds;
   const auto url = sts_url(settings_);
   if (!url) return url.error();
@@ -70,9 +101,10 @@ result<credentials::lease> credentials::exchange(const web_identity& identity, i
   if (!form) return form.error();
   const net::outbound::request request{
       "POST", *url, {{"Content-Type", "application/x-www-form-urlencoded; charset=utf-8"}}, *form};
-  auto answer = http_.send(request);
-  for (attempts tries(attempts_max, http_.settings().interrupted); tries.wait_to_repeat(answer);)
-    answer = http_.send(request);
+  net::outbound::client http(how.network);
+  auto answer = http.send(request);
+  for (attempts tries(how.attempts_max, how.network.interrupted); tries.wait_to_repeat(answer);)
+    answer = http.send(request);
   if (!answer) return answer.error();
   if (answer->status != 200) {
     const refusal refused = parse_refusal(*answer);

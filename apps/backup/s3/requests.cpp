@@ -45,19 +45,40 @@ error without_answer(const error& cause) {
 
 }  // namespace
 
-bucket_client::bucket_client(std::string bucket, const settings& chosen, const variables& lookup,
+bucket_client::bucket_client(std::string bucket, const settings& chosen,
+                             std::shared_ptr<credentials> keys,
+                             std::shared_ptr<storage::silence_watch> watch,
                              const std::atomic<bool>& stop)
     : bucket_(std::move(bucket)),
       settings_(chosen),
-      credentials_(chosen, lookup, network_of(chosen, stop)),
+      credentials_(std::move(keys)),
+      patience_{network_of(chosen, stop), chosen.attempts_max},
+      watch_(std::move(watch)),
       http_(network_of(chosen, stop)) {
   http_.settings().answer_bytes_max = storage::k_object_bytes_max;
 }
 
 result<net::outbound::answer> bucket_client::call(const unsigned_request& what) {
+  storage::silence_watch::request waiting(*watch_);
+  // The first bytes of each attempt only fill buffers, even if the server is silent.
+  http_.settings().on_progress = [&] {
+    if (storage::silence_watch::clock::now() > sent_at_ + 1s) waiting.progressed();
+  };
+  auto answer = repeat(what);
+  http_.settings().on_progress = nullptr;
+  answer.code() == errc::unavailable ? waiting.gave_up() : waiting.progressed();
+  if (answer.code() == errc::not_found && (what.key.empty() || what.method == "PUT"))
+    return error{errc::io_error, answer.error().detail};  // it has asked for no object
+  if (answer && !what.key.empty() && !answer->body.empty() &&
+      answer->field("content-type").value_or("").starts_with("text/html"))
+    return error{errc::io_error, fmt::format("the answer is a web page. {}", k_not_the_bucket)};
+  return answer;
+}
+
+result<net::outbound::answer> bucket_client::repeat(const unsigned_request& what) {
   attempts tries(settings_.attempts_max, http_.settings().interrupted);
   for (corrections made;;) {
-    const auto key = credentials_.current();
+    const auto key = credentials_->current(patience_);
     if (!key) return key.error();
     auto answer = send(what, *key);
     if (answer && answer->status / 100 == 2) return answer;
@@ -70,10 +91,11 @@ result<net::outbound::answer> bucket_client::call(const unsigned_request& what) 
       made.region = true;
     } else if (!made.time && correct_time(refused)) {
       made.time = true;
-    } else if (!made.key && is_about_key(refused)) {
+    } else if (!made.key && (is_about_key(refused) || refused.status == 403)) {
       made.key = true;
-      credentials_.forget();
-      if (credentials_.latest() == *key) return explain(refused);
+      const auto replaced = credentials_->replace(*key, is_about_key(refused), patience_);
+      if (!replaced) return replaced.error();
+      if (!*replaced && !tries.wait_to_repeat(answer)) return explain(refused);
     } else if (!tries.wait_to_repeat(answer)) {
       return explain(refused);
     }
@@ -82,7 +104,7 @@ result<net::outbound::answer> bucket_client::call(const unsigned_request& what) 
 
 result<net::outbound::answer> bucket_client::call_once(const unsigned_request& what,
                                                        std::chrono::milliseconds timeout) {
-  const auto key = credentials_.latest();
+  const auto key = credentials_->latest();
   if (!key) return error{errc::unavailable, "there is no key"};
   const net::outbound::options usual = http_.settings();
   http_.settings().total_timeout = timeout;
@@ -94,6 +116,7 @@ result<net::outbound::answer> bucket_client::call_once(const unsigned_request& w
 
 result<net::outbound::answer> bucket_client::send(const unsigned_request& what,
                                                   const access_key& key) {
+  sent_at_ = storage::silence_watch::clock::now();
   return http_.send(signed_request(what, *bucket_url(settings_, bucket_), settings_.region, key,
                                    (local_ms() + skew_ms_) / 1000));
 }
@@ -125,6 +148,11 @@ bool bucket_client::correct_time(const refusal& refused) {
 
 error bucket_client::explain(const refusal& refused) const {
   std::string text = refused.text();
+  if (refused.status == 404 && refused.code == "NoSuchKey") return {errc::not_found, text};
+  if (refused.code == "NoSuchBucket") return {errc::invalid_argument, text};
+  // Ceph sends QuotaExceeded, and MinIO XMinioAdminBucketQuotaExceeded.
+  if (refused.status == 507 || (refused.code.ends_with("QuotaExceeded") && !is_transient(refused)))
+    return {errc::disk_full, text};
   const auto advise = [&text](std::string_view advice) {
     text += fmt::format("{} {}", text.ends_with('.') ? "" : ".", advice);
   };
@@ -136,21 +164,21 @@ error bucket_client::explain(const refusal& refused) const {
     advise("Check the clocks of this machine and of the server");
   } else if (refused.code == "SignatureDoesNotMatch") {
     advise(fmt::format("Check {}. A proxy must pass on the Host header and the path unchanged",
-                       credentials_.origin()));
+                       credentials_->origin()));
   } else if (refused.code == "InvalidObjectState") {
     advise("The object is archived; restore it, and remove that lifecycle rule");
   } else if (refused.code == "AccessDenied") {
     // Without the permission to list, a missing object is denied too.
     advise(fmt::format("Check {}, and its permissions to list, get, put and delete",
-                       credentials_.origin()));
+                       credentials_->origin()));
   } else if (refused.status == 403 || is_about_key(refused)) {
-    advise(fmt::format("Check {}", credentials_.origin()));
+    advise(fmt::format("Check {}", credentials_->origin()));
   } else if (refused.status == 413 && refused.code.empty()) {
     advise("A proxy refuses large uploads; for nginx, set client_max_body_size 0");
+  } else if (refused.status == 404) {
+    advise(k_not_the_bucket);
   }
-  if (refused.status == 404 && refused.code != "NoSuchBucket") return {errc::not_found, text};
   if (refused.status == 416) return {errc::offset_not_written, text};
-  if (refused.status == 507) return {errc::disk_full, text};
   return {is_transient(refused) ? errc::unavailable : errc::io_error, text};
 }
 

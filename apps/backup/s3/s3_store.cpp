@@ -11,11 +11,18 @@ constexpr std::chrono::milliseconds k_exit_timeout{500};
 /// Bounds the memory and time of a list whose pages never end.
 constexpr std::size_t k_listed_objects_max = 10'000'000;
 
+/// What the stores of one folder share.
+struct bucket_access {
+  location where;
+  settings chosen;
+  std::shared_ptr<credentials> keys;
+  std::shared_ptr<storage::silence_watch> watch = std::make_shared<storage::silence_watch>();
+};
+
 class s3_store final : public storage::object_store {
 public:
-  s3_store(location where, const settings& chosen, const variables& lookup,
-           const std::atomic<bool>& stop)
-      : where_(std::move(where)), client_(where_.bucket, chosen, lookup, stop) {}
+  s3_store(const bucket_access& to, const std::atomic<bool>& stop)
+      : where_(to.where), client_(where_.bucket, to.chosen, to.keys, to.watch, stop) {}
 
   status put(const std::string& name, std::string_view bytes) override {
     CAIRN_CHECK(bytes.size() <= storage::k_object_bytes_max, "{} bytes", bytes.size());
@@ -49,7 +56,11 @@ public:
     if (range ? !range->starts_with(fmt::format("bytes {}-", first)) : answer->status == 206)
       return failure(errc::io_error, name, "the server sent another range");
     const std::uint64_t skipped = range ? 0 : first;
-    if (answer->body.size() < skipped + size_bytes) return too_short(name, end);
+    if (answer->body.size() < skipped + size_bytes) {
+      if (range || answer->field("etag")) return too_short(name, end);
+      return failure(errc::io_error, name,
+                     fmt::format("the answer is no object. {}", k_not_the_bucket));
+    }
     return shared_bytes::from(std::move(answer->body)).slice(skipped, size_bytes);
   }
 
@@ -84,13 +95,16 @@ public:
     if (answer.code() == errc::not_found) return {};
     if (!answer) return about(name, answer.error());
     saw_marker_ |= answer->field("x-amz-delete-marker") == "true";
-    return {};
+    // Some servers answer 200, but so does a proxy that has not passed the request on.
+    if (answer->status == 204 || get_range(name, 0, 1).code() == errc::not_found) return {};
+    return failure(errc::io_error, name,
+                   fmt::format("the deletion is not confirmed. {}", k_not_the_bucket));
   }
 
   status remove_at_exit(const std::string& name) override {
     const auto answer = client_.call_once({"DELETE", key_for(name)}, k_exit_timeout);
     if (!answer) return failure(errc::unavailable, name, answer.error().detail);
-    if (answer->status / 100 == 2 || answer->status == 404) return {};
+    if (answer->status / 100 == 2 || parse_refusal(*answer).code == "NoSuchKey") return {};
     return failure(errc::io_error, name, parse_refusal(*answer).text());
   }
 
@@ -123,12 +137,30 @@ private:
   bool saw_marker_ = false;
 };
 
-}  // namespace
+class s3_target final : public storage::object_target {
+public:
+  s3_target(std::string_view path, bucket_access to) : path_(path), to_(std::move(to)) {}
 
-result<std::unique_ptr<storage::object_store>> open_store(std::string_view path,
-                                                          const variables& lookup,
-                                                          const std::atomic<bool>& stop,
-                                                          bool is_urgent) {
+  result<std::unique_ptr<storage::object_store>> open(patience how) override {
+    bucket_access to = to_;
+    to.chosen.is_urgent = how == patience::client_waits;
+    if (to.chosen.is_urgent) to.chosen.attempts_max = std::min(to.chosen.attempts_max, 2);
+    return {std::make_unique<s3_store>(to, stop_)};
+  }
+  void interrupt() override { stop_ = true; }
+  [[nodiscard]] std::uint64_t silence_ms() const override {
+    return static_cast<std::uint64_t>(to_.watch->longest().count());
+  }
+  [[nodiscard]] std::size_t threads_max() const override { return 64; }
+  [[nodiscard]] std::string name() const override { return "s3://" + path_; }
+
+private:
+  const std::string path_;
+  const bucket_access to_;
+  std::atomic<bool> stop_ = false;
+};
+
+result<bucket_access> access_to(std::string_view path, const variables& lookup) {
   const auto invalid = [path](const error& cause) {
     return error{errc::invalid_argument, fmt::format("s3://{}: {}", path, cause.detail)};
   };
@@ -136,10 +168,25 @@ result<std::unique_ptr<storage::object_store>> open_store(std::string_view path,
   if (!where) return invalid(where.error());
   auto chosen = load_settings(lookup);
   if (!chosen) return invalid(chosen.error());
-  chosen->is_urgent = is_urgent;
-  if (is_urgent) chosen->attempts_max = std::min(chosen->attempts_max, 2);
   if (const auto url = bucket_url(*chosen, where->bucket); !url) return invalid(url.error());
-  return {std::make_unique<s3_store>(*std::move(where), *chosen, lookup, stop)};
+  return bucket_access{*std::move(where), *chosen, std::make_shared<credentials>(*chosen, lookup)};
+}
+
+}  // namespace
+
+result<std::unique_ptr<storage::object_store>> open_store(std::string_view path,
+                                                          const variables& lookup,
+                                                          const std::atomic<bool>& stop) {
+  const auto to = access_to(path, lookup);
+  if (!to) return to.error();
+  return {std::make_unique<s3_store>(*to, stop)};
+}
+
+result<std::shared_ptr<storage::object_target>> open_bucket(std::string_view path,
+                                                            const variables& lookup) {
+  auto to = access_to(path, lookup);
+  if (!to) return to.error();
+  return {std::make_shared<s3_target>(path, *std::move(to))};
 }
 
 }  // namespace cairn::s3

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "apps/backup/s3/settings.hpp"
-#include "storage/objects/object_store.hpp"
+#include "storage/objects/object_target.hpp"
 
 #include <atomic>
 #include <memory>
@@ -13,10 +13,13 @@ namespace cairn::s3 {
 /// the profile's files, but uses no network yet. invalid_argument.
 ///
 /// The store repeats failed requests, and corrects the region, the time and an expired key. It
-/// never follows a Location field: requests go only to the endpoint that the settings give. With
-/// `is_urgent`, it makes two attempts at most.
+/// never follows a Location field: requests go only to the endpoint that the settings give.
 [[nodiscard]] result<std::unique_ptr<storage::object_store>> open_store(
-    std::string_view path, const variables& lookup, const std::atomic<bool>& stop,
-    bool is_urgent = false);
+    std::string_view path, const variables& lookup, const std::atomic<bool>& stop);
+
+/// Likewise for several threads, whose stores share the settings and the key. One for which a
+/// client waits makes two attempts at most.
+[[nodiscard]] result<std::shared_ptr<storage::object_target>> open_bucket(std::string_view path,
+                                                                          const variables& lookup);
 
 }  // namespace cairn::s3

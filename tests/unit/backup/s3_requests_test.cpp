@@ -95,7 +95,7 @@ TEST_CASE_FIXTURE(scripted_bucket, "s3: transient failures are repeated, and oth
   script({refusing(500, "InternalError"), refusing(503, "SlowDown")});
   CHECK(store->get("a").error() == error{errc::unavailable, "s3://b/p/a: 503 SlowDown"});
   for (const auto& [final, code] : {std::pair(refusing(404, "NoSuchKey"), errc::not_found),
-                                    {refusing(404, "NoSuchBucket"), errc::io_error},
+                                    {refusing(404, "NoSuchBucket"), errc::invalid_argument},
                                     {refusing(403, "AccessDenied"), errc::io_error},
                                     {refusing(507, "Full"), errc::disk_full}}) {
     script({final, scripted_answer(200)});
@@ -108,7 +108,7 @@ TEST_CASE_FIXTURE(scripted_bucket, "s3: the bucket's region is learned once, and
   values["AWS_MAX_ATTEMPTS"] = "1";
   const std::string named =
       scripted_answer(301, "", "x-amz-bucket-region: eu-west-3\r\nLocation: /elsewhere\r\n");
-  const std::string ok = scripted_answer(200);
+  const std::string ok = scripted_answer(204);
   SUBCASE("from a field") {
     script({named, ok, ok});
   }
@@ -159,21 +159,88 @@ TEST_CASE_FIXTURE(scripted_bucket, "s3: a web identity's key is replaced when it
 TEST_CASE_FIXTURE(scripted_bucket, "s3: a web identity's key is renewed early, and outlasts STS") {
   use_web_identity();
   values["AWS_MAX_ATTEMPTS"] = "1";
-  credentials keys(checked_settings(), lookup, {});
+  credentials keys(checked_settings(), lookup);
+  const auto current = [&keys](credentials::clock::time_point now) {
+    auto key = keys.current({}, now);
+    while (keys.is_renewing())
+      std::this_thread::yield();
+    return key;
+  };
   const credentials::clock::time_point start;
   const std::string down = scripted_answer(
       503, "<ErrorResponse><Error><Code>ServiceUnavailable</Code></Error></ErrorResponse>");
   script({issuing("one"), down, issuing("two"), down});
-  CHECK(keys.current(start)->id == "one");
-  CHECK(keys.current(start + 44min)->id == "one");
+  CHECK(current(start)->id == "one");
+  CHECK(current(start + 44min)->id == "one");
   CHECK(count() == 1);
-  CHECK(keys.current(start + 45min)->id == "one");
-  CHECK(keys.current(start + 45min + 1s)->id == "one");
+  CHECK(current(start + 45min)->id == "one");
+  CHECK(current(start + 45min + 1s)->id == "one");
   CHECK(count() == 2);
   write("token", "second");
-  CHECK(keys.current(start + 46min)->id == "two");
+  CHECK(current(start + 46min)->id == "one");
+  CHECK(current(start + 46min)->id == "two");
   CHECK(seen(2).ends_with("=second"));
-  CHECK(mentions(keys.current(start + 106min).error().detail, {"ServiceUnavailable"}));
+  CHECK(mentions(current(start + 106min).error().detail, {"ServiceUnavailable"}));
+}
+
+TEST_CASE_FIXTURE(scripted_bucket, "s3: nobody waits for a silent STS while the key is valid") {
+  use_web_identity();
+  credentials keys(checked_settings(), lookup);
+  const credentials::clock::time_point start;
+  script({issuing("one"), ""});
+  CHECK(keys.current({}, start)->id == "one");
+  CHECK(keys.current({}, start + 45min)->id == "one");
+  CHECK(keys.current({}, start + 59min)->id == "one");
+  CHECK(keys.is_renewing());
+}
+
+TEST_CASE_FIXTURE(scripted_bucket, "s3: later stores use the key, although its source is gone") {
+  using patience = storage::object_target::patience;
+  const std::string ok = scripted_answer(200);
+  SUBCASE("STS") {
+    use_web_identity();
+    script({issuing("old"), ok});
+  }
+  SUBCASE("a profile") {
+    script({ok});
+  }
+  checked_settings();
+  const auto target = *open_bucket("b/p", lookup);
+  CHECK((*target->open(patience::background))->get("a").ok());
+  write("credentials", "");
+  const auto later = *target->open(patience::client_waits);
+  script({ok, refusing(403, "InvalidAccessKeyId")});
+  CHECK(later->get("a").ok());
+  CHECK(later->get("a").code() == errc::io_error);
+  script({ok});  // one wrong refusal must not cost the key
+  CHECK(later->get("a").ok());
+  CHECK(mentions(seen(count() - 1), {"Credential=old/"}));
+}
+
+TEST_CASE_FIXTURE(scripted_bucket, "s3: a proxy's page says nothing about any object") {
+  const auto store = open();
+  for (const std::string& page :
+       {scripted_answer(404), scripted_answer(404, "<html>"), refusing(404, "NoRoute"),
+        scripted_answer(200, "<html>", "Content-Type: text/html\r\n"), scripted_answer(200),
+        scripted_answer(200, "Back soon")}) {
+    CAPTURE(page);
+    script(std::deque<std::string>(4, page));
+    CHECK(store->get_range("a", 100, 1).code() == errc::io_error);
+    CHECK(store->list("").code() == errc::io_error);
+    CHECK(store->remove("a").code() == errc::io_error);
+  }
+  const std::string missing = refusing(404, "NoSuchKey");
+  script({missing, missing, scripted_answer(200), missing});
+  CHECK(store->list("").code() == errc::io_error);
+  CHECK(store->remove("a").ok());
+  CHECK(store->remove("a").ok());
+}
+
+TEST_CASE_FIXTURE(scripted_bucket, "s3: a bucket at its quota is full") {
+  script({refusing(403, "QuotaExceeded"), refusing(400, "XMinioAdminBucketQuotaExceeded")});
+  const auto store = open();
+  CHECK(store->put("a", "1").code() == errc::disk_full);
+  CHECK(store->put("a", "1").code() == errc::disk_full);
 }
 
 TEST_CASE_FIXTURE(scripted_bucket, "s3: a list is complete, with its keys decoded, or it fails") {
