@@ -2,17 +2,20 @@
 // can be given up, and sweeps, backups and readers of the log get past its positions again.
 //
 // The pack's own table is gone. But a stream's last run in it is either the stream's newest, or the
-// `previous` of a later run. If that run is dead, so are all before it.
+// `previous` of a later run. If that run is dead, so are all before it. The stream's
+// last readable run before the pack tells where its lost offsets begin.
 #pragma once
 
 #include "actors/history/pack_sweep.hpp"
+
+#include <map>
 
 namespace cairn::actors {
 
 /// Owner: one thread. Nothing here is durable.
 class loss_search {
 public:
-  /// For the pack that has `position`. The references must outlive this.
+  /// Searches all packs if the one with `position` is missing. The references must outlive this.
   loss_search(std::uint64_t position, const applied_streams& streams, const stream_reader& reader,
               pack_reader& packs)
       : streams_(streams), reader_(reader), packs_(packs), next_(position) {}
@@ -21,29 +24,53 @@ public:
   /// the bucket or the disk, it may be called again.
   [[nodiscard]] result<bool> advance();
 
-  /// The positions of the lost packs; nothing if the first one exists after all. If several ranges
-  /// are lost, this is the last.
+  /// Once it has ended: positions of lost packs; nothing if the given one exists after all. Of
+  /// several ranges, this is one that no stream needs, or else the last.
   [[nodiscard]] const std::optional<pack_span>& lost() const { return lost_; }
-  /// For each stream with live records in there, the offset after them.
+  /// Empty if no stream needs lost(). Otherwise, for each stream with live records in any lost
+  /// pack, the offset after them.
   [[nodiscard]] const std::map<std::string, std::uint64_t>& needed() const { return needed_; }
   /// Tells an operator what to do. @pre needed() is not empty.
   [[nodiscard]] std::string advice() const;
 
 private:
-  void note_lost(const v1::PackRow& pack);
+  /// Lost packs with no readable one between them.
+  struct lost_range {
+    pack_span positions;
+    std::uint64_t last_ms = 0;
+    bool is_needed = false;
+  };
+  /// How far the search has followed a stream.
+  struct trail {
+    std::uint64_t next_offset = 0;
+    std::uint64_t next_position = 0;
+    std::uint64_t intact = 0;  ///< live records so far
+  };
+  struct stream_loss {
+    std::vector<std::string> offsets;  ///< ranges, as text
+    std::uint64_t end = 0;
+    std::uint64_t intact = 0;  ///< live records below `end`
+  };
+
+  void start_over();
+  [[nodiscard]] status look_at_pack(const v1::PackRow& pack);
+  [[nodiscard]] bool has_next_pack() const;
   void look_at_newest_runs();
   void look_at(std::span<const storage::run> runs);
-  /// For the run at `position`, which ends where the stream has `offset` records and `bytes`.
-  void look_at(const stream_state& state, std::uint64_t stream, std::uint64_t position,
-               std::uint64_t offset, std::uint64_t bytes);
+  /// Notes what is lost between `r` and the last run of its stream that was seen.
+  void follow(const stream_state& state, const storage::run& r);
+  void conclude();
 
   const applied_streams& streams_;
   const stream_reader& reader_;
   pack_reader& packs_;
-  std::uint64_t next_;  // a position
+  std::uint64_t next_;              // a position
+  bool has_begun_ = false;          // the given pack is missing; all runs below next_ were seen
+  bool is_in_loss_ = false;         // the last pack that was tried is lost
+  std::vector<lost_range> ranges_;  // positions rise
+  std::map<std::uint64_t, trail> trails_;  // by stream id
+  std::map<std::string, stream_loss> losses_;
   std::optional<pack_span> lost_;
-  std::uint64_t lost_last_ms_ = 0;
-  bool has_looked_ = false;  // at the streams' newest runs, and so at something after lost_
   std::map<std::string, std::uint64_t> needed_;
 };
 

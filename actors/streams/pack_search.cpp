@@ -15,6 +15,8 @@ constexpr std::size_t k_page_packs_max = 1024;
 /// Packs are searched on the chance that they have the stream only if it has a record for this
 /// many.
 constexpr std::uint64_t k_packs_per_record_max = 16;
+/// Bounds the requests of a read in a bucket that was emptied.
+constexpr std::size_t k_lost_in_a_row_max = 256;
 
 /// What one pack has of a stream.
 struct pack_part {
@@ -22,6 +24,7 @@ struct pack_part {
   status outcome{};
   std::vector<run> runs{};
   std::vector<shared_bytes> bytes{};
+  bool is_lost = false;
 };
 
 void find_parts(const table_view& tables, const stream_view& s, const storage::run_floor& from,
@@ -84,6 +87,35 @@ bool run_search::narrow_packs(const stream_view& s, const storage::run_floor& fr
   if (range.low == before.low && range.high == before.high)
     range.probes = std::min(4 * range.probes, k_probes_max);
   return range.high != before.high;
+}
+
+// The run that would name the next older table is gone, so each pack may be that one.
+result<bool> run_search::search_below(const stream_view& s, const storage::run_floor& from,
+                                      table_range& range, run_chain& chain) {
+  const table_view tables(*s.tables);
+  std::size_t lost = 0;
+  for (std::size_t count = 1;; count = std::min(4 * count, k_probes_max)) {
+    std::vector<pack_part> parts;
+    while (range.high > range.low && parts.size() < count) {
+      if (tables.needs_bucket(--range.high, from.time_ms)) parts.push_back({range.high});
+    }
+    if (parts.empty()) return false;
+    if (auto may = enter(tables, parts[0].table); !may) return may.error();
+    tables.in_parallel(parts.size(), [&](std::size_t i) {
+      pack_part& part = parts[i];
+      part.outcome = tables.first_in_pack(part.table, s.id, part.runs, part.is_lost);
+    });
+    for (const pack_part& part : parts) {
+      if (!part.runs.empty()) {
+        range.high = part.table;
+        return true;
+      }
+      if (part.outcome) continue;
+      if (chain.beyond || !chain.tables.empty()) chain = {{}, part.outcome};
+      // After any other failure, the whole bucket is probably down.
+      if (!part.is_lost || ++lost == k_lost_in_a_row_max) return chain.beyond.error();
+    }
+  }
 }
 
 status run_search::read_packs(const storage::log_reader& log, const stream_view& s,

@@ -1,5 +1,7 @@
 #include "actors/streams/run_search.hpp"
 
+#include "actors/state/history_table.hpp"
+
 namespace cairn::actors {
 
 using storage::run;
@@ -20,7 +22,15 @@ stream_view view_of(const stream_state& state, const stream_state::stream& s,
           s.total_bytes,
           s.last_position,
           floor,
-          std::move(tables)};
+          std::move(tables),
+          state.history().head().may_have_holes()};
+}
+
+error hole_at(std::uint64_t offset) {
+  return {errc::unavailable,
+          fmt::format("{}offset {} was removed by a write that a recovery has lost; see the "
+                      "leader's `trouble` in GET /v1/log",
+                      k_bucket_read_failed, offset)};
 }
 
 record_frame frame_of(const run& r) {
@@ -71,35 +81,46 @@ status run_search::scan_table(const table_view& tables, std::size_t table, std::
 // Each run names the one before it, so this visits only tables that have the stream. In a long log
 // it also tries others on the way, which turns the walk into a binary search for busy streams. It
 // enters the bucket only if `from` may keep a run there.
-result<std::vector<std::size_t>> run_search::locate(const stream_view& s, const run_floor& from) {
+result<run_chain> run_search::locate(const stream_view& s, const run_floor& from) {
   const table_view tables(*s.tables);
-  std::vector<std::size_t> chain;
+  run_chain chain;
   table_range range{tables.number_of(from.position), tables.number_of(s.last_position)};
   std::uint64_t position = s.last_position;  // of a run in range.high
   std::uint64_t bytes = s.total_bytes;       // up to its end
   while (range.high >= range.low) {
     const bool is_pack = range.high < tables.pack_count();
     if (is_pack && (position < from.position || bytes <= from.bytes ||
-                    !tables.needs_bucket(range.high, from.time_ms)))
+                    std::cmp_less(s.info.last_append_ms, from.time_ms)))
       break;
-    if (auto found = find(s, range.high, {}, 1); !found) return found.error();
-    if (runs_.empty()) break;  // cleaned
-    chain.push_back(range.high);
+    if (tables.needs_bucket(range.high) && !tables.needs_bucket(range.high, from.time_ms)) break;
+    const bool is_searched = !chain.tables.empty() && chain.tables.back() == range.high;
+    runs_.clear();
+    const status found = is_searched ? status() : find(s, range.high, {}, 1);
+    if (!found && (!is_pack || found.code() != errc::unavailable)) return found.error();
+    if (!found) chain = {{}, found};
+    if (runs_.empty()) {
+      if (found && !(is_pack && s.may_have_holes)) break;  // cleaned
+      const auto goes_on = search_below(s, from, range, chain);
+      if (!goes_on) return goes_on.error();
+      if (!*goes_on) break;
+      continue;
+    }
+    chain.tables.push_back(range.high);
     const run first = runs_[0];
     if (!from.keeps(first) || first.offset <= from.offset) break;
     position = first.previous;
     bytes = first.bytes_before;
     range.high = tables.number_of(position);
-    if (range.high == chain.back()) break;  // likewise
+    if (range.high == chain.tables.back()) continue;
     if (range.high < range.low + 4) continue;
     const auto skipped =
         range.high < tables.pack_count()
             ? result<bool>(narrow_packs(s, from, first.offset - from.offset, range))
             : narrow_own(s, from, range);
     if (!skipped) return skipped.error();
-    if (*skipped) chain.clear();
+    if (*skipped) chain.tables.clear();
   }
-  std::ranges::reverse(chain);
+  std::ranges::reverse(chain.tables);
   return chain;
 }
 
@@ -120,11 +141,39 @@ result<record_offset> run_search::find_first(const stream_view& s, const run_flo
   if (from.offset >= s.info.bounds.next.value()) return s.info.bounds.next;
   const auto chain = locate(s, from);
   if (!chain) return chain.error();
-  for (const std::size_t table : *chain) {
-    if (auto found = find(s, table, from, 1); !found) return found.error();
-    if (!runs_.empty()) return record_offset(std::max(from.offset, runs_[0].offset));
+  runs_.clear();
+  for (std::size_t i = 0; i < chain->tables.size() && runs_.empty(); ++i) {
+    if (auto found = find(s, chain->tables[i], from, 1); !found) return found.error();
   }
-  return s.info.bounds.next;
+  if (runs_.empty() && !chain->beyond) return chain->beyond.error();
+  if (auto whole = check_no_hole(s, from); !whole) return whole.error();
+  return runs_.empty() ? s.info.bounds.next : record_offset(std::max(from.offset, runs_[0].offset));
+}
+
+status run_search::check_no_hole(const stream_view& s, const run_floor& from) {
+  if (!s.may_have_holes) return {};
+  const run next = !runs_.empty() ? runs_[0]
+                                  : run{.offset = s.info.bounds.next.value(),
+                                        .previous = s.last_position,
+                                        .bytes_before = s.total_bytes};
+  const std::uint64_t end = next.offset + next.cut;
+  const std::uint64_t position = next.cut == 0 ? next.previous : next.position;
+  const table_view tables(*s.tables);
+  const std::size_t table = tables.number_of(position);
+  if (end <= from.offset || next.bytes_before <= from.bytes || position < from.position ||
+      std::cmp_less(s.info.last_append_ms, from.time_ms) || table >= tables.pack_count())
+    return {};
+  run_search other(disk_, out_);
+  // A missing record has no time. It counts as expired unless an older one is live.
+  if (s.floor.time_ms != 0) {
+    if (from == s.floor) return {};
+    const auto lowest = other.find_first(s, s.floor);
+    if (!lowest) return lowest.error();
+    if (lowest->value() >= end) return {};
+  }
+  if (auto found = other.find(s, table, {.offset = end - 1}, 1); !found) return found;
+  if (other.runs_.empty() || records_below(other.runs_[0], end) == 0) return hole_at(end - 1);
+  return {};
 }
 
 status run_search::find_lowest(stream_view& s) {

@@ -18,7 +18,18 @@ struct stream_view {
   std::uint64_t last_position = 0;
   storage::run_floor floor;
   std::shared_ptr<const run_tables> tables;
+  bool may_have_holes = false;  ///< a rebuilt pack may lack live runs
 };
+
+/// The tables that have a stream's first runs from some place on.
+struct run_chain {
+  std::vector<std::size_t> tables;  ///< oldest first
+  /// Why the stream's next pack is unreadable, if it is. If `tables` have no such run, it may.
+  status beyond;
+};
+
+/// The error for a live record that its pack lacks: unavailable.
+[[nodiscard]] error hole_at(std::uint64_t offset);
 
 [[nodiscard]] stream_view view_of(const stream_state& state, const stream_state::stream& s,
                                   std::shared_ptr<const run_tables> tables);
@@ -48,9 +59,10 @@ protected:
   /// Replaces runs_ with the first runs of one table from `position` and `time_ms` on.
   status scan_table(const table_view& tables, std::size_t table, std::uint64_t position,
                     std::uint64_t time_ms, std::size_t count_max);
-  /// The tables that have the stream's first runs from `from` on, oldest first.
-  result<std::vector<std::size_t>> locate(const stream_view& s, const storage::run_floor& from);
+  /// Gets past packs that are unreadable, or have a hole.
+  result<run_chain> locate(const stream_view& s, const storage::run_floor& from);
   /// Leaves the first run that `from` keeps in runs_, and returns its first offset or the end.
+  /// unavailable: that run may be in an unreadable pack, or in a hole.
   result<record_offset> find_first(const stream_view& s, const storage::run_floor& from);
   /// Completes `s` with its lowest offset and its live bytes.
   status find_lowest(stream_view& s);
@@ -92,6 +104,12 @@ private:
   };
 
   status enter(const table_view& tables, std::size_t table, std::uint64_t time_ms = 0);
+  /// Lowers `range.high` to the next pack that is readable and has the stream. False: there is
+  /// none.
+  result<bool> search_below(const stream_view& s, const storage::run_floor& from,
+                            table_range& range, run_chain& chain);
+  /// Fails if the record before runs_, or before the end, is missing although `from` may keep it.
+  status check_no_hole(const stream_view& s, const storage::run_floor& from);
   /// Both return true if they have lowered `range.high`.
   result<bool> narrow_own(const stream_view& s, const storage::run_floor& from, table_range& range);
   bool narrow_packs(const stream_view& s, const storage::run_floor& from,

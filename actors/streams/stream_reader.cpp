@@ -1,5 +1,6 @@
 #include "actors/streams/stream_reader.hpp"
 
+#include "actors/state/topic_table.hpp"
 #include "actors/streams/consumer_search.hpp"
 #include "actors/streams/run_search.hpp"
 #include "proto/lost_records.hpp"
@@ -107,6 +108,7 @@ private:
     status described = query.estimate ? estimate_lowest(s) : find_lowest(s);
     if (described.code() == errc::unavailable) described = estimate_lowest(s);
     reply_.streams.push_back(std::move(s.info));
+    reply_.uses_bucket = table_view(*s.tables).pack_count() > 0;
     return described;
   }
 
@@ -246,10 +248,14 @@ private:
     if (reply_.start == reply_.bounds.next) return {};
     const auto chain = locate(s, {.offset = reply_.start.value()});
     if (!chain) return chain.error();
-    const bool in_bucket = !chain->empty() && chain->front() < table_view(*s.tables).pack_count();
+    const std::vector<std::size_t>& tables = chain->tables;
+    const bool in_bucket = !tables.empty() && tables.front() < table_view(*s.tables).pack_count();
+    reply_.uses_bucket = in_bucket;
     const status read =
-        in_bucket ? read_packs(log_, s, *chain, query.page) : read_own(s, *chain, query.page);
+        in_bucket ? read_packs(log_, s, tables, query.page) : read_own(s, tables, query.page);
     if (!read || !reply_.frames.empty()) return read;
+    if (!chain->beyond) return chain->beyond;
+    if (s.may_have_holes) return hole_at(reply_.start.value());
     // The records were removed by a cleaner that had applied later entries: this node's, or that of
     // the node it copied from.
     return error{errc::unavailable,
@@ -285,7 +291,7 @@ private:
 
   status read_log(const log_query& query) {
     const auto held = streams_.with_state([&](const stream_state& state, const auto& now) {
-      reply_.bounds = {state.applied().first_position, state.applied().next_position};
+      reply_.bounds = {state.dead_below(), state.applied().next_position};
       return now;
     });
     const table_view tables(*held);
@@ -516,6 +522,8 @@ result<live_runs> stream_reader::read_live(std::uint64_t from, std::uint64_t end
       const stream_settings keep = s == nullptr ? stream_settings{} : s->settings();
       live.can_expire |= (keep.retention_ms | keep.retention_bytes | keep.retention_records) != 0;
       live.runs.push_back(r);
+      live.spared.push_back(state.topics().spared_from(r.stream).has_value());
+      if (live.spared.back()) live.spared_bytes += r.size - dead_bytes;
       bytes += r.size;
     }
   });
@@ -531,6 +539,7 @@ result<live_runs> stream_reader::read_live(std::uint64_t from, std::uint64_t end
     if (live.bytes.empty()) return read.error();
     live.next = live.runs[live.bytes.size()].position;  // the next call fails
     live.runs.resize(live.bytes.size());
+    live.spared.resize(live.bytes.size());
   }
   for (std::size_t i = 0; i < live.runs.size(); ++i) {
     if (live.compressed_to) live.runs[i].checksum = checksum32(live.bytes[i].span());

@@ -55,6 +55,14 @@ status table_view::find(std::size_t table, std::uint64_t stream, storage::run_fl
   return tables_[own(table)].find(stream, from, count_max, cached_only, to);
 }
 
+status table_view::first_in_pack(std::size_t pack, std::uint64_t stream,
+                                 std::vector<storage::run>& to, bool& is_lost) const {
+  CAIRN_CHECK(pack < pack_count_, "table {} is not a pack", pack);
+  const status found = cleaned(pack)->find(stream, {}, 1, false, to);
+  is_lost = found.code() == errc::not_found || found.code() == errc::corruption;
+  return after_use(pack, found);
+}
+
 status table_view::scan(std::size_t table, std::uint64_t position, std::uint64_t time_ms,
                         std::size_t count_max, bool cached_only,
                         std::vector<storage::run>& to) const {

@@ -31,6 +31,9 @@ public:
   [[nodiscard]] status find(std::size_t table, std::uint64_t stream, storage::run_floor from,
                             std::size_t count_max, bool cached_only,
                             std::vector<storage::run>& to) const;
+  /// The stream's first run in a pack. Sets `is_lost` if the object is missing or damaged.
+  [[nodiscard]] status first_in_pack(std::size_t pack, std::uint64_t stream,
+                                     std::vector<storage::run>& to, bool& is_lost) const;
   [[nodiscard]] status scan(std::size_t table, std::uint64_t position, std::uint64_t time_ms,
                             std::size_t count_max, bool cached_only,
                             std::vector<storage::run>& to) const;

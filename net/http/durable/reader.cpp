@@ -37,6 +37,7 @@ private:
   void on_described(const read_reply& reply);
   void renew() { x_.service().renew(x_.stream, stream_id_, info_.expiry); }
   [[nodiscard]] record_offset next() const { return pages_->next(); }
+  void find_readable_end();
   void ask();
   void on_records(const read_reply& reply);
   void fail(failure what);
@@ -146,10 +147,26 @@ void durable_reader::on_described(const read_reply& reply) {
     x_.waits = true;
     ask();
   } else if (next() == end_ || stream.bytes <= k_read_bytes_max) {
-    begin_page(end_);
+    reply.uses_bucket&& next() < end_ ? find_readable_end() : begin_page(end_);
   } else {
     ask();  // the size of the rest is unknown, so send the result of one read
   }
+}
+
+// The headers name the page's end, so it must not reach into a pack that cannot be read. This also
+// brings the records into the node's cache.
+void durable_reader::find_readable_end() {
+  pages_->ask(k_read_limit_max, k_read_step_bytes, {}, [this](const outcome<read_reply>& got) {
+    const auto* const reply = std::get_if<read_reply>(&got);
+    if (reply == nullptr && next() == batch_start_) return fail(std::get<failure>(got));
+    if (reply != nullptr && reply->uses_bucket && !reply->frames.empty()) {
+      pages_->advance(reply->frames.back().base_offset.plus(reply->frames.back().record_count));
+      if (next() < end_) return find_readable_end();
+    }
+    const record_offset end = reply == nullptr ? next() : end_;
+    pages_->advance(batch_start_);
+    begin_page(end);
+  });
 }
 
 void durable_reader::ask() {
