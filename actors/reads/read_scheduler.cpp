@@ -25,13 +25,21 @@ void read_scheduler::start(request_id id, read_request request, std::uint64_t no
   open_read& read = entry->second;
   if (const auto wait_ns = std::chrono::nanoseconds(wait_of(read.request)).count(); wait_ns > 0)
     read.wait_until_ns = now_ns + static_cast<std::uint64_t>(wait_ns);
+  if (const auto* const pause = read.request.as<pause_query>()) {
+    read.timer_ns = now_ns + static_cast<std::uint64_t>(pause->length.count());
+    timers_.emplace(read.timer_ns, id);
+  }
+  // Durable Streams start at the lowest offset, so an estimate is of no use to them.
+  if (const auto* const query = read.request.as<stream_query>();
+      query != nullptr && !query->durable)
+    read.timer_ns = now_ns + k_describe_ns;
   if (!read.request.linearizable || admission_.reads_fenced()) return queue_.push_back(id);
   out_.questions.emplace_back(id, ask_leader{});
 }
 
 void read_scheduler::cancel(request_id id) {
   stop_waiting(id);
-  reads_.erase(id);
+  if (const auto read = reads_.extract(id)) timers_.erase({read.mapped().timer_ns, id});
 }
 
 void read_scheduler::confirmed(request_id id, const barrier_answer& answer) {
@@ -60,6 +68,7 @@ read_effects read_scheduler::work() {
     queue_.pop_front();
     if (!reads_.contains(id)) continue;
     const read_request& request = reads_.at(id).request;
+    if (request.as<pause_query>() != nullptr) continue;  // queued so that the driver sees due_ns()
     if (!shared) {
       shared = reader_.read(request, true);
       const std::uint64_t bytes = payload_bytes(shared->reply);
@@ -80,7 +89,11 @@ void read_scheduler::take(request_id id, read_outcome outcome) {
   if (admission_.reads_fenced()) return finish(id, {errc::unavailable, admission_.closed_reason()});
   open_read& read = reads_.at(id);
   const errc code = outcome.code;
-  if (code == errc::would_block && outcome.pack) return go_to_bucket(id, std::move(outcome.pack));
+  if (code == errc::would_block && outcome.pack) {
+    if (read.request.skips_bucket) return finish(id, {code, std::move(outcome.detail)});
+    if (read.timer_ns != 0) timers_.emplace(read.timer_ns, id);
+    return go_to_bucket(id, std::move(outcome.pack));
+  }
   if (code == errc::would_block) return go_to_disk(id, std::move(outcome));
   read.losses = 0;
   if (outcome.lost) return finish(id, std::move(outcome));
@@ -101,7 +114,9 @@ void read_scheduler::take(request_id id, read_outcome outcome) {
 }
 
 void read_scheduler::finish(request_id id, read_outcome outcome) {
-  CAIRN_CHECK(reads_.erase(id) == 1, "read {} is answered twice", id);
+  const auto read = reads_.extract(id);
+  CAIRN_CHECK(!read.empty(), "read {} is answered twice", id);
+  timers_.erase({read.mapped().timer_ns, id});
   out_.answers.emplace_back(id, std::move(outcome));
 }
 
@@ -171,7 +186,9 @@ void read_scheduler::downloaded(request_id id, read_outcome outcome) {
     go_to_bucket(next->first, next->second);
     remote_queue_.erase(next);
   }
-  if (reads_.contains(id)) take(id, std::move(outcome));
+  if (!reads_.contains(id) || reads_.at(id).left_bucket) return;
+  timers_.erase({reads_.at(id).timer_ns, id});
+  take(id, std::move(outcome));
 }
 
 // --- repairs -------------------------------------------------------------------------------------
@@ -254,10 +271,21 @@ void read_scheduler::log_grew() {
 }
 
 std::uint64_t read_scheduler::due_ns() const {
-  return waiting_.empty() ? UINT64_MAX : waiting_.begin()->first;
+  return std::min(waiting_.empty() ? UINT64_MAX : waiting_.begin()->first,
+                  timers_.empty() ? UINT64_MAX : timers_.begin()->first);
 }
 
 void read_scheduler::expire(std::uint64_t now_ns) {
+  while (!timers_.empty() && timers_.begin()->first <= now_ns) {
+    const request_id id = timers_.extract(timers_.begin()).value().second;
+    open_read& read = reads_.at(id);
+    if (auto* const query = std::get_if<stream_query>(&read.request.what)) {
+      query->estimate = read.left_bucket = true;
+      queue_.push_back(id);
+    } else {
+      finish(id, {});
+    }
+  }
   while (due_ns() <= now_ns) {
     const request_id id = waiting_.begin()->second;
     stop_waiting(id);

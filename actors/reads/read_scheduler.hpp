@@ -60,6 +60,8 @@ public:
   static constexpr std::size_t k_remote_max = 32;
   static constexpr std::size_t k_pack_reads_max = 8;
   static constexpr std::size_t k_remote_queue_max = 4096;
+  /// The description of a stream waits this long for the bucket, and then has estimates.
+  static constexpr std::uint64_t k_describe_ns = 3'000'000'000;
   /// One work() reads no more than this, so that many readers do not delay appends.
   static constexpr std::size_t k_work_reads_max = 128;
   static constexpr std::uint64_t k_work_bytes_max = 2 * k_mib_bytes;
@@ -102,6 +104,8 @@ private:
   struct open_read {
     read_request request;
     std::uint64_t wait_until_ns = 0;  // 0: it does not wait for records
+    std::uint64_t timer_ns = 0;       // ends a pause, or a description's wait for the bucket
+    bool left_bucket = false;         // it goes on without the answer to its pack_read
     bool confirmed = false;           // the leader has been asked
     std::uint32_t losses = 0;         // of its segment
     std::uint32_t repairs = 0;
@@ -134,6 +138,7 @@ private:
   std::deque<std::pair<request_id, std::shared_ptr<const storage::run_file>>> remote_queue_;
   std::unordered_map<request_id, std::uint64_t> remote_;  // with the number of their pack
 
+  std::set<std::pair<std::uint64_t, request_id>> timers_;   // only of open reads
   std::set<std::pair<std::uint64_t, request_id>> waiting_;  // each counts in waiting_readers
   std::set<std::pair<std::size_t, request_id>> waiting_by_stream_;  // by the hash of the name
   record_offset changes_from_;                    // waiting reads have seen the log up to here

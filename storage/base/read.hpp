@@ -129,12 +129,20 @@ struct defaults_query {
   bool operator==(const defaults_query&) const = default;
 };
 
+/// Whether a page of a backup may wait for the history's bucket.
+enum class bucket_use : std::uint8_t {
+  needed,
+  wanted,  ///< the same to a node, but a failure of the bucket is not worth a retry
+  none,    ///< lowest offsets may be too low; positions in the bucket are a page without runs
+};
+
 /// For backups. The reply has one frame, whose payload is a page (proto/backup_page.hpp).
 struct saved_streams_query {
   std::string prefix{};
   std::uint64_t from = 0;  ///< a stream id
   /// After the last stream, the consumers at this place (proto/saved_consumers.hpp). Empty: none.
   std::string consumers{};
+  bucket_use bucket = bucket_use::needed;
   bool operator==(const saved_streams_query&) const = default;
 };
 
@@ -143,17 +151,25 @@ struct saved_runs_query {
   std::string prefix{};
   std::uint64_t from = 0;
   std::uint64_t to = 0;
+  bucket_use bucket = bucket_use::needed;
   bool operator==(const saved_runs_query&) const = default;
+};
+
+/// A timer: it reads nothing, and is answered after this time.
+struct pause_query {
+  std::chrono::nanoseconds length{0};
+  bool operator==(const pause_query&) const = default;
 };
 
 struct read_request {
   std::variant<records_query, log_query, stream_query, list_query, cursors_query, defaults_query,
                saved_streams_query, saved_runs_query, set_query, subscriptions_query, pending_query,
                work_query, backlog_query, log_cursors_query, stream_cursors_query, topics_query,
-               groups_query>
+               groups_query, pause_query>
       what{};
   bool linearizable = false;  ///< learn the end from the leader first
   unix_ms now_ms = 0;         ///< the log's time, for lags. The node sets it if wants_time()
+  bool skips_bucket = false;  ///< fail with would_block instead of asking the bucket
 
   /// Null: it asks something else.
   template <class Query>
@@ -206,6 +222,8 @@ struct read_reply {
   std::vector<log_range> ends{};
   std::vector<topic_info> topics{};  ///< see topic.hpp; `resume_after` is set if some are left out
   std::shared_ptr<const v1::StoredGroups> kafka_groups{};
+  /// With records_query: the frames are from the bucket. With stream_query: some records may be.
+  bool uses_bucket = false;
 };
 
 struct segment_info {

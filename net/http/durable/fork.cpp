@@ -40,6 +40,10 @@ std::optional<failure> fork_copy::take_source(const read_reply& reply) {
                    fmt::format("a fork needs the content type of its source, and '{}' has {}",
                                source.name, type.empty() ? "none" : type)};
   }
+  if (source.estimated) {
+    return failure{errc::unavailable, fmt::format("{}the start of '{}' is unknown; try again",
+                                                  k_bucket_read_failed, source.name)};
+  }
   const auto found = fields_.fork_offset ? fields_.fork_offset->find_in(reply) : source.bounds.next;
   if (const auto* failed = std::get_if<failure>(&found)) return *failed;
   const std::uint64_t end = std::get<record_offset>(found).value();

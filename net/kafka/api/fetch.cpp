@@ -1,8 +1,11 @@
-// Fetch: one wait for all partitions, then a read of each that has records.
+// Fetch: one wait for all partitions, then a read of each that has records. Those in the bucket
+// come last, and the others wait only briefly for them.
 #include "net/kafka/api/names.hpp"
 #include "net/kafka/api/table.hpp"
 #include "net/kafka/topic_settings.hpp"
 #include "storage/base/log_line.hpp"
+
+#include <list>
 
 namespace cairn::net::kafka {
 namespace {
@@ -11,6 +14,7 @@ namespace {
 constexpr std::size_t k_fetch_bytes_max = 4 * k_mib_bytes;
 constexpr std::size_t k_tight_fetch_bytes_max = 64 * k_kib_bytes;
 constexpr std::size_t k_reads_at_once = 128;
+constexpr std::chrono::milliseconds k_bucket_patience{200};
 constexpr int k_first_version_with_ids = 13;
 
 struct fetch_request {
@@ -85,6 +89,7 @@ private:
     stream_place place;  // its offset is that of the next record to add
     std::size_t bytes_max = 0;
     bool shows_log_time = false;
+    bool is_in_bucket = false;  // as its last read has shown
   };
 
   [[nodiscard]] std::uint64_t reply_bytes() const override { return bytes_; }
@@ -171,10 +176,39 @@ private:
 
   void read_ready() {
     if (is_full_) ready_.clear();
+    if (ready_.empty() && !is_full_ && !in_bucket_.empty()) return read_bucket();
     if (ready_.empty()) return is_due_ || bytes_ >= size_of(asked.min_bytes) ? finish() : look();
-    for (std::size_t i = 0; i < k_reads_at_once && !ready_.empty(); ++i, ready_.pop_back())
+    for (std::size_t i = 0; i < k_reads_at_once && !ready_.empty(); ++i, ready_.pop_back()) {
+      sources_[ready_.back()].is_in_bucket = false;
       read_from(sources_[ready_.back()], false);
+    }
     then([this] { read_ready(); });
+  }
+
+  void read_bucket() {
+    for (downloads_ = 0; downloads_ < k_reads_at_once && !in_bucket_.empty();
+         in_bucket_.pop_front()) {
+      ++downloads_;
+      read_from(*in_bucket_.front(), false);
+    }
+    watch_downloads();
+    then([this] { read_ready(); });
+  }
+
+  // A download that is dropped still fills the cache, so a later request gets its records.
+  void watch_downloads() {
+    read({pause_query{k_bucket_patience}}, [this](const outcome<read_reply>&) {
+      for (std::size_t i = 0; i < sources_.size() && bytes_ == 0; ++i) {
+        const source& one = sources_[i];
+        if (!one.is_in_bucket && one.answer->error == error_code::none &&
+            node().next_offset(one.place.stream) > one.place.offset)
+          ready_.push_back(i);
+      }
+      if (bytes_ == 0 && ready_.empty()) return watch_downloads();
+      is_due_ = true;
+      in_bucket_.clear();
+      cancel_calls();
+    });
   }
 
   [[nodiscard]] std::size_t room_of(const source& from) const {
@@ -189,13 +223,18 @@ private:
                               .page = {.start = from.place.offset,
                                        .max_records = k_read_limit_max * 10,
                                        .max_bytes = std::max<std::size_t>(room_of(from), 1)}};
-    read({query, linearizable}, [this, &from, linearizable](const outcome<read_reply>& got) {
-      const auto* const failed = std::get_if<failure>(&got);
-      if (failed == nullptr) return add_records(from, std::get<read_reply>(got));
-      // The consumer will jump, so be sure that this is not an older stream of the same name.
-      if (failed->code == errc::offset_trimmed && !linearizable) return read_from(from, true);
-      fail(from, *failed);
-    });
+    read({.what = query, .linearizable = linearizable, .skips_bucket = !from.is_in_bucket},
+         [this, &from, linearizable](const outcome<read_reply>& got) {
+           const auto* const failed = std::get_if<failure>(&got);
+           const errc code = failed == nullptr ? errc::none : failed->code;
+           // The consumer will jump, so be sure that this is not an older stream of the same name.
+           if (code == errc::offset_trimmed && !linearizable) return read_from(from, true);
+           if (code == errc::would_block && !std::exchange(from.is_in_bucket, true))
+             return in_bucket_.push_back(&from);
+           if (from.is_in_bucket && --downloads_ == 0) cancel_calls();  // the pause
+           return failed == nullptr ? add_records(from, std::get<read_reply>(got))
+                                    : fail(from, *failed);
+         });
   }
 
   void add_records(source& from, const read_reply& page) {
@@ -265,6 +304,8 @@ private:
 
   std::vector<source> sources_;
   std::vector<std::size_t> ready_;  // of sources_; the last is read next
+  std::list<source*> in_bucket_;    // not asked for yet
+  std::size_t downloads_ = 0;
   steady_time until_{};
   std::size_t bytes_max_ = 0;
   std::size_t bytes_ = 0;
