@@ -42,13 +42,26 @@ bool subscription::pass_removed(range& r, const consumer_step& at) {
   return gone > 0;
 }
 
-void subscription::split(range& r, std::uint64_t offset) {
-  if (keeps_order() || offset >= r.end || ranges_.room() == 0) return;
+std::uint64_t subscription::split(range& r, std::uint64_t offset) {
+  if (keeps_order() || offset >= r.end || ranges_.room() == 0) return 0;
   range rest = r;
   rest.id = 0;
   pass(rest, offset);
   r.end = offset;
   make_ready(std::move(rest));
+  return ranges_.in(PendingRow::READY).rbegin()->second;
+}
+
+std::list<std::uint64_t> subscription::take_named(const v1::ConsumerCommand::Lease& wanted) {
+  std::list<std::uint64_t> named;
+  for (const v1::RangeStart& start : wanted.only()) {
+    const range* const found = ranges_.find(start.row());
+    if (found == nullptr || found->state != PendingRow::READY) continue;
+    range r = *found;
+    named.push_back(start.offset() <= r.next ? r.id : split(r, start.offset()));
+    ranges_.put(std::move(r));
+  }
+  return named;
 }
 
 v1::Grant subscription::grant(range& r, std::uint64_t count, std::uint64_t due_ms,
@@ -73,8 +86,18 @@ void subscription::lease(const v1::ConsumerCommand::Lease& wanted, const consume
   at.answer.set_expires_ms(static_cast<unix_ms>(due_ms));
   std::uint64_t record_bytes = 0;
   std::size_t answer_bytes = 0;
+  const bool chooses =
+      !wanted.only().empty() && at.streams.rules() >= proto::k_cluster_version_settings;
+  auto named = chooses ? take_named(wanted) : std::list<std::uint64_t>();
+  const auto next_ready = [&]() -> const range* {
+    for (; !named.empty(); named.pop_front()) {
+      const range* const one = ranges_.find(named.front());
+      if (one != nullptr && one->state == PendingRow::READY) return one;
+    }
+    return chooses ? nullptr : ranges_.first(PendingRow::READY);
+  };
   for (std::size_t step = 0; step < k_step_ranges_max; ++step) {
-    const range* const ready = ranges_.first(PendingRow::READY);
+    const range* const ready = next_ready();
     if (ready == nullptr || record_bytes >= proto::k_pull_bytes_max ||
         answer_bytes >= k_answer_bytes_max ||
         static_cast<std::uint32_t>(at.answer.leases_size()) >= wanted.leases())
@@ -92,7 +115,8 @@ void subscription::lease(const v1::ConsumerCommand::Lease& wanted, const consume
         r.next < r.careful_end
             ? 1
             : std::min({std::uint64_t{wanted.records()}, r.end - r.next, fitting});
-    split(r, r.next + count);
+    if (const std::uint64_t rest = split(r, r.next + count); chooses) named.push_back(rest);
+    raise_bounds(r);
     r.state = PendingRow::LEASED;
     r.worker = wanted.worker();
     ++r.attempt;
@@ -136,7 +160,10 @@ void subscription::acknowledge(const v1::ConsumerCommand::Acknowledge& acks,
     } else if (r->state == PendingRow::DYING && !acks.expired()) {
       end_dying(*r, acks.acks(i), at);
     } else {
-      end_lease(*r, acks.acks(i), acks.expired(), at);
+      range held = *r;
+      held.unseen = acks.unseen() && acks.acks(i).action() == v1::Ack::EXTEND &&
+                    at.streams.rules() >= proto::k_cluster_version_settings;
+      end_lease(std::move(held), acks.acks(i), acks.expired(), at);
     }
   }
 }
@@ -159,6 +186,7 @@ void subscription::end_lease(range r, const v1::Ack& ack, bool expired, const co
     if (const range* const last = ranges_.last_of(r.stream);
         last->id != r.id && last->time_ms < time_ms) {
       range newer = *last;
+      newer.error = newer.live_error(streams_);
       newer.time_ms = time_ms;
       ranges_.put(std::move(newer));
     }
@@ -167,7 +195,7 @@ void subscription::end_lease(range r, const v1::Ack& ack, bool expired, const co
   }
   if (ack.action() == v1::Ack::DONE) {  // the worker gives the rest back, so it uses no attempt
     if (finished == 0) --r.attempt;
-    note_error(ack.error(), at);
+    note_error(ack.error(), &r, at);
     return make_ready(std::move(r));
   }
   r.attempt = attempt;
@@ -191,7 +219,7 @@ void subscription::end_dying(range r, const v1::Ack& ack, const consumer_step& a
     return make_ready(std::move(r));
   }
   r.error = proto::short_error(ack.error());
-  note_error(r.error, at);
+  note_error(r.error, &r, at);
   park(std::move(r), at);
 }
 
@@ -208,7 +236,7 @@ void subscription::fail(range r, const failed_lease& how, const consumer_step& a
   r.careful_end = std::max(r.careful_end, how.end);
   r.lease = r.lease_end = 0;
   r.error = proto::short_error(how.error);
-  note_error(r.error, at);
+  note_error(r.error, &r, at);
   // A record that was trimmed during its lease must not delay or park the rest.
   if (pass_removed(r, at)) return make_ready(std::move(r));
   const bool blamed = how.named || how.end == r.next + 1;
@@ -253,10 +281,17 @@ void subscription::tick(const v1::ConsumerCommand::Tick& tick, const consumer_st
       handle(*r);
     }
   };
-  for_each_due(PendingRow::DYING, k_dying_at_once, [&](range r) { give_up(std::move(r), at); });
+  for_each_due(PendingRow::DYING, k_dying_at_once, [&](range r) {
+    r.error = r.live_error(streams_);
+    give_up(std::move(r), at);
+  });
   for_each_due(PendingRow::DELAYED, k_step_ranges_max, [&](range r) { make_ready(std::move(r)); });
   if (!tick.ends_leases()) return;
   for_each_due(PendingRow::LEASED, k_step_ranges_max, [&](range r) {
+    if (r.unseen) {
+      --r.attempt;
+      return make_ready(std::move(r));
+    }
     const failed_lease how{.end = r.lease_end, .error = "the lease ended without an ack"};
     fail(std::move(r), how, at);
   });

@@ -54,8 +54,22 @@ v1::PendingRow pending_row(const stream_state& state, const range& r) {
   if (!r.worker.empty()) row.set_worker(r.worker);
   if (r.state == v1::PendingRow::DYING) row.set_worker("(dead letter)");
   if (r.state != v1::PendingRow::PARKED) row.set_due_ms(static_cast<unix_ms>(r.rank));
-  if (!r.error.empty()) row.set_last_error(r.error);
+  if (const std::string text = r.live_error(state); !text.empty()) row.set_last_error(text);
   return row;
+}
+
+/// A time that the stream's first record from `from` on is not older than, without the bucket. A
+/// lag that is too low would hide that retention is near.
+std::uint64_t earliest_ms(const stream_view& s, const storage::run_floor& from) {
+  const table_view tables(*s.tables);
+  const auto known_ms = std::max(from.time_ms, static_cast<std::uint64_t>(s.info.created_ms));
+  // Each record before it has taken a position.
+  const std::size_t first = tables.number_of(std::max(from.position, from.offset - s.floor.offset));
+  if (first >= tables.pack_count()) return known_ms;
+  const std::uint64_t pack_ms = tables.cleaned(first)->info.first_ms;
+  // Restored records keep their time, so they can be older than the packs before them.
+  const bool is_sorted = pack_ms <= static_cast<std::uint64_t>(s.info.last_append_ms);
+  return std::max(known_ms, is_sorted ? pack_ms : 0);
 }
 
 }  // namespace
@@ -72,7 +86,7 @@ result<std::optional<consumer_search::oldest_record>> consumer_search::first_liv
   floor.offset = std::max(floor.offset, from);
   result<record_offset> first = record_offset{};
   const auto pack = without_bucket([&] { first = find_first(view, floor); });
-  if (pack && floor.offset < end) found = {stream, floor.offset, pack->info.last_ms};
+  if (pack && floor.offset < end) found = {stream, floor.offset, earliest_ms(view, floor), true};
   if (pack) return found;
   if (!first) return first.error();
   if (!runs_.empty() && first->value() < end) found = {stream, first->value(), runs_[0].time_ms};
@@ -89,7 +103,21 @@ result<std::optional<consumer_search::oldest_record>> consumer_search::first_sel
   result<std::uint64_t> next = where.end;
   const auto pack =
       without_bucket([&] { next = scan(selection, where, k_oldest_runs_max, take_first); });
-  if (pack) return {oldest_record{0, 0, pack->info.last_ms}};
+  if (pack) {
+    // The search for one stream goes backwards, so its pack is the last one.
+    const later_streams later = streams_from(
+        selection, std::max(where.from, selection.has_prefix() ? pack->info.begin : 0));
+    std::uint64_t time_ms = pack->info.last_ms;
+    if (!later.complete && pack->info.first_ms != 0) time_ms = pack->info.first_ms;
+    std::uint64_t shortest_ms = UINT64_MAX;
+    for (const stream_view& s : later.views) {
+      time_ms = std::min(time_ms, earliest_ms(s, s.floor));
+      if (const auto own_ms = s.info.settings.retention_ms)
+        shortest_ms = std::min(shortest_ms, own_ms);
+    }
+    if (shortest_ms != UINT64_MAX) reply_.set_retention_ms(shortest_ms);
+    return {oldest_record{0, 0, time_ms}};
+  }
   if (!next) return next.error();
   if (!found && *next < where.end) found = {0, 0, scanned_ms_};
   return found;
@@ -123,8 +151,10 @@ status consumer_search::find_lag(v1::Subscription& about) {
   for (std::size_t i = 0; i < ranges.size() && !(*oldest && (*oldest)->time_ms < ranges[i].time_ms);
        ++i) {
     if (i == k_oldest_ranges_max) unseen_ms = ranges[i].time_ms;
-    const auto first = first_live(ranges[i].stream, ranges[i].next, ranges[i].end);
+    auto first = first_live(ranges[i].stream, ranges[i].next, ranges[i].end);
     if (!first) return first.error();
+    if (auto& record = *first; record && record->is_estimate)
+      record->time_ms = std::max(record->time_ms, ranges[i].time_ms);
     if (*first && (!*oldest || (*oldest)->stream == 0 || (*first)->time_ms <= (*oldest)->time_ms))
       *oldest = *first;
     if (*first && (*first)->time_ms == ranges[i].time_ms) break;

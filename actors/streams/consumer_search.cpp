@@ -1,6 +1,8 @@
 // Finds the records that a subscription has not reached yet.
 #include "actors/streams/consumer_search.hpp"
 
+#include "proto/cluster_version.hpp"
+
 #include <boost/unordered/unordered_flat_map.hpp>
 
 namespace cairn::actors {
@@ -11,6 +13,19 @@ constexpr int k_advance_streams_max = 2048;
 /// Runs that one read scans on a gateway thread, and on a thread that may block.
 constexpr std::size_t k_quick_scan_runs = 8 * k_look_rows;
 constexpr std::size_t k_slow_scan_runs = 256 * k_look_rows;
+/// One scan passes no more packs, so that a slow bucket does not keep it from answering.
+constexpr std::size_t k_scan_packs_max = 256;
+/// Ready ranges in which a look searches for records on the disk.
+constexpr std::size_t k_disk_look_ranges = 8 * k_look_rows;
+
+/// Brings the first runs of the packs [first, end) into the cache, all at once. A failure is left
+/// to the scan that needs them.
+void fetch_first_runs(const table_view& tables, std::size_t first, std::size_t end) {
+  tables.in_parallel(end - first, [&](std::size_t i) {
+    std::vector<storage::run> runs;
+    static_cast<void>(tables.scan(first + i, tables.begin_of(first + i), 0, 1, false, runs));
+  });
+}
 
 }  // namespace
 
@@ -29,6 +44,40 @@ std::optional<status> consumer_search::answer(const read_request& request) {
   return done;
 }
 
+consumer_search::later_streams consumer_search::streams_from(
+    const v1::SubscriptionSettings& selection, std::uint64_t position) const {
+  later_streams found;
+  const std::string_view selector = proto::selector_of(selection);
+  streams_.with_state([&](const stream_state& state, const auto& tables) {
+    auto it = state.streams().lower_bound(selector);
+    for (std::size_t i = 0; it != state.streams().end() && (*it)->name.starts_with(selector);
+         ++i, ++it) {
+      found.complete = i < k_look_rows;
+      if (!found.complete || (i > 0 && !selection.has_prefix())) break;
+      if ((*it)->last_position < position || !proto::selects(selection, (*it)->name)) continue;
+      stream_view s = view_of(state, **it, tables);
+      s.floor.position = std::max(s.floor.position, position);
+      if (s.floor.offset < (*it)->next_offset) found.views.push_back(std::move(s));
+    }
+  });
+  return found;
+}
+
+result<std::uint64_t> consumer_search::skip_packs(const v1::SubscriptionSettings& selection,
+                                                  const table_view& tables,
+                                                  std::uint64_t position) {
+  if (tables.number_of(position) >= tables.pack_count()) return position;
+  if (cached_only_) return error{errc::would_block, "the search may be slow"};
+  const later_streams later = streams_from(selection, position);
+  const std::uint64_t packs_end = tables.begin_of(tables.pack_count());
+  const auto is_after = [&](const stream_view& s) {
+    bool found = false;
+    without_bucket([&] { found = find_first(s, s.floor).ok(); });
+    return found && (runs_.empty() || runs_[0].position >= packs_end);
+  };
+  return later.complete && std::ranges::all_of(later.views, is_after) ? packs_end : position;
+}
+
 result<std::uint64_t> consumer_search::scan(const v1::SubscriptionSettings& selection,
                                             stretch& where, std::size_t runs_max,
                                             const visitor& visit) {
@@ -36,12 +85,28 @@ result<std::uint64_t> consumer_search::scan(const v1::SubscriptionSettings& sele
   if (!selection.has_prefix()) return look_up(selection.stream(), where, visit);
   const auto held = streams_.tables();
   const table_view tables(*held);
-  std::uint64_t next = where.from;
+  const auto start = skip_packs(selection, tables, where.from);
+  if (!start) return start.error();
+  std::uint64_t next = *start;
+  const std::size_t first_table = tables.number_of(next);
+  std::size_t fetched_to = first_table + 1;
   // Starts small, because the first run is often all that the visitor wants.
   for (std::size_t seen = 0, step = 16; next < where.end && seen < runs_max;
        step = std::min(4 * step, k_look_rows)) {
     const std::size_t table = tables.number_of(next);
-    if (auto read = scan_table(tables, table, next, 0, step); !read) return read.error();
+    if (disk_ == disk_use::bucket && table >= fetched_to && table < tables.pack_count()) {
+      if (table >= first_table + k_scan_packs_max) break;
+      // As many as the rest of this scan can take, if they are like those before.
+      const std::size_t more =
+          (table - first_table) * (runs_max - seen) / std::max<std::size_t>(seen, 1);
+      fetched_to = std::min({table + more + 1, first_table + k_scan_packs_max,
+                             tables.number_of(where.end) + 1, tables.pack_count()});
+      fetch_first_runs(tables, table, fetched_to);
+    }
+    const status read = scan_table(tables, table, next, 0, step);
+    // A pack that cannot be read must not hide those before it.
+    if (read.code() == errc::unavailable && next > where.from) break;
+    if (!read) return read.error();
     seen += runs_.size() + 1;
     const std::uint64_t from = next;
     next = tables.end_of(table, where.end);
@@ -56,7 +121,9 @@ result<std::uint64_t> consumer_search::scan(const v1::SubscriptionSettings& sele
         if (!floor.keeps(r)) continue;
         const std::uint64_t first = std::max(
             {r.offset + r.cut, floor.offset, r.offset + from - std::min(from, r.position)});
-        if (visit({state, *s, first, r.offset + r.count - first, r.position, r.time_ms})) continue;
+        if (visit({state, *s, first, r.offset + r.count - first, r.position, r.time_ms,
+                   r.bytes_before + r.size - 1}))
+          continue;
         next = std::max(from, r.position);
         return true;
       }
@@ -85,7 +152,7 @@ result<std::uint64_t> consumer_search::look_up(const std::string& stream, stretc
     const storage::run& r = runs_[0];
     const bool taken =
         s == nullptr || visit({state, *s, first->value(), view.info.bounds.next.since(*first),
-                               r.position, r.time_ms});
+                               r.position, r.time_ms, r.bytes_before + r.size - 1});
     return taken ? where.end : r.position;
   });
 }
@@ -102,18 +169,70 @@ status consumer_search::find_work(const work_query& query) {
                                    : s.ranges().ready_records());
     // Scans even if enough is ready, or a stream that is always ready would keep new ones out.
     const std::uint64_t enough = std::max<std::uint64_t>(query.leases, k_advance_streams_max);
-    if (s.is_behind() && s.ranges().in(v1::PendingRow::READY).size() < enough) {
+    if (s.is_behind() && (query.on_disk || s.ranges().in(v1::PendingRow::READY).size() < enough)) {
       key.id = s.id;
       settings = s.settings();
       where = {s.position(), s.match_end()};
     }
     return status();
   });
-  if (!found || where.from == where.end) return found;
   const record_offset seen = out_.applied_to;
-  status advanced = find_advance(key, settings, where, work);
+  if (found && query.on_disk && work.ready() > 0) found = find_on_disk(query, work);
+  if (found && where.from != where.end) {
+    const auto advance = [&] { found = find_advance(key, settings, where, work); };
+    if (!query.on_disk) {
+      advance();
+    } else if (without_bucket(advance)) {
+      found = {};
+    }
+    // The ready ranges may be in packs that can be read.
+    if (found.code() == errc::unavailable && work.ready() > 0) found = {};
+  }
+  if (query.on_disk) {
+    work.set_counts_records(false);
+    work.set_ready(static_cast<std::uint64_t>(work.on_disk_size()));
+  }
   out_.applied_to = seen;  // a read that waits must not miss what was applied meanwhile
-  return advanced;
+  return found;
+}
+
+// New ranges join the end of the queue. Those at the front of a long one have their turn soon.
+status consumer_search::find_on_disk(const work_query& query, v1::ConsumerReply::Work& work) {
+  if (cached_only_) return error{errc::would_block, "the search may be slow"};
+  const auto held = streams_.tables();
+  const table_view tables(*held);
+  const std::uint64_t packs_end = tables.begin_of(tables.pack_count());
+  std::deque<range> ready;
+  bool splits = false;
+  status found = with_subscription(query.of, [&](const stream_state& state, const subscription& s) {
+    if (state.rules() < proto::k_cluster_version_settings) return status();
+    splits = !s.keeps_order() && s.ranges().room() > 0;
+    const range_table::queue& queue = s.ranges().in(v1::PendingRow::READY);
+    auto it = queue.rbegin();
+    for (std::size_t i = 0; i < k_disk_look_ranges && it != queue.rend(); ++i, ++it) {
+      const range& r = *s.ranges().find(it->second);
+      if (state.find(r.stream)->last_position >= packs_end) ready.push_front(r);
+    }
+    return status();
+  });
+  for (const range& r : ready) {
+    if (static_cast<std::uint64_t>(work.on_disk_size()) >= query.leases) break;
+    stream_view s;
+    streams_.with_state([&](const stream_state& state, const auto& now) {
+      if (const auto* const known = state.find(r.stream)) s = view_of(state, *known, now);
+    });
+    const std::uint64_t next = std::max(r.next, s.floor.offset);
+    result<record_offset> first = record_offset{};
+    if (s.id == 0 ||
+        without_bucket([&] { first = find_first(s, {.offset = next, .position = packs_end}); }))
+      continue;
+    if (!first) return first.error();
+    if (first->value() >= r.end || (first->value() > next && !splits)) continue;
+    v1::RangeStart& start = *work.add_on_disk();
+    start.set_row(r.id);
+    if (first->value() > next) start.set_offset(first->value());
+  }
+  return found;
 }
 
 status consumer_search::find_advance(const subscription_key& key,
@@ -136,6 +255,8 @@ status consumer_search::find_advance(const subscription_key& key,
       known->set_stream_id(found.stream.id);
       known->set_offset(found.offset);
       known->set_time_ms(found.time_ms);
+      known->set_position(found.position);
+      known->set_last_byte(found.last_byte);
     }
     known->set_count(found.offset + found.count - known->offset());
     records += found.count;

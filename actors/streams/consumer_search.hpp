@@ -26,6 +26,7 @@ private:
     std::uint64_t count = 0;
     std::uint64_t position = 0;  ///< of the run
     std::uint64_t time_ms = 0;
+    std::uint64_t last_byte = 0;  ///< of the run, counted in its stream
   };
   /// Runs while applying is blocked. False: stop before these records.
   using visitor = std::function<bool(const found_records&)>;
@@ -39,9 +40,21 @@ private:
     std::uint64_t stream = 0;
     std::uint64_t offset = 0;
     std::uint64_t time_ms = 0;
+    bool is_estimate = false;
+  };
+  /// Selected streams that may have live records from some position on. That is in their floor.
+  struct later_streams {
+    std::vector<stream_view> views;
+    bool complete = true;  ///< false: there are too many to look at
   };
 
   // consumer_search.cpp
+  [[nodiscard]] later_streams streams_from(const v1::SubscriptionSettings& selection,
+                                           std::uint64_t position) const;
+  /// Where a scan from `position` can start: after the packs, if the disk shows that they have no
+  /// selected record.
+  result<std::uint64_t> skip_packs(const v1::SubscriptionSettings& selection,
+                                   const table_view& tables, std::uint64_t position);
   /// Visits the selected records of the stretch in order, or those in its first `runs_max` runs.
   /// Returns the position to go on from. The records of a single stream come as one, and then
   /// `where.end` may rise to the end of the log.
@@ -52,6 +65,7 @@ private:
   template <class Look>
   status with_subscription(const subscription_key& key, Look look);
   status find_work(const work_query& query);
+  status find_on_disk(const work_query& query, v1::ConsumerReply::Work& work);
   status find_advance(const subscription_key& key, const v1::SubscriptionSettings& settings,
                       stretch where, v1::ConsumerReply::Work& work);
   status count_backlog(const backlog_query& query);
@@ -59,7 +73,8 @@ private:
   // consumer_lists.cpp
   status list_subscriptions(const subscriptions_query& query);
   status find_lag(v1::Subscription& about);
-  /// The first live record of the stream in the offsets [from, end).
+  /// The first live record of the stream in the offsets [from, end). If it is in the bucket: the
+  /// lowest offset and the earliest time that it can have.
   result<std::optional<oldest_record>> first_live(std::uint64_t stream, std::uint64_t from,
                                                   std::uint64_t end);
   result<std::optional<oldest_record>> first_selected(const v1::SubscriptionSettings& selection,

@@ -1,5 +1,6 @@
 #include "actors/subscriptions/dead_letters.hpp"
 
+#include "actors/state/subscription.hpp"
 #include "proto/record_codec.hpp"
 #include "storage/base/text.hpp"
 
@@ -14,6 +15,8 @@ constexpr int k_letters_at_once = 16;
 /// it.
 constexpr std::size_t k_copied_bytes_max = 15 * k_mib_bytes;
 constexpr std::size_t k_copied_headers_max = 64;
+/// An ack waits this long for the bucket, and so does the next tick of its subscription.
+constexpr std::chrono::milliseconds k_letter_patience{500};
 
 /// The record with headers that say where it is from. Without a record, or if that cannot take the
 /// headers, a pointer to it.
@@ -69,16 +72,30 @@ public:
         done_(std::move(done)) {}
 
   void go_on() {
-    if (open_ == 0 && next_ == answer_.dying_size()) return done_();
-    for (; open_ < k_letters_at_once && next_ < answer_.dying_size(); ++open_) {
-      const v1::Grant& grant = answer_.dying(next_++);
-      log_.read(read_of(grant, 1), [self = shared_from_this(), &grant](const read_outcome& got) {
-        self->take_record(grant, got);
-      });
+    while (open_ < k_letters_at_once && next_ < answer_.dying_size())
+      read(answer_.dying(next_++), true);
+    if (log_.now_ns() > until_ns_) in_bucket_.clear();  // a tick has given them to another writer
+    for (; open_ < k_letters_at_once && !in_bucket_.empty(); in_bucket_.pop_back()) {
+      read(*in_bucket_.back(), false);
+      if (!std::exchange(has_timer_, true))
+        log_.after(k_letter_patience, [self = shared_from_this()] { self->tell(); });
     }
+    if (open_ == 0) tell();
   }
 
 private:
+  void read(const v1::Grant& grant, bool skips_bucket) {
+    ++open_;
+    log_.read(read_of(grant, 1, skips_bucket),
+              [self = shared_from_this(), &grant](const read_outcome& got) {
+                self->take_record(grant, got);
+              });
+  }
+
+  void tell() {
+    if (done_) std::exchange(done_, nullptr)();
+  }
+
   void one_ended() {
     --open_;
     go_on();
@@ -92,6 +109,7 @@ private:
       c.mutable_acknowledge()->mutable_acks(0)->set_next_offset(got.reply.bounds.lowest.value());
       return send(c);
     }
+    if (got.code == errc::would_block) in_bucket_.push_back(&grant);
     if (got.code != errc::none) return one_ended();
     const record_frame& frame = got.reply.frames.front();
     proto::batch_reader records(frame.payload.span());
@@ -133,7 +151,10 @@ private:
   log_access& log_;
   const subscription_key of_;
   const v1::ConsumerAnswer answer_;
-  const std::function<void()> done_;
+  const std::uint64_t until_ns_ = log_.now_ns() + subscription::k_dying_ms * 1'000'000;
+  std::function<void()> done_;               // null once it has run
+  std::vector<const v1::Grant*> in_bucket_;  // they come last
+  bool has_timer_ = false;
   int next_ = 0;
   int open_ = 0;
 };

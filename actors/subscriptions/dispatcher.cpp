@@ -1,41 +1,58 @@
 #include "actors/subscriptions/dispatcher.hpp"
 
 namespace cairn::actors {
+namespace {
+
+/// Then the bucket gets another turn, even if the disk always has work.
+constexpr std::uint64_t k_disk_first_ns = 5'000'000'000;
+/// A pull that only asks in the second line waits this long for advances that bring no work.
+constexpr std::uint64_t k_disk_advances_ns = 500'000'000;
+
+}  // namespace
 
 void dispatcher::pull(request_id id, pull_request request, completion done) {
   const auto wait_ns = static_cast<std::uint64_t>(std::chrono::nanoseconds(request.wait).count());
   const auto [added, is_new] =
       pulls_.emplace(id, open_pull{std::move(request), log_.now_ns() + wait_ns, std::move(done)});
   CAIRN_CHECK(is_new, "pull {} is already open", id);
+  const auto troubled = troubled_until_ns_.find(added->second.request.from.name);
+  added->second.on_disk = troubled != troubled_until_ns_.end() && log_.now_ns() < troubled->second;
   enter(id);
 }
 
 bool dispatcher::cancel(request_id id) {
-  const auto found = pulls_.find(id);
-  if (found == pulls_.end()) return false;
-  const line_key key = found->second.key();
-  const auto l = lines_.find(key);
-  if (l != lines_.end()) leave(l->second, id);
-  pulls_.erase(found);
-  if (l != lines_.end()) drive(key);
+  if (!pulls_.contains(id)) return false;
+  withdraw(id);
+  pulls_.erase(id);
+  reader_.abandon(id);
   return true;
 }
 
 void dispatcher::enter(request_id id) {
-  const open_pull& p = pulls_.at(id);
+  open_pull& p = pulls_.at(id);
   const line_key key = p.key();
   line& l = lines_[key];
-  l.waiting.insert(id);
-  l.by_due.emplace(p.due_ns, id);
+  CAIRN_CHECK(l.waiting.insert(id).second, "pull {} is in its line already", id);
+  p.leaves_ns = p.on_disk ? log_.now_ns() + (p.stalled ? k_disk_first_ns : 0) : p.due_ns;
+  l.by_due.emplace(p.leaves_ns, id);
   l.leases += p.request.leases;
-  if (l.look != 0 && p.due_ns < l.look_due_ns) log_.cancel(std::exchange(l.look, 0));
+  if (l.look != 0 && p.leaves_ns < l.look_due_ns) log_.cancel(std::exchange(l.look, 0));
   drive(key);
+}
+
+bool dispatcher::withdraw(request_id id) {
+  const line_key key = pulls_.at(id).key();
+  const auto l = lines_.find(key);
+  if (l == lines_.end() || !l->second.waiting.contains(id)) return false;
+  leave(l->second, id);
+  drive(key);
+  return true;
 }
 
 void dispatcher::leave(line& l, request_id id) {
   if (l.waiting.erase(id) == 0) return;
   const open_pull& p = pulls_.at(id);
-  l.by_due.erase({p.due_ns, id});
+  l.by_due.erase({p.leaves_ns, id});
   l.leases -= p.request.leases;
 }
 
@@ -55,9 +72,9 @@ void dispatcher::look(const line_key& key, line& l) {
   const auto wait = std::chrono::ceil<std::chrono::milliseconds>(
       std::chrono::nanoseconds(due_ns - std::min(due_ns, now_ns)));
   // This node may be behind, so only the leader can say that there is nothing.
-  const bool confirms = l.found_nothing && due_ns <= now_ns;
+  const bool confirms = !key.on_disk && l.found_nothing && due_ns <= now_ns;
   l.look_due_ns = due_ns;
-  l.look = log_.read({work_query{key.first, key.second, l.leases, wait}, confirms},
+  l.look = log_.read({work_query{key.of, key.pushes, l.leases, wait, key.on_disk}, confirms},
                      [this, key, confirms, now_ns](const read_outcome& got) {
                        take_look(key, got, confirms ? std::optional(now_ns) : std::nullopt);
                        answer_all();
@@ -77,6 +94,13 @@ void dispatcher::take_look(const line_key& key, const read_outcome& got,
   l.counts_records = work.counts_records();
   l.found_nothing = work.ready() == 0 && !work.has_advance();
   if (work.has_advance()) advance(key, work);
+  if (key.on_disk) {
+    l.on_disk.assign(work.on_disk().begin(), work.on_disk().end());
+    l.ready = l.on_disk.size();
+    const std::uint64_t waits_ns =
+        l.found_nothing ? 0 : std::min(k_disk_advances_ns, log_.now_ns());
+    return l.ready > 0 ? drive(key) : leave_disk(key, log_.now_ns() - waits_ns);
+  }
   if (l.found_nothing && asked_ns) end_waits(l, *asked_ns, leases{});
   if (const std::uint64_t now_ns = log_.now_ns(); l.ready == 0 && now_ns > k_overtime_ns)
     end_waits(l, now_ns - k_overtime_ns, leases{});
@@ -84,7 +108,7 @@ void dispatcher::take_look(const line_key& key, const read_outcome& got,
 }
 
 void dispatcher::advance(const line_key& key, const v1::ConsumerReply::Work& work) {
-  v1::ConsumerCommand c = proto::command_for({key.first.name, work.id()});
+  v1::ConsumerCommand c = proto::command_for({key.of.name, work.id()});
   *c.mutable_advance() = work.advance();
   ++lines_.at(key).writes;
   log_.send(c, [this, key](const append_outcome& outcome) {
@@ -105,12 +129,14 @@ void dispatcher::lease(const line_key& key, line& l, request_id id) {
   leave(l, id);
   l.ready -=
       std::min(l.ready, std::uint64_t{request.leases} * (l.counts_records ? request.records : 1));
-  v1::ConsumerCommand c = proto::command_for(key.first);
+  v1::ConsumerCommand c = proto::command_for(key.of);
   v1::ConsumerCommand::Lease& wanted = *c.mutable_lease();
   wanted.set_leases(request.leases);
   wanted.set_records(request.records);
   wanted.set_worker(request.worker);
   wanted.set_pushes(request.pushes);
+  for (; l.on_disk.size() > l.ready; l.on_disk.pop_front())
+    *wanted.add_only() = l.on_disk.front();
   ++l.writes;
   log_.send(c, [this, key, id](const append_outcome& outcome) { take_leases(key, id, outcome); });
 }
@@ -122,17 +148,62 @@ void dispatcher::take_leases(const line_key& key, request_id id, const append_ou
   if (granted.leases().empty()) l.ready = 0;  // others were quicker
   drive(key);
   if (outcome.code != errc::none) {
-    answers_.push_back({id, key.first, error{outcome.code, outcome.detail}});
+    answers_.push_back({id, key.of, error{outcome.code, outcome.detail}});
     return answer_all();
   }
-  reader_.read(key.first, std::move(granted), [this, id, from = key.first](result<leases> got) {
-    const auto p = pulls_.find(id);
-    if (got && got->empty() && p != pulls_.end() &&
-        log_.now_ns() < p->second.due_ns + k_overtime_ns)
-      return enter(id);
-    answers_.push_back({id, from, std::move(got)});
-    answer_all();
-  });
+  const auto stalls = [this, key, id](bool goes_on) {
+    note_trouble(key.of);
+    if (!goes_on || key.on_disk) return;
+    pulls_.at(id).stalled = pulls_.at(id).on_disk = true;
+    enter(id);
+  };
+  reader_.read(
+      id, key.of, std::move(granted),
+      [this, key, id](result<leases> got) {
+        take_records(key, id, std::move(got));
+        answer_all();
+      },
+      stalls);
+  if (!pulls_.contains(id)) reader_.abandon(id);
+}
+
+void dispatcher::take_records(const line_key& key, request_id id, result<leases> got) {
+  const bool bucket_fails =
+      !got && !key.on_disk && got.error().detail.starts_with(k_bucket_read_failed);
+  if (!pulls_.contains(id) || (got ? !got->empty() : !bucket_fails))
+    return answers_.push_back({id, key.of, std::move(got)});
+  open_pull& p = pulls_.at(id);
+  if (bucket_fails) {
+    note_trouble(key.of);
+    p.failure = got.error();
+    p.on_disk = true;
+  }
+  // If the second line is serving it, that decides the next step.
+  if (!key.on_disk && std::exchange(p.stalled, false) && !withdraw(id)) return;
+  if (bucket_fails || p.stalled || log_.now_ns() < p.due_ns + k_overtime_ns) return enter(id);
+  answers_.push_back({id, key.of, p.failure ? result<leases>(*p.failure) : std::move(got)});
+}
+
+void dispatcher::note_trouble(const subscription_key& of) {
+  const std::uint64_t now_ns = log_.now_ns();
+  std::erase_if(troubled_until_ns_, [now_ns](const auto& one) { return one.second <= now_ns; });
+  troubled_until_ns_[of.name] = now_ns + k_disk_first_ns;
+}
+
+void dispatcher::leave_disk(const line_key& key, std::uint64_t by_ns) {
+  std::vector<request_id> left;
+  for (line& l = lines_.at(key); !l.by_due.empty() && l.by_due.begin()->first <= by_ns;)
+    leave(l, left.emplace_back(l.by_due.begin()->second));
+  drive(key);
+  for (const request_id id : left) {
+    open_pull& p = pulls_.at(id);
+    if (p.failure) {
+      answers_.push_back({id, key.of, *p.failure});
+    } else {
+      p.on_disk = p.stalled;
+      enter(id);
+    }
+  }
 }
 
 void dispatcher::end_waits(line& l, std::uint64_t by_ns, const result<leases>& answer) {
@@ -147,8 +218,10 @@ void dispatcher::answer_all() {
   while (!answers_.empty()) {
     pending_answer answer = std::move(answers_.front());
     answers_.pop_front();
-    if (const auto p = pulls_.extract(answer.id)) {
-      p.mapped().done(std::move(answer.what));
+    if (const auto p = pulls_.find(answer.id); p != pulls_.end()) {
+      const completion done = std::move(p->second.done);
+      cancel(answer.id);  // one that has stalled is in two places
+      done(std::move(answer.what));
     } else if (answer.what) {
       reader_.give_back(answer.from, *answer.what);
     }

@@ -6,6 +6,10 @@
 // there while it shows no work. It then writes an advance if one is needed, and lease commands for
 // as many pulls as the work lasts. When these are applied, it looks again.
 //
+// Ranges in a slow or failing bucket must not hold up the others. So there is a second line, which
+// leases only what is on this node's disk. A pull waits there while its reading stalls, and asks
+// there once before it fails. For a while after that, new pulls ask there first.
+//
 // Invariant: a line that has pulls has a look or a write in flight.
 #pragma once
 
@@ -35,12 +39,21 @@ public:
   [[nodiscard]] std::size_t open_count() const { return pulls_.size(); }
 
 private:
-  using line_key = std::pair<subscription_key, bool>;  // with pull_request::pushes
+  struct line_key {
+    subscription_key of;
+    bool pushes = false;
+    bool on_disk = false;
+    auto operator<=>(const line_key&) const = default;
+  };
   struct open_pull {
     pull_request request;
     std::uint64_t due_ns = 0;
     completion done;
-    [[nodiscard]] line_key key() const { return {request.from, request.pushes}; }
+    bool on_disk = false;            // its line. Always true with one of the next two
+    bool stalled = false;            // leases from the first line are still being read
+    std::optional<error> failure{};  // its answer, unless the disk has work
+    std::uint64_t leaves_ns = 0;     // its place in line::by_due
+    [[nodiscard]] line_key key() const { return {request.from, request.pushes, on_disk}; }
   };
   struct line {
     std::set<request_id> waiting;  // served in this order
@@ -48,6 +61,7 @@ private:
     std::uint64_t leases = 0;  // wanted by `waiting`
     std::uint64_t ready = 0;   // what the last look has seen, less what has been asked for since
     bool counts_records = false;
+    std::deque<v1::RangeStart> on_disk;  // what `ready` counts in the second line
     std::size_t writes = 0;
     request_id look = 0;  // 0: none is in flight
     std::uint64_t look_due_ns = 0;
@@ -56,6 +70,8 @@ private:
 
   void enter(request_id id);
   void leave(line& l, request_id id);
+  /// Takes the pull out of its line. False: it was in none.
+  bool withdraw(request_id id);
   void drive(const line_key& key);
   void look(const line_key& key, line& l);
   void take_look(const line_key& key, const read_outcome& got,
@@ -63,6 +79,10 @@ private:
   void advance(const line_key& key, const v1::ConsumerReply::Work& work);
   void lease(const line_key& key, line& l, request_id id);
   void take_leases(const line_key& key, request_id id, const append_outcome& outcome);
+  void take_records(const line_key& key, request_id id, result<leases> got);
+  void note_trouble(const subscription_key& of);
+  /// The disk has nothing for the pulls that have waited in the second line until this time.
+  void leave_disk(const line_key& key, std::uint64_t by_ns);
   /// Answers the pulls whose wait has ended by this time.
   void end_waits(line& l, std::uint64_t by_ns, const result<leases>& answer);
   /// Runs completions, which may call this object again. So every callback calls it last.
@@ -78,6 +98,7 @@ private:
   lease_reader reader_;
   std::map<request_id, open_pull> pulls_;
   std::map<line_key, line> lines_;
+  std::map<std::string, std::uint64_t> troubled_until_ns_;  // by subscription
   std::deque<pending_answer> answers_;
 };
 

@@ -1,5 +1,9 @@
 // Reads the records of new leases from this node's copy, and gives back the leases that it cannot
-// deliver.
+// deliver. It reads what is on the disk first, and then the rest from the bucket, many at a time.
+//
+// Invariant: the time that a read takes is not the worker's. While reading is slow, the leases are
+// extended and marked as unseen, so they use no attempt even if this node dies. They start afresh
+// when they are delivered.
 #pragma once
 
 #include "actors/subscriptions/log_access.hpp"
@@ -16,9 +20,14 @@ public:
 
   explicit lease_reader(log_access& log) : log_(log) {}
 
-  /// Delivers about proto::k_pull_bytes_max at most. There are no leases if all their records have
-  /// been removed, or are damaged. Fails only if nothing could be read. `done` may run at once.
-  void read(const subscription_key& of, v1::ConsumerAnswer granted, completion done);
+  /// Delivers about proto::k_pull_bytes_max at most, and only a part if the bucket is slow. There
+  /// are no leases if all their records have been removed, or are damaged. Fails only if nothing
+  /// could be read. `done` may run at once. `stalls` runs at most once, before `done`: the rest is
+  /// slow to come. With `goes_on`, there is nothing to deliver yet, so the reading goes on.
+  void read(request_id pull, const subscription_key& of, v1::ConsumerAnswer granted,
+            completion done, std::function<void(bool goes_on)> stalls);
+  /// Gives back the leases that are still being read for this pull. Their `done` will not run.
+  void abandon(request_id pull);
   /// Ends leases that no worker has seen. They use no attempt.
   void give_back(const subscription_key& of, const leases& unseen);
 
@@ -31,13 +40,25 @@ private:
     std::uint64_t until_ns = 0;
   };
 
-  void go_on(const std::shared_ptr<reading>& job);
-  void take_read(reading& job, read_outcome got);
-  void deliver(reading& job, std::vector<record_frame> frames);
+  using job_ptr = std::shared_ptr<reading>;
+
+  void go_on(const job_ptr& job);
+  void start_read(const job_ptr& job, int number, bool skips_bucket);
+  void take_read(reading& job, int number, read_outcome got);
+  void deliver(reading& job, int number, std::vector<record_frame> frames);
   void keep(std::uint64_t stream_id, record_frame rest);
-  void finish(const std::shared_ptr<reading>& job);
+  /// Calls check() for all jobs soon, and again while there are any.
+  void watch();
+  void check(const job_ptr& job);
+  /// Ends the job's reads, and gives back the leases that it has not read.
+  void stop(reading& job);
+  void finish(const job_ptr& job);
+  void renew(const job_ptr& job, leases found);
 
   log_access& log_;
+  std::map<std::pair<request_id, std::uint64_t>, job_ptr> jobs_;  // by pull and number
+  std::uint64_t last_job_ = 0;
+  bool watches_ = false;
   std::map<std::uint64_t, kept_run> kept_;  // by stream id
   std::uint64_t kept_bytes_ = 0;            // read since kept_ was last empty
 };

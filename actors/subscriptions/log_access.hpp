@@ -27,6 +27,10 @@ public:
     const std::string body = c.SerializeAsString();
     write({.what = proto::op::consumer{body}}, std::move(done));
   }
+  /// A timer. cancel() ends it.
+  request_id after(std::chrono::nanoseconds length, std::function<void()> done) {
+    return read({pause_query{length}}, [done = std::move(done)](const read_outcome&) { done(); });
+  }
 };
 
 /// Empty if the outcome has none.
@@ -37,11 +41,13 @@ public:
 }
 
 /// The read for the records of a grant.
-[[nodiscard]] inline read_request read_of(const v1::Grant& grant, std::uint64_t max_bytes) {
-  return {records_query{.stream = grant.stream(),
-                        .stream_id = grant.stream_id(),
-                        .page = {record_offset(grant.offset()), grant.count(), max_bytes},
-                        .needs_record = true}};
+[[nodiscard]] inline read_request read_of(const v1::Grant& grant, std::uint64_t max_bytes,
+                                          bool skips_bucket) {
+  return {.what = records_query{.stream = grant.stream(),
+                                .stream_id = grant.stream_id(),
+                                .page = {record_offset(grant.offset()), grant.count(), max_bytes},
+                                .needs_record = true},
+          .skips_bucket = skips_bucket};
 }
 
 /// An ack for all records of a grant.

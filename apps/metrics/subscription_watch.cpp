@@ -2,6 +2,7 @@
 
 #include "actors/state/stream_state.hpp"
 #include "actors/state/subscription_table.hpp"
+#include "actors/state/topic_table.hpp"
 #include "actors/streams/stream_reader.hpp"
 #include "proto/cairn/v1/consumer.pb.h"
 #include "storage/base/check.hpp"
@@ -81,7 +82,11 @@ void subscription_watch::tick() {
 
 std::optional<subscription_watch::lag> subscription_watch::find_lag(
     const v1::Subscription& about) const {
-  lag found{.retention_ms = retention_ms_};
+  lag found{.retention_ms = from_.streams->settings().retention_ms};
+  from_.streams->with_state([&](const actors::stream_state& state, const auto&) {
+    const auto* const only = state.find(about.settings().stream());
+    if (only != nullptr && state.topics().spared_from(only->id)) found.retention_ms = 0;
+  });
   if (about.has_lag_records() && about.lag_records() == 0) return found;
   const read_request request{.what = subscriptions_query{about.name()},
                              .now_ms = from_.admission->log_time_ms.load()};
@@ -89,8 +94,10 @@ std::optional<subscription_watch::lag> subscription_watch::find_lag(
   if (got.code != errc::none) return std::nullopt;
   const v1::Subscription& now = got.reply.consumers->subscriptions().subscriptions(0);
   found.ms = now.lag_ms();
-  const std::uint64_t own_ms = now.oldest().retention_ms();
-  if (own_ms != 0 && (retention_ms_ == 0 || own_ms < retention_ms_)) found.retention_ms = own_ms;
+  const std::uint64_t own_ms =
+      now.has_oldest() ? now.oldest().retention_ms() : got.reply.consumers->retention_ms();
+  if (own_ms != 0 && (found.retention_ms == 0 || own_ms < found.retention_ms))
+    found.retention_ms = own_ms;
   return found;
 }
 

@@ -25,7 +25,8 @@ public:
 
   request_id read(read_request request, std::function<void(actors::read_outcome)> done) override {
     open_read& open = open_reads_[++last_id_] = {std::move(done), {}};
-    if (const auto* const query = request.as<work_query>()) open.looks_at = query->of;
+    if (const auto* const query = request.as<work_query>(); query != nullptr && !query->on_disk)
+      open.looks_at = query->of;
     reads_.start(last_id_, std::move(request), now_ns());
     wake_();
     return last_id_;
@@ -63,7 +64,7 @@ public:
   [[nodiscard]] std::vector<subscription_key> sleeping() const {
     std::vector<subscription_key> keys;
     for (const auto& [id, open] : open_reads_) {
-      if (reads_.is_waiting(id)) keys.push_back(open.looks_at);
+      if (reads_.is_waiting(id) && !open.looks_at.name.empty()) keys.push_back(open.looks_at);
     }
     return keys;
   }
@@ -74,7 +75,7 @@ public:
 private:
   struct open_read {
     std::function<void(actors::read_outcome)> done;
-    subscription_key looks_at;  // only of a work_query
+    subscription_key looks_at;  // only of a work_query that takes any work
   };
 
   actors::replica& replica_;

@@ -57,6 +57,7 @@ private:
     std::uint64_t end = 0;
     std::uint64_t due_ms = 0;
     bool dying = false;
+    bool unseen = false;  // its node is still reading the records
   };
   struct account {
     subscription_key key;

@@ -86,6 +86,8 @@ void delivery_checker::acknowledge(account& a, const v1::ConsumerCommand::Acknow
                                : "succeeds, although its lease has ended"));
     }
     if (held) end_lease(a, acks.acks(i), acks.expired());
+    if (const auto kept = a.leases.find(lease_of(acks.acks(i)).lease); kept != a.leases.end())
+      kept->second.unseen = acks.unseen() && state_.rules() >= proto::k_cluster_version_settings;
     counts_.lost_acks += !held;
   }
 }
@@ -147,7 +149,13 @@ void delivery_checker::tick(account& a, bool ends_leases) {
   std::erase_if(a.leases, [&](const auto& held) {
     const held_lease& lease = held.second;
     if (lease.due_ms > time_ms_ || !(lease.dying || ends_leases)) return false;
-    if (!lease.dying) blame(a, lease, lease.next + 1 == lease.end, false);
+    if (lease.unseen) {
+      auto& records = a.open[lease.stream];
+      for (auto it = records.lower_bound(lease.next); it != records.lower_bound(lease.end); ++it)
+        --it->second.deliveries;
+    } else if (!lease.dying) {
+      blame(a, lease, lease.next + 1 == lease.end, false);
+    }
     ++counts_.timeouts;
     return true;
   });

@@ -13,6 +13,8 @@ using namespace std::chrono_literals;
 
 /// Of all couriers. Each may hold 4 MiB of records, or one larger record.
 constexpr std::size_t k_pulls_max = 8;
+/// A pull that takes longer is waiting for the bucket, and leaves its place to another courier.
+constexpr std::chrono::milliseconds k_pull_turn = 1s;
 constexpr std::chrono::milliseconds k_watch_time = 50s;
 /// After the node has refused a read or a write.
 constexpr std::chrono::milliseconds k_node_pause = 250ms;
@@ -125,6 +127,10 @@ bool courier::step() {
               own_.requests);
   reader_.check_deadline();
   writer_.check_deadline();
+  if (pulls_since_ && now() > *pulls_since_ + k_pull_turn) {
+    pulls_since_.reset();
+    --depot_.pulls;
+  }
   renew_leases();
   write();
   if (reader_.pending() || !may_send()) return false;
@@ -149,6 +155,7 @@ bool courier::pull() {
   asked_ = std::min(window_ - own_.requests, room_for(own_, depot_.used, depot_.requests_max));
   if (asked_ == 0) return false;
   ++depot_.pulls;
+  pulls_since_ = now();
   own_.requests += asked_;
   depot_.used.requests += asked_;
   const auto send_all = [this](const read_reply& reply) {
@@ -179,7 +186,7 @@ void courier::end_pull() {
   for (const leased_records& lease : std::exchange(pulled_, {}))
     give_back(lease.lease, lease.frames.at(0).base_offset.value());
   if (asked_ == 0) return;
-  --depot_.pulls;
+  if (std::exchange(pulls_since_, std::nullopt)) --depot_.pulls;
   own_.requests -= asked_;
   depot_.used.requests -= std::exchange(asked_, 0);
 }

@@ -90,9 +90,10 @@ private:
   bool retired_ = false;
 
   bool has_work_ = false;
-  bool needs_memory_ = false;  // it has given a large record back
-  std::uint64_t asked_ = 0;    // leases of the pull in progress
-  leases pulled_;              // they wait for the settings
+  bool needs_memory_ = false;               // it has given a large record back
+  std::uint64_t asked_ = 0;                 // leases of the pull in progress
+  std::optional<steady_time> pulls_since_;  // while that counts in depot::pulls
+  leases pulled_;                           // they wait for the settings
   std::map<std::uint64_t, delivery> sent_;
   usage own_;  // Invariant: own_.requests == asked_ + sent_.size()
 

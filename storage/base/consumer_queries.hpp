@@ -54,6 +54,7 @@ struct work_query {
   bool pushes = false;
   std::uint64_t leases = 1;           ///< wanted by all waiting pulls
   std::chrono::milliseconds wait{0};  ///< for work, if there is none
+  bool on_disk = false;               ///< only work that needs no bucket on this node
   bool operator==(const work_query&) const = default;
 };
 

@@ -91,7 +91,13 @@ private:
     } else if (choice < 24) {
       c.mutable_lease()->set_leases(static_cast<std::uint32_t>(about(2) % 64));
       c.mutable_lease()->set_records(static_cast<std::uint32_t>(about(1 + below(4))));
+      for (std::uint64_t left = choice == 23 ? below(3) : 0; left > 0; --left) {
+        v1::RangeStart& start = *c.mutable_lease()->add_only();
+        start.set_row(about(below(8)));
+        start.set_offset(about(below(8)));
+      }
     } else {
+      c.mutable_acknowledge()->set_unseen(choice % 2 == 0);
       c.mutable_acknowledge()->set_expired(below(16) == 0);
       for (std::uint64_t left = 1 + below(3); left > 0 && !grants_.empty(); --left)
         *c.mutable_acknowledge()->add_acks() = ack();
