@@ -1,11 +1,14 @@
 #include "proto/command.hpp"
 
+#include "proto/cairn/v1/kafka.pb.h"
+#include "proto/cluster_version.hpp"
 #include "proto/first_release_append.hpp"
 #include "proto/record_codec.hpp"
 #include "storage/base/check.hpp"
 #include "storage/base/varint.hpp"
 
 #include <algorithm>
+#include <tuple>
 
 namespace cairn::proto {
 namespace {
@@ -35,45 +38,78 @@ bool has_body(std::uint64_t kind) {
 
 /// On disk, all kinds without a body have these fields. A kind ignores those that it does not use,
 /// and they are not always empty.
-struct arguments {
-  std::string_view cursor{};
-  std::uint64_t number = 0;
-  settings_change settings{};
+using arguments = std::tuple<std::string_view, std::uint64_t, settings_change>;
+
+struct command_kind {
+  std::size_t number;
+  command_traits traits;
+  arguments (*arguments_of)(const operation&);
+  operation (*operation_of)(const arguments&);
 };
 
-arguments arguments_of(const command& c) {
-  if (const auto* o = c.as<op::create>()) return {{}, o->node_record_bytes, o->settings};
-  if (const auto* o = c.as<op::configure>()) return {.settings = o->settings};
-  if (const auto* o = c.as<op::expire>()) return {.number = o->time_ms};
-  if (const auto* o = c.as<op::trim>()) return {.number = o->before_offset};
-  if (const auto* o = c.as<op::set_cursor>()) return {.cursor = o->name, .number = o->offset};
-  if (const auto* o = c.as<op::remove_cursor>()) return {.cursor = o->name};
-  if (const auto* o = c.as<op::set_defaults>()) return {.settings = o->settings};
-  if (const auto* o = c.as<op::set_streams_max>()) return {.number = o->streams_max};
-  if (const auto* o = c.as<op::consumer>()) return {.cursor = o->body};
-  if (const auto* o = c.as<op::kafka>()) return {.cursor = o->body};
-  if (const auto* o = c.as<op::history>()) return {.cursor = o->body};
-  return {};
+/// The argument that holds a field of an operation: the one of the same type.
+template <class Op, class Value, class Arguments>
+auto& argument_for(Value Op::* /*field*/, Arguments& all) {
+  return std::get<Value>(all);
 }
 
-operation operation_of(std::uint64_t kind, const arguments& a) {
-  const operation candidates[] = {op::create{a.settings, a.number},
-                                  op::configure{a.settings},
-                                  op::remove{},
-                                  op::expire{a.number},
-                                  op::trim{a.number},
-                                  op::set_cursor{a.cursor, a.number},
-                                  op::remove_cursor{a.cursor},
-                                  op::set_defaults{a.settings},
-                                  op::set_streams_max{a.number},
-                                  op::renew{},
-                                  op::consumer{a.cursor},
-                                  op::kafka{a.cursor},
-                                  op::history{a.cursor}};
-  const auto* const found = std::ranges::find(candidates, kind, &operation::index);
-  CAIRN_CHECK(found != std::end(candidates), "commands of kind {} have no arguments", kind);
-  return *found;
+template <class Op, auto... Fields>
+constexpr command_kind kind_row(command_traits traits) {
+  return {operation(Op{}).index(), traits,
+          []([[maybe_unused]] const operation& what) {
+            arguments given;
+            ((argument_for(Fields, given) = std::get<Op>(what).*Fields), ...);
+            return given;
+          },
+          []([[maybe_unused]] const arguments& given) {
+            Op what{};
+            ((what.*Fields = argument_for(Fields, given)), ...);
+            return operation(what);
+          }};
 }
+
+constexpr std::array k_command_kinds{
+    kind_row<op::append>({.has_subject = true}),
+    kind_row<op::create, &op::create::settings, &op::create::node_record_bytes>(
+        {.has_subject = true}),
+    kind_row<op::configure, &op::configure::settings>({.is_upkeep = true}),
+    kind_row<op::remove>({.needs_time = false, .is_upkeep = true}),
+    kind_row<op::expire, &op::expire::time_ms>({.is_upkeep = true}),
+    kind_row<op::trim, &op::trim::before_offset>({.needs_time = false, .is_upkeep = true}),
+    kind_row<op::set_cursor, &op::set_cursor::name, &op::set_cursor::offset>(
+        {.has_subject = true, .needs_time = false}),
+    kind_row<op::remove_cursor, &op::remove_cursor::name>({.needs_time = false}),
+    kind_row<op::set_defaults, &op::set_defaults::settings>({.has_subject = true}),
+    kind_row<op::set_streams_max, &op::set_streams_max::streams_max>({}),
+    kind_row<op::renew>({.is_upkeep = true}),
+    kind_row<op::restore>({.version = k_cluster_version_restore, .feature = "restoring a backup"}),
+    kind_row<op::consumer, &op::consumer::body>(
+        {.has_subject = true,
+         .version = k_cluster_version_consumers,
+         .feature = "a subscription or a cursor on the log"}),
+    kind_row<op::kafka, &op::kafka::body>(
+        {.has_subject = true, .version = k_cluster_version_kafka, .feature = "the Kafka port"}),
+    kind_row<op::remove_topic>({.needs_time = false,
+                                .is_upkeep = true,
+                                .version = k_cluster_version_kafka,
+                                .feature = "the Kafka port"}),
+    kind_row<op::history, &op::history::body>({.is_upkeep = true,
+                                               .version = k_cluster_version_settings,
+                                               .feature = "a takeover or a discard in the bucket"}),
+    kind_row<op::patch_settings, &op::patch_settings::body>(
+        {.needs_time = false,
+         .is_upkeep = true,
+         .version = k_cluster_version_settings,
+         .feature = "changing cluster settings"}),
+};
+
+constexpr bool has_each_kind_in_order() {
+  for (std::size_t i = 0; i < k_command_kinds.size(); ++i) {
+    if (k_command_kinds[i].number != i) return false;
+  }
+  return k_command_kinds.size() == std::variant_size_v<operation>;
+}
+static_assert(has_each_kind_in_order());
 
 std::uint64_t body_hash_of(std::span<const command> parts) {
   if (const auto& who = parts.front().identity; who && who->batch)
@@ -107,10 +143,10 @@ void put_command(std::string& to, const command& c, bool more, std::uint64_t bod
   if (c.subject != 0) put_fixed(to, c.subject);
   if (!c.acks.empty()) put_text(to, c.acks);
   if (has_body(c.what.index())) return put_numbers(to, c.body().count, c.body().records.size());
-  const arguments given = arguments_of(c);
-  put_text(to, given.cursor);
-  put_numbers(to, given.number);
-  for (const auto& value : given.settings)
+  const auto [text, number, settings] = k_command_kinds[c.what.index()].arguments_of(c.what);
+  put_text(to, text);
+  put_numbers(to, number);
+  for (const auto& value : settings)
     put_numbers(to, value ? *value + 1 : 0);
 }
 
@@ -153,12 +189,14 @@ bool take_command(varint_reader& from, command& c, bool& more) {
     if (kind == k_restore_kind) c.what = op::restore{body, count};
     if (kind == k_remove_topic_kind) c.what = op::remove_topic{body, count};
   } else {
-    arguments given{header.text(), header.number()};
-    for (auto& value : given.settings) {
+    arguments given;
+    std::get<std::string_view>(given) = header.text();
+    std::get<std::uint64_t>(given) = header.number();
+    for (auto& value : std::get<settings_change>(given)) {
       if (const std::uint64_t number = header.number(); number != 0) value = number - 1;
       if (value > k_setting_max) return false;
     }
-    c.what = operation_of(kind, given);
+    c.what = k_command_kinds[kind].operation_of(given);
   }
   return from.ok() && header.ok() && header.empty();
 }
@@ -166,7 +204,19 @@ bool take_command(varint_reader& from, command& c, bool& more) {
 }  // namespace
 
 settings_change command::settings() const {
-  return arguments_of(*this).settings;
+  return std::get<settings_change>(k_command_kinds[what.index()].arguments_of(what));
+}
+
+const command_traits& command::traits() const {
+  return k_command_kinds[what.index()].traits;
+}
+
+// Of Kafka's commands, only the one that can shorten a retention. The others may be large.
+bool command::is_upkeep() const {
+  const auto* const kafka = as<op::kafka>();
+  if (kafka == nullptr) return traits().is_upkeep;
+  v1::KafkaCommand inner;
+  return inner.ParseFromString(std::string(kafka->body)) && inner.has_change_topic();
 }
 
 void put_durable_write(std::string& to, const durable_write& write) {

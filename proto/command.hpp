@@ -104,13 +104,28 @@ struct remove_topic {
 struct history {
   std::string_view body{};  ///< cairn.v1.HistoryCommand
 };
+/// Sets or resets cluster settings. From k_cluster_version_settings.
+struct patch_settings {
+  std::string_view body{};  ///< proto::encode_patch()
+};
 }  // namespace op
 
-/// The index is the kind's number on disk.
-using operation =
-    std::variant<op::append, op::create, op::configure, op::remove, op::expire, op::trim,
-                 op::set_cursor, op::remove_cursor, op::set_defaults, op::set_streams_max,
-                 op::renew, op::restore, op::consumer, op::kafka, op::remove_topic, op::history>;
+/// The index is the kind's number on disk. Each kind has a row in the table in command.cpp.
+using operation = std::variant<op::append, op::create, op::configure, op::remove, op::expire,
+                               op::trim, op::set_cursor, op::remove_cursor, op::set_defaults,
+                               op::set_streams_max, op::renew, op::restore, op::consumer, op::kafka,
+                               op::remove_topic, op::history, op::patch_settings>;
+
+/// How a node treats all commands of one kind.
+struct command_traits {
+  /// It can take something of a subject's share. Deletions and trims must not name their subject,
+  /// because clients parse them in backups.
+  bool has_subject = false;
+  bool needs_time = true;      ///< a clock that is not set must not stamp it
+  bool is_upkeep = false;      ///< see command::is_upkeep()
+  std::uint32_t version = 0;   ///< the cluster version from which clients may ask for it
+  std::string_view feature{};  ///< names it in the refusal below that version
+};
 
 /// What a request of the Durable Streams protocol adds to its command.
 struct durable_write {
@@ -165,6 +180,10 @@ struct command {
     const auto* restore = as<op::restore>();
     return restore != nullptr ? op::append{restore->page, restore->positions} : op::append{};
   }
+  [[nodiscard]] const command_traits& traits() const;
+  /// True if it may free disk space, or keeps a stream from expiring. A nearly full follower still
+  /// writes it.
+  [[nodiscard]] bool is_upkeep() const;
   /// The settings that it names; none for a kind without settings.
   [[nodiscard]] settings_change settings() const;
   /// The leader expected a refusal or a duplicate, and left the records out.

@@ -39,8 +39,8 @@ void replica::wait(waiting_item item) {
   namespace op = proto::op;
   const proto::command& c = write_[0];
   item.needs_reserve = false;
-  item.needs_time = !c.is<op::remove>() && !c.is<op::trim>() && !c.is<op::set_cursor>() &&
-                    !c.is<op::remove_cursor>() && !c.is<op::remove_topic>();
+  item.needs_time = c.traits().needs_time;
+  item.is_patch = c.is<op::patch_settings>();
   if (item.needs_time && clock_.is_missing())
     return refuse(item, errc::unavailable, std::string(log_clock::k_not_set));
   if (c.is<op::renew>()) streams_->note_read(c.stream, settled_time());  // it may not be written
@@ -145,6 +145,7 @@ void replica::propose(std::span<const waiting_item> items, unix_ms timestamp_ms)
                            waiting.item.deadline_ns,
                            frame.items.size()});
     count_proposed(out_.proposed.back(), waiting.item);
+    if (waiting.is_patch) patch_proposed_ = frame.entry.index;
   }
   open_items_ += items.size();
   out_.proposed_appends += items.size();

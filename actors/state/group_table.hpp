@@ -4,6 +4,7 @@
 
 #include "actors/state/expiry_time.hpp"
 #include "actors/state/row_sweep.hpp"
+#include "actors/state/state_table.hpp"
 #include "proto/topics.hpp"
 #include "storage/base/shared_limit.hpp"
 
@@ -14,7 +15,7 @@ namespace cairn::actors {
 
 /// Invariant: each commit belongs to a group, and has the row number of a cursor that exists. Pure.
 /// Owner: one thread at a time. A pointer to a group is valid until the group is removed.
-class group_table {
+class group_table final : public state_table {
 public:
   struct group {
     std::uint64_t number = 0;  ///< the position of the command that created it
@@ -50,11 +51,10 @@ public:
   /// them again after a few seconds.
   [[nodiscard]] std::vector<std::string> take_expired(const expiry_time& now);
 
-  /// See the functions of subscription_table with the same names.
-  void mark_all_changed();
-  void take_piece(state_rows& to);
+  void mark_all_changed() override;
+  void take_piece(state_rows& to) override;
   bool restore(row_subkind subkind, std::uint64_t number, const std::string& body,
-               varint_reader& from);
+               varint_reader& from) override;
   /// `has_cursor(group, commit, number)`: false drops a commit that breaks the invariant.
   void finish_restore(
       const std::function<bool(const group&, const v1::CommitRow&, std::uint64_t)>& has_cursor);

@@ -5,6 +5,7 @@
 #include "actors/state/producer_fences.hpp"
 #include "actors/state/row_owners.hpp"
 #include "actors/state/state_rows.hpp"
+#include "actors/state/state_table.hpp"
 #include "proto/command.hpp"
 
 #include <boost/container/deque.hpp>
@@ -25,7 +26,7 @@ struct identity_limits {
 };
 
 /// Pure. Owner: one thread at a time.
-class identity_table {
+class identity_table final : public state_table {
 public:
   explicit identity_table(const identity_limits& limits)
       : limits_(limits), fences_(limits.fences_max) {}
@@ -59,14 +60,12 @@ public:
   [[nodiscard]] std::size_t key_count() const { return keys_.size(); }
   [[nodiscard]] std::size_t producer_count() const { return producers_.size(); }
 
-  /// See the functions of stream_state with the same names.
-  void put_head(state_rows& to) const;
-  void mark_all_changed();
-  void take_piece(state_rows& to);
+  void put_head(state_rows& to) const override;
+  void mark_all_changed() override;
+  void take_piece(state_rows& to) override;
   void restore(row_kind kind, std::uint64_t number, varint_reader& value);
-  /// False: the subkind is not one of this table's.
   bool restore(row_subkind subkind, std::uint64_t number, const std::string& body,
-               varint_reader& from);
+               varint_reader& from) override;
   void finish_restore();
 
 private:

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "actors/state/row_sweep.hpp"
+#include "actors/state/state_table.hpp"
 #include "proto/subscriptions.hpp"
 #include "storage/base/shared_limit.hpp"
 
@@ -13,7 +14,7 @@ namespace cairn::actors {
 [[nodiscard]] error missing_log_cursor(std::string_view name);
 
 /// Pure. Owner: one thread at a time.
-class log_cursor_table {
+class log_cursor_table final : public state_table {
 public:
   struct cursor {
     std::uint64_t row = 0;  ///< the position of the command that created it
@@ -29,11 +30,10 @@ public:
   [[nodiscard]] append_outcome apply(const v1::ConsumerCommand& c, subject_id who,
                                      std::uint64_t position, v1::ConsumerAnswer& answer);
 
-  /// See the functions of subscription_table with the same names.
-  void mark_all_changed();
-  void take_piece(state_rows& to);
+  void mark_all_changed() override;
+  void take_piece(state_rows& to) override;
   bool restore(row_subkind subkind, std::uint64_t number, const std::string& body,
-               varint_reader& from);
+               varint_reader& from) override;
 
 private:
   [[nodiscard]] append_outcome set(const std::string& name, const v1::LogCursorChange& to,

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "actors/state/row_sweep.hpp"
+#include "actors/state/state_table.hpp"
 #include "storage/base/shared_limit.hpp"
 #include "storage/base/stream.hpp"
 
@@ -17,7 +18,7 @@ namespace cairn::actors {
 
 /// Costs nothing, in memory or on disk, for rows without a subject. Pure. Owner: one thread at a
 /// time.
-class row_owners {
+class row_owners final : public state_table {
 public:
   /// `subkind`: of the rows that it saves. `what`: see shared_limit.
   row_owners(row_subkind subkind, std::string_view what) : subkind_(subkind), shares_(what) {}
@@ -27,12 +28,10 @@ public:
   [[nodiscard]] subject_id of(std::uint64_t number) const;
   [[nodiscard]] const shared_limit& shares() const { return shares_; }
 
-  /// See the functions of stream_state with the same names. restore() returns false for a row of
-  /// another subkind, and fails `from` if the body is malformed.
-  void mark_all_changed();
-  void take_piece(state_rows& to);
+  void mark_all_changed() override;
+  void take_piece(state_rows& to) override;
   bool restore(row_subkind subkind, std::uint64_t number, const std::string& body,
-               varint_reader& from);
+               varint_reader& from) override;
 
 private:
   const row_subkind subkind_;

@@ -46,15 +46,14 @@ room_use stream_state::use_of(const proto::command& c) const {
   namespace op = proto::op;
   if (const auto* const consumer = c.as<op::consumer>()) return use_of_consumer(consumer->body);
   if (const auto* const kafka = c.as<op::kafka>()) return use_of_kafka(kafka->body);
+  if (!c.is_upkeep()) return room_use::ordinary;
+  if (const auto* const patch = c.as<op::patch_settings>()) return settings_.use_of(patch->body);
   if (c.is<op::history>()) return room_use::frees;
   const stream* const s = find(c.stream);
   if (c.is<op::renew>()) {
     const bool has_ttl = s != nullptr && s->durable && s->durable->expiry.ttl_s;
     return has_ttl ? room_use::promise : room_use::ordinary;
   }
-  if (!c.is<op::remove>() && !c.is<op::expire>() && !c.is<op::trim>() && !c.is<op::configure>() &&
-      !c.is<op::remove_topic>())
-    return room_use::ordinary;
   if (s == nullptr) return room_use::minor;
   if (refuse_partition(*s, c)) return room_use::minor;
   bool frees = s->name != k_default_stream;

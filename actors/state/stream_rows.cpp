@@ -35,6 +35,12 @@ void put_stream(std::string& to, const stream_state::stream& s) {
 
 }  // namespace
 
+auto stream_state::tables() {
+  return std::to_array<state_table*>({&identities_, log_cursors_.get(), topics_.get(),
+                                      groups_.get(), history_.get(), &settings_, &stream_owners_,
+                                      &cursor_owners_, &defaults_owners_, subscriptions_.get()});
+}
+
 void stream_state::put_head(state_rows& to) const {
   std::string value;
   put_numbers(value, applied_.entry.index.value(), applied_.entry.term.value(),
@@ -61,8 +67,6 @@ void stream_state::put_head(state_rows& to) const {
     jumps.set_leapt_to_ms(leapt_to_ms_);
     to.add(row_subkind::time_jumps, 0, jumps.SerializeAsString());
   }
-  identities_.put_head(to);
-  history_->put_head(to);
 }
 
 void stream_state::take_streams(state_rows& to) {
@@ -109,28 +113,18 @@ void stream_state::take_cursors(state_rows& to) {
 }
 
 void stream_state::take_piece(state_rows& to) {
-  identities_.take_piece(to);
-  log_cursors_->take_piece(to);
-  topics_->take_piece(to);
-  groups_->take_piece(to);
-  history_->take_piece(to);
+  for (state_table* const table : tables()) {
+    if (table != subscriptions_.get()) table->take_piece(to);
+  }
   take_held(to);
-  for (row_owners* const owners : {&stream_owners_, &cursor_owners_, &defaults_owners_})
-    owners->take_piece(to);
   take_streams(to);
   take_cursors(to);
   subscriptions_->take_piece(to);  // last, because it looks at all subscriptions
 }
 
 void stream_state::mark_all_changed() {
-  identities_.mark_all_changed();
-  log_cursors_->mark_all_changed();
-  topics_->mark_all_changed();
-  groups_->mark_all_changed();
-  history_->mark_all_changed();
-  subscriptions_->mark_all_changed();
-  for (row_owners* const owners : {&stream_owners_, &cursor_owners_, &defaults_owners_})
-    owners->mark_all_changed();
+  for (state_table* const table : tables())
+    table->mark_all_changed();
   changed_held_.clear();
   changed_cursors_.clear();
   changed_streams_.clear();  // the sweep resets their flags
@@ -143,6 +137,8 @@ state_rows stream_state::take_changes(bool all) {
   if (all) mark_all_changed();
   state_rows rows;
   put_head(rows);
+  for (const state_table* const table : tables())
+    table->put_head(rows);
   take_piece(rows);
   return rows;
 }
@@ -170,14 +166,6 @@ void stream_state::restore_stream(std::uint64_t id, varint_reader& from) {
   queue_expiry(*s, expiry_of(*s));
 }
 
-bool stream_state::restore_shares(row_subkind subkind, std::uint64_t number,
-                                  const std::string& body, varint_reader& from) {
-  for (row_owners* const owners : {&stream_owners_, &cursor_owners_, &defaults_owners_}) {
-    if (owners->restore(subkind, number, body, from)) return true;
-  }
-  return identities_.restore(subkind, number, body, from);
-}
-
 status stream_state::restore_other(std::uint64_t number, varint_reader& from) {
   const auto newer = [](std::string_view what, std::uint64_t which) {
     return error{
@@ -198,13 +186,9 @@ status stream_state::restore_other(std::uint64_t number, varint_reader& from) {
     for (const auto& stretch : jumps.stretches())
       ahead_before_.emplace_back(stretch.since_ms(), stretch.until_ms());
     leapt_to_ms_ = jumps.leapt_to_ms();
-  } else if (const std::uint64_t row = number >> k_row_subkind_bits;
-             !restore_shares(subkind, row, body, from) &&
-             !subscriptions_->restore(subkind, row, body, from) &&
-             !log_cursors_->restore(subkind, row, body, from) &&
-             !topics_->restore(subkind, row, body, from) &&
-             !groups_->restore(subkind, row, body, from) &&
-             !history_->restore(subkind, row, body, from)) {
+  } else if (std::ranges::none_of(tables(), [&](state_table* table) {
+               return table->restore(subkind, number >> k_row_subkind_bits, body, from);
+             })) {
     return newer("a row of subkind", static_cast<unsigned>(subkind));
   }
   return from.ok() && from.empty() ? status() : error{errc::corruption, "malformed row"};
@@ -242,6 +226,7 @@ status stream_state::restore(std::uint64_t key, std::string_view value) {
 }
 
 void stream_state::finish_restore() {
+  applied_.dead_below = topics_->dead_below(applied_.first_position);
   for (const auto& [key, known] : cursors_) {
     stream* const s = lookup(key.first);
     if (s == nullptr) continue;

@@ -29,7 +29,7 @@ struct stream_setting {
   std::uint64_t stream_settings::*value;
 };
 
-/// The order is part of the formats on disk.
+/// Frozen: commands, checkpoints and backups store these five in this order, without a count.
 inline constexpr std::array<stream_setting, 5> k_stream_settings{{
     {"retention_ms", &stream_settings::retention_ms},
     {"retention_bytes", &stream_settings::retention_bytes},
@@ -37,6 +37,8 @@ inline constexpr std::array<stream_setting, 5> k_stream_settings{{
     {"expire_ms", &stream_settings::expire_ms},
     {"max_record_bytes", &stream_settings::max_record_bytes},
 }};
+static_assert(k_stream_settings.size() == 5 && sizeof(stream_settings) == 5 * sizeof(std::uint64_t),
+              "a sixth would change three released formats: put new settings in Protobuf");
 
 /// Exact in JSON, and safe to add to a timestamp.
 inline constexpr std::uint64_t k_setting_max = (std::uint64_t{1} << 53) - 1;
