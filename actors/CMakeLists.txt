@@ -10,6 +10,7 @@ cairn_library(streams
     state/producer_fences.cpp
     state/range_table.cpp
     state/row_owners.cpp
+    state/settings_table.cpp
     state/stream_consumers.cpp
     state/stream_durable.cpp
     state/stream_import.cpp
@@ -21,7 +22,6 @@ cairn_library(streams
     state/subscription_rows.cpp
     state/subscription_table.cpp
     state/topic_table.cpp
-    streams/applied_streams.cpp
     streams/consumer_lists.cpp
     streams/consumer_search.cpp
     streams/kafka_lists.cpp
@@ -33,6 +33,7 @@ cairn_library(streams
     streams/stream_copy.cpp
     streams/stream_files.cpp
     streams/stream_holes.cpp
+    streams/stream_list.cpp
     streams/stream_mending.cpp
     streams/stream_reader.cpp
     streams/stream_salvage.cpp
@@ -42,15 +43,19 @@ cairn_library(streams
   PLANTED state/identity_batches.cpp state/stream_commands.cpp state/stream_groups.cpp
     state/stream_state.cpp state/subscription.cpp state/subscription_leases.cpp
     streams/erasure_ledger.cpp streams/stream_cleaner.cpp streams/stream_erasing.cpp
-    streams/stream_history.cpp
+    streams/stream_history.cpp streams/applied_streams.cpp
   DEPS cairn::storage cairn::objects cairn::proto cairn::wire)
 
 # One replica, without actors or threads. The RaftActor and the LogActor are thin adapters around
 # it, and the simulator (apps/sim) drives it directly.
 cairn_library(replica
   SRCS
+    history/bucket_listing.cpp
+    history/catalog.cpp
+    history/catalog_writer.cpp
+    history/history_keeper.cpp
+    history/hole_watch.cpp
     history/loss_search.cpp
-    history/loss_watch.cpp
     history/owned_bucket.cpp
     history/pack_builder.cpp
     history/pack_check.cpp
@@ -77,7 +82,8 @@ cairn_library(replica
     subscriptions/dead_letters.cpp
     subscriptions/dispatcher.cpp
     subscriptions/lease_reader.cpp
-  PLANTED history/history_keeper.cpp replica/replica_apply.cpp
+  PLANTED history/bucket_leader.cpp history/bucket_tenure.cpp history/loss_watch.cpp
+    history/pack_confirmer.cpp history/trash_collector.cpp replica/replica_apply.cpp
   DEPS cairn::storage cairn::raft cairn::recorder cairn::streams cairn::wire)
 
 cairn_library(actors

@@ -40,5 +40,5 @@ target_link_libraries(cairn_api_generated PUBLIC cairn::proto_generated)
 
 cairn_library(proto
   SRCS backup_page.cpp cluster_context.cpp cluster_requests.cpp command.cpp record_codec.cpp
-    subscriptions.cpp topics.cpp
+    settings_codec.cpp subscriptions.cpp topics.cpp
   DEPS cairn::base cairn::proto_generated)

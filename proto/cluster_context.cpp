@@ -21,6 +21,11 @@ void to_wire(const cluster_member& from, cairn::v1::ClusterMember& to) {
   to.set_zone(from.zone);
   for (const auto& address : from.kafka)
     to.add_kafka(address);
+  if (!from.flags) return;
+  for (const cluster_setting& setting : k_cluster_settings)
+    to.mutable_flags()->add_values(from.flags->values.*setting.value);
+  to.mutable_flags()->set_given(from.flags->given);
+  to.mutable_flags()->set_has_bucket(from.flags->has_bucket);
 }
 
 void to_wire(const cluster_context& from, cairn::v1::ClusterContext& to) {
@@ -32,6 +37,13 @@ void to_wire(const cluster_context& from, cairn::v1::ClusterContext& to) {
 }
 
 cluster_member from_wire(const cairn::v1::ClusterMember& from) {
+  std::optional<member_flags> flags;
+  if (from.flags().values_size() >= std::ssize(k_cluster_settings)) {
+    flags = member_flags{{}, from.flags().given(), from.flags().has_bucket()};
+    int number = 0;
+    for (const cluster_setting& setting : k_cluster_settings)
+      flags->values.*setting.value = std::min(from.flags().values(number++), setting.most);
+  }
   return {.number = from.number(),
           .node_id = from.node_id(),
           .data_id = from.data_id(),
@@ -39,7 +51,8 @@ cluster_member from_wire(const cairn::v1::ClusterMember& from) {
           .http = from.http(),
           .grpc = from.grpc(),
           .zone = from.zone(),
-          .kafka = {from.kafka().begin(), from.kafka().end()}};
+          .kafka = {from.kafka().begin(), from.kafka().end()},
+          .flags = flags};
 }
 
 result<cluster_context> from_wire(const cairn::v1::ClusterContext& from) {

@@ -4,6 +4,7 @@
 
 #include "proto/cluster_version.hpp"
 #include "storage/base/bytes.hpp"
+#include "storage/base/cluster_settings.hpp"
 #include "storage/base/result.hpp"
 
 #include <cstdint>
@@ -21,7 +22,8 @@ struct cluster_member {
   std::string http;     ///< for clients; empty: none
   std::string grpc;     ///< for clients; empty: none
   std::string zone;
-  std::vector<std::string> kafka{};  ///< for clients, one for each listener
+  std::vector<std::string> kafka{};     ///< for clients, one for each listener
+  std::optional<member_flags> flags{};  ///< nothing: an older program has left them out
 
   bool operator==(const cluster_member&) const = default;
 };

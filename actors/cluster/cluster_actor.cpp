@@ -97,7 +97,7 @@ void cluster_state::keep_ticking() {
 // Call it after tick(), which has then started every operation that is due.
 bool cluster_state::settled() const {
   return requests_.open_count() == 0 && waiting_.empty() && !running_ && invitations_.empty() &&
-         leaderless_since_ns_ == 0 && told_member_ && announced_ && !kafka_addresses_lost() &&
+         leaderless_since_ns_ == 0 && told_member_ && announced_ && !announcement_lost() &&
          members_->learners.empty() && !members_->joint() && context_.version <= version_;
 }
 
@@ -112,7 +112,7 @@ void cluster_state::tick() {
       leaderless_since_ns_ != 0 && now_ns() >= leaderless_since_ns_ + to_ns(config_.leaderless);
   if (lonely) use_hints(true);
   tell_member();
-  const bool due = !announced_ || lonely || kafka_addresses_lost();
+  const bool due = !announced_ || lonely || announcement_lost();
   if (due && !announcing_ && now_ns() >= next_announce_ns_) announce();
   promote_learners();
   tick_version();

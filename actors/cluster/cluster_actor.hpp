@@ -144,11 +144,12 @@ private:
   void tick_version();
   void raise_version(const raft_report& group);
   void follow_version(const raft_report& group);
-  /// True if the configuration has other Kafka addresses for this node, and the leader would keep
-  /// the right ones.
-  [[nodiscard]] bool kafka_addresses_lost() const;
+  /// True if the configuration has other Kafka addresses or flags for this node, and the leader
+  /// would keep the right ones.
+  [[nodiscard]] bool announcement_lost() const;
   /// 0: not linked.
   [[nodiscard]] std::uint32_t version_max_of(const proto::cluster_member& member) const;
+  /// The version that these members can rise to now; 0: none.
   [[nodiscard]] std::uint32_t common_version(
       const std::vector<proto::cluster_member>& members) const;
 

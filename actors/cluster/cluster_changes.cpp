@@ -169,7 +169,7 @@ void cluster_state::admit_node(const raft_report& group, const proto::announce_r
   }
   const auto number = admitted->number;
   if (!admitted->needed) return complete_ok(number);
-  const auto what = admitted->known ? "has new addresses" : "joins as a learner";
+  const auto what = admitted->known ? "has new addresses or flags" : "joins as a learner";
   propose(std::move(admitted->change), [this, number, what, node = ask.node] {
     log_info(log_component::cluster)
         .field("peer", node.node_id)

@@ -17,15 +17,20 @@ std::uint32_t cluster_state::common_version(
   std::uint32_t common = config_.versions.max;
   for (const auto& member : members)
     common = std::min(common, version_max_of(member));
-  return common;
+  // Otherwise a member that stops before it has announced its flags would stop all retention.
+  const bool lacks_flags = std::ranges::any_of(members, [](const auto& one) { return !one.flags; });
+  return common >= proto::k_cluster_version_settings && lacks_flags ? 0 : common;
 }
 
-// An older leader ignores them in an announcement, and drops those of all members whenever it
-// changes the configuration. Announcing them again is of no use while one may be the leader.
-bool cluster_state::kafka_addresses_lost() const {
-  if (version_ < proto::k_cluster_version_kafka) return false;
+// An older leader ignores Kafka addresses and flags in an announcement, and drops those of all
+// members whenever it changes the configuration. Announcing them again to it is of no use.
+bool cluster_state::announcement_lost() const {
   const auto* const known = context_.by_number(config_.self.number);
-  return known != nullptr && known->kafka != config_.self.kafka;
+  if (known == nullptr) return false;
+  if (version_ >= proto::k_cluster_version_kafka && known->kafka != config_.self.kafka) return true;
+  const auto* const leader = context_.by_number(leadership_.leader.value());
+  return known->flags != config_.self.flags && leader != nullptr &&
+         version_max_of(*leader) >= proto::k_cluster_version_settings;
 }
 
 void cluster_state::tick_version() {

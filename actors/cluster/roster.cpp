@@ -88,9 +88,9 @@ std::optional<error> check_newcomer(const raft::configuration& config,
   return std::nullopt;
 }
 
-bool same_place(const cluster_member& a, const cluster_member& b) {
+bool same_announcement(const cluster_member& a, const cluster_member& b) {
   return a.peer == b.peer && a.http == b.http && a.grpc == b.grpc && a.zone == b.zone &&
-         a.kafka == b.kafka;
+         a.kafka == b.kafka && a.flags == b.flags;
 }
 
 }  // namespace
@@ -168,7 +168,7 @@ result<admission> admit(const raft::configuration& config, const cluster_member&
     if (!has(config, member)) return removed_for_good(node);
     out.known = true;
     out.number = member.number;
-    out.needed = !same_place(member, node);
+    out.needed = !same_announcement(member, node);
   }
   if (!out.known) {
     if (auto wrong = check_newcomer(config, *context, node)) return *wrong;

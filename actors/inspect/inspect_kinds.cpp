@@ -199,6 +199,8 @@ void inspect_state::log_state(std::uint64_t ticket) {
         answer what;
         auto& state = *what.mutable_log_state();
         state = config_.log_limits;
+        state.set_retention_bytes(report.streams.settings.retention_bytes);
+        state.set_retention_ms(report.streams.settings.retention_ms);
         state.set_log(config_.log);
         fill_log(report, config_.segments.get(), state);
         if (config_.admission)

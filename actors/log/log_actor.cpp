@@ -158,10 +158,11 @@ void log_state::trim(const trim_log& unused) {
 void log_state::apply_retention_now() {
   trim({});  // a segment may be sealed by now
   const admission_control& admission = store_->admission();
+  const std::uint64_t settings_changes = store_->streams()->settings_changes();
   const auto begin = store_->find_expired({.log_ms = admission.log_time_ms.load(),
                                            .settled_ms = admission.settled_time_ms.load(),
                                            .jumped_to_ms = admission.jumped_to_ms.load()});
-  if (begin && raft_) self_->send(raft_, trim_wanted{*begin});
+  if (begin && raft_) self_->send(raft_, trim_wanted{*begin, settings_changes});
 }
 
 caf::result<caf::message> log_state::load(load_entries& wanted) {

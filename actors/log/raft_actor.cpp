@@ -110,7 +110,7 @@ caf::message_handler raft_state::storage_handlers() {
       },
       [this](const trim_wanted& wanted) {
         entered();
-        replica_.want_trim(wanted.begin);
+        replica_.want_trim(wanted.begin, wanted.settings_changes);
       },
       [this](const log_trimmed& trimmed) {
         entered();

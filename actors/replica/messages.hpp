@@ -70,9 +70,10 @@ struct loaded {
   std::string detail;
 };
 
-/// To the RaftActor: this node's retention settings ask for a trim to `begin`. Followers ignore it.
+/// To the RaftActor: retention asks for a trim to `begin`. Followers ignore it.
 struct trim_wanted {
   record_offset begin;
+  std::uint64_t settings_changes = 0;  ///< of applied_streams, before `begin` was computed
 };
 
 /// Every entry up to and including `start` has been removed; all of them were published.

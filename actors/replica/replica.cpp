@@ -40,6 +40,7 @@ replica::replica(const replica_config& config, const raft::boot_state& boot,
   } else {
     clock_.keep_doubting(streams_->summary().doubted_ms);
   }
+  follow_flags();
   elect_sole_voter();
 }
 
@@ -78,7 +79,7 @@ void replica::tick(bool behind) {
 replica_effects replica::take() {
   if (last_tick_ns_ == 0) last_tick_ns_ = now_.monotonic_ns;  // the first tick can be late too
   retry_persist();
-  // A new leader or an available snapshot can create more work.
+  // A new leader, an available snapshot or a trim that has waited can create more work.
   for (bool more = true; more;) {
     propose_control();
     propose_waiting();
@@ -134,7 +135,7 @@ bool replica::take_ready() {
   move_to_end(out_.elections, ready.elections);
   if (ready.lead) take_leadership(*ready.lead);
   give_snapshots(ready.snapshots);
-  return ready.lead.has_value() || !ready.snapshots.empty();
+  return ready.lead.has_value() || !ready.snapshots.empty() || (ready.visible && trim_is_due());
 }
 
 void replica::take_leadership(const raft::leadership& lead) {

@@ -185,9 +185,9 @@ public:
                  const write_room& room);
   void room_reserved(errc code, const std::string& detail, const write_room& room);
   void loaded(raft::node_id peer, std::uint64_t request, std::vector<raft::entry> entries);
-  /// Requests a trim to `begin`. The leader proposes it as an entry; followers ignore it. @pre
-  /// `begin` is published.
-  void want_trim(record_offset begin);
+  /// See trim_wanted. The leader proposes it as an entry, unless an earlier entry changes the
+  /// settings. Followers ignore it. @pre `begin` is published.
+  void want_trim(record_offset begin, std::uint64_t settings_changes);
   void log_trimmed(log_index last_removed, record_offset start_offset);
   void copied(const copy_ended& result);
 
@@ -261,6 +261,7 @@ private:
     std::uint64_t held_until_ns = 0;  // how long it may wait for a leader
     bool needs_time = false;          // it must not be stamped by a clock that is not set
     bool needs_reserve = false;       // there was no ordinary room for it
+    bool is_patch = false;            // it changes cluster settings
 
     [[nodiscard]] std::uint64_t room_bytes() const {
       return storage::frame_stride_bytes(item.payload.size());
@@ -321,6 +322,7 @@ private:
   void watch_expiry();
   void watch_subscriptions();
   void propose_control();
+  [[nodiscard]] bool trim_is_due() const;
   [[nodiscard]] bool rules_are_behind();
 
   // replica_appends.cpp
@@ -352,6 +354,7 @@ private:
 
   // replica_apply.cpp
   void follow_write(const raft::persist_batch& batch);
+  void follow_flags();
   void apply_visible();
   void release_early();
   void give_snapshots(const std::vector<raft::snapshot_needed>& wanted);
@@ -415,7 +418,10 @@ private:
   std::vector<append_outcome> applied_;    // of the last entry
   std::optional<raft::message> snapshot_;  // waits for copied()
   record_offset first_position_;           // as applied
-  record_offset trim_wanted_;              // of a leader
+  std::optional<log_index> flags_at_;      // the configuration whose flags streams_ has
+  trim_wanted trim_wanted_;                // of a leader
+  record_offset trim_proposed_;            // likewise
+  log_index patch_proposed_;               // likewise: the last entry that changes settings
   bool control_wanted_ = false;            // likewise
   bool control_may_reserve_ = false;       // once per tick, on a full disk
   log_index control_proposed_;             // likewise

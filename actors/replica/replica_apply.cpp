@@ -1,4 +1,5 @@
 // Applies committed entries to the streams, and catches up when the leader no longer has them.
+#include "actors/replica/announced_flags.hpp"
 #include "actors/replica/replica.hpp"
 #include "storage/base/planted_bug.hpp"
 
@@ -16,7 +17,18 @@ void replica::follow_write(const raft::persist_batch& batch) {
   if (!batch.entries.empty()) clock_.stamped(batch.entries.back().timestamp_ms);
 }
 
+void replica::follow_flags() {
+  const auto& all = core_.configs().items();
+  auto shown = std::prev(all.end());
+  while (shown != all.begin() && shown->index > visible_)
+    --shown;
+  if (std::exchange(flags_at_, shown->index) == shown->index) return;
+  streams_->set_members(announced_flags(shown->config), shown->config.contains(config_.core.self));
+}
+
 void replica::apply_visible() {
+  const std::uint64_t settings_changes = streams_->settings_changes();
+  follow_flags();
   const bool was_due = streams_->checkpoint_due();
   for (; !unapplied_.empty() && (unapplied_.front().index <= visible_ || planted(54));
        unapplied_.pop_front()) {
@@ -43,15 +55,14 @@ void replica::apply_visible() {
     }
   }
   if (!was_due && streams_->checkpoint_due()) out_.checkpoint_due = true;
+  if (settings_changes != streams_->settings_changes()) out_.checkpoint_due = true;
 }
 
 void replica::release_early() {
   const raft::log_view& log = core_.log();
-  for (log_index i = std::max(visible_.next(), log.window_first()); i <= core_.commit_index();
-       i = i.next()) {
-    if (log.at(i).kind != raft::entry_kind::control) continue;
-    if (const auto control = decode_control(log.at(i))) streams_->release_early(control->begin);
-  }
+  log_index i = streams_->summary().applied.entry.index.next();
+  while (i >= log.window_first() && i <= core_.commit_index() && streams_->release_early(log.at(i)))
+    i = i.next();
 }
 
 // A snapshot only names the newest checkpoint. The follower asks for its pieces itself, so the

@@ -42,10 +42,17 @@ void replica::watch_clocks() {
 
 // --- retention -----------------------------------------------------------------------------------
 
-void replica::want_trim(record_offset begin) {
-  if (!leads() || begin <= std::max(trim_wanted_, first_position_)) return;
-  trim_wanted_ = begin;
-  control_wanted_ = true;
+void replica::want_trim(record_offset begin, std::uint64_t settings_changes) {
+  if (leads()) trim_wanted_ = {begin, settings_changes};
+}
+
+// A trim must obey the settings at its own place in the log. So it waits until all entries that may
+// change them are applied: those of earlier leaders, configurations and patches.
+bool replica::trim_is_due() const {
+  if (!leads() || trim_wanted_.begin <= std::max(trim_proposed_, first_position_)) return false;
+  return core_.log().term_of(visible_) == core_.term() &&
+         std::max(core_.configs().latest().index, patch_proposed_) <= visible_ &&
+         trim_wanted_.settings_changes == streams_->settings_changes();
 }
 
 // True if the leader must tell the state about a new cluster version.
@@ -59,23 +66,28 @@ bool replica::rules_are_behind() {
 void replica::propose_control() {
   if (!leads()) {
     trim_wanted_ = {};
+    trim_proposed_ = {};
+    patch_proposed_ = {};
     control_proposed_ = {};
     control_wanted_ = false;
   }
   const bool raises = rules_are_behind();
-  control_wanted_ |= raises;
+  const bool trims = trim_is_due();
+  control_wanted_ |= raises || trims;
   if (!control_wanted_ || writing_ || transfer_) return;
   if (core_.log().last_index() > core_.handed_index() || !has_room_for(k_control_bytes_max)) return;
   raft::propose in;
   in.id = raft::proposal_id(++last_proposal_);
   in.kind = raft::entry_kind::control;
   in.timestamp_ms = log_time();
-  in.payload = encode_control(
-      {trim_wanted_, std::max<unix_ms>(settled_time(), 0), raises ? members_version_ : 0});
+  in.payload =
+      encode_control({trims ? trim_wanted_.begin : record_offset{},
+                      std::max<unix_ms>(settled_time(), 0), raises ? members_version_ : 0});
   const log_index before = core_.log().last_index();
   core_.step(std::move(in));
   if (core_.log().last_index() == before) return;
   control_wanted_ = false;
+  if (trims) trim_proposed_ = trim_wanted_.begin;
   control_proposed_ = before.next();
   room_ = {room_.bytes - k_control_bytes_max, room_.frames - 1};
 }

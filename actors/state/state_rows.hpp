@@ -34,6 +34,7 @@ enum class row_subkind : std::uint8_t {
   history = 17,
   pack = 18,
   trash = 19,
+  settings = 20,
 };
 inline constexpr unsigned k_row_subkind_bits = 8;
 

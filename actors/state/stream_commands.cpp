@@ -45,6 +45,7 @@ stream_settings stream_state::defaults_for(std::string_view name) const {
 append_outcome stream_state::set_defaults(const proto::command& c) {
   const std::uint64_t row =
       checksum64(as_byte_span(c.stream)) >> (k_row_kind_bits + k_row_subkind_bits);
+  ++revisions_;
   const bool existed = defaults_.erase(std::string(c.stream)) > 0;
   if (c.settings() == settings_change{}) {
     defaults_owners_.set(row, k_no_subject);
@@ -74,8 +75,9 @@ append_outcome stream_state::manage(const proto::command& c, const context& at) 
   if (const auto* history = c.as<op::history>()) {
     const stream* const first = lookup(k_default_stream);
     return history_->apply(history->body, {at.entry.index, at.entry.base_offset,
-                                           at.entry.timestamp_ms, first->total_bytes});
+                                           at.entry.timestamp_ms, first->total_bytes, rules_});
   }
+  if (const auto* patch = c.as<op::patch_settings>()) return settings_.apply(patch->body);
   if (const auto* limit = c.as<op::set_streams_max>()) {
     streams_max_ = limit->streams_max;
     return {};

@@ -11,6 +11,7 @@
 #include "actors/state/log_control.hpp"
 #include "actors/state/name_index.hpp"
 #include "actors/state/room_use.hpp"
+#include "actors/state/settings_table.hpp"
 #include "proto/backup_page.hpp"
 #include "storage/base/result.hpp"
 #include "storage/base/topic.hpp"
@@ -102,7 +103,7 @@ public:
 
   /// The state of an empty log.
   explicit stream_state(const identity_limits& limits = {});
-  stream_state(stream_state&&) noexcept;
+  stream_state(stream_state&&) = delete;  // its subscriptions point to it
   ~stream_state();
 
   /// Applies the next committed entry, and replaces the content of `out`. unsupported: this version
@@ -147,14 +148,22 @@ public:
   /// Only for group_table::take_expired().
   [[nodiscard]] group_table& groups() { return *groups_; }
   [[nodiscard]] const history_table& history() const { return *history_; }
+  [[nodiscard]] const set_values& set_settings() const { return settings_.values(); }
   [[nodiscard]] const identity_table& identities() const { return identities_; }
 
+  /// Every run below this position is dead. From there to applied().first_position, only spared
+  /// topics have live ones: see topic_table. Never falls.
+  [[nodiscard]] record_offset dead_below() const { return applied_.dead_below; }
+  /// The last entry that may have a worker's error text, of those applied since loading.
+  [[nodiscard]] log_index last_error_entry() const { return last_error_entry_; }
   /// Where the live records start. Never falls.
   [[nodiscard]] storage::run_floor floor_of(const stream& s) const;
   /// The floor that keeps this run. Nothing: the run is dead.
   [[nodiscard]] std::optional<storage::run_floor> floor_if_live(const storage::run& r) const;
   /// Increases when runs may have died for a reason other than their stream's retention.
   [[nodiscard]] std::uint64_t removals() const { return removals_; }
+  /// Increases when defaults change, a stream is closed, or a restore opens streams.
+  [[nodiscard]] std::uint64_t revisions() const { return revisions_; }
 
   /// For the leader: true if a control entry with this log time may let records expire.
   [[nodiscard]] bool wants_time(unix_ms log_ms) const;
@@ -319,14 +328,13 @@ private:
   [[nodiscard]] bool tightens_much(const stream& s, const settings_change& change) const;
 
   // stream_rows.cpp
+  /// Every state_table of this state.
+  [[nodiscard]] auto tables();
   /// The rows that describe the others. restore() needs them first.
   void put_head(state_rows& to) const;
   void take_streams(state_rows& to);
   void take_cursors(state_rows& to);
   void restore_stream(std::uint64_t id, varint_reader& from);
-  /// False: the subkind is none of those for shares.
-  bool restore_shares(row_subkind subkind, std::uint64_t number, const std::string& body,
-                      varint_reader& from);
   [[nodiscard]] status restore_other(std::uint64_t number, varint_reader& from);
 
   applied_point applied_;
@@ -341,6 +349,7 @@ private:
   cursor_map cursors_;
   std::map<std::string, stream_settings, std::less<>> defaults_;
   identity_table identities_;
+  settings_table settings_;
   std::unique_ptr<subscription_table> subscriptions_;               // not null
   std::unique_ptr<log_cursor_table> log_cursors_;                   // likewise
   std::unique_ptr<topic_table> topics_;                             // likewise
@@ -375,6 +384,8 @@ private:
   unix_ms looked_ms_ = 0;
   std::optional<std::uint64_t> uncorrected_id_;  // see correct_queues()
   std::uint64_t removals_ = 0;
+  log_index last_error_entry_;
+  std::uint64_t revisions_ = 0;
   bool may_limit_records_ = false;
   std::vector<std::uint64_t> changed_streams_;
   std::set<std::uint64_t> changed_held_;

@@ -4,6 +4,8 @@
 #include "actors/state/history_table.hpp"
 #include "actors/state/stream_state.hpp"
 #include "actors/state/subscription_table.hpp"
+#include "actors/state/topic_table.hpp"
+#include "storage/base/planted_bug.hpp"
 
 namespace cairn::actors {
 
@@ -21,8 +23,9 @@ std::size_t run_tables::find(std::uint64_t position) const {
   return low;
 }
 
-applied_streams::applied_streams(std::uint64_t checkpoint_bytes)
+applied_streams::applied_streams(std::uint64_t checkpoint_bytes, const member_flags& own)
     : checkpoint_bytes_(std::min(checkpoint_bytes, k_checkpoint_bytes_max)),
+      own_flags_(own),
       state_(std::make_unique<stream_state>()),
       last_(std::make_unique<applied_entry>()) {
   start_table({});
@@ -50,6 +53,7 @@ status applied_streams::apply(const raft::entry& e, std::vector<append_outcome>&
               e.index.value(), before.entry.index.value());
   if (auto done = state_->apply(e, *last_); !done) return done;
   if (!may_limit_records_ && state_->may_limit_records()) may_limit_records_ = true;
+  if (state_->set_settings() != settings_.set) renew_settings();
   outcomes.swap(last_->outcomes);
   tables_->recent.back()->add(last_->runs);
   for (const append_outcome& outcome : outcomes)
@@ -64,9 +68,18 @@ status applied_streams::apply(const raft::entry& e, std::vector<append_outcome>&
   if (last_->may_expire) live_at_removals_.reset();
   unsaved_commands_ += std::max(outcomes.size(), last_->runs.size());
   if (unsaved_.log_bytes >= checkpoint_bytes_ || unsaved_commands_ >= k_checkpoint_commands ||
-      state_->applied().first_position > before.first_position)
+      state_->applied().first_position > before.first_position ||
+      state_->dead_below() > before.dead_below)
     checkpoint_due_ = true;
   return {};
+}
+
+bool applied_streams::release_early(const raft::entry& e) {
+  if (may_spare(e)) return false;
+  const auto control = e.kind == raft::entry_kind::control ? decode_control(e) : std::nullopt;
+  const std::lock_guard lock(mutex_);
+  if (control) released_ = std::max(released_.load(), state_->topics().dead_below(control->begin));
+  return true;
 }
 
 bool applied_streams::is_futile(std::span<const proto::command> write) const {
@@ -100,6 +113,42 @@ subscription_chores applied_streams::find_chores(unix_ms log_ms, const lease_gra
   return state_->subscriptions().find_chores(log_ms, grace);
 }
 
+void applied_streams::renew_settings() {
+  settings_.set = state_->set_settings();
+  flags_by_member counted = settings_.members;
+  counted.emplace("(this node)", own_flags_);
+  cluster_settings values = settings_in_effect(settings_.set, counted);
+  if (planted(81)) {
+    values.retention_ms = own_flags_.values.retention_ms;
+    values.retention_bytes = own_flags_.values.retention_bytes;
+  }
+  if (values.retention_bytes != settings_.values.retention_bytes) over_cap_below_ = record_offset{};
+  if (std::exchange(settings_.values, values) != values) ++settings_changes_;
+}
+
+cluster_settings applied_streams::settings() const {
+  const std::lock_guard lock(mutex_);
+  return settings_.values;
+}
+
+settings_report applied_streams::report_settings() const {
+  const std::lock_guard lock(mutex_);
+  return settings_;
+}
+
+void applied_streams::set_members(flags_by_member members, bool has_this_node) {
+  // A single node obeys its flags at once.
+  if (has_this_node && members.size() == 1) members.begin()->second = own_flags_;
+  const std::lock_guard lock(mutex_);
+  settings_.members = std::move(members);
+  renew_settings();
+}
+
+void applied_streams::set_over_cap_below(record_offset position, std::uint64_t cap_bytes) {
+  const std::lock_guard lock(mutex_);
+  if (cap_bytes == settings_.values.retention_bytes) over_cap_below_ = position;
+}
+
 std::shared_ptr<const run_tables> applied_streams::tables() const {
   const std::lock_guard lock(mutex_);
   return tables_;
@@ -116,7 +165,11 @@ streams_summary applied_streams::summary() const {
           .replays = replays_,
           .removals = state_->removals(),
           .rules = state_->rules(),
-          .doubted_ms = state_->doubted_ms()};
+          .doubted_ms = state_->doubted_ms(),
+          .last_error_entry = state_->last_error_entry(),
+          .spares_topics = state_->topics().spares_any(),
+          .had_subscriptions = state_->subscriptions().was_used(),
+          .settings = settings_.values};
 }
 
 std::optional<record_offset> applied_streams::next_offset(std::string_view stream) const {
@@ -263,6 +316,7 @@ bool applied_streams::replace(std::unique_ptr<stream_state> state, run_files fil
   const std::lock_guard lock(mutex_);
   if (state->applied().entry.index < state_->applied().entry.index) return false;
   state_.swap(state);
+  renew_settings();
   may_limit_records_ = state_->may_limit_records();
   changes_.clear();
   changes_from_ = state_->applied().next_position;

@@ -8,6 +8,7 @@
 #include "actors/state/subscription_chores.hpp"
 #include "actors/streams/fair_mutex.hpp"
 #include "proto/command.hpp"
+#include "storage/base/cluster_settings.hpp"
 #include "storage/base/read.hpp"
 #include "storage/base/units.hpp"
 #include "storage/runs/run_table.hpp"
@@ -51,10 +52,14 @@ struct streams_summary {
   std::uint64_t streams_max = 0;
   std::uint64_t keys = 0;
   std::uint64_t producers = 0;
-  std::uint64_t replays = 0;   ///< duplicate appends since this node started
-  std::uint64_t removals = 0;  ///< see stream_state
-  std::uint64_t rules = 0;     ///< likewise
-  unix_ms doubted_ms = 0;      ///< likewise
+  std::uint64_t replays = 0;     ///< duplicate appends since this node started
+  std::uint64_t removals = 0;    ///< see stream_state
+  std::uint64_t rules = 0;       ///< likewise
+  unix_ms doubted_ms = 0;        ///< likewise
+  log_index last_error_entry{};  ///< likewise
+  bool spares_topics = false;    ///< see topic_table
+  bool had_subscriptions = false;
+  cluster_settings settings{};
 };
 
 /// Everything that has changed since the previous checkpoint.
@@ -76,17 +81,19 @@ public:
   /// About how many rows a checkpoint takes before it lets other threads in.
   static constexpr std::size_t k_piece_rows = 1024;
 
-  /// A checkpoint is due after `checkpoint_bytes` of entries.
-  explicit applied_streams(std::uint64_t checkpoint_bytes = k_checkpoint_bytes_max);
+  /// A checkpoint is due after `checkpoint_bytes` of entries. `own`: this node's flags.
+  explicit applied_streams(std::uint64_t checkpoint_bytes = k_checkpoint_bytes_max,
+                           const member_flags& own = {});
   ~applied_streams();
 
   // --- for the replica: see stream_state ---------------------------------------------------------
 
   /// Does nothing, and gives no outcomes, if a copied state includes the entry already.
   [[nodiscard]] status apply(const raft::entry& e, std::vector<append_outcome>& outcomes);
-  /// Releases records below `begin` for a committed log_control that is not written yet. The disk
-  /// is too full to write it, which is when the space is needed most.
-  void release_early(record_offset begin) { released_ = std::max(released_.load(), begin); }
+  /// Releases the records that expire by a committed entry which is not written yet. The disk is
+  /// too full to write it, which is when the space is needed most. Pass all entries after the
+  /// applied one in order, until it returns false: what later ones release is not known yet.
+  [[nodiscard]] bool release_early(const raft::entry& e);
   [[nodiscard]] bool is_futile(std::span<const proto::command> write) const;
   [[nodiscard]] bool wants_time(const expiry_time& now) const;
   [[nodiscard]] std::vector<expired_stream> take_expired(const expiry_time& now,
@@ -95,6 +102,19 @@ public:
   [[nodiscard]] std::vector<std::string> take_expired_groups(const expiry_time& now);
   void note_read(std::string_view stream, unix_ms settled_ms);
   [[nodiscard]] subscription_chores find_chores(unix_ms log_ms, const lease_grace& grace);
+
+  // --- cluster settings --------------------------------------------------------------------------
+
+  /// The values in effect. This node's flags count even before they are committed.
+  [[nodiscard]] cluster_settings settings() const;
+  [[nodiscard]] settings_report report_settings() const;
+  /// Rises with each change of settings(). Read it first, to know later if a decision still holds.
+  [[nodiscard]] std::uint64_t settings_changes() const { return settings_changes_; }
+  /// For the replica: the announced_flags() of the last visible configuration.
+  void set_members(flags_by_member members, bool has_this_node);
+  /// For the log_store: its spare files and its open segment may hold removed segments' bytes.
+  void set_log_recycles(bool recycles) { log_recycles_ = recycles; }
+  [[nodiscard]] bool log_recycles() const { return log_recycles_; }
 
   // --- for readers -------------------------------------------------------------------------------
 
@@ -127,12 +147,15 @@ public:
   /// The first pack with an object that ends after `position`, with only its end and time.
   [[nodiscard]] std::optional<segment_info> pack_after(record_offset position) const;
   /// The cap on the log's size may remove segments that start below this position: from there on,
-  /// the live records alone have exceeded it.
+  /// the live records alone have exceeded it, without those of spared topics.
   [[nodiscard]] record_offset over_cap_below() const { return over_cap_below_; }
 
-  /// For the history_keeper: this node has seen the objects of all packs below this position.
+  /// For the history_keeper: this node and a majority have read all packs below this position.
   void confirm_to(record_offset position) { confirmed_to_ = position; }
   [[nodiscard]] record_offset confirmed_to() const { return confirmed_to_; }
+  /// Likewise: this node's target is not the place where the cluster keeps its packs.
+  void set_target_is_wrong(bool is_wrong) { target_is_wrong_ = is_wrong; }
+  [[nodiscard]] bool target_is_wrong() const { return target_is_wrong_; }
 
   // --- for the stream_store ----------------------------------------------------------------------
 
@@ -148,26 +171,33 @@ public:
   void set_history(std::shared_ptr<const pack_list> packs, std::uint64_t local_from);
   /// For all_segments(): the share of the newest table that is dead, from 0 to 1.
   void set_unsaved_dead(double share) { unsaved_dead_ = share; }
-  void set_over_cap_below(record_offset position) { over_cap_below_ = position; }
+  /// Does nothing if the cap that it was measured for has changed meanwhile.
+  void set_over_cap_below(record_offset position, std::uint64_t cap_bytes);
   void set_saved(const applied_point& saved);
   /// Replaces everything, unless this state is newer. `files` end where `state` does.
   [[nodiscard]] bool replace(std::unique_ptr<stream_state> state, run_files files);
 
 private:
   void start_table(run_tables tables);
+  void renew_settings();
 
   const std::uint64_t checkpoint_bytes_;
+  const member_flags own_flags_;
+  std::atomic<std::uint64_t> settings_changes_ = 0;
+  std::atomic<bool> log_recycles_ = false;
   std::atomic<bool> checkpoint_due_ = false;
   std::atomic<bool> may_limit_records_ = false;  // see stream_state
   std::atomic<record_offset> released_;
   std::atomic<record_offset> over_cap_below_;
   std::atomic<record_offset> confirmed_to_;
+  std::atomic<bool> target_is_wrong_ = false;
   std::atomic<double> unsaved_dead_ = 0;
 
   mutable fair_mutex mutex_;  // guards the rest
   std::unique_ptr<stream_state> state_;
   std::shared_ptr<const run_tables> tables_;
   const std::unique_ptr<applied_entry> last_;
+  settings_report settings_{.values = own_flags_.values};  // `set` is that of state_
   applied_point saved_;
   storage::run_file_info unsaved_;
   std::uint64_t unsaved_commands_ = 0;

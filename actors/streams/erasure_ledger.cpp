@@ -94,6 +94,9 @@ std::pair<wire::erasure_report, std::vector<raft::node_id>> erasure_ledger::upda
     }
     raise(lowest.position);
     measure_delay(lowest.index, own.applied, now_ns);
+  } else {
+    marks_.clear();
+    status_ = {0, status_.erased_to, {}, 0, {}};
   }
   wire::erasure_report report{own.erased.position, status_.erased_to, members_,
                               own.activity,        has_deadline,      own.erased.index};

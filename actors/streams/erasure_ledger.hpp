@@ -21,7 +21,7 @@ struct erasure_wait {
 };
 
 struct erasure_status {
-  std::uint64_t within_ms = 0;  ///< this node's deadline; 0: it has none
+  std::uint64_t within_ms = 0;  ///< the deadline in effect; 0: none
   /// No member has a record that was dead when the log reached this position. Never falls.
   record_offset erased_to;
   // The rest goes by entries, because records also expire at entries that take no position.
@@ -43,6 +43,11 @@ public:
 
   explicit erasure_ledger(std::uint64_t within_ms) { status_.within_ms = within_ms; }
 
+  /// 0: none.
+  void set_deadline(std::uint64_t within_ms) {
+    status_.within_ms = within_ms;
+    tell_at_ns_ = 0;
+  }
   /// All members, sorted. Until they include `self`, nothing counts as erased.
   void set_members(raft::node_id self, std::vector<raft::node_id> members);
   /// Continues with values of erasure_status that were stored. Call it before update().

@@ -31,12 +31,11 @@ bool stream_store::compresses(std::size_t first, std::size_t end) const {
 // True if a checkpoint is due, which a quiet log may never write otherwise. Only records before one
 // can leave the log, and each ends a table.
 bool stream_store::holds_old_runs() const {
-  const history_config& history = config_.history;
-  if (history.compress_after_ms == 0 && history.erase_within_ms == 0) return false;
+  if (config_.history.compress_after_ms == 0 && settings_.erase_within_ms == 0) return false;
   std::vector<storage::run> oldest;
   if (!streams_->tables()->recent.back()->scan(0, 0, 1, false, oldest) || oldest.empty())
     return false;
-  if (is_older(oldest[0].time_ms, config_.span_ms)) return true;
+  if (is_older(oldest[0].time_ms, span_ms())) return true;
   const record_offset sealed_to = log_->active_offset();
   const streams_summary now = streams_->summary();
   return now.rules >= proto::k_cluster_version_history && saved_.next_position < sealed_to &&
@@ -61,8 +60,8 @@ std::pair<std::size_t, std::size_t> stream_store::choose_old() const {
     const storage::run_file_info& info = tables[i]->info;
     if (info.run_bytes == 0) continue;  // it has no time
     // A table from before the span was set would expire much later than its segments in the log.
-    const bool too_wide = config_.span_ms != 0 && info.first_ms != 0 &&
-                          info.last_ms - info.first_ms > config_.span_ms + k_checkpoint_delay_ms;
+    const bool too_wide = span_ms() != 0 && info.first_ms != 0 &&
+                          info.last_ms - info.first_ms > span_ms() + k_checkpoint_delay_ms;
     if (too_wide || !is_old(info.last_ms)) break;
     end = i + 1;
   }

@@ -67,7 +67,23 @@ void stream_store::tell(stream_event::kind what, std::string text) {
   out_.events.push_back({what, std::move(text)});
 }
 
+void stream_store::follow_settings() {
+  const cluster_settings before = std::exchange(settings_, streams_->settings());
+  if (before == settings_) return;
+  out_.retention_due = true;
+  capped_at_ = {};
+  clean_at_ns_ = std::min(clean_at_ns_, now_ns());
+  if (before.erase_within_ms == settings_.erase_within_ms) return;
+  // A new deadline begins like a start of the node.
+  schedule_ = erasure_schedule(settings_.erase_within_ms);
+  ledger_.set_deadline(settings_.erase_within_ms);
+  round_.reset();
+  erase_failure_.clear();
+  runs_dropped_ = true;
+}
+
 stream_effects stream_store::work() {
+  follow_settings();
   if (fenced_.empty()) drive_copy();
   if (fenced_.empty() && now_ns() >= write_at_ns_) {
     status done = step();
@@ -86,6 +102,10 @@ stream_effects stream_store::work() {
   if (fenced_.empty()) report_erasure();
   out_.fenced = fenced_;
   out_.due_ns = now_ns() + std::min(k_idle_look_ns, schedule_.look_ns());
+  // Readers wait for the packs that a takeover rebuilds.
+  if (streams_->with_state(
+          [](const auto& state, const auto&) { return state.history().head().takes_over(); }))
+    out_.due_ns = std::min(out_.due_ns, now_ns() + k_idle_look_ns / 20);
   if (!why_unready().empty()) out_.due_ns = std::min(out_.due_ns, now_ns() + k_idle_look_ns / 5);
   if (fenced_.empty() && stored_erased_to_ != manifest_.all_erased_to)
     out_.due_ns = std::min(out_.due_ns, write_at_ns_);
@@ -100,7 +120,7 @@ stream_effects stream_store::work() {
 // The log keeps all entries after the checkpoint. So a segment that was sealed after its records
 // had expired needs another checkpoint, which an idle log would never write.
 bool stream_store::holds_unused_segment() const {
-  const record_offset unused = std::max(record_offset(cleaned_end()), saved_.first_position);
+  const record_offset unused = std::max(record_offset(cleaned_end()), saved_.dead_below);
   if (unused == record_offset{}) return false;
   const log_index needed = log_->segment_start(unused);
   return saved_.entry.index.next() < needed &&
@@ -116,6 +136,7 @@ bool stream_store::wants_checkpoint() const {
 bool stream_store::is_idle() const {
   if (!fenced_.empty() || now_ns() < write_at_ns_ || job_ || round_) return false;
   if (uncommitted_ || trim_waits_ || !old_states_.empty() || !old_tables_.empty()) return false;
+  if (settings_ != streams_->settings()) return false;
   // A disk that is nearly full gets no second copies.
   if (check_at_ns_ == 0 || (check_at_ns_ != UINT64_MAX && !short_of_space())) return false;
   return streams_->confirmed_to().value() <= manifest_.local_from && !wants_checkpoint() &&
@@ -270,7 +291,7 @@ void stream_store::release() {
     return old.use_count() == 1 && files_.remove(old->path).ok();
   });
   const trim_log unused{
-      std::max({record_offset(cleaned_end()), saved_.first_position, streams_->released_early()}),
+      std::max({record_offset(cleaned_end()), saved_.dead_below, streams_->released_early()}),
       saved_.entry.index.next()};
   const bool trims = unused != trimmed_ && (unused.begin.value() > 0 || cleaned_count() > 0);
   trim_waits_ = trims && keeps_log();

@@ -29,11 +29,8 @@ struct stream_store_config {
   std::string log_directory;
   std::uint64_t segment_bytes = 64 * k_mib_bytes;
   std::uint64_t scrub_interval_ns = 0;  ///< all files are read once in this time; 0: never
-  std::uint64_t cap_bytes = 0;          ///< see applied_streams::over_cap_below(); 0: none
   history_config history{};
-  /// The log's retention by age removes whole segments, so cleaned ones must not span more time
-  /// than those of the log. 0: no limit.
-  std::uint64_t span_ms = 0;
+  std::uint64_t segment_ms = 0;  ///< see retention_config
 };
 
 struct stream_event {
@@ -48,7 +45,7 @@ struct stream_effects {
   std::optional<copy_ended> copied;
   std::vector<stream_event> events;
   bool cleaned_changed = false;  ///< a cleaned segment or a pack was added or removed
-  bool over_cap = false;         ///< applied_streams::over_cap_below() has risen
+  bool retention_due = false;    ///< the settings have changed, or over_cap_below() has risen
   std::string fenced;            ///< not empty: a write has failed, and the node must stop
   std::uint64_t due_ns = 0;
 };
@@ -122,6 +119,9 @@ private:
     std::uint64_t repair_at_ns = 0;  // 0: not tried yet
     std::uint64_t live_runs = 0;
     bool checked = false;  // its table and the copy, by check_files()
+    // Its live records without spared topics, and only those, with their rows. Set by measure().
+    std::optional<std::uint64_t> unspared_bytes{};
+    std::uint64_t spared_bytes = 0;
 
     [[nodiscard]] bool is_current(const streams_summary& now) const {
       return removals == now.removals && (!can_expire || applied == now.applied.entry.index);
@@ -167,10 +167,17 @@ private:
     std::optional<std::uint64_t> sealed_ns{};
     std::optional<std::uint64_t> trim_asked_ns{};  // when it first waited for the log
     std::uint64_t next_ns = 0;                     // of its next step
+    std::uint64_t state_number = 0;                // of the complete checkpoint that it has written
   };
   enum class erase_progress : std::uint8_t { works, waits, done };
 
   // stream_store.cpp
+  void follow_settings();
+  /// The log's retention by age removes whole segments, so cleaned ones must not span more time
+  /// than those of the log. 0: no limit.
+  [[nodiscard]] std::uint64_t span_ms() const {
+    return settings_.retention_ms == 0 ? 0 : config_.segment_ms;
+  }
   [[nodiscard]] status step();
   [[nodiscard]] bool holds_unused_segment() const;
   [[nodiscard]] bool wants_checkpoint() const;
@@ -207,6 +214,8 @@ private:
   void measure_unsaved(const streams_summary& now);
   void measure_cap();
   [[nodiscard]] std::uint64_t capped_bytes(const storage::run_file& table) const;
+  [[nodiscard]] std::uint64_t counted_bytes(storage::run_file& table);
+  [[nodiscard]] static std::uint64_t unspared_bytes(const live_runs& live);
   [[nodiscard]] bool above_cap() const;
   [[nodiscard]] bool dead_above_cap() const;
   [[nodiscard]] status measure(storage::run_file& table, std::uint64_t read_bytes);
@@ -232,6 +241,9 @@ private:
   [[nodiscard]] result<erase_progress> erase_step(erase_round& round);
   [[nodiscard]] status erase_in_next_table(erase_round& round);
   [[nodiscard]] result<erase_progress> clear_log(erase_round& round);
+  [[nodiscard]] bool erases_error_texts() const;
+  [[nodiscard]] bool has_room_for_state() const { return counts().state_bytes <= room_bytes(); }
+  [[nodiscard]] result<erase_progress> clear_states(erase_round& round);
   [[nodiscard]] result<erase_progress> move_from_log(std::uint64_t end);
   [[nodiscard]] status rewrite_if_room(std::size_t first, std::size_t end);
   [[nodiscard]] std::string erase_activity() const;
@@ -241,6 +253,8 @@ private:
   [[nodiscard]] status let_go_of_uploaded();
   /// @pre some member has applied packs up to `position`.
   void let_go_below(std::uint64_t position);
+  /// True if a copy without the records below `position` would leave this node unable to read some.
+  [[nodiscard]] bool must_keep_below(std::uint64_t position) const;
   void follow_packs();
   void show_packs(std::span<const std::shared_ptr<const v1::PackRow>> rows);
   [[nodiscard]] erased_point erased_here_and_in_bucket() const;
@@ -283,6 +297,7 @@ private:
   const std::shared_ptr<applied_streams> streams_;
   const std::shared_ptr<const storage::log_reader> log_;
   const stream_reader reader_;
+  cluster_settings settings_ = streams_->settings();  // as of the start of work()
   stream_effects out_;
   stream_store_counts counts_;
   std::string fenced_;
@@ -291,7 +306,7 @@ private:
   applied_point saved_;       // by the files of manifest_
   bool uncommitted_ = false;  // the manifest on disk is older
   std::optional<checkpoint> unwritten_;
-  bool state_damaged_ = false;
+  bool state_damaged_ = false;           // or the next checkpoint must be complete for erasure
   std::vector<std::string> old_states_;  // paths; removed after the next commit
   run_files old_tables_;                 // likewise, once nobody reads them
   trim_log trimmed_;
@@ -321,8 +336,8 @@ private:
   copy_hold log_hold_{30'000'000'000};      // and will need the entries after them
   bool trim_waits_ = false;
 
-  erasure_schedule schedule_{config_.history.erase_within_ms};
-  erasure_ledger ledger_{config_.history.erase_within_ms};
+  erasure_schedule schedule_{settings_.erase_within_ms};
+  erasure_ledger ledger_{settings_.erase_within_ms};
   std::optional<erase_round> round_;
   record_offset stored_erased_to_;  // only this is shown, so that a crash does not lower it
   std::string erase_failure_;       // of the last round

@@ -26,7 +26,7 @@ public:
     std::minstd_rand random(std::random_device{}());
     while (!stop_) {
       const bool ready = node.unready_reasons().empty();
-      const status done = ready ? back_up_if_due(cluster) : status();
+      const status done = ready ? back_up_if_due(cluster, *port) : status();
       if (!done && done.code() != errc::locked && !stop_) {
         ++failures_;
         log_warning(log_component::node)
@@ -87,7 +87,7 @@ private:
     return due;
   }
 
-  status back_up_if_due(const backup::cluster_access& cluster) {
+  status back_up_if_due(const backup::cluster_access& cluster, net::backend_port& port) {
     if (const auto due = watch(); !due || !(*due || prune_owed_))
       return due ? status() : due.error();
     const auto target = backup::open_target(config_.target, stop_);
@@ -98,13 +98,13 @@ private:
     if (!due) return due.error();
     if (!*due && !prune_owed_) return {};
     if (auto taken = *due ? take(cluster, **target, false) : status(); !taken) return taken;
-    const status pruned = prune(**target);
+    const status pruned = prune(**target, port);
     if (pruned.code() != errc::corruption) return pruned;
     ++failures_;
     log_warning(log_component::node)
         .say("{}. Taking a full backup to {}.", pruned.error().detail, config_.target);
     const status taken = take(cluster, **target, true);
-    return taken ? prune(**target) : taken;
+    return taken ? prune(**target, port) : taken;
   }
 
   status take(const backup::cluster_access& cluster, backup::target& target, bool full) {
@@ -112,6 +112,7 @@ private:
     const auto made = backup::take_backup(cluster, target, "", full, pace);
     if (!made) return made.error();
     newest_ms_ = made->taken_ms;
+    if (!made->warning.empty()) log_warning(log_component::node).say("{}", made->warning);
     log_info(log_component::node)
         .field("position", made->position)
         .field("bytes", pace.bytes)
@@ -119,11 +120,30 @@ private:
     return {};
   }
 
-  status prune(backup::target& target) {
-    if (config_.keep == 0) return {};
+  result<std::uint64_t> backups_to_keep(net::backend_port& port) {
+    const auto report =
+        await<settings_report>(port, [&](auto done) { return port.describe_settings(true, done); });
+    if (report.code() == errc::unsupported) return config_.keep;
+    if (!report) return report.error();
+    return report->values.backup_keep;
+  }
+
+  // It may read for hours before it removes anything, so it watches the setting meanwhile.
+  result<backup::prune_summary> prune_by_setting(backup::target& target, net::backend_port& port) {
+    const auto keep = backups_to_keep(port);
+    if (!keep) return keep.error();
+    if (*keep == 0) return backup::prune_summary{};
     backup::pacer pace{stop_, config_.rate_bytes};
-    const auto pruned =
-        backup::prune(target, config_.keep, [&pace](auto& page) { return pace.pass(page); });
+    return backup::prune(target, *keep, [&](auto& page) -> status {
+      if (auto passed = pace.pass(page); !passed) return passed;
+      const auto now = backups_to_keep(port);
+      if (!now) return now.error();
+      return *now == *keep ? status() : error{errc::locked, "backup_keep has changed"};
+    });
+  }
+
+  status prune(backup::target& target, net::backend_port& port) {
+    const auto pruned = prune_by_setting(target, port);
     // Damage takes a full backup, which must not be repeated every minute.
     prune_owed_ = !pruned && pruned.code() != errc::corruption;
     if (!pruned) return error{pruned.code(), "cannot prune: " + pruned.error().detail};
@@ -136,9 +156,17 @@ private:
   }
 
   result<shared_bytes> read(net::backend_port& port, const read_request& request) {
-    std::optional<net::outcome<read_reply>> got;
-    const request_id id =
-        port.read(request, [&got](net::outcome<read_reply> answer) { got = std::move(answer); });
+    const auto reply = await<read_reply>(port, [&](auto done) { return port.read(request, done); });
+    if (!reply) return reply.error();
+    return reply->frames.at(0).payload;
+  }
+
+  /// Waits for the answer to the request that `ask` makes.
+  template <class T>
+  result<T> await(net::backend_port& port,
+                  const std::function<request_id(net::completion<T>)>& ask) {
+    std::optional<net::outcome<T>> got;
+    const request_id id = ask([&got](net::outcome<T> answer) { got = std::move(answer); });
     wait(port, 60'000, [&got] { return got.has_value(); });
     if (!got) {
       port.cancel(id);
@@ -146,7 +174,7 @@ private:
     }
     if (const auto* failed = std::get_if<net::failure>(&*got))
       return error{failed->code, failed->detail};
-    return std::get<read_reply>(*got).frames.at(0).payload;
+    return std::get<T>(*std::move(got));
   }
 
   // The port is an actor, so it must answer operators between backups too.

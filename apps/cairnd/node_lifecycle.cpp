@@ -78,6 +78,23 @@ void node_lifecycle::check_connections(std::uint64_t connected, std::uint64_t co
       .say("{} refuses new clients: {} are connected, which is the limit", node_id_, connected_max);
 }
 
+void node_lifecycle::check_settings(const settings_report& now) {
+  const cluster_settings before = std::exchange(settings_, now.values).value_or(now.values);
+  for (const cluster_setting& one : k_cluster_settings) {
+    if (before.*one.value == now.values.*one.value) continue;
+    report(log_level::info, "settings")
+        .field("setting", one.name)
+        .say("{} has changed from {} to {}", one.name, before.*one.value, now.values.*one.value);
+  }
+  const auto known = std::exchange(conflicts_, conflicts_of(now));
+  for (const settings_conflict& one : conflicts_) {
+    if (std::ranges::count(known, one.what, &settings_conflict::what) != 0) continue;
+    report(log_level::warning, "settings")
+        .field("setting", k_cluster_settings.at(one.setting).name)
+        .say("{}. {}.", one.what, one.advice);
+  }
+}
+
 void node_lifecycle::stopping(const std::optional<std::string>& failure) {
   if (!failure)
     return report(log_level::info, "ending")

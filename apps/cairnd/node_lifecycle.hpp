@@ -3,6 +3,7 @@
 // other events (docs/events.md).
 
 #include "actors/events/node_events.hpp"
+#include "storage/base/cluster_settings.hpp"
 #include "storage/log/recovery.hpp"
 
 #include <cstdint>
@@ -27,6 +28,8 @@ public:
   /// Call periodically with the number of connected clients. Reports when the node starts and stops
   /// refusing new ones.
   void check_connections(std::uint64_t connected, std::uint64_t connected_max);
+  /// Call periodically. Reports values that have changed, and warns once of each conflict.
+  void check_settings(const settings_report& now);
   /// `failure`: empty when stopped by a signal.
   void stopping(const std::optional<std::string>& failure);
 
@@ -38,6 +41,8 @@ private:
   std::string version_;
   std::optional<std::string> reported_;  // latest reasons without digits; "" means ready
   bool crowded_ = false;
+  std::optional<cluster_settings> settings_;  // at the last check
+  std::vector<settings_conflict> conflicts_;  // likewise
 };
 
 }  // namespace cairn::apps

@@ -73,11 +73,19 @@ result<std::uint64_t> parse_bytes(std::string_view text, std::uint64_t least, st
 
 result<std::uint64_t> parse_milliseconds(std::string_view text) {
   const auto ms = milliseconds_from_text(text);
-  constexpr std::uint64_t k_longest_ms = 100ULL * 366 * 86'400'000;
-  if (!ms || *ms > k_longest_ms)
+  if (!ms || *ms > k_duration_ms_max)
     return invalid(
         "'{}': expected a duration, such as 500 (milliseconds), 500ms, 30s, 5m, 12h or 7d", text);
   return *ms;
+}
+
+result<std::uint64_t> parse_cluster_flag(const cluster_setting& setting, std::string_view text) {
+  if (setting.name.ends_with("_bytes")) return parse_bytes(text, 0, setting.most);
+  if (!setting.name.ends_with("_ms")) return parse_number(text, 0, setting.most);
+  auto ms = parse_milliseconds(text);
+  if (const status valid = ms ? check_setting(setting, *ms) : status(); !valid)
+    return invalid("'{}' is {} ms; {}, such as 7d", text, *ms, valid.error().detail);
+  return ms;
 }
 
 result<listen_address> parse_address(std::string_view text) {

@@ -2,6 +2,7 @@
 // Parsers for single settings: sizes, durations, addresses, names.
 
 #include "apps/config/node_config.hpp"
+#include "storage/base/cluster_settings.hpp"
 
 #include <string_view>
 
@@ -17,6 +18,9 @@ namespace cairn::apps {
                                                 std::uint64_t most);
 /// Milliseconds with an optional unit.
 [[nodiscard]] result<std::uint64_t> parse_milliseconds(std::string_view text);
+/// A duration, size or number that check_setting() accepts.
+[[nodiscard]] result<std::uint64_t> parse_cluster_flag(const cluster_setting& setting,
+                                                       std::string_view text);
 /// `127.0.0.1:80`, `[::1]:80`. The host is an IP address, not a name.
 [[nodiscard]] result<listen_address> parse_address(std::string_view text);
 /// The same, but the host may be a name, and the port is not 0. The name is not looked up.

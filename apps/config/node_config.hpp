@@ -77,6 +77,7 @@ struct node_config {
   storage::log_config log;
   actors::retention_config retention;
   actors::history_config history{.compress_after_ms = 86'400'000};
+  std::uint32_t flags_given = 0;  ///< see member_flags
   std::uint64_t retention_check_ms = 30'000;
   std::uint64_t scrub_interval_ms = 7 * 86'400'000;
   std::uint64_t max_record_bytes = k_mib_bytes;

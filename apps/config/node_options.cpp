@@ -36,6 +36,19 @@ setter parsed(Parse parse, To to) {
   };
 }
 
+/// Likewise for the flag of a cluster setting.
+template <class To>
+setter cluster_flag(std::string_view name, To to) {
+  const std::size_t place = setting_number(name).value_or(SIZE_MAX);
+  return [=](node_config& config, const std::string& text) -> status {
+    const auto value = parse_cluster_flag(k_cluster_settings.at(place), text);
+    if (!value) return value.error();
+    to(config) = *value;
+    config.flags_given |= 1U << place;
+    return {};
+  };
+}
+
 auto number(std::uint64_t least, std::uint64_t most) {
   return [=](const std::string& text) { return parse_number(text, least, most); };
 }
@@ -339,13 +352,14 @@ std::vector<node_option> log_options() {
            number(1, 100'000), [](node_config & c) -> auto& { return c.log.open_segments_max; })},
       {"retention-bytes", "SIZE", "0",
        "delete the oldest records of all streams when the live records take more disk space; "
-       "0: keep everything",
-       parsed(
-           bytes(0), [](node_config & c) -> auto& { return c.retention.bytes; })},
+       "0: keep everything. See 'cairn settings'",
+       cluster_flag(
+           "retention_bytes", [](node_config & c) -> auto& { return c.retention.bytes; })},
       {"retention-ms", "TIME", "0",
-       "delete the records of all streams in segments older than this; 0: keep everything",
-       parsed(
-           parse_milliseconds, [](node_config & c) -> auto& { return c.retention.ms; })},
+       "delete the records of all streams in segments older than this; 0: keep everything. See "
+       "'cairn settings'",
+       cluster_flag(
+           "retention_ms", [](node_config & c) -> auto& { return c.retention.ms; })},
       {"retention-check-ms", "TIME", "30s", "interval between retention checks",
        parsed(
            [](const std::string& text) -> result<std::uint64_t> {
@@ -380,17 +394,9 @@ std::vector<node_option> history_options() {
            [](node_config & c) -> auto& { return c.history.compress_after_ms; })},
       {"erase-within-ms", "TIME", "0",
        "remove deleted, trimmed and expired records from the disk within this time, at least 1s; "
-       "0: no deadline. Set it on all nodes",
-       parsed(
-           [](const std::string& text) -> result<std::uint64_t> {
-             auto ms = parse_milliseconds(text);
-             if (ms && *ms != 0 && *ms < 1000)
-               return error{errc::invalid_argument,
-                            fmt::format("'{}' is {} ms; expected 0, or at least 1s, such as 30d",
-                                        text, *ms)};
-             return ms;
-           },
-           [](node_config & c) -> auto& { return c.history.erase_within_ms; })},
+       "0: no deadline. See 'cairn settings'",
+       cluster_flag(
+           "erase_within_ms", [](node_config & c) -> auto& { return c.history.erase_within_ms; })},
       {"history-target", "TARGET", "",
        "move old records to s3://BUCKET/PATH, or to a directory that all nodes share. Set it on "
        "all nodes",
@@ -404,17 +410,9 @@ std::vector<node_option> history_options() {
        }},
       {"history-after-ms", "TIME", "1d",
        "move records of this age to --history-target, and younger ones if they take more disk "
-       "space than is free",
-       parsed(
-           [](const std::string& text) -> result<std::uint64_t> {
-             auto ms = parse_milliseconds(text);
-             if (ms && *ms < 1000)
-               return error{
-                   errc::invalid_argument,
-                   fmt::format("'{}' is {} ms; expected at least 1s, such as 7d", text, *ms)};
-             return ms;
-           },
-           [](node_config & c) -> auto& { return c.history.upload_after_ms; })},
+       "space than is free. See 'cairn settings'",
+       cluster_flag(
+           "history_after_ms", [](node_config & c) -> auto& { return c.history.upload_after_ms; })},
       {"history-cache-bytes", "SIZE", "1GiB",
        "disk space for what was read from --history-target; 0: keep a little in memory only",
        parsed(
@@ -464,9 +462,10 @@ std::vector<node_option> backup_options() {
        parsed(
            time_between(0, k_month_ms),
            [](node_config & c) -> auto& { return c.backup.offset_ms; })},
-      {"backup-keep", "N", "14", "remove all but the newest N backups; 0: keep all",
-       parsed(
-           number(0, k_most_32), [](node_config & c) -> auto& { return c.backup.keep; })},
+      {"backup-keep", "N", "14",
+       "remove all but the newest N backups; 0: keep all. See 'cairn settings'",
+       cluster_flag(
+           "backup_keep", [](node_config & c) -> auto& { return c.backup.keep; })},
       {"backup-rate-bytes", "SIZE", "100MiB", "bytes per second that a backup copies; 0: no limit",
        parsed(
            bytes(0), [](node_config & c) -> auto& { return c.backup.rate_bytes; })},

@@ -37,6 +37,7 @@ public:
   void accept_chores() override;
   request_id coordinate(std::shared_ptr<const v1::GroupCall> call,
                         net::completion<net::group_answer> done) override;
+  request_id describe_settings(bool linearizable, net::completion<settings_report> done) override;
   request_id describe_log(net::completion<net::log_description> done) override;
   request_id inspect(v1::InspectRequest question, std::chrono::milliseconds deadline,
                      net::completion<net::inspect_answer> done) override;
@@ -58,11 +59,14 @@ private:
   using response_handler = std::function<void(caf::message&)>;
 
   /// Completes the request in the next poll(), without asking an actor. Returns `id`.
-  template <class T>
-  request_id fail_later(request_id id, net::completion<T> done, net::failure why) {
-    ready_.emplace_back(id, [done = std::move(done), why = std::move(why)] { done(why); });
+  request_id complete_later(request_id id, std::function<void()> complete) {
+    ready_.emplace_back(id, std::move(complete));
     if (ready_.size() == 1 && !polling_) inbox_->wake();
     return id;
+  }
+  template <class T>
+  request_id fail_later(request_id id, net::completion<T> done, net::failure why) {
+    return complete_later(id, [done = std::move(done), why = std::move(why)] { done(why); });
   }
   void run_ready();
 
@@ -86,7 +90,7 @@ private:
   [[nodiscard]] std::optional<net::failure> admit(request_id id, subject_id who,
                                                   std::uint64_t bytes);
   [[nodiscard]] bool writes_subject(const proto::command& c);
-  [[nodiscard]] status check_version(const proto::command& c) const;
+  [[nodiscard]] status check_allowed(const proto::command& c) const;
   /// Encodes a write. Turns the removal of a topic's first partition into that of all.
   [[nodiscard]] append_item encode(std::span<const proto::command> parts) const;
 

@@ -31,6 +31,33 @@ request_id actor_port::read(read_request request, net::completion<read_reply> do
   return id;
 }
 
+request_id actor_port::describe_settings(bool linearizable, net::completion<settings_report> done) {
+  const auto id = next_id_++;
+  if (auto missing = missing_log()) return fail_later(id, std::move(done), *std::move(missing));
+  const node_actors& node = backend_.actors();
+  const auto allowed = [&node] {
+    return node.cluster_view()->require_version(proto::k_cluster_version_settings,
+                                                "reading cluster settings");
+  };
+  const auto answer = [&node, allowed, done] {
+    settings_report report = node.streams()->report_settings();
+    if (!report.members.empty()) return done(std::move(report));
+    const status why = allowed();
+    done(why ? make_failure(errc::unavailable,
+                            "this node has not applied the new cluster version yet")
+             : make_failure(why.code(), why.error().detail));
+  };
+  // A node may learn of the version before it has applied the entry.
+  const bool is_behind = allowed() && node.streams()->report_settings().members.empty();
+  if (!linearizable && !is_behind) return complete_later(id, answer);
+  const actors::read_barrier barrier{node.env().monotonic_ns() + k_barrier_ns};
+  return ask(node.writer(), caf::make_message(barrier), id, [answer, done](caf::message& response) {
+    const auto confirmed = outcome_of<actors::barrier_answer>(response);
+    if (confirmed.code == errc::none) return answer();
+    done(make_failure(confirmed.code, confirmed.detail));
+  });
+}
+
 void actor_port::run_reads() {
   actors::read_effects out = scheduler_->work();
   for (auto& asked : out.questions)

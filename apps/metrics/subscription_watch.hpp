@@ -17,9 +17,6 @@ namespace cairn::apps {
 /// Owner: one thread. Must outlive the last scrape. Its destructor waits for a running search.
 class subscription_watch {
 public:
-  /// `retention_ms`: the node's limit for the age of all records; 0: none.
-  explicit subscription_watch(std::uint64_t retention_ms) : retention_ms_(retention_ms) {}
-
   /// The result of the latest search. Thread-safe.
   const std::shared_ptr<latest<v1::SubscriptionHealth>> health =
       std::make_shared<latest<v1::SubscriptionHealth>>();
@@ -44,7 +41,6 @@ private:
   [[nodiscard]] std::optional<lag> find_lag(const v1::Subscription& about) const;
   void report_blocked(const subscriptions& all);
 
-  const std::uint64_t retention_ms_;
   node_metric_sources from_;
   latest<lags> lags_;
   group_metrics groups_;

@@ -84,6 +84,7 @@ node_actors::~node_actors() {
 
 void node_actors::join(proto::cluster_member self, std::uint32_t version_max,
                        std::function<void(const actors::joined&)> done) {
+  self.flags = actors::flags_of(config_.log);
   join_ = system_.spawn<actors::join_actor>(actors::join_actor_config{
       .env = &env_,
       .hub = config_.hub,
@@ -108,6 +109,7 @@ void node_actors::end_join() {
 status node_actors::open_log(node_membership member, storage::recovery_report& report) {
   end_join();
   member_ = std::move(member);
+  member_.self.flags = actors::flags_of(config_.log);
   why_no_log_->set("the log is being opened");
   for (;;) {
     std::vector<log_index> suspects;

@@ -131,6 +131,16 @@ void segmented_log::drop_spares() {
     static_cast<void>(env_.remove(spare->path));  // otherwise the next start finds it
 }
 
+status segmented_log::set_recycling(bool recycles) {
+  if (recycles == config_.recycles) return {};
+  if (auto s = sync(); !s) return s;
+  if (auto s = spares_->set_recycling(recycles); !s) return s;
+  config_.recycles = recycles;
+  if (auto s = cut_recycled(); !s) return fence(s);
+  if (auto s = env_.sync_directory(directory_); !s) return fence(s);
+  return {};
+}
+
 status segmented_log::roll() {
   if (auto s = sync(); !s) return s;
   roll_before_next_ = active_ && active_->extent.frames > 0;

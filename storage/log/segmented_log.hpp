@@ -157,6 +157,9 @@ public:
   }
   /// Removes the files that were prepared for later segments, to give their space to others.
   void drop_spares();
+  /// Changes log_config::recycles. With false, durably removes the old bytes from spare files and
+  /// from the active segment, which may lose its reserved room. A failed write fences the log.
+  [[nodiscard]] status set_recycling(bool recycles);
 
   /// Makes the next append start a new segment, if the active one holds entries. What was appended
   /// is durable on return.

@@ -76,6 +76,18 @@ void spare_segments::adopt(const std::string& name, std::uint64_t size_bytes) {
   }
 }
 
+status spare_segments::set_recycling(bool recycles) {
+  const std::lock_guard lock(mutex_);
+  recycles_ = recycles;
+  while (!recycles) {
+    const auto found = std::ranges::find_if(spares_, &spare::recycled);
+    if (found == spares_.end()) break;
+    if (auto s = env_.remove(found->path); !s && s.code() != errc::not_found) return s;
+    spares_.erase(found);
+  }
+  return {};
+}
+
 bool spare_segments::room_for_recycled() const {
   return recycles_ && spares_max_ > 0 && spares_.size() <= spares_max_;
 }

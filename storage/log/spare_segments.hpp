@@ -33,6 +33,9 @@ public:
   spare_segments(env& env, std::string directory, std::uint64_t fill_bytes, std::size_t spares_max,
                  bool recycles);
 
+  /// With false, removes the recycled files. After an error, call it again for those that are left.
+  [[nodiscard]] status set_recycling(bool recycles);
+
   /// Takes over a spare file found at start; removes it if there are enough spares.
   void adopt(const std::string& name, std::uint64_t size_bytes);
 
@@ -60,7 +63,7 @@ private:
   const std::string directory_;
   const std::uint64_t fill_bytes_;
   const std::size_t spares_max_;
-  const bool recycles_;
+  bool recycles_;
   std::mutex mutex_;
   std::mutex preparing_;
   std::vector<spare> spares_;

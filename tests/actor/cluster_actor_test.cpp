@@ -127,6 +127,27 @@ TEST_CASE("cluster: dropped Kafka addresses are announced again, but only from v
   }
 }
 
+TEST_CASE("cluster: the version with cluster settings waits for flags, and lost ones return") {
+  cluster_world w;
+  w.run();
+  auto self = newcomer("n1");
+  w.versions = {.known = 1, .max = proto::k_cluster_version_settings};
+  for (const bool has_flags : {false, true}) {
+    if (has_flags) self.flags = member_flags{{1, 2, 3, 4000, 5000}, 9, true};
+    w.end("n1");
+    w.start("n1", 1, self);
+    w.advance(milliseconds(3'000));
+    CHECK(context_of(w.group())->version == (has_flags ? w.versions.max : 1));
+  }
+  auto config = w.group();
+  auto context = *context_of(config);
+  context.members[0].flags.reset();  // as an older leader does
+  config.context = proto::encode(context);
+  w.replace(config);
+  w.advance(milliseconds(5'000));
+  CHECK(context_of(w.group())->members[0].flags == self.flags);
+}
+
 TEST_CASE("cluster: removing works from any node, and the removed one learns of it") {
   three w;
   const auto removed = w.done(w.ask("n2", remove("n3")));

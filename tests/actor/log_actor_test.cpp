@@ -30,7 +30,8 @@ public:
     raft::configuration alone;
     alone.voters = {raft::node_id(1)};
     REQUIRE((*opened)->bootstrap(alone).ok());
-    (*opened)->streams()->set_over_cap_below(record_offset(UINT64_MAX));  // all records are live
+    // All records are live.
+    (*opened)->streams()->set_over_cap_below(record_offset(UINT64_MAX), retention.bytes);
     next_timestamp = (*opened)->log().last_timestamp_ms();
     publisher.emplace((*opened)->publisher());
     const auto work = (*opened)->log().background();

@@ -9,6 +9,7 @@ cairn_test(replica_tests
     forward_test.cpp
     log_clock_test.cpp
     read_test.cpp
+    settings_test.cpp
     time_test.cpp
   DEPS cairn::actors LABELS unit)
 

@@ -421,7 +421,7 @@ TEST_CASE("log store: a trim removes what is published and says where the log be
   batch_maker make(boot_of(*store));
   const auto batch = make.of(1, 30, 900);
   must(store->write(batch));
-  store->streams()->set_over_cap_below(record_offset(30));
+  store->streams()->set_over_cap_below(record_offset(30), keep.bytes);
   CHECK_FALSE(store->find_expired({}));
   REQUIRE(store->publisher().publish(log_index(20)).ok());
   const auto expired = store->find_expired({});

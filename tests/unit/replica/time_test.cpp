@@ -42,11 +42,11 @@ TEST_CASE("trim: the leader decides for all replicas, once, and no follower does
   for (request_id id = 1; id <= 10; ++id)
     leader.it.append(1, {item_of(id)});
   group.deliver();
-  group.follower().it.want_trim(record_offset(9));
+  group.follower().it.want_trim(record_offset(9), 0);
   group.tick(10);
   CHECK(decisions_in(leader) == 0);
   for (int i = 0; i < 3; ++i) {
-    leader.it.want_trim(record_offset(5));
+    leader.it.want_trim(record_offset(5), 0);
     group.tick(4);
   }
   for (std::uint64_t number = 1; number <= 3; ++number) {
@@ -63,7 +63,7 @@ TEST_CASE("trim: a decision is carried out where the disk is too full to write i
   group.deliver();
   replica_host& full = group.follower();
   full.hold_writes = true;
-  leader.it.want_trim(record_offset(5));
+  leader.it.want_trim(record_offset(5), 0);
   group.tick(4);
   REQUIRE(full.writing);
   full.finish_write(errc::disk_full);

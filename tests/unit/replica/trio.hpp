@@ -32,11 +32,13 @@ namespace cairn::testing {
 
 /// One replica and its outputs. Writes are done at once unless `hold_writes`.
 struct replica_host {
-  replica_host(std::uint64_t number, std::uint64_t count)
-      : random(number), it(config_of(number), boot_of(count), random) {}
+  replica_host(std::uint64_t number, std::uint64_t count, const member_flags& flags = {})
+      : random(number), it(config_of(number, flags), boot_of(count), random) {}
 
-  static actors::replica_config config_of(std::uint64_t number) {
+  static actors::replica_config config_of(std::uint64_t number, const member_flags& flags = {}) {
     actors::replica_config config;
+    config.streams = std::make_shared<actors::applied_streams>(
+        actors::applied_streams::k_checkpoint_bytes_max, flags);
     config.core.self = raft::node_id(number);
     return config;
   }
@@ -150,9 +152,9 @@ struct replica_host {
 /// Nodes 1..n with all links up.
 class replica_group {
 public:
-  explicit replica_group(std::uint64_t count) {
+  explicit replica_group(std::uint64_t count, const member_flags& flags = {}) {
     for (std::uint64_t i = 1; i <= count; ++i)
-      hosts_[i] = std::make_unique<replica_host>(i, count);
+      hosts_[i] = std::make_unique<replica_host>(i, count, flags);
   }
   replica_host& operator[](std::uint64_t number) { return *hosts_.at(number); }
 
@@ -160,8 +162,10 @@ public:
   void deliver() {
     for (int round = 0; round < 1000; ++round) {
       bool moved = false;
-      for (auto& [number, host] : hosts_)
+      for (auto& [number, host] : hosts_) {
+        if (before_run) before_run(*host);
         host->run();
+      }
       for (auto& [number, host] : hosts_)
         moved = carry(*host, raft::node_id(number)) || moved;
       if (!moved) return;
@@ -218,6 +222,7 @@ public:
   [[nodiscard]] unix_ms true_ms() const { return 1'000 + static_cast<unix_ms>(now_ns / 1'000'000); }
 
   std::set<std::uint64_t> cut;
+  std::function<void(replica_host&)> before_run;
   std::uint64_t now_ns = 0;
 
 private:
