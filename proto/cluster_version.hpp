@@ -18,7 +18,9 @@ inline constexpr std::uint32_t k_cluster_version_consumers = 4;
 inline constexpr std::uint32_t k_cluster_version_kafka = 5;
 /// Allows compressed segments, reports about erasure between members, and history in a bucket.
 inline constexpr std::uint32_t k_cluster_version_history = 6;
+/// Nothing is deleted on one node's word: cluster settings, spared topics, catalogs in the bucket.
+inline constexpr std::uint32_t k_cluster_version_settings = 7;
 /// This program supports all versions up to this one.
-inline constexpr std::uint32_t k_cluster_version_max = 6;
+inline constexpr std::uint32_t k_cluster_version_max = 7;
 
 }  // namespace cairn::proto

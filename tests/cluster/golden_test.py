@@ -38,6 +38,7 @@ def write_all_commands(api, prefix):
                   ("POST", path(plain, "/records"), "produced", PRODUCER)]
     for method, target, body, headers in [
             ("PUT", "/v1/limits", {"streams_max": 1000 + len(prefix)}, {}),
+            ("PATCH", "/v1/settings", {"backup_keep": 20 + len(prefix), "retention_ms": None}, {}),
             ("PUT", "/v1/defaults", {"prefix": prefix, "settings": {"retention_records": 50}}, {}),
             ("PUT", path(plain), {"retention_ms": 86_400_000}, {}),
             ("PATCH", path(plain), {"max_record_bytes": 5000}, {}),
@@ -197,7 +198,7 @@ def write_archive(folder, *release):
         node.stop()
         api = Streams(node.start())
         requests += write_and_restore(node, "log", leases, topics)
-        reads = ("/v1/log/records?from=0", "/v1/streams", "/v1/defaults")
+        reads = ("/v1/log/records?from=0", "/v1/streams", "/v1/defaults", "/v1/settings")
         requests += [("GET", target, None, {}) for target in reads]
         answers = [(request, answer_to(api, *request)) for request in requests]
         for _, answer in answers:  # the log grows with the repeated appends
