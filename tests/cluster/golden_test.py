@@ -231,6 +231,18 @@ def known_part(now, then):
     return now
 
 
+def correct_oldest(recorded):
+    """Release 0.6.0 gave a subscription's oldest record in a pack the pack's last time. We expect its own.
+
+    Of rows with the same time, that release named the last in a pack, but the first on the disk.
+    """
+    times = {(one["stream"], one.get("offset")): one["timestamp"] for one in recorded.get("log", [])}
+    for _, then in recorded["answers"]:
+        if times and isinstance(then["body"], dict) and (oldest := then["body"].get("oldest")):
+            oldest["stream"] = oldest["stream"].replace("packed/jobs/ready", "packed/jobs/parked")
+            oldest["timestamp"] = times[oldest["stream"], oldest["offset"]]
+
+
 class Golden(Case):
     def unpack(self, name):
         """Returns the folder, the recorded answers, and an environment with the clock of that time."""
@@ -258,6 +270,7 @@ class Golden(Case):
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
 
     def check(self, folder, recorded, env):
+        correct_oldest(recorded)
         with node_in(folder, env=env) as node:
             for life in range(2):  # the second run reads what this build has added
                 self.run_cairn("verify", node.directory)
