@@ -112,7 +112,7 @@ public:
     if (consumers) consumers->AppendToString(&attached);
     if (consumers || !attached.empty())
       page.runs.push_back({.bytes = shared_bytes::from(std::move(attached))});
-    if (auto found = find_all_lowest(views); !found) return found;
+    if (auto found = find_all_lowest(views, query.bucket); !found) return found;
     for (std::size_t i = 0; i < views.size(); ++i)
       static_cast<stream_info&>(page.streams[i]) = std::move(views[i].info);
     return {};
@@ -124,9 +124,15 @@ public:
         [](const stream_state& state, const auto& now) { return std::pair(state.applied(), now); });
     page.begin = query.from;
     page.end = std::min(query.to, applied.next_position.value());
-    const std::uint64_t from = std::max(page.begin, applied.first_position.value());
+    const std::uint64_t from = std::max(page.begin, applied.dead_below.value());
+    const std::uint64_t first = applied.first_position.value();
     const table_view tables(*held);
     const std::size_t table = tables.number_of(from);
+    if (query.bucket == bucket_use::none && table < tables.pack_count()) {
+      page.next_id = page.cleaned_to = page.end = tables.end_of(tables.pack_count() - 1, page.end);
+      page.time_ms = applied.timestamp_ms;
+      return {};
+    }
     page.end = tables.end_of(table, page.end);
     if (auto found = scan_table(tables, table, from, 0, proto::k_page_rows); !found) return found;
     if (runs_.size() == proto::k_page_rows) page.end = std::min(page.end, runs_.back().position);
@@ -136,18 +142,19 @@ public:
         for (const auto end = std::min(i + k_look_rows, runs_.size()); i < end; ++i) {
           if (bytes_ >= proto::k_page_bytes) page.end = std::min(page.end, runs_[i].position);
           if (runs_[i].position >= page.end) return;
+          if (runs_[i].position < first && !state.floor_if_live(runs_[i])) continue;
           if (const auto* const s = state.find(runs_[i].stream);
               s == nullptr || is_saved(*s, query.prefix))
             bytes_ += chosen.emplace_back(runs_[i]).size;
         }
       });
     }
-    if (from > page.begin) page.cleaned_to = std::min(from, page.end);
+    if (first > page.begin) page.cleaned_to = std::min(first, page.end);
     if (tables.cleaned(table)) page.cleaned_to = page.end;
     // The start of the log takes events of any age with it.
     page.next_id = page.cleaned_to;
     page.time_ms =
-        std::max<unix_ms>(from > page.begin ? applied.timestamp_ms : events_expired_ms(), 1);
+        std::max<unix_ms>(first > page.begin ? applied.timestamp_ms : events_expired_ms(), 1);
     std::vector<shared_bytes> bytes;
     const status read = tables.read(log_, table, chosen, false, bytes);
     if (!read) out_.last_position = record_offset(chosen[bytes.size()].position);
@@ -162,11 +169,11 @@ public:
 
 private:
   // One after the other, the searches in packs could take longer than those packs are kept.
-  status find_all_lowest(std::vector<stream_view>& views) {
+  status find_all_lowest(std::vector<stream_view>& views, bucket_use bucket) {
     status outcome;
-    if (disk_ != disk_use::bucket || views.empty()) {
+    if (disk_ != disk_use::bucket || bucket == bucket_use::none || views.empty()) {
       for (std::size_t i = 0; i < views.size() && outcome; ++i)
-        outcome = find_lowest(views[i]);
+        outcome = bucket == bucket_use::none ? estimate_lowest(views[i]) : find_lowest(views[i]);
       return outcome;
     }
     std::atomic<bool> failed = false;

@@ -36,17 +36,27 @@ bool is_deletion(const proto::saved_run& r) {
   return event && !event->is<proto::op::trim>();
 }
 
+/// What a backup reads from the bucket of the cluster's history.
+enum class history_use : std::uint8_t {
+  all,
+  new_records,  ///< not the streams' lowest offsets, and no record that the target has
+  nothing,
+};
+
 class backing_up {
 public:
-  backing_up(const cluster_access& cluster, target& to, const std::string& prefix, pacer& pace)
-      : cluster_(cluster), to_(to), pace_(pace) {
+  backing_up(const cluster_access& cluster, target& to, const std::string& prefix, pacer& pace,
+             history_use use)
+      : cluster_(cluster), checks_(cluster), to_(to), pace_(pace), use_(use) {
     made_.cluster_id = cluster.id;
     made_.prefix = prefix;
   }
 
-  result<taken_backup> run(bool full) {
+  result<taken_backup> run(const manifest& last, bool full) {
+    if (last.number != 0 && !full)
+      checks_.bucket = use_ == history_use::all ? bucket_use::wanted : bucket_use::none;
     status done = list();
-    if (done) done = start(full);
+    if (done) done = start(last, full);
     if (done) done = copy();
     for (int round = 1; done && !is_complete(); ++round) {
       if (round == k_rounds_max)
@@ -56,6 +66,7 @@ public:
       done = list();
       if (done) done = copy();
     }
+    if (done && skipped_) done = write_skipped();
     if (done) done = write_streams();
     if (done) done = write_manifest(to_, made_);
     if (!done) return done.error();
@@ -67,32 +78,34 @@ private:
     return made_.records.empty() ? 0 : made_.records.back().end;
   }
 
-  status start(bool full) {
-    const auto last = newest_manifest(to_);
-    if (!last) return last.error();
-    if (auto ours = check_owner(*last, made_.cluster_id, made_.prefix); !ours) return ours;
+  status start(const manifest& last, bool full) {
+    if (auto ours = check_owner(last, made_.cluster_id, made_.prefix); !ours) return ours;
     const auto numbers = backup_numbers(to_);
     if (!numbers) return numbers.error();
     made_.number = numbers->empty() ? 1 : numbers->back() + 1;
-    last_position_ = last->position;
+    last_position_ = last.position;
     auto objects = to_.list("");
     if (!objects) return objects.error();
-    const status known = read_pieces(to_, *last, last->streams, [this](proto::backup_page& page) {
-      for (const proto::saved_stream& s : page.streams)
-        trails_[s.id] = {s.bounds.lowest.value(), s.bounds.next.value()};
+    const status known = read_pieces(to_, last, last.streams, [this](proto::backup_page& page) {
+      for (const proto::saved_stream& s : page.streams) {
+        // Without the bucket, the cluster may name a lower offset than it did then.
+        trails_[s.id] = {s.bounds.lowest.value(), s.bounds.next.value(),
+                         use_ == history_use::all ? 0 : s.bounds.lowest.value()};
+      }
       return status();
     });
-    const status same = check_history(last->records, last->log_ms);
+    const status same = check_history(last.records, last.log_ms);
     if (!same && same.code() != errc::corruption && same.code() != errc::not_found) return same;
     // 32 bytes are for the header of a run, which may have only one record.
     const bool wasteful =
-        total_bytes(last->records) > 2 * last->live_bytes + 32 * last->record_count + k_waste_bytes;
-    if (full || wasteful || !known || !same || !check_present(*last, *objects)) {
+        use_ == history_use::all &&
+        total_bytes(last.records) > 2 * last.live_bytes + 32 * last.record_count + k_waste_bytes;
+    if (full || wasteful || !known || !same || !check_present(last, *objects)) {
       for (auto& [id, trail] : trails_)
         trail = {};
     } else {
-      made_.records = last->records;
-      made_.cleaned_to = last->cleaned_to;
+      made_.records = last.records;
+      made_.cleaned_to = last.cleaned_to;
     }
     for (const std::uint64_t number : *numbers) {
       const auto other = read_manifest(to_, number);
@@ -101,7 +114,39 @@ private:
     }
     const std::size_t checked = made_.records.size();
     resume(*objects, full);
-    return check_history(std::span(made_.records).subspan(checked), made_.log_ms);
+    const status resumed = check_history(std::span(made_.records).subspan(checked), made_.log_ms);
+    return resumed && use_ == history_use::nothing ? skip_bucket() : resumed;
+  }
+
+  // The bucket may have positions after the last backup, but no live record in them: commands take
+  // positions too. Only is_complete() can tell. The piece waits for that, because a later backup
+  // would resume with it.
+  status skip_bucket() {
+    if (copied_to() >= made_.position) return {};
+    const auto bytes = cluster_.read(
+        {.what = saved_runs_query{made_.prefix, copied_to(), made_.position, bucket_use::none},
+         .linearizable = true});
+    const auto page = bytes ? proto::decode_page(*bytes) : bytes.error();
+    if (!page) return page.error();
+    if (!page->runs.empty()) return {};
+    follow(skipped_.emplace(*page));
+    made_.records.push_back({false, page->begin, page->end});
+    return {};
+  }
+
+  status write_skipped() {
+    const auto written = write_piece(to_, made_, *skipped_, false);
+    if (!written) return written.error();
+    const auto place = std::ranges::find(made_.records, written->begin, &piece::begin);
+    CAIRN_CHECK(place != made_.records.end(), "no piece begins at {}", written->begin);
+    *place = *written;
+    return {};
+  }
+
+  /// True if live records before this run have not been copied.
+  [[nodiscard]] bool follows_gap(const proto::saved_run& r) const {
+    return is_live(r) &&
+           r.offset > std::max(trails_.at(r.stream).to, listed_.at(r.stream).lowest.value());
   }
 
   // A node that starts from an old copy of its disk reuses positions, terms and offsets. If the
@@ -125,7 +170,7 @@ private:
       return std::ranges::any_of(page.runs, is_newest) ? status() : other_history();
     };
     for (auto p = pieces.rbegin(); p != pieces.rend(); ++p) {
-      if (auto read = cluster_.read_runs(made_.prefix, p->begin, p->end, find); !read) return read;
+      if (auto read = checks_.read_runs(made_.prefix, p->begin, p->end, find); !read) return read;
       if (newest) return read_pieces(to_, made_, {&*p, 1}, compare);
     }
     return {};
@@ -170,7 +215,7 @@ private:
       lists_.push_back(shared_bytes::from(proto::encode_page(page)));
       return pace_.pass({});  // its only run has no records
     };
-    auto found = cluster_.list_all(made_.prefix, proto::k_consumers_start, take);
+    auto found = checks_.list_all(made_.prefix, proto::k_consumers_start, take);
     if (!found) return found.error();
     consumers_ = *std::move(found);
     made_.partial = consumers_.limit_to(made_.prefix);
@@ -236,8 +281,11 @@ private:
       choose_runs(page, next);
       for (const proto::saved_run& r : page.runs) {
         if (r.count > 0 && r.offset < trails_[r.stream].to) return other_history();
+        if (skipped_ && follows_gap(r))
+          return error{errc::unavailable, "new records are in the bucket"};
+        trails_[r.stream].follow(r);
       }
-      follow(page);
+      made_.cleaned_to = std::max(made_.cleaned_to, page.cleaned_to);
       std::ranges::move(page.runs, std::back_inserter(next.runs));
       next.end = page.end;
       next.cleaned_to = made_.cleaned_to;
@@ -303,8 +351,11 @@ private:
   }
 
   const cluster_access& cluster_;
+  cluster_access checks_;  // for all reads but those of new records
   target& to_;
   pacer& pace_;
+  const history_use use_;
+  std::optional<proto::backup_page> skipped_;  // see skip_bucket()
   taken_backup made_;
   saved_consumers consumers_;
   std::uint64_t last_position_ = 0;  // of the previous backup
@@ -335,7 +386,8 @@ status read_pages(const cluster_access& cluster, Query query, std::uint64_t end,
 }  // namespace
 
 status cluster_access::list_streams(const std::string& prefix, const page_handler& take) const {
-  return read_pages(*this, saved_streams_query{prefix}, 0, &proto::backup_page::next_id, take);
+  return read_pages(*this, saved_streams_query{prefix, 0, "", bucket}, 0,
+                    &proto::backup_page::next_id, take);
 }
 
 // Only a node that has consumers is asked for them, so this works with every release.
@@ -358,7 +410,7 @@ result<saved_consumers> cluster_access::list_all(const std::string& prefix, std:
       return error{errc::unavailable,
                    "subscriptions changed faster than the backup could read them; try again"};
     const auto bytes =
-        read({.what = saved_streams_query{prefix, from, next}, .linearizable = true});
+        read({.what = saved_streams_query{prefix, from, next, bucket}, .linearizable = true});
     if (!bytes) return bytes.error();
     auto page = proto::decode_page(*bytes);
     if (!page) return page.error();
@@ -375,7 +427,8 @@ result<saved_consumers> cluster_access::list_all(const std::string& prefix, std:
 status cluster_access::read_runs(const std::string& prefix, std::uint64_t from, std::uint64_t to,
                                  const page_handler& take) const {
   if (from >= to) return {};
-  return read_pages(*this, saved_runs_query{prefix, from, to}, to, &proto::backup_page::end, take);
+  return read_pages(*this, saved_runs_query{prefix, from, to, bucket}, to, &proto::backup_page::end,
+                    take);
 }
 
 status pacer::pass(const proto::backup_page& page) {
@@ -409,7 +462,7 @@ void stream_trail::follow(const proto::saved_run& r) {
   } else if (const auto event = event_of(r)) {
     const auto* const trim = event->as<proto::op::trim>();
     deleted = trim == nullptr;
-    if (!deleted) trimmed_to = trim->before_offset;
+    if (!deleted) trimmed_to = std::max(trimmed_to, trim->before_offset);
   }
 }
 
@@ -428,7 +481,23 @@ status check_owner(const manifest& newest, const std::string& cluster_id,
 
 result<taken_backup> take_backup(const cluster_access& cluster, target& to,
                                  const std::string& prefix, bool full, pacer& pace) {
-  return backing_up(cluster, to, prefix, pace).run(full);
+  const auto last = newest_manifest(to);
+  if (!last) return last.error();
+  auto first = backing_up(cluster, to, prefix, pace, history_use::all).run(*last, full);
+  if (first || full || last->number == 0 || !is_of_bucket(first.error())) return first;
+  auto made = backing_up(cluster, to, prefix, pace, history_use::nothing).run(*last, false);
+  if (made.code() == errc::unavailable)  // the bucket may have lost only older packs
+    made = backing_up(cluster, to, prefix, pace, history_use::new_records).run(*last, false);
+  if (!made)
+    return is_of_bucket(made.error())
+               ? made.error()
+               : error{made.code(), fmt::format("{}\n  Without the bucket: {}",
+                                                first.error().detail, made.error().detail)};
+  made->warning =
+      "the backup is complete, but may keep records that have expired since the last "
+      "one: " +
+      first.error().detail;
+  return made;
 }
 
 unix_ms wall_clock_ms() {

@@ -16,6 +16,7 @@ struct cluster_access {
   std::function<result<shared_bytes>(const read_request&)> read;
   /// Commits a page as a restore command.
   std::function<status(std::string_view)> write{};
+  bucket_use bucket = bucket_use::needed;  ///< of the queries that the functions below make
 
   /// Passes on the pages of all streams with the prefix.
   status list_streams(const std::string& prefix, const page_handler& take) const;
@@ -28,6 +29,11 @@ struct cluster_access {
   status read_runs(const std::string& prefix, std::uint64_t from, std::uint64_t to,
                    const page_handler& take) const;
 };
+
+/// True if a node could not read its history.
+[[nodiscard]] inline bool is_of_bucket(const error& why) {
+  return why.detail.find(k_bucket_read_failed) != std::string::npos;
+}
 
 /// Counts the work, and limits its rate. One thread.
 struct pacer {
@@ -66,6 +72,7 @@ struct taken_backup : manifest {
   consumer_names consumers;
   consumer_names partial;  ///< left out, because they also read streams without the prefix
   kafka_names kafka;
+  std::string warning;  ///< set if it has gone on without the bucket of the history
 };
 
 /// Adds a backup of the streams with the prefix, and of their consumers. Reuses the pieces of an

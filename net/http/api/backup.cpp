@@ -83,8 +83,11 @@ std::optional<problem> check_backup(exchange& x, check_input& in) {
     return wrong;
   const std::string prefix(in.query.take("prefix").value_or(""));
   const std::string place(records ? "" : in.query.take("consumers").value_or(""));
-  x.parameters.read = {.what = saved_streams_query{prefix, from, place}, .linearizable = true};
-  if (records) x.parameters.read.what = saved_runs_query{prefix, from, to};
+  const std::string_view bucket = in.query.take("bucket").value_or("true");
+  if (bucket != "true" && bucket != "false") return bad_argument("bucket: expected true or false");
+  const bucket_use use = bucket == "true" ? bucket_use::needed : bucket_use::none;
+  x.parameters.read = {.what = saved_streams_query{prefix, from, place, use}, .linearizable = true};
+  if (records) x.parameters.read.what = saved_runs_query{prefix, from, to, use};
   return check_prefix(prefix);
 }
 
