@@ -171,6 +171,7 @@ append_outcome stream_state::store_durable(const context& at) {
   }
   if (!c.durable->seq.empty()) s.durable->last_seq = c.durable->seq;
   s.durable->closed = c.durable->closes;
+  if (c.durable->closes) ++revisions_;
   if (c.durable->closes && c.identity && c.identity->producer) s.durable->closed_by = c.identity;
   if (c.identity) identities_.remember(write_, s.id, outcome);
   touch(s);

@@ -48,6 +48,7 @@ append_outcome stream_state::import_page(const context& at) {
     });
   }
   if (page->step == step::fill) return import_runs(*page, at);
+  ++revisions_;
   if (page->step == step::cluster) {
     streams_max_ = std::max(streams_max_, page->streams_max);
     last_stream_id_ = std::max(last_stream_id_, page->last_stream_id);
@@ -192,6 +193,7 @@ std::uint64_t stream_state::first_id_from(std::uint64_t from) const {
 void stream_state::remove_import_mark(stream& s) {
   const auto mark = cursors_.lower_bound({s.id, std::string(proto::k_restore_mark)});
   s.importing = false;
+  ++revisions_;
   if (mark == cursors_.end() || mark->first.first != s.id) return;
   changed_cursors_[mark->second.row] = nullptr;
   cursors_.erase(mark);

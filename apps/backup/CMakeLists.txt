@@ -5,3 +5,6 @@ cairn_library(backup KIND cold
   SRCS archive.cpp backup.cpp consumer_restore.cpp consumers.cpp history_target.cpp kafka.cpp
     restore.cpp restore_plan.cpp target.cpp
   DEPS cairn::objects cairn::proto cairn::s3)
+
+# Restores from the packs of a history. A library of its own, because it needs the node's code.
+cairn_library(history_plan KIND cold SRCS history_plan.cpp DEPS cairn::backup cairn::replica)

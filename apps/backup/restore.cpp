@@ -146,7 +146,7 @@ private:
           done.code(),
           fmt::format("{}\n  The restore is not finished, and its streams refuse appends. {}",
                       done.error().detail,
-                      done.code() == errc::corruption
+                      done.code() == errc::corruption && !plan_.read_records
                           ? "If the backup is damaged, delete them, find a good one with 'cairn "
                             "backup verify --all', and use --backup."
                           : "The same command resumes it.")};

@@ -31,9 +31,17 @@ struct restore_plan {
   std::uint64_t unsaved_consumers = 0;          ///< how many; an older release has taken the backup
   saved_kafka kafka;                            ///< only of `streams`
   topic_streams topics;                         ///< the same as in `kafka`
+  /// If set, it passes on the pages with runs, and `source` has no pieces.
+  std::function<status(const page_handler&)> read_records;
 
   [[nodiscard]] kafka_names topics_and_groups() const;
 };
+
+/// Moves the content of a page with streams into the plan. corruption.
+status add_to_plan(proto::backup_page& page, restore_plan& to);
+/// Keeps the finished streams with the prefix, and finds their topics. invalid_argument: the prefix
+/// is that of a partition.
+status limit_plan(restore_plan& plan, const std::string& prefix);
 
 /// Plans for the streams with the prefix. not_found: no backup covers the point; invalid_argument:
 /// a wrong clock makes it impossible to find the time, or the prefix is that of a partition.

@@ -27,17 +27,8 @@ constexpr std::string_view k_stray =
 
 status load_streams(target& from, const manifest& backup, restore_plan& to) {
   to.source = backup;
-  return read_pieces(from, backup, backup.streams, [&to](proto::backup_page& page) {
-    for (proto::saved_stream& s : page.streams)
-      to.streams.emplace(s.id, std::move(s));
-    std::ranges::move(page.defaults, std::back_inserter(to.cluster.defaults));
-    to.cluster.streams_max = page.streams_max;
-    to.cluster.last_stream_id = page.last_stream_id;
-    to.unsaved_consumers = consumer_count(page);
-    if (page.runs.empty()) return status();
-    const auto taken = to.consumers.take(page);
-    return taken ? to.kafka.take(page) : taken.error();
-  });
+  return read_pieces(from, backup, backup.streams,
+                     [&to](proto::backup_page& page) { return add_to_plan(page, to); });
 }
 
 /// Turns the plan of a backup into that of an earlier point.
@@ -303,12 +294,20 @@ std::string_view mark_of(const proto::saved_stream& s) {
   return {};
 }
 
+status add_to_plan(proto::backup_page& page, restore_plan& to) {
+  for (proto::saved_stream& s : page.streams)
+    to.streams.emplace(s.id, std::move(s));
+  std::ranges::move(page.defaults, std::back_inserter(to.cluster.defaults));
+  to.cluster.streams_max = page.streams_max;
+  to.cluster.last_stream_id = page.last_stream_id;
+  to.unsaved_consumers = consumer_count(page);
+  if (page.runs.empty()) return status();
+  const auto taken = to.consumers.take(page);
+  return taken ? to.kafka.take(page) : taken.error();
+}
+
 result<restore_plan> plan_restore(target& from, const restore_point& point,
                                   const std::string& prefix, pacer& pace) {
-  if (const std::size_t mark = prefix.find(k_partition_mark); mark != std::string::npos)
-    return error{errc::invalid_argument,
-                 fmt::format("a topic is restored with all its partitions; use --prefix '{}'",
-                             prefix.substr(0, mark))};
   auto numbers = point.backup ? std::vector{*point.backup} : backup_numbers(from);
   if (!numbers) return numbers.error();
   if (numbers->empty()) return error{errc::not_found, "the target has no complete backup"};
@@ -336,7 +335,16 @@ result<restore_plan> plan_restore(target& from, const restore_point& point,
   restore_plan plan;
   status made = load_streams(from, exact ? earlier : later, plan);
   if (made && !exact) made = rewinding(plan, point).run(from, earlier, pace);
+  if (made) made = limit_plan(plan, prefix);
   if (!made) return made.error();
+  return plan;
+}
+
+status limit_plan(restore_plan& plan, const std::string& prefix) {
+  if (const std::size_t mark = prefix.find(k_partition_mark); mark != std::string::npos)
+    return error{errc::invalid_argument,
+                 fmt::format("a topic is restored with all its partitions; use --prefix '{}'",
+                             prefix.substr(0, mark))};
   const auto is_other = [&](const std::string& name) {
     return !name.starts_with(prefix) || !name.starts_with(plan.source.prefix) ||
            name.starts_with('_');
@@ -353,7 +361,7 @@ result<restore_plan> plan_restore(target& from, const restore_point& point,
     return true;
   });
   choose_topics(plan);
-  return plan;
+  return {};
 }
 
 status read_planned(target& from, const restore_plan& plan, pacer& pace,
@@ -378,8 +386,10 @@ status read_planned(target& from, const restore_plan& plan, pacer& pace,
     }
     return {};
   };
-  if (auto read = read_pieces(from, plan.source, plan.source.records, take_page); !read)
-    return read;
+  const status read = plan.read_records
+                          ? plan.read_records(take_page)
+                          : read_pieces(from, plan.source, plan.source.records, take_page);
+  if (!read) return read;
   for (const auto& [id, range] : missing) {
     if (range.first != range.second)
       return error{errc::corruption,

@@ -1,10 +1,10 @@
 // cairn backup and cairn restore. docs/backup.md.
-#include "apps/backup/restore.hpp"
+#include "apps/backup/history_plan.hpp"
+#include "apps/cairn/backup_link.hpp"
 #include "apps/cairn/commands.hpp"
 #include "apps/cairn/numbers.hpp"
 #include "apps/cairn/progress_bar.hpp"
 #include "apps/cairn/removal.hpp"
-#include "net/client/cluster_link.hpp"
 #include "net/text/rfc3339.hpp"
 #include "storage/base/amount.hpp"
 #include "storage/base/text.hpp"
@@ -18,6 +18,8 @@ namespace {
 
 struct backup_flags : backup::restore_options {
   std::string target;
+  bool history = false;  // the target is the --history-target of a cluster
+  std::string catalog;
   std::uint64_t rate_bytes = 0;
   bool full = false;
   bool all = false;
@@ -75,16 +77,6 @@ result<std::string> full_target_name(const std::string& target, bool creates) {
   return path;
 }
 
-std::string page_url(const read_request& request) {
-  if (const auto* const runs = request.as<saved_runs_query>())
-    return fmt::format("/v1/backup/records?to={}&from={}&prefix={}", runs->to, runs->from,
-                       net::url_escaped(runs->prefix));
-  const auto& query = std::get<saved_streams_query>(request.what);
-  return fmt::format(
-      "/v1/backup/streams?from={}&prefix={}{}{}", query.from, net::url_escaped(query.prefix),
-      query.consumers.empty() ? "" : "&consumers=", net::url_escaped(query.consumers));
-}
-
 /// One run of a command.
 class backup_job {
 public:
@@ -117,7 +109,7 @@ public:
                  "--full\n",
                  flags_.target);
     if (interrupted()) return exit_interrupted;
-    return unreachable_ ? exit_unreachable : exit_failed;
+    return link_.is_unreachable() ? exit_unreachable : exit_failed;
   }
 
   status take() {
@@ -134,6 +126,7 @@ public:
     warn(std::string(k_wider_consumers), made->partial);
     if (made->stream_count == 0)
       warn(fmt::format("no stream name starts with '{}'", flags_.prefix));
+    if (!made->warning.empty()) warn(made->warning);
     warn_if_ahead(*made);
     return {};
   }
@@ -192,19 +185,8 @@ public:
 
   status restore() {
     if (auto connected = connect(); !connected) return connected;
-    auto plan = backup::plan_restore(*target_, flags_.point, flags_.prefix, pace_);
+    auto plan = flags_.history ? plan_from_history() : plan_from_backup();
     if (!plan) return plan.error();
-    if (auto sure = report_doubts(*plan); !sure) return sure;
-    if (plan->streams.empty())
-      return error{
-          errc::not_found,
-          fmt::format("the backup has no streams{}{}; see 'cairn backup list {}'",
-                      flags_.prefix.empty() ? "" : " that start with '" + flags_.prefix + "'",
-                      flags_.point.time_ms ? " at " + utc_text(*flags_.point.time_ms) : "",
-                      flags_.target)};
-    const std::uint64_t position = plan->source.position;
-    say(fmt::format("using backup {}, before position {}", plan->source.number, position));
-    expected_bytes_ = pace_.bytes + 2 * total_bytes(plan->source.records);  // write, then compare
     const bool exact = is_exact(*plan);
     const std::optional<std::uint64_t> consumers_from = plan->consumers_from;
     warn_if_unsaved(*plan);
@@ -217,6 +199,60 @@ public:
   }
 
 private:
+  result<backup::restore_plan> plan_from_backup() {
+    auto plan = backup::plan_restore(*target_, flags_.point, flags_.prefix, pace_);
+    if (!plan) return plan.error();
+    if (auto sure = report_doubts(*plan); !sure) return sure.error();
+    if (plan->streams.empty())
+      return error{
+          errc::not_found,
+          fmt::format("the backup has no streams{}{}; see 'cairn backup list {}'",
+                      flags_.prefix.empty() ? "" : " that start with '" + flags_.prefix + "'",
+                      flags_.point.time_ms ? " at " + utc_text(*flags_.point.time_ms) : "",
+                      flags_.target)};
+    const std::uint64_t position = plan->source.position;
+    say(fmt::format("using backup {}, before position {}", plan->source.number, position));
+    expected_bytes_ = pace_.bytes + 2 * total_bytes(plan->source.records);  // write, then compare
+    return plan;
+  }
+
+  result<backup::restore_plan> plan_from_history() {
+    auto made = backup::plan_from_history(
+        *target_, {flags_.prefix, flags_.catalog, flags_.accept_gaps}, pace_);
+    if (!made) return made.error();
+    const backup::manifest& source = made->plan.source;
+    const auto is_own = link_.keeps_history_in(target_name_, source.cluster_id);
+    if (is_own && *is_own)
+      return error{errc::invalid_argument,
+                   target_name_ +
+                       " is this cluster's own --history-target; nothing was restored. "
+                       "Restore into a cluster with another target, or none"};
+    if (!is_own) warn("cannot check the cluster's own --history-target: " + is_own.error().detail);
+    say(fmt::format("using {} of cluster {}, before position {}", made->catalog, source.cluster_id,
+                    source.position));
+    for (const std::string& why : made->passed_over)
+      warn(why);
+    warn("packs that are newer than the catalog are not restored", made->newer_packs);
+    warn("packs are missing or damaged", made->lost_packs);
+    if (!made->lost_packs.empty() && !flags_.accept_gaps)
+      return error{errc::not_found,
+                   "nothing was restored. If those packs have expired or cannot be put back, add "
+                   "--accept-gaps"};
+    if (auto sure = report_doubts(made->plan); !sure) return sure.error();
+    if (made->plan.streams.empty())
+      return error{errc::not_found, fmt::format("no stream name starts with '{}'", flags_.prefix)};
+    warn(fmt::format(
+        "{}, subscriptions, cursors and committed offsets are lost, and recent "
+        "deletions may be undone",
+        source.log_ms == 0 ? "all records" : "records newer than " + utc_text(source.log_ms)));
+    warn("these streams have no record in the bucket, and come back empty", made->empty);
+    warn("the cluster had removed records of these streams, so older ones are left out too",
+         made->shortened);
+    warn("these closed streams lack their last records, and come back open", made->reopened);
+    expected_bytes_ = 2 * source.live_bytes;
+    return std::move(made->plan);
+  }
+
   static bool is_exact(const backup::restore_plan& plan) {
     return plan.doubtful.empty() && !plan.may_lack_streams;
   }
@@ -259,7 +295,9 @@ private:
       say(fmt::format("the restore {} the defaults for {}",
                       flags_.skip_existing ? "leaves out" : "includes", some_names(done.defaults)));
     warn("skipped streams lack records that the backup has (restore them with --as)", done.lacking);
-    warn("records were lost before this backup, and cannot be read (try an older backup)",
+    warn(flags_.history
+             ? "some records are lost, and readers must skip them"
+             : "records were lost before this backup, and cannot be read (try an older backup)",
          done.lost);
     warn(
         "restored records are past their retention and expire now (to keep them, restore with --as "
@@ -358,42 +396,10 @@ private:
     return last;
   }
 
-  result<net::http_answer> ask(net::cluster_call& call) {
-    auto answer = link_->run(call);
-    if (answer) return answer;
-    // Both an unknown path and a deleted stream have this status.
-    const auto& refused = link_->failure().refused;
-    if (refused && refused->status == 404 && refused->detail.starts_with("unknown path"))
-      return error{
-          errc::unsupported,
-          link_->latest_server() + " runs a release without backups; upgrade all nodes first"};
-    return answer;
-  }
-
   status connect() {
-    const auto servers = net::parse_servers(global_.servers, global_.credentials.imply_tls());
-    if (!servers) return servers.error();
-    auto access = net::client_access::load(global_.credentials, *servers);
-    if (!access) return access.error();
-    link_.emplace(client_options_of(global_), *servers, *std::move(access));
-    const auto found = link_->learn();
-    unreachable_ = !found;
+    auto found = link_.connect();
     if (!found) return found.error();
-    cluster_.id = link_->cluster_id();
-    if (cluster_.id.empty())
-      return error{errc::unavailable, link_->latest_server() + " is not a member of a cluster"};
-    cluster_.read = [this](const read_request& request) -> result<shared_bytes> {
-      net::cluster_call call{{.target = page_url(request)}, net::node_choice::follower};
-      auto answer = ask(call);
-      if (!answer) return answer.error();
-      return shared_bytes::from(std::move(answer->body));
-    };
-    cluster_.write = [this](std::string_view page) {
-      net::cluster_call call{{"POST", "/v1/restore", {}, "application/octet-stream", page},
-                             net::node_choice::leader};
-      const auto answer = ask(call);
-      return answer ? status() : answer.error();
-    };
+    cluster_ = *std::move(found);
     return {};
   }
 
@@ -406,9 +412,8 @@ private:
                       }};
   std::unique_ptr<backup::target> target_;
   std::string target_name_;
-  std::optional<net::cluster_link> link_;
+  backup_link link_{global_, [this](const std::string& line) { say(line); }};
   backup::cluster_access cluster_;
-  bool unreachable_ = false;
 };
 
 void add_rate_flag(CLI::App& command, backup_flags& flags) {
@@ -442,11 +447,21 @@ void add_restore_flags(CLI::App& command, backup_flags& flags) {
                        "--time", take_time,
                        "Restore the streams as of this time: RFC 3339, or epoch milliseconds")
                    ->excludes(number);
-  command
-      .add_option("--before-position", flags.point.before_position,
-                  "Restore the streams as they were just before this position of the log")
-      ->transform(whole_number(0))
-      ->excludes(number, time);
+  auto* position =
+      command
+          .add_option("--before-position", flags.point.before_position,
+                      "Restore the streams as they were just before this position of the log")
+          ->transform(whole_number(0))
+          ->excludes(number, time);
+  const auto take_history = [&flags](const std::string& word) {
+    flags.target = word;
+    flags.history = true;
+  };
+  auto* history = command.add_option_function<std::string>(
+      "--history", take_history, "Instead of a backup, read a lost cluster's --history-target");
+  history->type_name("TARGET")->excludes(number, time, position, command.get_option("TARGET"));
+  command.add_option("--catalog", flags.catalog, "Use this catalog instead of the newest")
+      ->needs(history);
   command.add_option("--prefix", flags.prefix, "Only streams whose names start with this");
   command.add_option_function<std::string>(
       "--as", [&flags](const std::string& word) { flags.as = word; },
@@ -458,7 +473,7 @@ void add_restore_flags(CLI::App& command, backup_flags& flags) {
   command.add_flag("--no-consumers", flags.no_consumers,
                    "Do not restore subscriptions and cursors on the log");
   command.add_flag("--accept-gaps", flags.accept_gaps,
-                   "Restore a point between backups even if it may be inexact");
+                   "Restore a point between backups that may be inexact, or a damaged history");
   command.add_flag("--clamp-times", flags.clamp_times,
                    "Replace timestamps in the future with the time of the restore");
   command.add_flag("--dry-run", flags.dry_run, "Only list what would be restored");
@@ -510,6 +525,7 @@ void add_backup_commands(CLI::App& app, const global_options& global, int& code)
       "The same command resumes an interrupted restore. Set --rate if the cluster is in "
       "use.\n\nExamples:\n"
       "  cairn restore /var/backups/cairn\n"
+      "  cairn restore --history s3://history/cairn\n"
       "  cairn restore /var/backups/cairn --prefix orders/ --as old/ --time "
       "2026-12-24T18:00:00Z\n");
 }

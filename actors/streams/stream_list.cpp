@@ -1,0 +1,85 @@
+#include "actors/streams/stream_list.hpp"
+
+#include "actors/state/topic_table.hpp"
+#include "actors/streams/run_search.hpp"
+#include "proto/cairn/v1/kafka_backup.pb.h"
+#include "proto/saved_consumers.hpp"
+#include "storage/base/checksum.hpp"
+
+namespace cairn::actors {
+namespace {
+
+void add_to_list(const stream_state& state, const stream_state::stream& s, stream_list_part& to,
+                 v1::SavedKafka& kafka) {
+  storage::run_floor floor = s.limited ? s.limited->floor : storage::run_floor{};
+  // That of any other stream rises with the cluster's retention.
+  floor.position = state.topics().spared_from(s.id).value_or(0);
+  to.floors.push_back(floor);
+  proto::saved_stream& row = to.page.streams.emplace_back();
+  row.id = s.id;
+  row.name = s.name;
+  row.settings = s.settings();
+  row.created_ms = s.created_ms;
+  if (const durable_info* const durable = s.durable.get()) row.durable = *durable;
+  row.bounds = {record_offset(floor.offset),
+                record_offset(row.durable.closed ? s.next_offset : floor.offset)};
+  if (s.importing) row.cursors.push_back({std::string(proto::k_restore_mark), {}});
+  if (const auto topic = state.topics().find(s.id)) {
+    v1::SavedKafka::Topic& saved = *kafka.add_topics();
+    saved.set_stream_id(s.id);
+    *saved.mutable_row() = *topic;
+  }
+}
+
+}  // namespace
+
+std::uint64_t stream_list_version(const stream_state& state) {
+  const std::array facts{state.last_stream_id(), state.streams_max(), state.rules(),
+                         state.removals(), state.revisions()};
+  return checksum64(byte_span(std::as_bytes(std::span(facts))));
+}
+
+std::string encode_stream_list(const applied_streams& streams) {
+  // A later stream may have the name of one that is listed already.
+  const std::uint64_t last_id = streams.with_state(
+      [](const stream_state& state, const auto&) { return state.last_stream_id(); });
+  std::string list;
+  for (std::uint64_t id = 0; id <= last_id;) {
+    stream_list_part part{{.last_stream_id = last_id}};
+    v1::SavedKafka kafka;
+    streams.with_state([&](const stream_state& state, const auto&) {
+      part.page.streams_max = state.streams_max();
+      if (id == 0) part.page.defaults.assign(state.defaults().begin(), state.defaults().end());
+      for (id = state.first_id_from(id); id <= last_id && part.floors.size() < k_look_rows;
+           id = state.first_id_from(id + 1)) {
+        const stream_state::stream& s = *state.find(id);
+        if (!s.name.starts_with('_')) add_to_list(state, s, part, kafka);
+      }
+    });
+    if (!kafka.topics().empty()) proto::attach(part.page, kafka);
+    put_text(list, proto::encode_page(part.page));
+    for (const storage::run_floor& floor : part.floors)
+      put_numbers(list, floor.bytes, floor.time_ms, floor.position);
+  }
+  return list;
+}
+
+status decode_stream_list(std::string_view bytes,
+                          const std::function<status(stream_list_part&)>& take) {
+  varint_reader from(bytes);
+  std::uint64_t id = 0;
+  do {
+    auto page = proto::decode_page({nullptr, as_byte_span(from.text())});
+    if (!page) return page.error();
+    stream_list_part part{*std::move(page)};
+    for (const proto::saved_stream& s : part.page.streams) {
+      if (s.id <= std::exchange(id, s.id)) from.fail();
+      part.floors.push_back({s.bounds.lowest.value(), from.number(), from.number(), from.number()});
+    }
+    if (!from.ok()) return error{errc::corruption, "malformed list of streams"};
+    if (auto taken = take(part); !taken) return taken;
+  } while (!from.empty());
+  return {};
+}
+
+}  // namespace cairn::actors

@@ -1,0 +1,31 @@
+// The list of streams in a catalog: what a restore needs besides the packs, which have only ids.
+// Appends and the passing of time do not change it, so it is seldom stored again. See
+// docs/formats/backup.md.
+#pragma once
+
+#include "actors/streams/applied_streams.hpp"
+#include "proto/backup_page.hpp"
+
+namespace cairn::actors {
+
+/// Cheap. Changes whenever the list may have. Comparable only while the node keeps this state: not
+/// after a restart or a copy.
+[[nodiscard]] std::uint64_t stream_list_version(const stream_state& state);
+
+/// Has each stream that exists from the call until the return. Never empty. Does no I/O, and locks
+/// the state for some streams at a time. Any thread.
+[[nodiscard]] std::string encode_stream_list(const applied_streams& streams);
+
+struct stream_list_part {
+  /// A stream's next offset is its lowest, unless it is closed.
+  proto::backup_page page;
+  /// One for each stream of the page: from trims and earlier settings, not from its retention.
+  std::vector<storage::run_floor> floors{};
+};
+
+/// Ends with the first error of `take`. Pages point into `bytes`. Does not check names. corruption;
+/// unsupported: a newer format.
+[[nodiscard]] status decode_stream_list(std::string_view bytes,
+                                        const std::function<status(stream_list_part&)>& take);
+
+}  // namespace cairn::actors

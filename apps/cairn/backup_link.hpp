@@ -1,0 +1,45 @@
+// How `cairn backup` and `cairn restore` reach the cluster.
+#pragma once
+
+#include "apps/backup/backup.hpp"
+#include "apps/cairn/context.hpp"
+#include "net/client/cluster_link.hpp"
+
+namespace cairn::cli {
+
+/// Every call blocks. One thread at a time. Errors are those of cluster_link, unless stated.
+class backup_link {
+public:
+  /// `global` must outlive this. `say` is called by the thread that writes.
+  backup_link(const global_options& global, std::function<void(const std::string&)> say)
+      : global_(global), say_(std::move(say)) {}
+
+  /// The result refers to this. Its writes wait while uploads to a bucket make room on full disks.
+  result<backup::cluster_access> connect();
+  /// True if connect() has found no node.
+  [[nodiscard]] bool is_unreachable() const { return unreachable_; }
+  /// True if the leader's --history-target is this place, which has the history of the cluster
+  /// `owner`. @pre connect() has succeeded.
+  result<bool> keeps_history_in(const std::string& place, const std::string& owner);
+
+private:
+  struct history_view {
+    std::string target;  // empty: none
+    std::string trouble;
+    std::uint64_t progress = 0;
+  };
+
+  result<net::http_answer> ask(net::cluster_call call);
+  result<history_view> history();
+  result<shared_bytes> read(const read_request& request);
+  status write(std::string_view page);
+
+  const global_options& global_;
+  const std::function<void(const std::string&)> say_;
+  std::optional<net::cluster_link> link_;
+  bool unreachable_ = false;
+  bool has_waited_ = false;
+  bucket_use bucket_ = bucket_use::needed;  // of the latest read
+};
+
+}  // namespace cairn::cli
