@@ -5,23 +5,16 @@ import concurrent.futures
 import json
 import secrets
 import shutil
-import subprocess
 import threading
 
-from harness.buckets import KEY, SECRET, Front, Minio
+from harness.buckets import Front
 from harness.case import long
 from harness.cluster import Cluster
 from harness.cluster_case import Case, main, wait_until
 from harness.mounts import tmpfs
 from harness.node import STEADY_LEADER, Node, cairn, have
 from harness.streams import Streams, disk_bytes, path
-
-PATIENCE_S = 90
-SMALL = ("--segment-bytes", "64KiB", "--history-after-ms", "1s")
-
-
-def history_of(node):
-    return Streams(node).get("/v1/log")["history"]
+from harness.uploads import PATIENCE_S, SMALL, MinioTarget, history_of, holds, wait_moved, wait_trouble
 
 
 def fill(node):
@@ -33,27 +26,13 @@ def fill(node):
     return api.log()[-1]["position"] + 1
 
 
-def wait_moved(nodes, end):
-    for node in nodes:
-        wait_until(lambda node=node: history_of(node)["local_from"] >= end, PATIENCE_S,
-                   lambda node=node: f"{history_of(node)}\n{node.output()}")
-
-
-def wait_trouble(node, text):
-    wait_until(lambda: text in (history_of(node)["trouble"] or ""), PATIENCE_S, lambda: str(history_of(node)))
-
-
 class InMinio(Case):
     def setUp(self):
         super().setUp()
-        (self.dir / "minio").mkdir()
-        self.minio = self.enterContext(Minio(self.dir / "minio", "us-east-1"))
-        self.front = self.enterContext(Front(self.minio))
-        self.bucket = self.minio.bucket()
-        self.target = f"s3://{self.bucket}/history"
-        self.args = [*SMALL, "--history-target", self.target]
-        self.env = {"HOME": str(self.dir), "AWS_ENDPOINT_URL": self.front.url, "AWS_ACCESS_KEY_ID": KEY,
-                    "AWS_SECRET_ACCESS_KEY": SECRET}
+        self.target = MinioTarget(self)
+        self.front = self.enterContext(Front(self.target.minio))
+        self.args = [*SMALL, "--history-target", self.target.name]
+        self.env = {**self.target.env, "AWS_ENDPOINT_URL": self.front.url}
 
     def cluster(self, size, *more):
         args = [*self.args, *STEADY_LEADER, *more]
@@ -94,10 +73,10 @@ class InMinio(Case):
             self.assertEqual(Streams(restored).log_by_stream(), api.log_by_stream())
 
         self.assertEqual(cluster["n2"].stop(), 0)
-        verify = ("verify", cluster["n2"].directory, "--history-target", self.target)
+        verify = ("verify", cluster["n2"].directory, "--history-target", self.target.name)
         cairn(*verify, env=self.env, check=True)
-        lost = min(key for key in self.minio.keys(self.bucket) if key.endswith(".pack"))
-        self.minio.call("DELETE", f"/{self.bucket}/{lost}")
+        lost = min(self.target.packs())
+        self.target.delete(lost)
         damaged = cairn(*verify, env=self.env)
         self.assertEqual(damaged.returncode, 1)
         self.assertIn(f"{lost}: missing".encode(), damaged.stdout)
@@ -179,17 +158,13 @@ class InDirectory(Case):
         self.args = [*SMALL, "--history-target", str(self.target)]
 
     def places_with(self, text):
-        """Searches all files, and all zstd frames in them."""
         found = set()
         for file in (one for one in self.dir.rglob("*") if one.is_file()):
             try:
                 data = file.read_bytes()
             except FileNotFoundError:
                 continue
-            magic = b"\x28\xb5\x2f\xfd"
-            frames = [subprocess.run(["zstd", "-dc"], input=magic + rest, capture_output=True, check=False).stdout
-                      for rest in data.split(magic)[1:]]
-            if any(text.encode() in one for one in [data, *frames]):
+            if holds(data, text):
                 found.add(file.suffix)
         return found
 
@@ -219,7 +194,7 @@ class InDirectory(Case):
         records, before = Streams(node).log(), disk_bytes(node.wait_idle().directory)
         self.assertIsNone(history_of(node))
         self.assertEqual(node.stop(), 0)
-        node.args = [*self.args, "--history-cache-bytes", "0", "--max-cluster-version", "6"]
+        node.args = [*self.args, "--history-cache-bytes", "0"]
         wait_moved([node.start()], end)
         wait_until(lambda: disk_bytes(node.directory) < before / 2, PATIENCE_S, "the space")
         self.assertEqual(Streams(node).log(), records)
@@ -249,7 +224,14 @@ class InDirectory(Case):
         wait_until(lambda: store("after the cache has filled"), PATIENCE_S, lambda: str(api.get("/v1/log")))
 
     def test_a_started_snapshot_leaves_the_packs_alone(self):
-        node = self.enterContext(Node(self.dir / "n1", args=self.args)).start()
+        self.check_snapshot("foreign catalog")
+
+    @long
+    def test_so_it_does_in_a_cluster_version_without_catalogs(self):
+        self.check_snapshot("a copy of the cluster", "--max-cluster-version", "6")
+
+    def check_snapshot(self, trouble, *more):
+        node = self.enterContext(Node(self.dir / "n1", args=[*self.args, *more])).start()
         wait_moved([node], fill(node))
         self.assertEqual(node.stop(), 0)
         shutil.copytree(node.directory, self.dir / "snapshot")
@@ -260,7 +242,7 @@ class InDirectory(Case):
         node.directory.rename(self.dir / "original")
         (self.dir / "snapshot").rename(node.directory)
         objects = sorted(self.target.iterdir())
-        wait_trouble(node.start(), "a copy of the cluster")
+        wait_trouble(node.start(), trouble)
         self.assertEqual(node.stop(), 0)
         self.assertEqual(sorted(self.target.iterdir()), objects)
 
@@ -270,10 +252,10 @@ class InDirectory(Case):
         wait_moved([node], fill(node))
 
     def test_a_member_that_cannot_see_the_packs_keeps_its_records(self):
-        cluster = self.enterContext(Cluster(self.dir, 2, self.args))
-        cluster["n2"].args = [*SMALL, "--history-target", str(self.dir / "not-shared")]
+        cluster = self.enterContext(Cluster(self.dir, 3, [*self.args, *STEADY_LEADER]))
+        cluster["n2"].args = [*SMALL, *STEADY_LEADER, "--history-target", str(self.dir / "not-shared")]
         end = fill(cluster.start()["n1"])
-        wait_moved([cluster["n1"]], end)
+        wait_moved([cluster["n1"], cluster["n3"]], end)
         wait_trouble(cluster["n2"], "all nodes share")
         self.assertEqual(history_of(cluster["n2"])["local_from"], 0)
         self.assertEqual(Streams(cluster["n2"]).log(), Streams(cluster["n1"]).log())
