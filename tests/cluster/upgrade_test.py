@@ -15,14 +15,16 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from harness.case import bin_dir
+from harness.case import bin_dir, long
 from harness.cluster import Cluster, Member, free_ports
 from harness.cluster_case import ClusterCase, main, wait_until
 from harness.http import Http, NotSent, Unknown
 from harness.kafka import wire
 from harness.kafka.batch import batch
+from harness.node import STEADY_LEADER, cairn
 from harness.streams import Streams, path
 from harness.subscriptions import Subscription
+from harness.uploads import HEALTHY, SMALL, MinioTarget, store, wait_history, wait_moved
 
 
 def highest_version_of(folder):
@@ -248,6 +250,49 @@ class Upgrades(ClusterCase):
             with wire.Connection(address) as kafka:
                 self.assertEqual(kafka.values("orders"), [b'["old"]', b'["waited"]'])
         self.assert_nobody_crashed(self.nodes)
+
+    @long
+    def test_a_bucket_gets_catalogs_at_version_7_and_keeps_all_records(self):
+        if RELEASED < 6:
+            self.skipTest("the old programs cannot use a bucket")
+        target, kept = MinioTarget(self), []
+        for node in self.nodes:
+            node.held_at, node.env = 6, target.env
+            node.args = [*SMALL, *STEADY_LEADER, "--history-target", target.name, "--erase-within-ms", "6s"]
+
+        def lead_and_rewrite(node):
+            """As the leader, it uploads a pack, and replaces that of its predecessor."""
+            wait_until(lambda: self.cluster.command("cluster", "transfer-leader", node.node_id).returncode == 0, 60,
+                       self.cluster.said)
+            api, packs = Streams(node), target.packs()
+            api.call("DELETE", path("brief"), status=204 if kept else 404)
+            kept.extend(f"{number:500}" for number in range(len(kept), len(kept) + 100))
+            end = store(node, {"kept": kept[-100:], "brief": [0]})
+            wait_moved(self.nodes, end)
+            wait_until(lambda: api.get("/v1/log")["erased_to"] >= end, 90, self.cluster.said)
+            self.assertEqual(bool(packs - target.packs()), bool(packs))
+            for reader in self.nodes:
+                self.assertEqual(Streams(reader).log_by_stream(), {"kept": kept, "brief": [0]})
+
+        n1, n2, n3 = self.cluster.start()
+        lead_and_rewrite(n1)
+        for node, program in ((n1, "new"), (n1, "old"), (n1, "new"), (n2, "new"), (n3, "new")):
+            self.assertEqual(target.catalogs(), set())
+            self.assertEqual(node.stop(), 0, node.output())
+            node.program = program
+            node.start()
+            self.wait_version(NEW if node is n3 else 6)
+            lead_and_rewrite(n2 if node is n3 else node)  # n2 leads while the version rises
+        catalogs = target.catalogs()
+        self.assertTrue(catalogs)
+        lead_and_rewrite(n3)
+        wait_until(lambda: not catalogs & target.catalogs(), 90, self.cluster.said)
+        wait_history(n3.wait_idle(), **HEALTHY, trash=0, packs=lambda count: count == len(target.packs()))
+        self.assert_nobody_crashed(self.nodes)
+        for node in self.nodes:
+            self.assertEqual(node.stop(), 0, node.output())
+            verified = cairn("verify", node.directory, "--history-target", target.name, env=target.env)
+            self.assertEqual(verified.returncode, 0, verified)
 
     def test_an_absent_member_holds_the_version(self):
         n1, n2, n3 = self.nodes
