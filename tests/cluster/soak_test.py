@@ -55,7 +55,7 @@ class Soak(ClusterCase):
         say(f"  soak: faults {faults.done}")
         say(f"  soak: {streams.conclude()}")
         if options.bucket:
-            history = Streams(self.cluster.wait_leader()).get("/v1/log")["history"]
+            history = faults.wait_history()
             say(f"  soak: history {history}")
             self.assertGreater(history["local_from"], 0, "no record has left the leader's disk")
         self.conclude()
