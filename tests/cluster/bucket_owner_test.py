@@ -203,7 +203,7 @@ class Recovery(BucketCase):
 
         recover = [n3.cairnd, "recover", "--data-dir", n3.directory]
         preview = subprocess.run(recover, capture_output=True, text=True, timeout=PATIENCE_S).stdout
-        self.assertIn("takeover", preview)
+        self.assertIn("a takeover", preview)
         subprocess.run([*recover, "--confirm", re.search(r"--confirm (\w+)", preview)[1]], capture_output=True,
                        check=True, timeout=PATIENCE_S)
         return n3
@@ -226,7 +226,7 @@ class Recovery(BucketCase):
         self.assert_erasure_waits(node, end)
         unknown = wait_history(node, writes=True, missing=0, trouble=None)["unknown"]
         api.call("POST", DISCARD, {"unknown": unknown + 1}, 409)
-        self.assertIn("discard", self.verify(node, code=1))
+        self.assertIn("history discard", self.verify(node, code=1))
         self.assertTrue(self.objects_with_mark())
 
         self.decide(node.start(), "discard")
