@@ -1,22 +1,19 @@
-// Moves old records to the bucket, and keeps the bucket tidy. The leader uploads, rewrites and
-// deletes. Every member confirms that it can read a new pack, before its stream_store lets go of
-// those records. No CAF and no threads, so both the HistoryActor and the simulator can drive it.
-// See docs/adr/0091-history-in-a-bucket.md.
+// Moves old records to the bucket, and keeps the bucket tidy. Every member finds the records that
+// are due, and confirms new packs. On the leader, a bucket_leader does the rest. No CAF and no
+// threads, so both the HistoryActor and the simulator can drive it. See
+// docs/adr/0091-history-in-a-bucket.md.
 //
 // It acts only on applied state, never on the outcome of a command. So a lost answer, a crash or a
 // deposed leader can repeat or waste work, but cannot remove an object that is needed.
 #pragma once
 
-#include "actors/history/chore.hpp"
-#include "actors/history/loss_watch.hpp"
-#include "actors/history/owned_bucket.hpp"
-#include "actors/history/pack_sweep.hpp"
+#include "actors/history/bucket_leader.hpp"
 
 namespace cairn::actors {
 
 struct history_keeper_config {
   history_config history;  ///< with a target
-  pack_limits pack;
+  pack_limits pack;        ///< the span holds only while the cluster has a retention by age
   std::string log_directory;
   std::string cluster_id;
 };
@@ -27,16 +24,6 @@ struct log_store_config;
 [[nodiscard]] history_keeper_config keeper_config(const log_store_config& log,
                                                   std::string cluster_id);
 
-struct history_effects {
-  std::optional<append_item> command;    ///< submit it, and then call command_ended()
-  std::optional<record_offset> damaged;  ///< pass it to stream_store::repair()
-  std::vector<std::string> events;
-  std::vector<std::string> warnings;
-  upload_status status;
-  log_index idle_at;  ///< with this entry applied, no work is due; 0: some is
-  std::uint64_t due_ns = 0;
-};
-
 /// Owner: one thread, which may wait for the network. Nothing here is durable.
 class history_keeper {
 public:
@@ -46,49 +33,17 @@ public:
                  std::shared_ptr<const storage::log_reader> log);
 
   void set_leading(bool leads);
+  void set_voters(raft::node_id self, std::vector<raft::node_id> voters);
   /// With any outcome.
   void command_ended(errc code);
   /// Does the work that is due, up to about one pack's worth.
   [[nodiscard]] history_effects work();
 
 private:
-  enum class job_kind : std::uint8_t { upload, tidy, sweep, drop };
-  /// A job that this node has asked for.
-  struct own_job {
-    job_kind kind = job_kind::upload;
-    v1::PackRow row;                  // its number, token and positions
-    std::optional<built_pack> built;  // once, so that a late PUT cannot bring other bytes
-    std::uint64_t build_ns = 0;
-    int failures = 0;
-    bool verified = false;
-  };
-  /// A copy of the applied state.
-  struct facts {
-    v1::HistoryRow head;
-    std::uint64_t packs_end = 0;
-    applied_point applied;
-    std::uint64_t rules = 0;
-    bool has_expired_packs = false;
-  };
-
-  [[nodiscard]] facts look() const;
-  [[nodiscard]] std::string worst_trouble(const facts& now) const;
-  [[nodiscard]] bool is_idle(const facts& now) const;
-  void survey(const facts& now);
-  [[nodiscard]] bool disk_is_crowded() const;
-  void confirm();
-  void lead(const facts& now);
-  void report(const own_job& job);
-  void empty_trash();
-  void choose_job(const facts& now);
-  void tidy(const facts& now);
-  void begin_job(const facts& now, job_kind kind, pack_span positions);
-  void advance_job(const facts& now, own_job& job);
-  void give_up(const own_job& job, const error& why);
-  [[nodiscard]] result<built_pack> build(const own_job& job);
-  [[nodiscard]] bool owns_bucket();
-  void submit(const v1::HistoryCommand& c);
-  [[nodiscard]] chore& chore_of(job_kind kind);
+  [[nodiscard]] history_facts look() const;
+  [[nodiscard]] std::string worst_trouble(const history_facts& now) const;
+  void survey(history_facts& now, history_effects& out);
+  [[nodiscard]] std::uint64_t bytes_only_on_disk() const;
   [[nodiscard]] std::uint64_t now_ns() const { return env_.monotonic_ns(); }
 
   storage::env& env_;
@@ -97,31 +52,14 @@ private:
   const stream_reader reader_;
   const std::shared_ptr<pack_reader> packs_;
   owned_bucket bucket_;
-  history_effects out_;
-  bool has_more_ = false;
+  pack_confirmer confirmer_;
+  std::optional<bucket_leader> leader_;  // exactly while this node leads
+  std::uint64_t command_until_ns_ = 0;   // no other is submitted before
 
   upload_survey survey_;
-  bool crowded_ = false;
-  bool upload_due_ = false;
+  cluster_settings surveyed_with_;
   std::uint64_t behind_since_ns_ = 0;
-  pack_row lost_;  // the first pack that is not confirmed, if its object is missing or damaged
-
-  std::optional<pack_sweep> sweep_;   // exactly while this node leads
-  std::optional<loss_watch> losses_;  // likewise
-  std::optional<own_job> job_;
-  std::uint64_t command_until_ns_ = 0;  // no other is submitted before
-  bool owns_ = false;
-  bool asked_for_versions_ = false;
-  bool swept_last_ = false;  // the last choice of a job has given the sweep its turn
-  std::uint64_t tidy_retry_ns_ = 0;
-  // The last commit and first position at which choose_packs() has found nothing.
-  std::pair<std::uint64_t, record_offset> tidy_at_;
   chore surveys_;
-  chore confirming_;
-  chore owning_;
-  chore uploads_;
-  chore tidying_;
-  chore deleting_;
 };
 
 }  // namespace cairn::actors

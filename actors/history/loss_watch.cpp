@@ -1,6 +1,7 @@
 #include "actors/history/loss_watch.hpp"
 
 #include "actors/state/stream_state.hpp"
+#include "storage/base/planted_bug.hpp"
 
 namespace cairn::actors {
 namespace {
@@ -12,7 +13,12 @@ constexpr std::uint64_t k_rest_per_search = 4;
 
 }  // namespace
 
-loss_watch::step loss_watch::advance() {
+loss_watch::step loss_watch::advance(const std::vector<pack_row>& missing) {
+  if (missing != missing_) {
+    missing_ = missing;
+    has_news_ = true;
+  }
+  if (has_news_ && !missing.empty()) missing_at_ = missing.front()->begin();
   notice_missing_pack();
   if (!missing_at_ || !searching_.is_due(env_.monotonic_ns())) return {};
   if (!search_ && !begin_search()) return {};
@@ -35,7 +41,8 @@ bool loss_watch::begin_search() {
   const std::uint64_t now_ns = env_.monotonic_ns();
   const std::uint64_t removals =
       streams_.with_state([](const stream_state& state, const auto&) { return state.removals(); });
-  if (!trouble().empty() && removals == removals_ && now_ns < begun_ns_ + k_search_again_ns)
+  if (!std::exchange(has_news_, false) && !trouble().empty() && removals == removals_ &&
+      now_ns < begun_ns_ + k_search_again_ns)
     return false;
   removals_ = removals;
   begun_ns_ = now_ns;
@@ -46,9 +53,10 @@ bool loss_watch::begin_search() {
 std::optional<pack_span> loss_watch::end_search() {
   const std::uint64_t now_ns = env_.monotonic_ns();
   const std::optional<pack_span> lost = search_->lost();
-  const bool is_needed = !search_->needed().empty();
+  const bool is_needed = !search_->needed().empty() && !planted(82);
   searching_ = {.at_ns = now_ns + chore::k_pause_ns_min + k_rest_per_search * (now_ns - begun_ns_),
                 .trouble = is_needed ? search_->advice() : ""};
+  if (lost && !is_needed) searching_.at_ns = now_ns + chore::k_pause_ns_min;  // more may be lost
   search_.reset();
   if (!lost) missing_at_.reset();
   return is_needed ? std::nullopt : lost;

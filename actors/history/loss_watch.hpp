@@ -1,6 +1,6 @@
-// Starts a loss_search when a read has missed a pack, and repeats it until the pack is back or can
-// be given up. A search costs as much as a sweep, so it is repeated only when records may have
-// died, or after ten minutes.
+// Starts a loss_search when a read or a listing has missed a pack, and repeats it until the pack is
+// back or can be given up. A search costs as much as a sweep, so it is repeated only when records
+// may have died, or after ten minutes.
 #pragma once
 
 #include "actors/history/chore.hpp"
@@ -22,7 +22,8 @@ public:
       : env_(env), streams_(streams), reader_(reader), packs_(packs) {}
 
   /// Reads at most one table, and nothing while no pack is missing. Errors go to trouble().
-  [[nodiscard]] step advance();
+  /// `missing`: the packs that the last listing lacks, unless they can be uploaded again.
+  [[nodiscard]] step advance(const std::vector<pack_row>& missing);
   /// Why the search fails, or what an operator must do about a lost pack. Empty: nothing.
   [[nodiscard]] const std::string& trouble() const { return searching_.trouble; }
 
@@ -40,6 +41,8 @@ private:
   std::optional<loss_search> search_;        // only with missing_at_
   std::uint64_t begun_ns_ = 0;               // of the last search
   std::uint64_t removals_ = 0;               // stream_state::removals() then
+  std::vector<pack_row> missing_;            // of the last advance()
+  bool has_news_ = false;                    // they have changed since the last search began
   chore searching_;
 };
 

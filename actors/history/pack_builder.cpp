@@ -43,10 +43,16 @@ status pack_builder::add_own() {
   return {};
 }
 
-status pack_builder::add_pack(const storage::run_file& pack) {
+status pack_builder::add_pack(const storage::run_file& pack, const v1::PackRow* lost) {
+  // A log that has gone another way has other records at the same positions, but at other times.
+  const auto fits = [lost](const storage::run& r) {
+    return lost == nullptr || (r.position >= lost->begin() && r.position + r.count <= lost->end() &&
+                               r.time_ms >= lost->first_ms() && r.time_ms <= lost->last_ms());
+  };
   return scan_pack(pack, [&](std::vector<storage::run>& runs) -> status {
     streams_.with_state([&](const stream_state& state, const auto&) {
-      std::erase_if(runs, [&](const storage::run& r) { return !state.floor_if_live(r); });
+      std::erase_if(runs,
+                    [&](const storage::run& r) { return !fits(r) || !state.floor_if_live(r); });
     });
     std::vector<shared_bytes> bytes;
     if (auto read = pack.read(runs, false, bytes); !read) return read;

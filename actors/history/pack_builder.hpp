@@ -26,8 +26,9 @@ public:
   /// Adds all live runs of the positions from this node's files. Errors of read_live(), with the
   /// place in failed_at(). unavailable: the node has let go of some.
   [[nodiscard]] status add_own();
-  /// Adds the live runs of an older pack. Waits for the bucket, and returns its errors.
-  [[nodiscard]] status add_pack(const storage::run_file& pack);
+  /// Adds the live runs of an older pack. Waits for the bucket, and returns its errors. With
+  /// `lost`, it adds only the runs which that pack can have had.
+  [[nodiscard]] status add_pack(const storage::run_file& pack, const v1::PackRow* lost = nullptr);
   [[nodiscard]] built_pack finish();
 
   [[nodiscard]] record_offset failed_at() const { return failed_at_; }

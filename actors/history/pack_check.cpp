@@ -1,5 +1,7 @@
 #include "actors/history/pack_check.hpp"
 
+#include "actors/history/bucket_listing.hpp"
+#include "actors/history/catalog.hpp"
 #include "actors/history/owned_bucket.hpp"
 #include "actors/state/stream_state.hpp"
 
@@ -31,7 +33,7 @@ result<pack_report> check_packs(const stream_files& files,
     progress(done_bytes, report.bytes);
     done_bytes += pack->file_bytes();
     const auto file = reader.open(*pack);
-    const status good = objects->erase(pack_name(pack->job(), pack->token())) > 0
+    const status good = objects->contains(name_of(*pack))
                             ? file->verify()
                             : error{errc::not_found, file->path + ": missing"};
     if (good.code() == errc::unavailable) return good.error();
@@ -40,12 +42,39 @@ result<pack_report> check_packs(const stream_files& files,
         {good.code(), fmt::format("{}; it has positions {} to {}", good.error().detail,
                                   pack->begin(), pack->end() - 1)});
   }
-  objects->erase(k_owner_name);
-  objects->erase(pack_name(history.head().last_job(), history.head().open_token()));
-  for (const auto& [job, row] : history.trash())
-    objects->erase(pack_name(job, row.token()));
-  for (const auto& [name, facts] : *objects)
-    report.unknown.push_back((*bucket)->describe(name));
+  const bucket_difference listed = compare(known_objects(history), *objects);
+  const auto fail = [&](const std::string& name, std::string_view why) {
+    report.damage.push_back(
+        {errc::corruption, fmt::format("{}: {}", (*bucket)->describe(name), why)});
+  };
+  for (const std::string& name :
+       std::set{name_of(history.head().catalog()), name_of(history.head().streams_catalog())}) {
+    const auto catalog = read_catalog(**bucket, name);  // a later one may have replaced it
+    if (catalog.code() == errc::unavailable) return catalog.error();
+    if (catalog.code() == errc::corruption)
+      fail(name, "the catalog is damaged. Delete it; the leader writes a new one");
+  }
+  for (const std::uint64_t job : listed.returned) {
+    if (const std::string name = name_of(job, history.trash().at(job)); !is_catalog(name))
+      fail(name,
+           "the log has deleted this pack, and it may hold records that must be erased. Delete it");
+  }
+  for (const std::string& name : listed.unknown) {
+    if (is_catalog(name) || job_of(name) > history.head().last_job()) {
+      report.unknown.push_back((*bucket)->describe(name));
+    } else {
+      fail(name,
+           "the log has deleted this pack or never had it, and it may hold records that must be "
+           "erased. "
+           "'cairn history discard' removes it");
+    }
+  }
+  for (const auto& [name, facts] : *objects) {
+    // Catalogs are often newer than the checkpoint.
+    if ((listed.foreign.contains(name) && job_of(name) <= history.head().last_job()) ||
+        (!job_of(name) && name != k_owner_name))
+      report.unknown.push_back((*bucket)->describe(name));
+  }
   return report;
 }
 

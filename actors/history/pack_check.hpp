@@ -9,8 +9,8 @@ namespace cairn::actors {
 struct pack_report {
   std::uint64_t packs = 0;
   std::uint64_t bytes = 0;
-  std::vector<error> damage;         ///< packs that are missing or wrong
-  std::vector<std::string> unknown;  ///< objects that the checkpoint does not name
+  std::vector<error> damage;         ///< packs that are missing or wrong, or should be gone
+  std::vector<std::string> unknown;  ///< other objects that the checkpoint does not name
 };
 
 /// Downloads every pack, and calls `progress` with the bytes done and all bytes. Without a `target`

@@ -18,29 +18,33 @@ std::uint64_t plain_bytes(const v1::PackRow& pack) {
 bool are_worth_merging(const v1::PackRow& older, const v1::PackRow& newer,
                        const pack_limits& limits) {
   return plain_bytes(newer) < limits.bytes / 4 && plain_bytes(older) <= 2 * plain_bytes(newer) &&
-         (limits.span_ms == 0 || newer.last_ms() <= older.first_ms() + limits.span_ms);
+         (limits.span_ms == 0 || newer.spared() ||
+          newer.last_ms() <= older.first_ms() + limits.span_ms);
 }
 
 /// An erasure_schedule begins a round every third of its deadline.
-std::uint64_t deadline_ms(const history_config& config) {
-  if (config.erase_within_ms != 0) return config.erase_within_ms;
-  const std::uint64_t age_ms = std::min(config.upload_after_ms, UINT64_MAX / 3 / k_ages_per_sweep);
+std::uint64_t deadline_ms(const cluster_settings& settings) {
+  if (settings.erase_within_ms != 0) return settings.erase_within_ms;
+  const std::uint64_t age_ms =
+      std::min(settings.history_after_ms, UINT64_MAX / 3 / k_ages_per_sweep);
   return 3 * std::max(k_ages_per_sweep * age_ms, k_sweep_pause_ms_min);
 }
 
 }  // namespace
 
-std::optional<pack_span> choose_packs(std::span<const pack_row> packs, record_offset first_position,
-                                      const pack_limits& limits) {
+std::optional<pack_span> choose_packs(std::span<const pack_row> packs, record_offset dead_below,
+                                      record_offset first_position, const pack_limits& limits) {
   std::optional<pack_span> expired;
   const v1::PackRow* older = nullptr;
   for (const pack_row& pack : packs) {
     if (pack->file_bytes() == 0) continue;
-    if (pack->end() <= first_position.value()) {
+    if (pack->end() <= dead_below.value()) {
       expired = {0, pack->end()};
       continue;
     }
     if (expired) break;
+    if (pack->end() <= first_position.value() && !pack->spared())
+      return pack_span{pack->begin(), pack->end()};
     if (older != nullptr && are_worth_merging(*older, *pack, limits))
       return pack_span{older->begin(), pack->end()};
     older = pack.get();
@@ -48,12 +52,12 @@ std::optional<pack_span> choose_packs(std::span<const pack_row> packs, record_of
   return expired;
 }
 
-pack_sweep::pack_sweep(const history_config& config, const applied_streams& streams,
+pack_sweep::pack_sweep(const cluster_settings& settings, const applied_streams& streams,
                        pack_reader& packs)
-    : erases_(config.erase_within_ms != 0),
+    : erases_(settings.erase_within_ms != 0),
       streams_(streams),
       packs_(packs),
-      schedule_(deadline_ms(config)) {}
+      schedule_(deadline_ms(settings)) {}
 
 bool pack_sweep::is_settled(const v1::PackRow& pack, std::uint64_t removals) const {
   const auto found = settled_.find(pack.job());

@@ -12,8 +12,10 @@ namespace cairn::actors {
 /// Positions [first, second) that begin and end where packs do.
 using pack_span = std::pair<std::uint64_t, std::uint64_t>;
 
-/// The packs that lie wholly below the log's first position; else two to merge.
+/// The packs that lie wholly below `dead_below`; else one that has expired but for its spared
+/// streams; else two to merge.
 [[nodiscard]] std::optional<pack_span> choose_packs(std::span<const pack_row> packs,
+                                                    record_offset dead_below,
                                                     record_offset first_position,
                                                     const pack_limits& limits);
 
@@ -27,7 +29,7 @@ public:
   };
 
   /// `streams` and `packs` must outlive this.
-  pack_sweep(const history_config& config, const applied_streams& streams, pack_reader& packs);
+  pack_sweep(const cluster_settings& settings, const applied_streams& streams, pack_reader& packs);
 
   /// Begins a sweep if one is due, and reads at most one pack's table. @pre no job is open.
   [[nodiscard]] step advance(unix_ms wall_ms, std::uint64_t now_ns);

@@ -24,6 +24,7 @@ public:
 
   [[nodiscard]] std::uint64_t begin() const { return begin_; }
   [[nodiscard]] std::uint64_t end() const { return end_; }
+  [[nodiscard]] std::uint64_t bytes() const { return bytes_; }
   [[nodiscard]] bool is_full() const { return is_full_; }
   /// True if it has a run of this time or an earlier one.
   [[nodiscard]] bool has_older(std::uint64_t time_ms) const { return oldest_ms_ <= time_ms; }

@@ -29,9 +29,7 @@ void read_scheduler::start(request_id id, read_request request, std::uint64_t no
     read.timer_ns = now_ns + static_cast<std::uint64_t>(pause->length.count());
     timers_.emplace(read.timer_ns, id);
   }
-  // Durable Streams start at the lowest offset, so an estimate is of no use to them.
-  if (const auto* const query = read.request.as<stream_query>();
-      query != nullptr && !query->durable)
+  if (const auto* const query = read.request.as<stream_query>(); query != nullptr && query->hurries)
     read.timer_ns = now_ns + k_describe_ns;
   if (!read.request.linearizable || admission_.reads_fenced()) return queue_.push_back(id);
   out_.questions.emplace_back(id, ask_leader{});
@@ -169,7 +167,11 @@ void read_scheduler::go_to_bucket(request_id id, std::shared_ptr<const storage::
   if (has_turn_at(pack->info.number)) {
     remote_.emplace(id, pack->info.number);
     out_.questions.emplace_back(id, pack_read{std::move(pack), reads_.at(id).request});
-  } else if (remote_queue_.size() < k_remote_queue_max) {
+    return;
+  }
+  if (remote_queue_.size() == k_remote_queue_max)  // cancelled reads must not keep others out
+    std::erase_if(remote_queue_, [this](const auto& read) { return !reads_.contains(read.first); });
+  if (remote_queue_.size() < k_remote_queue_max) {
     remote_queue_.emplace_back(id, std::move(pack));
   } else {
     finish(id, {errc::overloaded,

@@ -2,11 +2,12 @@
 // stream_state. See docs/adr/0091-history-in-a-bucket.md.
 //
 // Invariants: the packs cover the positions below end() without a gap. Each job makes at most one
-// object, which is either open, a pack or trash, and moves only in that order. So an object that
-// any member's state calls trash is never needed again.
+// object, which is either open, in use or trash, and moves only in that order. So an object that
+// any member's state calls trash is never needed again. A stranger's object gets a job of its own
+// when it moves to the trash.
 #pragma once
 
-#include "actors/state/state_rows.hpp"
+#include "actors/state/state_table.hpp"
 #include "proto/cairn/v1/history.pb.h"
 #include "storage/base/append.hpp"
 
@@ -19,12 +20,29 @@ namespace cairn::actors {
 /// Tokens have this bit, so they differ from the numbers of local files.
 inline constexpr std::uint64_t k_pack_token_bit = std::uint64_t{1} << 62U;
 
+inline constexpr const char* k_catalog_prefix = "catalog-";
+/// The state holds the names of at most this many unknown objects.
+inline constexpr int k_unknown_names_max = 4096;
+
 [[nodiscard]] std::string pack_name(std::uint64_t job, std::uint64_t token);
+[[nodiscard]] std::string catalog_name(std::uint64_t job, std::uint64_t token);
+[[nodiscard]] std::string name_of(const v1::PackRow& pack);
+[[nodiscard]] std::string name_of(const v1::CatalogRow& catalog);
+[[nodiscard]] std::string name_of(std::uint64_t job, const v1::TrashRow& trash);
+/// Of the object that the open job makes. Empty: no job is open.
+[[nodiscard]] std::string open_name(const v1::HistoryRow& head);
+/// Nothing: it is not the name of a pack or of a catalog.
+[[nodiscard]] std::optional<std::uint64_t> job_of(std::string_view name);
+[[nodiscard]] inline bool is_catalog(std::string_view name) {
+  return name.starts_with(k_catalog_prefix);
+}
+/// True if a reader can open it.
+[[nodiscard]] bool is_well_formed(const v1::PackRow& pack);
 
 using pack_row = std::shared_ptr<const v1::PackRow>;
 
 /// Pure. Owner: one thread at a time.
-class history_table {
+class history_table final : public state_table {
 public:
   /// Where a command is in the log.
   struct place {
@@ -32,6 +50,7 @@ public:
     record_offset entry_position;
     unix_ms time_ms = 0;
     std::uint64_t first_stream_bytes = 0;  ///< see byte_origin.hpp
+    std::uint64_t rules = 0;               ///< see stream_state
   };
 
   [[nodiscard]] const v1::HistoryRow& head() const { return head_; }
@@ -44,18 +63,21 @@ public:
   /// By job.
   [[nodiscard]] const std::map<std::uint64_t, v1::TrashRow>& trash() const { return trash_; }
   [[nodiscard]] std::uint64_t end() const;
-  /// True while an object of one of the jobs up to this one waits for its first deletion.
+  /// True while a pack of one of the jobs up to this one waits for its first deletion.
   [[nodiscard]] bool has_undeleted(std::uint64_t last_job) const;
 
-  /// `body` is a v1::HistoryCommand. Changes nothing if it fails.
+  /// The packs that wait for their first deletion.
+  [[nodiscard]] std::uint64_t packs_in_trash() const;
+
+  /// `body` is a v1::HistoryCommand. Changes nothing if it fails. already_exists: a discard does
+  /// not fit the findings.
   [[nodiscard]] append_outcome apply(std::string_view body, const place& at);
 
-  /// See the functions of subscription_table with the same names.
-  void mark_all_changed();
-  void take_piece(state_rows& to);
-  void put_head(state_rows& to) const;
+  void mark_all_changed() override;
+  void take_piece(state_rows& to) override;
+  void put_head(state_rows& to) const override;
   bool restore(row_subkind subkind, std::uint64_t number, const std::string& body,
-               varint_reader& from);
+               varint_reader& from) override;
 
 private:
   // False: refused.
@@ -63,7 +85,17 @@ private:
   [[nodiscard]] bool commit(const v1::HistoryCommand::Commit& c, const place& at);
   [[nodiscard]] bool note_deleted(const v1::HistoryCommand::Deleted& c, const place& at);
   [[nodiscard]] bool note_swept(const v1::HistoryCommand::Swept& c, const place& at);
-  void throw_away(std::uint64_t job, std::uint64_t token, unix_ms time_ms);
+  [[nodiscard]] bool apply_with_catalogs(const v1::HistoryCommand& c, const place& at);
+  [[nodiscard]] bool commit_catalog(const v1::CatalogRow& c, const place& at);
+  [[nodiscard]] bool note_read(const v1::HistoryCommand::Read& c);
+  /// Empty: it is allowed.
+  [[nodiscard]] std::string why_not_discard(const v1::HistoryCommand::Discard& c) const;
+  using names = google::protobuf::RepeatedPtrField<std::string>;
+  /// True if they are packs or catalogs, and none is open or in use.
+  [[nodiscard]] bool are_strangers(const names& objects) const;
+  void throw_away(const names& strangers, unix_ms time_ms);
+  void cancel_job(unix_ms time_ms);
+  v1::TrashRow& throw_away(std::uint64_t job, std::uint64_t token, unix_ms time_ms);
 
   v1::HistoryRow head_;
   std::map<std::uint64_t, pack_row> packs_;

@@ -27,7 +27,7 @@ std::size_t stream_state::by_name::hash(std::string_view name) {
 
 stream_state::stream_state(const identity_limits& limits)
     : identities_(limits),
-      subscriptions_(std::make_unique<subscription_table>()),
+      subscriptions_(std::make_unique<subscription_table>(*this)),
       log_cursors_(std::make_unique<log_cursor_table>()),
       topics_(std::make_unique<topic_table>()),
       groups_(std::make_unique<group_table>()),
@@ -35,7 +35,6 @@ stream_state::stream_state(const identity_limits& limits)
   create(k_default_stream, {});
 }
 
-stream_state::stream_state(stream_state&&) noexcept = default;
 stream_state::~stream_state() = default;
 
 stream_state::stream* stream_state::lookup(std::string_view name) const {
@@ -113,13 +112,12 @@ status stream_state::apply(const raft::entry& e, applied_entry& out) {
   if (rules_ >= proto::k_cluster_version_safeguards &&
       e.timestamp_ms - applied_.timestamp_ms > k_leap_ms)
     leapt_to_ms_ = e.timestamp_ms;
-  applied_ = {e.position(), e.next_offset(), e.timestamp_ms, applied_.first_position};
+  applied_ = {e.position(), e.next_offset(), e.timestamp_ms, applied_.first_position,
+              applied_.dead_below};
   identities_.forget_old(e.timestamp_ms, leapt_to_ms_);
   if (e.kind == raft::entry_kind::control) {
     const auto control = decode_control(e);
     if (!control) return unreadable();
-    rules_ = std::max(rules_, control->rules);
-    identities_.use_rules(rules_);
     follow(*control);
   }
 
@@ -141,6 +139,9 @@ status stream_state::apply(const raft::entry& e, applied_entry& out) {
       at.position += part.positions();
   }
   if (at.position != e.next_offset().value()) return unreadable();
+  const record_offset was_dead_below =
+      std::exchange(applied_.dead_below, topics_->dead_below(applied_.first_position));
+  CAIRN_CHECK(applied_.dead_below >= was_dead_below, "entry {} revives records", e.index.value());
   for (storage::run& r : out.runs)
     r.checksum = checksum32(e.payload.span().subspan(r.at, r.size));
   if (out.runs.empty()) out.void_bytes = e.size_bytes();
@@ -165,6 +166,7 @@ std::optional<append_outcome> stream_state::judge_identity(
 
 // Identity first, then the leases, then existence, then the condition.
 append_outcome stream_state::append(const context& at) {
+  if (!write_[0].acks.empty()) last_error_entry_ = at.entry.index;
   targets_.clear();
   for (std::span<const proto::command> rest = write_; !rest.empty();) {
     const auto parts = rest.first(std::min(rest.size(), k_prefetched));
@@ -290,6 +292,8 @@ storage::run& stream_state::add_run(byte_span bytes, std::uint64_t position, con
 void stream_state::store(stream& s, const proto::command& part, std::uint64_t position,
                          const context& at) {
   storage::run* last = at.out.runs.empty() ? nullptr : &at.out.runs.back();
+  // A joined run includes this write's header, and would keep the error texts of its acks.
+  if (!part.acks.empty() && rules_ >= proto::k_cluster_version_settings) last = nullptr;
   if (last != nullptr && last->stream == s.id && last->position + last->count == position) {
     last->count += part.body().count;
     last->size = static_cast<std::uint64_t>(part.body().records.data() - at.entry.payload.data()) +

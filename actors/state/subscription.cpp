@@ -68,7 +68,8 @@ v1::Subscription subscription::describe(std::uint64_t log_end) const {
   return about;
 }
 
-// Cairn's own texts quote nothing: those about a webhook, and the reasons for a pause.
+// Cairn's own texts quote nothing: those about a webhook, and the reasons for a pause. The word
+// is that of the releases below version 7, so it never changes.
 void subscription::forget_unplaced_error() {
   if (streams_.rules() >= proto::k_cluster_version_settings && !row_.has_quoted() &&
       !settings().has_webhook() && !row_.last_error().starts_with("paused "))

@@ -106,7 +106,8 @@ void pack_reader::used(const std::shared_ptr<storage::run_file>& pack, const sta
   if (outcome.code() == errc::corruption && objects_) objects_->cache().forget(pack->info.number);
   const std::uint64_t bytes = pack->memory_bytes();
   const std::lock_guard lock(mutex_);
-  if (!outcome) failure_ = {pack->info.begin, outcome.error(), env_.monotonic_ns()};
+  if (!outcome)
+    failure_ = {pack->info.begin, outcome.error(), env_.monotonic_ns(), pack->info.number};
   if (bytes == 0 || !is_loaded_.insert(pack.get()).second) return;
   // Counts the pack itself too, which may be in no list any more.
   loaded_bytes_ += loaded_.emplace_back(pack, bytes + k_kib_bytes).second;

@@ -15,6 +15,7 @@ struct pack_failure {
   std::uint64_t position = 0;  ///< the pack's first
   error why;
   std::uint64_t at_ns = 0;
+  std::uint64_t token = 0;
 };
 
 /// Thread-safe. The functions of a pack wait for the network; never pass them `cached_only`.

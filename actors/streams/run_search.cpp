@@ -27,10 +27,11 @@ stream_view view_of(const stream_state& state, const stream_state::stream& s,
 }
 
 error hole_at(std::uint64_t offset) {
-  return {errc::unavailable,
-          fmt::format("{}offset {} was removed by a write that a recovery has lost; see the "
-                      "leader's `trouble` in GET /v1/log",
-                      k_bucket_read_failed, offset)};
+  return {
+      errc::unavailable,
+      fmt::format("{}offset {} is gone: the other cluster removed it before the takeover; see the "
+                  "leader's `trouble` in GET /v1/log",
+                  k_bucket_read_failed, offset)};
 }
 
 record_frame frame_of(const run& r) {

@@ -63,6 +63,13 @@ status stream_store::receive(raft::node_id from, peer_kind kind, const shared_by
   if (!answer) return answer.error();
   if (!job_ || answer->id != job_->request.id || from != job_->sources.back()) return {};
   counts_.copied_bytes += answer->piece.size();
+  if (job_->request.from < answer->local_from && !job_->state_writer &&
+      must_keep_below(answer->local_from)) {
+    copy_failed({errc::unavailable,
+                 "catching up would delete local records that this node cannot find in its "
+                 "--history-target. Check its target and credentials"});
+    return {};
+  }
   // Only what is stored from this answer on lacks those records.
   if (answer->refusal.empty() && !job_->request.sizes && !job_->state_writer &&
       job_->request.from < answer->local_from)
@@ -339,7 +346,7 @@ status stream_store::finish_catch_up() {
   follow_packs();
   saved_ = at;
   unwritten_.reset();
-  state_damaged_ = false;
+  state_damaged_ = erases_error_texts() && has_room_for_state();  // the sender's may have some
   runs_dropped_ = true;
   for (auto& [number, facts] : facts_)
     facts.removals.reset();

@@ -173,7 +173,9 @@ result<stream_store::erase_progress> stream_store::clear_log(erase_round& round)
 }
 
 bool stream_store::erases_error_texts() const {
-  return settings_.erase_within_ms != 0 && streams_->summary().had_subscriptions;
+  const streams_summary now = streams_->summary();
+  return settings_.erase_within_ms != 0 && now.had_subscriptions &&
+         now.rules >= proto::k_cluster_version_settings;
 }
 
 // Checkpoints have the error texts of records that have died since. A complete one replaces them.

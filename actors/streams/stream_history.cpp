@@ -17,6 +17,14 @@ status stream_store::let_go_of_uploaded() {
   return commit();
 }
 
+// A majority has read what a sender has let go of, so a bucket that is only down holds up no copy.
+bool stream_store::must_keep_below(std::uint64_t position) const {
+  const streams_summary now = streams_->summary();
+  return now.rules >= proto::k_cluster_version_settings &&
+         manifest_.local_from < std::min(position, now.applied.next_position.value()) &&
+         (!config_.history.target || streams_->target_is_wrong());
+}
+
 void stream_store::let_go_below(std::uint64_t position) {
   if (position <= manifest_.local_from) return;
   manifest_.local_from = position;
@@ -34,11 +42,16 @@ void stream_store::follow_packs() {
     const history_table& history = state.history();
     const v1::HistoryRow& head = history.head();
     erased = {log_index(head.erased_index()), record_offset(head.erased_position())};
-    if (head.last_job() == 0) erased = {state.applied().entry.index, state.applied().next_position};
+    counts_.history.trash = history.packs_in_trash();
+    // After a recovery, the target may have packs although the state knows none.
+    const bool is_unused =
+        config_.history.target
+            ? head.last_job() == 0 && state.rules() < proto::k_cluster_version_settings
+            : history.end() == 0 && counts_.history.trash == 0 &&
+                  (head.open_token() == 0 || head.open_is_catalog());
+    if (is_unused) erased = {state.applied().entry.index, state.applied().next_position};
     const std::pair version(head.last_commit(), manifest_.local_from);
     if (std::exchange(packs_version_, version) != version) rows = history.packs_in(0, UINT64_MAX);
-    counts_.history.trash = static_cast<std::uint64_t>(std::ranges::count_if(
-        history.trash(), [](const auto& row) { return !row.second.deleted(); }));
   });
   if (rows) show_packs(*rows);
   if (storage::object_reader* const objects = packs_->objects()) {
@@ -49,6 +62,7 @@ void stream_store::follow_packs() {
     objects->cache().keep_free(2 * kept_free_bytes());
     counts_.history.cache_bytes = objects->cache().disk_bytes();
     if (erased.index == bucket_erased_.index || !objects->cache().is_tidy()) return;
+    if (streams_->target_is_wrong()) return;  // the leader has erased in another place
     // Otherwise a power cut could bring back the cached bytes of a replaced pack.
     if (std::exchange(cache_changed_, false)) {
       if (auto synced = files_.env().sync_directory(files_.directory()); !synced) {

@@ -5,48 +5,38 @@
 namespace cairn::actors {
 namespace {
 
-/// Follows the live runs of all streams, in the order of their positions.
-class hole_search {
-public:
-  explicit hole_search(std::uint64_t local_from) : local_from_(local_from) {}
-
-  void add(const stream_state& state, const storage::run& r, bool readable) {
-    const auto* const s = state.find(r.stream);
-    if (s == nullptr) return;  // an event
-    const std::uint64_t first =
-        r.previous < local_from_ ? r.offset + r.cut : first_offset(state, *s, r.offset);
-    std::uint64_t& next = next_.try_emplace(s->id, first).first->second;
-    if (r.offset + r.cut > next) holes_[s->name] = r.offset + r.cut;
-    next = r.offset + r.count;
-    if (!readable) holes_[s->name] = next;
-  }
-
-  std::map<std::string, std::uint64_t> finish(const stream_state& state) {
-    for (const auto* const s : state.streams()) {
-      if (s->last_position < local_from_) continue;
-      const auto seen = next_.find(s->id);
-      const std::uint64_t next =
-          seen == next_.end() ? first_offset(state, *s, s->next_offset) : seen->second;
-      if (next < s->next_offset) holes_[s->name] = s->next_offset;
-    }
-    return std::move(holes_);
-  }
-
-private:
-  // Under retention by age or size, readers start at the first live run that they find.
-  static std::uint64_t first_offset(const stream_state& state, const stream_state::stream& s,
-                                    std::uint64_t found) {
-    const storage::run_floor floor = state.floor_of(s);
-    return floor == storage::run_floor{.offset = floor.offset} ? floor.offset
-                                                               : std::max(floor.offset, found);
-  }
-
-  const std::uint64_t local_from_;  // the bucket has the runs below it
-  boost::unordered_flat_map<std::uint64_t, std::uint64_t> next_;  // offsets, by stream id
-  std::map<std::string, std::uint64_t> holes_;
-};
+// Under retention by age or size, readers start at the first live run that they find.
+std::uint64_t first_offset(const stream_state& state, const stream_state::stream& s,
+                           std::uint64_t found) {
+  const storage::run_floor floor = state.floor_of(s);
+  return floor == storage::run_floor{.offset = floor.offset} ? floor.offset
+                                                             : std::max(floor.offset, found);
+}
 
 }  // namespace
+
+void hole_search::add(const stream_state& state, const storage::run& r, bool readable) {
+  const auto* const s = state.find(r.stream);
+  if (s == nullptr) return;  // an event
+  const std::uint64_t first =
+      r.previous < begin_ ? r.offset + r.cut : first_offset(state, *s, r.offset);
+  std::uint64_t& next = next_.try_emplace(s->id, first).first->second;
+  if (r.offset + r.cut > next) holes_[s->name] = r.offset + r.cut;
+  next = r.offset + r.count;
+  if (!readable) holes_[s->name] = next;
+}
+
+std::map<std::string, std::uint64_t> hole_search::finish(const stream_state& state,
+                                                         std::uint64_t end) {
+  for (const auto* const s : state.streams()) {
+    if (s->last_position < begin_ || s->last_position >= end) continue;
+    const auto seen = next_.find(s->id);
+    const std::uint64_t next =
+        seen == next_.end() ? first_offset(state, *s, s->next_offset) : seen->second;
+    if (next < s->next_offset) holes_[s->name] = s->next_offset;
+  }
+  return std::move(holes_);
+}
 
 result<std::map<std::string, std::uint64_t>> find_holes(
     const std::shared_ptr<applied_streams>& streams,
@@ -65,7 +55,7 @@ result<std::map<std::string, std::uint64_t>> find_holes(
     from = live->next;
   }
   return streams->with_state(
-      [&](const stream_state& state, const auto&) { return search.finish(state); });
+      [&](const stream_state& state, const auto&) { return search.finish(state, end); });
 }
 
 }  // namespace cairn::actors

@@ -6,10 +6,30 @@
 
 #include <map>
 #include <string>
+#include <unordered_map>
 
 namespace cairn::actors {
 
-/// The streams with holes, each with the offset after its last one. `in_log_from`: the first
+/// Follows the live runs of all streams, in the order of their positions. Records that die
+/// meanwhile may look like holes. Pure. Owner: one thread.
+class hole_search {
+public:
+  /// The runs below position `begin` count as present.
+  explicit hole_search(std::uint64_t begin) : begin_(begin) {}
+
+  void add(const stream_state& state, const storage::run& r, bool readable);
+  /// After the runs below position `end`: the streams with holes, each with the offset after its
+  /// last one.
+  [[nodiscard]] std::map<std::string, std::uint64_t> finish(const stream_state& state,
+                                                            std::uint64_t end);
+
+private:
+  const std::uint64_t begin_;
+  std::unordered_map<std::uint64_t, std::uint64_t> next_;  // offsets, by stream id
+  std::map<std::string, std::uint64_t> holes_;
+};
+
+/// A hole_search of this node's own files. `in_log_from`: the first
 /// position that the log has. Reads all run tables, but no records, and fails like block_reader.
 /// @pre no entry is applied meanwhile.
 [[nodiscard]] result<std::map<std::string, std::uint64_t>> find_holes(

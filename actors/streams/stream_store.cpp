@@ -1,6 +1,7 @@
 // Checkpoints, the manifest, and the order of background work.
 #include "actors/streams/stream_store.hpp"
 
+#include "actors/state/history_table.hpp"
 #include "actors/state/stream_state.hpp"
 #include "actors/streams/pack_reader.hpp"
 

@@ -258,6 +258,7 @@ void lease_reader::finish(const job_ptr& job) {
   stop(*job);
   const auto answer = [this, job] {
     leases found;
+    found.reserve(job->delivered.size());
     for (auto& [number, lease] : job->delivered)
       found.push_back(std::move(lease));
     if (found.empty() && job->failure) return job->done(*job->failure);

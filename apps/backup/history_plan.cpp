@@ -265,6 +265,10 @@ result<history_plan> plan_from_history(target& from, const history_choice& wante
     if (name.ends_with(".pack") && actors::job_of(name) > actors::job_of(made.catalog))
       made.newer_packs.insert(name);
   }
+  // As after a takeover by a new cluster.
+  const auto is_pack = [](const auto& one) { return one.first.ends_with(".pack"); };
+  if (catalog->packs().empty() && std::ranges::any_of(*objects, is_pack))
+    made.passed_over.emplace_back("this catalog names none of the packs; try --catalog");
   const auto records = std::make_shared<packed_records>(from, wanted.accept_gaps);
   status done = records->list(catalog->streams(), made.plan);
   if (done) done = limit_plan(made.plan, wanted.prefix);

@@ -310,7 +310,9 @@ result<restore_plan> plan_restore(target& from, const restore_point& point,
                                   const std::string& prefix, pacer& pace) {
   auto numbers = point.backup ? std::vector{*point.backup} : backup_numbers(from);
   if (!numbers) return numbers.error();
-  if (numbers->empty()) return error{errc::not_found, "the target has no complete backup"};
+  if (numbers->empty())
+    return error{errc::not_found,
+                 "the target has no complete backup; for a --history-target, use --history"};
   manifest earlier;
   manifest later;
   for (; !numbers->empty() && earlier.number == 0; numbers->pop_back()) {

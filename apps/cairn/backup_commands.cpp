@@ -469,7 +469,7 @@ void add_restore_flags(CLI::App& command, backup_flags& flags) {
   command.add_flag("--skip-existing", flags.skip_existing,
                    "Skip streams that already exist, and restore the others");
   command.add_flag("--no-retention", flags.no_retention,
-                   "Drop the streams' retention and expiry, so that old records stay");
+                   "Drop the streams' retention and expiry; the cluster's still applies");
   command.add_flag("--no-consumers", flags.no_consumers,
                    "Do not restore subscriptions and cursors on the log");
   command.add_flag("--accept-gaps", flags.accept_gaps,

@@ -27,9 +27,10 @@ int tell_takeover(const boost::json::object& history, const global_options& glob
   }
   std::string text = "This cluster has taken over the bucket.\n";
   if (const auto missing = net::number_of(history, "missing"); missing > 0U) {
-    text += fmt::format("It lacks {}: see 'cairn doctor'.\n", count_of(*missing, "pack"));
+    text +=
+        fmt::format("The bucket is missing {}: see 'cairn doctor'.\n", count_of(*missing, "pack"));
   } else if (const auto unknown = net::number_of(history, "unknown"); unknown > 0U) {
-    text += fmt::format("It has {}: see 'cairn history discard --help'.\n",
+    text += fmt::format("The bucket has {}: see 'cairn history discard --help'.\n",
                         count_of(*unknown, "unknown pack"));
   }
   if (!global.quiet) print_visibly(stdout, text);
@@ -52,7 +53,7 @@ int await_takeover(net::log_client& client, std::uint64_t position, const histor
       break;
     std::this_thread::sleep_for(std::chrono::milliseconds(200));
   }
-  print_error(fmt::format("the takeover goes on; 'cairn doctor' shows its result{}{}",
+  print_error(fmt::format("the takeover may still be running; 'cairn doctor' shows its result{}{}",
                           cause.empty() ? "" : ". Last problem: ", cause));
   return interrupted().load() ? exit_interrupted : exit_unknown;
 }
@@ -62,7 +63,8 @@ int run_history_takeover(const history_options& options, const global_options& g
   if (!client) return exit_usage;
   const char* const question =
       "After a takeover, this cluster DELETES the packs that it no longer needs, even if a stopped "
-      "cluster needs them.";
+      "cluster needs them.\nIf you want that cluster's records, run 'cairn restore --history' "
+      "first.";
   if (const int code = options.confirmed ? 0 : confirm(question); code != exit_ok) return code;
   const auto answer = client->change("POST", "/v1/log/history/takeover", "{}");
   if (!answer) return report_failure(*client, answer.error(), global);
@@ -88,7 +90,8 @@ int run_history_discard(const history_options& options, const global_options& gl
   const std::string question =
       fmt::format("This DELETES {} from the bucket, maybe the last copy of some records.",
                   count_of(*count, "unknown pack"));
-  if (const int code = options.confirmed ? 0 : confirm(question); code != exit_ok) return code;
+  if (const int code = options.confirmed || *count == 0 ? 0 : confirm(question); code != exit_ok)
+    return code;
   const auto answer =
       client->change("POST", "/v1/log/history/discard", fmt::format(R"({{"unknown":{}}})", *count));
   if (!answer) return report_failure(*client, answer.error(), global);
@@ -114,7 +117,8 @@ void add_history_command(CLI::App& app, const global_options& global, int& code)
       ->capture_default_str();
   takeover->footer(
       "Use it after 'cairnd recover', or when a copy of the cluster has written to the bucket.\n"
-      "It rebuilds missing packs from newer ones. It fails if the other cluster answers.\n\n"
+      "It rebuilds missing packs from newer ones. It fails if the other cluster answers.\n"
+      "Afterwards, 'cairn restore --history' no longer finds the other cluster's records.\n\n"
       "Example:\n  cairn history takeover\n");
   takeover->callback([options, &global, &code] { code = run_history_takeover(*options, global); });
 
@@ -122,8 +126,8 @@ void add_history_command(CLI::App& app, const global_options& global, int& code)
   discard->add_option("--unknown", options->unknown, "Only if there are exactly this many")
       ->transform(whole_number(0));
   discard->footer(
-      "Such packs may have records that a recovery has lost: copy the bucket first if you want\n"
-      "those. Erasure waits until the packs are gone.\n\n"
+      "Such packs may have records that a recovery has lost. Only 'cairn restore --history'\n"
+      "before the takeover saves those. Erasure waits until the packs are gone.\n\n"
       "Example:\n  cairn history discard --unknown 3 --yes\n");
   discard->callback([options, &global, &code] { code = run_history_discard(*options, global); });
   for (CLI::App* one : {takeover, discard})

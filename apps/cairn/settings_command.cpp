@@ -88,7 +88,9 @@ int set_setting(const settings_options& options, const global_options& global) {
   const char* const example = is_time ? "7d" : is_size ? "10GiB" : "14";
   const status valid =
       value ? check_setting(k_cluster_settings.at(setting_number(options.name).value()), *value)
-            : error{errc::invalid_argument, fmt::format("expected a value such as {}", example)};
+            : error{errc::invalid_argument,
+                    fmt::format("expected a value such as {}{}", example,
+                                is_time ? "; the units are ms, s, m, h and d" : "")};
   if (valid) return patch_setting(options, global, value);
   print_error(fmt::format("{} '{}': {}", options.name, options.value, valid.error().detail));
   return exit_usage;
@@ -126,8 +128,8 @@ void add_settings_command(CLI::App& app, const global_options& global, int& code
   show->require_subcommand(0, 1);
   add_output_option(*show, options->output);
   show->footer(
-      "A value that is set here beats the flags of all nodes. Otherwise, if their flags differ,\n"
-      "the most careful one applies.\n\n"
+      "A value that is set here overrides all nodes' flags. Otherwise, if their flags differ,\n"
+      "the one that keeps most applies; for erase_within_ms, the shortest deadline.\n\n"
       "Examples:\n"
       "  cairn settings\n"
       "  cairn settings set retention_ms 30d\n"

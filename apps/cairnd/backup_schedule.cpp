@@ -133,6 +133,11 @@ private:
     const auto keep = backups_to_keep(port);
     if (!keep) return keep.error();
     if (*keep == 0) return backup::prune_summary{};
+    // This may be a copy of the cluster, whose backups must not push out the original's.
+    const auto log =
+        await<net::log_description>(port, [&](auto done) { return port.describe_log(done); });
+    if (!log) return log.error();
+    if (log->history && !log->history->foreign.empty()) return backup::prune_summary{};
     backup::pacer pace{stop_, config_.rate_bytes};
     return backup::prune(target, *keep, [&](auto& page) -> status {
       if (auto passed = pace.pass(page); !passed) return passed;

@@ -141,7 +141,7 @@ void print_changed_settings(const node_identity& node, const remains& found) {
       console::forecast_settings(before, settings_in_effect(found.settings, members));
   if (members.empty() || forecast.lines.empty()) return;
   fmt::print(
-      "- Only this node's flags will count. Unless you change them before its start:\n  {}\n",
+      "- Only this node's flags will count. To avoid these changes, correct them first:\n  {}\n",
       fmt::join(forecast.lines, "\n  "));
 }
 
@@ -218,7 +218,8 @@ void print_next_steps(const node_identity& node) {
       "2. Start the node as usual.\n"
       "3. With --history-target, keep the target, and run 'cairn history takeover'. It rebuilds\n"
       "   the packs that were rewritten while this node was down. (Below cluster version 7,\n"
-      "   delete the object 'owner' instead; see history.md.)\n"
+      "   delete the object 'owner' instead; see history.md.) To save lost records from the\n"
+      "   bucket, first run 'cairn restore --history' into another cluster.\n"
       "4. Add nodes with empty data directories and --join.\n",
       node.node_id, node.cluster_id);
 }

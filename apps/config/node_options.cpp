@@ -351,12 +351,14 @@ std::vector<node_option> log_options() {
        parsed(
            number(1, 100'000), [](node_config & c) -> auto& { return c.log.open_segments_max; })},
       {"retention-bytes", "SIZE", "0",
-       "delete the oldest records of all streams when the live records take more disk space; "
+       "delete the oldest records of all streams but compact topics when the live records take "
+       "more disk space; "
        "0: keep everything. See 'cairn settings'",
        cluster_flag(
            "retention_bytes", [](node_config & c) -> auto& { return c.retention.bytes; })},
       {"retention-ms", "TIME", "0",
-       "delete the records of all streams in segments older than this; 0: keep everything. See "
+       "delete the records of all streams but compact topics in segments older than this; 0: keep "
+       "everything. See "
        "'cairn settings'",
        cluster_flag(
            "retention_ms", [](node_config & c) -> auto& { return c.retention.ms; })},

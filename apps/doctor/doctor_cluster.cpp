@@ -288,7 +288,9 @@ void check_packs(net::log_client& client, std::vector<finding>& into) {
     into.push_back({"packs", erases ? weight::bad : weight::note,
                     fmt::format("The bucket has {}{}.", count_of(*unknown, "unknown pack"),
                                 erases ? ", so erased_to waits" : ""),
-                    "See 'cairn history discard --help'."});
+                    number_of(history, "missing") > 0U || history["foreign"].is_string()
+                        ? "They may be the only copy of some records; keep them for now."
+                        : "See 'cairn history discard --help'."});
   }
 }
 

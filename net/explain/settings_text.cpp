@@ -25,7 +25,8 @@ settings_forecast forecast_settings(const cluster_settings& from, const cluster_
     made.deletes = true;
     made.lines.back() += setting.value == &cluster_settings::backup_keep
                              ? " Older backups will be DELETED."
-                             : " Older records of all streams will be DELETED.";
+                             : " Older records of all streams will be DELETED, except in topics "
+                               "with cleanup.policy=compact.";
   }
   return made;
 }

@@ -102,6 +102,7 @@ struct stream_query {
   std::uint64_t stream_id = 0;  ///< as in records_query
   /// Do not wait for the bucket: the lowest offset and the bytes may be estimates.
   bool estimate = false;
+  bool hurries = false;  ///< a slow bucket gives estimates too; only for answers that mark them
   bool operator==(const stream_query&) const = default;
 };
 

@@ -8,6 +8,7 @@ public:
 
   status put(const std::string& name, std::string_view bytes) override {
     check_name(name);
+    if (bucket_.faults_.full) return failure(errc::disk_full, name, "the bucket is full");
     return bucket_.request_change({name, std::string(bytes)});
   }
 

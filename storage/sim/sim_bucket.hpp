@@ -20,6 +20,7 @@ struct bucket_faults {
   std::uint64_t late_one_in = 0;         ///< a request fails, and its change happens later
   std::uint64_t wrong_bytes_one_in = 0;  ///< a read has a flipped bit; the object stays intact
   std::uint64_t forgotten_one_in = 0;    ///< a put succeeds, but stores nothing
+  bool full = false;                     ///< every put fails, and does nothing
 };
 
 class sim_bucket {

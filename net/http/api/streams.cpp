@@ -113,7 +113,7 @@ void on_changed(exchange& x, const proto::operation& kind, const std::string& bo
     append_cursor(out, x.stream, {x.parameters.item, receipt.offset});
     return x.answer(200, k_json_type, out + '\n');
   }
-  x.parameters.read = {stream_query{x.stream}};
+  x.parameters.read = {stream_query{.stream = x.stream, .hurries = true}};
   answer_read(x, std::holds_alternative<op::create>(kind) && !receipt.replayed ? 201 : 200);
 }
 
@@ -125,7 +125,8 @@ std::optional<problem> check_description(exchange& x, check_input& in) {
 }
 
 std::optional<problem> check_stream(exchange& x, check_input& in) {
-  auto& query = x.parameters.read.what.emplace<stream_query>(stream_query{x.stream});
+  auto& query = x.parameters.read.what.emplace<stream_query>(
+      stream_query{.stream = x.stream, .hurries = true});
   if (auto wrong = check_description(x, in)) return wrong;
   return take_stream_id(in.query, query.stream_id);
 }

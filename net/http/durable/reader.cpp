@@ -147,7 +147,8 @@ void durable_reader::on_described(const read_reply& reply) {
     x_.waits = true;
     ask();
   } else if (next() == end_ || stream.bytes <= k_read_bytes_max) {
-    reply.uses_bucket&& next() < end_ ? find_readable_end() : begin_page(end_);
+    if (reply.uses_bucket && next() < end_) return find_readable_end();
+    begin_page(end_);
   } else {
     ask();  // the size of the rest is unknown, so send the result of one read
   }

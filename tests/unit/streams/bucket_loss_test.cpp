@@ -28,7 +28,7 @@ TEST_CASE("bucket: lost packs are given up once the streams that it names are tr
 
   s.write({.stream = "ended", .what = proto::op::remove{}});
   s.write({.stream = "kept", .what = proto::op::trim{after - 1}});
-  s.run(10);
+  s.run(30);  // two searches of all packs, and the rest before them
   CHECK(s.status.trouble.ends_with(fmt::format("as shown: 'kept' before offset {}", after)));
   CHECK(s.ask(tiered::page(after - 1)).code == errc::unavailable);
 
@@ -144,6 +144,7 @@ TEST_CASE("bucket: a lost pack is reported although its table is in the cache") 
   // The table shares its chunk of the cache with the last records, so the pack needs several.
   s.keeper.emplace(s.env, actors::history_keeper_config{s.history, {k_mib_bytes, 0}, "/log", "c1"},
                    s.log->streams(), s.log->reader());
+  s.keeper->set_voters(raft::node_id(1), {raft::node_id(1)});
   s.keeper->set_leading(true);
   sim_random dice(1);
   for (int i = 0; i < 300; ++i) {
@@ -210,6 +211,7 @@ TEST_CASE("bucket: a failed read shows as trouble for a while") {
   s.run(2);
   s.target->bucket.set_faults({.down = true});
   CHECK(s.ask(tiered::page(0)).code == errc::unavailable);
+  s.target->bucket.set_faults({});
   s.run(2);
   CHECK(s.status.trouble.starts_with(k_bucket_read_failed));
   s.run(30);

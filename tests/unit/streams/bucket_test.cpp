@@ -151,6 +151,7 @@ TEST_CASE("bucket: nothing leaves the disk while uploads do not last") {
 
 TEST_CASE("bucket: a pack that is lost before it is confirmed is uploaded again") {
   tiered s;
+  s.run(10);
   s.fill(10, 1);
   s.env.advance_ms(5000);
   for (int command = 0; command < 2; ++command) {
@@ -165,6 +166,7 @@ TEST_CASE("bucket: a pack that is lost before it is confirmed is uploaded again"
 
 TEST_CASE("bucket: the commit of a cancelled job is refused, and its object is deleted") {
   tiered s;
+  s.run(10);
   s.fill(10, 1);
   s.env.advance_ms(5000);
   s.submit(s.step().value());
@@ -190,6 +192,7 @@ TEST_CASE("bucket: a second cluster does not write until the owner is removed") 
   first.fill(10, 1);
   first.run();
   tiered second(first.target);
+  static_cast<void>(second.env.random_u64());  // other tokens
   second.start_keeper("c2");
   second.fill(10, 1);
   second.run();

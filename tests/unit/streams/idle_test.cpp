@@ -62,6 +62,7 @@ TEST_CASE("idle: uploads are due until the records have left the disk") {
 
 TEST_CASE("idle: a follower is not idle while it expects an upload") {
   bucket_test::tiered s;
+  s.run(1);  // the first catalog
   s.keeper->set_leading(false);
   s.fill(10, 1);
   CHECK_FALSE(s.step());

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "actors/history/history_keeper.hpp"
+#include "actors/state/stream_state.hpp"
 #include "storage/sim/sim_bucket.hpp"
 #include "tests/unit/streams/stored_streams.hpp"
 
@@ -18,6 +19,12 @@ struct test_target final : storage::object_target {
   [[nodiscard]] std::vector<std::string> packs() const {
     std::vector<std::string> names = bucket.names();
     std::erase(names, actors::k_owner_name);
+    std::erase_if(names, actors::is_catalog);
+    return names;
+  }
+  [[nodiscard]] std::vector<std::string> catalogs() const {
+    std::vector<std::string> names = bucket.names();
+    std::erase_if(names, std::not_fn(actors::is_catalog));
     return names;
   }
 
@@ -36,6 +43,7 @@ struct tiered : stored_streams {
   void start_keeper(const std::string& cluster = "c1") {
     keeper.emplace(env, actors::keeper_config(log->config(), cluster), log->streams(),
                    log->reader());
+    keeper->set_voters(raft::node_id(1), {raft::node_id(1)});
     keeper->set_leading(true);
   }
 
@@ -82,6 +90,10 @@ struct tiered : stored_streams {
   }
   [[nodiscard]] std::uint64_t reads() const {
     return log->streams()->tables()->history->reader->objects()->counts().requests;
+  }
+  [[nodiscard]] v1::HistoryRow head() const {
+    return log->streams()->with_state(
+        [](const actors::stream_state& state, const auto&) { return state.history().head(); });
   }
   [[nodiscard]] actors::history_counts counts() const { return store->counts().history; }
   /// Lets all records expire, as --retention-ms does. Returns the log's new first position.

@@ -1,0 +1,56 @@
+// Every member reads each new pack, and tells the log. It lets go of its own copy of the records
+// only when it and a majority of the voters have done so. Otherwise a wrong path or key on one
+// node, or a directory that the nodes do not share, would cost the cluster its copies.
+#pragma once
+
+#include "actors/history/chore.hpp"
+#include "actors/history/owned_bucket.hpp"
+
+namespace cairn::actors {
+
+/// Sets applied_streams::confirm_to() and set_target_is_wrong(). Owner: one thread, which waits for
+/// the network. Nothing here is durable.
+class pack_confirmer {
+public:
+  /// The references must outlive this.
+  pack_confirmer(storage::env& env, applied_streams& streams, pack_reader& packs,
+                 owned_bucket& bucket)
+      : env_(env), streams_(streams), packs_(packs), bucket_(bucket) {
+    streams_.set_target_is_wrong(true);  // until the first check
+  }
+
+  /// Until then, there is no majority.
+  void set_voters(raft::node_id self, std::vector<raft::node_id> voters);
+  /// Reads from at most one pack. True: call it again at once. Below cluster version 7, this node
+  /// decides `alone`.
+  bool advance(const v1::HistoryRow& head, bool alone);
+  /// What this node has read, if the log still needs to know.
+  [[nodiscard]] std::optional<v1::HistoryCommand> report(const v1::HistoryRow& head) const;
+
+  /// The next pack to read, if its object is missing or damaged and this node has all its records.
+  [[nodiscard]] const pack_row& lost() const { return lost_; }
+  /// Empty: none.
+  [[nodiscard]] const std::string& trouble() const { return reading_.trouble; }
+
+private:
+  [[nodiscard]] status check_target(const v1::HistoryRow& head);
+  [[nodiscard]] status read(const pack_row& pack);
+  /// A majority has read the packs below this position, if this node has those below `own`.
+  [[nodiscard]] std::uint64_t read_by_majority(const v1::HistoryRow& head, std::uint64_t own) const;
+
+  storage::env& env_;
+  applied_streams& streams_;
+  pack_reader& packs_;
+  owned_bucket& bucket_;
+  raft::node_id self_;
+  std::vector<raft::node_id> voters_;
+  std::uint64_t read_to_ = 0;       // Invariant: at least applied_streams::confirmed_to()
+  std::uint64_t last_repair_ = 0;   // read_to_ holds for the packs since this job
+  std::uint64_t last_written_ = 0;  // a job
+  std::uint64_t seen_catalog_ = 0;  // a job
+  bool has_checked_ = false;
+  pack_row lost_;
+  chore reading_;
+};
+
+}  // namespace cairn::actors

@@ -1,0 +1,85 @@
+#include "actors/history/trash_collector.hpp"
+
+#include "actors/state/stream_state.hpp"
+#include "storage/base/planted_bug.hpp"
+
+namespace cairn::actors {
+namespace {
+
+constexpr std::uint64_t k_day_ms = 86'400'000;
+constexpr std::size_t k_deletions_at_once = 100;
+/// A stalled node may still write an object after its deletion, so that is repeated much later.
+constexpr std::uint64_t k_graces_to_second_deletion = 7;
+
+}  // namespace
+
+std::uint64_t trash_grace_ms(const cluster_settings& settings) {
+  const std::uint64_t usual = std::clamp<std::uint64_t>(settings.history_after_ms, 5000, k_day_ms);
+  return settings.erase_within_ms == 0 ? usual : std::min(usual, settings.erase_within_ms / 6);
+}
+
+std::uint64_t bucket_interval_ms(const cluster_settings& settings) {
+  return std::clamp<std::uint64_t>(trash_grace_ms(settings) / k_intervals_to_wait, 1,
+                                   k_interval_ms_max);
+}
+
+std::vector<trash_collector::due_object> trash_collector::find_due(
+    const history_table& history, const cluster_settings& settings) const {
+  const unix_ms wall_ms = std::max<unix_ms>(env_.now_ms(), 0);
+  std::vector<due_object> due;
+  std::uint64_t last_missing = 0;  // a job
+  for (const pack_row& pack : tenure_.found().missing)
+    last_missing = std::max(last_missing, pack->job());
+  for (const auto& [job, row] : history.trash()) {
+    // A restore may find the records of a missing pack through these.
+    if (last_missing != 0 && (job < last_missing || row.token() == 0) &&
+        (row.rewritten_by() != 0 || is_catalog(row.name())))
+      continue;
+    // A node that was down meanwhile finds the successor only through a catalog.
+    if (row.rewritten_by() > history.head().catalog().job() && !planted(84)) continue;
+    // Own catalogs are many and large. One from after the newest would look foreign if it came
+    // back.
+    const bool goes_soon =
+        is_catalog(row.name()) && row.token() != 0 && job < history.head().catalog().job();
+    const std::uint64_t grace_ms =
+        goes_soon ? k_intervals_to_wait * bucket_interval_ms(settings) : trash_grace_ms(settings);
+    // A clock that is wrong in either direction must not keep the object for ever.
+    const auto age_ms = static_cast<std::uint64_t>(std::abs(wall_ms - row.since_ms()));
+    const bool is_old = age_ms >= (row.deleted() ? k_graces_to_second_deletion : 1) * grace_ms;
+    if (is_old || tenure_.found().returned.contains(job))
+      due.push_back({job, name_of(job, row), is_old && row.deleted()});
+    if (due.size() == k_deletions_at_once) break;
+  }
+  return due;
+}
+
+std::optional<v1::HistoryCommand> trash_collector::collect(const cluster_settings& settings) {
+  if (!deleting_.is_due(env_.monotonic_ns()) || !tenure_.may_delete()) return std::nullopt;
+  const auto [due, catalog_job] = streams_.with_state([&](const stream_state& state, const auto&) {
+    return std::pair(find_due(state.history(), settings), state.history().head().catalog().job());
+  });
+  if (due.empty()) deleting_ = {};
+  const std::vector<pack_row> missing = tenure_.found().missing;
+  if (due.empty() || !tenure_.look(bucket_tenure::scope::catalogs) || !tenure_.may_delete() ||
+      tenure_.found().missing != missing)
+    return std::nullopt;
+  v1::HistoryCommand c;
+  status removed;
+  for (const due_object& one : due) {
+    removed = bucket_.objects().remove(one.name);
+    if (!removed) break;
+    one.for_good ? c.mutable_deleted()->add_twice(one.job) : c.mutable_deleted()->add_once(one.job);
+    if (env_.monotonic_ns() >= tenure_.due_ns()) break;  // a copy may wait for its answer
+  }
+  deleting_.settle(env_.monotonic_ns(), "delete an old pack", removed);
+  if (!c.has_deleted()) return std::nullopt;
+  if (tenure_.has_waited()) c.mutable_deleted()->set_settled_job(catalog_job);
+  if (!tenure_.found().returned.empty()) {
+    tenure_.look_again();
+    // A store may list an object for a while after its deletion.
+    deleting_.at_ns = env_.monotonic_ns() + chore::k_pause_ns_min;
+  }
+  return c;
+}
+
+}  // namespace cairn::actors
