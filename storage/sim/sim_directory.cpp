@@ -89,8 +89,10 @@ void sim_directory::for_each_file(const std::function<void(sim_inode&)>& visit) 
   };
   for (const auto& [name, node] : cached_)
     visit_node(node);
-  for (const auto& [name, node] : durable_)
-    visit_node(node);
+  for (const auto& [name, node] : durable_) {
+    // Otherwise each level of directories would double the work.
+    if (!node.directory || node != find(name)) visit_node(node);
+  }
   for (const auto& change : pending_)
     visit_node(change.node);
 }

@@ -2,7 +2,8 @@
 
 #include "storage/base/check.hpp"
 
-#include <set>
+#include <memory_resource>
+#include <unordered_set>
 
 namespace cairn::testing {
 
@@ -50,6 +51,7 @@ bool changes_disk(sim_op kind) {
 
 std::vector<std::string> sim_split_path(const std::string& path) {
   std::vector<std::string> names;
+  names.reserve(4);
   std::size_t begin = 0;
   while (begin <= path.size()) {
     const auto end = std::min(path.find('/', begin), path.size());
@@ -133,9 +135,12 @@ sim_directory* sim_state::parent_of(const std::string& path) const {
 }
 
 sim_node sim_state::find(const std::string& path) const {
-  if (sim_split_path(path).empty()) return {nullptr, root};
-  const auto* parent = parent_of(path);
-  return parent == nullptr ? sim_node{} : parent->find(sim_base_name(path));
+  sim_node at{nullptr, root};
+  for (const auto& name : sim_split_path(path)) {
+    if (!at.directory) return {};
+    at = at.directory->find(name);
+  }
+  return at;
 }
 
 sim_node sim_state::find_durable(const std::string& path) const {
@@ -171,7 +176,8 @@ void sim_state::make_parents(const std::string& path) {
 }
 
 void sim_state::visit_files(const std::function<void(sim_inode&)>& visit) const {
-  std::set<const sim_inode*> seen;
+  std::pmr::monotonic_buffer_resource memory;  // a small disk gets here at each write
+  std::pmr::unordered_set<const sim_inode*> seen(128, &memory);
   root->for_each_file([&](sim_inode& inode) {
     if (seen.insert(&inode).second) visit(inode);
   });
