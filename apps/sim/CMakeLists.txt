@@ -4,14 +4,18 @@ cairn_library(history_checker SRCS history_checker.cpp DEPS fmt::fmt)
 # Whole clusters in one thread (docs/simulation.md).
 cairn_library(sim
   SRCS
+    bucket_advice.cpp
     delivery_checker.cpp
     delivery_leases.cpp
     durable_log.cpp
+    flag_book.cpp
     group_checker.cpp
+    lone_node.cpp
     model.cpp
     model_durable.cpp
     model_topics.cpp
     network.cpp
+    recovery_drill.cpp
     run.cpp
     swarm.cpp
     trace.cpp

@@ -34,7 +34,9 @@ void model::apply(const raft::entry& e) {
   std::uint64_t position = e.base_offset.value();
   std::vector<proto::command> write;
   for (byte_span rest = e.payload.span(); e.record_count > 0 && proto::next_write(rest, write);) {
-    if (std::ranges::count(k_durable_names, write[0].stream) > 0) {
+    if (write[0].is<proto::op::trim>()) {
+      manage(write[0], e.timestamp_ms);
+    } else if (std::ranges::count(k_durable_names, write[0].stream) > 0) {
       apply_durable(write[0], position, e.timestamp_ms);
     } else if (write[0].is<proto::op::kafka>() ||
                std::ranges::count(k_topic_names, first_partition_of(write[0].stream)) > 0) {
@@ -111,13 +113,14 @@ void model::manage(const proto::command& c, unix_ms time_ms) {
 
 void model::expire(stream& s) const {
   const stream_settings& keep = s.settings;
+  const bool is_spared = s.compact_only && rules_ >= proto::k_cluster_version_settings;
   for (; s.lowest < s.records.size(); ++s.lowest) {
     const model_record& oldest = s.records[s.lowest];
     const bool too_many =
         keep.retention_records != 0 && s.records.size() - s.lowest > keep.retention_records;
     const bool too_old = keep.retention_ms != 0 &&
                          settled_ms_ - oldest.time_ms > static_cast<unix_ms>(keep.retention_ms);
-    if (!too_many && !too_old && oldest.position >= first_position_) return;
+    if (!too_many && !too_old && (is_spared || oldest.position >= first_position_)) return;
   }
 }
 
@@ -129,6 +132,14 @@ const model::stream* model::find(std::uint64_t id) const {
 const model_record* model::find_value(std::uint64_t value) const {
   const auto found = by_value_.find(value);
   return found == by_value_.end() ? nullptr : &found->second;
+}
+
+bool model::has_live(std::uint64_t begin, std::uint64_t end) const {
+  return std::ranges::any_of(streams_, [&](const auto& one) {
+    const auto live = std::span(one.second.records).subspan(one.second.lowest);
+    const auto first = std::ranges::lower_bound(live, begin, {}, &model_record::position);
+    return first != live.end() && first->position < end;
+  });
 }
 
 std::vector<model_record> model::live_records() const {

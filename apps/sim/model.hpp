@@ -40,6 +40,7 @@ public:
 
     /// Only for topics: the epoch and next number of each producer.
     std::map<hash128, std::pair<std::uint64_t, std::uint64_t>> batch_producers;
+    bool compact_only = false;  ///< its cleanup.policy
   };
   struct topic {
     std::uint32_t partitions = 0;  ///< 0: it does not exist
@@ -53,12 +54,18 @@ public:
   [[nodiscard]] log_index applied() const { return applied_; }
   /// Also finds deleted streams. Null: no stream ever had this id.
   [[nodiscard]] const stream* find(std::uint64_t id) const;
+  /// By id, with the deleted ones.
+  [[nodiscard]] const std::map<std::uint64_t, stream>& streams() const { return streams_; }
   /// The ids of the existing streams, by name.
   [[nodiscard]] const std::map<std::string, std::uint64_t>& ids() const { return ids_; }
   /// Null: it was never stored.
   [[nodiscard]] const model_record* find_value(std::uint64_t value) const;
   /// In the order of the log.
   [[nodiscard]] std::vector<model_record> live_records() const;
+  /// True if a live record has one of the positions [begin, end).
+  [[nodiscard]] bool has_live(std::uint64_t begin, std::uint64_t end) const;
+  /// Of the cluster's retention.
+  [[nodiscard]] std::uint64_t first_position() const { return first_position_; }
   /// True if a stream of this name was deleted, and a fork still descends from it.
   [[nodiscard]] bool is_held(std::string_view name) const;
   [[nodiscard]] topic topic_of(std::string_view name) const;

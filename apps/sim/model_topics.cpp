@@ -27,8 +27,11 @@ void model::apply_kafka(const proto::command& c, std::uint64_t position, unix_ms
         to.row().partitions() < now.partitions)
       return;
     topics_[to.stream()] = {to.row().partitions(), now.revision + 1};
-    for (std::uint32_t i = 0; i < to.row().partitions(); ++i)
-      open(partition_stream(to.stream(), i), time_ms);
+    for (std::uint32_t i = 0; i < to.row().partitions(); ++i) {
+      stream& s = open(partition_stream(to.stream(), i), time_ms);
+      s.compact_only = to.row().settings(0).value() == "compact";
+      expire(s);
+    }
     return;
   }
   // An op::remove or op::remove_topic, which must name all partitions.

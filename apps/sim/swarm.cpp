@@ -6,6 +6,13 @@
 namespace cairn::sim {
 namespace {
 
+constexpr std::array k_mishap_texts{"",
+                                    "; lost packs are put back",
+                                    "; lost packs are given up",
+                                    "; node 1 has its own bucket",
+                                    "; copies start",
+                                    "; a recovery"};
+
 class dice {
 public:
   explicit dice(testing::sim_random& random) : random_(random) {}
@@ -217,6 +224,22 @@ void draw_bucket(swarm& s, testing::sim_random& random) {
   s.late_changes = random.coin();
 }
 
+// Likewise. An operator's commands need room, and no scrubber would mend the tables that the search
+// for losses reads. Membership changes could leave a majority with the wrong target.
+void draw_mistakes(swarm& s, testing::sim_random& random) {
+  dice d(random);
+  if (s.retention_ms != 0) s.segment_ms = d.sometimes(2, 1000, 3000);
+  s.upgrade_at_ms = d.sometimes(8, 1, s.fault_ms);
+  if (s.upgrade_at_ms != 0 || s.small_disks != 0) return;
+  if (s.trim_ms + s.erase_ms + s.upload_ms != 0) s.flag_ms = d.sometimes(3, 1000, 5000);
+  if (s.upload_ms == 0 || random.one_in(4)) return;
+  s.mishap = static_cast<bucket_mishap>(d.between(1, 5));
+  s.file_rot_ms = 0;
+  if (s.mishap != bucket_mishap::own_bucket) return;
+  s.member_ms = s.erase_ms = 0;  // nobody could erase in both places
+  s.transfer_ms = d.between(500, 3000);
+}
+
 }  // namespace
 
 swarm swarm::draw(testing::sim_random& random, std::uint64_t nodes) {
@@ -237,6 +260,7 @@ swarm swarm::draw(testing::sim_random& random, std::uint64_t nodes) {
   draw_kafka(s, random);
   draw_history(s, random);
   draw_bucket(s, random);
+  draw_mistakes(s, random);
   return s;
 }
 
@@ -267,6 +291,7 @@ std::string swarm::text() const {
   interval("clock-jump", clock_jump_ms);
   interval("members", member_ms);
   interval("transfer", transfer_ms);
+  interval("flags", flag_ms);
   interval("trim", trim_ms);
   interval("manage", manage_ms);
   interval("durable-streams", durable_ms);
@@ -278,6 +303,9 @@ std::string swarm::text() const {
                         upload_ms, cache_bytes, outage_ms, bucket_fault_one_in,
                         late_changes ? ", also late ones" : "");
   }
+  text += k_mishap_texts[static_cast<std::size_t>(mishap)];
+  if (segment_ms != 0) text += fmt::format("; segments of {} ms", segment_ms);
+  if (upgrade_at_ms != 0) text += fmt::format("; version 6 until {} ms", upgrade_at_ms);
   if (small_disks != 0) text += fmt::format("; {} small disks", small_disks);
   if (failed_copy_percent != 0) text += fmt::format("; {} % of copies fail", failed_copy_percent);
   if (wrong_clocks != 0) text += fmt::format("; {} wrong clocks", wrong_clocks);

@@ -10,6 +10,16 @@
 
 namespace cairn::sim {
 
+/// What goes wrong with the bucket, so that it needs an operator.
+enum class bucket_mishap : std::uint8_t {
+  none,
+  packs_put_back,  ///< any pack may get lost
+  packs_given_up,  ///< likewise
+  own_bucket,      ///< the first machine has another target until the faults stop
+  started_copy,    ///< copies of a data directory run beside the cluster, one after the other
+  recovery,        ///< see recovery_drill.hpp
+};
+
 /// Intervals are mean times between events, in virtual milliseconds; 0: never.
 struct swarm {
   std::uint64_t nodes = 3;          ///< machines
@@ -65,6 +75,11 @@ struct swarm {
   std::uint64_t outage_ms = 0;            ///< the bucket is down for a few seconds
   std::uint64_t bucket_fault_one_in = 0;  ///< of its requests go wrong in each way; 0: none
   bool late_changes = false;              ///< one way is that a failed request takes effect later
+  bucket_mishap mishap = bucket_mishap::none;
+
+  std::uint64_t segment_ms = 0;  ///< a segment takes writes at most this long; 0: no limit
+  std::uint64_t flag_ms = 0;     ///< a node restarts with other flags, or cluster settings are set
+  std::uint64_t upgrade_at_ms = 0;  ///< nodes that start before this time have cluster version 6
 
   std::uint64_t streams = 1;
   std::uint64_t lasting_streams = 1;  ///< this many streams are never deleted

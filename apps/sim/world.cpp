@@ -1,6 +1,7 @@
 #include "apps/sim/world.hpp"
 
 #include "apps/sim/history_checker.hpp"
+#include "apps/sim/recovery_drill.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>
@@ -12,6 +13,7 @@ namespace {
 constexpr std::uint64_t k_liveness_ns = 60 * k_ns_per_s;
 /// A running node answers every append, read and request within this time.
 constexpr std::uint64_t k_answer_ns = 30 * k_ns_per_s;
+constexpr std::uint64_t k_mishap_ms = 1000;
 
 }  // namespace
 
@@ -38,25 +40,26 @@ world::world(std::uint64_t seed, const swarm& config)
 
 world::~world() = default;
 
-actors::log_store_config world::store_config() const {
+actors::log_store_config world::store_config(std::uint64_t index) const {
   actors::log_store_config config;
   config.directory = k_log_directory;
   config.log.segment_bytes = swarm_.segment_bytes;
   config.log.index_bytes = 8192;
   config.log.prefill_bytes = 4096;
   config.log.spare_segments_max = 0;
-  config.retention.ms = swarm_.retention_ms;
-  config.history = {swarm_.compress_ms, swarm_.erase_ms, bucket_, swarm_.upload_ms,
+  const cluster_settings& flags = flags_.of(index);
+  config.retention = {swarm_.segment_ms, flags.retention_bytes, flags.retention_ms};
+  const bool strays = swarm_.mishap == bucket_mishap::own_bucket && index == 0 && faults_;
+  config.history = {swarm_.compress_ms, flags.erase_within_ms,
+                    strays ? bucket_->elsewhere() : bucket_, flags.history_after_ms,
                     swarm_.cache_bytes};
-  if (swarm_.trim_ms != 0 && swarm_.retention_ms == 0) {
-    config.retention.bytes = swarm_.cap_segments * swarm_.segment_bytes;
-  }
   return config;
 }
 
-result<std::unique_ptr<actors::log_store>> world::open_store(testing::sim_env& disk) const {
+result<std::unique_ptr<actors::log_store>> world::open_store(std::uint64_t index,
+                                                             testing::sim_env& disk) const {
   storage::recovery_report report;
-  return actors::log_store::open(disk, store_config(),
+  return actors::log_store::open(disk, store_config(index),
                                  std::make_shared<actors::admission_control>(actors::log_limits{}),
                                  std::make_shared<actors::log_observer>(), report);
 }
@@ -64,9 +67,12 @@ result<std::unique_ptr<actors::log_store>> world::open_store(testing::sim_env& d
 actors::replica_config world::replica_config(std::uint64_t index) const {
   actors::replica_config config;
   // Some clusters start with the old rules. A node that restarts brings the new ones.
-  const bool old_rules = seed_ % 8 == 0 && !groups_ && time_.now_ns() < k_ns_per_s;
-  config.version_assumed =
-      old_rules ? proto::k_cluster_version_restore : proto::k_cluster_version_max;
+  config.version_assumed = proto::k_cluster_version_max;
+  if (time_.now_ns() < swarm_.upgrade_at_ms * k_ns_per_ms)
+    config.version_assumed = proto::k_cluster_version_history;
+  if (seed_ % 8 == 0 && !groups_ && swarm_.mishap == bucket_mishap::none &&
+      time_.now_ns() < k_ns_per_s)
+    config.version_assumed = proto::k_cluster_version_restore;
   config.core.self = machines_[index]->node;
   config.tick_ns = 50'000'000;
   config.clock_set_from_ms = actors::log_clock::k_year_2020_ms;
@@ -84,6 +90,7 @@ actors::replica_config world::replica_config(std::uint64_t index) const {
 // A new group: the first voters hold one configuration entry, the others nothing.
 void world::bootstrap() {
   raft::configuration first;
+  first.context = flags_.context();
   for (std::uint64_t i = 0; i < swarm_.voters; ++i)
     first.voters.push_back(machines_[i]->node);
   raft::persist_batch batch;
@@ -102,7 +109,7 @@ void world::bootstrap() {
     if (i < swarm_.wrong_clocks && random_.coin()) m.wall_offset_ms = -k_epoch_ms;
     set_clocks(m);
     if (i < swarm_.voters) {
-      auto store = open_store(m.disk);
+      auto store = open_store(i, m.disk);
       if (!store) return fail(i, "cannot create a log: " + store.error().detail);
       const status done = (*store)->write(batch);
       if (!done) return fail(i, "cannot write the first entry: " + done.error().detail);
@@ -124,8 +131,7 @@ void world::fail(std::uint64_t index, const std::string& why) {
                          index == k_world ? "world" : fmt::format("node {}", index + 1), why);
 }
 
-run_report world::run() {
-  bootstrap();
+void world::plan_all() {
   for (std::uint64_t i = 0; i < clients_.size(); ++i)
     client_soon(i);
   plan(fault_kind::power_cut, swarm_.power_cut_ms);
@@ -155,10 +161,20 @@ run_report world::run() {
   watch_deaths();
   set_bucket_down(false);
   plan(fault_kind::outage, swarm_.outage_ms);
+  plan(fault_kind::flags, swarm_.flag_ms);
+  announce_flags();
+  plan(fault_kind::mishap, swarm_.mishap == bucket_mishap::none ? 0 : k_mishap_ms);
+  tend_bucket();
+}
+
+run_report world::run() {
+  bootstrap();
+  plan_all();
   const std::uint64_t fault_end_ns = swarm_.fault_ms * k_ns_per_ms;
   while (failure_.empty() && time_.run_one(fault_end_ns)) {
   }
   if (failure_.empty()) calm_down();
+  if (failure_.empty()) end_mishap();
   if (failure_.empty()) wait_for_agreement();
   if (failure_.empty()) wait_for_erasure();
   if (failure_.empty()) wait_for_uploads();
@@ -179,6 +195,7 @@ run_report world::run() {
   report.replays = replays_;
   report.cleanings = cleanings_;
   report.copies = copies_;
+  report.mishaps = mishaps_;
   if (bucket_) report.packs = bucket_->packs().size();
   for (const auto& [stream, calls] : histories_)
     report.reads_ok += calls.reads.size();
@@ -244,6 +261,7 @@ bool world::converged() const {
   if (!leads) return false;
   const raft::core& first = machines_[*leads]->replica->core();
   if (first.members().joint() || first.commit_index() != first.log().last_index()) return false;
+  if (first.members().context.text() != flags_.context().text()) return false;
   for (const raft::node_id node : first.members().members()) {
     const machine& m = *machines_[node.value() - 1];
     if (m.ruined) continue;
@@ -269,7 +287,7 @@ void world::check_disks() {
   for (const auto& m : machines_) {
     if (!m->up() || m->writing || m->unfinished) continue;
     const auto copy = m->disk.clone_durable(seed_);
-    const auto opened = open_store(*copy);
+    const auto opened = open_store(m->node.value() - 1, *copy);
     if (!opened) return fail(m->node.value() - 1, "could not restart: " + opened.error().detail);
     if (const auto streams = (*opened)->load_streams(); !streams && !m->flipped)
       return fail(m->node.value() - 1, "could not restart: " + streams.error().detail);
@@ -324,6 +342,8 @@ std::string world::states() const {
       text += fmt::format("  not ready: {}\n", why);
     if (const auto why = m->up() ? m->store->admission().uploads.get()->trouble : ""; !why.empty())
       text += fmt::format("  bucket: {}\n", why);
+    if (bucket_ && m->up() && s.as == raft::role::leader)
+      text += fmt::format("  history: {}\n", head_of(*m->store).ShortDebugString());
     for (const auto& [node, peer] : s.peers) {
       text += fmt::format("  peer {}: match {} next {} state {} window {}\n", node.value(),
                           peer.match.value(), peer.next.value(), static_cast<int>(peer.state),

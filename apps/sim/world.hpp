@@ -7,6 +7,7 @@
 // history_checker.hpp at the end.
 
 #include "apps/sim/delivery_checker.hpp"
+#include "apps/sim/flag_book.hpp"
 #include "apps/sim/group_checker.hpp"
 #include "apps/sim/history.hpp"
 #include "apps/sim/kafka_clients.hpp"
@@ -28,6 +29,15 @@
 
 namespace cairn::sim {
 
+class lone_node;
+class recovery_drill;
+
+struct mishap_counts {
+  std::uint64_t lost_packs = 0;
+  std::uint64_t outrun_copies = 0;  ///< started copies that have run beyond their wait
+  std::uint64_t recoveries = 0;
+};
+
 /// The result of a run.
 struct run_report {
   std::string broken;  ///< the first violated guarantee; empty: none
@@ -46,6 +56,7 @@ struct run_report {
   std::uint64_t restarts = 0;
   delivery_counts deliveries;
   kafka_counts kafka;
+  mishap_counts mishaps;
   std::string last_events;  ///< only after a violation
 };
 
@@ -86,7 +97,9 @@ private:
     durable,
     subscribe,
     topic,
-    outage
+    outage,
+    flags,
+    mishap
   };
   /// How the workers behave.
   enum class work_phase : std::uint8_t {
@@ -150,6 +163,7 @@ private:
 
   // world.cpp
   void bootstrap();
+  void plan_all();
   void calm_down();
   void wait_for_agreement();
   [[nodiscard]] bool converged() const;
@@ -177,8 +191,9 @@ private:
   void disk_job(std::uint64_t index, std::function<void(machine&)> what);
   void persist(std::uint64_t index, std::shared_ptr<const raft::persist_batch> batch);
   void links_changed();
-  [[nodiscard]] actors::log_store_config store_config() const;
-  [[nodiscard]] result<std::unique_ptr<actors::log_store>> open_store(testing::sim_env& disk) const;
+  [[nodiscard]] actors::log_store_config store_config(std::uint64_t index) const;
+  [[nodiscard]] result<std::unique_ptr<actors::log_store>> open_store(std::uint64_t index,
+                                                                      testing::sim_env& disk) const;
   [[nodiscard]] actors::replica_config replica_config(std::uint64_t index) const;
 
   // world_checks.cpp
@@ -194,6 +209,7 @@ private:
   void streams_later(std::uint64_t index, std::uint64_t delay_ns);
   void manage_stream();
   void send_as_operator(const proto::command& c);
+  void send_as_operator(std::uint64_t index, append_item item);
   void follow_commits(std::uint64_t index);
   [[nodiscard]] std::optional<read_call> check_read(machine& m, std::uint64_t stream,
                                                     const actors::read_outcome& got);
@@ -277,6 +293,9 @@ private:
   void hang_disk();
   void flip_bit();
   void change_members();
+  void propose_members(std::uint64_t index, const std::vector<raft::member_change>& changes);
+  void change_flags();
+  void announce_flags();
   void transfer();
   [[nodiscard]] std::uint64_t any_machine();
   [[nodiscard]] std::uint64_t leader_or_any();
@@ -314,6 +333,11 @@ private:
   void pass_on(std::uint64_t index, std::uint64_t call, actors::pack_read question);
   /// Also sets its other faults.
   void set_bucket_down(bool down);
+  void cause_mishap();
+  /// `origin`: the state with which it has started at `begun_ns`.
+  void drive_copy(const v1::HistoryRow& origin, std::uint64_t begun_ns);
+  void tend_bucket();
+  void end_mishap();
   void wait_for_uploads();
 
   // world_rot.cpp
@@ -366,6 +390,10 @@ private:
   truth truth_;
   std::shared_ptr<watched_bucket> bucket_;  // null in runs without one
   bool keepers_rest_ = false;
+  std::unique_ptr<lone_node> copy_;        // while one runs
+  std::unique_ptr<recovery_drill> drill_;  // once its survivor is chosen
+  mishap_counts mishaps_;
+  flag_book flags_{swarm_};
   std::vector<std::unique_ptr<machine>> machines_;
   std::vector<client> clients_;
   std::map<std::uint64_t, open_call> calls_;

@@ -15,11 +15,13 @@ void find_values(byte_span bytes, std::uint64_t value_max, Found found) {
   constexpr std::uint64_t k_every_byte = 0x0101'0101'0101'0101;
   for (std::size_t at = 0; at + 16 <= bytes.size(); ++at) {
     const auto filler = static_cast<std::uint64_t>(bytes[at]);
-    if (filler == 0 || bytes[at + 8] != bytes[at]) continue;
+    if (load_le<std::uint64_t>(bytes.data() + at + 8) != filler * k_every_byte) continue;
     const auto value = load_le<std::uint64_t>(bytes.data() + at);
-    if (value <= value_max &&
-        load_le<std::uint64_t>(bytes.data() + at + 8) == filler * k_every_byte)
+    if (value == filler * k_every_byte) {
+      at += 8;  // no value consists of equal bytes
+    } else if (filler != 0 && value <= value_max) {
       found(value);
+    }
   }
 }
 
@@ -53,12 +55,15 @@ void world::watch_deaths() {
   if (swarm_.erase_ms == 0) return;
   if (const log_index last = model_.applied(); last != log_index{}) {
     const record_offset end = written_.at({last, truth_.term_of(last)}).next_offset();
-    std::set<std::uint64_t> live;
-    for (const model_record& record : model_.live_records())
-      live.insert(record.value);
+    std::vector<bool> is_news(last_value_ + 1, true);  // neither live nor known to be dead
+    for (const auto& [id, s] : model_.streams()) {
+      for (const model_record& record : std::span(s.records).subspan(s.lowest))
+        is_news[record.value] = false;
+    }
+    for (const auto& [value, position] : deaths_)
+      is_news[value] = false;
     for (std::uint64_t value = 1; value <= last_value_; ++value) {
-      if (model_.find_value(value) != nullptr && !live.contains(value))
-        deaths_.try_emplace(value, end);
+      if (is_news[value] && model_.find_value(value) != nullptr) deaths_.try_emplace(value, end);
     }
   }
   time_.after(k_deaths_look_ns, [this] { watch_deaths(); });
@@ -125,8 +130,10 @@ void world::wait_for_erasure() {
       machines_[*leads]->store->streams()->summary().rules < proto::k_cluster_version_history)
     return;
   const record_offset end = truth_.end();
-  run_until("waits for erasure",
-            [&] { return erased_to_ >= end && calls_.empty() && converged(); });
+  run_until("waits for erasure", [&] {
+    return (erased_to_ >= end || flags_.in_effect().erase_within_ms == 0) && calls_.empty() &&
+           converged();
+  });
 }
 
 }  // namespace cairn::sim

@@ -59,6 +59,10 @@ void world::happen(fault_kind kind) {
       return use_durable_stream();
     case fault_kind::outage:
       return set_bucket_down(true);
+    case fault_kind::flags:
+      return change_flags();
+    case fault_kind::mishap:
+      return cause_mishap();
     case fault_kind::topic:
       return manage_topic();
     case fault_kind::subscribe:
@@ -289,13 +293,40 @@ void world::change_members() {
                                  action::remove}[random_.below(4)];
     changes.push_back({what, node});
   }
+  propose_members(index, changes);
+}
+
+void world::propose_members(std::uint64_t index, const std::vector<raft::member_change>& changes) {
   const std::uint64_t request = ++last_id_;
   on_machine(index, 0, [this, index, request, changes](machine& m) {
     note(index, "membership change: request", request);
     requests_[request] = index;
-    m.replica->change_membership(request, changes, {});
+    m.replica->change_membership(request, changes, flags_.context());
     drive_soon(index);
   });
+}
+
+void world::change_flags() {
+  if (random_.one_in(3)) {
+    const std::string patch = flags_.draw_patch(random_);
+    return send_as_operator({.what = proto::op::patch_settings{patch}});
+  }
+  const std::uint64_t index = any_machine();
+  end(index, testing::crash_keep::all);
+  flags_.redraw(index, random_);
+  const cluster_settings& now = flags_.of(index);
+  note(index, "gets other flags: retention ms, bytes, erasure", now.retention_ms,
+       now.retention_bytes, now.erase_within_ms);
+  if (random_.coin()) start(index);
+}
+
+// Stands for the ClusterActors. It is slow, so that nodes also lead with flags that nobody knows.
+void world::announce_flags() {
+  if (swarm_.flag_ms == 0) return;
+  const auto leads = leader();
+  if (leads && machines_[*leads]->status.config.context.text() != flags_.context().text())
+    propose_members(*leads, {});
+  time_.after(1 + random_.below(3 * k_ns_per_s), [this] { announce_flags(); });
 }
 
 void world::transfer() {

@@ -241,7 +241,7 @@ void world::start(std::uint64_t index) {
   if (m.up() || m.ruined) return;
   ++m.life;
   set_clocks(m);
-  auto opened = open_store(m.disk);
+  auto opened = open_store(index, m.disk);
   if (!opened) return start_failed(index, opened.error());
   m.store = std::move(*opened);
   auto streams = m.store->load_streams();

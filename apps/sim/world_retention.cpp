@@ -46,11 +46,12 @@ void world::trim() {
     disk_job(index, [this, index](machine& m) {
       trim_to(index, {});
       if (!m.up()) return;
+      const std::uint64_t seen = m.store->streams()->settings_changes();
       const auto begin = m.store->find_expired(
           {.log_ms = m.replica->log_time(), .settled_ms = m.replica->settled_time()});
       if (m.store->fenced()) return end(index, testing::crash_keep::all);
       if (begin && swarm_.retention_ms == 0) check_cap(index, *begin);
-      if (begin) m.replica->want_trim(*begin);
+      if (begin) m.replica->want_trim(*begin, seen);
       drive_soon(index);
     });
   }
@@ -81,22 +82,27 @@ void world::check_stamps(std::uint64_t index, const raft::persist_batch& batch) 
 }
 
 void world::check_control(std::uint64_t index, const actors::log_control& control) {
+  const record_offset begin = control.begin;
+  const cluster_settings keep = flags_.in_effect();
+  const bool is_judged = begin.value() > model_.first_position() && !flags_.has_sole_member();
+  if (is_judged && keep.retention_ms == 0 && keep.retention_bytes == 0)
+    return fail(index, "expired early: the cluster has no retention");
   if (!swarm_.true_time) return;
   if (control.settled_ms > true_ms() + k_ahead_max_ms)
     return fail(index, "expires records based on a time in the future");
-  const record_offset begin = control.begin;
-  if (swarm_.retention_ms == 0 || begin == record_offset{}) return;
+  if (!is_judged || keep.retention_ms == 0) return;
   const auto live = model_.live_records();
   const auto kept = std::ranges::lower_bound(live, begin.value(), {}, &model_record::position);
-  if (kept == live.begin()) return;
+  if (kept == live.begin() || std::prev(kept)->position < model_.first_position()) return;
   const unix_ms age_ms = true_ms() - std::prev(kept)->time_ms;
-  if (age_ms + k_ahead_max_ms >= static_cast<unix_ms>(swarm_.retention_ms)) return;
+  if (age_ms + k_ahead_max_ms >= static_cast<unix_ms>(keep.retention_ms)) return;
   fail(index, fmt::format(
                   "expired early: the record before offset {} is {} ms old; the retention is {} ms",
-                  begin.value(), age_ms, swarm_.retention_ms));
+                  begin.value(), age_ms, keep.retention_ms));
 }
 
-// Writes have stopped, so all segments but the last must expire on every node.
+// Writes have stopped, so all segments but the last must expire on every node. The last one must
+// too, if it is sealed by age.
 void world::wait_for_expiry() {
   if (swarm_.retention_ms == 0 || !swarm_.true_time) return;
   const std::uint64_t end_ns = time_.now_ns() + (3 * swarm_.retention_ms + 10'000) * k_ns_per_ms;
@@ -111,9 +117,17 @@ void world::wait_for_expiry() {
   while (failure_.empty() && !(calls_.empty() && converged())) {
     if (!time_.run_one(settled_by_ns)) return fail(k_world, "the group does not settle again");
   }
-  if (!failure_.empty()) return;
+  if (!failure_.empty() || flags_.in_effect().retention_ms == 0) return;
   const machine& first = *machines_[*leader()];
   const record_offset lowest = first.store->range().lowest;
+  const unix_ms old_ms = true_ms() - 2 * static_cast<unix_ms>(swarm_.retention_ms) - 5'000;
+  const actors::streams_summary summary = first.store->streams()->summary();
+  if (swarm_.segment_ms != 0 && summary.rules >= proto::k_cluster_version_settings) {
+    for (const model_record& record : model_.live_records()) {
+      if (record.position >= lowest.value() && record.time_ms < old_ms)
+        return fail(k_world, fmt::format("position {} never expires", record.position));
+    }
+  }
   for (const raft::node_id node : first.replica->members().members()) {
     const machine& m = *machines_[node.value() - 1];
     if (m.ruined) continue;
@@ -125,11 +139,13 @@ void world::wait_for_expiry() {
                                                 m.store->range().lowest.value(), lowest.value()));
     }
     const auto segments = log.segments();
-    const unix_ms old_ms = true_ms() - 2 * static_cast<unix_ms>(swarm_.retention_ms) - 5'000;
     if (segments.size() < 2 || segments.front().last_timestamp_ms >= old_ms) continue;
     if (segments.front().next_offset == segments.front().base_offset) continue;
     if (&m != &first && segments.front().next_offset > lowest)
       continue;  // its segments end elsewhere
+    if (segments.front().next_offset <= lowest &&
+        segments.front().next_offset > summary.applied.dead_below)
+      continue;  // it may have a spared topic, so it is left to the cleaner
     return fail(node.value() - 1,
                 fmt::format("the segment at offset {} never expires; the log begins at {}",
                             segments.front().base_offset.value(), lowest.value()));

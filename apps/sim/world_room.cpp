@@ -1,5 +1,7 @@
 // Small disks and failing copies. Checks that such a member harms no other, that it knows when it
 // is half filled, and that the cap on the log's size counts only live records.
+#include "actors/state/stream_state.hpp"
+#include "actors/state/topic_table.hpp"
 #include "actors/streams/stream_holes.hpp"
 #include "apps/sim/world.hpp"
 
@@ -111,7 +113,7 @@ void world::check_holes(std::uint64_t index) {
 
 // Notes from which position on the live records may be larger than the cap.
 void world::watch_cap(machine& m) const {
-  const std::uint64_t cap_bytes = m.store->config().retention.bytes;
+  const std::uint64_t cap_bytes = m.store->streams()->settings().retention_bytes;
   if (cap_bytes == 0) return;
   const actors::stream_reader reader(m.store->streams(), m.store->reader());
   const std::uint64_t end = m.store->streams()->summary().applied.next_position.value();
@@ -125,7 +127,12 @@ void world::watch_cap(machine& m) const {
     runs.insert(runs.end(), live->runs.begin(), live->runs.end());
     from = live->next;
   }
-  std::uint64_t bytes = swarm_.segment_bytes;  // the node estimates within one table
+  m.store->streams()->with_state([&runs](const actors::stream_state& state, const auto&) {
+    std::erase_if(runs,
+                  [&](const auto& r) { return state.topics().spared_from(r.stream).has_value(); });
+  });
+  // The node estimates within one table.
+  std::uint64_t bytes = std::min(swarm_.segment_bytes, cap_bytes);
   for (; !runs.empty() && bytes <= cap_bytes; runs.pop_back()) {
     bytes += runs.back().size + k_run_overhead_bytes;
     if (bytes > cap_bytes) m.crowded_below = std::max(m.crowded_below, runs.back().position + 1);

@@ -1,31 +1,9 @@
 // Streams: their background work, their operators, and the comparison with the model.
-#include "apps/sim/records.hpp"
+#include "apps/sim/direct_reads.hpp"
 #include "apps/sim/world.hpp"
 #include "proto/backup_page.hpp"
 
 namespace cairn::sim {
-namespace {
-
-void add_records(std::vector<model_record>& to, const record_frame& frame,
-                 const std::string& stream) {
-  std::uint64_t i = 0;
-  for (const std::uint64_t value : decode_records(frame.payload.span())) {
-    to.push_back({stream, frame.base_offset.value() + i, frame.position.value() + i, value,
-                  frame.timestamp_ms});
-    ++i;
-  }
-}
-
-/// A read gives up after wrong bytes from two packs, and the cache may still have those of more.
-actors::read_outcome read_at_last(const machine& m, const read_request& request) {
-  const actors::stream_reader reader(m.store->streams(), m.store->reader());
-  for (int attempts = 10;; --attempts) {
-    actors::read_outcome got = reader.read_history(request);
-    if (got.code != errc::unavailable || attempts == 1) return got;
-  }
-}
-
-}  // namespace
 
 std::string world::stream_name(std::uint64_t number) {
   return number == 0 ? std::string(k_default_stream) : fmt::format("s/{}", number);
@@ -105,8 +83,11 @@ void world::manage_stream() {
 }
 
 void world::send_as_operator(const proto::command& c) {
-  const std::uint64_t index = any_machine();
-  on_machine(index, 0, [this, index, item = proto::encode_write({&c, 1})](machine& m) mutable {
+  send_as_operator(any_machine(), proto::encode_write({&c, 1}));
+}
+
+void world::send_as_operator(std::uint64_t index, append_item item) {
+  on_machine(index, 0, [this, index, item = std::move(item)](machine& m) mutable {
     item.deadline_ns = time_.now_ns() + k_ns_per_s;
     m.replica->append(k_operator, {std::move(item)});
     drive_soon(index);
@@ -119,6 +100,7 @@ void world::follow_commits(std::uint64_t index) {
     const raft::entry e = written_.at({next, truth_.term_of(next)});
     if (e.kind == raft::entry_kind::control)
       check_control(index, actors::decode_control(e).value());
+    flags_.apply(e);
     checker_ ? checker_->apply(e) : model_.apply(e);
     if (auto broken = groups_ ? groups_->apply(e) : ""; !broken.empty()) fail(index, broken);
   }
@@ -170,7 +152,7 @@ std::optional<read_call> world::read_directly(machine& m, std::uint64_t stream,
                                               std::optional<std::uint64_t> from) {
   records_query query{.stream = stream_name(stream), .page = {.max_records = 1000}};
   if (from) query.page.start = record_offset(*from);
-  return check_read(m, stream, read_at_last(m, {query}));
+  return check_read(m, stream, read_at_last(*m.store, {query}));
 }
 
 void world::read_everything(machine& m) {
@@ -190,18 +172,11 @@ void world::read_everything(machine& m) {
     histories_[stream].reads.push_back(*std::move(read));
   }
 
-  std::vector<model_record> records;
-  for (record_offset next; next < truth_.end();) {
-    const auto got = read_at_last(m, {log_query{.page = {next}}});
-    if (got.code != errc::none || got.reply.searched_to <= next)
-      return fail(index, "cannot read the whole log: " + got.detail);
-    for (const record_frame& frame : got.reply.frames)
-      add_records(records, frame, frame.stream);
-    next = got.reply.searched_to;
-  }
-  if (const auto live = model_.live_records(); records != live) {
+  const auto records = read_log(*m.store, truth_.end());
+  if (!records) return fail(index, records.error().detail);
+  if (const auto live = model_.live_records(); *records != live) {
     return fail(index, fmt::format("the {} records of its log differ from the {} of the model",
-                                   records.size(), live.size()));
+                                   records->size(), live.size()));
   }
   if (m.store->streams()->summary().streams != model_.ids().size())
     fail(index, "its streams differ from the model");

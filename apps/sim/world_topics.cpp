@@ -37,6 +37,9 @@ void world::manage_topic() {
   to.mutable_row()->set_partitions(
       static_cast<std::uint32_t>(1 + random_.below(k_topic_partitions_max)));
   to.mutable_row()->set_revision(creates ? 0 : now.revision);
+  v1::TopicRow::Setting& policy = *to.mutable_row()->add_settings();
+  policy.set_name("cleanup.policy");
+  policy.set_value(std::array{"compact", "compact", "delete", "compact,delete"}[random_.below(4)]);
   const std::string body = c.SerializeAsString();
   send_as_operator({.what = proto::op::kafka{body}, .subject = random_.below(3)});
 }

@@ -93,6 +93,24 @@ TEST_CASE("cluster: all invariants hold for every seed") {
   if (only == 0) CHECK(std::ranges::min(kafka) > 0);
 }
 
+TEST_CASE("cluster: packs get lost, copies outlive their wait, and survivors are recovered") {
+  const auto counts_with = [](sim::bucket_mishap mishap) {
+    const sim::seed_result result = sim::run_seed(1, 0, [mishap](sim::swarm& s) {
+      s = {};
+      s.clients = 1;
+      s.streams = 3;
+      s.manage_ms = s.upload_ms = 500;
+      s.erase_ms = 6000;
+      s.mishap = mishap;
+    });
+    CHECK_MESSAGE(result.ok(), sim::failure_text(1, 0, result));
+    return result.report.mishaps;
+  };
+  CHECK(counts_with(sim::bucket_mishap::packs_given_up).lost_packs > 0);
+  CHECK(counts_with(sim::bucket_mishap::started_copy).outrun_copies > 0);
+  CHECK(counts_with(sim::bucket_mishap::recovery).recoveries > 0);
+}
+
 TEST_CASE("cluster: a seed that failed once does not fail again") {
   for (const std::uint64_t seed : seeds_that_failed()) {
     const sim::seed_result result = sim::run_seed(seed);

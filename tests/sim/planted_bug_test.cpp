@@ -39,6 +39,8 @@ void calm(sim::swarm& s) {
   s.rot_ms = s.manage_ms = s.durable_ms = s.workers = s.topic_ms = 0;
   s.small_disks = s.failed_copy_percent = s.whole_streams = s.compress_ms = s.erase_ms = 0;
   s.upload_ms = s.outage_ms = s.bucket_fault_one_in = 0;
+  s.segment_ms = s.flag_ms = s.upgrade_at_ms = 0;
+  s.mishap = sim::bucket_mishap::none;
   s.net = calm_swarm.net;
   s.disk_delay_us = calm_swarm.disk_delay_us;
   s.fault_ms = 10'000;
@@ -218,6 +220,47 @@ TEST_CASE("planted bug 80: erasure forgets the bucket") {
     s.erase_ms = 2000;
     s.late_changes = false;
   });
+}
+
+TEST_CASE("planted bug 81: a leader obeys its own retention flag") {
+  must_be_found(81, 20, [](sim::swarm& s) {
+    calm(s);
+    s.segment_bytes = 4096;
+    s.retention_ms = 6000;
+    s.trim_ms = s.flag_ms = s.transfer_ms = 500;
+    s.down_ms = 100;
+  });
+}
+
+void with_mishap(sim::swarm& s, sim::bucket_mishap mishap) {
+  calm(s);
+  s.nodes = s.voters = 3;
+  s.wrong_clocks = s.file_rot_ms = s.large_loss_ms = s.retention_ms = 0;
+  s.clients = 2;
+  s.think_ms = 200;
+  s.upload_ms = 200;
+  s.mishap = mishap;
+}
+
+TEST_CASE("planted bug 82: a lost pack is dropped although a stream needs it") {
+  must_be_found(82, 20, [](sim::swarm& s) { with_mishap(s, sim::bucket_mishap::packs_given_up); });
+}
+
+TEST_CASE("planted bug 83: a started copy deletes the packs of its original") {
+  must_be_found(83, 20, [](sim::swarm& s) { with_mishap(s, sim::bucket_mishap::started_copy); });
+}
+
+TEST_CASE("planted bug 84: a rewritten pack is deleted before a recovery can find its successor") {
+  must_be_found(84, 20, [](sim::swarm& s) {
+    with_mishap(s, sim::bucket_mishap::recovery);
+    s.manage_ms = 200;
+    s.erase_ms = 1000;
+    s.bucket_fault_one_in = 40;
+  });
+}
+
+TEST_CASE("planted bug 85: a node lets go of records that only its own bucket has") {
+  must_be_found(85, 20, [](sim::swarm& s) { with_mishap(s, sim::bucket_mishap::own_bucket); });
 }
 
 void busy_workers(sim::swarm& s) {

@@ -1,0 +1,46 @@
+// Reads a node's records while time stands still, to compare them with the model.
+#pragma once
+
+#include "actors/replica/log_store.hpp"
+#include "actors/streams/stream_reader.hpp"
+#include "apps/sim/model.hpp"
+#include "apps/sim/records.hpp"
+
+namespace cairn::sim {
+
+inline void add_records(std::vector<model_record>& to, const record_frame& frame,
+                        const std::string& stream) {
+  std::uint64_t i = 0;
+  for (const std::uint64_t value : decode_records(frame.payload.span())) {
+    to.push_back({stream, frame.base_offset.value() + i, frame.position.value() + i, value,
+                  frame.timestamp_ms});
+    ++i;
+  }
+}
+
+/// A read gives up after wrong bytes from two packs, and the cache may still have those of more.
+inline actors::read_outcome read_at_last(const actors::log_store& store,
+                                         const read_request& request) {
+  const actors::stream_reader reader(store.streams(), store.reader());
+  for (int attempts = 10;; --attempts) {
+    actors::read_outcome got = reader.read_history(request);
+    if (got.code != errc::unavailable || attempts == 1) return got;
+  }
+}
+
+/// The live records, at least up to position `end`.
+inline result<std::vector<model_record>> read_log(const actors::log_store& store,
+                                                  record_offset end) {
+  std::vector<model_record> records;
+  for (record_offset next; next < end;) {
+    const auto got = read_at_last(store, {log_query{.page = {next}}});
+    if (got.code != errc::none || got.reply.searched_to <= next)
+      return error{errc::unavailable, "cannot read the whole log: " + got.detail};
+    for (const record_frame& frame : got.reply.frames)
+      add_records(records, frame, frame.stream);
+    next = got.reply.searched_to;
+  }
+  return records;
+}
+
+}  // namespace cairn::sim

@@ -1,0 +1,92 @@
+#include "apps/sim/lone_node.hpp"
+
+#include "actors/state/stream_state.hpp"
+#include "apps/sim/bucket_advice.hpp"
+#include "apps/sim/scheduler.hpp"
+#include "proto/settings_codec.hpp"
+
+namespace cairn::sim {
+namespace {
+
+template <class Result>
+Result surely(Result outcome) {
+  CAIRN_CHECK(outcome.ok(), "a copy of a good disk fails: {}", outcome.error().detail);
+  return outcome;
+}
+
+}  // namespace
+
+bool lone_node::can_copy(const machine& from) {
+  if (!from.up() || from.writing || from.unfinished || from.flipped) return false;
+  const actors::stream_store_counts counts = from.streams->counts();
+  const log_index applied = from.store->streams()->summary().applied.entry.index;
+  return applied == from.status.visible && applied == from.status.last.index &&
+         counts.unready.empty() && counts.history.local_from <= counts.history.next_position &&
+         head_of(*from.store).has_catalog();
+}
+
+lone_node::lone_node(const machine& from, std::uint64_t seed,
+                     std::shared_ptr<storage::object_target> target, const std::string& cluster_id)
+    : disk_(from.disk.clone_crashed(seed, testing::crash_keep::all)) {
+  disk_->set_capacity_bytes(std::nullopt);
+  actors::log_store_config config = from.store->config();
+  config.history.target = std::move(target);
+  storage::recovery_report report;
+  store_ = *surely(actors::log_store::open(
+      *disk_, config, std::make_shared<actors::admission_control>(actors::log_limits{}),
+      std::make_shared<actors::log_observer>(), report));
+  last_ms_ = surely(store_->boot_state())->last_timestamp_ms;
+  static_cast<void>(surely(store_->publisher().publish(from.status.visible)));
+  streams_ = std::move(surely(store_->load_streams())->store);
+  streams_->set_members(from.node, {from.node});
+  keeper_ = std::make_unique<actors::history_keeper>(
+      *disk_, actors::keeper_config(config, cluster_id), store_->streams(), store_->reader());
+  keeper_->set_voters(from.node, {from.node});
+  keeper_->set_leading(true);
+}
+
+std::uint64_t lone_node::work(std::uint64_t now_ns) {
+  disk_->set_monotonic_ns(now_ns + 1);
+  disk_->set_now_ms(k_epoch_ms + static_cast<unix_ms>(now_ns / k_ns_per_ms));
+  const actors::history_effects kept = keeper_->work();
+  store_->admission().uploads.set(kept.status);
+  if (kept.command) keeper_->command_ended(write(*kept.command));
+  const actors::stream_effects stored = streams_->work();
+  if (stored.trim) store_->trim(*stored.trim);
+  return std::max(now_ns + k_ns_per_ms, kept.command ? 0 : std::min(kept.due_ns, stored.due_ns));
+}
+
+errc lone_node::write(const append_item& item) {
+  last_ms_ = std::max(last_ms_, disk_->now_ms());
+  const raft::entry e{.index = store_->log().next_index(),
+                      .term = store_->term(),
+                      .record_count = item.record_count,
+                      .base_offset = store_->log().next_offset(),
+                      .timestamp_ms = last_ms_,
+                      .payload = item.payload};
+  raft::persist_batch batch;
+  batch.ticket = raft::persist_ticket(e.index.value());
+  batch.entries.push_back(e);
+  std::vector<append_outcome> outcomes;
+  static_cast<void>(surely(store_->write(batch)));
+  static_cast<void>(surely(store_->publisher().publish(e.index)));
+  static_cast<void>(surely(store_->streams()->apply(e, outcomes)));
+  return outcomes.at(0).code;
+}
+
+record_offset lone_node::erase_everything() {
+  std::vector<append_item> trims;
+  store_->streams()->with_state([&](const actors::stream_state& state, const auto&) {
+    for (const auto* const s : state.streams())
+      trims.push_back(item_of({.stream = s->name, .what = proto::op::trim{s->next_offset}}));
+  });
+  for (const append_item& trim : trims)
+    write(trim);
+  const std::string patch =
+      proto::encode_patch({{setting_number("erase_within_ms").value(), k_erase_ms}});
+  const record_offset end = store_->log().next_offset();
+  write(item_of({.what = proto::op::patch_settings{patch}}));
+  return end;
+}
+
+}  // namespace cairn::sim

@@ -1,0 +1,38 @@
+// A copy of a member's disk that runs as a cluster of its own: beside the original, or after a
+// recovery. It has the real storage and keeper, but no Raft, and commits whatever it writes.
+#pragma once
+
+#include "apps/sim/machine.hpp"
+
+namespace cairn::sim {
+
+class lone_node {
+public:
+  /// The deadline of erase_everything().
+  static constexpr std::uint64_t k_erase_ms = 2000;
+
+  /// True if the machine runs, has a catalog, lacks no records, and has applied its whole log.
+  [[nodiscard]] static bool can_copy(const machine& from);
+  /// Opens a copy of the disk, but does not use `target` yet. @pre can_copy(from)
+  lone_node(const machine& from, std::uint64_t seed, std::shared_ptr<storage::object_target> target,
+            const std::string& cluster_id);
+
+  /// Does the background work that is due, and returns when to call it again.
+  [[nodiscard]] std::uint64_t work(std::uint64_t now_ns);
+  /// Returns the outcome.
+  errc write(const append_item& item);
+  /// Trims all streams, and sets a deadline. Returns the position at which all records were dead.
+  record_offset erase_everything();
+
+  [[nodiscard]] actors::log_store& store() const { return *store_; }
+  [[nodiscard]] record_offset erased_to() const { return streams_->counts().erasure.erased_to; }
+
+private:
+  const std::unique_ptr<testing::sim_env> disk_;  // has no faults, so its errors are fatal
+  std::unique_ptr<actors::log_store> store_;
+  std::unique_ptr<actors::stream_store> streams_;
+  std::unique_ptr<actors::history_keeper> keeper_;
+  unix_ms last_ms_ = 0;  // of the last entry
+};
+
+}  // namespace cairn::sim
