@@ -12,6 +12,7 @@ constexpr std::uint64_t k_readers_look_ns = 100'000'000;
 /// After that many failed PUTs, a job makes way for others, which may free space in the bucket.
 constexpr int k_upload_attempts_max = 20;
 constexpr int k_rewrite_attempts_max = 3;
+constexpr std::uint64_t k_search_steps_per_job = 16;
 
 pack_span span_of(const v1::PackRow& pack) {
   return {pack.begin(), pack.end()};
@@ -94,7 +95,9 @@ bool bucket_leader::must_yield(const own_job& job) const {
 }
 
 void bucket_leader::job_ended(const history_facts& now, history_effects& out) {
-  const own_job job = *std::exchange(job_, std::nullopt);
+  CAIRN_CHECK(job_.has_value(), "no job has ended");
+  const own_job job = *std::move(job_);
+  job_.reset();
   if (!job.verified) return;
   if (now.head.catalog().token() == job.row.token()) return tenure_.wrote(now.head.catalog());
   if (now.head.last_commit() != job.row.job()) return;
@@ -149,6 +152,8 @@ bucket_leader::maybe_command bucket_leader::choose_job(const history_facts& now)
     return begin_job(now, job_kind::catalog);
   if (tenure_.has_taken_over()) return finish_takeover(now);
   if (maybe_command mended = mend_losses(now)) return mended;
+  // A search for losses or holes ends at the newest pack, so it must be faster than the uploads.
+  if (has_more_ && ++search_steps_ % k_search_steps_per_job != 0) return std::nullopt;
   if (!tenure_.may_write()) return std::nullopt;
   // A sweep gets a step between two uploads, or a busy cluster would never erase.
   const bool uploads = now.upload && uploads_.is_due(now_ns()) && confirmer_.trouble().empty() &&

@@ -126,6 +126,7 @@ private:
   bool swept_last_ = false;       // the last choice of a job has given the sweep its turn
   std::uint64_t adopted_to_ = 0;  // the running takeover can rebuild no pack below this position
   std::uint64_t tidy_from_ = 0;   // an expired pack below this position could not be rewritten
+  std::uint64_t search_steps_ = 0;
   std::uint64_t tidy_retry_ns_ = 0;
   // The last commit and first position at which choose_packs() has found nothing.
   std::pair<std::uint64_t, record_offset> tidy_at_;

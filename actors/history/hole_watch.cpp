@@ -18,7 +18,8 @@ hole_watch::step hole_watch::advance(const v1::HistoryRow& head) {
   if (!head.may_have_holes() || !searching_.is_due(now_ns)) return {};
   if (!search_) {
     const std::uint64_t removals = streams_.summary().removals;
-    if (!trouble().empty() && removals == removals_ && now_ns < begun_ns_ + k_holes_again_ns)
+    if (!trouble().empty() && removals == removals_ && !advised_.is_done(streams_) &&
+        now_ns < begun_ns_ + k_holes_again_ns)
       return {};
     search_.emplace(0);
     next_ = 0;
@@ -66,6 +67,7 @@ result<bool> hole_watch::scan(hole_search& search) {
 hole_watch::step hole_watch::finish(hole_search& search) {
   const auto holes = streams_.with_state(
       [&](const stream_state& state, const auto&) { return search.finish(state, next_); });
+  advised_ = advised_trim::first_of(holes);
   search_.reset();
   const std::uint64_t now_ns = env_.monotonic_ns();
   searching_ = {.at_ns = now_ns + chore::k_pause_ns_min + 4 * (now_ns - begun_ns_)};

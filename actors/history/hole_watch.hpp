@@ -2,6 +2,7 @@
 // names their streams, until an operator has trimmed or deleted them here too.
 #pragma once
 
+#include "actors/history/advised_trim.hpp"
 #include "actors/history/chore.hpp"
 #include "actors/history/pack_builder.hpp"
 #include "actors/streams/stream_holes.hpp"
@@ -42,6 +43,7 @@ private:
   std::uint64_t begun_ns_ = 0;
   std::uint64_t removals_ = 0;
   std::uint64_t last_repair_ = 0;
+  advised_trim advised_;
   chore searching_;
 };
 

@@ -42,7 +42,7 @@ bool loss_watch::begin_search() {
   const std::uint64_t removals =
       streams_.with_state([](const stream_state& state, const auto&) { return state.removals(); });
   if (!std::exchange(has_news_, false) && !trouble().empty() && removals == removals_ &&
-      now_ns < begun_ns_ + k_search_again_ns)
+      !advised_.is_done(streams_) && now_ns < begun_ns_ + k_search_again_ns)
     return false;
   removals_ = removals;
   begun_ns_ = now_ns;
@@ -57,6 +57,7 @@ std::optional<pack_span> loss_watch::end_search() {
   searching_ = {.at_ns = now_ns + chore::k_pause_ns_min + k_rest_per_search * (now_ns - begun_ns_),
                 .trouble = is_needed ? search_->advice() : ""};
   if (lost && !is_needed) searching_.at_ns = now_ns + chore::k_pause_ns_min;  // more may be lost
+  advised_ = advised_trim::first_of(search_->needed());
   search_.reset();
   if (!lost) missing_at_.reset();
   return is_needed ? std::nullopt : lost;

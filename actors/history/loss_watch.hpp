@@ -3,6 +3,7 @@
 // may have died, or after ten minutes.
 #pragma once
 
+#include "actors/history/advised_trim.hpp"
 #include "actors/history/chore.hpp"
 #include "actors/history/loss_search.hpp"
 
@@ -43,6 +44,7 @@ private:
   std::uint64_t removals_ = 0;               // stream_state::removals() then
   std::vector<pack_row> missing_;            // of the last advance()
   bool has_news_ = false;                    // they have changed since the last search began
+  advised_trim advised_;
   chore searching_;
 };
 

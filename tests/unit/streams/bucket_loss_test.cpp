@@ -39,6 +39,38 @@ TEST_CASE("bucket: lost packs are given up once the streams that it names are tr
   CHECK(s.text(after) == s.kept.substr(after * 500));
 }
 
+TEST_CASE("bucket: the search for a lost pack's streams ends although uploads go on") {
+  tiered s;
+  s.fill(600, 1);
+  s.run(30);
+  s.target->bucket.lose(s.target->packs().at(0));
+  const std::size_t packs = s.target->packs().size();
+  s.fill(1200, 1);
+  s.work(5);
+  s.restart();
+  for (int i = 0; i < 60 && s.status.trouble.find("'kept'") == std::string::npos; ++i)
+    s.run(1);
+  CHECK(s.status.trouble.find("'kept'") != std::string::npos);
+  CHECK(s.target->packs().size() > packs);
+  CHECK(s.target->packs().size() < 2 * packs);
+}
+
+TEST_CASE("bucket: a lost pack is given up once its stream's retention has passed it") {
+  tiered s;
+  s.fill(100, 1);
+  settings_change limit;
+  limit[2] = 100;  // records
+  s.write({.stream = "kept", .what = proto::op::configure{limit}});
+  s.run(30);
+  s.target->bucket.lose(s.target->packs().at(0));
+  s.run(30);
+  REQUIRE(s.status.trouble.find("'kept' before offset") != std::string::npos);
+  s.fill(100, 1);
+  s.run(60);
+  CHECK(s.head().findings().missing_packs() == 0);
+  CHECK(s.status.trouble == "");
+}
+
 namespace {
 
 /// A few streams that grow, shrink and end at random, and what they should hold.
