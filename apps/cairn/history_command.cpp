@@ -90,8 +90,7 @@ int run_history_discard(const history_options& options, const global_options& gl
   const std::string question =
       fmt::format("This DELETES {} from the bucket, maybe the last copy of some records.",
                   count_of(*count, "unknown pack"));
-  if (const int code = options.confirmed || *count == 0 ? 0 : confirm(question); code != exit_ok)
-    return code;
+  if (const int code = options.confirmed ? 0 : confirm(question); code != exit_ok) return code;
   const auto answer =
       client->change("POST", "/v1/log/history/discard", fmt::format(R"({{"unknown":{}}})", *count));
   if (!answer) return report_failure(*client, answer.error(), global);
