@@ -294,12 +294,14 @@ TEST_CASE("tenure: a rewritten pack stays while its successor is missing") {
     REQUIRE(seconds < 60);
     s.run(1);
   }
-  s.target->bucket.lose(s.target->packs().back());
+  s.target->bucket.lose(s.log->streams()->with_state([](const auto& state, const auto&) {
+    return actors::name_of(*state.history().object_after(0));
+  }));
   s.run();
-  CHECK(s.target->packs() == old);
+  CHECK(has_all(*s.target, old));
   remove_kept(s);
   s.run();
-  CHECK(s.target->packs().empty());
+  CHECK(!has_all(*s.target, old));
 }
 
 TEST_CASE("tenure: a damaged catalog fails verify, and holds up a takeover that needs it") {

@@ -39,9 +39,9 @@ struct quoting_state : subscribed_state {
     v1::SavedConsumers saved;
     actors::subscription_table::backup_place place;
     REQUIRE(plain.subscriptions().save_ranges(place, plain.applied().next_position.value(), saved));
-    const std::array texts{about().last_error(), saved.SerializeAsString(),
+    const std::array shown{about().last_error(), saved.SerializeAsString(),
                            plain.take_changes(true).blocks.at(0)};
-    return std::ranges::count_if(texts, has_quote);
+    return std::ranges::count_if(shown, has_quote);
   }
 };
 
@@ -103,8 +103,8 @@ TEST_CASE("error texts: the run of an ack's results does not include them") {
   raft::entry e = entry_of_write({&c, 1}, s.plain.applied().entry.index.next(),
                                  s.plain.applied().next_position, s.now_ms);
   c.acks = acks;
-  e.payload = shared_bytes::from(
-      std::string(e.payload.text()) + std::string(proto::encode_write({&c, 1}).payload.text()));
+  e.payload = shared_bytes::from(std::string(e.payload.text()) +
+                                 std::string(proto::encode_write({&c, 1}).payload.text()));
   e.record_count = 2;
   s.apply(e);
   REQUIRE(s.plain.find("out")->next_offset == 2);
