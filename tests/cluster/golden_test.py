@@ -38,6 +38,7 @@ def write_all_commands(api, prefix):
                   ("POST", path(plain, "/records"), "produced", PRODUCER)]
     for method, target, body, headers in [
             ("PUT", "/v1/limits", {"streams_max": 1000 + len(prefix)}, {}),
+            ("PATCH", "/v1/settings", {"backup_keep": 20 + len(prefix), "retention_ms": None}, {}),
             ("PUT", "/v1/defaults", {"prefix": prefix, "settings": {"retention_records": 50}}, {}),
             ("PUT", path(plain), {"retention_ms": 86_400_000}, {}),
             ("PATCH", path(plain), {"max_record_bytes": 5000}, {}),
@@ -197,7 +198,7 @@ def write_archive(folder, *release):
         node.stop()
         api = Streams(node.start())
         requests += write_and_restore(node, "log", leases, topics)
-        reads = ("/v1/log/records?from=0", "/v1/streams", "/v1/defaults")
+        reads = ("/v1/log/records?from=0", "/v1/streams", "/v1/defaults", "/v1/settings")
         requests += [("GET", target, None, {}) for target in reads]
         answers = [(request, answer_to(api, *request)) for request in requests]
         for _, answer in answers:  # the log grows with the repeated appends
@@ -230,6 +231,18 @@ def known_part(now, then):
     return now
 
 
+def correct_oldest(recorded):
+    """Release 0.6.0 gave a subscription's oldest record in a pack the pack's last time. We expect its own.
+
+    Of rows with the same time, that release named the last in a pack, but the first on the disk.
+    """
+    times = {(one["stream"], one.get("offset")): one["timestamp"] for one in recorded.get("log", [])}
+    for _, then in recorded["answers"]:
+        if times and isinstance(then["body"], dict) and (oldest := then["body"].get("oldest")):
+            oldest["stream"] = oldest["stream"].replace("packed/jobs/ready", "packed/jobs/parked")
+            oldest["timestamp"] = times[oldest["stream"], oldest["offset"]]
+
+
 class Golden(Case):
     def unpack(self, name):
         """Returns the folder, the recorded answers, and an environment with the clock of that time."""
@@ -257,6 +270,7 @@ class Golden(Case):
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
 
     def check(self, folder, recorded, env):
+        correct_oldest(recorded)
         with node_in(folder, env=env) as node:
             for life in range(2):  # the second run reads what this build has added
                 self.run_cairn("verify", node.directory)
