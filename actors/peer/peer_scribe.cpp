@@ -64,15 +64,21 @@ void peer_scribe::cut(const std::string& reason) {
 /// Called by BASP when a connection has timed out, and for all connections at the end.
 void peer_scribe::graceful_shutdown() {
   if (reason_.empty()) reason_ = "timed out";
-  ::shutdown(socket_, SHUT_RDWR);
-  detach(&loop_, false);
+  end_connection(false);
 }
 
 /// Also lets BASP remove its route and proxies.
 bool peer_scribe::fail() {
-  ::shutdown(socket_, SHUT_RDWR);
-  detach(&loop_, true);
+  end_connection(true);
   return false;
+}
+
+/// Reports the reason before the peer can notice. The peer closes the other lane in turn, and the
+/// first lane to report gives the link its reason.
+void peer_scribe::end_connection(bool tell_basp) {
+  const caf::intrusive_ptr<peer_scribe> alive(this);
+  detach(&loop_, tell_basp);
+  ::shutdown(socket_, SHUT_RDWR);
 }
 
 void peer_scribe::detach_from(caf::io::abstract_broker* broker) {

@@ -70,6 +70,7 @@ private:
   bool hand_on(caf::byte_buffer& bytes);
   bool break_off();
   bool fail();
+  void end_connection(bool tell_basp);
   void read_next(state next, std::size_t size);
   [[nodiscard]] caf::byte_buffer& part() { return state_ == state::header ? header_ : payload_; }
   bool write();

@@ -118,8 +118,9 @@ TEST_CASE("peer hub: an envelope beyond the frame limit is refused by send, the 
   REQUIRE(n2->got.wait_up("n1"));
   // The receiver's limit holds too: a peer that announces more is cut.
   CHECK(n2->hub->send("n1", peer_lane::bulk, text_envelope("z", std::string(100'000, 'b'))));
-  REQUIRE(n1->got.wait_up("n2", false));
-  CHECK(n1->got.wait_line("a frame of 100"));
+  // The link is back too soon to be seen down.
+  REQUIRE(n1->got.wait_line("a frame of 100"));
+  CHECK_FALSE(n1->got.changes().at(1).up);
   CHECK(n1->got.wait_up("n2"));  // and may try again
 }
 
