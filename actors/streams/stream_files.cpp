@@ -120,7 +120,9 @@ status stream_files::write_manifest(const manifest& content) const {
   if (content.local_from != 0) put_numbers(bytes, content.local_from);
   std::string block;
   storage::put_block(block, bytes);
-  return storage::replace_with_copy(env_, path(k_manifest_name), as_byte_span(block));
+  return storage::replace_with_copy(
+      env_, path(k_manifest_name), as_byte_span(block),
+      [this](const std::string& file) { return manifest_content(file).ok(); });
 }
 
 status stream_files::mend_manifest() const {

@@ -44,7 +44,11 @@ bool keeps_copies_current(std::string_view meta) {
 
 status write_meta_file(storage::env& env, const std::string& path, std::string text) {
   text += checksum_line(text);
-  return storage::replace_with_copy(env, path, as_byte_span(text));
+  return storage::replace_with_copy(env, path, as_byte_span(text), [&](const std::string& file) {
+    const auto found = storage::read_whole_file(env, file, k_meta_file_bytes_max);
+    const auto trusted = read_meta_file(env, path);
+    return found && trusted && found->text() == trusted->text();
+  });
 }
 
 result<shared_bytes> read_meta_file(storage::env& env, const std::string& path) {

@@ -23,9 +23,13 @@ status refresh_copy(env& env, const std::string& path, byte_span bytes) {
   return written.code() == errc::disk_full ? remove_copy(env, path) : written;
 }
 
-status replace_with_copy(env& env, const std::string& path, byte_span bytes) {
+status replace_with_copy(env& env, const std::string& path, byte_span bytes,
+                         const std::function<bool(const std::string&)>& is_intact) {
   status written = replace_whole_file(env, path, bytes);
   if (written.code() == errc::disk_full && lacks_space(env, path, bytes.size())) {
+    if (!is_intact(path) && is_intact(copy_path(path))) {
+      if (auto restored = restore_from_copy(env, path); !restored) return restored;
+    }
     // Deletions wait for these files, so nothing else may be able to make room.
     if (auto removed = remove_copy(env, path); !removed) return removed;
     written = replace_whole_file(env, path, bytes);

@@ -4,6 +4,8 @@
 
 #include "storage/files/env.hpp"
 
+#include <functional>
+
 namespace cairn::storage {
 
 [[nodiscard]] inline std::string copy_path(const std::string& path) {
@@ -15,8 +17,9 @@ namespace cairn::storage {
 [[nodiscard]] status refresh_copy(env& env, const std::string& path, byte_span bytes);
 
 /// As replace_whole_file(), and then refresh_copy(). On a full disk, the old copy gives its space
-/// to the new file.
-[[nodiscard]] status replace_with_copy(env& env, const std::string& path, byte_span bytes);
+/// to the new file. If only the copy `is_intact`, it takes the place of the old file instead.
+[[nodiscard]] status replace_with_copy(env& env, const std::string& path, byte_span bytes,
+                                       const std::function<bool(const std::string&)>& is_intact);
 
 /// Durable on return. io_error.
 [[nodiscard]] status remove_copy(env& env, const std::string& path);

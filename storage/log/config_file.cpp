@@ -101,7 +101,9 @@ result<std::vector<stored_config>> read_config_file(env& env, const std::string&
 
 status write_config_file(env& env, const std::string& path,
                          const std::vector<stored_config>& configs) {
-  return replace_with_copy(env, path, encode_configs(configs));
+  return replace_with_copy(env, path, encode_configs(configs), [&env](const std::string& file) {
+    return read_config_file(env, file).ok();
+  });
 }
 
 }  // namespace cairn::storage

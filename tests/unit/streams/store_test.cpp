@@ -97,6 +97,24 @@ TEST_CASE("store: a full disk delays a checkpoint, and a failed sync stops the n
   CHECK(s.store->save().code() == errc::io_error);
 }
 
+TEST_CASE("store: a full disk keeps the intact one of a manifest and its copy") {
+  for (const char* damaged : {"manifest", "manifest.copy"}) {
+    sim_env env(1);
+    const actors::stream_files files(env, "/log");
+    REQUIRE(env.make_directories(files.directory()).ok());
+    actors::manifest content;
+    content.last_number = 7;
+    REQUIRE(files.write_manifest(content).ok());
+    env.flip_bit(files.path(damaged), 10);
+    env.set_capacity_bytes(1);
+    content.last_number = 8;
+    CHECK(files.write_manifest(content).code() == errc::disk_full);
+    const auto found = files.read_manifest();
+    REQUIRE(found.ok());
+    CHECK(found->last_number == 7);
+  }
+}
+
 TEST_CASE("store: a damaged checkpoint is rebuilt, unless its entries are gone") {
   for (const char* suffix : {".state", "manifest"}) {
     stored_streams s;
