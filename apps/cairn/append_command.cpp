@@ -24,6 +24,7 @@ constexpr std::uint64_t k_batch_records = 10'000;
 struct append_options : append_settings {
   std::string file = "-";
   line_format format = line_format::json;
+  csv_options csv;
   std::optional<std::uint64_t> batch_records;
   std::uint64_t batch_bytes = k_mib_bytes;
   std::uint64_t from_line = 1;
@@ -87,6 +88,11 @@ append_invocation invocation_of(const append_options& options, const global_opti
   add("--token-file", global.credentials.token_file);
   add("--stream", options.stream);
   add("--format", options.format == line_format::text ? "text" : "");
+  add("--format", options.format == line_format::csv ? "csv" : "");
+  const char delimiter = options.csv.delimiter;
+  if (delimiter != 0) add("--delimiter", delimiter == '\t' ? "tab" : std::string{delimiter});
+  add("--header-line", std::to_string(options.csv.header_line), "0");
+  add("--encoding", options.csv.is_windows_1252 ? "windows-1252" : "");
   add("--batch-bytes", std::to_string(options.batch_bytes), std::to_string(k_mib_bytes));
   return made;
 }
@@ -107,6 +113,7 @@ line_source_options source_options_of(const append_options& options, bool is_fil
   line_source_options made;
   made.name = options.file == "-" ? "standard input" : options.file;
   made.format = options.format;
+  made.csv = options.csv;
   made.batch_lines_max = options.batch_records.value_or(k_batch_records);
   made.batch_bytes_max = options.batch_bytes;
   made.full_batches = options.has_identity() || options.atomic;
@@ -207,8 +214,43 @@ int run_append(const append_options& options, const global_options& global) {
     if (total_bytes) command.own_producer = client->producer_id();
     print_visibly(stderr, append_advice(command, options, outcome));
   }
+  if (!outcome.failure && !global.quiet && source.is_one_array())
+    print_error(fmt::format("note: the array is stored as one record{}", k_split_array_advice));
   if (options.json_output) print_json(options, outcome, elapsed_s);
   return outcome.code;
+}
+
+void add_csv_options(CLI::App& command, append_options& options) {
+  // --format is declared first, and so is already set.
+  const auto needs_csv = [&options](const std::string&) -> std::string {
+    return options.format == line_format::csv ? "" : "needs --format csv";
+  };
+  const auto set_delimiter = [&options](const std::string& word) {
+    const bool is_tab = word == "tab" || word == "\\t";
+    if (!is_tab && (word.size() != 1 || word.find_first_of("\"\r\n") == 0))
+      throw CLI::ValidationError("--delimiter", "expected one character such as ';', or tab");
+    options.csv.delimiter = is_tab ? '\t' : word.front();
+  };
+  command
+      .add_option_function<std::string>(
+          "--delimiter", set_delimiter,
+          "CSV: the character between fields, or tab. By default the header shows it")
+      ->check(needs_csv)
+      ->option_text("CHAR");
+  command
+      .add_option("--header-line", options.csv.header_line,
+                  "CSV: the line with the names. The lines above it are skipped")
+      ->transform(whole_number(1, 100'000))
+      ->check(needs_csv)
+      ->option_text("N");
+  command
+      .add_option_function<std::string>(
+          "--encoding",
+          [&options](const std::string& name) { options.csv.is_windows_1252 = name != "utf-8"; },
+          "CSV: the encoding of a file without a byte order mark")
+      ->transform(CLI::IsMember({"utf-8", "windows-1252", "cp1252"}, CLI::ignore_case))
+      ->check(needs_csv)
+      ->option_text("utf-8|windows-1252 [utf-8]");
 }
 
 void add_identity_options(CLI::App& command, append_options& options) {
@@ -252,16 +294,18 @@ void add_append_command(CLI::App& app, const global_options& global, int& code) 
                    "The stream to append to; created if it does not exist")
       ->envname("CAIRN_STREAM")
       ->capture_default_str();
-  const std::map<std::string, line_format> formats{{"json", line_format::json},
-                                                   {"text", line_format::text}};
+  const std::map<std::string, line_format> formats{
+      {"json", line_format::json}, {"text", line_format::text}, {"csv", line_format::csv}};
   command
       ->add_option(
           "--format", options->format,
           "json: each line is a JSON value, stored byte for byte; an indented value is stored on "
           "one line; blank lines are skipped. text: each line is stored as a JSON string, or as "
-          "bytes if it is not UTF-8")
+          "bytes if it is not UTF-8. csv: each row below the header is stored as an object of "
+          "strings")
       ->transform(choice_of(formats))
-      ->option_text("json|text [json]");
+      ->option_text("json|text|csv [json]");
+  add_csv_options(*command, *options);
   command->add_option("--batch-records", options->batch_records, "Maximum lines per request")
       ->transform(whole_number(1, 100'000))
       ->option_text(fmt::format("COUNT [{}]", k_batch_records));
@@ -290,6 +334,7 @@ void add_append_command(CLI::App& app, const global_options& global, int& code) 
       "  cairn append events.ndjson.gz\n"
       "  journalctl -f -o json | cairn append -\n"
       "  cairn append --format text notes.txt\n"
+      "  cairn append --format csv orders.csv\n"
       "  cairn append --producer host-1 events.ndjson    # safe to repeat\n"
       "  echo '{\"order\":17}' | cairn append --idempotency-key order-17 -\n");
   command->callback([options, &global, &code] { code = run_append(*options, global); });

@@ -57,6 +57,8 @@ std::string excerpt_of(const json_joiner& joiner) {
 
 constexpr std::string_view k_second_value =
     "a second JSON value starts on the same line; 'jq -c . FILE' puts each on its own line";
+constexpr std::string_view k_other_formats =
+    " (for CSV use --format csv, for plain text use --format text)";
 constexpr std::string_view k_json_not_utf8 =
     "invalid UTF-8; if the whole file is Latin-1, convert it: 'iconv -f latin1 -t utf8 FILE'";
 
@@ -89,10 +91,16 @@ result<std::optional<line_batch>> line_source::next() {
 
 status line_source::skip_lines(std::uint64_t count) {
   skips_start_ = count > 0;
-  while (count > 0 && !deferred_) {
+  if (skips_start_ && needs_header()) {
+    if (auto good = read_header(); !good) return good;
+  }
+  return skip_to(count + 1);
+}
+
+status line_source::skip_to(std::uint64_t line) {
+  while (line_ < line && !deferred_) {
     if (take_line()) {
       next_line_ = line_;
-      --count;
     } else if (at_end_) {
       return error{errc::invalid_argument,
                    fmt::format("{} has only {} lines", options_.name, line_ - 1)};
@@ -106,12 +114,58 @@ status line_source::skip_lines(std::uint64_t count) {
   return deferred_ ? status(*deferred_) : status();
 }
 
+// Looks ahead in the buffer. A pipe that pauses is judged on what it has sent, if that is a table.
+status line_source::read_header() {
+  CAIRN_CHECK(line_ == 1, "line {} is past the header", line_);
+  std::uint64_t lines = 0;
+  for (bool wait = true; !deferred_;) {
+    const auto before = static_cast<std::ptrdiff_t>(buffer_.size());
+    const auto filled = fill(wait);
+    if (!filled) return filled.error();
+    lines += static_cast<std::uint64_t>(std::count(buffer_.begin() + before, buffer_.end(), '\n'));
+    wait = *filled == input_state::nothing_yet;
+    // A row can have many lines, so take more while that needs no waiting.
+    const bool is_final = at_end_ || damage_ahead_ || line_is_too_long() ||
+                          lines > options_.csv.header_line + k_csv_sample_rows * (wait ? 1 : 100);
+    if (deferred_ || (!wait && !is_final)) continue;
+    const std::size_t size = at_end_ ? buffer_.size() : buffer_.rfind('\n') + 1;
+    auto found = find_csv_header(std::string_view(buffer_).substr(0, size), options_.csv);
+    if (!is_final && !(found && found->has_rows && found->names.size() > 1)) continue;
+    if (!found) {
+      deferred_ = error{found.code(), fmt::format("{}, {}", options_.name, found.error().detail)};
+      break;
+    }
+    header_ = std::move(*found);
+    has_header_ = true;
+    if (header_.has_title && options_.warn) {
+      options_.warn(fmt::format("{}: the header is in line {}; the title above it is skipped",
+                                options_.name, header_.line));
+    }
+    break;
+  }
+  return skip_to(header_.next_line);
+}
+
 status line_source::read_record(bool wait) {
+  if (needs_header()) {
+    if (auto good = read_header(); !good) return good;
+  }
   while (!pending_ && !deferred_) {
     if (const auto line = take_line()) {
-      options_.format == line_format::text ? take_text(*line) : take_json(*line);
+      switch (options_.format) {
+        case line_format::json:
+          take_json(*line);
+          break;
+        case line_format::text:
+          take_text(*line);
+          break;
+        case line_format::csv:
+          take_csv(*line);
+          break;
+      }
     } else if (at_end_) {
       if (joiner_.is_open()) refuse_joined("the input ends before this JSON value does");
+      if (row_.is_open) refuse("a quote is left open", next_line_ + 1);
       break;
     } else if (line_is_too_long()) {
       refuse(fmt::format("longer than {} bytes", options_.line_bytes_max), line_ + 1);
@@ -129,7 +183,11 @@ result<input_state> line_source::fill(bool wait) {
   buffer_.erase(0, taken_);
   scanned_ -= std::exchange(taken_, 0);
   const std::size_t before = buffer_.size();
-  auto state = input_.read(buffer_, wait);
+  auto state = damage_ahead_ ? result<input_state>(*damage_ahead_) : input_.read(buffer_, wait);
+  if (state.code() == errc::invalid_argument && needs_header()) {
+    damage_ahead_ = state.error();
+    return input_state::end;
+  }
   if (state.code() == errc::invalid_argument) {
     is_damaged_ = true;
     refuse(state.error().detail, std::nullopt);
@@ -195,7 +253,8 @@ std::optional<std::string_view> line_source::take_line() {
   input_bytes_ += scanned_ - taken_;
   taken_ = scanned_;
   ++line_;
-  if (line.ends_with('\r')) line.remove_suffix(1);
+  // In CSV it may be part of a quoted field.
+  if (line.ends_with('\r') && options_.format != line_format::csv) line.remove_suffix(1);
   // On any line, because files get joined.
   return line.starts_with('\xef') ? net::without_byte_order_mark(line) : line;
 }
@@ -208,6 +267,23 @@ void line_source::take_text(std::string_view line) {
         "{}, line {} is not UTF-8; such lines are stored as bytes", options_.name, next_line_));
   }
   pending_ = {line, is_bytes};
+}
+
+void line_source::take_csv(std::string_view line) {
+  row_.add(line, header_.dialect);
+  if (row_.is_open) {
+    if (row_.bytes > options_.line_bytes_max)
+      refuse(fmt::format("a quote is left open for more than {} bytes", options_.line_bytes_max),
+             next_line_ + 1);
+  } else if (row_.is_blank()) {
+    next_line_ = line_;
+  } else if (auto object = header_.object_of(row_)) {
+    object_ = std::move(*object);
+    pending_ = {object_, false};
+  } else if (!refuse_other_file(line)) {
+    // The lines that a stray quote has swallowed are rows of their own.
+    refuse(object.error().detail, row_.fault.empty() ? line_ : next_line_ + 1);
+  }
 }
 
 void line_source::take_json(std::string_view line) {
@@ -225,7 +301,8 @@ void line_source::take_json(std::string_view line) {
   after_invalid_.reset();
   const auto state = joiner_.add(line);
   if (state == json_joiner::state::followed) {
-    refuse(k_second_value, line_);
+    const bool may_be_csv = !any_record_ && !line.starts_with('{') && !line.starts_with('[');
+    refuse(fmt::format("{}{}", k_second_value, may_be_csv ? k_other_formats : ""), line_);
   } else if (state == json_joiner::state::complete && !net::is_utf8(line)) {
     refuse(k_json_not_utf8, line_);
   } else if (state != json_joiner::state::open) {
@@ -272,6 +349,8 @@ void line_source::add_pending(line_batch& batch) {
   batch.body += '\n';
   batch.records.push_back({next_line_, line_, std::exchange(input_bytes_, 0), pending_->is_bytes});
   next_line_ = line_;
+  is_one_array_ =
+      !any_record_ && options_.format == line_format::json && pending_->text.starts_with('[');
   any_record_ = true;
   pending_.reset();
 }
@@ -295,8 +374,7 @@ void line_source::refuse_json_line(std::string_view line, const std::string& why
         "expected JSON, found NUL bytes: binary data, or UTF-16 without a byte order mark", line_);
   // After the first record, starting again in another format would store lines twice.
   if (any_record_ || line.starts_with("{\"")) return refuse(why, line_);
-  refuse(why + " (for plain text use --format text)",
-         next_line_ == 1 ? std::nullopt : std::optional(line_));
+  refuse(why + std::string(k_other_formats), next_line_ == 1 ? std::nullopt : std::optional(line_));
 }
 
 // Also finds the line after the value, as far as that needs no waiting.

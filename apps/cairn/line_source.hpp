@@ -1,7 +1,9 @@
 #pragma once
-// Reads a file or pipe as batches of records. A record is a line, or an indented JSON value. So
-// every record starts on a line of its own, and a line number is enough to continue anywhere.
+// Reads a file or pipe as batches of records. A record is a line, an indented JSON value or a row
+// of CSV. So every record starts on a line of its own, and a line number is enough to continue
+// anywhere.
 
+#include "apps/cairn/csv_header.hpp"
 #include "apps/cairn/json_joiner.hpp"
 #include "apps/cairn/line_batch.hpp"
 #include "apps/cairn/text_input.hpp"
@@ -21,6 +23,7 @@ namespace cairn::cli {
 enum class line_format : std::uint8_t {
   json,  ///< JSON values; blank lines are skipped
   text,  ///< text, stored as JSON strings; lines that are not UTF-8 are stored as bytes
+  csv,   ///< rows below a header, stored as objects of strings
 };
 
 /// Ends the message about an array that is too large.
@@ -35,7 +38,8 @@ struct line_source_options {
   std::uint64_t line_bytes_max = 16 * k_mib_bytes;  ///< also for a joined value
   /// Batches depend only on the input, not on its timing: next() waits until a batch is full.
   bool full_batches = false;
-  /// Called once, for the first line that is not UTF-8.
+  csv_options csv{};
+  /// Called once: for the first line that is not UTF-8, or for a title that is skipped.
   std::function<void(const std::string&)> warn{};
 };
 
@@ -51,7 +55,8 @@ public:
   /// all records before it were returned; io_error: cannot read; unavailable: interrupted.
   [[nodiscard]] result<std::optional<line_batch>> next();
 
-  /// Skips lines without checking them. invalid_argument: there are fewer, or the input is damaged.
+  /// Skips the first lines without checking them, but reads a CSV header. invalid_argument: there
+  /// are fewer, or the input is damaged.
   [[nodiscard]] status skip_lines(std::uint64_t count);
 
   /// Number of the first line that was neither returned nor skipped, from 1.
@@ -72,9 +77,12 @@ public:
   /// True if the input has turned out to be compressed or not UTF-8, so that its size says little.
   [[nodiscard]] bool is_converted() const { return input_.is_converted(); }
 
+  /// True if the only record so far is a JSON array, as in an export.
+  [[nodiscard]] bool is_one_array() const { return is_one_array_; }
+
 private:
   struct pending_record {
-    std::string_view text;  // in buffer_ or joiner_, which do not change while it waits
+    std::string_view text;  // in buffer_, joiner_ or object_, which do not change while it waits
     bool is_bytes = false;
   };
 
@@ -86,6 +94,12 @@ private:
   [[nodiscard]] std::optional<std::string_view> take_line();
   // Sets pending_ or deferred_, unless the input has ended or has nothing yet.
   [[nodiscard]] status read_record(bool wait);
+  [[nodiscard]] status skip_to(std::uint64_t line);
+  [[nodiscard]] bool needs_header() const {
+    return options_.format == line_format::csv && !has_header_;
+  }
+  [[nodiscard]] status read_header();
+  void take_csv(std::string_view line);
   void take_text(std::string_view line);
   void take_json(std::string_view line);
   void join_json(std::string_view line);
@@ -98,6 +112,9 @@ private:
   text_input input_;
   line_source_options options_;
   json_joiner joiner_;
+  csv_header header_;
+  csv_row row_;
+  std::string object_;  // row_ as JSON
   std::string buffer_;
   std::size_t taken_ = 0;    // bytes of buffer_ already returned
   std::size_t scanned_ = 0;  // no newline between taken_ and here
@@ -107,6 +124,8 @@ private:
   bool lines_end_with_cr_ = false;
   bool is_damaged_ = false;
   bool any_record_ = false;
+  bool is_one_array_ = false;
+  bool has_header_ = false;
   // Invariant: next_line_ <= line_. The lines between them are those of the current record.
   std::uint64_t next_line_ = 1;
   std::uint64_t line_ = 1;          // the line that take_line() returns next
@@ -115,6 +134,7 @@ private:
   std::size_t previous_bytes_ = 0;
   std::optional<pending_record> pending_;
   std::optional<error> deferred_;
+  std::optional<error> damage_ahead_;  // at the end of buffer_, met while looking for the header
   std::optional<std::uint64_t> after_invalid_;
 };
 

@@ -227,6 +227,74 @@ class Input(Case):
                 self.assertNotIn("--from-line", said)
                 self.assertEqual(self.stored(), [first])
 
+    def test_an_exported_array_gets_a_note(self):
+        self.assertIn("jq -c '.[]'", self.append(b'[\n {"a":1},\n {"a":2}\n]\n'))
+        self.assertEqual(self.stored(), [[{"a": 1}, {"a": 2}]])
+        self.assertNotIn("jq", self.append(b"[1]\n[2]\n"))
+
+    def csv(self, data, *arguments, code=0):
+        return self.append(data.encode() if isinstance(data, str) else data, "--format", "csv", *arguments, code=code)
+
+    def test_csv_as_spreadsheets_save_it(self):
+        plain = 'item,price\nthé €,"1,50"\nmug,007\n'
+        semicolons = "item;price\nthé €;1,50\nmug;007\n"
+        for data, *arguments in (
+                [plain], [semicolons], [semicolons.replace(";", "\t").encode("utf-16")], [plain.encode("utf-8-sig")],
+                [gzip.compress(plain.encode())], [plain.rstrip()], ["sep=|\n" + semicolons.replace(";", "|")],
+                *([plain.replace("\n", end)] for end in ("\r\n", "\r", "\r\r\n", ",,\n", "\n \n,\n")),
+                ['item , "price"\nthé €, "1,50"\nmug, 007\n'], ["Sales, May;\nby Ada;\n;\n" + semicolons],
+                ["Sales, May\nby Ada, Bo\n\n" + semicolons],
+                [plain.encode("cp1252"), "--encoding", "Windows-1252"], ['"a,b\n' + plain, "--header-line", "2"]):
+            with self.subTest(data):
+                self.csv(data, *arguments)
+                self.assertEqual(self.stored(), [{"item": "thé €", "price": "1,50"}, {"item": "mug", "price": "007"}])
+        self.assertIn("the header is in line 3", self.csv("Sales\n\n" + plain))
+
+    def test_csv_values_stay_as_typed(self):
+        upper = bytes(range(128, 256)).decode("cp1252", "ignore")
+        for data, expected, *arguments in (
+                ('a,b\r\n"x\r\n\n""y""", 5" \r\n', [{"a": 'x\r\n\n"y"', "b": ' 5" '}]), ("", []), ("a,b\n", []),
+                (",a\n0,x\n", [{"index": "0", "a": "x"}]), ("a\nx;y\n\nz\n", [{"a": "x;y"}, {"a": "z"}]),
+                ("a,b;c\n1;2\n", [{"a,b": "1", "c": "2"}]),
+                ("a,b\nx,N/A\ny,1\nz,2\n", [{"a": "x", "b": "N/A"}, {"a": "y", "b": "1"}, {"a": "z", "b": "2"}]),
+                (f"a\n{upper}\n".encode("cp1252"), [{"a": upper}], "--encoding", "windows-1252")):
+            with self.subTest(data):
+                self.csv(data, *arguments)
+                self.assertEqual(self.stored(), expected)
+
+    def test_csv_with_a_doubtful_header_stores_nothing(self):
+        table = "a;b;c\n1;2;3\n4;5;6\n"
+        for data, said in (
+                *((above + table, "--header-line 2") for above in ("Sales\n", "Sales, May\n", "x;;y\n", "x;y;z\n")),
+                ("Account;17\nOwner;Ada\n\n" + table, "--header-line 4"), ("a,b;c\n1,2;3\n", "--delimiter"),
+                ("a,a\n1,2\n", "line 1: the name 'a' is repeated"), ('"a,b\n1,2\n', "line 1: a quote is left open"),
+                (b"a,b\n1,2\n\xe9,3\n", "line 3: .*--encoding windows-1252"), ("Sales\n\na;b\n", "--header-line 3")):
+            with self.subTest(data):
+                self.assertRegex(self.csv(data, code=1), said)
+                self.assertEqual(self.stored(), [])
+        for data in (b"a,b\n", b'"a","b"\n', b'"a"\t"b"\n', b"2024;2025\n"):
+            self.assertIn("--format csv", self.append(data, code=1))
+        self.assertIn("needs --format csv", self.append(b"", "--delimiter", ";", code=2))
+
+    def test_csv_continues_after_a_bad_row(self):
+        for bad in (b"x\n", b'"x\ny"|2|3\n', b'"x|2\n'):
+            said = self.csv(b"junk\na|b\n1|2\n" + bad + b"\xe9|4\n", "--delimiter", "|", "--header-line", "2",
+                            "--encoding", "windows-1252", code=1)
+            self.assertIn("line 4: ", said)
+            self.shell(re.search(r"^ +(cairn append .*)", said, re.M)[1])
+            self.assertEqual(self.stored(), [{"a": "1", "b": "2"}, {"a": "é", "b": "4"}])
+        self.csv(gzip.compress(b"a,b\n1,2\n")[:-4], code=1)
+        self.assertEqual(self.stored(), [{"a": "1", "b": "2"}])
+
+    def test_csv_from_a_pipe_is_stored_as_it_comes(self):
+        self.stream = "piped"
+        with subprocess.Popen([bin_dir() / "cairn", "-s", self.node.url, "append", "-q", "--stream", self.stream,
+                               "--format", "csv"], stdin=subprocess.PIPE, bufsize=0, env=clean_environment()) as child:
+            child.stdin.write(b"a,b\n1,2\n3,")
+            wait_until(lambda: self.stored() == [{"a": "1", "b": "2"}], 60, "the first row")
+            child.stdin.write(b"4\n")
+        self.assertEqual(self.stored(), [{"a": "1", "b": "2"}, {"a": "3", "b": "4"}])
+
 
 if __name__ == "__main__":
     main()

@@ -79,6 +79,7 @@ extern "C" int command_input_fuzz(const std::uint8_t* data, std::size_t size) {
   if (!net::compression_of(bytes)) {
     cli::check_batches(bytes, cli::line_format::json);
     cli::check_batches(bytes, cli::line_format::text);
+    cli::check_batches(bytes, cli::line_format::csv);
   }
   const auto time = cli::http_time_of(bytes);
   CAIRN_CHECK(!time || net::parse_time(*time), "a node would refuse the time");
