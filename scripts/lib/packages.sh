@@ -17,9 +17,10 @@ readonly packages_test=(
   iproute2 iptables util-linux libnetfilter-queue-dev
   python3-httpx kcat python3-confluent-kafka python3-kafka python3-lz4 python3-snappy python3-zstandard
 )
-# For scripts/test --long: the package of the Python client.
+# For scripts/test --long: the package of the Python client, and the frameworks that it must fit into.
 readonly packages_long=(
   mypy python3-pip python3-setuptools python3-venv python3-wheel
+  python3-django python3-gevent python3-gunicorn python3-pydantic
 )
 # For scripts/lint. The other linters come from fetch_linters (linters.sh). mypy needs the types of httpx.
 readonly packages_lint=(

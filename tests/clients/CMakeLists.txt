@@ -2,6 +2,8 @@
 cairn_script_test(python_cluster_test.py TIMEOUT 600)
 cairn_script_test(python_package_test.py TIMEOUT 600 TIER long)
 cairn_script_test(python_docs_test.py TIMEOUT 600)
+cairn_script_test(python_frameworks_test.py TIMEOUT 600 TIER long)
+cairn_script_test(python_process_test.py TIMEOUT 600)
 cairn_script_test(python_kafka_test.py TIMEOUT 400)
 cairn_script_test(python_test.py TIMEOUT 400)
 cairn_script_test(python_work_test.py TIMEOUT 400)

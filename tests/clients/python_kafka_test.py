@@ -31,6 +31,21 @@ class KafkaRecords(WireCase):
                 self.assertEqual(seen, [("", False, None, None)] * 2)
             self.assertEqual(client.append(stream, 1).offset, 3)
 
+    def test_a_whole_topic_and_the_warning_about_a_part_of_it(self):
+        for partition in range(2):
+            self.store(batch(Record(b"x")), partition)
+        with cairn.Client(self.node.url) as client:
+            last = client.last(self.name + "~")
+            self.assertEqual([one.stream for one in last.records], [self.name, self.name + "~1"])
+            self.assertIn(self.name + "~", client.create_subscription("part", stream=self.name).warning)
+            with self.assertLogs("cairn") as logs:
+                client.work("part", lambda job: None, until_idle=True)
+            self.assertIn(self.name + "~", logs.output[0])
+
+    def test_the_kafka_port_is_named(self):
+        with cairn.Client("%s:%d" % self.node.kafka_address) as client:
+            self.assertRaisesRegex(cairn.Unavailable, r"\d: this is the Kafka port", client.append, "s", 1)
+
 
 if __name__ == "__main__":
     main()

@@ -4,8 +4,10 @@ import importlib.util
 import logging
 import os
 import socket
+import subprocess
 import sys
 import tempfile
+import textwrap
 import threading
 import time
 import unittest
@@ -79,12 +81,21 @@ class NodeCase(Case):
         if base:
             os.makedirs(base, exist_ok=True)
         folder = Path(cls.enterClassContext(tempfile.TemporaryDirectory(dir=base)))
-        cls.node = cls.enterClassContext(Node(folder / "n1", args=SMALL)).start()
+        cls.node = cls.enterClassContext(Node(folder / "n1", args=[*SMALL, "--webhook-allow", "127.0.0.1"])).start()
 
     def setUp(self):
         super().setUp()
         self.name = f"t{time.monotonic_ns()}"
         self.client = self.enterContext(cairn.Client(self.node.url))
+
+    def run_program(self, text, code=0):
+        """It has `self.name` as NAME, and finds the node by a host name. With `code` None, it may end in any way."""
+        (self.dir / "program.py").write_text(f"NAME = {self.name!r}\n{textwrap.dedent(text)}")
+        done = subprocess.run([sys.executable, self.dir / "program.py"], capture_output=True, text=True,
+                              env=environment("localhost:%d" % self.node.http_address[1]), timeout=LIMIT_S)
+        if code is not None:
+            self.assertEqual(done.returncode, code, done.stderr)
+        return done
 
 
 class Relay:
@@ -92,6 +103,7 @@ class Relay:
 
     def __init__(self, case: unittest.TestCase, node):
         self.node, self.lost, self.refusing, self._text, self._then = node, 0, False, None, None
+        self.bytes_per_s = float("inf")  # towards the node
         self._listener = case.enterContext(socket.create_server(("127.0.0.1", 0)))
         case.addCleanup(self._listener.shutdown, socket.SHUT_RDWR)
         self.url = "http://127.0.0.1:%d" % self._listener.getsockname()[1]
@@ -114,6 +126,7 @@ class Relay:
                     self._text = None
                     doomed.set()
                 node.sendall(data)
+                time.sleep(len(data) / self.bytes_per_s)
             node.shutdown(socket.SHUT_RDWR)
 
     def _answer(self, node, client, doomed):

@@ -3,6 +3,7 @@
 from python_support import LIMIT_S, SMALL, Background, NodeCase, Relay, environment, values, within_limit
 
 import asyncio
+import dataclasses
 import http.server
 import os
 import pickle
@@ -13,6 +14,7 @@ import sys
 from datetime import datetime, timedelta, timezone
 from decimal import Decimal
 from unittest import mock
+from uuid import UUID
 
 import cairn
 from cairn import Append, Message
@@ -46,6 +48,19 @@ class Appending(NodeCase):
         self.assertEqual((first.offset, first.timestamp, first.value, first.key, first.headers),
                          (receipt.offset, receipt.timestamp, None, "ключ", {"From": "é\n"}))
         self.assertEqual((second.value, second.key, second.headers), (b"x", "", {}))
+
+    def test_common_types_are_stored_as_plain_json_at_any_depth(self):
+        line = dataclasses.make_dataclass("Line", ["price", "more"], slots=True)
+        noon = datetime(2026, 1, 2, 12, tzinfo=timezone(timedelta(hours=1)))
+        self.client.append(self.name, line(Decimal("1.10"), [line(noon, UUID(int=1))]), headers={"due": noon})
+        self.client.append(self.name, [line(1, {noon.date(): noon.date()})])
+        first, second = self.client.read(self.name)
+        inner = {"price": "2026-01-02T12:00:00+01:00", "more": str(UUID(int=1))}
+        self.assertEqual(first.value, {"price": "1.10", "more": [inner]})
+        self.assertEqual(first.headers, {"due": "2026-01-02T11:00:00Z"})
+        self.assertEqual(second.value, [{"price": 1, "more": {"2026-01-02": "2026-01-02"}}])
+        for mistake in (line, [Message(1)], first, {"in": b"bytes"}):
+            self.assertRaises(TypeError, self.client.append, self.name, mistake)
 
     def test_no_record_of_another_client_stops_a_reader(self):
         self.post(b"text", {"Content-Type": "text/plain"})
@@ -172,6 +187,14 @@ class Reading(NodeCase):
         self.assertEqual(values(self.client.read(self.name, 900, limit=1200)), list(range(900, 2100)))
         self.assertEqual(values(self.client.read(self.name, "latest")), [])
         self.assertEqual(values(self.client.read(self.name, limit=0)), [])
+
+    def test_last_has_all_pages_and_the_place_to_go_on_from(self):
+        self.client.append_atomic(Append(f"{self.name}/{n}", "old", n) for n in reversed(range(5)))
+        with mock.patch("cairn._reading._PAGE_ITEMS", 2):
+            last = self.client.last(self.name)
+        self.assertEqual(values(last.records), list(range(5)))
+        self.client.append(self.name + "/0", "new")
+        self.assertEqual(values(self.client.read_log(self.name, last.next_position)), ["new"])
 
     def test_reads_start_at_a_time(self):
         receipt = self.client.append(self.name, 1)

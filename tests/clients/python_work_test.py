@@ -11,7 +11,7 @@ from datetime import datetime, timedelta, timezone
 
 import cairn
 from cairn import Ack, Append
-from harness.case import main, wait_until
+from harness.case import long, main, wait_until
 
 
 class Work(NodeCase):
@@ -141,6 +141,88 @@ class Work(NodeCase):
         self.work(handle, stop=stop)
         [row] = self.client.pending(self.name, "delayed")
         self.assertGreater(row.due, datetime.now(timezone.utc) + timedelta(hours=23))
+
+    def test_a_delay_uses_no_attempt(self):
+        self.subscribe(range(3), max_attempts=1)
+        calls = []
+
+        def handle(job):
+            calls.append(job.value)
+            if job.value == 1 and calls.count(1) < 3:
+                raise cairn.Delay(1)
+            return Append(self.out, job.attempt)
+        self.work(handle, batch=3)
+        self.assertEqual((calls, values(self.client.read(self.out))), ([0, 1, 1, 1, 2], [1, 1, 1]))
+        self.assertIsNone(self.client.subscription(self.name).last_error)
+
+    def test_a_record_waits_for_its_due_time(self):
+        jobs = [cairn.Message(days, headers={"due": datetime.now() + timedelta(days)}) for days in (1, -1)]
+        self.assertEqual(self.subscribe(jobs, order="none", due_header="due").settings.due_header, "due")
+        [lease] = wait_until(lambda: self.client.pull(self.name, wait_ms=1000), LIMIT_S, "a lease")
+        self.assertEqual(values(lease.records), [-1])
+
+    def test_start_seek_and_redrive(self):
+        first, second = (self.client.append(self.name + "/in", n) for n in range(2))
+        self.subscribe([2], start=second.position, max_attempts=1, dead_letter=self.name + "/dead")
+        self.work(lambda job: 1 // 0)
+
+        def delivered():
+            seen = []
+            self.work(lambda job: seen.append(job.value))
+            return seen
+        self.assertEqual(self.client.redrive(self.name, limit=1), cairn.Redriven(1, 0, 1, 2))
+        self.assertEqual(self.client.redrive(self.name), cairn.Redriven(1, 0, 2, 2))
+        self.assertEqual(delivered(), [1, 2])
+        for start, expected in ((first.timestamp, [0, 1, 2]), (second.position, [1, 2]), ("latest", [])):
+            self.assertEqual(self.client.seek(self.name, start).settings.from_position, second.position)
+            self.assertEqual(delivered(), expected)
+
+    def test_a_webhook_has_headers(self):
+        made = self.subscribe([1], paused=True, webhook={"url": self.node.url, "headers": {"X-Key": "secret"}})
+        self.assertEqual(made.settings.webhook["header_names"], ["x-key"])
+        changed = self.client.update_subscription(self.name, webhook={"headers": None})
+        self.assertEqual(changed.settings.webhook["header_names"], [])
+
+    def test_a_thread_that_runs_too_long_frees_its_slot_and_its_result_is_dropped(self):
+        self.subscribe([1], max_attempts=1)
+        release = threading.Event()
+        self.work(lambda job: release.wait(LIMIT_S) and Append(self.out, "late"), concurrency=2, max_time_ms=10)
+        release.set()
+        self.assertIn("max_time_ms", self.rows("parked")[0][3])
+        self.client.resume(self.name)
+        self.work(lambda job: Append(self.out, "in time"), max_time_ms=600_000)
+        self.assertEqual(values(self.client.read(self.out)), ["in time"])
+
+    def work_async(self, handler, **options):
+        async def run():
+            async with cairn.AsyncClient(self.node.url) as client:
+                await client.work(self.name, handler, concurrency=1, until_idle=True, **options)
+        within_limit(asyncio.run, run())
+
+    def test_a_task_that_runs_too_long_is_cancelled(self):
+        self.subscribe([1], max_attempts=2)
+        cancelled = []
+
+        async def handle(job):
+            try:
+                await asyncio.Event().wait()
+            except asyncio.CancelledError:
+                cancelled.append(job.attempt)
+            return Append(self.out, "late")
+        self.work_async(handle, max_time_ms=10)
+        self.assertEqual(cancelled, [1, 2])
+        self.assertIn("max_time_ms", self.rows("parked")[0][3])
+        self.assertRaises(cairn.NotFound, self.client.stream, self.out)
+
+    @long
+    def test_a_handler_that_blocks_the_loop_is_named_as_the_cause(self):
+        self.subscribe([1], lease_ms=4000)
+
+        async def handle(job):
+            wait_until(lambda: job.attempt > 1 or not self.rows("leased"), LIMIT_S, "the end of the lease")
+        with self.assertLogs("cairn") as logs:
+            self.work_async(handle)
+        self.assertIn("the event loop was blocked", logs.output[0])
 
     def test_a_lease_is_renewed_while_its_handler_runs(self):
         self.subscribe([1], lease_ms=8000)

@@ -6,15 +6,17 @@ from ._errors import (
     ConditionFailed, Conflict, Error, Forbidden, InvalidRequest, LeaseLost, NotFound, OffsetNotWritten, OffsetTrimmed,
     OutcomeUnknown, ProducerFailed, StreamDeleted, TooLarge, Unauthenticated, Unavailable,
 )
-from ._info import LogCursor, OldestRecord, PendingRow, Stream, StreamSettings, Subscription, SubscriptionSettings
+from ._info import (
+    LogCursor, OldestRecord, PendingRow, Redriven, Stream, StreamSettings, Subscription, SubscriptionSettings,
+)
 from ._producer import AsyncProducer
-from ._records import Ack, Append, Job, Lease, LogRecord, Message, Receipt, Record
-from ._worker import GiveUp, Retry
+from ._records import Ack, Append, Job, LastRecords, Lease, LogRecord, Message, Receipt, Record
+from ._worker import Delay, GiveUp, Retry
 
 __all__ = [
-    "Ack", "Append", "AsyncClient", "AsyncProducer", "Client", "ConditionFailed", "Conflict", "Error", "Forbidden",
-    "GiveUp", "InvalidRequest", "Job", "Lease", "LeaseLost", "LogCursor", "LogRecord", "Message", "NotFound",
-    "OffsetNotWritten", "OffsetTrimmed", "OldestRecord", "OutcomeUnknown", "PendingRow", "Producer", "ProducerFailed",
-    "Receipt", "Record", "Retry", "Stream", "StreamDeleted", "StreamSettings", "Subscription", "SubscriptionSettings",
-    "TooLarge", "Unauthenticated", "Unavailable",
+    "Ack", "Append", "AsyncClient", "AsyncProducer", "Client", "ConditionFailed", "Conflict", "Delay", "Error",
+    "Forbidden", "GiveUp", "InvalidRequest", "Job", "LastRecords", "Lease", "LeaseLost", "LogCursor", "LogRecord",
+    "Message", "NotFound", "OffsetNotWritten", "OffsetTrimmed", "OldestRecord", "OutcomeUnknown", "PendingRow",
+    "Producer", "ProducerFailed", "Receipt", "Record", "Redriven", "Retry", "Stream", "StreamDeleted", "StreamSettings",
+    "Subscription", "SubscriptionSettings", "TooLarge", "Unauthenticated", "Unavailable",
 ]

@@ -45,6 +45,7 @@ class Access:
         self.urls = [_url_of(one, tls) for one in (servers.split(",") if isinstance(servers, str) else servers)]
         if not self.urls:
             raise ValueError("no server is given")
+        self._tls: ssl.SSLContext
         self._loaded: list[bytes] | None = None
         self._load()
 
@@ -55,6 +56,11 @@ class Access:
         except (OSError, ValueError):  # they may be half written
             return False
 
+    def current_tls(self) -> ssl.SSLContext:
+        if not isinstance(self._tls, ssl.SSLContext):  # gevent has replaced the class since, as with gunicorn --preload
+            self._tls = self._context()
+        return self._tls
+
     def _load(self) -> bool:
         contents = [file.read_bytes() if file else b"" for file in (self._token_file, self._ca, self._cert, self._key)]
         if contents == self._loaded:
@@ -63,7 +69,7 @@ class Access:
         token = (contents[0].decode(encoding, "replace") if self._token_file else self.token).strip()
         if (token or self._token_file) and not re.fullmatch(r"[!-~]+", token):
             raise ValueError(f"{self._token_file or 'token'}: expected one bearer token, in ASCII without spaces")
-        self.tls = self._context()
+        self._tls = self._context()
         self.token, self._loaded = token, contents
         return True
 

@@ -3,21 +3,32 @@
 import asyncio
 import inspect
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Mapping, Sequence
+from datetime import datetime
 from typing import Literal, Self
 
 from . import _calls
 from ._access import Access, File
 from ._calls import subscription_path
-from ._info import LogCursor, PendingRow, Stream, Subscription, build
+from ._handlers import TimeLimit
+from ._info import LogCursor, PendingRow, Redriven, Stream, Subscription, build
+from ._json import is_model, rfc3339
 from ._link import Link, change, get
 from ._producer import AsyncProducer
-from ._reading import Listing, LogReader, Start, StreamReader, log_cursor_path, move_cursor, stream_path
-from ._records import Ack, Append, Job, Lease, LogRecord, Message, Receipt, Record
+from ._reading import Listing, LogReader, Start, StreamReader, log_cursor_path, move_cursor, read_last, stream_path
+from ._records import Ack, Append, Headers, Job, LastRecords, Lease, LogRecord, Message, Receipt, Record
 from ._worker import Result, Worker
 
 
 def _acks_of(acks: Lease | Ack | Iterable[Lease | Ack]) -> list[Ack]:
     return [one if isinstance(one, Ack) else Ack(one) for one in (acks if isinstance(acks, Iterable) else [acks])]
+
+
+def _start_field(start: Start | None) -> dict[str, object]:
+    if isinstance(start, datetime):
+        return {"from_time": rfc3339(start)}
+    if isinstance(start, str):
+        return {"from_time" if start[:1].isdigit() else "from": start}
+    return {"from_position": start}
 
 
 class AsyncClient:
@@ -52,9 +63,9 @@ class AsyncClient:
     # Appending
 
     async def append(self, stream: str, value: object, *, key: str | None = None,
-                     headers: Mapping[str, str] | None = None, expected_offset: int | None = None,
+                     headers: Headers | None = None, expected_offset: int | None = None,
                      idempotency_key: str | None = None) -> Receipt:
-        """Stores one record, once: bytes, or anything that `json` encodes. It is durable when this returns.
+        """Stores one record, once: bytes, JSON, a dataclass or a model. It is durable when this returns.
 
         Raises ConditionFailed unless the record gets `expected_offset`. With your own `idempotency_key`, you can
         repeat the call, even from another process.
@@ -105,6 +116,10 @@ class AsyncClient:
                    cursor: str | None = None, events: bool = False) -> AsyncIterator[LogRecord]:
         """Like `read_log`, but waits for new records. Once begun, it outlasts any outage."""
         return LogReader(self._link, prefix, start, limit, cursor, events, follows=True)
+
+    async def last(self, prefix: str | None = None) -> LastRecords:
+        """The last record of each stream with `prefix`, in the order of their names, as of one position."""
+        return await read_last(self._link, prefix)
 
     # Streams
 
@@ -181,15 +196,19 @@ class AsyncClient:
 
     async def create_subscription(
             self, name: str, *, prefix: str | None = None, stream: str | None = None,
-            start: Literal["earliest", "latest"] | None = None, order: Literal["stream", "none"] | None = None,
+            start: Start | None = None, order: Literal["stream", "none"] | None = None,
             lease_ms: int | None = None, max_attempts: int | None = None, retry_ms: int | None = None,
             retry_max_ms: int | None = None, dead_letter: str | None = None, paused: bool | None = None,
-            webhook: Mapping[str, object] | None = None) -> Subscription:
-        """Give `prefix` or `stream`. Raises Conflict if the subscription exists with other settings."""
+            webhook: Mapping[str, object] | None = None, due_header: str | None = None) -> Subscription:
+        """Give `prefix` or `stream`. Raises Conflict if the subscription exists with other settings.
+
+        A number in `start` is a position. A record waits until the time in its header `due_header`.
+        """
         answer = await self._link.run(change(
             "PUT", subscription_path(name), prefix=prefix, stream=stream, order=order, lease_ms=lease_ms,
             max_attempts=max_attempts, retry_ms=retry_ms, retry_max_ms=retry_max_ms, dead_letter=dead_letter,
-            paused=paused, webhook=None if webhook is None else dict(webhook), **{"from": start}))
+            paused=paused, webhook=None if webhook is None else dict(webhook), due_header=due_header,
+            **_start_field(start)))
         return build(Subscription, answer.json)
 
     async def update_subscription(
@@ -215,6 +234,16 @@ class AsyncClient:
         call = change("POST", subscription_path(subscription) + "/resume", stream=stream, skip=skip)
         return int((await self._link.run(call)).json["resumed"])
 
+    async def seek(self, name: str, start: Start) -> Subscription:
+        """Delivers all records from a position or a time on, and no earlier one. All leases are lost."""
+        call = change("POST", subscription_path(name) + "/seek", **_start_field(start))
+        return build(Subscription, (await self._link.run(call)).json)
+
+    async def redrive(self, name: str, *, limit: int | None = None) -> Redriven:
+        """Delivers the records of the next dead letters again: `limit` of them, by default and at most 1,000."""
+        call = change("POST", subscription_path(name) + "/redrive", limit=limit)
+        return build(Redriven, (await self._link.run(call)).json)
+
     async def pull(self, subscription: str, *, leases: int = 1, records: int = 1, wait_ms: int = 0,
                    worker: str | None = None) -> list[Lease]:
         """Up to `leases` leases of up to `records` records each. `work` does this for you."""
@@ -231,22 +260,23 @@ class AsyncClient:
 
     async def work(self, subscription: str, handler: Callable[[Job], Awaitable[Result]], *, concurrency: int = 8,
                    batch: int = 1, worker: str | None = None, until_idle: bool = False,
-                   stop: asyncio.Event | None = None) -> None:
+                   stop: asyncio.Event | None = None, max_time_ms: int | None = None) -> None:
         """Calls `handler` for each record, in up to `concurrency` tasks, with up to `batch` records in each lease.
 
         The appends that a handler returns commit with its ack. An exception retries its record. Leases are renewed.
         When `stop` is set or the task is cancelled, running handlers finish, and all other records are given back.
         With `until_idle`, it also returns when all records are done or parked. Once begun, it outlasts any outage.
+        After `max_time_ms`, a handler is cancelled and its record retried. If `concurrency` of them run on, it fails.
         """
         async def handle(job: Job) -> object:
             result = handler(job)
             return await result if inspect.isawaitable(result) else result
 
-        await Worker(self._link, subscription, handle, concurrency, batch, worker, until_idle,
-                     (stop or asyncio.Event()).is_set).run()
+        await Worker(self._link, subscription, TimeLimit(handle, max_time_ms, cancels=True), concurrency, batch, worker,
+                     until_idle, (stop or asyncio.Event()).is_set).run()
 
 
 def batch_of(values: Iterable[object]) -> list[object]:
-    if isinstance(values, (str, bytes, bytearray, Mapping)):
+    if isinstance(values, (str, bytes, bytearray, Mapping)) or is_model(values):
         raise TypeError(f"expected several values, not one {type(values).__name__}: use append()")
     return list(values)

@@ -65,6 +65,9 @@ class SubscriptionSettings:
     dead_letter: str | None
     paused: bool
     webhook: dict[str, Any] | None
+    due_header: str | None = None
+    from_position: int | None = None
+    from_time: datetime | None = None
 
 
 @dataclass(frozen=True)
@@ -95,6 +98,17 @@ class Subscription:
     last_error: str | None
     last_error_time: datetime | None
     secret: str | None  #: of its webhook; only in the answer to a change
+    warning: str | None = None  #: it may select other streams than you meant
+
+
+@dataclass(frozen=True)
+class Redriven:
+    """Dead letters are left while `next_offset` is below `end_offset`."""
+
+    redriven: int
+    missing: int  #: letters whose records are gone
+    next_offset: int
+    end_offset: int
 
 
 @dataclass(frozen=True)

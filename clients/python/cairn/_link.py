@@ -2,12 +2,11 @@
 
 import asyncio
 import itertools
-import logging
-import random
 import re
 import secrets
 import ssl
 import time
+from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any, Literal, NoReturn
 from urllib.parse import quote, urlencode
@@ -15,21 +14,22 @@ from urllib.parse import quote, urlencode
 import httpx
 
 from ._access import Access
+from ._background import warn
 from ._errors import (
     ConditionFailed, Error, LeaseLost, OutcomeUnknown, TooLarge, Unauthenticated, Unavailable, error_of,
 )
+from ._http import send
 from ._json import decode, encode, given
 
-log = logging.getLogger("cairn")
-
 BODY_BYTES_MAX = 16 << 20
-_CONNECT_TIMEOUT_S = 3.0
 # The nodes may forget an idempotency key after 10 minutes. A later retry could store the append again.
 _DOUBT_S_MAX = 480.0
 
 
 def segment(name: str) -> str:
     """A name as one part of a path."""
+    if not isinstance(name, (str, bytes)):
+        raise TypeError(f"a name is a string, not {type(name).__name__}: check the order of the arguments")
     if name in ("", ".", ".."):  # httpx would resolve them, and so address something else
         raise ValueError(f"invalid name {name!r}")
     return quote(name, safe="")
@@ -98,7 +98,7 @@ class Link:
         self._current = 0  # index of the address in use
         self._cluster: str | None = None  # its id; None until a node has answered
         self._loop: asyncio.AbstractEventLoop | None = None
-        self._pools: list[httpx.AsyncClient] = []  # the last is in use; others have old certificates
+        self._pools: list[httpx.AsyncHTTPTransport] = []  # the last is in use; others have old certificates
         self._pool_tls: ssl.SSLContext | None = None
         self._requests: set[asyncio.Task[httpx.Response]] = set()
         self._closed = False
@@ -142,11 +142,11 @@ class Link:
             left = failing_since + (min(patience, _DOUBT_S_MAX) if call.in_doubt else patience) - time.monotonic()
             if len(unusable) == len(urls) or (rounds > 0 and left <= 0 and not renewed):
                 self._fail(call, Unavailable("; ".join(reasons.values()), error.facts))
-            if rest == 0 and rounds % 30 == 2:
-                log.warning("retrying %s %s: %s", call.method, call.path, "; ".join(reasons.values()))
+            if rest == 0 and rounds % 30 == (2 if self._cluster else 1):
+                warn("retrying %s %s: %s", call.method, call.path, "; ".join(reasons.values()))
             if rest == 0 or error.status == 429:
-                # Random, so that clients that failed together do not return together.
-                pause = min(0.05 * 2 ** min(rounds, 5), 1) * random.uniform(0.5, 1)
+                # Random, so that clients that failed together do not return together. `random` is the program's.
+                pause = min(0.05 * 2 ** min(rounds, 5), 1) * secrets.SystemRandom().uniform(0.5, 1)
                 await asyncio.sleep(min(max(pause, error.facts.get("retry_after_ms", 0) / 1000), left))
         raise AssertionError("the loop has no end")
 
@@ -196,15 +196,23 @@ class Link:
             call.in_doubt |= writes and not (untrusted or isinstance(error, (httpx.ConnectError, httpx.ConnectTimeout)))
             if self._closed:
                 self._fail(call, Error("the client is closed"))
+            if self._cluster is None and not untrusted:  # the address has never worked
+                if re.search("WRONG_VERSION_NUMBER|RECORD_LAYER_FAILURE", reason):
+                    raise _Unusable(f"this port does not use TLS: use {url.replace('https://', 'http://', 1)}")
+                reason = f"{reason.rstrip('.')}. Is a node running? Is this its HTTP port?"
             raise _Unusable(reason) if untrusted else Unavailable(reason)
         response = request.result()
         status = response.status_code
         if status == 421:
             raise _Unusable("the node belongs to another cluster")
+        if status == 400 and '"wrong-port"' in response.text and "Cairn-Node" not in response.headers:
+            with suppress(ValueError, LookupError, TypeError):
+                raise _Unusable(decode(response.content)["detail"])
         if "Cairn-Node" not in response.headers:
             call.in_doubt |= writes and not 400 <= status < 500
             reason = f"HTTP {status}, not from a Cairn node: {response.text[:200]!r}"
-            raise Unavailable(reason) if status in (408, 429, 502, 503, 504) else _Unusable(reason)
+            hint = ". Is this the node's HTTP port?"
+            raise Unavailable(reason) if status in (408, 429, 502, 503, 504) else _Unusable(reason + hint)
         self._cluster = self._cluster or response.headers.get("Cairn-Cluster")
         return response
 
@@ -213,19 +221,18 @@ class Link:
             self._fail(call, Error("the client is closed"))
         if self._loop is not asyncio.get_running_loop():
             self._loop, self._pools, self._requests = asyncio.get_running_loop(), [], set()
-        if not self._pools or self._pool_tls is not self._access.tls:
-            self._pool_tls = self._access.tls
+        if not self._pools or self._pool_tls is not self._access.current_tls():
+            self._pool_tls = self._access.current_tls()
             # No limit, so that waiting reads never hold up an ack. No proxy variables, as in the `cairn` command.
             limits = httpx.Limits(max_connections=None, max_keepalive_connections=64)
-            self._pools.append(httpx.AsyncClient(verify=self._pool_tls, limits=limits, trust_env=False))
+            self._pools.append(httpx.AsyncHTTPTransport(verify=self._pool_tls, limits=limits, trust_env=False))
         headers = {"Accept": "application/json", "Content-Type": call.body and "application/json",
                    "Authorization": self._access.token and f"Bearer {self._access.token}",
                    "Cairn-Cluster": self._cluster, "Idempotency-Key": call.idempotency_key}
-        timeout = call.timeout or self.timeout
-        request = asyncio.create_task(self._pools[-1].request(
-            call.method, url + call.path + ("?" + urlencode(call.query, quote_via=quote) if call.query else ""),
-            content=call.body, headers={name: str(value) for name, value in headers.items() if value},
-            timeout=httpx.Timeout(timeout + call.wait_s, connect=min(timeout, _CONNECT_TIMEOUT_S))))
+        target = url + call.path + ("?" + urlencode(call.query, quote_via=quote) if call.query else "")
+        request = asyncio.create_task(send(
+            self._pools[-1], call.method, target, {name: str(value) for name, value in headers.items() if value},
+            call.body, call.timeout or self.timeout, call.wait_s))
         self._requests.add(request)
         request.add_done_callback(self._forget)
         return request

@@ -1,15 +1,15 @@
 """Batches single records. One batch is in flight while the next one fills, so an idle producer adds no delay."""
 
 import asyncio
-import threading
 from collections import deque
-from collections.abc import Mapping
 from typing import Self
 
 from . import _calls
+from ._background import log
 from ._errors import Error, ProducerFailed
-from ._link import Link, log
-from ._records import Append, encode_record
+from ._green import real_lock
+from ._link import Link
+from ._records import Append, Headers, checked_name, encode_record
 
 _BATCH_BYTES_MAX = 1 << 20
 _BATCH_RECORDS_MAX = 10_000
@@ -27,7 +27,7 @@ class AsyncProducer:
     def __init__(self, link: Link, registry: set["AsyncProducer"]) -> None:
         self.stored = 0  #: records so far
         self._link, self._registry = link, registry
-        self._lock = threading.Lock()  # the blocking producer queues on its caller's thread
+        self._lock = real_lock()  # the blocking producer queues on its caller's thread
         self._queue: deque[tuple[str, bytes]] = deque()
         self._queued_bytes = 0
         self._accepted = 0
@@ -45,7 +45,7 @@ class AsyncProducer:
         await self.close()
 
     async def send(self, stream: str, value: object, *, key: str | None = None,
-                   headers: Mapping[str, str] | None = None) -> None:
+                   headers: Headers | None = None) -> None:
         """Queues a record. Waits while 4 MiB are queued."""
         record = encode_record(value, key, headers)
         while not self._offer(asyncio.get_running_loop(), stream, record):
@@ -73,7 +73,7 @@ class AsyncProducer:
                 raise Error("the producer is closed")
             if self._queued_bytes >= _QUEUE_BYTES_MAX:
                 return False
-            self._queue.append((stream, record))
+            self._queue.append((checked_name(stream), record))
             self._queued_bytes += len(record)
             self._accepted += 1
             if not self._sending:
@@ -92,6 +92,11 @@ class AsyncProducer:
 
     def _start_sender(self) -> None:
         self._sender = asyncio.create_task(self._send_all())
+        self._sender.add_done_callback(self._sender_ended)
+
+    def _sender_ended(self, sender: asyncio.Task[None]) -> None:
+        if sender.cancelled():  # before its first step
+            self._stop(Error("the event loop has ended: close the producer first"), 0)
 
     def _take_batch(self) -> tuple[list[Append], int]:
         parts: dict[str, Append] = {}
@@ -128,6 +133,6 @@ class AsyncProducer:
                                  f"{str(cause) or type(cause).__name__}", getattr(cause, "facts", None))
         failure.stored, failure.unknown, failure.__cause__ = self.stored, unknown, cause
         failure.outcome = "rejected" if rejected else "unknown"
-        log.error("a producer has stopped: %s", failure)  # its owner may not call again for a long time
         self._failure = failure
         self._progress.set()
+        log.error("a producer has stopped: %s", failure)  # its owner may not call again for a long time

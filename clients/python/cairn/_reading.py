@@ -11,7 +11,7 @@ from ._errors import NotFound, OutcomeUnknown
 from ._info import build
 from ._json import given
 from ._link import Call, Link, change, get, segment
-from ._records import LogRecord, Record, content_of, kafka_fields_of
+from ._records import LastRecords, LogRecord, Record, content_of, kafka_fields_of
 
 T = TypeVar("T")
 R = TypeVar("R", Record, LogRecord)
@@ -37,6 +37,22 @@ async def move_cursor(link: Link, call: Call, unit: str, place: int) -> None:
     except OutcomeUnknown as error:
         if error.status != 412 or error.facts.get(unit) != place:  # else an earlier attempt has moved it
             raise
+
+
+def _log_record(record: dict[str, Any]) -> LogRecord:
+    return LogRecord(*content_of(record["stream"], record), record["position"], record.get("event"),
+                     **kafka_fields_of(record))
+
+
+async def read_last(link: Link, prefix: str | None) -> LastRecords:
+    call = get("/v1/log/last", prefix=prefix or None, limit=_PAGE_ITEMS)
+    records: list[LogRecord] = []
+    while True:
+        page = (await link.run(call)).json
+        records += map(_log_record, page["records"])
+        if not page.get("next"):
+            return LastRecords(records, page["next_position"])
+        call.query["after"] = page["next"]
 
 
 class Paged(AsyncIterator[T], ABC):
@@ -189,9 +205,7 @@ class LogReader(_Reader[LogRecord]):
         return get("/v1/log/records", prefix=self._prefix or None, **query)
 
     def _take_page(self, page: dict[str, Any]) -> list[LogRecord]:
-        return [LogRecord(*content_of(record["stream"], record), record["position"], record.get("event"),
-                          **kafka_fields_of(record))
-                for record in page["records"] if self._events or "event" not in record]
+        return [_log_record(record) for record in page["records"] if self._events or "event" not in record]
 
     def _take_cursor(self, cursor: dict[str, Any], stream_id: int) -> None:
         if self._prefix not in (None, cursor["prefix"]):

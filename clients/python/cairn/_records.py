@@ -4,9 +4,11 @@ from base64 import b64decode, b64encode
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from datetime import datetime
-from typing import Any, Literal
+from typing import Any, Literal, NamedTuple
 
-from ._json import encode, given
+from ._json import encode, given, rfc3339
+
+Headers = Mapping[str, str | datetime]  #: a datetime is stored as RFC 3339, as `due_header` needs it
 
 
 @dataclass(frozen=True, slots=True)
@@ -15,18 +17,25 @@ class Message:
 
     value: object
     key: str | None = None
-    headers: Mapping[str, str] | None = None
+    headers: Headers | None = None
 
 
-def encode_record(value: object, key: str | None = None, headers: Mapping[str, str] | None = None) -> bytes:
+def encode_record(value: object, key: str | None = None, headers: Headers | None = None) -> bytes:
     if isinstance(value, Message):
         return encode_record(value.value, value.key if key is None else key, headers or value.headers)
-    fields = given(key=key, headers=dict(headers) if headers else None)
+    texts = {name: rfc3339(one) if isinstance(one, datetime) else one for name, one in dict(headers or {}).items()}
+    fields = given(key=key, headers=texts or None)
     if isinstance(value, (bytes, bytearray, memoryview)):
         fields["value_base64"] = b64encode(value).decode()
     else:
         fields["value"] = value
     return encode(fields)
+
+
+def checked_name(stream: object) -> str:
+    if not isinstance(stream, str):
+        raise TypeError(f"the first argument is the stream's name, a string, not {type(stream).__name__}")
+    return stream
 
 
 class Append:
@@ -36,7 +45,7 @@ class Append:
     """
 
     def __init__(self, stream: str, *values: object, expected_offset: int | None = None) -> None:
-        self.stream = stream
+        self.stream = checked_name(stream)
         self.expected_offset = expected_offset
         self.encoded = [encode_record(value) for value in values]
 
@@ -101,6 +110,13 @@ class LogRecord(_Content):
     event: Literal["deleted", "trimmed"] | None
 
 
+class LastRecords(NamedTuple):
+    """A read of the log from `next_position` continues after `records`, without a gap or a repeat."""
+
+    records: list[LogRecord]
+    next_position: int
+
+
 def _value_of(item: dict[str, Any]) -> Any:
     return b64decode(item["value_base64"]) if "value_base64" in item else item.get("value")
 
@@ -141,11 +157,11 @@ class Lease:
 
 @dataclass(frozen=True, slots=True)
 class Ack:
-    """What happens to a lease. The records before `next_offset` are done; "retry" and "dead" apply to the one there."""
+    """What happens to a lease. The records before `next_offset` are done; other actions apply to the one there."""
 
     lease: Lease
-    action: Literal["done", "retry", "dead", "extend"] = "done"
+    action: Literal["done", "retry", "dead", "extend", "delay"] = "done"
     next_offset: int | None = None
     error: str | None = None
-    delay_ms: int | None = None  #: with "retry"
+    delay_ms: int | None = None  #: with "retry", and with "delay", which uses no attempt
     lease_ms: int | None = None  #: with "extend"

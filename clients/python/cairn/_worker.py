@@ -4,13 +4,16 @@ import asyncio
 import os
 import socket
 import time
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
+from typing import Any
 
 from . import _calls
+from ._background import warn
 from ._errors import Error, LeaseLost, Unavailable
+from ._handlers import TimeLimit
 from ._info import PendingRow
-from ._link import Link, get, log
+from ._link import Link, get
 from ._reading import Listing
 from ._records import Ack, Append, Job, Lease
 
@@ -19,6 +22,7 @@ Result = Append | Iterable[Append] | None
 # A pull is never cancelled: its leases could be on their way, and would each lose an attempt. So it must be short.
 _PULL_WAIT_MS = 1000
 _IDLE_WAIT_MS = 100
+_TICK_S = 0.25
 _CONCURRENCY_MAX = 1000  # the leases of one pull, and the acks of one request
 _APPENDS_BYTES_MAX = 4 << 20
 _DELAY_MS_MAX = 30 * 86_400_000  # nodes refuse an ack with a longer delay
@@ -30,6 +34,14 @@ class Retry(Exception):
     def __init__(self, reason: str = "", *, delay_ms: int | None = None) -> None:
         super().__init__(reason)
         self.delay_ms = None if delay_ms is None else min(max(round(delay_ms), 0), _DELAY_MS_MAX)
+
+
+class Delay(Exception):
+    """Raise it in a handler to get the record again later, up to 30 days. It uses no attempt, and is no failure."""
+
+    def __init__(self, delay_ms: float) -> None:
+        super().__init__(delay_ms)
+        self.delay_ms = min(max(round(delay_ms), 0), _DELAY_MS_MAX)
 
 
 class GiveUp(Exception):
@@ -58,10 +70,12 @@ def _merged(appends: list[Append]) -> list[Append]:
 
 
 def _failure(lease: Lease, job: Job, error: BaseException) -> Ack:
+    if isinstance(error, Delay):
+        return Ack(lease, "delay", job.offset, delay_ms=error.delay_ms)
     planned = isinstance(error, (Retry, GiveUp))
     text = str(error) if planned and str(error) else f"{type(error).__name__}: {error}".removesuffix(": ")
-    log.warning("%s offset %d failed in attempt %d: %r", job.stream, job.offset, job.attempt, text,
-                exc_info=None if planned else error)
+    warn("%s offset %d failed in attempt %d: %r", job.stream, job.offset, job.attempt, text,
+         exc_info=None if planned else error)
     return Ack(lease, "dead" if isinstance(error, GiveUp) else "retry", job.offset, text,
                error.delay_ms if isinstance(error, Retry) else None)
 
@@ -71,12 +85,13 @@ class _Held:
     lease: Lease
     renewed: float
     lost: bool = False
+    blocked_s: float = 0  # the longest time for which the loop did not run
 
 
 class Worker:
     """One call of `work`. `stopping` must not block."""
 
-    def __init__(self, link: Link, subscription: str, handler: Callable[[Job], Awaitable[object]], concurrency: int,
+    def __init__(self, link: Link, subscription: str, handler: TimeLimit, concurrency: int,
                  batch: int, name: str | None, until_idle: bool, stopping: Callable[[], bool]) -> None:
         if not 1 <= concurrency <= _CONCURRENCY_MAX:
             raise ValueError(f"concurrency is {concurrency}: expected 1 to {_CONCURRENCY_MAX}")
@@ -90,9 +105,12 @@ class Worker:
 
     async def run(self) -> None:
         """The first cancellation drains, and the second one abandons the leases."""
-        await self._read_settings()
+        about = await self._read_settings()
+        # Only the warning about a topic's partitions. It is normal for a worker to start before its streams exist.
+        if f"{about['settings'].get('stream')}~" in (about.get("warning") or ""):
+            warn("subscription %s: %s", self._subscription, about["warning"])
         main = asyncio.create_task(self._work_and_drain())
-        renewer = asyncio.create_task(self._renew())
+        helpers = asyncio.create_task(self._renew()), asyncio.create_task(self._watch_loop())
         try:
             await asyncio.shield(main)
         except asyncio.CancelledError:
@@ -100,14 +118,16 @@ class Worker:
             await main
             raise
         finally:
-            for task in (renewer, *self._held):
+            for task in (*helpers, *self._held):
                 task.cancel()
 
     def _stopping(self) -> bool:
         return self._draining or self._asked_to_stop()
 
-    async def _read_settings(self) -> None:
-        self._lease_s = (await self._link.run(get(self._path))).json["settings"]["lease_ms"] / 1000
+    async def _read_settings(self) -> Any:
+        about = (await self._link.run(get(self._path))).json
+        self._lease_s = about["settings"]["lease_ms"] / 1000
+        return about
 
     async def _work_and_drain(self) -> None:
         failure = None
@@ -118,6 +138,7 @@ class Worker:
         self._draining = True
         if self._held:
             await asyncio.wait(self._held)
+        await self._handler.close()
         if failure:
             raise failure
 
@@ -127,6 +148,7 @@ class Worker:
             if len(self._held) >= self._concurrency:
                 await asyncio.wait(self._held, return_when=asyncio.FIRST_COMPLETED)
                 continue
+            await self._handler.check(self._concurrency)
             try:
                 settled = self._until_idle and empty and not self._held and await self._all_parked()
                 wait_ms = _IDLE_WAIT_MS if self._until_idle else _PULL_WAIT_MS
@@ -134,7 +156,7 @@ class Worker:
                                            self._batch, wait_ms, self._name, retry_for=0)
             except Unavailable as error:
                 if not outage:
-                    log.warning("cannot pull from %s; retrying: %s", self._subscription, error)
+                    warn("cannot pull from %s; retrying: %s", self._subscription, error)
                 outage = True
                 await asyncio.sleep(0.5)
                 continue
@@ -156,6 +178,13 @@ class Worker:
         parked = sum([row.end_offset - row.offset async for row in rows])
         return bool(about["blocked"] or about["lag_records"] <= parked)
 
+    async def _watch_loop(self) -> None:
+        while True:
+            due = time.monotonic() + _TICK_S
+            await asyncio.sleep(_TICK_S)
+            for held in self._held.values():
+                held.blocked_s = max(held.blocked_s, time.monotonic() - due)
+
     async def _renew(self) -> None:
         while True:
             await asyncio.sleep(min(self._lease_s / 4, 1))
@@ -167,7 +196,7 @@ class Worker:
                 lost = await _calls.ack(self._link, self._subscription, [Ack(held.lease, "extend") for held in due],
                                         attempt_s=min(max(self._lease_s / 4, 2), self._link.timeout))
             except Error as error:
-                log.warning("cannot renew leases of %s: %s", self._subscription, error)
+                warn("cannot renew leases of %s: %s", self._subscription, error)
                 continue
             lost_ids = {lease.id for lease in lost}
             for held in due:
@@ -178,10 +207,13 @@ class Worker:
         ack, results = await self._handle(held)
         try:
             if held.lost or not await self._commit(ack, results):
-                log.warning("the lease on %s from offset %d had ended", lease.stream, lease.records[0].offset)
+                cause = (f": the event loop was blocked for {held.blocked_s:.1f} s, so it could not be renewed. Move "
+                         "blocking calls out of the handler, to asyncio.to_thread() or a process, or raise lease_ms")
+                warn("the lease on %s from offset %d had ended%s", lease.stream, lease.records[0].offset,
+                     cause if held.blocked_s > self._lease_s / 4 else "")
                 await self._read_settings()  # lease_ms may be shorter now
         except Error as error:
-            log.warning("cannot acknowledge %s from offset %d: %s", lease.stream, lease.records[0].offset, error)
+            warn("cannot acknowledge %s from offset %d: %s", lease.stream, lease.records[0].offset, error)
 
     async def _handle(self, held: _Held) -> tuple[Ack, dict[int, list[Append]]]:
         """Runs the handler on one record after the other. Returns the ack, and the appends by offset."""
@@ -192,7 +224,7 @@ class Worker:
             if self._stopping() or held.lost or conditional or size > _APPENDS_BYTES_MAX:
                 return Ack(held.lease, next_offset=job.offset), results  # gives the rest back
             try:
-                appends = appends_of(await self._handler(job))
+                appends = appends_of(await self._handler.handle(job))
             except (Exception, asyncio.CancelledError) as error:
                 if (task := asyncio.current_task()) and task.cancelling():
                     raise
@@ -215,7 +247,7 @@ class Worker:
             if isinstance(error, Error) and (error.outcome == "unknown" or isinstance(error, Unavailable)):
                 raise
             text = f"the handler's appends were refused: {error}"
-            log.warning("%s from offset %d: %s", ack.lease.stream, min(results), text)
+            warn("%s from offset %d: %s", ack.lease.stream, min(results), text)
             # If several records may be the cause, blame none. The subscription then delivers them one at a time.
             ack = Ack(ack.lease, "retry", min(results) if len(results) == 1 else None, text)
         return not await _calls.ack(self._link, self._subscription, [ack])

@@ -1,0 +1,180 @@
+"""What the Python client does to the program around it, and to its child processes."""
+
+from python_support import LIMIT_S, Background, NodeCase, Relay, values
+
+import socket
+
+import cairn
+from harness.case import long, main
+
+
+class Exit(NodeCase):
+    def test_open_producers_store_their_records_in_every_kind_of_process(self):
+        done = self.run_program("""
+            import atexit, multiprocessing, sys, threading
+            def send(what):
+                cairn.Client().producer().send(NAME, what)
+            if __name__ == "__main__":
+                atexit.register(send, "after our own exit handler")
+            import cairn
+            early = cairn.Client().producer()
+
+            def child(method):
+                send(method)
+                if method != "fork":
+                    early.send(NAME, "early " + method)
+                threading.Thread(target=lambda: (threading.main_thread().join(), send("late " + method))).start()
+
+            if __name__ == "__main__":
+                send("first")  # is still connecting during the fork
+                for method in ("fork", "forkserver"):
+                    process = multiprocessing.get_context(method).Process(target=child, args=[method])
+                    process.start()
+                    process.join()
+                send("last")""")
+        self.assertCountEqual(values(self.client.read(self.name)), [
+            "first", "fork", "late fork", "forkserver", "early forkserver", "late forkserver", "last",
+            "after our own exit handler"], done.stderr)
+
+    def test_records_that_are_lost_at_exit_are_reported(self):
+        done = self.run_program("""
+            import asyncio, logging, cairn
+            asyncio.run(cairn.AsyncClient().producer().send(NAME, 1))
+            logging.disable()
+            cairn.Client().producer().send("bad name", 1)""")
+        self.assertRegex(done.stderr, "(?s)close the producer first.*not closed has lost records.*name")
+
+
+class Program(NodeCase):
+    def setUp(self):
+        super().setUp()
+        self.client.append(self.name, 1)
+        self.client.create_subscription(self.name, stream=self.name, max_attempts=1, lease_ms=600_000)
+
+    def test_its_state_and_its_signals_stay_its_own(self):
+        with self.node.client() as http:
+            http.request("POST", f"/v1/streams/{self.name}/records", {"Content-Type": "application/json"},
+                         b'{"a]":[1.5,null,' * 499 + b'"x"' + b"]}" * 499)
+        done = self.run_program("""
+            import logging, os, random, signal, socket, sys, cairn
+            sys.setrecursionlimit = None
+            seed = random.getstate()
+            closed = socket.socket()
+            closed.bind(("127.0.0.1", 0))
+            try:
+                cairn.Client("127.0.0.1:%d" % closed.getsockname()[1], retry_for=0.2).append(NAME, 1)
+            except cairn.Unavailable:
+                assert random.getstate() == seed
+
+            logging.basicConfig(level=logging.INFO, stream=sys.stdout)
+            logging.getLogger("httpx").setLevel(logging.DEBUG)  # where older versions log each request
+            client = cairn.Client()
+            value = next(client.read(NAME, 1)).value
+            for _ in range(499):
+                *others, value = value["a]"]
+                assert others == [1.5, None]
+
+            signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGUSR1])
+            os.kill(os.getpid(), signal.SIGUSR1)
+            signal.sigwait([signal.SIGUSR1])
+            client.create_subscription(NAME + "idle", prefix=NAME + "/none")
+            client.work(NAME + "idle", print, until_idle=True)
+            print(value)""")
+        self.assertEqual(done.stdout, "x\n")
+
+    def test_children_of_a_handler_end_as_usual_and_have_no_connections(self):
+        self.run_program("""
+            import multiprocessing, signal, socket, subprocess, sys, cairn
+            def count_connections():
+                count = 0
+                for number in range(3, 100):
+                    try:
+                        count += isinstance(socket.fromfd(number, socket.AF_INET, 1).getpeername(), tuple)
+                    except OSError:
+                        pass
+                sys.exit(count)
+
+            def handle(job):
+                fork = multiprocessing.get_context("fork").Process
+                counter, sleeper = fork(target=count_connections), fork(target=signal.pause)
+                other = subprocess.Popen(["sleep", "600"])
+                counter.start(), sleeper.start(), sleeper.terminate(), other.terminate()
+                counter.join(), sleeper.join(60), sleeper.kill()
+                return cairn.Append(NAME + "/out", counter.exitcode, sleeper.exitcode, other.wait())
+            cairn.Client().work(NAME, handle, until_idle=True)""")
+        self.assertEqual(values(self.client.read(self.name + "/out")), [0, -15, -15])
+
+    def test_a_log_handler_may_use_the_client(self):
+        self.run_program("""
+            import logging, cairn
+            client = cairn.Client()
+            class ToStream(logging.Handler):
+                def emit(self, record):
+                    client.append(NAME + "/log", record.getMessage())
+            logging.getLogger().addHandler(ToStream())
+            client.work(NAME, lambda job: 1 // 0, until_idle=True)""")
+        self.assertIn("ZeroDivisionError", next(self.client.read(self.name + "/log")).value)
+
+    def assert_fails_and_exits(self, program):
+        self.assertIn("still running after max_time_ms", self.run_program(program, code=1).stderr)
+        [row] = self.client.pending(self.name, "parked")
+        self.assertIn("max_time_ms", row.last_error)
+
+    def test_threads_that_hang_end_the_worker_and_not_the_exit(self):
+        self.assert_fails_and_exits("""
+            import threading, cairn
+            cairn.Client().work(NAME, lambda job: threading.Event().wait(), concurrency=1, max_time_ms=10)""")
+
+    @long
+    def test_tasks_that_ignore_their_cancellation_do_the_same(self):
+        self.assert_fails_and_exits("""
+            import asyncio, contextlib, cairn
+            async def handle(job):
+                while True:
+                    with contextlib.suppress(asyncio.CancelledError):
+                        await asyncio.sleep(600)
+            asyncio.run(cairn.AsyncClient().work(NAME, handle, concurrency=1, max_time_ms=10))""")
+
+    @long
+    def test_a_record_that_kills_its_worker_takes_no_other_along(self):
+        jobs, dead = self.name + "/jobs/", self.name + "/dead"
+        self.client.append_atomic(cairn.Append(f"{jobs}{n}", n) for n in range(8))
+        self.client.create_subscription(self.name + "k", prefix=jobs, lease_ms=3000, retry_ms=1, max_attempts=3,
+                                        dead_letter=dead)
+        program = """
+            import os, time, cairn
+            def handle(job):
+                time.sleep(0.1 if job.value == 3 else 0.5)  # the others are still running when it strikes
+                if job.value == 3:
+                    os._exit(9)
+            cairn.Client().work(NAME + "k", handle, until_idle=True)"""
+        self.assertIn(0, (self.run_program(program, code=None).returncode for _ in range(20)))
+        self.assertEqual((values(self.client.read(dead)), self.client.subscription(self.name + "k").done), ([3], 7))
+
+
+class Connections(NodeCase):
+    def test_wrong_addresses_and_arguments_name_the_next_step(self):
+        with cairn.Client(self.node.url.replace("http:", "https:"), retry_for=10 * LIMIT_S) as client:
+            self.assertRaisesRegex(cairn.Unavailable, "use http://", Background(client.append, self.name, 1).result)
+        closed = self.enterContext(socket.socket())
+        closed.bind(("127.0.0.1", 0))
+        with cairn.Client("127.0.0.1:%d" % closed.getsockname()[1], retry_for=0.1) as client:
+            with self.assertLogs("cairn") as logs, self.assertRaisesRegex(cairn.Unavailable, "Is a node running"):
+                client.append(self.name, 1)
+        self.assertIn("Is this its HTTP port?", logs.output[0])
+        for call in (self.client.append, self.client.producer().send, cairn.Append):
+            self.assertRaisesRegex(TypeError, "first argument is the stream's name", call, {"a": 1}, "a")
+
+    @long
+    def test_a_slow_upload_goes_on_and_one_that_stands_still_fails(self):
+        relay = Relay(self, self.node)
+        batch = ["x" * 500_000] * 8
+        with cairn.Client(relay.url, timeout=3, retry_for=0) as client:
+            relay.bytes_per_s = 300_000
+            self.assertEqual(client.append_batch(self.name, batch).count, 8)
+            relay.bytes_per_s = 0.01
+            self.assertRaisesRegex(cairn.OutcomeUnknown, "Timeout", client.append_batch, self.name, batch)
+
+
+if __name__ == "__main__":
+    main()
