@@ -354,3 +354,65 @@ test("streams are created, changed and listed", async () => {
     names.map((name) => [name, 7]),
   );
 });
+
+test("last has all pages, and the place to go on from", async () => {
+  await cairn.appendAtomic(range(5).map((n) => ({ stream: `last/${4 - n}`, records: batch(["old", 4 - n]) })));
+  const inPairs = (url, init) => fetch(url.replace(/limit=\d+/, "limit=2"), init);
+  const { records, nextPosition } = await new Cairn({ servers: node.url, fetch: inPairs }).log("last/").last();
+  assert.deepEqual(await values(records), range(5));
+  await cairn.stream("last/0").append("new");
+  assert.deepEqual(await values(cairn.log("last/").read({ from: nextPosition })), ["new"]);
+});
+
+test("what JSON changes is stored with one warning, or refused", async (t) => {
+  const { mock } = t.mock.method(console, "warn", () => {});
+  const strict = new Cairn({ servers: node.url, strictValues: true });
+  const changed = [Buffer.of(1), new Error("x"), new Date(NaN), /x/, [undefined]].map((inner) => ({ inner }));
+  for (const value of changed) {
+    await assert.rejects(strict.stream("changed").append(value), TypeError);
+    await assert.rejects(strict.stream("changed").producer().send(value), TypeError);
+    await assert.rejects(strict.appendAtomic([{ stream: "changed", records: [{ value }] }]), TypeError);
+    await cairn.stream("changed").append(value);
+  }
+  await strict.stream("unchanged").appendBatch(batch([Buffer.of(1), { at: new Date(), none: undefined, empty: {} }]));
+  assert.deepEqual(await values(cairn.stream("changed").read()), JSON.parse(JSON.stringify(changed)));
+  assert.equal(mock.callCount(), 1);
+  assert.match(mock.calls[0].arguments[0], /Buffer \(in "inner"\).*strictValues/);
+});
+
+test("a producer that fails while nobody waits says so", async (t) => {
+  const said = new Promise((resolve) => t.mock.method(console, "error", resolve));
+  await cairn.stream("bad name").producer().send(1);
+  assert.match(await said, /producer has stopped after 0 stored records/);
+});
+
+test("wrong addresses name the next step early", async (t) => {
+  const secure = new Cairn({ servers: node.url.replace("http:", "https:"), retryForMs: Infinity });
+  await assert.rejects(secure.stream("a").append(1), { message: /use http:/, outcome: "rejected" });
+  const stop = new AbortController();
+  t.mock.method(console, "warn", (text) => stop.abort(new Error(text)));
+  const absent = new Cairn({ servers: node.url, retryForMs: Infinity, fetch: () => Promise.reject(new Error("no")) });
+  await assert.rejects(absent.stream("a").describe({ signal: stop.signal }), /Is a node running/);
+});
+
+test("a slow upload goes on while its node answers, and no longer", async (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  let answers = true;
+  let upload;
+  const slow = (url, { method, signal }) => {
+    if (method === "POST") upload = signal;
+    else if (answers) return Promise.resolve({ arrayBuffer() {} });
+    return new Promise((_, reject) => signal.addEventListener("abort", () => reject(signal.reason)));
+  };
+  const pass = async (seconds) => {
+    for (let n = 0; n < seconds; n++) await new Promise(setImmediate).then(() => t.mock.timers.tick(1000));
+  };
+  const client = new Cairn({ servers: node.url, retryForMs: 0, requestTimeoutMs: 1000, fetch: slow });
+  const failed = assert.rejects(client.stream("slow").append("x".repeat(1e6)), { outcome: "unknown" });
+  await pass(30);
+  assert(!upload.aborted);
+  answers = false;
+  await pass(7);
+  assert(upload.aborted);
+  await failed;
+});

@@ -27,3 +27,19 @@ test("a partition has tombstones, producers' times and all headers", async () =>
   assert.equal((await stream.appendBatch([kept])).offset, 2);
   await assert.rejects(async () => stream.appendBatch([gone]), /tombstone/);
 });
+
+test("a worker warns if it gets only one partition of a topic", async (t) => {
+  for (const partition of ["0", "1"]) kcat(node, ["-P", "-t", "wide", "-p", partition], "1\n");
+  const cairn = new Cairn(node.url);
+  assert.deepEqual(await all(cairn.log("wide~").read(), (one) => one.stream), ["wide", "wide~1"]);
+  await cairn.subscription("part").create({ stream: "wide" });
+  const { mock } = t.mock.method(console, "warn", () => {});
+  const stop = new AbortController();
+  await cairn.subscription("part").work(() => stop.abort(), { signal: stop.signal });
+  assert.match(mock.calls[0].arguments[0], /wide~/);
+});
+
+test("the Kafka port is named, and passed over", async () => {
+  await assert.rejects(new Cairn(node.kafka).stream("a").append(1), { code: "wrong-port", outcome: "rejected" });
+  assert.equal((await new Cairn([node.kafka, node.url]).stream("a").append(1)).offset, 0);
+});

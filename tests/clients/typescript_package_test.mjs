@@ -10,7 +10,10 @@ import fs from "node:fs";
 import { tmpdir } from "node:os";
 import { after, test } from "node:test";
 import { cairn, dir, startNode } from "../ui/rig.mjs";
-import { root, tools } from "./typescript_rig.mjs";
+import { needs, root, tools } from "./typescript_rig.mjs";
+
+const jest = `${root}tests/clients/jest/node_modules/.bin/jest`;
+needs(jest);
 
 // Outside the checkout, where Node would find the package by the root's package.json.
 const outside = fs.mkdtempSync(`${tmpdir()}/cairn-npm-`);
@@ -82,6 +85,49 @@ test("the tarball has types that accept good code and refuse bad code", () => {
   compile(user, "--noEmit", "--skipDefaultLibCheck", "typed.ts");
 });
 
+const JEST_USER = `const { Cairn } = require("cairn-client");
+test("appends, works and reads", async () => {
+  const cairn = new Cairn({ strictValues: true });
+  await cairn.stream("in").append({ id: 2n ** 64n });
+  await cairn.subscription("jest").create({ stream: "in" });
+  const stop = new AbortController();
+  const copy = ({ value }) => (stop.abort(), { appends: [{ stream: "out", records: [{ value }] }] });
+  await cairn.subscription("jest").work(copy, { signal: stop.signal, maxTimeMs: 600000 });
+  expect((await cairn.stream("out").get(0)).value).toStrictEqual({ id: 2n ** 64n });
+
+  // Node makes these outside Jest's realm.
+  await cairn.stream("bytes").append(await new Blob(["a"]).arrayBuffer());
+  const { value } = await cairn.stream("bytes").read({ from: structuredClone(new Date(0)) }).next();
+  expect([...value.value]).toEqual([97]);
+  await expect(cairn.stream("in").append(structuredClone([new Error("x")]))).rejects.toThrow("an Error");
+}, 120000);`;
+
+const BOTH_BUILDS = `import assert from "node:assert";
+import required = require("cairn-client");
+void import("cairn-client").then((imported) => {
+  class Mine extends imported.GiveUp {}
+  assert(required.GiveUp !== imported.GiveUp);
+  assert(new Mine() instanceof required.GiveUp && new Mine() instanceof Mine);
+  assert(!(new required.GiveUp() instanceof Mine) && !(new required.Delay(1) instanceof imported.RetryLater));
+  assert(new required.Delay(1) instanceof imported.Delay && new required.RetryLater(1) instanceof imported.RetryLater);
+  assert(new required.CairnError("a", "b") instanceof imported.CairnError);
+});`;
+
+test("Jest runs it at its defaults", async () => {
+  const app = project("jest", `${source}/${name}-${version}.tgz`);
+  fs.writeFileSync(`${app}/package.json`, "{}");
+  fs.writeFileSync(`${app}/client.test.js`, JEST_USER);
+  const node = await startNode("jest");
+  const report = run(app, jest, ["--json"], { CAIRN_SERVER: node.url, TMPDIR: outside });
+  assert.equal(JSON.parse(report).numPassedTests, 1);
+});
+
+test("both builds have types, and know each other's errors", () => {
+  fs.writeFileSync(`${user}/both.cts`, BOTH_BUILDS);
+  compile(user, ...FOR_NODE, "both.cts");
+  run(user, process.execPath, ["both.cjs"]);
+});
+
 test("the package installs from a git URL, and JavaScript uses it with TLS and a token", async () => {
   const repository = checkout("repository");
   const git = (...words) => execFileSync("git", words, { cwd: repository, env: { PATH: process.env.PATH } });
@@ -90,6 +136,7 @@ test("the package installs from a git URL, and JavaScript uses it with TLS and a
   git("-c", "user.name=test", "-c", "user.email=test@example.org", "commit", "-qm", "test");
   const app = project("app", `git+file://${repository}`);
   assert.deepEqual(fs.readdirSync(`${app}/node_modules/${name}`).sort(), ["README.md", "clients", "package.json"]);
+  assert.equal(run(app, process.execPath, ["-p", `typeof require("${name}").Cairn`]), "function\n");
 
   cairn("certs", "init");
   cairn("certs", "node", "n1", "127.0.0.1");

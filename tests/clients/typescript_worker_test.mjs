@@ -1,11 +1,12 @@
 // The TypeScript client's subscriptions and worker loop, against one node.
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { test } from "node:test";
 import { dir, startNode, until } from "../ui/rig.mjs";
 import { all, batch, build, first, gate, lossy, range, values } from "./typescript_rig.mjs";
 
-const { Cairn, GiveUp, RetryLater } = await build(dir);
-const node = await startNode("n1");
+const { Cairn, Delay, GiveUp, RetryLater } = await build(dir);
+const node = await startNode("n1", "--webhook-allow", "127.0.0.1");
 const cairn = new Cairn(node.url);
 
 /** A subscription over `streams` streams, each with the values 0 to `length` - 1. */
@@ -53,6 +54,41 @@ test("a subscription is managed, pulled and acknowledged by hand", async () => {
     jobs.work(() => {}),
     { code: "subscription-not-found" },
   );
+});
+
+test("a subscription starts at a place, seeks and redrives", async () => {
+  const receipts = [await cairn.stream("again").append(0), await cairn.stream("again").append(1)];
+  const jobs = cairn.subscription("again");
+  await jobs.create({ stream: "again", from: receipts[1].position, deadLetter: "dead-again" });
+  const pull = async () => (await jobs.pull({ waitMs: 60_000 }))[0];
+  await jobs.ack({ ...(await pull()), action: "dead" });
+  await reaches(jobs, "dead", 1);
+  assert.deepEqual(await jobs.redrive(), { redriven: 1, missing: 0, nextOffset: 1, endOffset: 1 });
+  assert.equal((await pull()).records[0].value, 1);
+  for (const [index, from] of [receipts[0].timestamp, receipts[1].position, "earliest"].entries()) {
+    await jobs.seek(from);
+    assert.equal((await pull()).records[0].value, index % 2);
+  }
+  await assert.rejects(through(lossy(first(/seek/)), jobs).seek("latest"), { outcome: "unknown" });
+});
+
+test("settings keep their times and the names of headers", async () => {
+  const webhook = { url: node.url, headers: { Authorization: "Bearer x" } };
+  const hook = await filled("hook", 1, 1, { paused: true, from: new Date(5000), dueHeader: "due", webhook });
+  const { settings } = await hook.describe();
+  assert.deepEqual([settings.fromTime, settings.dueHeader], [new Date(5000), "due"]);
+  assert.deepEqual(settings.webhook.headerNames, ["authorization"]);
+  assert.deepEqual((await hook.update({ webhook: { headers: null } })).settings.webhook.headerNames, []);
+});
+
+test("a handler that blocks the event loop is named as the cause of its lost lease", async () => {
+  const jobs = await filled("blocks", 1, 1, { leaseMs: 1000, maxAttempts: 100 });
+  const worker = start(jobs, () => {
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1500);
+    throw new RetryLater(0); // until a lease is lost
+  });
+  await until(() => worker.errors.some((error) => error.code === "lease-lost" && /loop was blocked/.test(error)));
+  await worker.stop();
 });
 
 test("a worker", { concurrency: true }, async (t) => {
@@ -184,6 +220,40 @@ test("a worker", { concurrency: true }, async (t) => {
       worker.errors.map((error) => error.code),
       ["lease-lost"],
     );
+  });
+
+  it("has a name by default, and pulls again after a 429", async () => {
+    const jobs = await filled("named", 1, 1);
+    const isFirst = first(/pull/);
+    const busy = async (url, init) => (isFirst(url, init) ? new Response("", { status: 429 }) : fetch(url, init));
+    const seen = gate();
+    const worker = start(through(busy, jobs), async () => seen.open(await all(jobs.pending())));
+    assert.match((await seen)[0].worker, /^js-\w{12}$/);
+    await worker.stop();
+  });
+
+  it("delays a record without using an attempt", async () => {
+    const jobs = await filled("delay", 1, 2, { maxAttempts: 1 });
+    const seen = [];
+    const handler = ({ value }, { attempt }) => {
+      if (seen.push(`${value}:${attempt}`) === 2) throw new Delay(1);
+    };
+    const worker = start(jobs, handler, { records: 2, maxTimeMs: 600_000 });
+    await reaches(jobs, "done", 2);
+    await worker.stop();
+    assert.deepEqual([seen, worker.errors], [["0:1", "1:1", "1:1"], []]);
+  });
+
+  it("aborts a handler that runs too long, and fails if it runs on", async () => {
+    const jobs = await filled("overdue", 1, 1, { maxAttempts: 2 });
+    const obeys = (_, { signal }) => once(signal, "abort").then(() => output("out-overdue", "late"));
+    const worker = start(jobs, obeys, { maxTimeMs: 10 });
+    await reaches(jobs, "parked", 1);
+    await worker.stop();
+    assert.match((await jobs.describe()).lastError, /maxTimeMs/);
+    await assert.rejects(cairn.stream("out-overdue").describe(), { status: 404 });
+    await jobs.resume();
+    await assert.rejects(jobs.work(gate, { maxTimeMs: 10, onError() {} }), { code: "handlers-stuck" });
   });
 
   it("gives back at shutdown what it has not started, without using an attempt", async () => {

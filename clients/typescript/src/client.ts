@@ -40,7 +40,7 @@ export class Cairn {
   /** Appends to several streams, exactly once: all conditions hold and everything is stored, or nothing is. */
   async appendAtomic(appends: readonly Append[], options: WriteOptions = {}): Promise<Receipt[]> {
     checkFields("options", options, ["signal", "idempotencyKey"]);
-    const call = keyedCall("/v1/append", `{"appends":${encodeAppends(appends)}}`, options);
+    const call = keyedCall("/v1/append", `{"appends":${encodeAppends(appends, this.#link.strict)}}`, options);
     return (await this.#link.call<{ appends: object[] }>(call)).body.appends.map(fromApi<Receipt>);
   }
 

@@ -20,6 +20,8 @@ export type ErrorCode =
   // These come from the client itself.
   | "aborted"
   | "bad-answer"
+  | "handler-timeout"
+  | "handlers-stuck"
   | "producer-stopped"
   | "unreachable"
   | (string & {});
@@ -42,6 +44,18 @@ interface Details extends ErrorOptions {
   facts?: Facts;
 }
 
+/** @internal Makes `instanceof` work in a program that has loaded both the ES module and the CommonJS build. */
+export function share(kind: { prototype: object }, name: string): void {
+  const mark = Symbol.for(`cairn-client.${name}`);
+  Object.defineProperty(kind.prototype, mark, { value: true });
+  Object.defineProperty(kind, Symbol.hasInstance, {
+    value(this: unknown, one: unknown): boolean {
+      // A program's subclass inherits this function.
+      return this === kind ? mark in Object(one) : Function.prototype[Symbol.hasInstance].call(this, one);
+    },
+  });
+}
+
 /** A call failed. An argument that cannot even be sent is a TypeError or a RangeError instead. */
 export class CairnError extends Error {
   override readonly name = "CairnError";
@@ -60,6 +74,8 @@ export class CairnError extends Error {
     this.facts = details.facts ?? {};
   }
 }
+
+share(CairnError, "CairnError");
 
 export function hasCode(error: unknown, code: ErrorCode): error is CairnError {
   return error instanceof CairnError && error.code === code;

@@ -24,13 +24,44 @@ export function parse(text: string): unknown {
   );
 }
 
+/** Unlike `instanceof`, this knows the objects of other realms, as under Jest. */
+export const kindOf = (value: unknown): string => Object.prototype.toString.call(value).slice(8, -1);
+export const isDate = (value: unknown): value is Date => kindOf(value) === "Date";
+
 function isLostInJson(value: unknown): boolean {
   const kinds = [Map, Set, Promise, ArrayBuffer, Blob];
   return typeof value === "object" && (ArrayBuffer.isView(value) || kinds.some((kind) => value instanceof kind));
 }
 
-/** As JSON.stringify, but writes a bigint, and throws a TypeError for what would turn into null or {}. */
-export function stringify(whole: unknown): string {
+/** Names `given` if JSON stores it as something else. `value` is the result of its toJSON, if it has one. */
+function changedInJson(given: unknown, value: unknown, inArray: boolean): string | undefined {
+  if (inArray && ["undefined", "function", "symbol"].includes(typeof value)) return `${typeof value} in an array`;
+  if (typeof given !== "object" || given === null) return undefined;
+  if (ArrayBuffer.isView(given)) return "a Buffer";
+  if (given !== value) return value === null && isDate(given) ? "an invalid Date" : undefined;
+  const kind = kindOf(given);
+  if (kind === "Error" || given instanceof Error) return "an Error";
+  const isKept = ["Object", "Array", "String", "Number", "Boolean"].includes(kind) || Object.keys(given).length > 0;
+  return isKept ? undefined : `a ${kind}`;
+}
+
+let hasWarned = false;
+
+function noteChange(what: string, strict: boolean): void {
+  if (strict) throw new TypeError(`JSON cannot hold ${what}: convert it first, for example to a string`);
+  if (hasWarned) return;
+  hasWarned = true;
+  console.warn(
+    `cairn: ${what} is stored as something else. JSON changes every Buffer, Error and invalid Date in a value: ` +
+      "convert them first, or refuse them with the option strictValues. This is said only once.",
+  );
+}
+
+/**
+ * As JSON.stringify, but writes a bigint, and throws a TypeError for NaN, a Map and the like.
+ * What else would not come back as it was gets a warning, or with `strict` a TypeError.
+ */
+export function stringify(whole: unknown, strict = false): string {
   let mark = "";
   const raw = (digits: string) => (mark ||= randomId()) + digits;
   const text: string | undefined = JSON.stringify(whole, function (this: Record<string, unknown>, name, value) {
@@ -42,6 +73,8 @@ export function stringify(whole: unknown): string {
       const what = typeof value === "number" ? value : Object.prototype.toString.call(value);
       throw new TypeError(`JSON cannot hold ${what}${name && ` (in "${name}")`}`);
     }
+    const changed = changedInJson(given, value, Array.isArray(this));
+    if (changed) noteChange(`${changed} (in "${name}")`, strict);
     // With an exponent, a large number is not read back as a bigint.
     return Number.isInteger(value) && !Number.isSafeInteger(value) ? raw(value.toExponential()) : value;
   });
@@ -50,16 +83,19 @@ export function stringify(whole: unknown): string {
 }
 
 function renamed(value: unknown, rename: (name: string) => string, dates: string[]): unknown {
-  if (typeof value !== "object" || value === null) return value;
+  if (isDate(value)) return value.toISOString();
+  if (typeof value !== "object" || value === null || Array.isArray(value)) return value;
   return Object.fromEntries(
-    Object.entries(value).map(([name, field]) => [
-      rename(name),
-      dates.includes(name) && typeof field === "string" ? new Date(field) : renamed(field, rename, dates),
-    ]),
+    Object.entries(value).map(([name, field]) => {
+      // The names of a webhook's headers are the user's.
+      if (name === "headers") return [name, kindOf(field) === "Headers" ? Object.fromEntries(field) : field];
+      const isTime = dates.includes(name) && typeof field === "string";
+      return [rename(name), isTime ? new Date(field) : renamed(field, rename, dates)];
+    }),
   );
 }
 
-const TIMES = ["timestamp", "created", "last_append", "expires", "due", "last_error_time"];
+const TIMES = ["timestamp", "created", "last_append", "expires", "due", "last_error_time", "from_time"];
 
 /** An object of the API, with names in camel case and times as dates. Not for arrays or users' values. */
 export function fromApi<T>(value: unknown): T {

@@ -6,6 +6,7 @@ import { CairnError, checkFields, checkRange, type ErrorCode, type Facts, type O
 import { fromApi, parse, stringify, toApi } from "./json.js";
 import { type CallOptions, type ClientOptions, type QueryOptions, serversOf, tokenOf } from "./options.js";
 import { onAbort, sleep } from "./waiting.js";
+import { Watchdog } from "./watchdog.js";
 
 export type Query = Record<string, string | number | undefined>;
 
@@ -47,22 +48,27 @@ interface Failure {
 
 /** Nodes remember an idempotency key for ten minutes. A later retry could be stored again. */
 const DOUBT_MS_MAX = 9 * 60_000;
-/** The slowest upload that a node accepts. */
-const UPLOAD_BYTES_PER_MS = 64;
 const TIMER_MS_MAX = 2 ** 30;
 
 /** A name as one part of a path. fetch would resolve dots, and the call would hit something else. */
 export function escaped(name: string): string {
-  if (typeof name !== "string" || /^\.{0,2}$/.test(name)) throw new TypeError(`invalid name "${name}"`);
+  if (typeof name !== "string") throw new TypeError(`invalid name: expected a string, not ${typeof name}`);
+  if (/^\.{0,2}$/.test(name)) throw new TypeError(`invalid name "${name}"`);
   return encodeURIComponent(name);
 }
 
-function withoutAnswer(error: unknown): Failure {
+/** `isNew`: no node has answered yet, so the address may be wrong. */
+function withoutAnswer(error: unknown, server: string, isNew: boolean): Failure {
   // Only Node tells why. In a browser, every request that fails may have been sent.
   const why = ((error as Error | undefined)?.cause ?? error) as { code?: string; syscall?: string; message?: string };
-  const unsent = /^(connect|getaddrinfo) |ECONNREFUSED|CONNECT_TIMEOUT|CERT|LEAF_SIGNATURE|WRONG_VERSION/;
-  const mayBeStored = !unsent.test(`${why?.syscall} ${why?.code}`);
-  return { code: "unreachable", message: why?.message || `${why?.code}`, cause: error, mayBeStored, mayPass: true };
+  const unsent = /^(connect|getaddrinfo) |ECONNREFUSED|CONNECT_TIMEOUT|CERT|LEAF_SIGNATURE/;
+  const lacksTls = /WRONG_VERSION|PACKET_LENGTH_TOO_LONG/.test(`${why?.code}`);
+  const mayBeStored = !lacksTls && !unsent.test(`${why?.syscall} ${why?.code}`);
+  let reason = why?.message || `${why?.code}`;
+  if (lacksTls) reason = `this port does not use TLS: use ${server.replace("https:", "http:")}`;
+  else if (isNew && !/CERT|LEAF/.test(`${why?.code}`)) reason += ". Is a node running? Is this its HTTP port?";
+  const message = `cannot reach ${server}: ${reason}`;
+  return { code: "unreachable", message, cause: error, mayBeStored, mayPass: !(lacksTls && isNew) };
 }
 
 function refusal(status: number, problem: Record<string, unknown> | undefined, text: string): Failure {
@@ -83,18 +89,23 @@ function toError(failure: Failure, outcome: Outcome | undefined): CairnError {
 }
 
 export class Link {
+  /** The option `strictValues`. */
+  readonly strict: boolean;
   readonly #options: ClientOptions;
   readonly #servers: string[];
   readonly #token: ClientOptions["token"];
   #current = 0;
+  #hasWarned = false;
   /** Of the first node that answered. Nodes of other clusters then answer 421. */
   #cluster: string | null = null;
 
   constructor(options: ClientOptions) {
-    checkFields("options", options, ["servers", "token", "retryForMs", "requestTimeoutMs", "onRetry", "fetch"]);
+    const known = ["servers", "token", "retryForMs", "requestTimeoutMs", "strictValues", "onRetry", "fetch"];
+    checkFields("options", options, known);
     checkRange("requestTimeoutMs", options.requestTimeoutMs ?? 1, 1, TIMER_MS_MAX);
     if (options.retryForMs !== Infinity) checkRange("retryForMs", options.retryForMs ?? 0, 0, TIMER_MS_MAX);
     this.#options = options;
+    this.strict = options.strictValues ?? false;
     this.#servers = serversOf(options);
     this.#token = tokenOf(options);
   }
@@ -127,6 +138,7 @@ export class Link {
     const retryForMs = call.retryForMs ?? this.#options.retryForMs ?? 30_000;
     let failingSince: number | undefined;
     let doubtSince: number | undefined;
+    const wrong = new Set<number>();
     const interrupted = (cause: unknown) => {
       if (doubtSince === undefined) return cause;
       const code = call.signal?.aborted ? "aborted" : "unreachable";
@@ -149,14 +161,18 @@ export class Link {
 
       const error = toError(failure, call.write && (doubtSince === undefined ? "rejected" : "unknown"));
       const hasUntried = count < this.#servers.length;
-      if (!failure.mayPass && !(failure.code === "bad-answer" && hasUntried)) throw error;
+      // An address that is wrong must not end the call while another one may only be down.
+      if (!failure.mayPass && ["unreachable", "wrong-port"].includes(failure.code)) {
+        if (wrong.add(node).size === this.#servers.length) throw error;
+      } else if (!failure.mayPass && !(failure.code === "bad-answer" && hasUntried)) throw error;
       // Calls that fail together move on by one node, not by one each.
       if (failure.status !== 429 && node === this.#current) this.#current = (node + 1) % this.#servers.length;
       failingSince ??= Date.now();
       const leftMs = failingSince + retryForMs - Date.now();
       if ((leftMs <= 0 && !hasUntried) || (call.write === "once" && doubtSince !== undefined)) throw error;
       try {
-        this.#options.onRetry?.(error);
+        if (this.#options.onRetry) this.#options.onRetry(error);
+        else if (count >= 2 * this.#servers.length) this.#warnOnce(error);
       } catch (thrown) {
         throw interrupted(thrown);
       }
@@ -166,6 +182,12 @@ export class Link {
       await sleep(Math.min(pauseMs, Math.max(leftMs, 0)), call.signal ?? call.stop);
       if (call.stop?.aborted || Date.now() - (doubtSince ?? Infinity) > DOUBT_MS_MAX) throw error;
     }
+  }
+
+  #warnOnce({ code, message }: CairnError): void {
+    if (this.#cluster !== null || this.#hasWarned || code !== "unreachable") return;
+    this.#hasWarned = true;
+    console.warn(`cairn: retrying: ${message}`);
   }
 
   /** Moves to a node that answers, so that a call with only one attempt does not spend it on a dead one. */
@@ -178,7 +200,7 @@ export class Link {
     }
   }
 
-  async #headers(call: Call): Promise<Headers> {
+  async #headers(call: Pick<Call, "body" | "headers">): Promise<Headers> {
     const headers = new Headers({ Accept: "application/json" });
     if (call.body !== undefined) headers.set("Content-Type", "application/json");
     if (this.#cluster) headers.set("Cairn-Cluster", this.#cluster);
@@ -200,32 +222,36 @@ export class Link {
     const timeoutMs = call.requestTimeoutMs ?? this.#options.requestTimeoutMs ?? 15_000;
     const attempt = new AbortController();
     const unwatch = onAbort(call.signal, () => attempt.abort());
-    const giveUpIn = (ms: number) => setTimeout(() => attempt.abort(new Error("no answer in time")), ms);
-    let timer = giveUpIn(timeoutMs + (call.waitMs ?? 0) + (call.body?.length ?? 0) / UPLOAD_BYTES_PER_MS);
+    const watchdog = new Watchdog(timeoutMs, () => attempt.abort(new Error("no answer in time")));
     let response: Response;
     let text = "";
     try {
       const init = { method: call.method, headers, body: call.body, redirect: "manual", cache: "no-store" } as const;
       const send = this.#options.fetch ?? fetch;
+      void watchdog.sending(call.body ?? "", call.waitMs ?? 0, async (signal) => {
+        const probe = { ...init, method: "GET", body: undefined, signal };
+        const answer = await send(`${server}/v1/cluster`, { ...probe, headers: await this.#headers({}) });
+        await answer.arrayBuffer();
+      });
       response = await send(server + call.path + (query && `?${query}`), { ...init, signal: attempt.signal });
+      watchdog.received();
       const decoder = new TextDecoder();
       const reader = response.body?.getReader();
       for (let piece = await reader?.read(); piece?.value; piece = await reader?.read()) {
         text += decoder.decode(piece.value, { stream: true });
-        clearTimeout(timer);
-        timer = giveUpIn(timeoutMs);
+        watchdog.received();
       }
     } catch (error) {
-      const failure = withoutAnswer(error);
-      return { ...failure, message: `cannot reach ${server}: ${failure.message}` };
+      return withoutAnswer(error, server, this.#cluster === null);
     } finally {
-      clearTimeout(timer);
+      watchdog.stop();
       unwatch();
     }
 
     let body: Record<string, unknown> | undefined;
     try {
-      if (response.headers.has("Cairn-Node")) body = parse(text || "{}") as Record<string, unknown>;
+      const isOurs = response.headers.has("Cairn-Node") || (response.status === 400 && text.includes('"wrong-port"'));
+      if (isOurs) body = parse(text || "{}") as Record<string, unknown>;
     } catch {
       // Reported as a bad answer below.
     }

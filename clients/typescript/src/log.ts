@@ -1,8 +1,9 @@
 import { Cursor } from "./cursor.js";
 import { checkFields } from "./errors.js";
 import { fromApi } from "./json.js";
-import { escaped, type Link } from "./link.js";
-import { READ_OPTIONS, type ReadOptions, readPages } from "./pages.js";
+import { escaped, type Link, type Query } from "./link.js";
+import type { QueryOptions } from "./options.js";
+import { type Item, READ_OPTIONS, type ReadOptions, readPages } from "./pages.js";
 import { decodeRecord, type StoredRecord } from "./records.js";
 
 export interface LogRecord<T = unknown> extends StoredRecord<T> {
@@ -23,6 +24,16 @@ export interface LogEvent {
 export interface LogReadOptions extends ReadOptions {
   /** Also yield deletions and trims. */
   events?: boolean;
+}
+
+export interface LastRecords<T = unknown> {
+  records: LogRecord<T>[];
+  /** A read from here continues after `records`, without a gap or a repeat. */
+  nextPosition: number;
+}
+
+function logRecord<T>(item: Item): LogRecord<T> {
+  return Object.assign(decodeRecord<T>(item.stream, item), { position: item.position });
 }
 
 /** The records of all streams whose names have a prefix, in commit order. */
@@ -62,9 +73,23 @@ export class Log<T = unknown> {
       { ...options, from: place?.next ?? options.from },
       (item) => {
         if (item.event) return options.events ? fromApi<LogEvent>(item) : undefined;
-        return Object.assign(decodeRecord<T>(item.stream, item), { position: item.position });
+        return logRecord<T>(item);
       },
     );
+  }
+
+  /** The last record of each stream, in the order of their names, as of one position. */
+  async last(options: QueryOptions = {}): Promise<LastRecords<T>> {
+    checkFields("options", options, ["signal", "stale"]);
+    type Page = { records: Item[]; next_position: number; next?: string };
+    const records: LogRecord<T>[] = [];
+    const query: Query = { prefix: this.#prefix, limit: 1000 };
+    for (;;) {
+      const { body } = await this.#link.get<Page>("/v1/log/last", query, options);
+      records.push(...body.records.map(logRecord<T>));
+      if (!body.next) return { records, nextPosition: body.next_position };
+      query.after = body.next;
+    }
   }
 
   /** Setting the cursor also stores this prefix. A Log without a prefix reads with that of the cursor. */

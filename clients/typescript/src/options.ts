@@ -13,7 +13,9 @@ export interface ClientOptions {
   retryForMs?: number;
   /** An attempt fails after this long without progress. Default 15,000. */
   requestTimeoutMs?: number;
-  /** Called before each retry. */
+  /** Refuse a value that JSON would change, such as one with a Buffer or an Error in it. Default: warn once. */
+  strictValues?: boolean;
+  /** Called before each retry. Default: one warning if no node has ever answered. */
   onRetry?: (error: CairnError) => void;
   /** Replaces the global fetch, for example to present a client certificate. */
   fetch?: (url: string, init: RequestInit) => Promise<Response>;

@@ -3,6 +3,7 @@
 // Invariant: after the first answer, each request names an exact place. So a retry on any node
 // neither skips nor repeats a record.
 import { checkRange, hasCode } from "./errors.js";
+import { isDate } from "./json.js";
 import type { Answer, Link, Query } from "./link.js";
 import type { QueryOptions } from "./options.js";
 import type { ApiRecord } from "./records.js";
@@ -52,8 +53,8 @@ export async function* readPages<T>(
   const { from, signal } = options;
   if (options.limit !== undefined) checkRange("limit", options.limit, 0, Number.MAX_SAFE_INTEGER);
   let left = options.limit ?? Infinity;
-  const since = from instanceof Date ? from : undefined;
-  let query: Query = { ...source.query, ...(from instanceof Date ? { from_time: from.toISOString() } : { from }) };
+  const since = isDate(from) ? from : undefined;
+  let query: Query = { ...source.query, ...(isDate(from) ? { from_time: from.toISOString() } : { from }) };
   let end = Infinity;
   let stalled = false;
   for (let first = true; left > 0; first = false) {

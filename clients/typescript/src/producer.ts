@@ -15,6 +15,8 @@ export interface ProducerOptions extends CallOptions {
 interface Batch {
   records: string[];
   size: number;
+  /** A call waits for it, and so learns of a failure up to here. */
+  awaited?: true;
   /** The offset of its first record. */
   stored: Promise<number>;
 }
@@ -28,6 +30,7 @@ const BATCH_SIZE = 1 << 20;
 export class Producer<T = unknown> {
   readonly #store: (records: string[]) => Promise<Receipt>;
   readonly #limits: Required<Omit<ProducerOptions, "signal">>;
+  readonly #strict: boolean;
   /** Batches that are not settled, oldest first. Only the first may be in flight. */
   readonly #queue: Batch[] = [];
   /** The last of them, until it is sent. */
@@ -38,13 +41,14 @@ export class Producer<T = unknown> {
   #failure: { error: unknown } | undefined;
 
   /** @internal */
-  constructor(store: (records: string[]) => Promise<Receipt>, options: ProducerOptions) {
+  constructor(store: (records: string[]) => Promise<Receipt>, options: ProducerOptions, strict: boolean) {
     checkFields("options", options, ["signal", "batchRecords", "lingerMs", "queueBytes"]);
     const { batchRecords = 10_000, lingerMs = 0, queueBytes = 16 << 20 } = options;
     checkRange("batchRecords", batchRecords, 1, 100_000);
     checkRange("lingerMs", lingerMs, 0, 3_600_000);
     checkRange("queueBytes", queueBytes, 0, Number.MAX_SAFE_INTEGER);
     this.#store = store;
+    this.#strict = strict;
     this.#limits = { batchRecords, lingerMs, queueBytes };
   }
 
@@ -63,6 +67,7 @@ export class Producer<T = unknown> {
   /** Queues a record, and resolves with its offset when it is stored. The error is about this record. */
   async append(value: T, fields: RecordFields = {}): Promise<number> {
     const batch = this.#enqueue(value, fields);
+    batch.awaited = true;
     const index = batch.records.length - 1;
     return (await batch.stored) + index;
   }
@@ -75,13 +80,14 @@ export class Producer<T = unknown> {
   /** Throws the error of the first batch that failed, because only that one may be stored. */
   async #settled(batch: Batch | undefined): Promise<void> {
     this.#linger.abort();
+    if (batch) batch.awaited = true;
     await batch?.stored.catch(() => {});
     if (this.#failure) throw this.#failure.error;
   }
 
   #enqueue(value: T, fields: RecordFields): Batch {
     checkFields("options", fields, ["key", "headers"]);
-    const record = encodeRecord({ value, key: fields.key, headers: fields.headers });
+    const record = encodeRecord({ value, key: fields.key, headers: fields.headers }, this.#strict);
     let batch = this.#open;
     if (!batch || batch.records.length >= this.#limits.batchRecords || batch.size + record.length > BATCH_SIZE) {
       const previous = this.#queue.at(-1);
@@ -109,6 +115,9 @@ export class Producer<T = unknown> {
       this.#storedCount += batch.records.length;
       return offset;
     } catch (error) {
+      // The program may end without another call.
+      if (!this.#failure && !this.#queue.some((one) => one.awaited))
+        console.error(`cairn: a producer has stopped after ${this.#storedCount} stored records: ${String(error)}`);
       this.#failure ??= { error };
       throw error;
     } finally {

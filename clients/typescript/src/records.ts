@@ -1,6 +1,6 @@
 // Records and appends, and their form in requests and answers.
 import { checkFields } from "./errors.js";
-import { randomId, stringify } from "./json.js";
+import { kindOf, randomId, stringify } from "./json.js";
 import type { Call } from "./link.js";
 import type { CallOptions } from "./options.js";
 
@@ -89,17 +89,17 @@ const KAFKA_FIELDS = ["tombstone", "producerTimestamp", "headerList"];
 const RECORD_FIELDS = ["value", "key", "headers", ...READ_FIELDS, ...KAFKA_FIELDS];
 
 /** @internal */
-export function encodeRecord(record: NewRecord): string {
+export function encodeRecord(record: NewRecord, strict: boolean): string {
   checkFields("a record", record, RECORD_FIELDS);
   const { value, key, headers } = record;
   if (value === undefined && "tombstone" in record) throw new TypeError("only Kafka clients can store a tombstone");
-  const data = value instanceof ArrayBuffer ? new Uint8Array(value) : value;
+  const data = kindOf(value) === "ArrayBuffer" ? new Uint8Array(value as ArrayBuffer) : value;
   if (["undefined", "function", "symbol"].includes(typeof data)) {
     throw new TypeError(`a record needs a value, but has one of the type ${typeof data}`);
   }
-  if (!ArrayBuffer.isView(data)) return stringify({ value, key, headers });
+  if (!ArrayBuffer.isView(data)) return stringify({ value, key, headers }, strict);
   const bytes = new Uint8Array(data.buffer, data.byteOffset, data.byteLength);
-  return stringify({ value_base64: toBase64(bytes), key, headers });
+  return stringify({ value_base64: toBase64(bytes), key, headers }, strict);
 }
 
 /** @internal */
@@ -129,12 +129,12 @@ export function decodeRecord<T>(stream: string, given: ApiRecord): StoredRecord<
 }
 
 /** @internal */
-export function encodeAppends(appends: readonly Append[]): string {
+export function encodeAppends(appends: readonly Append[], strict: boolean): string {
   const parts = appends.map((append) => {
     checkFields("an append", append, ["stream", "expectedOffset", "records"]);
     const { stream, expectedOffset, records } = append;
     const head = stringify({ stream: stream ?? "", expected_offset: expectedOffset }).slice(0, -1);
-    return `${head},"records":[${records.map(encodeRecord).join()}]}`;
+    return `${head},"records":[${records.map((one) => encodeRecord(one, strict)).join()}]}`;
   });
   return `[${parts.join()}]`;
 }

@@ -61,6 +61,8 @@ export class Stream<T = unknown> {
 
   /** Stores one record, exactly once. It is durable when the promise resolves. */
   async append(value: T, options: AppendOptions & RecordFields = {}): Promise<Receipt> {
+    if (typeof options !== "object")
+      throw new TypeError("options: expected an object, as in stream(name).append(value, options)");
     checkFields("options", options, [...APPEND_OPTIONS, "key", "headers"]);
     const { key, headers, signal, idempotencyKey, expectedOffset } = options;
     return this.appendBatch([{ value, key, headers }], { signal, idempotencyKey, expectedOffset });
@@ -68,7 +70,8 @@ export class Stream<T = unknown> {
 
   /** Stores all of the records or none, exactly once. */
   async appendBatch(records: readonly NewRecord<T>[], options: AppendOptions = {}): Promise<Receipt> {
-    return this.#storeBatch(records.map(encodeRecord), options);
+    const encoded = records.map((one) => encodeRecord(one, this.#link.strict));
+    return this.#storeBatch(encoded, options);
   }
 
   /** As append(), but stores plain text instead of a JSON string. Only readers of the raw bytes see a difference. */
@@ -90,7 +93,7 @@ export class Stream<T = unknown> {
   }
 
   producer(options: ProducerOptions = {}): Producer<T> {
-    return new Producer((records) => this.#storeBatch(records, { signal: options.signal }), options);
+    return new Producer((records) => this.#storeBatch(records, { signal: options.signal }), options, this.#link.strict);
   }
 
   async get(offset: number, options: QueryOptions = {}): Promise<StreamRecord<T>> {

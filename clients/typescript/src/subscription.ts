@@ -1,5 +1,5 @@
 import { checkFields } from "./errors.js";
-import { fromApi, stringify, toApi } from "./json.js";
+import { fromApi, isDate, stringify, toApi } from "./json.js";
 import { type Call, escaped, type Link } from "./link.js";
 import type { CallOptions, QueryOptions } from "./options.js";
 import { type ApiRecord, type Append, decodeRecord, encodeAppends, keyedCall } from "./records.js";
@@ -16,12 +16,44 @@ export interface SubscriptionChange {
   /** The stream for records that have no attempt left. Null: park them until resume(). */
   deadLetter?: string | null;
   paused?: boolean;
-  webhook?: { url?: string; concurrency?: number; timeoutMs?: number } | null;
+  webhook?: Webhook | null;
+}
+
+export interface Webhook {
+  url?: string;
+  concurrency?: number;
+  timeoutMs?: number;
+  /** Replaces all headers; null removes them. Give them again when you change `url`. */
+  headers?: Record<string, string> | null;
+  /** Descriptions have this instead of `headers`. */
+  readonly headerNames?: string[];
+}
+
+/** A number is a position in the log. */
+export type Start = "earliest" | "latest" | number | Date;
+
+function startField(from: Start | undefined): object {
+  if (typeof from === "number" || typeof from === "bigint") return { fromPosition: from };
+  return isDate(from) || /^\d/.test(from ?? "") ? { fromTime: from } : { from };
+}
+
+/** Dead letters are left while `nextOffset` is below `endOffset`. */
+export interface Redriven {
+  redriven: number;
+  /** Letters whose records are gone. */
+  missing: number;
+  nextOffset: number;
+  endOffset: number;
 }
 
 export type SubscriptionSettings = SubscriptionChange &
   ({ stream: string; prefix?: undefined } | { prefix: string; stream?: undefined }) & {
-    from?: "earliest" | "latest";
+    from?: Start;
+    /** Descriptions show a position or a time in these. */
+    fromPosition?: number;
+    fromTime?: Date;
+    /** A record waits until the RFC 3339 time in its header of this name. */
+    dueHeader?: string | null;
     /** `stream` (default): one lease for each stream at a time. `none`: a work queue. */
     order?: "stream" | "none";
   };
@@ -29,7 +61,12 @@ export type SubscriptionSettings = SubscriptionChange &
 export interface SubscriptionInfo {
   name: string;
   id: number;
-  settings: SubscriptionSettings & { leaseMs: number; maxAttempts: number; paused: boolean };
+  settings: SubscriptionSettings & {
+    from?: "earliest" | "latest";
+    leaseMs: number;
+    maxAttempts: number;
+    paused: boolean;
+  };
   created: Date;
   position: number;
   /** The age of the oldest unfinished record. */
@@ -49,6 +86,8 @@ export interface SubscriptionInfo {
   lastErrorTime: Date | null;
   /** Of the webhook; only from create() and update(). */
   secret?: string;
+  /** It may select other streams than you meant. */
+  warning?: string;
 }
 
 export interface PullOptions extends CallOptions {
@@ -74,10 +113,10 @@ export interface Lease<T = unknown> {
 /** A Lease is an Ack too: all of its records are done. */
 export interface Ack {
   lease: string;
-  action?: "done" | "retry" | "dead" | "extend";
+  action?: "done" | "retry" | "dead" | "extend" | "delay";
   /** The records before it are done. `retry` and `dead` are about the record here; `done` gives the rest back. */
   nextOffset?: number;
-  /** With `retry`. */
+  /** With `retry`, and with `delay`, which uses no attempt. */
   delayMs?: number | undefined;
   /** With `extend`. */
   leaseMs?: number;
@@ -127,8 +166,9 @@ export class Subscription<T = unknown> {
   }
 
   /** Also succeeds if the subscription exists with the same settings. */
-  create(settings: SubscriptionSettings, options: CallOptions = {}): Promise<SubscriptionInfo> {
-    return this.#link.change("PUT", this.#path, settings, options);
+  async create(settings: SubscriptionSettings, options: CallOptions = {}): Promise<SubscriptionInfo> {
+    const { from, ...rest } = settings;
+    return this.#link.change("PUT", this.#path, { ...rest, ...startField(from) }, options);
   }
 
   async describe(options: QueryOptions = {}): Promise<SubscriptionInfo> {
@@ -187,7 +227,8 @@ export class Subscription<T = unknown> {
     const path = `${this.#path}/ack`;
     let call: Call = { method: "POST", path, body: stringify({ acks: list }), write: "repeatable", signal };
     if (appends.length > 0) {
-      call = keyedCall(path, `{"acks":${stringify(list)},"appends":${encodeAppends(appends)}}`, options);
+      const encoded = encodeAppends(appends, this.#link.strict);
+      call = keyedCall(path, `{"acks":${stringify(list)},"appends":${encoded}}`, options);
       // Without records the key may not be kept, and the lease may have been ended by an earlier attempt.
       if (appends.some((one) => one.records.length > 0)) call.settledBy?.push("lease-lost");
     }
@@ -198,6 +239,17 @@ export class Subscription<T = unknown> {
   pending(options: QueryOptions & { state?: "leased" | "delayed" | "parked" } = {}): AsyncGenerator<PendingRow, void> {
     checkFields("options", options, ["signal", "stale", "state"]);
     return this.#link.list(`${this.#path}/pending`, "rows", { state: options.state, limit: 1000 }, options);
+  }
+
+  /** Delivers all records from there on, and no earlier one. All leases are lost. */
+  seek(from: Start, options: CallOptions = {}): Promise<SubscriptionInfo> {
+    return this.#link.change("POST", `${this.#path}/seek`, startField(from), options);
+  }
+
+  /** Delivers the records of the next dead letters again: `limit` of them, by default and at most 1,000. */
+  async redrive(options: CallOptions & { limit?: number } = {}): Promise<Redriven> {
+    checkFields("options", options, ["signal", "limit"]);
+    return this.#link.change("POST", `${this.#path}/redrive`, { limit: options.limit }, { signal: options.signal });
   }
 
   /** Tries parked records again, or skips them: those of one stream, or up to 1,000. Returns their number. */

@@ -2,16 +2,18 @@
 //
 // Invariants: it holds at most `concurrency` leases, and renews each until its ack is answered. The
 // records of a lease run one after another, and its ack covers exactly those whose handler returned.
-import { CairnError, checkFields, checkRange, hasCode } from "./errors.js";
+import { CairnError, checkFields, checkRange, hasCode, share } from "./errors.js";
+import { randomId } from "./json.js";
 import type { Append } from "./records.js";
 import type { StreamRecord } from "./stream.js";
-import type { Ack, Lease, Subscription } from "./subscription.js";
+import type { Ack, Lease, Subscription, SubscriptionInfo } from "./subscription.js";
+import { TimeLimit } from "./time_limit.js";
 import { onAbort, sleep } from "./waiting.js";
 
 export interface Delivery {
   /** How often the first record of the lease has been delivered, this time included. */
   attempt: number;
-  /** Aborts if the lease is lost: another worker may have the record, and this one can commit nothing. */
+  /** Aborts after `maxTimeMs`, or if the lease is lost. The handler can then commit nothing. */
   signal: AbortSignal;
 }
 
@@ -20,7 +22,7 @@ export interface Result {
   appends: readonly Append[];
 }
 
-/** If it throws, the record is tried again after the subscription's delay. See also RetryLater and GiveUp. */
+/** If it throws, the record is tried again after the subscription's delay. See also RetryLater, Delay and GiveUp. */
 export type Handler<T = unknown> = (
   record: StreamRecord<T>,
   delivery: Delivery,
@@ -33,7 +35,9 @@ export interface WorkOptions {
   concurrency?: number;
   /** Records in a lease. Default 1. More need fewer requests, unless the handler returns appends. */
   records?: number;
-  /** Shown by pending(). */
+  /** After this time, a handler's record is retried. If `concurrency` such handlers run on, work fails. */
+  maxTimeMs?: number | undefined;
+  /** Shown by pending(). Each process needs its own, so that a suspect record can run alone. Default: a random one. */
   worker?: string;
   /** Gets what handlers throw, lost leases and failed acks. Default: console.error. If it throws, work ends. */
   onError?: (error: unknown, record?: StreamRecord) => void;
@@ -42,6 +46,11 @@ export interface WorkOptions {
 /** Nodes refuse an ack with a longer delay. */
 const DELAY_MS_MAX = 30 * 86_400_000;
 
+function checkedDelay(delayMs: number): number {
+  if (!Number.isFinite(delayMs)) throw new TypeError(`delayMs is ${delayMs}: expected a number of milliseconds`);
+  return Math.min(Math.max(Math.ceil(delayMs), 0), DELAY_MS_MAX);
+}
+
 /** Throw it from a handler to choose the delay, up to 30 days. It uses an attempt, like any error. */
 export class RetryLater extends Error {
   override readonly name = "RetryLater";
@@ -49,8 +58,18 @@ export class RetryLater extends Error {
 
   constructor(delayMs: number, message = "retry later", options?: ErrorOptions) {
     super(message, options);
-    if (!Number.isFinite(delayMs)) throw new TypeError(`delayMs is ${delayMs}: expected a number of milliseconds`);
-    this.delayMs = Math.min(Math.max(Math.ceil(delayMs), 0), DELAY_MS_MAX);
+    this.delayMs = checkedDelay(delayMs);
+  }
+}
+
+/** Throw it from a handler to get the record again later, up to 30 days. It uses no attempt, and is no failure. */
+export class Delay extends Error {
+  override readonly name = "Delay";
+  readonly delayMs: number;
+
+  constructor(delayMs: number) {
+    super(`${delayMs} ms`);
+    this.delayMs = checkedDelay(delayMs);
   }
 }
 
@@ -59,16 +78,24 @@ export class GiveUp extends Error {
   override readonly name = "GiveUp";
 }
 
+share(RetryLater, "RetryLater");
+share(Delay, "Delay");
+share(GiveUp, "GiveUp");
+
 interface Held {
   lost: AbortController;
   /** From here on, a renewal may find the lease ended by our own ack. */
   acking: boolean;
+  /** The longest time for which the event loop did not run. */
+  blockedMs: number;
 }
 
 /** Short, so that shutdown can wait for the answer. Aborting a pull could lose leases that were just granted. */
 const PULL_WAIT_MS = 1000;
 /** A tenth of the shortest lease. */
 const RENEW_CHECK_MS = 100;
+
+let processName: string | undefined;
 
 const isObject = (value: unknown): value is Record<string, unknown> => typeof value === "object" && value !== null;
 
@@ -104,6 +131,7 @@ export class Worker<T> {
   readonly #subscription: Subscription<T>;
   readonly #handler: Handler<T>;
   readonly #options: WorkOptions;
+  readonly #limit: TimeLimit;
   readonly #held = new Map<string, Held>();
   readonly #stop = new AbortController();
   #failure: { error: unknown } | undefined;
@@ -112,24 +140,29 @@ export class Worker<T> {
   #records: number;
 
   constructor(subscription: Subscription<T>, handler: Handler<T>, options: WorkOptions) {
-    checkFields("options", options, ["signal", "concurrency", "records", "worker", "onError"]);
+    checkFields("options", options, ["signal", "concurrency", "records", "maxTimeMs", "worker", "onError"]);
     checkRange("concurrency", options.concurrency ?? 1, 1, 1000);
     if (typeof handler !== "function") throw new TypeError("the handler is not a function");
     this.#subscription = subscription;
     this.#handler = handler;
     this.#options = options;
+    this.#limit = new TimeLimit(options.maxTimeMs);
     this.#records = options.records ?? 1;
   }
 
   async run(): Promise<void> {
     const stop = this.#stop.signal;
     const unwatch = onAbort(this.#options.signal, () => this.#stop.abort());
+    const worker = this.#options.worker || (processName ??= `js-${randomId().slice(0, 12)}`);
     const running = new Set<Promise<void>>();
     const drained = new AbortController();
     let renewing: Promise<void> | undefined;
     let wake = () => {};
+    const watching = this.#watchEventLoop(drained.signal);
     try {
-      await this.#learnLeaseMs(stop);
+      const { settings, warning } = await this.#learnLeaseMs(stop);
+      // Only the warning about a topic's partitions. It is normal for a worker to start before its streams exist.
+      if (warning?.includes(`${settings.stream}~`)) console.warn(`subscription ${this.#subscription.name}: ${warning}`);
       renewing = this.#renew(drained.signal);
       while (!stop.aborted) {
         const leases = (this.#options.concurrency ?? 1) - running.size;
@@ -137,7 +170,8 @@ export class Worker<T> {
           await new Promise<void>((resolve) => (wake = resolve));
           continue;
         }
-        const wanted = { leases, records: this.#records, waitMs: PULL_WAIT_MS, worker: this.#options.worker };
+        await this.#limit.check(this.#options.concurrency ?? 1);
+        const wanted = { leases, records: this.#records, waitMs: PULL_WAIT_MS, worker };
         for (const lease of await this.#subscription.pullWith(wanted, { retryForMs: Infinity, stop })) {
           const task: Promise<void> = this.#hold(lease).then(() => {
             running.delete(task);
@@ -151,7 +185,7 @@ export class Worker<T> {
     }
     await Promise.all(running);
     drained.abort();
-    await renewing;
+    await Promise.all([renewing, watching]);
     unwatch();
     if (this.#failure) throw this.#failure.error;
   }
@@ -172,8 +206,25 @@ export class Worker<T> {
   }
 
   // A lease's `expires` is of no use here: this machine's clock may differ from the cluster's.
-  async #learnLeaseMs(signal: AbortSignal): Promise<void> {
-    this.#leaseMs = (await this.#subscription.describe({ signal })).settings.leaseMs;
+  async #learnLeaseMs(signal: AbortSignal): Promise<SubscriptionInfo> {
+    const about = await this.#subscription.describe({ signal });
+    this.#leaseMs = about.settings.leaseMs;
+    return about;
+  }
+
+  async #watchEventLoop(signal: AbortSignal): Promise<void> {
+    while (!signal.aborted) {
+      const dueAt = performance.now() + RENEW_CHECK_MS;
+      await sleep(RENEW_CHECK_MS, signal);
+      for (const held of this.#held.values()) held.blockedMs = Math.max(held.blockedMs, performance.now() - dueAt);
+    }
+  }
+
+  #withCause(error: unknown, { blockedMs }: Held): unknown {
+    if (!hasCode(error, "lease-lost") || blockedMs <= this.#leaseMs / 4) return error;
+    const cause = `the event loop was blocked for ${Math.round(blockedMs)} ms, so it could not be renewed`;
+    const advice = "Move blocking calls out of the handler, to a worker thread, or raise leaseMs";
+    return new CairnError(error.code, `the lease has ended: ${cause}. ${advice}`, error);
   }
 
   async #renew(signal: AbortSignal): Promise<void> {
@@ -198,12 +249,12 @@ export class Worker<T> {
 
   /** Never rejects. */
   async #hold(lease: Lease<T>): Promise<void> {
-    const held = { lost: new AbortController(), acking: false };
+    const held = { lost: new AbortController(), acking: false, blockedMs: 0 };
     this.#held.set(lease.lease, held);
     try {
       await this.#process(lease, held);
     } catch (error) {
-      this.#report(error, lease.records[0]);
+      this.#report(this.#withCause(error, held), lease.records[0]);
       // The cause may be that someone has shortened the leases.
       if (hasCode(error, "lease-lost")) await this.#learnLeaseMs(this.#stop.signal).catch(() => {});
     }
@@ -222,7 +273,8 @@ export class Worker<T> {
       signal.throwIfAborted();
       if (this.#stop.signal.aborted) return settle({ nextOffset: record.offset });
       try {
-        const appends = appendsOf(await this.#handler(record, { attempt, signal }));
+        const result = await this.#limit.run((own) => this.#handler(record, { attempt, signal: own }), signal);
+        const appends = appendsOf(result);
         if (appends.length === 0) continue;
         // The next record's handler must see these appends. Their ack ends the lease and gives the
         // rest back, so ask for less from now on.
@@ -232,6 +284,8 @@ export class Worker<T> {
         signal.throwIfAborted();
         if (held.acking && error instanceof CairnError && (error.outcome === "unknown" || error.code === "lease-lost"))
           throw error;
+        if (error instanceof Delay)
+          return settle({ action: "delay", nextOffset: record.offset, delayMs: error.delayMs });
         this.#report(error, record);
         const action = error instanceof GiveUp ? "dead" : "retry";
         const delayMs = error instanceof RetryLater ? error.delayMs : undefined;
