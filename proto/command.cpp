@@ -26,7 +26,8 @@ constexpr unsigned k_forgets_refusal = 128;
 constexpr unsigned k_has_acks = 256;
 constexpr unsigned k_is_batch = 512;
 constexpr unsigned k_continues = 1024;
-constexpr unsigned k_flags_end = 2048;
+constexpr unsigned k_spares_groups = 2048;
+constexpr unsigned k_flags_end = 4096;
 
 constexpr std::uint64_t k_append_kind = operation(op::append{}).index();
 constexpr std::uint64_t k_restore_kind = operation(op::restore{}).index();
@@ -128,7 +129,7 @@ void put_command(std::string& to, const command& c, bool more, std::uint64_t bod
               (more ? k_has_more : 0) | (c.may_create ? k_may_create : 0) |
                   (c.expected ? k_has_expected : 0) | (c.identity ? k_has_identity : 0) |
                   (producer ? k_has_producer : 0) | (c.durable ? k_has_durable : 0) |
-                  (c.subject != 0 ? k_has_subject : 0) |
+                  (c.subject != 0 ? k_has_subject : 0) | (c.spares_groups ? k_spares_groups : 0) |
                   (c.forgets_refusal ? k_forgets_refusal : 0) | (c.acks.empty() ? 0 : k_has_acks) |
                   (producer && c.identity->batch ? k_is_batch : 0) |
                   (producer && c.identity->continues ? k_continues : 0));
@@ -160,6 +161,7 @@ bool take_command(varint_reader& from, command& c, bool& more) {
   more = (flags & k_has_more) != 0;
   c.may_create = (flags & k_may_create) != 0;
   c.forgets_refusal = (flags & k_forgets_refusal) != 0;
+  c.spares_groups = (flags & k_spares_groups) != 0;
   c.stream = header.text();
   if ((flags & k_has_expected) != 0) c.expected = record_offset(header.number());
   if ((flags & k_has_identity) != 0) {

@@ -162,6 +162,9 @@ struct command {
   /// A cairn.v1.ConsumerCommand with acks, which succeed or fail together with the write. Only in
   /// the first append of a write, and from k_cluster_version_consumers.
   std::string_view acks{};
+  /// Refused with `forbidden` if a Kafka group has committed its cursor(). From
+  /// k_cluster_version_daily_use.
+  bool spares_groups = false;
 
   template <class Op>
   [[nodiscard]] bool is() const {
@@ -179,6 +182,12 @@ struct command {
     if (const auto* topic = as<op::remove_topic>()) return {topic->removals, topic->partitions};
     const auto* restore = as<op::restore>();
     return restore != nullptr ? op::append{restore->page, restore->positions} : op::append{};
+  }
+  /// The cursor of `stream` that it sets or removes. Empty: none.
+  [[nodiscard]] std::string_view cursor() const {
+    if (const auto* set = as<op::set_cursor>()) return set->name;
+    const auto* remove = as<op::remove_cursor>();
+    return remove != nullptr ? remove->name : std::string_view();
   }
   [[nodiscard]] const command_traits& traits() const;
   /// True if it may free disk space, or keeps a stream from expiring. A nearly full follower still

@@ -53,7 +53,7 @@ bool is_group_id(std::string_view id) {
 }
 
 std::string permission_of_group(std::string_view id) {
-  return "kafka:group/" + cursor_of_group(id);
+  return std::string(k_group_permission_prefix) + cursor_of_group(id);
 }
 
 settings_change settings_of(const v1::KafkaCommand::Topic& topic) {

@@ -11,6 +11,8 @@ inline constexpr std::size_t k_topic_name_bytes_max = 249;
 /// Stands before a topic name that starts with '_', which stream names must not.
 inline constexpr std::string_view k_reserved_topic_prefix = "kafka:";
 
+/// Stands before the name of a group's cursors in the policy.
+inline constexpr std::string_view k_group_permission_prefix = "kafka:group/";
 /// Of the name of a group's cursors.
 inline constexpr std::size_t k_group_name_bytes_max = 500;
 inline constexpr std::size_t k_commit_text_bytes_max = 4 * k_kib_bytes;

@@ -95,6 +95,9 @@ append_outcome stream_state::manage(const proto::command& c, const context& at) 
 }
 
 append_outcome stream_state::manage_stream(stream& s, const proto::command& c, const context& at) {
+  if (const auto plain = c.spares_groups ? check_plain_cursor(s.name, c.cursor()) : status();
+      !plain)
+    return {.code = plain.code(), .detail = plain.error().detail};
   if (const auto* to = c.as<op::set_cursor>()) return set_cursor(s, *to, c.expected);
   if (const auto* to = c.as<op::remove_cursor>()) return remove_cursor(s, to->name);
   const bool removes =

@@ -109,6 +109,13 @@ append_outcome stream_state::remove_group(const v1::KafkaCommand_RemoveGroup& c,
   return {};
 }
 
+status stream_state::check_plain_cursor(std::string_view of, std::string_view name) const {
+  const stream* const s = find(of);
+  const auto found = s == nullptr ? cursors_.end() : cursors_.find({s->id, std::string(name)});
+  if (found == cursors_.end() || groups_->commit_of(found->second.row) == nullptr) return {};
+  return error{errc::forbidden, fmt::format("cursor '{}' is the offset of a Kafka group", name)};
+}
+
 void stream_state::finish_restore_groups() {
   groups_->finish_restore([this](const auto& group, const auto& commit, std::uint64_t row) {
     const auto found = cursors_.find({commit.stream_id(), proto::cursor_of_group(group.row.id())});

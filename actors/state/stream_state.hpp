@@ -136,6 +136,8 @@ public:
   [[nodiscard]] const auto& defaults() const { return defaults_; }
   /// All cursors of the stream by name, or only `name` if that is not empty.
   [[nodiscard]] std::vector<cursor_info> cursors(const stream& of, const std::string& name) const;
+  /// forbidden: a Kafka group has committed this cursor.
+  [[nodiscard]] status check_plain_cursor(std::string_view of, std::string_view name) const;
   [[nodiscard]] const cursor_map& all_cursors() const { return cursors_; }
   [[nodiscard]] const log_cursor_table& log_cursors() const { return *log_cursors_; }
   [[nodiscard]] const subscription_table& subscriptions() const { return *subscriptions_; }

@@ -1,6 +1,7 @@
 #include "apps/gateway/actor_port.hpp"
 
 #include "actors/events/actor_stats.hpp"
+#include "actors/state/stream_state.hpp"
 #include "actors/threads/strand.hpp"
 #include "actors/type_ids.hpp"
 #include "apps/gateway/port_consumers.hpp"
@@ -112,6 +113,14 @@ status actor_port::check_allowed(const proto::command& c) const {
   if (c.identity && c.identity->batch) needs = proto::command{.what = op::kafka{}}.traits();
   if (needs.version == 0) return {};
   const node_actors& node = backend_.actors();
+  const auto* const consumer = c.as<op::consumer>();
+  const std::string_view body = consumer != nullptr ? consumer->body : c.acks;
+  if (v1::ConsumerCommand parsed;
+      !body.empty() && node.cluster_view()->get()->version < proto::k_cluster_version_daily_use &&
+      parsed.ParseFromArray(body.data(), static_cast<int>(body.size()))) {
+    if (const std::string_view feature = proto::daily_use_in(parsed); !feature.empty())
+      return node.cluster_view()->require_version(proto::k_cluster_version_daily_use, feature);
+  }
   status reached = node.cluster_view()->require_version(needs.version, needs.feature);
   if (reached && c.is<op::history>() && !node.config().log.history.target)
     return error{errc::invalid_argument,
@@ -122,6 +131,18 @@ status actor_port::check_allowed(const proto::command& c) const {
   flags_by_member members = node.streams()->report_settings().members;
   members[backend_.node_id()] = actors::flags_of(node.config().log);
   return check_patch(*patch, members);
+}
+
+// Older members cannot read the flag, so until they are gone this node's own copy decides.
+status actor_port::spare_groups_here(proto::command& c) const {
+  const node_actors& node = backend_.actors();
+  if (!c.spares_groups || node.cluster_view()->get()->version >= proto::k_cluster_version_daily_use)
+    return {};
+  c.spares_groups = false;
+  if (!node.has_log()) return error{errc::unavailable, "this node has not opened its log yet"};
+  return node.streams()->with_state([&](const actors::stream_state& state, const auto&) {
+    return state.check_plain_cursor(c.stream, c.cursor());
+  });
 }
 
 append_item actor_port::encode(std::span<const proto::command> parts) const {
@@ -164,6 +185,8 @@ request_id actor_port::submit(std::span<proto::command> parts, net::steady_time 
     parts[0].subject = k_no_subject;
     parts[0].forgets_refusal = false;
   }
+  if (const status spared = spare_groups_here(parts[0]); !spared)
+    return fail_later(id, std::move(done), make_failure(spared.code(), spared.error().detail));
   append_item item = encode(parts);
   const status allowed = backend_.actors().has_log() ? check_allowed(parts[0]) : status();
   if (auto refused = allowed ? admit(id, who, item.payload.size())

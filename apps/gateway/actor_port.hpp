@@ -91,6 +91,7 @@ private:
                                                   std::uint64_t bytes);
   [[nodiscard]] bool writes_subject(const proto::command& c);
   [[nodiscard]] status check_allowed(const proto::command& c) const;
+  [[nodiscard]] status spare_groups_here(proto::command& c) const;
   /// Encodes a write. Turns the removal of a topic's first partition into that of all.
   [[nodiscard]] append_item encode(std::span<const proto::command> parts) const;
 

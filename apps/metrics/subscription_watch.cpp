@@ -4,6 +4,7 @@
 #include "actors/state/subscription_table.hpp"
 #include "actors/state/topic_table.hpp"
 #include "actors/streams/stream_reader.hpp"
+#include "apps/metrics/subscription_creators.hpp"
 #include "proto/cairn/v1/consumer.pb.h"
 #include "storage/base/check.hpp"
 
@@ -54,9 +55,11 @@ void keep_worst(std::vector<health_case> cases, Badness badness,
 
 }  // namespace
 
-void subscription_watch::start(node_registry& registry, node_metric_sources from) {
+void subscription_watch::start(node_registry& registry, node_metric_sources from,
+                               std::shared_ptr<const net::gatekeeper> keeper) {
   CAIRN_CHECK(from_.env == nullptr, "the watch was started twice");
   from_ = std::move(from);
+  keeper_ = std::move(keeper);
   registry.add_source([this](metric_families& to) { collect(to); });
   registry.add_source([this](metric_families& to) { groups_.collect(to); });
 }
@@ -107,6 +110,8 @@ void subscription_watch::search(const std::stop_token& stop) {
   std::vector<health_case> expiring;
   std::vector<health_case> blocked;
   std::vector<health_case> parked;
+  std::vector<health_case> doomed;
+  auto doomed_before = std::exchange(doomed_, {});
   for (const v1::Subscription& about : all) {
     if (stop.stop_requested()) return;
     health_case one;
@@ -120,12 +125,20 @@ void subscription_watch::search(const std::stop_token& stop) {
     if (share_of_retention(one) > k_expiring_share) expiring.push_back(one);
     if (about.blocked()) blocked.push_back(one);
     if (about.parked() > 0) parked.push_back(one);
+    if (about.delayed() == 0) continue;
+    doomed_jobs& jobs = doomed_[about.id()] = doomed_before[about.id()];
+    jobs.update(from_, about.name());
+    one.set_doomed(jobs.rows());
+    one.set_stream(jobs.stream());
+    if (jobs.rows() > 0) doomed.push_back(one);
   }
   v1::SubscriptionHealth summary;
   summary.set_count(all.size());
   keep_worst(std::move(expiring), share_of_retention, *summary.mutable_expiring());
   keep_worst(std::move(blocked), &health_case::lag_ms, *summary.mutable_blocked());
   keep_worst(std::move(parked), &health_case::parked, *summary.mutable_parked());
+  keep_worst(std::move(doomed), &health_case::doomed, *summary.mutable_doomed());
+  if (keeper_) *summary.mutable_unpermitted() = find_unpermitted(from_, *keeper_);
   lags_.set(std::move(found));
   health->set(std::move(summary));
   report_blocked(all);

@@ -3,8 +3,10 @@
 // questions read its latest result. The same search serves the metrics of consumer groups.
 #pragma once
 
+#include "apps/metrics/doomed_jobs.hpp"
 #include "apps/metrics/group_metrics.hpp"
 #include "apps/metrics/node_metrics.hpp"
+#include "net/auth/gatekeeper.hpp"
 #include "proto/cairn/v1/subscription.pb.h"
 #include "storage/base/latest.hpp"
 
@@ -21,8 +23,9 @@ public:
   const std::shared_ptr<latest<v1::SubscriptionHealth>> health =
       std::make_shared<latest<v1::SubscriptionHealth>>();
 
-  /// Registers the metrics. Call it once, when the log is open.
-  void start(node_registry& registry, node_metric_sources from);
+  /// Registers the metrics. Call it once, when the log is open. `keeper` may be null.
+  void start(node_registry& registry, node_metric_sources from,
+             std::shared_ptr<const net::gatekeeper> keeper);
   /// Starts a search if one is due. Never waits for the disk. Call it about once a second.
   /// @pre start() was called.
   void tick();
@@ -42,11 +45,13 @@ private:
   void report_blocked(const subscriptions& all);
 
   node_metric_sources from_;
+  std::shared_ptr<const net::gatekeeper> keeper_;
   latest<lags> lags_;
   group_metrics groups_;
-  std::atomic<std::uint64_t> due_ns_ = 0;  // of the next search; the maximum while one runs
-  std::set<std::uint64_t> reported_;       // as blocked. Owner: the search
-  std::jthread search_;                    // last, so that it ends first
+  std::atomic<std::uint64_t> due_ns_ = 0;        // of the next search; the maximum while one runs
+  std::set<std::uint64_t> reported_;             // as blocked. Owner: the search
+  std::map<std::uint64_t, doomed_jobs> doomed_;  // by id. Owner: the search
+  std::jthread search_;                          // last, so that it ends first
 };
 
 }  // namespace cairn::apps

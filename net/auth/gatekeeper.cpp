@@ -7,6 +7,7 @@
 #include "storage/base/bytes.hpp"
 #include "storage/base/log_line.hpp"
 #include "storage/base/text.hpp"
+#include "storage/base/topic.hpp"
 
 #include <algorithm>
 #include <atomic>
@@ -47,6 +48,10 @@ std::string hash_of(std::string_view token) {
       EVP_Digest(token.data(), token.size(), writable_octets(hash), nullptr, sha256, nullptr) == 1,
       "SHA-256 is not available");
   return hash;
+}
+
+subject_id id_of_subject(std::string_view name) {
+  return load_le<subject_id>(as_byte_span(hash_of(name)).data());
 }
 
 /// Empty if it is not "Bearer TOKEN".
@@ -92,6 +97,11 @@ struct gatekeeper::impl {
 
   template <class T>
   void replace(std::shared_ptr<const T>& to, T value) {
+    if constexpr (std::is_same_v<T, token_keys>) {
+      for (const std::string& why : value.skipped())
+        log_warning(log_component::node)
+            .say("--auth-jwks: skipping {}. Its tokens are refused; replace or remove it.", why);
+    }
     auto next = std::make_shared<const T>(std::move(value));
     const std::lock_guard lock(mutex);
     to.swap(next);
@@ -179,7 +189,7 @@ gatekeeper::impl::found gatekeeper::impl::look_up(std::string_view token, std::s
     made->claims = *std::move(claims);
     made->objection = objection_to(made->claims, *made->rules);
   }
-  made->id = load_le<subject_id>(as_byte_span(hash_of(made->claims.subject)).data());
+  made->id = id_of_subject(made->claims.subject);
   made->rights = made->rules->rights_of(made->claims.subject);
   lock.lock();
   if (remembered.size() >= k_remembered_max || remembered_bytes >= k_remembered_bytes_max) {
@@ -202,6 +212,16 @@ struct caller::state {
   std::optional<action> what;
   std::string stream;
   bool is_prefix = false;
+  const char* called = nullptr;  // null: the client has sent `stream`
+
+  [[nodiscard]] bool allows(action wanted) const {
+    const auto& rights = standing->rights;
+    return (is_prefix ? rights.decide_all(wanted, stream) : rights.decide(wanted, stream)).allowed;
+  }
+
+  [[nodiscard]] std::int64_t expires_s() const {
+    return standing->token.empty() ? certificate_expires_s : standing->claims.expires_s;
+  }
 
   void audit(log_line&& line, std::string_view result, std::string_view text) const {
     std::move(line)
@@ -237,7 +257,7 @@ struct caller::state {
     const std::int64_t now = std::time(nullptr);
     const bool has_token = !standing->token.empty();
     std::string why = standing->objection;
-    if (now >= (has_token ? standing->claims.expires_s : certificate_expires_s)) {
+    if (now >= expires_s()) {
       why = has_token ? "the token has expired" : "the certificate has expired";
     } else if (now + k_issuer_ahead_s < standing->claims.not_before_s) {
       why = "the token is not valid yet";
@@ -254,19 +274,22 @@ struct caller::state {
 
   std::optional<failure> check_requirement() {
     if (auto refused = refresh(); refused || !what) return refused;
-    const auto& rights = standing->rights;
-    if ((is_prefix ? rights.decide_all(*what, stream) : rights.decide(*what, stream)).allowed) {
-      return std::nullopt;
-    }
+    if (allows(*what)) return std::nullopt;
+    const bool hides = called != nullptr && !allows(action::read);
     failure why{.code = errc::forbidden,
-                .detail = sentence("lacks"),
-                .stream = is_prefix ? "" : stream,
+                .detail = sentence("lacks", hides),
+                .stream = is_prefix || hides ? "" : stream,
                 .denied = denial{standing->claims.subject, to_string(*what)}};
-    if (is_prefix && is_about_streams(*what)) why.denied->prefix = stream;
+    if (is_prefix && !hides && is_about_streams(*what)) why.denied->prefix = stream;
     return refuse(std::move(why));
   }
 
-  std::optional<failure> require(action wanted, std::string_view name, bool all) {
+  std::optional<failure> require(action wanted, std::string_view name, bool all,
+                                 const char* unsent = nullptr) {
+    // A refusal names what a rule can name.
+    if (all && !topic_of_prefix(name).empty())
+      return require(wanted, topic_of_prefix(name), false, unsent);
+    called = unsent;
     what = wanted;
     stream = is_about_streams(wanted) ? name : std::string_view();
     is_prefix = all;
@@ -277,10 +300,11 @@ struct caller::state {
     return std::nullopt;
   }
 
-  [[nodiscard]] std::string sentence(std::string_view verb) const {
+  [[nodiscard]] std::string sentence(std::string_view verb, bool hides = false) const {
     const auto text = fmt::format("'{}' {} the permission '{}'", standing->claims.subject, verb,
                                   to_string(*what));
     if (!is_about_streams(*what)) return text;
+    if (hides) return text + " for " + called;
     if (is_prefix && stream.empty()) return text + " for all streams";
     return fmt::format("{} for {} '{}'", text,
                        is_prefix ? "all streams that begin with" : "the stream", stream);
@@ -293,6 +317,11 @@ std::optional<failure> caller::require(action what, std::string_view stream) {
 
 std::optional<failure> caller::require_all(action what, std::string_view prefix) {
   return state_ ? state_->require(what, prefix, true) : std::nullopt;
+}
+
+std::optional<failure> caller::require_stored(action what, std::string_view name, bool is_prefix,
+                                              const char* called) {
+  return state_ ? state_->require(what, name, is_prefix, called) : std::nullopt;
 }
 
 std::optional<failure> caller::require_some(action what) {
@@ -313,6 +342,12 @@ void caller::audit(std::string_view text) const {
 
 std::optional<failure> caller::recheck() {
   return state_ ? state_->check_requirement() : std::nullopt;
+}
+
+std::uint64_t caller::revision() const {
+  if (!state_) return 0;
+  const bool has_ended = !state_->standing || std::time(nullptr) >= state_->expires_s();
+  return has_ended ? UINT64_MAX : state_->keeper->version.load();
 }
 
 bool caller::may(action what, std::string_view stream) const {
@@ -363,6 +398,21 @@ result<std::shared_ptr<gatekeeper>> gatekeeper::open(auth_config config) {
   }
   if (auto loaded = made->reload_keys(); !loaded) return loaded.error();
   return made;
+}
+
+std::map<subject_id, caller> gatekeeper::find_subjects(const std::set<subject_id>& ids) const {
+  std::unique_lock lock(impl_->mutex);
+  const auto rules = impl_->rules;
+  lock.unlock();
+  std::map<subject_id, caller> found;
+  for (const std::string_view name : rules->names()) {
+    const subject_id id = id_of_subject(name);
+    if (!ids.contains(id)) continue;
+    const auto state = found[id].state_ = std::make_shared<caller::state>();
+    state->keeper = impl_.get();
+    state->standing = std::get<0>(impl_->look_up({}, name, {}));  // only tokens can fail
+  }
+  return found;
 }
 
 void gatekeeper::start_fetching(std::string cache_path) {

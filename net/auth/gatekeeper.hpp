@@ -18,8 +18,10 @@
 
 #include <cstdint>
 #include <limits>
+#include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 
@@ -70,11 +72,17 @@ public:
   [[nodiscard]] std::optional<failure> require(action what, std::string_view stream = {});
   /// The same for every possible name that begins with `prefix`.
   [[nodiscard]] std::optional<failure> require_all(action what, std::string_view prefix);
+  /// Either of them, for a name that the client has not sent. Unless the subject may read it, a
+  /// refusal says `called` instead, which is a literal. The audit log always has the name.
+  [[nodiscard]] std::optional<failure> require_stored(action what, std::string_view name,
+                                                      bool is_prefix, const char* called);
   /// Refuses a subject that has `what` for no stream. Ask before a large body is held in memory.
   [[nodiscard]] std::optional<failure> require_some(action what);
   /// Repeats the latest check. Endless responses call it about once a second, so that they stop
   /// when a token expires or the policy changes. Cheap if neither has happened.
   [[nodiscard]] std::optional<failure> recheck();
+  /// While this number stays the same, checks that have passed would pass again.
+  [[nodiscard]] std::uint64_t revision() const;
 
   /// Adds to the audit log what an allowed request is about, if its path does not say.
   void audit(std::string_view text) const;
@@ -111,6 +119,10 @@ public:
   /// Sets `who`, which has no permissions after a refusal. Verified signatures are cached.
   [[nodiscard]] std::optional<failure> authenticate(const presented_identity& from,
                                                     caller& who) const;
+
+  /// Those of `ids` that the policy names; the others have no permissions. Use only subject() and
+  /// may...() of the result. Hashes every name in the policy.
+  [[nodiscard]] std::map<subject_id, caller> find_subjects(const std::set<subject_id>& ids) const;
 
   /// If the keys come from a URL: takes the last good ones from the file `cache_path`, and starts
   /// a thread that fetches them and keeps that file. Call it once.

@@ -138,6 +138,7 @@ policy_verdict subject_rights::decide(action what, std::string_view stream) cons
 }
 
 policy_verdict subject_rights::decide_all(action what, std::string_view prefix) const {
+  if (const auto topic = topic_of_prefix(prefix); !topic.empty()) return decide(what, topic);
   if (const auto line = line_for(what, true, prefix, true)) return {false, line};
   const auto line = line_for_all(what, false, prefix);
   return {line != 0, line};
@@ -258,6 +259,15 @@ subject_rights policy::rights_of(const std::string& subject) const {
   }
   std::ranges::sort(rights.rules_, {}, &policy_rule::line);
   return rights;
+}
+
+std::set<std::string_view> policy::names() const {
+  std::set<std::string_view> all;
+  for (const auto& [name, rule] : rules_)
+    all.insert(name);
+  for (const auto& [name, group] : groups_)
+    all.insert(name);
+  return all;
 }
 
 bool policy::is_revoked(const std::string& token_id) const {

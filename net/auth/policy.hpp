@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -62,6 +63,8 @@ public:
   [[nodiscard]] static result<policy> parse(std::string_view text);
 
   [[nodiscard]] subject_rights rights_of(const std::string& subject) const;
+  /// All subjects and groups that may have a permission. Points into the policy.
+  [[nodiscard]] std::set<std::string_view> names() const;
   [[nodiscard]] bool is_revoked(const std::string& token_id) const;
 
 private:

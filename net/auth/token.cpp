@@ -50,9 +50,6 @@ constexpr auto k_algorithms = std::to_array<signature_algorithm>({
     {"Ed25519", "OKP", "Ed25519"},
     {"Ed448", "OKP", "Ed448"},
 });
-/// A bad key for one of the first three makes a file invalid. Files with other bad keys must load,
-/// because earlier releases skipped those.
-constexpr std::uint32_t k_checked_algorithms = 0b111;
 
 std::string to_base64url(std::string_view bytes) {
   std::string text;
@@ -124,7 +121,7 @@ bool is_for_signatures(dom::object jwk) {
   return false;
 }
 
-/// One bit for each of k_algorithms. None for keys with another purpose or algorithm.
+/// One bit for each of k_algorithms. None for keys with another algorithm.
 std::uint32_t algorithms_of(dom::object jwk) {
   std::uint32_t bits = 0;
   for (std::size_t i = 0; i < k_algorithms.size(); ++i) {
@@ -135,7 +132,7 @@ std::uint32_t algorithms_of(dom::object jwk) {
       bits |= 1U << i;
     }
   }
-  return is_for_signatures(jwk) ? bits : 0;
+  return bits;
 }
 
 /// For an RSA key that has only `x5c`. The key set vouches for it, so the issuer is not checked.
@@ -188,6 +185,19 @@ EVP_PKEY* public_key_of(dom::object jwk, const signature_algorithm& algorithm) {
     return nullptr;
   }
   return key;
+}
+
+/// Refuses private, unknown, damaged and weak keys.
+result<std::shared_ptr<EVP_PKEY>> usable_key_of(dom::object jwk) {
+  if (has(jwk, "d") || has(jwk, "k"))
+    return invalid("it is not a public key, so its secret is exposed and must not be used again");
+  const auto first = static_cast<std::size_t>(std::countr_zero(algorithms_of(jwk)));
+  if (first >= k_algorithms.size()) return invalid("its type, curve or algorithm is not supported");
+  owned_key key(public_key_of(jwk, k_algorithms[first]));
+  ERR_clear_error();
+  if (key) return std::shared_ptr<EVP_PKEY>(std::move(key));
+  return invalid("it is invalid{}",
+                 text_at(jwk, "kty") == "RSA" ? "; RSA keys must have 2048 to 8192 bits" : "");
 }
 
 /// JWS puts the two numbers of an ECDSA signature side by side; OpenSSL wants DER.
@@ -301,23 +311,24 @@ result<token_keys> token_keys::parse(std::string_view jwks, bool fetched) {
   for (const auto element : *list) {
     ++number;
     dom::object jwk;
-    if (element.get(jwk) || has(jwk, "d") || has(jwk, "k")) {
-      if (fetched) continue;
-      return invalid("key {} is not a public key", number);
+    if (element.get(jwk)) {
+      made.skipped_.push_back(fmt::format("key {}: it is not a JSON object", number));
+      continue;
     }
-    const std::uint32_t algorithms = algorithms_of(jwk);
-    if (algorithms == 0) continue;
-    const auto first = static_cast<std::size_t>(std::countr_zero(algorithms));
-    owned_key key(public_key_of(jwk, k_algorithms.at(first)));
-    ERR_clear_error();
-    if (key) {
-      made.keys_.push_back({std::string(text_at(jwk, "kid")), algorithms, std::move(key)});
-    } else if (!fetched && (algorithms & k_checked_algorithms) != 0) {
-      return invalid("key {} is invalid; RSA keys must have 2048 to 8192 bits", number);
+    if (!is_for_signatures(jwk)) continue;
+    const std::string id(text_at(jwk, "kid"));
+    if (const auto key = usable_key_of(jwk)) {
+      made.keys_.push_back({id, algorithms_of(jwk), *key});
+    } else {
+      const auto name =
+          id.empty() ? std::to_string(number) : fmt::format("'{}'", clean_text(id, 80));
+      made.skipped_.push_back(fmt::format("key {}: {}", name, key.error().detail));
     }
   }
-  if (made.empty() && (number > 0 || fetched))
-    return invalid("no key is for signatures with RSA (2048 to 8192 bits), ECDSA or EdDSA");
+  if (made.empty() && (number > 0 || fetched)) {
+    return invalid("no key is for signatures with RSA (2048 to 8192 bits), ECDSA or EdDSA{}",
+                   made.skipped_.empty() ? "" : "; " + made.skipped_.front());
+  }
   return made;
 }
 
@@ -353,6 +364,7 @@ bool token_keys::lacks_key_for(std::string_view token) const {
 }
 
 bool token_keys::same_as(const token_keys& other) const {
+  if (!std::ranges::is_permutation(skipped_, other.skipped_)) return false;
   return std::ranges::is_permutation(keys_, other.keys_, [](const entry& a, const entry& b) {
     return a.id == b.id && a.algorithms == b.algorithms &&
            EVP_PKEY_eq(a.key.get(), b.key.get()) == 1;

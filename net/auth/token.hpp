@@ -31,10 +31,9 @@ struct token_claims {
 /// The public keys of a JWKS (RFC 7517).
 class token_keys {
 public:
-  /// Skips keys for other purposes or algorithms. Refuses damaged, weak and private keys.
+  /// Skips keys that are of no use (RFC 7517, section 5). Fails if it has skipped all.
   [[nodiscard]] static result<token_keys> parse(std::string_view jwks);
-  /// For a provider's answer, which the operator cannot repair: skips every key that is of no use,
-  /// and fails if none is left.
+  /// For a provider's answer: also fails if the set is empty.
   [[nodiscard]] static result<token_keys> parse_fetched(std::string_view jwks);
 
   /// Returns the payload if one of the keys has signed it. A key's `alg`, or else its type, limits
@@ -44,6 +43,8 @@ public:
   [[nodiscard]] bool lacks_key_for(std::string_view token) const;
 
   [[nodiscard]] bool empty() const { return keys_.empty(); }
+  /// "key 'a': REASON" for each skipped key, except those for encryption.
+  [[nodiscard]] const std::vector<std::string>& skipped() const { return skipped_; }
   /// In any order.
   [[nodiscard]] bool same_as(const token_keys& other) const;
 
@@ -56,6 +57,7 @@ private:
   static result<token_keys> parse(std::string_view jwks, bool fetched);
 
   std::vector<entry> keys_;
+  std::vector<std::string> skipped_;
 };
 
 struct signing_key {

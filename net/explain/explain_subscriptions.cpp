@@ -25,6 +25,14 @@ void explain_subscriptions(const situation& seen, std::vector<finding>& into) {
          "Start or add workers, retry its parked records, or raise the retention."});
   }
   add_rest(health.expiring(), weight::bad);
+  for (const auto& one : health.doomed().worst()) {
+    into.push_back({k_topic_subscriptions, weight::bad,
+                    fmt::format("Subscription {} has {} that retention would remove before the due "
+                                "time, for example in the stream {}.",
+                                one.name(), count_of(one.doomed(), "delayed job"), one.stream()),
+                    "Raise retention_ms or expire_ms of the stream, or the cluster's retention."});
+  }
+  add_rest(health.doomed(), weight::bad);
   for (const auto& one : health.blocked().worst()) {
     into.push_back({k_topic_subscriptions, weight::bad,
                     fmt::format("Subscription {} has reached the limit of unfinished rows, and "
@@ -33,6 +41,15 @@ void explain_subscriptions(const situation& seen, std::vector<finding>& into) {
                     "Fix its workers, then retry or skip its parked records."});
   }
   add_rest(health.blocked(), weight::bad);
+  for (const auto& one : health.unpermitted().worst()) {
+    into.push_back(
+        {k_topic_subscriptions, weight::note,
+         fmt::format("Subscription {} still has its webhook or dead letters, although its "
+                     "creator{} lacks {}.",
+                     one.name(), one.creator().empty() ? "" : " " + one.creator(), one.lacks()),
+         "Delete the subscription, remove these settings, or grant the permission."});
+  }
+  add_rest(health.unpermitted(), weight::note);
   for (const auto& one : health.parked().worst()) {
     into.push_back({k_topic_subscriptions, weight::note,
                     fmt::format("Subscription {} has given up on {}.", one.name(),

@@ -8,6 +8,7 @@ public:
   node_call(exchange& owner, std::function<void(const failure&)> failed, bool waits_for_others)
       : request(owner.service(), "kafka"),
         may_wait_long(waits_for_others),
+        of_(owner),
         failed_(std::move(failed)) {
     who = owner.who;
     started = service().now;
@@ -18,12 +19,19 @@ public:
     failed_(what);
   }
 
+  [[nodiscard]] std::optional<failure> recheck() override {
+    auto refused = of_.recheck();
+    if (refused && !refused->denied) of_.client.end(refused->detail);
+    return refused;
+  }
+
   const bool may_wait_long;
   steady_time write_until{};
 
 private:
   [[nodiscard]] steady_time write_deadline() const override { return write_until; }
 
+  exchange& of_;
   std::function<void(const failure&)> failed_;
 };
 
@@ -70,10 +78,11 @@ void exchange::read(read_request question, completion<read_reply> done) {
             [&](node_call& made, auto ended) { made.read(std::move(question), std::move(ended)); });
 }
 
-void exchange::coordinate(std::shared_ptr<const v1::GroupCall> question,
+void exchange::coordinate(const std::shared_ptr<const v1::GroupCall>& question,
                           std::chrono::milliseconds wait, completion<group_answer> done) {
   make_call(std::move(done), wait.count() > 0, [&](node_call& made, auto ended) {
-    made.coordinate(std::move(question), wait, std::move(ended));
+    // The coordinator may keep the question after the client has left.
+    made.coordinate(counted_in(memory(), question), wait, std::move(ended));
   });
 }
 
@@ -103,18 +112,29 @@ void exchange::cancel_calls() {
   if (std::exchange(pending_, 0) > 0) client.wake();
 }
 
-bool exchange::hold(std::uint64_t more_bytes) {
-  const std::uint64_t bytes = held_bytes_ + more_bytes;
-  if (bytes > k_accounted_bytes && claim_.set(service().usage.request_bytes, who.id(), bytes))
-    return false;
-  held_bytes_ = bytes;
-  return true;
+void exchange::in_turns(std::size_t first, std::size_t end,
+                        const std::function<void(std::size_t)>& step) {
+  constexpr std::size_t k_turn_steps = 256;
+  const std::size_t next = std::min(end, first + k_turn_steps);
+  for (std::size_t i = first; i < next; ++i)
+    step(i);
+  yields_ = next < end;
+  if (yields_) then([=, this] { in_turns(next, end, step); });
+}
+
+const std::shared_ptr<request_memory>& exchange::memory() {
+  if (!memory_) memory_ = std::make_shared<request_memory>(service().usage, who.id());
+  return memory_;
 }
 
 bool exchange::advance() {
   while (pending_ == 0 && !sleeps_) {
     calls_.clear();
     if (!next_) return true;
+    if (std::exchange(yields_, false)) {
+      client.wake();
+      return false;
+    }
     std::exchange(next_, nullptr)();
   }
   return false;
@@ -130,6 +150,8 @@ void exchange::tick(bool stops_waiting) {
       one.fail(one.overdue());
     } else if (stops_waiting && one.may_wait_long) {
       one.fail({errc::unavailable, "the connection is ending"});
+    } else if (const auto refused = one.may_wait_long ? one.recheck() : std::nullopt) {
+      one.fail(*refused);
     }
   }
 }

@@ -55,6 +55,8 @@ public:
   /// Takes no more requests, and closes after the responses to the open ones. Logs `why`, unless it
   /// is empty.
   virtual void end(std::string_view why) = 0;
+  /// exchange::reply_bytes() has grown.
+  virtual void count_output() {}
 
 protected:
   explicit session(port_context& home);
@@ -112,8 +114,8 @@ public:
   /// See backend_port. `timeout_ms` is the client's, and is brought within the node's limits.
   void write(proto::command c, std::int64_t timeout_ms, completion<append_receipt> done);
   void read(read_request question, completion<read_reply> done);
-  void coordinate(std::shared_ptr<const v1::GroupCall> question, std::chrono::milliseconds wait,
-                  completion<group_answer> done);
+  void coordinate(const std::shared_ptr<const v1::GroupCall>& question,
+                  std::chrono::milliseconds wait, completion<group_answer> done);
   /// Waits until this node has applied all that the leader has committed, so that "not there" is
   /// true. `next` runs as in then(), and gets the failure if there was no answer in `patience`.
   void catch_up(std::chrono::milliseconds patience,
@@ -122,11 +124,14 @@ public:
   void then(std::function<void()> next);
   /// Likewise, but not before the next tick.
   void later(std::function<void()> next);
+  /// Runs `step` for each number from `first` to below `end`. After every few it waits for their
+  /// calls, and lets other connections run. It uses then().
+  void in_turns(std::size_t first, std::size_t end, const std::function<void(std::size_t)>& step);
   /// Drops the pending calls, without running their completions.
   void cancel_calls();
-  /// Counts memory towards the subject's share. False: there is not enough.
-  [[nodiscard]] bool hold(std::uint64_t more_bytes);
-  [[nodiscard]] std::uint64_t held_bytes() const { return held_bytes_; }
+  /// Of the request and its reply, until that is encoded. @pre `who` is set.
+  [[nodiscard]] const std::shared_ptr<request_memory>& memory();
+  [[nodiscard]] std::uint64_t held_bytes() const { return memory_ ? memory_->bytes() : 0; }
 
   // --- for the connection ------------------------------------------------------------------------
 
@@ -138,6 +143,8 @@ public:
   virtual void encode(message_writer& to) = 0;
   /// Records that the reply holds so far.
   [[nodiscard]] virtual std::uint64_t reply_bytes() const { return 0; }
+  /// Why its calls may no longer wait for others: see request::recheck().
+  [[nodiscard]] virtual std::optional<failure> recheck() { return who.recheck(); }
   /// Fails the calls that are overdue. With `stops_waiting`, also those that wait for others.
   void tick(bool stops_waiting);
 
@@ -150,8 +157,8 @@ private:
   std::size_t pending_ = 0;
   std::function<void()> next_;
   bool sleeps_ = false;
-  std::uint64_t held_bytes_ = 0;
-  client_limit::claim claim_;
+  bool yields_ = false;
+  std::shared_ptr<request_memory> memory_;
 };
 
 /// An exchange with its two messages.

@@ -6,6 +6,12 @@
 namespace cairn::net {
 namespace {
 
+/// `is_sent`: by the client. Otherwise it is the cursor's, which a refusal must not reveal.
+std::optional<failure> require_prefix(caller& who, std::string_view prefix, bool is_sent) {
+  return is_sent ? who.require_all(action::read, prefix)
+                 : who.require_stored(action::read, prefix, true, "the streams of this cursor");
+}
+
 /// Writes the command if the caller may read both the cursor's prefix and its new one.
 void change_cursor(request& from, v1::ConsumerCommand c,
                    std::function<void(const v1::LogCursor&)> done) {
@@ -24,7 +30,7 @@ void change_cursor(request& from, v1::ConsumerCommand c,
     const std::string prefix =
         failed != nullptr ? change.prefix()
                           : std::get<read_reply>(got).consumers->log_cursors().cursors(0).prefix();
-    auto refused = from.who.require_all(action::read, prefix);
+    auto refused = require_prefix(from.who, prefix, failed != nullptr);
     if (!refused && change.has_prefix())
       refused = from.who.require_all(action::read, change.prefix());
     if (refused) return from.fail(*refused);
@@ -41,7 +47,7 @@ void change_cursor(request& from, v1::ConsumerCommand c,
 void set_log_cursor(request& from, const std::string& name, v1::LogCursorChange change,
                     std::function<void(const v1::LogCursor&)> done) {
   if (!change.has_position()) return from.fail(bad_argument("position: missing field"));
-  if (auto wrong = check_prefix(change.prefix())) return from.fail(*wrong);
+  if (auto wrong = check_selection(change.prefix())) return from.fail(*wrong);
   v1::ConsumerCommand c = proto::command_for({name});
   *c.mutable_cursor()->mutable_change() = std::move(change);
   change_cursor(from, std::move(c), std::move(done));
@@ -64,7 +70,7 @@ void describe_log_cursors(request& from, log_cursors_query query, bool lineariza
   from.read({std::move(query), linearizable},
             [&from, one, done = std::move(done)](const read_reply& reply) {
               const v1::LogCursorList& list = reply.consumers->log_cursors();
-              if (auto refused = one ? from.who.require_all(action::read, list.cursors(0).prefix())
+              if (auto refused = one ? require_prefix(from.who, list.cursors(0).prefix(), false)
                                      : std::nullopt)
                 return from.fail(*refused);
               done(list);
@@ -88,7 +94,7 @@ void start_at_log_cursor(request& from, const std::string& name, read_request& r
         if (!has_prefix) query.prefix = found.cursors(0).prefix();
         if (std::holds_alternative<start_at_cursor>(query.page.start))
           query.page.start = record_offset(found.cursors(0).position());
-        if (auto refused = from.who.require_all(action::read, query.prefix))
+        if (auto refused = require_prefix(from.who, query.prefix, has_prefix))
           return from.fail(*refused);
         done();
       });

@@ -2,6 +2,7 @@
 
 #include "net/text/trace_context.hpp"
 #include "net/trace/tracer.hpp"
+#include "proto/topics.hpp"
 
 #include <cstring>
 
@@ -22,11 +23,29 @@ void client_service::renew(std::string_view stream, std::uint64_t stream_id,
                });
 }
 
+// Only applying knows whether the cursor is a group's by then.
+void request::spare_groups(proto::command& c, completion<append_receipt>& done) {
+  std::string group = std::string(proto::k_group_permission_prefix).append(c.cursor());
+  c.spares_groups = !who.may(action::read, group);
+  if (!c.spares_groups) return;
+  done = [this, group = std::move(group),
+          then = std::move(done)](net::outcome<append_receipt> got) {
+    const auto* const failed = std::get_if<failure>(&got);
+    if (failed == nullptr || failed->code != errc::forbidden) return then(std::move(got));
+    failure refused =
+        who.require(action::read, group)
+            .value_or(failure{errc::unavailable, "the policy has just changed; try again"});
+    refused.detail = failed->detail + ", and " + refused.detail;
+    then(std::move(refused));
+  };
+}
+
 void request::submit(std::span<proto::command> parts, completion<append_receipt> done) {
   append_tracer* const tracer = service_->config.tracer;
   if (tracer != nullptr && parts[0].is<proto::op::append>())
     span_ = tracer->watch({door_, stream, parent_, started}, done);
   parts[0].subject = who.id();
+  if (!parts[0].cursor().empty()) spare_groups(parts[0], done);
   // Otherwise one subject could fence another's producer, or test guesses of its records.
   if (auto& identity = parts[0].identity; identity && !who.subject().empty()) {
     hash128& hash = identity->hash;
@@ -81,7 +100,7 @@ void request::await(request_id id, steady_time until, bool writes) {
 void request::settle(failure* failed) {
   pending_ = 0;
   deadline = steady_time::max();
-  if (failed != nullptr) failed->stream = stream;
+  if (failed != nullptr && !failed->denied) failed->stream = stream;
   on_answer();
 }
 

@@ -78,7 +78,7 @@ public:
   [[nodiscard]] client_service& service() const { return *service_; }
 
   /// See backend_port. Names `who` as the sender, makes the identity private to it, and traces
-  /// sampled appends.
+  /// sampled appends. A cursor that a Kafka group has committed needs the group's permission.
   template <class Done>
   void write(std::span<proto::command> parts, Done done) {
     submit(parts, settling<append_receipt>(std::move(done)));
@@ -129,6 +129,10 @@ public:
   void cancel();
   /// Cancels the pending call, and tells the client.
   virtual void fail(const failure& what) = 0;
+  /// Why a request that has waited may no longer be answered. A waiting reader gets this in place
+  /// of each answer of the node, except leases, which pull_leases() must give back. The protocol
+  /// asks too, at each tick.
+  [[nodiscard]] virtual std::optional<failure> recheck() { return who.recheck(); }
 
   /// `what`, naming the request's stream.
   [[nodiscard]] failure about(failure what) const;
@@ -164,6 +168,9 @@ private:
   template <class T, class Done>
   completion<T> settling(Done done) {
     return [this, done = std::move(done)](net::outcome<T> got) mutable {
+      const bool may_drop = !pending_writes_ && !std::is_same_v<T, leases>;
+      if (auto refused = may_drop && waiting_.amount() > 0 ? recheck() : std::nullopt)
+        got = *std::move(refused);
       auto* const failed = std::get_if<failure>(&got);
       settle(failed);
       if constexpr (std::is_invocable_v<Done&, net::outcome<T>>) {
@@ -179,6 +186,7 @@ private:
   void submit(cluster_change change, completion<cluster_changed> done);
   void submit(read_request question, completion<read_reply> done);
   void submit(pull_request wanted, completion<leases> done);
+  void spare_groups(proto::command& c, completion<append_receipt>& done);
   /// False: it has called fail().
   [[nodiscard]] bool may_wait();
   void await(request_id id, steady_time until, bool writes = false);

@@ -2,6 +2,7 @@
 
 #include "net/service/consumer_calls.hpp"
 #include "net/service/names.hpp"
+#include "net/text/scan.hpp"
 
 #include <openssl/rand.h>
 #include <set>
@@ -15,8 +16,12 @@ std::optional<failure> as_failure(const status& checked) {
 }
 
 std::optional<failure> require_selection(caller& who, const v1::SubscriptionSettings& settings,
-                                         action most) {
+                                         action most, bool is_sent = false) {
   const auto require = [&](action what) {
+    if (!is_sent) {
+      return who.require_stored(what, proto::selector_of(settings), settings.has_prefix(),
+                                "the streams of this subscription");
+    }
     return settings.has_prefix() ? who.require_all(what, settings.prefix())
                                  : who.require(what, settings.stream());
   };
@@ -41,20 +46,29 @@ void authorize(request& from, const std::string& name, action most,
 }
 
 /// Checks what applying cannot: names, permissions and this node's rules. Completes `define`.
-std::optional<failure> prepare(request& from, v1::ConsumerCommand::Define& define) {
+std::optional<failure> prepare(request& from, const std::string& name,
+                               v1::ConsumerCommand::Define& define) {
   constexpr int k_salt_bytes = 16;
   const v1::SubscriptionSettings& settings = define.settings();
   if (!settings.dead_letter().empty()) {
     if (auto wrong = check_stream_name(settings.dead_letter(), "dead_letter stream")) return wrong;
     if (auto refused = from.who.require(action::append, settings.dead_letter())) return refused;
   }
-  if (!settings.webhook().has_url()) return std::nullopt;
+  const v1::Webhook& webhook = settings.webhook();
+  if (webhook.has_sealed_headers()) return bad_argument("webhook.sealed_headers: cannot be set");
+  if (!webhook.header_names().empty() && !webhook.has_headers())
+    return bad_argument("webhook.header_names: is only in answers; give headers, or leave it out");
+  if (!webhook.has_url() && !webhook.has_headers()) return std::nullopt;
   const webhook_rules* const rules = from.service().config.webhooks.get();
   if (rules == nullptr) {
     return bad_argument(
         "webhook: webhooks are off; start the nodes with --webhook-allow and the receiver's host");
   }
-  if (auto wrong = as_failure(rules->check_url(settings.webhook().url()))) return wrong;
+  if (webhook.has_headers()) {
+    if (auto wrong = as_failure(rules->seal_headers(name, define))) return wrong;
+  }
+  if (!webhook.has_url()) return std::nullopt;
+  if (auto wrong = as_failure(rules->check_url(webhook.url()))) return wrong;
   std::array<unsigned char, k_salt_bytes> salt{};
   if (RAND_bytes(salt.data(), k_salt_bytes) != 1)
     return failure{errc::internal, "cannot get random bytes for the webhook's secret"};
@@ -64,13 +78,14 @@ std::optional<failure> prepare(request& from, v1::ConsumerCommand::Define& defin
 
 void send_definition(request& from, const v1::ConsumerCommand& c, defined_subscription done) {
   send_command(from, c,
-               [&from, creates = c.has_create(), done = std::move(done)](
+               [&from, creates = c.has_create(), seeks = c.has_seek(), done = std::move(done)](
                    const v1::ConsumerAnswer& answer, bool existed) {
                  // It is stored, whatever ends the request from here on.
                  from.outcome = write_outcome::unknown;
                  from.read(
-                     {subscriptions_query{answer.subscription().name()}},
-                     [&from, about = answer.subscription(), created = creates && !existed,
+                     {subscriptions_query{.name = answer.subscription().name(),
+                                          .page = {.shown = consumers_readable_by(from)}}},
+                     [&from, about = answer.subscription(), created = creates && !existed, seeks,
                       done](const outcome<read_reply>& got) mutable {
                        // The change has succeeded, even if its lag cannot be told now.
                        const auto* const reply = std::get_if<read_reply>(&got);
@@ -78,9 +93,9 @@ void send_definition(request& from, const v1::ConsumerCommand& c, defined_subscr
                            reply->consumers->subscriptions().subscriptions(0).id() == about.id())
                          about = reply->consumers->subscriptions().subscriptions(0);
                        const webhook_rules* const rules = from.service().config.webhooks.get();
-                       if (rules != nullptr && about.settings().has_webhook())
+                       if (!seeks && rules != nullptr && about.settings().has_webhook())
                          about.set_secret(rules->secret_for(about.salt()));
-                       about.clear_salt();
+                       proto::hide_secrets(about);
                        done(about, created);
                      });
                });
@@ -92,8 +107,11 @@ std::optional<failure> check_one_ack(const v1::Ack& ack, std::size_t number) {
   };
   if (ack.lease().empty()) return wrong("lease: missing field");
   if (!v1::Ack::Action_IsValid(ack.action())) return wrong("action: unknown value");
-  if (ack.has_delay_ms() && ack.action() != v1::Ack::RETRY)
-    return wrong("delay_ms: needs the action retry");
+  const bool delays = ack.action() == v1::Ack::DELAY;
+  if (ack.has_delay_ms() && ack.action() != v1::Ack::RETRY && !delays)
+    return wrong("delay_ms: needs the action retry or delay");
+  if (!ack.has_delay_ms() && delays)
+    return wrong("delay_ms: missing field; the action delay needs it");
   if (ack.has_lease_ms() && ack.action() != v1::Ack::EXTEND)
     return wrong("lease_ms: needs the action extend");
   status good = proto::check_range("delay_ms", ack.delay_ms(), 0, proto::k_delay_ms_max);
@@ -130,7 +148,8 @@ v1::ConsumerCommand command_of(const subscription_key& key, const v1::AckList& a
     v1::Ack& ack = *c.mutable_acknowledge()->add_acks() = given;
     const auto lease = proto::lease_id::parse(given.lease());
     ack.set_lease(lease ? lease->text() : "");
-    ack.set_error(given.action() == v1::Ack::EXTEND ? "" : proto::short_error(given.error()));
+    const bool is_silent = given.action() == v1::Ack::EXTEND || given.action() == v1::Ack::DELAY;
+    ack.set_error(is_silent ? "" : proto::short_error(given.error()));
   }
   return c;
 }
@@ -141,16 +160,16 @@ void create_subscription(request& from, const std::string& name, v1::Subscriptio
                          defined_subscription done) {
   auto wrong = check_stream_name(name, "subscription");
   if (!wrong && settings.has_stream()) wrong = check_stream_name(settings.stream());
-  if (!wrong && settings.has_prefix()) wrong = check_prefix(settings.prefix());
+  if (!wrong && settings.has_prefix()) wrong = check_selection(settings.prefix());
   if (!wrong) {
     wrong = as_failure(
         proto::check_settings(proto::changed_settings(proto::default_settings(), settings)));
   }
-  if (!wrong) wrong = require_selection(from.who, settings, action::manage);
+  if (!wrong) wrong = require_selection(from.who, settings, action::manage, true);
   if (wrong) return from.fail(*wrong);
   v1::ConsumerCommand c = proto::command_for({name});
   *c.mutable_create()->mutable_settings() = std::move(settings);
-  if (auto refused = prepare(from, *c.mutable_create())) return from.fail(*refused);
+  if (auto refused = prepare(from, c.name(), *c.mutable_create())) return from.fail(*refused);
   send_definition(from, c, std::move(done));
 }
 
@@ -160,7 +179,8 @@ void change_subscription(request& from, const std::string& name, v1::Subscriptio
             [&from, change = std::move(change), done = std::move(done)](const auto& key) {
               v1::ConsumerCommand c = proto::command_for(key);
               *c.mutable_change()->mutable_settings() = change;
-              if (auto refused = prepare(from, *c.mutable_change())) return from.fail(*refused);
+              if (auto refused = prepare(from, c.name(), *c.mutable_change()))
+                return from.fail(*refused);
               send_definition(from, c, done);
             });
 }
@@ -188,7 +208,7 @@ void describe_subscriptions(request& from, subscriptions_query query, bool linea
                 if (auto refused = one ? require_selection(from.who, about.settings(), action::read)
                                        : std::nullopt)
                   return from.fail(*refused);
-                about.clear_salt();
+                proto::hide_secrets(about);
               }
               done(list);
             });
@@ -218,8 +238,48 @@ void resume_subscription(request& from, const std::string& name, v1::ResumeOptio
             });
 }
 
+void seek_subscription(request& from, const std::string& name, v1::SeekOptions to,
+                       defined_subscription done) {
+  if (auto wrong = as_failure(proto::check_start(to))) return from.fail(*wrong);
+  authorize(from, name, action::manage,
+            [&from, to = std::move(to), done = std::move(done)](const auto& key) {
+              v1::ConsumerCommand c = proto::command_for(key);
+              *c.mutable_seek() = to;
+              send_definition(from, c, done);
+            });
+}
+
+void redrive_subscription(request& from, const std::string& name, const v1::RedriveOptions& options,
+                          std::function<void(const v1::RedriveResult&)> done) {
+  const std::uint64_t limit = options.has_limit() ? options.limit() : proto::k_redriven_max;
+  auto wrong = check_stream_name(name, "subscription");
+  if (!wrong) wrong = as_failure(proto::check_range("limit", limit, 1, proto::k_redriven_max));
+  if (!wrong && !is_stream_name(proto::redrive_cursor_of(name)))
+    wrong = bad_argument("name: is too long for the cursor redrive:NAME; use a seek instead");
+  if (!wrong) wrong = from.who.require_some(action::manage);
+  if (wrong) return from.fail(*wrong);
+  auto search = [&from, limit, done = std::move(done)](const read_reply& described) {
+    const v1::Subscription& about = described.consumers->subscriptions().subscriptions(0);
+    const std::string& letters = about.settings().dead_letter();
+    auto refused = require_selection(from.who, about.settings(), action::manage);
+    if (!refused && !letters.empty()) {
+      refused = from.who.require_stored(action::read, letters, false,
+                                        "the dead letters of this subscription");
+    }
+    if (refused) return from.fail(*refused);
+    const subscription_key key{about.name(), about.id()};
+    from.read({redrive_query{key, letters, static_cast<std::uint32_t>(limit)}},
+              [&from, key, done](const read_reply& found) {
+                v1::ConsumerCommand c = proto::command_for(key);
+                *c.mutable_redrive() = found.consumers->redrive();
+                send_command(from, c, [done](const auto& answer, bool) { done(answer.redrive()); });
+              });
+  };
+  from.read({subscriptions_query{.name = name, .with_lag = false}, true}, std::move(search));
+}
+
 void pull_leases(request& from, const std::string& name, const v1::PullOptions& options,
-                 std::function<void(const leases&)> done) {
+                 pulled_leases done) {
   const std::uint64_t count = options.has_leases() ? options.leases() : 1;
   const std::uint64_t records = options.has_records() ? options.records() : 1;
   for (const status& good :
@@ -239,7 +299,14 @@ void pull_leases(request& from, const std::string& name, const v1::PullOptions& 
   authorize(from, name, action::read,
             [&from, wanted = std::move(wanted), done = std::move(done)](const auto& key) mutable {
               wanted.from = key;
-              from.pull(std::move(wanted), std::move(done));
+              const auto answer =
+                  std::make_shared<pull_answer>(from.service().usage, from.who.id());
+              wanted.memory = answer;
+              wanted.fate = answer->fate();
+              from.pull(std::move(wanted), [&from, answer, done](const leases& got) {
+                if (auto refused = from.recheck()) return from.fail(*refused);
+                done(got, answer);
+              });
             });
 }
 

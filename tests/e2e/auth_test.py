@@ -86,6 +86,17 @@ class Tokens(SecureCase):
         wait_until(lambda: node.get(RECORDS, bearer(old)).status == 401, 60, "the old key is dropped")
         self.assertEqual(node.get(RECORDS, bearer(new.token())).status, 200)
 
+    def test_unusable_keys_are_skipped_with_a_warning(self):
+        good, weak = Issuer(self.dir / "good", "EdDSA"), Issuer(self.dir / "weak", "RS256", bits=1024)
+        unusable = [weak.jwk, {**good.jwk, "kid": "cut", "x": "AA"}, {**good.jwk, "kid": "private", "d": "AA"},
+                    {"kid": "shared", "kty": "oct", "k": "AA"}, {"kid": "new", "kty": "AKP"}]
+        (self.certs.dir / "jwks.json").write_text(json.dumps({"keys": [None, *unusable, good.jwk]}))
+        node = self.start()
+        tokens = good.token(), weak.token(), good.token({"kid": "private"})
+        self.assertEqual([node.get(RECORDS, bearer(token)).status for token in tokens], [200, 401, 401])
+        wait_until(lambda: node.output().count("skipping key") == 6, 60, node.output)
+        self.assertRegex(node.output(), "warning.*key 'weak'.*2048")
+
     def test_open_responses_end_with_their_permission(self):
         self.certs.add_to_policy("p, reader, *, read")
         node = self.start()
@@ -154,8 +165,9 @@ class Policy(SecureCase):
                               ({"stream": "seen", "expected_offset": 0, "records": []}, 201)):
             api.call("POST", "/v1/append", {"appends": [one, other]}, status, **token)
         self.assertEqual(api.values("a/open/1"), [1])
-        for prefix, status in {"": 403, "a": 403, "a/": 403, "a/open/": 200}.items():
+        for prefix, status in {"": 403, "a": 403, "a/": 403, "a/open/": 200, "seen~": 200, "a/secret/1~": 403}.items():
             api.get(f"/v1/log/records?prefix={prefix}", status, **token)
+            api.get(f"/v1/log/last?prefix={prefix}", status, **token)
         self.assertEqual([s["stream"] for s in api.get("/v1/streams", **token)["streams"]], ["a/open/1"])
         self.assertEqual(api.get("/v1/streams?delimiter=/&prefix=a/", **token)["groups"], ["a/open/"])
         for prefix, status in {"": 403, "a/": 200}.items():

@@ -13,6 +13,8 @@ namespace {
 /// Of a response, unless its first record is larger. The second holds while memory is short.
 constexpr std::size_t k_fetch_bytes_max = 4 * k_mib_bytes;
 constexpr std::size_t k_tight_fetch_bytes_max = 64 * k_kib_bytes;
+/// What one request reads at most, including records that do not fit.
+constexpr std::size_t k_fetch_work_bytes_max = 64 * k_mib_bytes;
 constexpr std::size_t k_reads_at_once = 128;
 constexpr std::chrono::milliseconds k_bucket_patience{200};
 constexpr int k_first_version_with_ids = 13;
@@ -101,9 +103,8 @@ private:
     }
     until_ = service().now + std::chrono::milliseconds(std::min<std::uint64_t>(
                                  size_of(asked.max_wait_ms), k_read_wait_ms_max));
-    const bool is_tight = client.port.loop.unsent().is_tight();
-    bytes_max_ =
-        std::min(size_of(asked.max_bytes), is_tight ? k_tight_fetch_bytes_max : k_fetch_bytes_max);
+    bytes_max_ = std::min(size_of(asked.max_bytes), k_fetch_bytes_max);
+    shrink_if_tight();
     if (find_sources(error_code::none)) return look();
     catch_up(k_leader_patience, [this](const std::optional<failure>& failed) {
       static_cast<void>(find_sources(failed ? error_code::not_leader : error_code::unknown_topic));
@@ -111,10 +112,16 @@ private:
     });
   }
 
+  void shrink_if_tight() {
+    if (client.port.loop.unsent().is_tight())
+      bytes_max_ = std::min(bytes_max_, k_tight_fetch_bytes_max);
+  }
+
   /// `if_missing`: the error of partitions that this node does not know. False: there are some.
   [[nodiscard]] bool find_sources(error_code if_missing) {
     const bool by_id = version >= k_first_version_with_ids;
     bool knows_all = true;
+    checked_ = who.revision();
     is_due_ = false;
     sources_.clear();
     reply.topics.clear();
@@ -150,6 +157,24 @@ private:
     return knows_all;
   }
 
+  /// Drops the sources that the subject may no longer read, with their records. That moves the
+  /// others, so no read of records may be pending.
+  [[nodiscard]] std::optional<failure> recheck() override {
+    std::optional<failure> lost;
+    if (const auto now = who.revision(); std::exchange(checked_, now) == now) return lost;
+    std::erase_if(sources_, [&](const source& one) {
+      const auto refused = who.require(action::read, one.place.stream);
+      if (!refused) return false;
+      // A client whose token has ended should come back with a new one, and not give up.
+      *one.answer = {one.answer->index,
+                     refused->denied ? error_code::topic_forbidden : error_code::not_leader};
+      if (!lost) lost = refused;
+      is_due_ = true;
+      return true;
+    });
+    return lost;
+  }
+
   void look() {
     if (sources_.empty()) return;
     set_query query;
@@ -161,7 +186,7 @@ private:
     if (waits) query.wait = left;
     read({std::move(query)}, [this, waits](outcome<read_reply> got) {
       auto* const seen = std::get_if<read_reply>(&got);
-      if (seen == nullptr) return fail_empty_sources();
+      if (seen == nullptr) return std::get<failure>(got).denied ? look() : fail_empty_sources();
       for (std::size_t i = 0; i < sources_.size(); ++i)
         take_bounds(sources_[i], seen->ends.at(i));
       ready_ = std::move(seen->ready);
@@ -238,6 +263,7 @@ private:
   }
 
   void add_records(source& from, const read_reply& page) {
+    shrink_if_tight();  // one append can wake thousands of requests
     std::string& to = from.answer->records.bytes;
     const std::size_t before = to.size();
     const std::size_t room = room_of(from);
@@ -262,10 +288,16 @@ private:
       fits = fits && records.ok();
     }
     batches.finish();
+    const bool has_memory = memory()->grow(to.size() - before);
+    if (!has_memory) to.resize(before);
+    if (to.size() < to.capacity() / 2) to.shrink_to_fit();
     bytes_ += to.size() - before;
+    work_bytes_ += stored_bytes;
+    client.count_output();
     is_due_ = is_due_ || from.place.offset < page.bounds.next;
     // The reads that are still pending would find little or no room.
-    is_full_ = bytes_ > 0 && bytes_ >= bytes_max_ - bytes_max_ / 8;
+    is_full_ = !has_memory || (bytes_ > 0 && (bytes_ >= bytes_max_ - bytes_max_ / 8 ||
+                                              work_bytes_ > k_fetch_work_bytes_max));
     if (is_full_) cancel_calls();
     is_due_ = is_due_ || is_full_;
   }
@@ -297,6 +329,9 @@ private:
   }
 
   void finish() {
+    // Without memory the answer is empty, and the client would ask again at once.
+    if (bytes_ == 0 && is_full_) later([] {});
+    static_cast<void>(recheck());  // reads of the bucket may have taken long
     // Without a leader nothing new arrives here, and consumers would wait for ever.
     if (bytes_ == 0 && (node().brokers().leader == 0 || !service().config.excluded->get()->empty()))
       fail_empty_sources();
@@ -307,8 +342,10 @@ private:
   std::list<source*> in_bucket_;    // not asked for yet
   std::size_t downloads_ = 0;
   steady_time until_{};
+  std::uint64_t checked_ = 0;  // caller::revision() before the sources were last checked
   std::size_t bytes_max_ = 0;
   std::size_t bytes_ = 0;
+  std::size_t work_bytes_ = 0;
   bool is_due_ = false;   // it waits no more
   bool is_full_ = false;  // it reads no more
 };

@@ -82,6 +82,7 @@ refusal missing_topic(const std::string& topic) {
 
 std::string stream_of(const std::string& topic, std::int32_t partition) {
   if (partition < 0 || partition >= std::int64_t{k_partitions_max}) return {};
+  if (topic.size() > k_stream_name_bytes_max) return {};  // each partition would have a copy
   return partition_stream(proto::stream_of_topic(topic), static_cast<std::uint32_t>(partition));
 }
 
@@ -152,11 +153,18 @@ void ask_coordinator(exchange& x, v1::GroupCall call,
   if (refused != error_code::none) return done(refused, {});
   call.set_subject(x.who.id());
   x.coordinate(std::make_shared<const v1::GroupCall>(std::move(call)), wait,
-               [done](const outcome<group_answer>& got) {
-                 // Every call expects this code, and looks for the coordinator again.
-                 if (std::holds_alternative<failure>(got))
-                   return done(error_code::no_coordinator, {});
+               [&x, done](const outcome<group_answer>& got) {
+                 // Every call expects no_coordinator, and looks for the coordinator again.
+                 if (const auto* const failed = std::get_if<failure>(&got))
+                   return done(
+                       failed->denied ? error_code::group_forbidden : error_code::no_coordinator,
+                       {});
                  const v1::GroupAnswer& answer = *std::get<group_answer>(got);
+                 constexpr std::uint64_t k_row_bytes = 256;
+                 const int rows = answer.groups_size() + answer.generation().members_size();
+                 if (!x.memory()->grow(answer.ByteSizeLong() +
+                                       k_row_bytes * static_cast<std::uint64_t>(rows)))
+                   return done(error_code::no_coordinator, {});
                  done(static_cast<error_code>(answer.error()), answer);
                });
 }

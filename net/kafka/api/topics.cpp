@@ -255,13 +255,19 @@ private:
     }
     const std::string name = answer.name.value_or(
         std::string(topic ? proto::topic_of_stream(topic->stream) : std::string_view()));
-    answer.refused = check_topic(*this, name, action::manage);
+    if (answer.name) {
+      answer.refused = check_topic(*this, name, action::manage);
+    } else if (auto why = who.require_stored(action::manage, proto::stream_of_topic(name), false,
+                                             "the topic with this id")) {
+      answer.refused = {error_code::topic_forbidden, std::move(why->detail)};
+    }
     if (answer.refused) return;
     answer.name = name;
     if (!topic) answer.refused = missing_topic(name);
     // Each deletion of a topic with many partitions is a large command.
     if (topic && !removed_.insert(topic->id).second)
       answer.refused = {error_code::invalid_request, "the request names the topic twice"};
+    if (topic && !answer.refused) answer.refused = budget_.take(topic->partitions);
     if (!topic || answer.refused) return;
     answer.id = id_of(*this, *topic);
     write({.stream = topic->stream, .what = proto::op::remove{}}, asked.timeout_ms,
@@ -272,6 +278,7 @@ private:
   }
 
   std::set<std::uint64_t> removed_;
+  partition_budget budget_;
 };
 
 struct delete_records_request {
@@ -304,6 +311,7 @@ public:
 
 private:
   void start() override {
+    partition_budget budget;
     reply.topics.reserve(asked.topics.size());
     for (const auto& topic : asked.topics) {
       const error_code error = check_topic(*this, topic.name, action::manage).code;
@@ -311,7 +319,8 @@ private:
       answers.reserve(topic.partitions.size());
       for (const delete_records_request::partition& one : topic.partitions) {
         auto& answer = add_to(answers, {one.index, error});
-        if (error == error_code::none)
+        if (error == error_code::none) answer.error = budget.take(1).code;
+        if (answer.error == error_code::none)
           look_up(stream_of(topic.name, one.index), one.before_offset, answer);
       }
     }

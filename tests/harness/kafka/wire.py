@@ -281,6 +281,11 @@ class Connection:
     def call(self, api, **fields):
         return self.send(api, **fields)()
 
+    def log_in(self, token):
+        """Returns the error."""
+        self.call(SASL_HANDSHAKE, mechanism="PLAIN")
+        return self.call(SASL_AUTHENTICATE, data=f"\0any\0{token}").error
+
     def create(self, topic, partitions=1, settings=None, **fields):
         settings = [{"name": name, "value": value} for name, value in (settings or {}).items()]
         topics = [{"name": topic, "partitions": partitions, "settings": settings}]

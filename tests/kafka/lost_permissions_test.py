@@ -1,0 +1,138 @@
+#!/usr/bin/env python3
+"""What ends and what goes on when a subject loses a permission, and what one tenant cannot do to another."""
+
+import json
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+from harness.rpc import Client, api, consumers, grpc  # first, because it may start another Python
+
+from harness.case import long, main, wait_until
+from harness.kafka.batch import records_of
+from harness.kafka.brokers import SecureBroker
+from harness.kafka.member import Member
+from harness.kafka.wire import FETCH, PATIENCE_S, Connection, Error, one, only
+from harness.node import cairn
+from harness.secure import Issuer, SecureCase, bearer
+from harness.streams import Streams
+from harness.subscriptions import Subscription
+
+WAIT_MS = 60_000
+
+
+class Tenants(SecureCase):
+    def begin(self, *args):
+        self.issuer = Issuer(self.dir / "issuer", "EdDSA")
+        (self.certs.dir / "jwks.json").write_text(json.dumps({"keys": [self.issuer.jwk]}))
+        self.certs.add_to_policy("g, ada, team", "g, eve, team", "p, bob, t, read",
+                                 *(f"p, team, **, {action}" for action in ("read", "append", "manage")))
+        self.node = self.enterContext(SecureBroker(self.certs, ["--long-poll-ms", "60s", *args])).start()
+        self.admin, self.kafka = Streams(self.node), self.connect(self.issuer.token())
+        self.assertEqual([self.kafka.create(name) for name in "tu"], [Error.NONE] * 2)
+        self.kafka.wait_coordinating()
+
+    def connect(self, token):
+        kafka = self.enterContext(Connection(self.node.kafka_address, self.certs.context()))
+        self.assertEqual(kafka.log_in(token), Error.NONE)
+        return kafka
+
+    def check_waiting_ends(self, token, lines, status, fetch_error, join_error):
+        def http(*request):
+            return Streams(self.node, 2 * PATIENCE_S).call(*request, **bearer(token)).status
+
+        def rpc(method, request):
+            try:
+                return method(request, 2 * PATIENCE_S, [("authorization", f"Bearer {token}")])
+            except grpc.RpcError as error:
+                return {"UNAUTHENTICATED": 401, "PERMISSION_DENIED": 403}.get(error.code().name, error)
+        Subscription(self.node).create(stream="t")
+        client = Client(self.node, grpc.ssl_channel_credentials((self.certs.dir / "ca.crt").read_bytes()))
+        self.addCleanup(client.channel.close)
+        first = Member(self.kafka, "g")
+        self.assertEqual([first.begin_join()().error, first.send_sync()().error], [Error.NONE] * 2)
+        join = Member(self.connect(token), "g").begin_join()
+        first.wait_rebalancing()
+        # The topic that it loses is not the last one that was checked.
+        fetch = self.connect(token).send(FETCH, topics=one("t") + one("u"), max_wait_ms=WAIT_MS)
+        bystander = self.connect(self.issuer.token(sub="bob")).send(FETCH, topics=one("t"), max_wait_ms=WAIT_MS)
+        pool = self.enterContext(ThreadPoolExecutor(8))
+        waiting = [pool.submit(*call) for call in (
+            (http, "GET", f"/v1/streams/t/records?wait_ms={WAIT_MS}"),
+            (http, "GET", f"/v1/log/records?prefix=t&from=latest&wait_ms={WAIT_MS}"),
+            (http, "GET", "/v1/stream/t?offset=now&live=long-poll"),
+            (http, "POST", "/v1/subscriptions/work/pull", {"wait_ms": WAIT_MS}),
+            (rpc, client.cairn.Read, api.ReadRequest(stream="t", wait_ms=WAIT_MS)),
+            (rpc, client.cairn.ReadLog, api.ReadLogRequest(prefix="t", latest=True, wait_ms=WAIT_MS)),
+            (rpc, client.consumers.Pull, consumers.PullRequest(name="work", options={"wait_ms": WAIT_MS})))]
+        # The two pulls may share one wait.
+        self.node.wait_metric('cairn_log_waiting_readers{log="default"}', lambda count: count >= len(waiting) + 1)
+
+        self.certs.add_to_policy(*lines)
+        wait_until(lambda: http("GET", "/v1/streams/t") == status, PATIENCE_S, "a refusal")
+        self.admin.append("t", "late")
+        lost = fetch().topics[0].partitions[0]
+        self.assertEqual((lost.error, lost.records), (fetch_error, b""))
+        self.assertEqual([request.result() for request in waiting], [status] * len(waiting))
+        self.assertEqual(join().error, join_error)
+        self.assertEqual([record.value for record in records_of(only(bystander()).records)], [b'"late"'])
+        self.assertEqual(Subscription(self.node).one()["attempt"], 1)
+
+    def test_waiting_requests_end_with_a_revocation(self):
+        self.begin()
+        self.check_waiting_ends(self.issuer.token(sub="ada", jti="lost"), ["r, lost"], 401,
+                                Error.NOT_LEADER_OR_FOLLOWER, Error.COORDINATOR_NOT_AVAILABLE)
+
+    def test_waiting_requests_end_with_their_permission(self):
+        self.begin()
+        self.check_waiting_ends(self.issuer.token(sub="ada"),
+                                ["p, ada, t, read, deny", "p, ada, kafka:group/g, read, deny"], 403,
+                                Error.TOPIC_AUTHORIZATION_FAILED, Error.GROUP_AUTHORIZATION_FAILED)
+
+    @long
+    def test_waiting_requests_end_when_their_token_expires(self):
+        self.begin()
+        self.check_waiting_ends(self.issuer.token(sub="ada", exp=time.time() + 30), [], 401,
+                                Error.NOT_LEADER_OR_FOLLOWER, Error.COORDINATOR_NOT_AVAILABLE)
+
+    def check_cursor_of_group(self):
+        bob, cursor = bearer(self.issuer.token(sub="bob")), "/v1/streams/t/cursors/a=20b"
+        self.admin.append("t", 1)
+        self.admin.call("PUT", cursor, {"offset": 0}, 200, **bob)
+        self.assertEqual(self.kafka.commit("t", 1, group="a b"), Error.NONE)
+        for method, body in (("PUT", {"offset": 0}), ("DELETE", None)):
+            refusal = self.admin.call(method, cursor, body, 403, **bob)
+            self.assertEqual([refusal[fact] for fact in ("subject", "action", "stream", "outcome")],
+                             ["bob", "read", "kafka:group/a=20b", "rejected"])
+        self.node.kill()
+        self.assertEqual(Streams(self.node.start()).get(cursor + "?consistency=linearizable", **bob)["offset"], 1)
+
+    def test_a_cursor_is_the_groups_from_its_first_commit(self):
+        self.begin()
+        self.check_cursor_of_group()
+
+    def test_that_holds_before_the_upgrade_is_finished(self):
+        self.begin("--max-cluster-version", "7")
+        self.check_cursor_of_group()
+
+    def test_the_doctor_names_what_goes_on_without_its_creators_permission(self):
+        self.begin("--webhook-allow", "127.0.0.1")
+        hook = {"webhook": {"url": self.node.url}, "paused": True}
+        for subject, name, settings in (("ada", "hook", {"prefix": "t", **hook}), ("ada", "plain", {"stream": "t"}),
+                                        ("ada", "letters", {"stream": "u", "dead_letter": "dead"}),
+                                        ("ada", "fine", {"stream": "u", **hook}),
+                                        ("eve", "orphan", {"stream": "u", **hook})):
+            Subscription(self.node, name, **bearer(self.issuer.token(sub=subject))).create(**settings)
+        policy, changed = self.certs.dir / "policy.csv", self.dir / "policy.csv"
+        changed.write_text(policy.read_text().replace("g, eve, team",
+                                                      "p, ada, t, read, deny\np, ada, dead, append, deny"))
+        changed.replace(policy)
+        wait_until(lambda: str(self.admin.get("/v1/explain")).count("its creator") >= 3, PATIENCE_S, "three findings")
+        said = " ".join(cairn("-s", "%s:%d" % self.node.http_address, "--ca", self.certs.dir / "ca.crt", "doctor",
+                              env={"CAIRN_TOKEN": self.issuer.token()}).stdout.decode().split())
+        self.assertRegex(said, r"hook [^.]* ada lacks the permission 'read'.* letters [^.]* ada lacks the permission "
+                               r"'append'.* orphan [^.]* lacks all permissions")
+        self.assertEqual(said.count("its creator"), 3)
+
+
+if __name__ == "__main__":
+    main()
