@@ -11,7 +11,7 @@ cairn_library(gateway
   PCH <caf/actor_companion.hpp> <caf/send.hpp> <fmt/format.h> <functional> <map> <string> <vector>)
 
 cairn_library(config_values KIND cold
-  SRCS config/config_values.cpp
+  SRCS config/config_values.cpp config/variables.cpp
   DEPS cairn::net_text cairn::proto)
 
 # The rest of cairnd except main(), as a library so that tests can link it.
@@ -22,6 +22,7 @@ cairn_library(node KIND cold
     cairnd/end_signal.cpp
     cairnd/file_shares.cpp
     cairnd/first_release_start.cpp
+    cairnd/memory_shares.cpp
     cairnd/node.cpp
     cairnd/node_parts.cpp
     cairnd/node_lifecycle.cpp
@@ -45,6 +46,8 @@ cairn_library(node KIND cold
     metrics/node_sampler.cpp
     metrics/process_facts.cpp
     metrics/process_metrics.cpp
+    metrics/doomed_jobs.cpp
+    metrics/subscription_creators.cpp
     metrics/subscription_watch.cpp
     node/data_directory.cpp
     node/directory_copies.cpp

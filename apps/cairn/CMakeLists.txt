@@ -1,7 +1,7 @@
 # What the commands do for each record. It is hot, and its fuzzer needs no commands.
 cairn_library(cli_base
-  SRCS append_session.cpp bench_load.cpp context.cpp json_joiner.cpp line_batch.cpp line_source.cpp
-    read_start.cpp record_printer.cpp text_input.cpp visible_text.cpp
+  SRCS append_session.cpp bench_load.cpp context.cpp csv_header.cpp csv_row.cpp json_joiner.cpp
+    line_batch.cpp line_source.cpp read_start.cpp record_printer.cpp text_input.cpp visible_text.cpp
   DEPS cairn::net_client cairn::net_compression cairn::net_explain cairn::net_records cairn::storage)
 
 # The parts of `cairn work` and `cairn subscriptions` that need no parser of options.
@@ -27,5 +27,5 @@ cairn_executable(cairn KIND cold
   SRCS main.cpp security_commands.cpp
   DEPS cairn::cli_base cairn::net_client cairn::net_records cairn::json cairn::sim cairn::replica
     cairn::streams  # hot libraries first, as for cairnd
-    cairn::cli cairn::net_auth)
+    cairn::cli cairn::config_values cairn::net_auth)
 target_compile_definitions(cairn PRIVATE CAIRN_VERSION="${PROJECT_VERSION}")

@@ -1,6 +1,7 @@
 #include "apps/cairn/context.hpp"
 
 #include "apps/cairn/visible_text.hpp"
+#include "net/client/server_address.hpp"
 #include "storage/files/write_all.hpp"
 
 #include <algorithm>
@@ -69,6 +70,9 @@ result<std::unique_ptr<net::log_client>> open_member(net::client_options options
                                                      const net::log_client& known,
                                                      const std::string& address,
                                                      std::chrono::milliseconds timeout) {
+  // As for the members that a client finds by itself: no certificate names the address of a pod.
+  if (const auto given = net::parse_servers(options.servers))
+    options.cluster_host = given->front().host;
   const auto scheme_end = options.servers.find("://");
   const bool has_scheme = scheme_end < options.servers.find(',');
   options.servers.erase(has_scheme ? scheme_end + 3 : 0).append(address);
@@ -111,6 +115,10 @@ int report_failure(const net::log_client& client, const error& why, const global
         "  Is a node running? Choose others with --server URL[,URL] or CAIRN_SERVER (currently\n"
         "  {}), or wait with --retry SECONDS.\n",
         options.servers);
+  } else if (const auto phase = client.failure().phase;
+             client.cluster_id().empty() &&
+             (phase == net::client_phase::lost || phase == net::client_phase::garbled)) {
+    fmt::print(stderr, "  Is this the node's HTTP port?\n");
   }
   return code;
 }

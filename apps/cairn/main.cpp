@@ -4,6 +4,7 @@
 #include "apps/cairn/numbers.hpp"
 #include "apps/cairn/screen.hpp"
 #include "apps/cairn/suggestion.hpp"
+#include "apps/config/variables.hpp"
 #include "apps/config/version.hpp"
 
 #include <algorithm>
@@ -189,6 +190,8 @@ int main(int argc, char** argv) {
     print_error("standard output is closed");
     return exit_failed;
   }
+  for (const std::string& warning : cairn::apps::unknown_variables({}, true))
+    print_error("warning: " + warning);
   install_interrupt_handler();
   try {
     if (argc > 1 && std::string_view(argv[1]) == "help") {

@@ -1,8 +1,9 @@
 #include "apps/cairn/suggestion.hpp"
 
+#include "net/text/spelling.hpp"
+
 #include <CLI/CLI.hpp>
 #include <algorithm>
-#include <numeric>
 #include <vector>
 
 namespace cairn::cli {
@@ -23,27 +24,13 @@ void search(const CLI::App& group, const std::string& path, const std::string& w
             candidate& best) {
   for (const CLI::App* one : below(group)) {
     const std::string command = path + one->get_name();
-    const std::size_t far = spelling_distance(word, one->get_name());
+    const std::size_t far = net::spelling_distance(word, one->get_name());
     if (far < best.distance) best = {command, far};
     search(*one, command + " ", word, best);
   }
 }
 
 }  // namespace
-
-std::size_t spelling_distance(std::string_view a, std::string_view b) {
-  std::vector<std::size_t> row(b.size() + 1);
-  std::iota(row.begin(), row.end(), std::size_t{0});
-  for (std::size_t i = 0; i < a.size(); ++i) {
-    std::size_t diagonal = row[0]++;
-    for (std::size_t j = 0; j < b.size(); ++j) {
-      const auto changed = diagonal + (a[i] == b[j] ? 0 : 1);
-      diagonal = row[j + 1];
-      row[j + 1] = std::min({changed, row[j] + 1, row[j + 1] + 1});
-    }
-  }
-  return row.back();
-}
 
 std::string similar_command(const CLI::App& root, const std::string& word) {
   // Short words are similar to everything.
@@ -58,7 +45,7 @@ std::string similar_option(const CLI::App& root, const std::string& word) {
   for (const CLI::App* at = &root; at != nullptr;) {
     for (const CLI::Option* option : at->get_options()) {
       for (const std::string& name : option->get_lnames()) {
-        const std::size_t distance = spelling_distance(word, "--" + name);
+        const std::size_t distance = net::spelling_distance(word, "--" + name);
         if (distance >= least || (distance > 0 && option->get_group().empty())) continue;
         least = distance;
         best = "--" + name;

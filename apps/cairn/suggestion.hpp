@@ -2,16 +2,12 @@
 // Suggestions for unknown commands.
 
 #include <string>
-#include <string_view>
 
 namespace CLI {
 class App;
 }
 
 namespace cairn::cli {
-
-/// Edit distance (Wagner and Fischer 1974).
-[[nodiscard]] std::size_t spelling_distance(std::string_view a, std::string_view b);
 
 /// The command that `word` most likely means, with its parents: a subcommand of this name ("cluster
 /// members" for "members"), or one with a similar name. Empty: none.

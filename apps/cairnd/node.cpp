@@ -7,6 +7,7 @@
 #include "apps/cairnd/end_signal.hpp"
 #include "apps/cairnd/file_shares.hpp"
 #include "apps/cairnd/first_release_start.hpp"
+#include "apps/cairnd/memory_shares.hpp"
 #include "apps/cairnd/node_lifecycle.hpp"
 #include "apps/cairnd/node_parts.hpp"
 #include "apps/cairnd/node_security.hpp"
@@ -72,8 +73,12 @@ result<std::unique_ptr<node_peer_hub>> start_hub(
     const node_config& config, const data_directory& data,
     std::shared_ptr<const latest<std::string>> cluster_id, std::shared_ptr<node_registry> registry,
     const node_security& security, const std::atomic<std::uint32_t>& cluster_version,
-    std::shared_ptr<actors::strand_pool> threads) {
+    std::shared_ptr<actors::strand_pool> threads, const latest<std::string>& http_url) {
   peer_hub_config hub;
+  hub.http_url = [&http_url] { return *http_url.get(); };
+  hub.on_dial_failed = [](const std::string&, std::string_view why, const std::string& reason) {
+    if (why == "not-a-peer") log_warning(log_component::peer).sparsely().say("{}", reason);
+  };
   hub.threads = std::move(threads);
   hub.node_id = config.node_id;
   hub.data_id = data.identity().data_id;
@@ -203,6 +208,7 @@ struct running_node {
   std::shared_ptr<latest<std::string>> cluster_id = std::make_shared<latest<std::string>>();
   std::shared_ptr<latest<std::string>> http =
       std::make_shared<latest<std::string>>();  ///< where it listens
+  latest<std::string> http_url;                 ///< as it is advertised
   cairn::actors::node_events_ptr events =
       std::make_shared<cairn::actors::node_events>(*env, env->random_u64());
   std::shared_ptr<node_registry> registry = std::make_shared<node_registry>();
@@ -301,6 +307,7 @@ status start_gateway(running_node& node, const data_directory& data) {
   if (node.gateway) return {};
   auto http = gateway_of(node.config, node.registry);
   http.tls = node.security.tls;
+  http.http_url = [&node] { return *node.http_url.get(); };
   http.keeper = node.security.keeper;
   http.webhooks = node.security.webhooks;
   http.cluster_id = node.cluster_id;
@@ -327,6 +334,7 @@ status start_gateway(running_node& node, const data_directory& data) {
   node.gateway = *std::move(gateway);
   log_ports(node.config);
   node.http->set(to_text(http_address(node)));
+  node.http_url.set(node.config.scheme() + ("://" + advertised(node.config, http_address(node))));
   node.ports_written = write_ports(data, node.config, node.gateway->port(), node.hub->port());
   notify_service_manager();
   return {};
@@ -368,6 +376,7 @@ std::optional<int> become_member(running_node& node, data_directory& data) {
   if (!node.end.wait_for_wake()) {
     const auto failure = node.end.wait();
     node.lifecycle.stopping(failure);
+    if (!failure) log_info(log_component::node).say("stopped");
     return failure ? k_exit_failed : k_exit_ok;
   }
   const auto outcome = answer->get();
@@ -457,7 +466,7 @@ int serve(running_node& node, data_directory& data) {
                              .bucket = actors.config().log.history.target});
   add_node_metrics(*node.registry, *node.sampler->sources.get());
   add_node_log_metrics(*node.registry, node.log);
-  node.subscriptions.start(*node.registry, *node.sampler->sources.get());
+  node.subscriptions.start(*node.registry, *node.sampler->sources.get(), node.security.keeper);
   node.migrated_start = share_migrated_start(*node.env, data, *node.backend);
   if (!config.backup.target.empty())
     node.backups =
@@ -495,6 +504,7 @@ int run_node(const node_config& wanted, const client_protocols& protocols) {
                   .format = config.log_format == "json" ? log_format::json : log_format::text,
                   .node_id = config.node_id});
   log_crashes();
+  warn_of_unknown_variables();
   std::signal(SIGPIPE, SIG_IGN);
   raise_open_files_max();
   if (auto fits = fit_to_open_files(config, process_open_files_max()); !fits) {
@@ -509,6 +519,7 @@ int run_node(const node_config& wanted, const client_protocols& protocols) {
             config.http_limits.max_connections, wanted.http_limits.max_connections,
             process_open_files_max());
   }
+  fit_to_memory(config, process_memory_limit());
   running_node node(config, lines);
   auto security = start_security(config, *node.registry, node.events);
   if (!security) return failed("cannot set up security", security.error());
@@ -541,7 +552,7 @@ int run_node(const node_config& wanted, const client_protocols& protocols) {
   node.cluster_id->set(identity.cluster_id);
   node.cluster_version = identity.cluster_version;
   auto hub = start_hub(config, *data, node.cluster_id, node.registry, node.security,
-                       node.cluster_version, node.threads);
+                       node.cluster_version, node.threads, node.http_url);
   if (!hub) return failed("cannot listen for other nodes (--peer)", hub.error());
   node.hub = *std::move(hub);
   if (auto bound = node.ports.bind_grpc(config, protocols); !bound)

@@ -2,8 +2,13 @@
 
 #include "apps/config/config_values.hpp"
 #include "apps/config/node_options.hpp"
+#include "apps/config/variables.hpp"
 #include "apps/config/version.hpp"
+#include "net/text/scan.hpp"
+#include "net/text/spelling.hpp"
 #include "storage/base/invalid.hpp"
+#include "storage/base/log_line.hpp"
+#include "storage/base/text.hpp"
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
@@ -43,6 +48,7 @@ status apply(const node_option& option, node_config& config, const std::string& 
              const std::string& where) {
   auto done = option.set(config, text);
   if (!done) return bad(where, done.error().detail);
+  config.given.emplace(option.name);
   return {};
 }
 
@@ -64,6 +70,33 @@ result<std::string> text_of(const toml::node& node, const node_option& option,
   return bad(where, "expected a string, a number, true or false");
 }
 
+using option_spelling = std::string (node_option::*)() const;
+
+std::vector<std::string> option_names(option_spelling as) {
+  std::vector<std::string> names;
+  for (const node_option& option : node_options())
+    names.push_back((option.*as)());
+  return names;
+}
+
+std::string advice_for_option(std::string_view word, option_spelling as) {
+  const std::string meant = net::nearest_name(word, option_names(as));
+  return meant.empty() || meant == word ? "" : fmt::format("; did you mean {}?", meant);
+}
+
+/// Sizes, times and addresses are strings in TOML, but its parser takes them for broken numbers.
+std::string explain_toml_error(const toml::parse_error& e, std::string_view text) {
+  for (auto number = e.source().begin.line; number > 1; --number)
+    static_cast<void>(net::take_until(text, "\n"));
+  auto line = text.substr(0, text.find_first_of("#\r\n"));
+  const auto key = trimmed(net::take_until(line, "="));
+  const auto value = trimmed(line);
+  if (value.find_first_of("\"'") != value.npos || value == "true" || value == "false" ||
+      value.starts_with('[') || value.find_first_not_of("0123456789") == value.npos)
+    return std::string(e.description());
+  return fmt::format("the value is not valid TOML; put it in quotes: {} = \"{}\"", key, value);
+}
+
 status apply_file(const std::string& path, const config_sources& sources, node_config& config) {
   auto text = sources.file(path);
   if (!text) return bad("--config " + path, text.error().detail);
@@ -71,7 +104,7 @@ status apply_file(const std::string& path, const config_sources& sources, node_c
   try {
     table = toml::parse(*text, path);
   } catch (const toml::parse_error& e) {
-    return bad(fmt::format("{}:{}", path, e.source().begin.line), std::string(e.description()));
+    return bad(fmt::format("{}:{}", path, e.source().begin.line), explain_toml_error(e, *text));
   }
   for (const auto& [key, node] : table) {
     const auto where = fmt::format("{}: {}", path, std::string_view(key.str()));
@@ -79,7 +112,8 @@ status apply_file(const std::string& path, const config_sources& sources, node_c
     const auto option = std::find_if(options.begin(), options.end(), [&](const auto& known) {
       return known.key() == key.str() || known.name == key.str();
     });
-    if (option == options.end()) return bad(where, "unknown setting");
+    if (option == options.end())
+      return bad(where, "unknown setting" + advice_for_option(key.str(), &node_option::key));
     auto value = text_of(node, *option, where);
     if (!value) return value.error();
     if (auto done = apply(*option, config, *value, where); !done) return done;
@@ -276,6 +310,13 @@ config_sources config_sources::of_process() {
   return sources;
 }
 
+void warn_of_unknown_variables() {
+  auto known = option_names(&node_option::variable);
+  known.emplace_back("CAIRN_CONFIG");
+  for (const std::string& warning : unknown_variables(std::move(known), false))
+    log_warning(log_component::node).say("{}", warning);
+}
+
 result<command_line> read_command_line(const std::vector<std::string>& arguments,
                                        const config_sources& sources) {
   CLI::App app{k_about, "cairnd"};
@@ -295,7 +336,9 @@ result<command_line> read_command_line(const std::vector<std::string>& arguments
     line.text = fmt::format("cairnd {}\n", k_version);
     return line;
   } catch (const CLI::ParseError& e) {
-    return error{errc::invalid_argument, e.what()};
+    const auto rest = app.remaining();
+    const std::string word = rest.empty() ? "" : rest.front().substr(0, rest.front().find('='));
+    return error{errc::invalid_argument, e.what() + advice_for_option(word, &node_option::flag)};
   }
   auto path = given.config_path;
   if (path.empty()) path = sources.variable("CAIRN_CONFIG").value_or("");

@@ -17,6 +17,7 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -93,6 +94,7 @@ struct node_config {
 
   std::string log_level = "info";   ///< see parse_log_levels()
   std::string log_format = "text";  ///< text or json
+  std::set<std::string> given;      ///< the options that a flag, a variable or the file has set
 
   [[nodiscard]] bool has_tls() const { return !tls.cert_file.empty(); }
   [[nodiscard]] const char* scheme() const { return has_tls() ? "https" : "http"; }
@@ -120,6 +122,9 @@ struct config_sources {
   /// The real environment and file system.
   [[nodiscard]] static config_sources of_process();
 };
+
+/// Logs a warning for each CAIRN_ variable of this process that nothing reads.
+void warn_of_unknown_variables();
 
 /// Reads the settings. invalid_argument names the flag, variable or key and says what is wrong with
 /// its value. `arguments` excludes the program's name.

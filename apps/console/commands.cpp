@@ -1,9 +1,9 @@
 #include "apps/console/commands.hpp"
 
-#include "apps/cairn/suggestion.hpp"
 #include "apps/console/first_release_arguments.hpp"
 #include "net/explain/to_json.hpp"
 #include "net/text/scan.hpp"
+#include "net/text/spelling.hpp"
 #include "storage/base/invalid.hpp"
 
 #include <algorithm>
@@ -201,7 +201,7 @@ std::string unknown_command_text(std::string_view name) {
   std::size_t nearest_distance = 3;
   for (const auto& one : commands()) {
     const bool begins = name.size() >= 2 && one.name.starts_with(name);
-    const auto changes = begins ? 0 : cli::spelling_distance(name, one.name);
+    const auto changes = begins ? 0 : net::spelling_distance(name, one.name);
     if (changes < nearest_distance) {
       nearest = &one;
       nearest_distance = changes;

@@ -121,12 +121,8 @@ status observer::impl::begin() {
   hub.limits.hello = config_.dial;
   hub.limits.silence = config_.silence;
   hub.limits.heartbeat = std::min(hub.limits.heartbeat, config_.silence / 4);
-  hub.on_dial_failed = [this](const std::string& address, std::string_view why,
-                              const std::string& reason) {
-    const bool http = why == "not-a-peer";
-    state.dial_failed(address,
-                      http ? reason + " (is this the HTTP port? Use the peer port)" : reason);
-  };
+  hub.on_dial_failed = [this](const std::string& address, std::string_view,
+                              const std::string& reason) { state.dial_failed(address, reason); };
   hub.log = [](std::string_view) {};
   auto made = apps::make_peer_hub(std::move(hub));
   if (!made) return made.error();

@@ -237,6 +237,7 @@ status hub::begin() {
     };
   }
   endpoint.log = config_.log;
+  endpoint.http_url = config_.http_url;
   auto started = net::peer_endpoint::open(std::move(endpoint));
   if (!started) return started.error();
   endpoint_ = std::move(*started);

@@ -82,6 +82,8 @@ struct peer_hub_config {
   std::function<void(const std::string& target, std::string_view why, const std::string& reason)>
       on_dial_failed;
   std::function<void(std::string_view)> log;  ///< rate-limited; null: the process's log
+  std::function<std::string()>
+      http_url{};  ///< for clients at another port; any thread; may be null
 };
 
 /// A link, as shown to operators.

@@ -27,8 +27,10 @@ cluster_link::cluster_link(client_options options, const std::vector<server_addr
                            client_access access)
     : options_(std::move(options)), access_(std::move(access)) {
   access_.cluster_id = options_.cluster_id;
-  for (const auto& server : servers)
-    nodes_.emplace_back(server, server.host, *this).named = true;
+  for (const auto& server : servers) {
+    const auto& alias = options_.cluster_host.empty() ? server.host : options_.cluster_host;
+    nodes_.emplace_back(server, alias, *this).named = true;
+  }
 }
 
 error cluster_link::fail(client_failure facts, error why) {
@@ -131,7 +133,9 @@ result<http_answer> cluster_link::attempt(const http_request& request, node_choi
     latest_server_ = one->http.server().authority();
     if (to == node_choice::follower) one->read_turn = ++read_turn_;
     auto answer = one->http.exchange(request);
-    if (!answer || answer->status != 421) return judge(std::move(answer));
+    const bool wrong_port =
+        answer && answer->status == 400 && to_problem(*answer).code == "wrong-port";
+    if (!answer || (answer->status != 421 && !wrong_port)) return judge(std::move(answer));
     // Addresses are reused, for example by the pods of another cluster.
     tried += (tried.empty() ? "" : "; ") + latest_server_ + ": " + to_problem(*answer).detail;
     avoid(*one);

@@ -1,5 +1,6 @@
 #include "net/grpc/connection.hpp"
 
+#include "net/text/wrong_port.hpp"
 #include "storage/base/log_line.hpp"
 
 #include <array>
@@ -206,6 +207,13 @@ void connection::take_input() {
   std::array<char, k_receive_bytes> buffer;
   const tls_step step = read(buffer);
   if (step.state != tls_state::done) return await(step.state);
+  if (!std::exchange(may_speak_, true)) {
+    if (starts_like_http({buffer.data(), step.bytes})) return refuse_http("gRPC");
+    if (starts_like_tls({buffer.data(), step.bytes}))
+      log_info(log_component::gateway)
+          .sparsely()
+          .say("closing a gRPC connection: {}", k_unexpected_tls);
+  }
   if (!broken_ &&
       nghttp2_session_mem_recv(session_, bytes_of({buffer.data(), step.bytes}), step.bytes) < 0 &&
       !std::exchange(broken_, true)) {
@@ -259,7 +267,7 @@ void connection::pump() {
   // Do not serve a client that does not read, so that no output piles up.
   if (awaits_write()) return;
   if (!awaits_read()) take_input();
-  if (!is_open()) return;
+  if (!is_open() || !may_speak_) return;
   for (auto& [id, open] : calls_) {
     open.it.advance();
     respond(id, open);
@@ -286,6 +294,7 @@ void connection::tick() {
 }
 
 void connection::drain() {
+  may_speak_ = true;
   busy_at_ = service_.now;
   nghttp2_submit_goaway(session_, 0, nghttp2_session_get_last_proc_stream_id(session_),
                         NGHTTP2_NO_ERROR, nullptr, 0);

@@ -36,6 +36,9 @@ private:
   /// Sends GOAWAY, and closes after the last call.
   void drain() override;
   void on_close() override;
+  void on_handshake_failed(std::string_view why) override {
+    if (why == tls_stream::k_plain_http) refuse_http("gRPC");
+  }
   /// An idle gRPC client may take long to notice that the connection has ended.
   [[nodiscard]] bool delays_stop() const override { return is_open(); }
 
@@ -55,7 +58,8 @@ private:
   steady_time written_at_;   // when `out_` was last empty or shrank
   std::size_t strikes_ = 0;  // control and invalid frames since the last response
   steady_time opened_at_;
-  bool broken_ = false;  // send GOAWAY, then close
+  bool may_speak_ = false;  // an HTTP/1 client must not get SETTINGS before its answer
+  bool broken_ = false;     // send GOAWAY, then close
 };
 
 }  // namespace cairn::net::rpc

@@ -4,6 +4,8 @@
 #include "net/http/web_access.hpp"
 #include "net/records/body_text.hpp"
 #include "net/service/names.hpp"
+#include "net/text/scan.hpp"
+#include "net/text/spelling.hpp"
 #include "proto/trace_words.hpp"
 #include "storage/base/text.hpp"
 
@@ -17,6 +19,39 @@ namespace {
 /// The path without the query, where a client may have put a token.
 std::string_view path_of(const request_head& head) {
   return head.target.substr(0, head.target.find('?'));
+}
+
+/// A known path that differs from `path` in its start, in a slash at its end, or in the spelling
+/// of its first or last word. Empty: none.
+std::string similar_path(std::string_view path, std::span<const route> routes) {
+  std::vector<std::string> words;
+  for (const route& row : routes) {
+    for (std::string_view rest = row.pattern; !rest.empty();) {
+      const auto word = take_until(rest, "/");
+      if (word.size() > 2 && word[0] != '{' && std::ranges::count(words, word) == 0)
+        words.emplace_back(word);
+    }
+  }
+  if (path.ends_with('/')) path.remove_suffix(1);
+  for (const std::string_view start : {"/api/", "/v1/", "/v2/"}) {
+    if (path.starts_with(start)) path.remove_prefix(start.size() - 1);
+  }
+  if (!path.starts_with('/')) return {};
+  const auto corrected = [&](std::size_t slash) {
+    const auto word = path.substr(slash + 1, path.substr(slash + 1).find('/'));
+    const std::string meant = nearest_name(word, words);
+    return std::string(path).replace(slash + 1, meant.empty() ? 0 : word.size(), meant);
+  };
+  request_target target;
+  const auto matches = [&](const route& row) {
+    return match_path(row.pattern, target).has_value();
+  };
+  for (const std::string& rest : {corrected(0), corrected(path.rfind('/'))}) {
+    for (const std::string& guess : {"/v1" + rest, rest}) {
+      if (!parse_target(guess, target) && std::ranges::any_of(routes, matches)) return guess;
+    }
+  }
+  return {};
 }
 
 /// Sets `x.route` and `match`.
@@ -42,6 +77,10 @@ std::optional<problem> find_route(exchange& x, const request_head& head,
                         fmt::format("unknown method '{}'", head.method_text));
   }
   if (allowed.empty()) {
+    if (const auto meant = similar_path(path_of(head), x.context().routes); !meant.empty()) {
+      return make_problem(404, to_string(errc::not_found),
+                          fmt::format("unknown path '{}'; did you mean {}?", path_of(head), meant));
+    }
     const bool of_stream = head.target.starts_with("/v1/streams/");
     return make_problem(
         404, to_string(errc::not_found),
@@ -49,7 +88,7 @@ std::optional<problem> find_route(exchange& x, const request_head& head,
                     of_stream ? "; write a slash as %2F in a cursor name, and before 'records', "
                                 "'cursors' or 'trim' in a stream name. "
                                 "Durable Streams are at /v1/stream/"
-                              : ""));
+                              : "; /openapi.json lists all paths"));
   }
   const bool appends = method == http_method::post && x.route->pattern == "/v1/streams/{stream}";
   return make_problem(

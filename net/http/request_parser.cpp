@@ -2,6 +2,7 @@
 
 #include "net/http/request_fields.hpp"
 #include "net/text/scan.hpp"
+#include "net/text/wrong_port.hpp"
 #include "storage/base/check.hpp"
 
 #include <algorithm>
@@ -275,6 +276,8 @@ std::optional<problem> request_parser::explain(const error_code& ec) const {
   }
   if (end != k_crlf) {
     if (next_ == line_kind::trailer) return bad_framing("control character in a trailer");
+    if (next_ == line_kind::request && bytes.starts_with('\x16'))
+      return bad_framing(fmt::format("{} (the first byte is 0x16); use http://", k_unexpected_tls));
     return explain_control_byte(end.front());
   }
   if (next_ == line_kind::request) return explain_request_line(line, *limits_);

@@ -1,5 +1,6 @@
 #include "net/kafka/connection.hpp"
 
+#include "net/text/wrong_port.hpp"
 #include "storage/base/log_line.hpp"
 
 #include <ctime>
@@ -23,14 +24,6 @@ const api* find_api(std::span<const api> all, std::int16_t key) {
   const auto found = std::ranges::find_if(
       all, [key](const api& one) { return one.key == key && one.kind != api_kind::bare_login; });
   return found == all.end() ? nullptr : &*found;
-}
-
-/// What a client has probably sent instead of a size.
-std::string_view guess_protocol(std::string_view start) {
-  if (start.starts_with("\x16\x03")) return "the client uses TLS, but this node does not";
-  const bool is_word =
-      std::ranges::all_of(start.substr(0, 3), [](char c) { return c >= 'A' && c <= 'Z'; });
-  return is_word ? "the client speaks HTTP, but this is the Kafka port" : "";
 }
 
 }  // namespace
@@ -59,7 +52,12 @@ void connection::end(std::string_view why) {
 bool connection::resize_input(std::size_t capacity) {
   const std::uint64_t counted = capacity > k_accounted_bytes ? capacity : 0;
   if (counted == 0) in_claim_.release();
-  if (counted > 0 && in_claim_.set(service_.usage.request_bytes, known_as_, counted)) return false;
+  // It grows only if the rest of the frame, and work on it, would fit too. Otherwise halves of
+  // frames could fill the memory, and wait for each other.
+  const std::size_t whole = std::max(capacity, in_.claimed().value_or(0));
+  const std::size_t spare = whole - capacity + std::min(whole / 2, k_batch_bytes_max);
+  if (counted > 0 && in_claim_.set(service_.usage.request_bytes, held_for, counted, spare))
+    return false;
   in_.resize(capacity);
   return true;
 }
@@ -67,13 +65,25 @@ bool connection::resize_input(std::size_t capacity) {
 bool connection::has_acceptable_size() {
   const bool may_be_large =
       is_known_ || !authorization.empty() || !identity("kafka").certificate_name.empty();
-  const std::size_t limit = may_be_large ? k_request_bytes_max : k_stranger_request_bytes_max;
+  // The key of Produce is 0. It may not have arrived yet.
+  const bool may_produce =
+      in_.held()
+          .substr(0, frame_buffer::k_size_bytes + 2)
+          .find_first_not_of('\0', frame_buffer::k_size_bytes) == std::string_view::npos;
+  std::size_t limit = may_produce ? k_produce_bytes_max : k_request_bytes_max;
+  // With little memory, a larger one would wait for it in vain.
+  limit = std::min<std::size_t>(limit, service_.usage.request_bytes.limit() / 10 * 7);
+  if (!may_be_large) limit = k_stranger_request_bytes_max;
   const std::size_t size = in_.claimed().value_or(0);
   if (size <= limit) return true;
-  const std::string_view guess = guess_protocol(in_.held());
-  end(!guess.empty() ? std::string(guess)
-                     : fmt::format("a request of {} bytes is over the limit of {}{}", size, limit,
-                                   may_be_large ? "" : " before a login"));
+  if (starts_like_http(in_.held())) {
+    end({});  // pump() answers it
+    return false;
+  }
+  end(starts_like_tls(in_.held())
+          ? std::string(k_unexpected_tls)
+          : fmt::format("a request of {} bytes is over the limit of {}{}", size, limit,
+                        may_be_large ? "" : " before a login"));
   return false;
 }
 
@@ -153,13 +163,23 @@ bool connection::authenticate(exchange& x) {
             : refused->detail);
     return false;
   }
-  known_as_ = x.who.id();
+  held_for = x.who.id();
   is_known_ = true;
   return true;
 }
 
+void connection::take_request(std::string_view frame) {
+  const auto turn = service_.usage.turn_to_decode(frame.size());
+  // If memory is short, the request gets that of its frame.
+  const bool hands_over = in_claim_.amount() > 0 && service_.usage.request_bytes.is_tight();
+  if (hands_over) in_claim_.release();
+  start_request(frame);
+  in_.drop(frame);
+  // Beyond its first frame, the buffer never holds more than k_small_bytes.
+  if (hands_over) in_.resize(std::max(in_.held().size(), frame_buffer::k_small_bytes));
+}
+
 void connection::start_request(std::string_view frame) {
-  const std::size_t frame_bytes = frame.size();
   std::unique_ptr<exchange> x = take_header(frame);
   if (!x || !authenticate(*x)) return;
   const api& called = *x->called;
@@ -174,7 +194,9 @@ void connection::start_request(std::string_view frame) {
     return end(fmt::format("a {} request has over {} elements", called.name, elements_max));
   if (!from.ok()) return end(fmt::format("a {} request is malformed", called.name));
   const bool produces = called.kind == api_kind::produce;
-  if (!x->hold(from.elements() * called.element_bytes + (produces ? 0 : frame_bytes)))
+  constexpr std::size_t k_copies = 3;  // in the request, in a call or command, and in the reply
+  if (!x->memory()->hold(from.elements() * called.element_bytes + k_copies * from.copied_bytes() +
+                         x->client_id.size()))
     return end("the node's memory for requests is full");
   x->start();
   if (produces) port.producing_bytes += x->held_bytes();
@@ -183,21 +205,13 @@ void connection::start_request(std::string_view frame) {
 
 // --- output --------------------------------------------------------------------------------------
 
-void connection::respond(exchange& x) {
-  const api& called = *x.called;
-  const int version = called.offered.has(x.version) ? x.version : 0;
-  const std::size_t start = out_.size();
-  if (start == 0) written_at_ = service_.now;
-  out_.reserve(start + x.reply_bytes() + k_kib_bytes);
-  out_.resize(start + frame_buffer::k_size_bytes);
-  message_writer to(out_, version, version >= called.first_flexible);
-  if (called.kind != api_kind::bare_login) to(x.correlation_id);
-  if (called.kind != api_kind::versions) to.end_tagged_fields();
-  x.encode(to);
-  store_be(out_.data() + start,
-           static_cast<std::uint32_t>(out_.size() - start - frame_buffer::k_size_bytes));
-  port.count_answer(called, to.errors());
-  if (x.is_silent) out_.resize(start);
+bool connection::respond(exchange& x) {
+  if (response_ && !out_.empty()) return false;
+  if (out_.empty()) written_at_ = service_.now;
+  response& next = response_ ? *response_ : response_.emplace(x, out_);
+  if (!next.advance()) return false;
+  response_.reset();
+  return true;
 }
 
 void connection::finish_requests() {
@@ -208,8 +222,13 @@ void connection::finish_requests() {
       if (ending_ || input_ended_) x.tick(true);
       return;
     }
-    respond(x);
-    if (x.called->kind == api_kind::produce) port.producing_bytes -= x.held_bytes();
+    if (!respond(x)) return;
+    if (x.called->kind != api_kind::produce) continue;
+    port.producing_bytes -= x.held_bytes();
+    const std::size_t kept = producers.failure_bytes();
+    if (failures_claim_.set(service_.usage.request_bytes, held_for,
+                            kept > k_accounted_bytes ? kept : 0))
+      end("the node has no memory to remember the failed batches of its producers");
   }
 }
 
@@ -227,10 +246,15 @@ void connection::transmit() {
     sent_ = 0;
     out_.clear();
     if (out_.capacity() > frame_buffer::k_small_bytes) out_.shrink_to_fit();
+    if (response_) wake();
   }
+  update_unsent(moved);
+  loop_.unsent().enforce();
+}
+
+void connection::update_unsent(bool moved) {
   const std::uint64_t gathered = open_.empty() ? 0 : open_.front()->reply_bytes();
   loop_.unsent().update(*this, out_.size() + gathered, moved);
-  loop_.unsent().enforce();
 }
 
 void connection::evict() {
@@ -248,8 +272,7 @@ void connection::pump() {
     const auto frame = in_.frame();
     if (!frame || !may_start(*frame) || !has_acceptable_size()) break;
     if (started == k_requests_per_pump) return wake();
-    start_request(*frame);
-    in_.drop(*frame);
+    take_request(*frame);
     frame_at_ = service_.now;
     finish_requests();
     transmit();
@@ -264,6 +287,7 @@ void connection::pump() {
     if (in_.frame() && !waits_for_room) wake();
     return;
   }
+  if (starts_like_http(in_.held())) refuse_http("Kafka");
   in_ = {};
   in_claim_.release();
   linger();
@@ -301,8 +325,10 @@ void connection::on_close() {
   for (const auto& x : open_) {
     if (x->called->kind == api_kind::produce) port.producing_bytes -= x->held_bytes();
   }
+  response_.reset();
   open_.clear();
-  out_ = {};
+  std::string().swap(out_);  // assignment would keep the memory
+  failures_claim_.release();
   sent_ = 0;
   in_claim_.release();
   loop_.unsent().update(*this, 0, false);

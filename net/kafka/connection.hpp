@@ -4,6 +4,7 @@
 
 #include "net/kafka/exchange.hpp"
 #include "net/kafka/frame_buffer.hpp"
+#include "net/kafka/response.hpp"
 
 #include <deque>
 
@@ -14,6 +15,7 @@ namespace cairn::net::kafka {
 class connection final : public session, unsent_output::holder {
 public:
   static constexpr std::size_t k_request_bytes_max = 32 * k_mib_bytes;
+  static constexpr std::size_t k_produce_bytes_max = 100 * k_mib_bytes;  ///< Kafka's default
   /// Before the client is known: enough for a token.
   static constexpr std::size_t k_stranger_request_bytes_max = 64 * k_kib_bytes;
   static constexpr std::size_t k_open_max = 256;  ///< Produce requests
@@ -22,6 +24,7 @@ public:
   explicit connection(port_context& home);
 
   void end(std::string_view why) override;
+  void count_output() override { update_unsent(false); }
 
 private:
   void on_open() override { wake(); }
@@ -29,6 +32,9 @@ private:
   void tick() override;
   void drain() override;
   void on_close() override;
+  void on_handshake_failed(std::string_view why) override {
+    if (why == tls_stream::k_plain_http) refuse_http("Kafka");
+  }
   void evict() override;
   [[nodiscard]] bool delays_stop() const override { return is_open(); }
 
@@ -37,22 +43,26 @@ private:
   [[nodiscard]] bool has_acceptable_size();
   /// If only room is missing, the connection is woken when there is some.
   [[nodiscard]] bool may_start(std::string_view frame);
+  void take_request(std::string_view frame);
   void start_request(std::string_view frame);
   /// Takes the header from the front of `frame`. Null: it has ended the connection.
   [[nodiscard]] std::unique_ptr<exchange> take_header(std::string_view& frame);
   [[nodiscard]] bool authenticate(exchange& x);
   void finish_requests();
-  void respond(exchange& x);
+  /// False: more of the response is to come.
+  [[nodiscard]] bool respond(exchange& x);
+  void update_unsent(bool moved);
   void transmit();
 
   client_service& service_;
   frame_buffer in_;
   client_limit::claim in_claim_;
-  subject_id known_as_ = k_no_subject;
-  bool is_known_;  // it may send any request
+  client_limit::claim failures_claim_;  // for `producers`
+  bool is_known_;                       // it may send any request
   std::deque<std::unique_ptr<exchange>> open_;
   std::string out_;
-  std::size_t sent_ = 0;  // of out_
+  std::size_t sent_ = 0;              // of out_
+  std::optional<response> response_;  // to the first of open_
   steady_time opened_at_;
   steady_time frame_at_;    // since when it waits for the rest of the first frame
   steady_time busy_at_;     // when it last had a request

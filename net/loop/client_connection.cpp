@@ -1,6 +1,7 @@
 #include "net/loop/client_connection.hpp"
 
 #include "net/loop/event_loop.hpp"
+#include "net/text/wrong_port.hpp"
 #include "storage/base/log_line.hpp"
 
 #include <array>
@@ -195,6 +196,16 @@ void client_connection::linger() {
   tls_.reset();
   if (::shutdown(socket_.native_handle(), SHUT_WR) != 0) return close();
   await(tls_state::wants_read);
+}
+
+void client_connection::refuse_http(std::string_view protocol_name) {
+  log_info(log_component::gateway)
+      .sparsely()
+      .field("client", address())
+      .say("the client speaks HTTP, but this is the {} port", protocol_name);
+  const auto& url = loop_.config().http_url;
+  static_cast<void>(write(wrong_port_answer(protocol_name, url ? url() : "")));
+  linger();
 }
 
 void client_connection::limit_kernel_buffer(std::size_t unsent_bytes) {

@@ -90,6 +90,8 @@ protected:
   /// Ends the output, and discards input until the client closes or `linger` has passed. Closing
   /// with unread input would reset the connection, and the client might lose the last response.
   void linger();
+  /// Tells an HTTP client that this is the port for `protocol_name`, and lingers.
+  void refuse_http(std::string_view protocol_name);
   /// Without a limit, the kernel buffers megabytes for each client that does not read.
   void limit_kernel_buffer(std::size_t unsent_bytes);
 

@@ -25,6 +25,8 @@ struct gateway_config : service_config {
   std::shared_ptr<const latest<std::string>> cluster_id = std::make_shared<latest<std::string>>();
   /// What GET /metrics shows; the protocols register their own metrics here. Not null.
   std::shared_ptr<prometheus::Registry> registry;
+  std::function<std::string()>
+      http_url{};  ///< for clients at another port; any thread; may be null
 };
 
 /// A bound port. Clients wait in the kernel's queue until a gateway serves it.

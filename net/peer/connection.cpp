@@ -37,6 +37,10 @@ public:
     return ec ? -1 : descriptor;
   }
   void close() override {
+    // Unread input would reset the connection, and the other side might lose our last words.
+    std::array<char, k_peer_body_bytes_max> unread;
+    if (socket_.is_open())
+      (void)::recv(socket_.native_handle(), unread.data(), unread.size(), MSG_DONTWAIT);
     error_code ignored;
     socket_.close(ignored);
   }

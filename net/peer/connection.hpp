@@ -73,6 +73,8 @@ public:
 
   [[nodiscard]] const std::string& remote() const { return remote_; }
   [[nodiscard]] const peer_stream& stream() const { return *stream_; }
+  /// What receive() has found in place of a frame's header, after it has failed.
+  [[nodiscard]] std::string_view unexpected() const { return heard_ ? std::string_view() : in_; }
   /// True if a frame has been received.
   [[nodiscard]] bool heard() const { return heard_; }
 

@@ -218,7 +218,9 @@ void peer_endpoint::impl::hand_over(const peer_hello& hello, bool dialled,
 void peer_endpoint::impl::refused(peer_refusal why, bool inbound, const std::string& line) {
   if (why == peer_refusal::none) return;
   // `crossed` and `already_linked` occur in normal operation and are not logged.
-  if (why != peer_refusal::crossed && why != peer_refusal::already_linked)
+  // A wrong address needs more than a line in this log, so on_dial_failed reports it.
+  const bool is_told = why == peer_refusal::not_a_peer && !inbound && config_.on_dial_failed;
+  if (why != peer_refusal::crossed && why != peer_refusal::already_linked && !is_told)
     log_.add(why, inbound, clock::now(), line);
   if (config_.on_refused) config_.on_refused(why, inbound);
 }

@@ -71,6 +71,8 @@ struct peer_endpoint_config {
   std::function<void(const std::string& target, peer_refusal why, const std::string& reason)>
       on_dial_failed;
   std::function<void(std::string_view)> log;
+  std::function<std::string()>
+      http_url{};  ///< for clients at another port; any thread; may be null
 };
 
 /// Has its own thread. Thread-safe; only start() and stop() block.

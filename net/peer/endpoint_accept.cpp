@@ -1,4 +1,6 @@
 #include "net/peer/endpoint_impl.hpp"
+#include "net/text/wrong_port.hpp"
+#include "net/tls/tls_stream.hpp"
 
 #include <algorithm>
 #include <fmt/format.h>
@@ -102,12 +104,23 @@ void peer_endpoint::impl::turn_away(const connection_ptr& c, peer_refusal why, s
 
 void peer_endpoint::impl::on_first_frame(const connection_ptr& c, result<peer_frame> frame) {
   if (!frame) {
-    drop(c);
+    const bool is_foreign =
+        frame.code() == errc::invalid_argument && !c->unexpected().starts_with("CAIRN");
+    if ((is_foreign && starts_like_http(c->unexpected())) ||
+        c->stream().tls_failure() == tls_stream::k_plain_http) {
+      half_open_.remove(c);
+      c->send_and_close(wrong_port_answer("peer", config_.http_url ? config_.http_url() : ""));
+    } else {
+      drop(c);
+    }
     if (const auto why = c->stream().tls_failure(); !why.empty()) {
       refused(peer_refusal::tls, true, fmt::format("closed {}: TLS failed: {}", c->remote(), why));
     } else if (frame.code() == errc::invalid_argument) {
-      refused(peer_refusal::not_a_peer, true,
-              fmt::format("closed {}: {}", c->remote(), frame.error().detail));
+      refused(
+          peer_refusal::not_a_peer, true,
+          fmt::format("closed {}: {}", c->remote(),
+                      starts_like_tls(c->unexpected()) ? k_unexpected_tls
+                                                       : std::string_view(frame.error().detail)));
     }
     return;
   }

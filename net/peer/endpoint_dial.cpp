@@ -161,9 +161,16 @@ void peer_endpoint::impl::on_answer(const std::string& key, const attempt_ptr& a
   if (const auto why = a->lanes.at(lane)->stream().tls_failure(); !why.empty()) {
     return fail(key, a, peer_refusal::tls, fmt::format("no link to {}: TLS failed: {}", key, why));
   }
+  if (frame.code() == errc::invalid_argument) {
+    const bool is_http = a->lanes.at(lane)->unexpected().starts_with("HTTP/");
+    return fail(
+        key, a, peer_refusal::not_a_peer,
+        fmt::format(
+            "no link to {}: {}; give the node's peer port, the address of its --peer", key,
+            is_http ? "this is an HTTP port, or another port for clients" : frame.error().detail));
+  }
   if (!frame) {
-    const bool foreign = frame.code() == errc::invalid_argument;
-    return fail(key, a, foreign ? peer_refusal::not_a_peer : peer_refusal::unreachable,
+    return fail(key, a, peer_refusal::unreachable,
                 fmt::format("no link to {}: {}{}", key, frame.error().detail,
                             tls_ ? "" : "; if it uses TLS, this side needs certificates too"));
   }

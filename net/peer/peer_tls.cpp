@@ -123,6 +123,10 @@ public:
     transfer([=, this](std::size_t at) { return tls_->read(to + at, size - at); }, 0, size, done);
   }
   void write(std::string_view bytes, std::function<void(bool)> done) override {
+    if (tls_failure() == tls_stream::k_plain_http) {  // only the answer to that is written
+      (void)::send(socket_.native_handle(), bytes.data(), bytes.size(), MSG_NOSIGNAL);
+      return continue_after(socket_, tls_state::done, [done] { done(false); });
+    }
     transfer([=, this](std::size_t at) { return tls_->write(bytes.substr(at)); }, 0, bytes.size(),
              done);
   }

@@ -1,6 +1,7 @@
 #include "net/records/json_text.hpp"
 
 #include "storage/base/invalid.hpp"
+#include "storage/base/text.hpp"
 
 #include <boost/json/basic_parser_impl.hpp>
 #include <fmt/format.h>
@@ -67,6 +68,37 @@ public:
   bool on_comment(text, error_code&) { return true; }
 };
 
+bool ends_in_string(std::string_view text) {
+  bool inside = false;
+  for (std::size_t i = 0; i < text.size(); ++i) {
+    if (text[i] == '"') inside = !inside;
+    if (text[i] == '\\') ++i;
+  }
+  return inside;
+}
+
+/// Names the fault at the byte `at`. simdjson's error, `first`, may be about a valid number or
+/// depth before it.
+error explain_json_fault(std::string_view text, std::size_t at, simdjson::error_code first) {
+  constexpr std::string_view k_between = " \t\r\n,:[]{}\"";
+  const bool is_doubtful = first == simdjson::NUMBER_ERROR || first == simdjson::DEPTH_ERROR;
+  if (ends_in_string(text.substr(0, at)))
+    return invalid("{} at byte {}", words_for(is_doubtful ? simdjson::STRING_ERROR : first), at);
+  const std::size_t start = text.substr(0, at).find_last_of(k_between) + 1;
+  const auto word = text.substr(start, text.substr(start).find_first_of(k_between));
+  for (const std::string_view name : {"nan", "inf", "infinity"}) {
+    if (iequals(word.substr(word.starts_with('-') ? 1 : 0), name))
+      return invalid(
+          "invalid JSON: {} at byte {}; JSON has no such number, so write null or a string", word,
+          start);
+  }
+  const auto is_digit = [](char c) { return c >= '0' && c <= '9'; };
+  const bool is_bad_number = start < at && (word[0] == '-' || is_digit(word[0])) &&
+                             (at < start + word.size() || !is_digit(word.back()));
+  if (is_doubtful) first = is_bad_number ? simdjson::NUMBER_ERROR : simdjson::TAPE_ERROR;
+  return invalid("{} at byte {}", words_for(first), at);
+}
+
 // simdjson rejects some valid JSON, so this checks again. `first` is simdjson's error.
 status check_slowly(std::string_view text, simdjson::error_code first) {
   boost::json::parse_options options;
@@ -76,15 +108,12 @@ status check_slowly(std::string_view text, simdjson::error_code first) {
   const auto consumed = parser.write_some(false, text.data(), text.size(), failure);
   const bool whole = !failure && consumed == text.size();
   if (whole && (first == simdjson::NUMBER_ERROR || first == simdjson::DEPTH_ERROR)) return {};
-  // simdjson stopped at its depth limit, before the actual error.
-  std::string sentence(words_for(first == simdjson::DEPTH_ERROR ? simdjson::TAPE_ERROR : first));
-  if (failure == boost::json::error::too_deep) {
-    sentence = fmt::format("nested deeper than {} levels", k_json_depth_max);
-  } else if (failure == boost::json::error::exponent_overflow) {
-    sentence = "exponent above 2147483647";
-  }
-  if (whole || first == simdjson::EMPTY) return error{errc::invalid_argument, std::move(sentence)};
-  return invalid("{} at byte {}", sentence, consumed);
+  if (whole || first == simdjson::EMPTY) return invalid("{}", words_for(first));
+  if (failure == boost::json::error::too_deep)
+    return invalid("nested deeper than {} levels at byte {}", k_json_depth_max, consumed);
+  if (failure == boost::json::error::exponent_overflow)
+    return invalid("exponent above 2147483647 at byte {}", consumed);
+  return explain_json_fault(text, consumed, first);
 }
 
 }  // namespace
@@ -100,6 +129,12 @@ json_checker::~json_checker() = default;
 status json_checker::check(std::string_view text, std::size_t readable_bytes) {
   if (text.starts_with("\xEF\xBB\xBF")) {
     return error{errc::invalid_argument, "unexpected byte order mark"};
+  }
+  // simdjson allocates 14 times the size of the text, and the slow parser nothing.
+  constexpr std::size_t k_fast_bytes_max = std::size_t{2} << 20U;
+  if (text.size() > k_fast_bytes_max) {
+    const bool is_text = simdjson::validate_utf8(text.data(), text.size());
+    return check_slowly(text, is_text ? simdjson::DEPTH_ERROR : simdjson::UTF8_ERROR);
   }
   const char* data = text.data();
   if (readable_bytes < text.size() + k_json_padding_bytes) {

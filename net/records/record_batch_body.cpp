@@ -143,7 +143,8 @@ private:
 
   static simdjson::error_code raw_text(ondemand::value& value, std::string_view& raw) {
     ondemand::json_type type{};
-    if (const auto code = value.type().get(type)) return code;
+    // The check of the text says better what is wrong with a word such as NaN.
+    if (value.type().get(type) != simdjson::SUCCESS) type = ondemand::json_type::null;
     if (type == ondemand::json_type::array) {
       ondemand::array array;
       if (const auto code = value.get_array().get(array)) return code;

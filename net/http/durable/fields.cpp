@@ -147,8 +147,17 @@ std::string end_lines(durable_offset end, bool closed) {
 }
 
 problem durable_problem(failure what, std::string_view stream) {
-  if (what.code == errc::not_found)
+  const auto has_part = [path = std::string(stream) + '/'](const char* part) {
+    return path.find(part) != path.npos;
+  };
+  if (what.code == errc::not_found &&
+      (has_part("/records/") || has_part("/cursors/") || has_part("/trim/"))) {
+    what.detail =
+        fmt::format("did you mean /v1/streams/{}? /v1/stream/ is for Durable Streams, where {}",
+                    stream, what.detail);
+  } else if (what.code == errc::not_found) {
     what.detail += "; create it with PUT. Cairn's own API is at /v1/streams/";
+  }
   what.stream = stream;
   problem told = problem(what).with_header("Cache-Control", "no-store");
   if (what.code == errc::stream_closed)

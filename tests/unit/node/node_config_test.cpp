@@ -43,6 +43,19 @@ bool contains(const std::string& text, const std::string& part) {
   return text.find(part) != std::string::npos;
 }
 
+TEST_CASE("config: a misspelt name and a value without quotes get advice") {
+  const auto complaint_about = [](const char* text) {
+    return fake_sources{{}, {{"f", text}}}.complaint({"--config", "f"});
+  };
+  CHECK(complaint_about("retention_byte = '1GiB'").ends_with("did you mean retention_bytes?"));
+  CHECK(complaint_about("colour = 1").ends_with("unknown setting"));
+  CHECK(complaint_about("\nretention-bytes = 1GiB # all\r\n")
+            .ends_with(R"(quotes: retention-bytes = "1GiB")"));
+  CHECK(complaint_about("http = 127.0.0.1:80").ends_with(R"(quotes: http = "127.0.0.1:80")"));
+  CHECK(complaint_about("readers = 1\nreaders = 2").find("quotes") == std::string::npos);
+  CHECK(fake_sources{}.complaint({"--datadir=x"}).ends_with("did you mean --data-dir?"));
+}
+
 TEST_CASE("node config: without settings the documented defaults hold") {
   const auto line = fake_sources{}.read({});
   REQUIRE(line.ok());

@@ -100,6 +100,7 @@ TEST_CASE("record batch: errors name the path of the field") {
            row{"{\"records\":[{\"value_base64\":\"Zg\"}]}",
                "records[0].value_base64: expected base64"},
            row{"{\"records\":[{\"value\":01}]}", "records[0].value: invalid number"},
+           row{R"({"records":[{"value":NaN}]})", "records[0].value: invalid JSON: NaN"},
            row{"{\"records\":[{\"value\":nul}]}", "records[0].value: "},
            row{"{\"records\":[{\"value\":tru e}]}", "records[0].value: "},
            row{"{\"records\":[{\"value\":}]}", "records[0].value: "},
