@@ -1,7 +1,8 @@
 // The connections and the memory that the webhooks of all subscriptions share. Pure.
 //
 // Half of each is kept for subscriptions that have no request running. Of the other half, none may
-// take more than it leaves. So slow receivers cannot use up what the others need.
+// take more than it leaves. And all subscriptions of one tenant leave room for other tenants. So
+// slow receivers cannot use up what the others need.
 #pragma once
 
 #include "storage/base/units.hpp"
@@ -14,26 +15,54 @@ namespace cairn::net::webhook {
 /// Smaller records always have memory, so that large ones cannot hold them up. The number of
 /// connections bounds them.
 inline constexpr std::uint64_t k_large_record_bytes = 16 * k_kib_bytes;
-/// No large record is sent while the bodies of the running ones have this size.
-inline constexpr std::uint64_t k_body_bytes_max = 256 * k_mib_bytes;
 
 struct usage {
   std::uint64_t requests = 0;
   std::uint64_t bytes = 0;  ///< of the bodies of large records
 };
 
-/// How many more requests a subscription may start. `own` is part of `all`.
-[[nodiscard]] constexpr std::uint64_t room_for(const usage& own, const usage& all,
-                                               std::uint64_t requests_max) {
-  const std::uint64_t first = own.requests == 0 && all.requests < requests_max ? 1 : 0;
-  const std::uint64_t taken = std::min(all.requests + own.requests, requests_max / 2);
-  return std::max(first, (requests_max / 2 - taken) / 2);
-}
+/// Invariant: each is part of the next.
+struct shares {
+  usage own{};  ///< of one subscription
+  usage tenant{};
+  usage all{};
+};
 
-/// True if a subscription may send another large record.
-[[nodiscard]] constexpr bool has_memory(const usage& own, const usage& all) {
-  return own.bytes == 0 ? all.bytes < k_body_bytes_max
-                        : all.bytes + own.bytes < k_body_bytes_max / 2;
-}
+class budget {
+public:
+  constexpr budget(std::uint64_t connections_max, std::uint64_t body_bytes_max)
+      : bytes_max_(std::max(body_bytes_max, k_record_room_bytes)),
+        requests_max_(std::min(connections_max, bytes_max_ / k_request_bytes)) {}
+
+  /// How many more requests a subscription may start.
+  [[nodiscard]] constexpr std::uint64_t room_for(const shares& used) const {
+    const bool first =
+        used.own.requests == 0 && used.all.requests + used.tenant.requests / 2 < requests_max_;
+    const std::uint64_t taken = std::min(used.all.requests + used.own.requests, requests_max_ / 2);
+    return std::max<std::uint64_t>(first ? 1 : 0, (requests_max_ / 2 - taken) / 2);
+  }
+
+  /// True if a subscription may send another large record. Only a tenant's first one may use the
+  /// last quarter, or pass the limit.
+  [[nodiscard]] constexpr bool has_memory(const shares& used, std::uint64_t bytes) const {
+    if (used.tenant.bytes == 0) return used.all.bytes < bytes_max_;
+    return used.all.bytes + used.tenant.bytes + 2 * bytes <= bytes_max_ / 4 * 3 &&
+           (used.own.bytes == 0 || used.all.bytes + used.own.bytes < bytes_max_ / 2);
+  }
+
+  /// Pulls at once. Each may hold 4 MiB of records, or one larger record.
+  [[nodiscard]] constexpr std::uint64_t pulls_max() const {
+    return std::clamp<std::uint64_t>(bytes_max_ / k_record_room_bytes, 1, 8);
+  }
+
+private:
+  /// More than the largest record takes in base64.
+  static constexpr std::uint64_t k_record_room_bytes = 32 * k_mib_bytes;
+  /// A small body, and libcurl's buffers.
+  static constexpr std::uint64_t k_request_bytes = 128 * k_kib_bytes;
+
+  std::uint64_t bytes_max_;
+  std::uint64_t requests_max_;
+};
 
 }  // namespace cairn::net::webhook

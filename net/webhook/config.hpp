@@ -2,6 +2,7 @@
 #pragma once
 
 #include "net/webhook/allow_list.hpp"
+#include "storage/base/units.hpp"
 
 namespace cairn::net::webhook {
 
@@ -11,6 +12,8 @@ struct config {
   std::string ca_file;   ///< empty: the system's CAs
   /// Of all subscriptions. Half of it is enough for the first connection of each.
   std::uint64_t connections_max = 2048;
+  /// For the bodies of large records. It is lower on a node with little memory.
+  std::uint64_t body_bytes_max = 256 * k_mib_bytes;
 };
 
 }  // namespace cairn::net::webhook

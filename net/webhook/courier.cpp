@@ -11,11 +11,11 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// Of all couriers. Each may hold 4 MiB of records, or one larger record.
-constexpr std::size_t k_pulls_max = 8;
 /// A pull that takes longer is waiting for the bucket, and leaves its place to another courier.
 constexpr std::chrono::milliseconds k_pull_turn = 1s;
 constexpr std::chrono::milliseconds k_watch_time = 50s;
+/// A search starts at least this long before the backoff ends, so that new records come first.
+constexpr std::chrono::milliseconds k_search_lead = 100ms;
 /// After the node has refused a read or a write.
 constexpr std::chrono::milliseconds k_node_pause = 250ms;
 constexpr unsigned k_write_failures_max = 40;
@@ -29,6 +29,11 @@ outbound::backoff backoff_for(const v1::SubscriptionSettings& settings) {
   const std::uint64_t first_ms = std::clamp(settings.retry_ms(), k_shortest_ms, k_longest_ms);
   return {std::chrono::milliseconds(first_ms),
           std::chrono::milliseconds(std::clamp(settings.retry_max_ms(), first_ms, k_longest_ms))};
+}
+
+/// Between two records that are tried during a backoff.
+std::chrono::milliseconds search_pause_for(const v1::SubscriptionSettings& settings) {
+  return std::chrono::milliseconds(std::clamp<std::uint64_t>(settings.retry_ms() / 4, 50, 250));
 }
 
 /// The record as reads show it, with three more members in front.
@@ -61,7 +66,7 @@ courier::courier(depot& shared, const v1::Subscription& about)
               [this](const failure&) {
                 end_pull();
                 has_work_ = false;
-                held_until_ = std::max(held_until_, now() + k_node_pause);
+                search_at_ = std::max(search_at_, now() + k_node_pause);
               }),
       writer_(shared.service, [this](const failure& why) { take_write_failure(why); }) {
   update(about);
@@ -82,18 +87,27 @@ void courier::update(const v1::Subscription& about) {
 void courier::take_settings(const v1::Subscription& about) {
   const bool changed =
       about.settings().SerializeAsString() != about_.settings().SerializeAsString();
+  // Refused records can also vanish, by a trim or a seek.
+  const bool has_fewer = about.has_lag_records() && about.lag_records() < refusals_.waiting();
+  if (changed || has_fewer || about.expired() != about_.expired()) refusals_.clear();
   about_ = about;
   const v1::Webhook& webhook = about.settings().webhook();
   if (changed) {  // perhaps to mend the cause of an outage
     ++version_;
     window_ = webhook.concurrency();
     backoff_ = backoff_for(about.settings());
-    held_until_ = {};
+    held_until_ = search_at_ = {};
+    const usage running = own_;
+    const auto where = outbound::parse_url(webhook.url());
+    remove_usage(running);
+    tenant_ = about.tenant().empty() && where ? where->origin() : about.tenant();
+    add_usage(running);
   }
-  const status allowed =
+  const result<outbound::field_list> allowed =
       depot_.allowed != nullptr
-          ? depot_.allowed->check_url(webhook.url())
+          ? depot_.allowed->headers_for(about)
           : error{errc::invalid_argument, "it was started without --webhook-allow"};
+  if (allowed) headers_ = *allowed;
   const std::string refusal =
       allowed
           ? ""
@@ -113,13 +127,36 @@ void courier::retire() {
   if (asked_ == 0) reader_.cancel();
   while (!sent_.empty()) {
     const delivery ended = remove(sent_.begin()->first);
-    give_back(ended.lease, ended.offset);
+    give_back(ended.lease, ended.record.second);
   }
 }
 
 bool courier::may_send() const {
-  return !retired_ && refusal_.empty() && now() >= held_until_ && !change_ &&
-         !writing_.has_change();
+  return !retired_ && refusal_.empty() && now() >= search_at_ && !change_ && !writing_.has_change();
+}
+
+shares courier::used() const {
+  const auto tenant = depot_.tenants.find(tenant_);
+  return {own_, tenant == depot_.tenants.end() ? usage() : tenant->second, depot_.used};
+}
+
+void courier::add_usage(usage more) {
+  if (more.requests == 0) return;
+  for (usage* const count : {&own_, &depot_.tenants[tenant_], &depot_.used}) {
+    count->requests += more.requests;
+    count->bytes += more.bytes;
+  }
+}
+
+void courier::remove_usage(usage less) {
+  usage& tenant = depot_.tenants[tenant_];
+  for (usage* const count : {&own_, &tenant, &depot_.used}) {
+    CAIRN_CHECK(count->requests >= less.requests && count->bytes >= less.bytes,
+                "a webhook gives back more than it has");
+    count->requests -= less.requests;
+    count->bytes -= less.bytes;
+  }
+  if (tenant.requests == 0) depot_.tenants.erase(tenant_);
 }
 
 bool courier::step() {
@@ -134,6 +171,7 @@ bool courier::step() {
   renew_leases();
   write();
   if (reader_.pending() || !may_send()) return false;
+  if (is_held() && has_writes()) return false;  // a search counts on the refused ones being ready
   if (has_work_) return pull();
   watch();
   return false;
@@ -144,35 +182,44 @@ void courier::watch() {
                [this](const read_reply& reply) {
                  const v1::ConsumerReply::Work& work = reply.consumers->work();
                  has_work_ = work.ready() > 0 || work.has_advance();
+                 if (!is_held()) return;
+                 has_work_ = work.ready() > refusals_.waiting();
+                 const steady_time next = now() + search_pause_for(about_.settings());
+                 if (!has_work_) search_at_ = std::max(search_at_, std::min(next, held_until_));
                });
   reader_.deadline += k_watch_time;
 }
 
 bool courier::pull() {
-  if (depot_.pulls == k_pulls_max || own_.requests >= window_) return false;
-  needs_memory_ = needs_memory_ && !has_memory(own_, depot_.used);
-  if (needs_memory_) return false;
-  asked_ = std::min(window_ - own_.requests, room_for(own_, depot_.used, depot_.requests_max));
+  if (depot_.pulls == depot_.limits.pulls_max() || own_.requests >= window_) return false;
+  if (needed_bytes_ > 0 && !depot_.limits.has_memory(used(), needed_bytes_)) return false;
+  needed_bytes_ = 0;
+  asked_ = std::min(window_ - own_.requests, depot_.limits.room_for(used()));
   if (asked_ == 0) return false;
   ++depot_.pulls;
   pulls_since_ = now();
-  own_.requests += asked_;
-  depot_.used.requests += asked_;
-  const auto send_all = [this](const read_reply& reply) {
+  add_usage({.requests = asked_});
+  // The refused records may all be first in line.
+  const std::uint64_t passed = is_held() ? refusals_.waiting() : 0;
+  const auto send_all = [this, passed](const read_reply& reply) {
     const v1::Subscription& about = reply.consumers->subscriptions().subscriptions(0);
     const bool is_same = about.id() == about_.id() && about.settings().has_webhook();
     const leases got = is_same ? std::exchange(pulled_, {}) : leases();
+    const std::uint64_t requests_max = own_.requests;
     end_pull();
     if (is_same) take_settings(about);
-    for (const leased_records& lease : got)
-      send(lease);
+    for (const leased_records& lease : got) {
+      const std::uint64_t offset = lease.frames.at(0).base_offset.value();
+      const bool waits = (passed > 0 || is_held()) && refusals_.waits({lease.stream_id, offset});
+      if (waits || sent_.size() >= requests_max || !send(lease)) give_back(lease.lease, offset);
+    }
   };
   reader_.pull({.from = key(),
-                .leases = static_cast<std::uint32_t>(asked_),
+                .leases = static_cast<std::uint32_t>(asked_ + passed),
                 .worker = "webhook@" + depot_.service.node.node_id(),
                 .pushes = true},
                [this, send_all](const leases& got) {
-                 has_work_ = got.size() == asked_;
+                 has_work_ = got.size() >= asked_ && !is_held();
                  pulled_ = got;
                  if (got.empty()) return end_pull();
                  reader_.read({subscriptions_query{.name = about_.name(), .with_lag = false}},
@@ -187,17 +234,19 @@ void courier::end_pull() {
     give_back(lease.lease, lease.frames.at(0).base_offset.value());
   if (asked_ == 0) return;
   if (std::exchange(pulls_since_, std::nullopt)) --depot_.pulls;
-  own_.requests -= asked_;
-  depot_.used.requests -= std::exchange(asked_, 0);
+  remove_usage({.requests = std::exchange(asked_, 0)});
 }
 
-void courier::send(const leased_records& lease) {
+bool courier::send(const leased_records& lease) {
   const v1::SubscriptionSettings& settings = about_.settings();
   const std::uint64_t offset = lease.frames.at(0).base_offset.value();
-  const bool is_large = lease.frames[0].payload.size() > k_large_record_bytes;
-  needs_memory_ = needs_memory_ || (is_large && !has_memory(own_, depot_.used));
-  if (!may_send() || settings.paused() || sent_.size() >= window_ || (is_large && needs_memory_))
-    return give_back(lease.lease, offset);
+  const std::uint64_t size = lease.frames[0].payload.size();
+  const bool is_large = size > k_large_record_bytes;
+  if (!may_send() || settings.paused() || sent_.size() >= window_) return false;
+  if (is_large && !depot_.limits.has_memory(used(), size)) {
+    needed_bytes_ = size;
+    return false;
+  }
   outbound::post post{.url = settings.webhook().url(),
                       .body = body_of(about_.name(), lease),
                       .timeout = milliseconds(settings.webhook().timeout_ms())};
@@ -209,20 +258,25 @@ void courier::send(const leased_records& lease) {
       {"webhook-id", id},
       {"webhook-timestamp", timestamp},
       {"webhook-signature", depot_.allowed->sign(about_.salt(), {id, timestamp, post.body})}};
-  // may_send() has shown that the URL is valid.
+  post.fields.insert(post.fields.end(), headers_.begin(), headers_.end());
+  // may_send() has shown that the URL and the headers are valid.
   post.check_address = [&allow = depot_.allowed->allow,
                         where = *outbound::parse_url(post.url)](const std::string& address) {
     return allow.check_address(where, address);
   };
   const std::uint64_t bytes = is_large ? post.body.size() : 0;
   const std::uint64_t number = *depot_.poster.start(std::move(post));
-  sent_[number] = {lease.lease, offset, bytes,
-                   version_,    now(),  now() + milliseconds(settings.lease_ms() / 4)};
+  sent_[number] = {.lease = lease.lease,
+                   .record = {lease.stream_id, offset},
+                   .request = refusals_.start(),
+                   .attempt = lease.attempt,
+                   .bytes = bytes,
+                   .version = version_,
+                   .started = now(),
+                   .renew_at = now() + milliseconds(settings.lease_ms() / 4)};
   depot_.senders[number] = this;
-  for (usage* const count : {&own_, &depot_.used}) {
-    ++count->requests;
-    count->bytes += bytes;
-  }
+  add_usage({1, bytes});
+  return true;
 }
 
 courier::delivery courier::remove(std::uint64_t post) {
@@ -230,10 +284,7 @@ courier::delivery courier::remove(std::uint64_t post) {
   sent_.erase(post);
   depot_.poster.cancel(post);
   depot_.senders.erase(post);
-  for (usage* const count : {&own_, &depot_.used}) {
-    --count->requests;
-    count->bytes -= ended.bytes;
-  }
+  remove_usage({1, ended.bytes});
   return ended;
 }
 
@@ -246,22 +297,19 @@ void courier::give_back(const std::string& lease, std::uint64_t offset, const st
 
 std::chrono::duration<double> courier::finish(std::uint64_t post, const verdict& how) {
   const delivery ended = remove(post);
-  if (how.what == verdict::done || how.what == verdict::retry) {
-    v1::Ack& ack = acks_.emplace_back();
-    ack.set_lease(ended.lease);
-    ack.set_action(how.what == verdict::done ? v1::Ack::DONE : v1::Ack::RETRY);
-    ack.set_error(proto::short_error(how.error));
-    if (how.delay > 0ms) ack.set_delay_ms(static_cast<std::uint64_t>(how.delay.count()));
-    if (now() >= held_until_) {
-      window_ = std::min(window_ + 1, about_.settings().webhook().concurrency());
-      backoff_.reset();
-    }
-    return now() - ended.started;
-  }
   // An answer from before a change says nothing about the present receiver.
   const bool is_current = ended.version == version_;
-  give_back(ended.lease, ended.offset, is_current ? how.error : "");
-  if (is_current && how.what == verdict::unavailable) slow_down(how.delay);
+  // With Retry-After, the receiver itself says that the record will get through later.
+  if (how.what == verdict::unavailable && (!how.is_refusal || how.delay > 0ms))
+    refusals_.acquit_all();
+  const bool is_blamed =
+      is_current && how.is_refusal && refusals_.refuse(ended.record, ended.request, now());
+  if (how.what == verdict::done || how.what == verdict::retry || is_blamed) {
+    use_attempt(ended, how);
+    return now() - ended.started;
+  }
+  give_back(ended.lease, ended.record.second, is_current ? how.error : "");
+  if (is_current && how.what == verdict::unavailable) slow_down(how);
   if (is_current && how.what == verdict::gone) {
     ++version_;  // so that its other answers do not undo a quick resume
     change_.emplace().set_reason(how.error);
@@ -274,11 +322,34 @@ std::chrono::duration<double> courier::finish(std::uint64_t post, const verdict&
   return now() - ended.started;
 }
 
+void courier::use_attempt(const delivery& ended, const verdict& how) {
+  v1::Ack& ack = acks_.emplace_back();
+  ack.set_lease(ended.lease);
+  ack.set_action(how.what == verdict::done ? v1::Ack::DONE : v1::Ack::RETRY);
+  ack.set_error(proto::short_error(how.error));
+  if (how.delay > 0ms) ack.set_delay_ms(static_cast<std::uint64_t>(how.delay.count()));
+  if (how.what == verdict::done) refusals_.accept(ended.record, ended.request);
+  if (!how.is_refusal || ended.attempt >= about_.settings().max_attempts())
+    refusals_.forget(ended.record);
+  if (is_held() && ended.started <= failed_at_) return;
+  held_until_ = {};
+  window_ = std::min(window_ + 1, about_.settings().webhook().concurrency());
+  backoff_.reset();
+}
+
 // Requests that fail together count as one failure.
-void courier::slow_down(milliseconds asked) {
+void courier::slow_down(const verdict& how) {
   window_ = 1;
-  if (asked == 0ms && now() >= held_until_) asked = backoff_.next();
-  held_until_ = std::max(held_until_, now() + asked);
+  failed_at_ = now();
+  has_work_ = false;
+  if (how.delay == 0ms && !is_held()) held_until_ = now() + backoff_.next();
+  search_at_ =
+      std::max(search_at_, now() + std::max(how.delay, search_pause_for(about_.settings())));
+  if (how.is_refusal && !refusals_.is_full()) {
+    held_until_ = std::max(held_until_, search_at_ + k_search_lead);
+  } else {
+    held_until_ = search_at_ = std::max(held_until_, search_at_);
+  }
 }
 
 void courier::renew_leases() {

@@ -40,10 +40,10 @@ struct pusher_metrics {
 /// Keeps one courier for each subscription with a webhook. Owner: its thread.
 class pusher {
 public:
-  pusher(const std::shared_ptr<outbound::poster>& poster, const rules* allowed,
-         std::uint64_t requests_max, backend& node, pusher_metrics metrics)
+  pusher(const std::shared_ptr<outbound::poster>& poster, const rules* allowed, budget limits,
+         backend& node, pusher_metrics metrics)
       : service_(config_, usage_, node, [poster] { poster->wake(); }),
-        depot_{service_, *poster, allowed, requests_max},
+        depot_{service_, *poster, allowed, limits},
         metrics_(std::move(metrics)) {}
 
   void run(const std::stop_token& stop, const std::function<bool()>& leads) {
@@ -132,7 +132,8 @@ result<std::jthread> start_pusher(const config& settings, std::shared_ptr<const 
   auto opened = outbound::poster::open(settings.ca_file, settings.connections_max);
   if (!opened) return opened.error();
   return std::jthread([poster = std::shared_ptr(*std::move(opened)), allowed = std::move(allowed),
-                       most = settings.connections_max, &node, leads = std::move(leads),
+                       most = budget(settings.connections_max, settings.body_bytes_max), &node,
+                       leads = std::move(leads),
                        metrics = pusher_metrics(registry)](const std::stop_token& stop) {
     pusher(poster, allowed.get(), most, node, metrics).run(stop, leads);
   });

@@ -54,6 +54,47 @@ std::string rules::secret_for(std::string_view salt) const {
   return secret_text(derive_secret(keys_.get()->at(0), salt));
 }
 
+status rules::seal_headers(std::string_view subscription,
+                           v1::ConsumerCommand::Define& define) const {
+  v1::Webhook& webhook = *define.mutable_settings()->mutable_webhook();
+  outbound::field_list given;
+  for (const v1::WebhookHeaders::Field& one : webhook.headers().fields())
+    given.emplace_back(one.name(), one.value());
+  const auto headers = normal_headers(std::move(given));
+  if (!headers) return invalid("webhook.headers: {}", headers.error().detail);
+  webhook.clear_headers();
+  webhook.clear_header_names();
+  webhook.set_sealed_headers("");
+  if (headers->empty()) return {};
+  for (const auto& [name, value] : *headers)
+    webhook.add_header_names(name);
+  const auto keys = keys_.get();
+  for (const std::string& key : *keys) {
+    const auto sealed = seal(derive_header_key(key, subscription), *headers);
+    if (!sealed) return sealed.error();
+    if (&key == &keys->front()) {
+      webhook.set_sealed_headers(*sealed);
+    } else {  // an old key may have leaked, so it must not open new headers
+      define.add_same_headers(sealed->substr(0, k_tag_bytes));
+    }
+  }
+  return {};
+}
+
+result<outbound::field_list> rules::headers_for(const v1::Subscription& about) const {
+  const v1::Webhook& webhook = about.settings().webhook();
+  if (const status good = check_url(webhook.url()); !good) return good.error();
+  if (!webhook.has_sealed_headers()) return outbound::field_list();
+  const auto keys = keys_.get();
+  for (const std::string& key : *keys) {
+    if (auto headers = unseal(derive_header_key(key, about.name()), webhook.sealed_headers()))
+      return *std::move(headers);
+  }
+  return invalid(
+      "no webhook key fits the webhook's headers; set them again, or add the old key to "
+      "--webhook-key-file");
+}
+
 std::string rules::sign(std::string_view salt, const signed_content& content) const {
   const auto keys = keys_.get();
   std::string all;

@@ -4,6 +4,7 @@
 #include "net/service/subscriptions.hpp"
 #include "net/tls/watched_files.hpp"
 #include "net/webhook/config.hpp"
+#include "net/webhook/headers.hpp"
 #include "net/webhook/signing.hpp"
 
 namespace cairn::net::webhook {
@@ -25,6 +26,12 @@ public:
   [[nodiscard]] status check_url(const std::string& url) const override;
   /// From the first key.
   [[nodiscard]] std::string secret_for(std::string_view salt) const override;
+  /// With the first key.
+  [[nodiscard]] status seal_headers(std::string_view subscription,
+                                    v1::ConsumerCommand::Define& define) const override;
+  /// The user's headers for its requests. invalid_argument: none may be sent, because of
+  /// check_url() or because no key fits.
+  [[nodiscard]] result<outbound::field_list> headers_for(const v1::Subscription& about) const;
   /// The value of `webhook-signature`: one signature for each key.
   [[nodiscard]] std::string sign(std::string_view salt, const signed_content& content) const;
   /// Of the keys in use, separated by commas.

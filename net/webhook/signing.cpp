@@ -76,6 +76,10 @@ std::string derive_secret(std::string_view key, std::string_view salt) {
   return hmac_sha256(key, {"cairn webhook secret ", salt});
 }
 
+std::string derive_header_key(std::string_view key, std::string_view subscription) {
+  return hmac_sha256(key, {"cairn webhook headers ", subscription});
+}
+
 std::string secret_text(std::string_view secret) {
   return in_base64("whsec_", secret);
 }

@@ -21,6 +21,8 @@ inline constexpr std::size_t k_good_key_bytes = 24;
 
 /// The 32 bytes that sign the requests of the subscription with this salt.
 [[nodiscard]] std::string derive_secret(std::string_view key, std::string_view salt);
+/// The 32 bytes that encrypt the headers of the subscription with this name.
+[[nodiscard]] std::string derive_header_key(std::string_view key, std::string_view subscription);
 /// `whsec_` and the secret in base64.
 [[nodiscard]] std::string secret_text(std::string_view secret);
 /// Eight hexadecimal digits, by which operators compare the keys of their nodes.

@@ -16,7 +16,7 @@ verdict judge(const outbound::post_result& ended) {
   if (code / 100 == 3) error += "; redirects are not followed, so change the webhook's URL";
   const bool is_busy = code == 429 || code == 502 || code == 503 || code == 504;
   return {is_busy ? verdict::unavailable : verdict::retry, std::move(error),
-          outbound::retry_after(*ended.got).value_or(std::chrono::milliseconds(0))};
+          outbound::retry_after(*ended.got).value_or(std::chrono::milliseconds(0)), is_busy};
 }
 
 }  // namespace cairn::net::webhook

@@ -10,10 +10,10 @@ import threading
 import unittest
 
 from harness.case import REPOSITORY, Case, long, main, wait_until
-from harness.node import Node, have
+from harness.node import Node, cairn, have
 from harness.provider import Pair
 from harness.receiver import PATIENCE_S, Receiver, Request, in_turn, wait_subscription
-from harness.secure import SecureCase
+from harness.secure import SecureCase, bearer
 from harness.streams import Streams, path
 
 VERIFIER = REPOSITORY / "tests/webhooks"
@@ -107,6 +107,23 @@ class Deliveries(WebhookCase):
         receiver.wait(3)
         self.api.append_many({f"s/{n}": [n] for n in range(5)})
         self.wait(done=5, lag_records=1)
+
+    def test_records_that_are_always_refused_are_given_up_but_none_during_an_outage(self):
+        picky = self.enterContext(Receiver(lambda got: got.json["value"])).start()
+        down = self.enterContext(Receiver(lambda _: 502)).start()
+        self.subscribe(picky, max_attempts=2, dead_letter="dead")
+        self.subscribe(picky, "queue", max_attempts=2, order="none", webhook={"concurrency": 1})
+        self.subscribe(down, "down", prefix="s/", max_attempts=1)
+        bad = [429, 502, 503, 504] * 2
+        self.api.append_many({f"s/{n}": [status] for n, status in enumerate(bad)})
+        wait_until(lambda: len({one.id for one in picky.requests}) == 8, PATIENCE_S, picky.seen)
+        self.api.append_many({"s/good": [200] * 20, "queue/1": bad + [200] * 20})
+        self.assertIn("the receiver answered", self.wait(done=20, dead=8)["last_error"])
+        self.wait("queue", done=20, parked=8)
+        down.answer = in_turn()
+        self.api.call("PATCH", "/v1/subscriptions/down", {"retry_ms": 11}, 200)  # ends its backoff
+        self.wait("down", done=28)
+        self.assertEqual({attempt for _, _, attempt in down.seen()}, {1})
 
     def test_retry_after_delays_a_record_or_the_whole_subscription(self):
         receiver = self.receiver((500, {"Retry-After": 3600}), (429, {"Retry-After": 3600}))
@@ -255,6 +272,65 @@ class Deliveries(WebhookCase):
             self.assertFalse(secret in stored)
 
 
+class Headers(WebhookCase):
+    def setUp(self):
+        super().setUp()
+        self.start()
+        self.hook = self.receiver()
+
+    def sent(self):
+        """The user's headers in the request for a new record."""
+        count = len(self.hook.requests) + 1
+        self.api.append("s/1", 1)
+        self.wait(done=count)
+        return {name: value for name, value in self.hook.requests[-1].headers.items() if name.startswith("x-")}
+
+    def test_they_are_sent_and_replaced_but_never_shown_or_stored(self):
+        made = self.subscribe(self.hook, webhook={"headers": {"X-Token": "hidden-1", "X-Empty": ""}})
+        self.assertEqual(made["settings"]["webhook"], {"url": self.hook.url, "concurrency": 16, "timeout_ms": 15000,
+                                                       "header_names": ["x-empty", "x-token"]})
+        self.subscribe(self.hook, status=200, webhook={"headers": {"x-empty": "", "x-token": "hidden-1"}})
+        self.subscribe(self.hook, status=409, webhook={"headers": {"x-empty": "", "x-token": "hidden-2"}})
+        self.subscribe(self.hook, status=409)
+        self.assertIn("webhook.headers", self.change(400, webhook={"url": self.hook.url + "2"})["detail"])
+        self.change(webhook={"url": self.hook.url, "concurrency": 2})
+        self.assertEqual(self.sent(), {"x-token": "hidden-1", "x-empty": ""})
+        done = cairn("--server", self.node.url, "subscriptions", "set", "s", "--webhook-headers", "-", "--json",
+                     input="X-Other: hidden-3\r\n".encode("utf-16"), check=True)
+        self.assertEqual(json.loads(done.stdout)["settings"]["webhook"]["header_names"], ["x-other"])
+        self.assertEqual(self.sent(), {"x-other": "hidden-3"})
+        self.assertEqual(self.change(webhook={"headers": None})["settings"]["webhook"]["header_names"], [])
+        self.assertEqual(self.sent(), {})
+        self.assertEqual(self.node.stop(), 0)
+        for file in (self.node.log, *self.node.directory.rglob("*")):
+            self.assertFalse(file.is_file() and b"hidden-" in file.read_bytes(), file)
+
+    def test_bad_ones_are_refused_without_their_values(self):
+        names = ("Host", "expect", "Content-Type", "webhook-id", "Connection", "TE", "", "A: hidden")
+        values = ("hidden\r\nB: c", "hidden\0", "hidden\x85", "hidden" * 1366, ["hidden"], None)
+        for headers in (*({name: "hidden"} for name in names), *({"a": value} for value in values), "hidden",
+                        {"A": "hidden", "a": "hidden"}, {f"h{n}": "hidden" for n in range(17)}):
+            detail = self.subscribe(self.hook, status=400, webhook={"headers": headers})["detail"]
+            self.assertTrue("webhook.headers" in detail and "hidden" not in detail, detail)
+        for internal in ({"sealed_headers": "x"}, {"header_names": ["a"]}):
+            self.subscribe(self.hook, status=400, webhook=internal)
+        largest = {f"x-{n:02}": "v" * 508 for n in range(16)}
+        self.subscribe(self.hook, webhook={"headers": largest})
+        self.assertEqual(self.sent(), largest)
+
+    def test_nothing_is_sent_without_the_key_that_encrypted_them(self):
+        webhook = {"headers": {"x-token": "t"}}
+        self.subscribe(self.hook, webhook=webhook)
+        self.restart(key=f"new\n{KEY}")
+        self.subscribe(self.hook, status=200, webhook=webhook)
+        self.assertEqual(self.sent(), webhook["headers"])
+        self.restart(key="new")
+        self.api.append("s/1", 2)
+        self.wait_error("set them again")
+        self.change(webhook={"headers": {"x-token": "u"}})
+        self.assertEqual(self.hook.wait(2)[1].headers["x-token"], "u")
+
+
 class Settings(WebhookCase):
     def test_only_listed_hosts_get_records_and_a_leader_says_why_not(self):
         listed, other = self.receiver(), self.receiver()
@@ -315,6 +391,26 @@ class WithAuthentication(SecureCase):
         api = Streams(self.start("--webhook-allow", receiver.host))
         api.call("PUT", "/v1/subscriptions/s", {"stream": "a", "webhook": {"url": receiver.url}}, 201)
         api.append("a", 1)
+        wait_subscription(api, "s", lambda about: about["done"] == 1)
+
+    @long
+    def test_the_large_records_of_one_tenant_hold_up_no_other(self):
+        def answer(request):
+            request.body = request.json = None
+            return request.hang() if request.path.endswith("silent") else 204
+
+        receiver = self.enterContext(Receiver(answer)).start()
+        self.certs.add_to_policy("p, greedy, a, manage", "p, greedy, a, read")
+        node = self.start("--webhook-allow", receiver.host, "--max-record-bytes", "16MiB")
+        api, token = Streams(node), bearer(self.certs.token("greedy"))
+        silent = {"stream": "a", "webhook": {"url": receiver.url + "/silent", "timeout_ms": 300_000}}
+        for n in range(20):
+            api.call("PUT", f"/v1/subscriptions/a{n}", silent, 201, **token)
+        api.append("a", "x" * 15_000_000)
+        [record] = api.get("/v1/log/records?prefix=a&from=0")["records"]
+        for n in range(20):  # each has had its turn
+            wait_subscription(api, f"a{n}", lambda about: about["position"] > record["position"])
+        api.call("PUT", "/v1/subscriptions/s", {"stream": "a", "webhook": {"url": receiver.url}}, 201)
         wait_subscription(api, "s", lambda about: about["done"] == 1)
 
 

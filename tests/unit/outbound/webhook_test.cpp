@@ -1,6 +1,9 @@
 // The pure parts of webhooks. No address in this file is ever connected to.
+#include "net/text/header_lines.hpp"
 #include "net/webhook/allow_list.hpp"
 #include "net/webhook/budget.hpp"
+#include "net/webhook/headers.hpp"
+#include "net/webhook/refusals.hpp"
 #include "net/webhook/signing.hpp"
 #include "net/webhook/verdict.hpp"
 #include "tests/support/mentions.hpp"
@@ -173,25 +176,118 @@ TEST_CASE("webhook verdict: only failures of the record use an attempt") {
 
 TEST_CASE("webhook budget: a thousand greedy subscriptions each get a request, within the limit") {
   constexpr std::uint64_t k_most = 2048;
+  const budget limits(k_most, 256 * k_mib_bytes);
   usage all;
   for (int i = 0; i < 1000; ++i) {
     usage own;
-    while (const std::uint64_t more = std::min(256 - own.requests, room_for(own, all, k_most))) {
+    while (const std::uint64_t more =
+               std::min(256 - own.requests, limits.room_for({own, own, all}))) {
       own.requests += more;
       all.requests += more;
     }
     REQUIRE(own.requests >= (i == 0 ? 256 : 1));
   }
   CHECK(all.requests <= k_most);
-  CHECK(room_for({}, {k_most, 0}, k_most) == 0);
+  CHECK(limits.room_for({.all = {k_most, 0}}) == 0);
 }
 
 TEST_CASE("webhook budget: large bodies of one subscription leave memory for the others") {
-  const usage large{4, k_body_bytes_max / 4};
-  CHECK_FALSE(has_memory(large, large));
-  CHECK(has_memory({}, large));
-  CHECK_FALSE(has_memory({}, {16, k_body_bytes_max}));
-  CHECK(room_for({}, {16, k_body_bytes_max}, 2048) > 0);  // for small records
+  constexpr std::uint64_t k_most = 256 * k_mib_bytes;
+  const budget limits(2048, k_most);
+  const usage large{4, k_most / 4};
+  CHECK_FALSE(limits.has_memory({large, large, large}, k_mib_bytes));
+  CHECK(limits.has_memory({{}, large, large}, k_mib_bytes));
+  CHECK_FALSE(limits.has_memory({.all = {16, k_most}}, k_mib_bytes));
+  CHECK(limits.room_for({.all = {16, k_most}}) > 0);  // for small records
+}
+
+TEST_CASE("webhook budget: any number of subscriptions of one tenant leave room for another") {
+  for (const std::uint64_t most : {k_mib_bytes, 40 * k_mib_bytes, 256 * k_mib_bytes}) {
+    for (const std::uint64_t size : {20 * k_kib_bytes, k_mib_bytes, 22 * k_mib_bytes}) {
+      const budget limits(64, most);
+      usage greedy;
+      while (limits.room_for({{}, greedy, greedy}) > 0)
+        ++greedy.requests;
+      while (limits.has_memory({{}, greedy, greedy}, size))
+        greedy.bytes += size;
+      CHECK(greedy.bytes >= size);
+      CHECK(limits.room_for({.all = greedy}) > 0);
+      CHECK(limits.has_memory({.all = greedy}, 16 * k_mib_bytes));
+    }
+  }
+}
+
+/// One request after each trial time. A small letter is a record that is refused, a capital one
+/// that is accepted, and '-' has no connection. Returns the refusals that were blamed.
+std::string blamed_in(std::string_view answers) {
+  refusals seen;
+  refusals::time_point now;
+  std::string blamed;
+  for (const char c : answers) {
+    now += refusals::k_trial_time;
+    const refusals::record which{static_cast<std::uint64_t>(c | ' '), 0};
+    if (c == '-') {
+      seen.acquit_all();
+    } else if (c < 'a') {
+      seen.accept(which, seen.start());
+    } else if (seen.refuse(which, seen.start(), now)) {
+      blamed += c;
+    }
+  }
+  return blamed;
+}
+
+TEST_CASE("webhook refusals: a record is blamed only while others get through") {
+  CHECK(blamed_in("abXabab") == "bab");
+  CHECK(blamed_in("XYabababab").empty());     // down
+  CHECK(blamed_in("abXcabcabc").empty());     // down again
+  CHECK(blamed_in("abcXaBcacaCaa").empty());  // it limits its rate
+  CHECK(blamed_in("aXaa-aaa") == "a");
+  CHECK(blamed_in("aXaababaYb") == "ab");
+}
+
+TEST_CASE("webhook refusals: a request that overtakes the start of an outage proves nothing") {
+  for (const std::uint64_t accepted : {1U, 4U}) {
+    refusals seen;
+    const std::uint64_t first = seen.start();
+    for (std::uint64_t i = 0; i < accepted; ++i)
+      seen.accept({2, i}, seen.start());
+    CHECK_FALSE(seen.refuse({1, 0}, first, {}));
+    CHECK_FALSE(seen.refuse({1, 0}, seen.start(), {}));
+    CHECK(seen.refuse({1, 0}, seen.start(), refusals::time_point(1h)) == (accepted == 4));
+  }
+}
+
+TEST_CASE("webhook refusals: a long outage takes bounded memory") {
+  refusals seen;
+  for (std::uint64_t i = 0; i < 1000; ++i)
+    CHECK_FALSE(seen.refuse({1, i}, seen.start(), {}));
+  CHECK(seen.waiting() == refusals::k_records_max);
+}
+
+TEST_CASE("webhook headers: the stored form never changes, and needs its key and its name") {
+  const std::string key = derive_header_key("key", "s");
+  const auto headers = *normal_headers(outbound::field_list{{"X-B", " 1:2 "}, {"A", ""}});
+  std::string sealed = *seal(key, headers);
+  CHECK(secret_text(sealed) ==
+        "whsec_vH3QDyPu95Izse1Zp0mXl6K/kN56MkZ6IznZ");  // from Python's cryptography
+  CHECK((unseal(key, sealed) == outbound::field_list{{"a", ""}, {"x-b", "1:2"}}));
+  CHECK_FALSE(unseal(derive_header_key("key", "t"), sealed).has_value());
+  CHECK_FALSE(unseal(derive_header_key("other", "s"), sealed).has_value());
+  sealed.pop_back();
+  CHECK_FALSE(unseal(key, sealed).has_value());
+}
+
+TEST_CASE("webhook headers: a file has the same ones however it was saved") {
+  const std::map<std::string, std::string> wanted{{"A", "1"}, {"B", ":"}};
+  for (const auto file : {"A: 1\nB::"sv, "A: 1\r\nB: :\r\n\x1a"sv, "A : 1 \r\r\tB:\t:\r"sv,
+                          "\xef\xbb\xbf# c\nA: 1\nB: :\n"sv})
+    CHECK((*parse_header_lines(file) == wanted));
+  for (const auto file : {"\r\nsecret"sv, "\n\"A\": secret"sv, "A: 1\nA: secret"sv,
+                          "\rA: secret\xfc"sv, "\nA:\xc2\xa0secret"sv}) {
+    const std::string why = parse_header_lines(file).error().detail;
+    CHECK((why.starts_with("line 2") && why.find("secret") == std::string::npos));
+  }
 }
 
 }  // namespace
