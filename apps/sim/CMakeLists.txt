@@ -7,6 +7,7 @@ cairn_library(sim
     bucket_advice.cpp
     delivery_checker.cpp
     delivery_leases.cpp
+    delivery_notes.cpp
     durable_log.cpp
     flag_book.cpp
     group_checker.cpp

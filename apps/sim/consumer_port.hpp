@@ -26,7 +26,7 @@ public:
   request_id read(read_request request, std::function<void(actors::read_outcome)> done) override {
     open_read& open = open_reads_[++last_id_] = {std::move(done), {}};
     if (const auto* const query = request.as<work_query>(); query != nullptr && !query->on_disk)
-      open.looks_at = query->of;
+      open.looks_at = *query;
     reads_.start(last_id_, std::move(request), now_ns());
     wake_();
     return last_id_;
@@ -60,13 +60,13 @@ public:
     return !open.empty();
   }
 
-  /// The subscriptions whose pulls sleep until the state changes.
-  [[nodiscard]] std::vector<subscription_key> sleeping() const {
-    std::vector<subscription_key> keys;
+  /// The looks of the pulls that sleep until the state changes.
+  [[nodiscard]] std::vector<work_query> sleeping() const {
+    std::vector<work_query> looks;
     for (const auto& [id, open] : open_reads_) {
-      if (reads_.is_waiting(id) && !open.looks_at.name.empty()) keys.push_back(open.looks_at);
+      if (reads_.is_waiting(id) && !open.looks_at.of.name.empty()) looks.push_back(open.looks_at);
     }
-    return keys;
+    return looks;
   }
 
   actors::dispatcher pulls{*this};
@@ -75,7 +75,7 @@ public:
 private:
   struct open_read {
     std::function<void(actors::read_outcome)> done;
-    subscription_key looks_at;  // only of a work_query that takes any work
+    work_query looks_at;  // only if it takes any work
   };
 
   actors::replica& replica_;

@@ -67,6 +67,9 @@ void delivery_checker::apply_write(const raft::entry& e, const std::vector<proto
   model_.apply(admitted);
   const bool stored = take_new_records(write);
   if (const status done = state_.apply(e, applied_); !done) return violate(done.error().detail);
+  for (const proto::command& part : write) {
+    if (applied_.outcomes.at(0).code == errc::none) notes_.take(part);
+  }
   if (consumer == nullptr && !has_acks) return;
 
   const append_outcome& outcome = applied_.outcomes.at(0);
@@ -123,6 +126,9 @@ void delivery_checker::follow(const v1::ConsumerCommand& c, const append_outcome
   if (c.has_acknowledge()) acknowledge(*a, c.acknowledge(), answer);
   if (c.has_tick()) tick(*a, c.tick().ends_leases());
   if (c.has_resume()) resume(*a, c.resume());
+  if (c.has_seek()) start(*a, c.seek());
+  counts_.seeks += c.has_seek();
+  if (c.has_redrive()) redrive(*a, c.redrive(), answer.redrive());
   for (const v1::Grant& given : answer.leases()) {
     if (a->settings.paused() || given.count() > c.lease().records() ||
         static_cast<std::uint32_t>(answer.leases_size()) > c.lease().leases())
@@ -137,12 +143,49 @@ void delivery_checker::create(const v1::ConsumerCommand& c, const v1::Subscripti
   account& a = accounts_[c.name()];
   a.key = {c.name(), created.id()};
   a.settings = c.create().settings();
-  if (a.settings.from() == v1::SubscriptionSettings::LATEST) return;
+  start(a, proto::start_of(a.settings));
+}
+
+void delivery_checker::start(account& a, const v1::SeekOptions& at) {
+  a.open.clear();
+  a.leases.clear();
+  a.leased_to = 0;
+  a.missed_some = false;
+  a.from_ms = std::min(at.from_time_ms(), static_cast<unix_ms>(time_ms_));
+  if (at.from() == v1::SubscriptionSettings::LATEST) return;
   for (const auto& [stream, id] : model_.ids()) {
+    if (!is_selected(a.settings, stream)) continue;
     const model::stream& s = *model_.find(id);
-    for (auto next = s.lowest; is_selected(a.settings, stream) && next < s.records.size(); ++next)
-      a.open[id][next] = {};
+    for (auto next = s.lowest; next < s.records.size(); ++next) {
+      const model_record& record = s.records[next];
+      if (record.position >= at.from_position() && record.time_ms >= at.from_time_ms())
+        a.open[id][next] = {};
+    }
   }
+}
+
+void delivery_checker::redrive(account& a, const v1::ConsumerCommand::Redrive& c,
+                               const v1::RedriveResult& told) {
+  const delivery_notes::redriven due = notes_.redrive(a.key.name, c);
+  std::uint64_t redriven = 0;
+  std::uint64_t missing = 0;
+  for (const delivery_notes::letter& letter : due.letters) {
+    const model::stream& s = *model_.find(letter.stream);
+    // An earlier subscription with this name may have selected other streams.
+    if (!is_selected(a.settings, s.records.at(letter.offset).stream)) continue;
+    if (letter.offset < s.lowest) {
+      ++missing;
+    } else if (a.open[letter.stream].emplace(letter.offset, open_record{}).second) {
+      ++redriven;
+    }
+  }
+  counts_.redriven += redriven;
+  if (told.redriven() == redriven && told.missing() == missing &&
+      told.next_offset() == due.next_offset)
+    return;
+  violate(fmt::format(
+      "the redrive at position {} has {} records and {} missing before letter {}, but says: {}",
+      position_, redriven, missing, due.next_offset, told.ShortDebugString()));
 }
 
 void delivery_checker::follow_cursor(const v1::ConsumerCommand& c, const append_outcome& outcome) {
@@ -211,7 +254,8 @@ void delivery_checker::check_rows(account& a) {
         if (next->first < offset)
           return violate(a, id, next->first, "is unfinished, but in no row");
       }
-      if (stream.records.at(row.end - 1).position >= position)
+      if (const model_record& last = stream.records.at(row.end - 1);
+          last.position >= position && last.time_ms >= a.from_ms)
         violate(a, id, row.end - 1, "is in a row, although the position has not passed it");
       check_row(a, row);
     }
@@ -232,7 +276,11 @@ void delivery_checker::check_row(account& a, const actors::range& row) {
   if (row.lease != 0 && !a.leases.contains(row.lease))
     violate(a, row.stream, row.next, "is held by a lease that has ended");
   const auto first = a.open[row.stream].find(row.next);
-  if (row.state != v1::PendingRow::PARKED || first == a.open[row.stream].end()) return;
+  if (first == a.open[row.stream].end()) return;
+  if (const std::uint64_t to_ms = first->second.delayed_to_ms;
+      row.state == v1::PendingRow::DELAYED && to_ms != 0 && row.rank != to_ms)
+    violate(a, row.stream, row.next, fmt::format("waits until {}, not {}", row.rank, to_ms));
+  if (row.state != v1::PendingRow::PARKED) return;
   if (!first->second.used_up) violate(a, row.stream, row.next, "is parked with attempts left");
   first->second.parked = true;
 }
@@ -240,9 +288,14 @@ void delivery_checker::check_row(account& a, const actors::range& row) {
 bool delivery_checker::is_drained(bool or_parked) {
   return std::ranges::all_of(accounts_, [&](auto& named) {
     const actors::subscription* const s = subscriptions().find(named.second.key);
-    if (s == nullptr || s->is_behind() ||
-        s->ranges().size() > (or_parked ? s->ranges().in(v1::PendingRow::PARKED).size() : 0))
-      return false;
+    if (s == nullptr || s->is_behind()) return false;
+    // After a redrive, an ordered stream can have more rows behind a parked one.
+    for (const auto& [time_ms, number] : s->ranges().by_time()) {
+      const actors::range* row = s->ranges().find(number);
+      if (s->keeps_order() && row->state == v1::PendingRow::READY)
+        row = s->ranges().first_of(row->stream);
+      if (!or_parked || row->state != v1::PendingRow::PARKED) return false;
+    }
     check_rows(named.second);  // so the rows hold all that is unfinished
     return true;
   });
@@ -258,7 +311,7 @@ void delivery_checker::saw_lease(const leased_records& got) {
   const auto id = proto::lease_id::parse(got.lease);
   const auto granted = undelivered_.extract(id ? id->lease : 0);
   if (!granted) return violate("a worker got a lease that is not committed, or is another's");
-  const v1::Grant& given = granted.mapped();
+  const v1::Grant& given = granted.mapped().given;
   const model::stream& stream = *model_.find(given.stream_id());
   std::uint64_t offset = given.offset();
   bool right = got.stream_id == given.stream_id() && got.attempt == given.attempt();
@@ -270,6 +323,8 @@ void delivery_checker::saw_lease(const leased_records& got) {
                stream.records[offset] == model_record{got.stream, frame.base_offset.value() + i,
                                                       frame.position.value() + i, values[i],
                                                       frame.timestamp_ms};
+      if (right && notes_.due_ms(got.stream_id, offset) > granted.mapped().due_by_ms)
+        violate(fmt::format("a worker got offset {} of {} before it was due", offset, got.stream));
     }
   }
   if (!right || offset == given.offset() || offset != id->end)

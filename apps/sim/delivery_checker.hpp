@@ -7,7 +7,7 @@
 
 #include "actors/state/stream_state.hpp"
 #include "actors/state/subscription_table.hpp"
-#include "apps/sim/model.hpp"
+#include "apps/sim/delivery_notes.hpp"
 #include "storage/base/lease.hpp"
 
 namespace cairn::sim {
@@ -20,6 +20,10 @@ struct delivery_counts {
   std::uint64_t timeouts = 0;  ///< of leases
   std::uint64_t lost_acks = 0;
   std::uint64_t appends = 0;  ///< stored together with acks
+  std::uint64_t seeks = 0;
+  std::uint64_t redriven = 0;  ///< records
+  std::uint64_t delays = 0;    ///< by workers
+  std::uint64_t not_due = 0;   ///< delays by a node
 };
 
 /// After the first violation, its account is no longer right.
@@ -42,6 +46,11 @@ public:
   [[nodiscard]] const actors::subscription_table& subscriptions() const {
     return state_.subscriptions();
   }
+  [[nodiscard]] unix_ms log_ms() const { return state_.applied().timestamp_ms; }
+  /// The cluster's version allows seeks, redrives and delays.
+  [[nodiscard]] bool has_daily_use() const {
+    return state_.rules() >= proto::k_cluster_version_daily_use;
+  }
   /// True if every retained record is finished, or with `or_parked` waits for a resume.
   [[nodiscard]] bool is_drained(bool or_parked);
 
@@ -50,6 +59,7 @@ private:
     std::uint64_t deliveries = 0;  // without those that were given back
     bool used_up = false;          // it may be parked, or become a dead letter
     bool parked = false;
+    std::uint64_t delayed_to_ms = 0;  // by the action `delay`
   };
   struct held_lease {
     std::uint64_t stream = 0;
@@ -59,12 +69,17 @@ private:
     bool dying = false;
     bool unseen = false;  // its node is still reading the records
   };
+  struct granted_lease {
+    v1::Grant given;
+    std::uint64_t due_by_ms = 0;  // no record that is due later may reach the worker
+  };
   struct account {
     subscription_key key;
     v1::SubscriptionSettings settings;
     std::map<std::uint64_t, std::map<std::uint64_t, open_record>> open;  // by stream and offset
     std::map<std::uint64_t, held_lease> leases;
-    std::uint64_t leased_to = 0;  // the position after the last record that was ever leased
+    std::uint64_t leased_to = 0;  // the position after the last record leased since the last seek
+    unix_ms from_ms = 0;          // older records count as before the position
     std::uint64_t done = 0;
     std::uint64_t dead = 0;
     bool missed_some = false;  // records were removed before they were finished
@@ -76,6 +91,8 @@ private:
   bool take_new_records(const std::vector<proto::command>& write);
   void follow(const v1::ConsumerCommand& c, const append_outcome& outcome);
   void create(const v1::ConsumerCommand& c, const v1::Subscription& created);
+  void start(account& a, const v1::SeekOptions& at);
+  void redrive(account& a, const v1::ConsumerCommand::Redrive& c, const v1::RedriveResult& told);
   void follow_cursor(const v1::ConsumerCommand& c, const append_outcome& outcome);
   void resume(account& a, const v1::ResumeOptions& which);
   [[nodiscard]] account* find(const v1::ConsumerCommand& c);
@@ -86,23 +103,26 @@ private:
   void violate(std::string why);
 
   // delivery_leases.cpp
-  /// What the acks must fail with. `all`: they come with appends, so none may be lost.
+  /// What the command must fail with. `all`: its acks come with appends, so none may be lost.
   [[nodiscard]] errc refusal_of(const v1::ConsumerCommand& c, bool all);
   void grant(account& a, const v1::Grant& given, bool dying);
   void acknowledge(account& a, const v1::ConsumerCommand::Acknowledge& acks,
                    const v1::ConsumerAnswer& answer);
-  void end_lease(account& a, const v1::Ack& ack, bool expired);
+  void end_lease(account& a, const v1::ConsumerCommand::Acknowledge& acks, int number);
+  /// The records of the lease from this offset on have used no attempt.
+  static void give_back(account& a, const held_lease& lease, std::uint64_t from);
   void end_dying(account& a, const held_lease& lease);
   static void blame(account& a, const held_lease& lease, bool named, bool gives_up);
   void tick(account& a, bool ends_leases);
 
   model& model_;
+  delivery_notes notes_{model_};
   actors::stream_state state_;
   actors::applied_entry applied_;
   std::map<std::string, account> accounts_;
   std::map<std::string, std::uint64_t> cursors_;
-  std::map<std::uint64_t, std::uint64_t> taken_;    // records of each stream that the accounts know
-  std::map<std::uint64_t, v1::Grant> undelivered_;  // by lease
+  std::map<std::uint64_t, std::uint64_t> taken_;  // records of each stream that the accounts know
+  std::map<std::uint64_t, granted_lease> undelivered_;  // by lease
   std::set<std::pair<log_index, std::string>> answers_;
   // The write that is being applied.
   const proto::command* write_ = nullptr;

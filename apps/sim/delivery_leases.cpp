@@ -11,15 +11,9 @@ proto::lease_id lease_of(const v1::Ack& ack) {
   return proto::lease_id::parse(ack.lease()).value_or(proto::lease_id{});
 }
 
-bool is_failure(const v1::Ack& ack) {
-  return ack.action() == v1::Ack::RETRY || ack.action() == v1::Ack::DEAD;
-}
-
-std::string_view header_of(const proto::record_view& record, std::string_view name) {
-  for (const proto::header_view& header : record.headers) {
-    if (header.name == name) return as_text(header.value);
-  }
-  return {};
+bool names_a_record(const v1::Ack& ack) {
+  return ack.action() == v1::Ack::RETRY || ack.action() == v1::Ack::DEAD ||
+         ack.action() == v1::Ack::DELAY;
 }
 
 }  // namespace
@@ -27,6 +21,11 @@ std::string_view header_of(const proto::record_view& record, std::string_view na
 errc delivery_checker::refusal_of(const v1::ConsumerCommand& c, bool all) {
   const account* const a = find(c);
   if (a == nullptr) return errc::subscription_not_found;
+  constexpr unix_ms k_slack_ms = 250;
+  if (c.seek().from_position() > position_ ||
+      c.seek().from_time_ms() > static_cast<unix_ms>(time_ms_) + k_slack_ms ||
+      (c.has_redrive() && a->settings.dead_letter().empty()))
+    return errc::invalid_argument;
   errc code = errc::none;
   for (const v1::Ack& ack : c.acknowledge().acks()) {
     const proto::lease_id id = lease_of(ack);
@@ -35,7 +34,7 @@ errc delivery_checker::refusal_of(const v1::ConsumerCommand& c, bool all) {
       if (all) return errc::lease_lost;
     } else if (ack.has_next_offset() && !c.acknowledge().expired() &&
                (ack.next_offset() < held->second.next ||
-                ack.next_offset() + (is_failure(ack) ? 1 : 0) > id.end)) {
+                ack.next_offset() + (names_a_record(ack) ? 1 : 0) > id.end)) {
       code = errc::invalid_argument;
     }
   }
@@ -56,7 +55,8 @@ void delivery_checker::grant(account& a, const v1::Grant& given, bool dying) {
       violate(a, id, first, fmt::format("is leased while offset {} is leased", other.next));
   }
   auto& records = a.open[id];
-  if (keeps_order && !records.empty() && records.begin()->first < first)
+  // A dead letter only continues a lease. Earlier records may have been redriven during that.
+  if (keeps_order && !dying && !records.empty() && records.begin()->first < first)
     violate(a, id, first, fmt::format("is leased before offset {}", records.begin()->first));
   for (std::uint64_t offset = std::max(first, stream->lowest); offset < end; ++offset) {
     const auto found = records.find(offset);
@@ -65,14 +65,18 @@ void delivery_checker::grant(account& a, const v1::Grant& given, bool dying) {
     if (record.parked) violate(a, id, offset, "is leased while it is parked");
     if (dying && !record.used_up) violate(a, id, offset, "is given up with attempts left");
     if (dying) continue;
+    if (time_ms_ < record.delayed_to_ms) violate(a, id, offset, "is leased during its delay");
     record = {.deliveries = record.deliveries + 1};
     if (offset == first && (given.attempt() == 0 || given.attempt() > record.deliveries))
       violate(a, id, offset, fmt::format("has not had {} attempts", given.attempt()));
   }
-  a.leased_to = std::max(a.leased_to, stream->records[end - 1].position + 1);
+  if (const model_record& last = stream->records[end - 1]; last.time_ms >= a.from_ms)
+    a.leased_to = std::max(a.leased_to, last.position + 1);
   const std::uint64_t lease_ms = dying ? actors::subscription::k_dying_ms : a.settings.lease_ms();
-  a.leases[given.lease()] = {id, first, end, time_ms_ + lease_ms, dying};
-  if (!dying) undelivered_[given.lease()] = given;
+  a.leases[given.lease()] = {id, first, end, time_ms_ + lease_ms, dying, given.unseen()};
+  if (!dying)
+    undelivered_[given.lease()] = {
+        given, a.settings.has_due_header() ? time_ms_ : delivery_notes::k_never_ms};
 }
 
 // The id fences, not the clock: an ack is lost only if a command has ended its lease.
@@ -85,17 +89,29 @@ void delivery_checker::acknowledge(account& a, const v1::ConsumerCommand::Acknow
                           held ? "is lost, although nothing has ended its lease"
                                : "succeeds, although its lease has ended"));
     }
-    if (held) end_lease(a, acks.acks(i), acks.expired());
+    if (held && acks.only_unseen() && has_daily_use() &&
+        !a.leases.at(lease_of(acks.acks(i)).lease).unseen)
+      continue;
+    if (held) end_lease(a, acks, i);
     if (const auto kept = a.leases.find(lease_of(acks.acks(i)).lease); kept != a.leases.end())
       kept->second.unseen = acks.unseen() && state_.rules() >= proto::k_cluster_version_settings;
     counts_.lost_acks += !held;
   }
 }
 
-void delivery_checker::end_lease(account& a, const v1::Ack& ack, bool expired) {
+void delivery_checker::give_back(account& a, const held_lease& lease, std::uint64_t from) {
+  auto& records = a.open[lease.stream];
+  for (auto it = records.lower_bound(from); it != records.end() && it->first < lease.end; ++it)
+    --it->second.deliveries;
+}
+
+void delivery_checker::end_lease(account& a, const v1::ConsumerCommand::Acknowledge& acks,
+                                 int number) {
+  const v1::Ack& ack = acks.acks(number);
+  const bool is_about_due = number < acks.due_ms_size();
   const proto::lease_id id = lease_of(ack);
   held_lease lease = a.leases.extract(id.lease).mapped();
-  if (expired) {
+  if (acks.expired()) {
     if (ack.next_offset() > model_.find(lease.stream)->lowest)
       violate(a, lease.stream, ack.next_offset() - 1, "counts as expired, but is retained");
     return;
@@ -109,18 +125,31 @@ void delivery_checker::end_lease(account& a, const v1::Ack& ack, bool expired) {
   counts_.done += next - lease.next;
   lease.next = next;
   if (done || next == id.end) {
-    for (auto it = records.lower_bound(next); it != records.lower_bound(lease.end); ++it)
-      --it->second.deliveries;
+    give_back(a, lease, next);
+  } else if (ack.action() == v1::Ack::DELAY) {
+    give_back(a, lease, next);
+    ++(is_about_due ? counts_.not_due : counts_.delays);
+    if (const auto first = records.find(next); first != records.end()) {
+      first->second.delayed_to_ms = is_about_due
+                                        ? std::max(time_ms_, notes_.due_ms(lease.stream, next))
+                                        : time_ms_ + ack.delay_ms();
+    }
   } else if (ack.action() == v1::Ack::EXTEND) {
+    if (is_about_due) {
+      give_back(a, lease, id.end);
+      lease.end = id.end;
+    }
     lease.due_ms = time_ms_ + (ack.has_lease_ms() ? ack.lease_ms() : a.settings.lease_ms());
     a.leases[id.lease] = lease;
   } else {
     const bool gives_up = ack.action() == v1::Ack::DEAD;
+    if (is_about_due && notes_.due_ms(lease.stream, next) != delivery_notes::k_never_ms)
+      violate(a, lease.stream, next, "is given up for its due time, which is valid");
     blame(a, lease, gives_up || ack.has_next_offset() || next + 1 == id.end, gives_up);
   }
 }
 
-// This finishes the record, and a finished record gets no lease. So it has one dead letter.
+// This finishes the record, and a finished record gets no lease. So each death has one letter.
 void delivery_checker::end_dying(account& a, const held_lease& lease) {
   const model_record& original = model_.find(lease.stream)->records[lease.next];
   const std::vector<std::uint64_t> values = decode_records(write_->body().records);
@@ -131,7 +160,8 @@ void delivery_checker::end_dying(account& a, const held_lease& lease) {
                      header_of(letter, "dead-subscription") == a.key.name &&
                      header_of(letter, "dead-stream") == original.stream &&
                      header_of(letter, "dead-offset") == std::to_string(lease.next);
-  if (!right) violate(a, lease.stream, lease.next, "is dead without its dead letter");
+  if (!right) return violate(a, lease.stream, lease.next, "is dead without its dead letter");
+  notes_.add_letter({a.key.name, lease.stream, lease.next});
   a.open[lease.stream].erase(lease.next);
   ++a.dead;
   ++counts_.dead_letters;
@@ -150,9 +180,7 @@ void delivery_checker::tick(account& a, bool ends_leases) {
     const held_lease& lease = held.second;
     if (lease.due_ms > time_ms_ || !(lease.dying || ends_leases)) return false;
     if (lease.unseen) {
-      auto& records = a.open[lease.stream];
-      for (auto it = records.lower_bound(lease.next); it != records.lower_bound(lease.end); ++it)
-        --it->second.deliveries;
+      give_back(a, lease, lease.next);
     } else if (!lease.dying) {
       blame(a, lease, lease.next + 1 == lease.end, false);
     }

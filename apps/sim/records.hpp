@@ -2,6 +2,7 @@
 #pragma once
 
 #include "proto/record_codec.hpp"
+#include "storage/base/text.hpp"
 
 #include <cstdint>
 #include <optional>
@@ -15,14 +16,33 @@ inline constexpr std::string_view k_dead_stream = "dead";
 /// Stands for a dead letter that only points to its record. Clients' values start at 1.
 inline constexpr std::uint64_t k_pointer_value = 0;
 
-/// One record of `size_bytes` (at least k_record_bytes_min) for each value.
+inline constexpr std::string_view k_due_header = "due";
+
+/// Empty: it has none.
+[[nodiscard]] inline std::string_view header_of(const proto::record_view& record,
+                                                std::string_view name) {
+  for (const proto::header_view& header : record.headers) {
+    if (header.name == name) return as_text(header.value);
+  }
+  return {};
+}
+
+/// One record of `size_bytes` (at least k_record_bytes_min) for each value. With `now_ms`, some are
+/// due soon after it, and a few have a k_due_header that is no time.
 [[nodiscard]] inline shared_bytes encode_records(const std::vector<std::uint64_t>& values,
-                                                 std::size_t size_bytes) {
+                                                 std::size_t size_bytes, unix_ms now_ms = 0) {
   proto::batch_encoder encoder;
   for (const std::uint64_t value : values) {
     std::vector<std::byte> bytes(size_bytes, static_cast<std::byte>(value));
     store_le(bytes.data(), value);
-    encoder.append(bytes, proto::value_kind::bytes);
+    if (now_ms == 0 || value % 23 != 0) {
+      encoder.append(bytes, proto::value_kind::bytes);
+      continue;
+    }
+    const std::string due =
+        value % 19 == 1 ? "soon" : utc_text(now_ms + static_cast<unix_ms>(value * 37 % 1500));
+    const proto::header_view header{k_due_header, as_byte_span(due)};
+    encoder.append({bytes, std::nullopt, {&header, 1}, proto::value_kind::bytes, {}});
   }
   return encoder.finish().payload;
 }

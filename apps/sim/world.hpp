@@ -224,6 +224,8 @@ private:
 
   // world_subscriptions.cpp
   void manage_subscription();
+  void seek_subscription(const subscription_key& key);
+  void redrive_subscription(const subscription_key& key);
   void send_about_subscription(const v1::ConsumerCommand& c);
   void check_deliveries(std::uint64_t index);
   void check_sleeping_pulls(std::uint64_t index);
@@ -236,6 +238,8 @@ private:
   void pull_soon(std::uint64_t id);
   [[nodiscard]] std::uint64_t machine_for_worker();
   void pull(std::uint64_t id);
+  void send_slowly(const subscription_key& from, const leases& got,
+                   const std::shared_ptr<answer_fate>& fate);
   void work_on(const subscription_key& from, const leases& got);
   [[nodiscard]] v1::Ack ack_for(const leased_records& lease);
   void send_acks(const sent_acks& sent, std::uint64_t delay_ns);

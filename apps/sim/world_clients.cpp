@@ -79,7 +79,8 @@ world::sent_append world::new_append(std::uint64_t id) {
       value = ++last_value_;
     owned.emplace_back(
         stream_name(stream),
-        encode_records(part.values, k_record_bytes_min + random_.below(swarm_.record_bytes_max)));
+        encode_records(part.values, k_record_bytes_min + random_.below(swarm_.record_bytes_max),
+                       checker_ ? checker_->log_ms() : 0));
     write[i].stream = owned.back().first;
     write[i].what = proto::op::append{owned.back().second.span(),
                                       static_cast<std::uint32_t>(part.values.size())};

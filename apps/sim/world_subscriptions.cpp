@@ -29,13 +29,26 @@ v1::ConsumerCommand::Cursor draw_cursor(std::uint64_t end, testing::sim_random& 
   return cursor;
 }
 
+/// Sets the start of a seek or of new settings. Most are near the end, and some are beyond it.
+void draw_start(auto& to, std::uint64_t end, unix_ms now_ms, testing::sim_random& random) {
+  const std::uint64_t choice = random.below(8);
+  if (choice < 2) {
+    to.set_from(choice == 0 ? v1::SubscriptionSettings::EARLIEST
+                            : v1::SubscriptionSettings::LATEST);
+  } else if (choice < 5) {
+    to.set_from_position(end + 10 - random.below(std::min<std::uint64_t>(end + 11, 200)));
+  } else {
+    to.set_from_time_ms(now_ms + 500 - static_cast<unix_ms>(random.below(3000)));
+  }
+}
+
 }  // namespace
 
 void world::manage_subscription() {
   const std::string name = fmt::format("sub/{}", random_.below(swarm_.subscriptions));
   const actors::subscription* const known = checker_->subscriptions().find({name});
   v1::ConsumerCommand c = proto::command_for({name, known && random_.coin() ? known->id : 0});
-  const std::uint64_t choice = random_.below(16);
+  const std::uint64_t choice = random_.below(checker_->has_daily_use() ? 23 : 16);
   if (known == nullptr || choice == 0) {
     c.clear_id();
     v1::SubscriptionSettings& settings = *c.mutable_create()->mutable_settings();
@@ -45,7 +58,13 @@ void world::manage_subscription() {
       settings.clear_prefix();
       settings.set_stream(stream_name(random_.below(swarm_.streams)));
     }
-    if (random_.one_in(3)) settings.set_from(v1::SubscriptionSettings::LATEST);
+    if (checker_->has_daily_use() && random_.coin())
+      settings.set_due_header(std::string(k_due_header));
+    if (checker_->has_daily_use() && random_.one_in(3)) {
+      draw_start(settings, truth_.end().value(), checker_->log_ms(), random_);
+    } else if (random_.one_in(3)) {
+      settings.set_from(v1::SubscriptionSettings::LATEST);
+    }
     if (random_.one_in(3)) settings.set_order(v1::SubscriptionSettings::NONE);
   } else if (known->settings().paused() || choice == 1) {
     c.mutable_change()->mutable_settings()->set_paused(!known->settings().paused());
@@ -59,12 +78,46 @@ void world::manage_subscription() {
     return send_as_operator({.stream = k_dead_stream, .what = proto::op::configure{limit}});
   } else if (choice < 9) {
     *c.mutable_cursor() = draw_cursor(truth_.end().value(), random_);
+  } else if (choice >= 16) {
+    const auto act = [this, choice, key = subscription_key{name, known->id}] {
+      if (phase_ == work_phase::wild)
+        choice < 18 ? seek_subscription(key) : redrive_subscription(key);
+    };
+    // A second one meets the scans, counts and reads of the first.
+    if (random_.coin()) time_.after(random_.below(150 * k_ns_per_ms), act);
+    return act();
   } else {
     c.mutable_resume()->set_skip(random_.coin());
     if (random_.one_in(3))
       c.mutable_resume()->set_stream(stream_name(random_.below(swarm_.streams)));
   }
   send_about_subscription(c);
+}
+
+void world::seek_subscription(const subscription_key& key) {
+  v1::ConsumerCommand c = proto::command_for(key);
+  draw_start(*c.mutable_seek(), truth_.end().value(), checker_->log_ms(), random_);
+  send_about_subscription(c);
+}
+
+// As the service does it: one node reads the letters, and then writes what it has found.
+void world::redrive_subscription(const subscription_key& key) {
+  if (random_.one_in(4)) {
+    const std::string cursor = proto::redrive_cursor_of(key.name);
+    send_as_operator(
+        {.stream = k_dead_stream, .what = proto::op::set_cursor{cursor, random_.below(6)}});
+  }
+  const redrive_query query{key, std::string(k_dead_stream),
+                            static_cast<std::uint32_t>(1 + random_.below(8))};
+  on_machine(machine_for_worker(), 0, [this, query](machine& m) {
+    m.consumers->read({query}, [this, &m, of = query.of](const actors::read_outcome& got) {
+      if (got.code == errc::internal) return fail(k_world, "a redrive fails: " + got.detail);
+      if (got.code != errc::none || phase_ != work_phase::wild) return;
+      v1::ConsumerCommand c = proto::command_for(of);
+      *c.mutable_redrive() = got.reply.consumers->redrive();
+      m.consumers->send(c, [](const append_outcome&) {});
+    });
+  });
 }
 
 void world::send_about_subscription(const v1::ConsumerCommand& c) {
@@ -78,12 +131,16 @@ void world::check_deliveries(std::uint64_t index) {
 
 void world::check_sleeping_pulls(std::uint64_t index) {
   const machine& m = *machines_[index];
-  for (const subscription_key& key : m.consumers->sleeping()) {
+  for (const work_query& look : m.consumers->sleeping()) {
     m.store->streams()->with_state([&](const actors::stream_state& state, const auto&) {
-      const actors::subscription* const s = state.subscriptions().find(key);
+      const actors::subscription* const s = state.subscriptions().find(look.of);
+      if (s != nullptr && look.worker &&
+          s->offer_for(*look.worker) != actors::subscription::offer::ready_ranges)
+        return;  // a suspect holds this worker back
       if (s == nullptr || (!s->settings().paused() &&
-                           (s->is_behind() || !s->ranges().in(v1::PendingRow::READY).empty())))
-        fail(index, fmt::format("a pull of {} sleeps, although it has changed", key.name));
+                           (s->is_behind() || (!look.worker && !s->ranges().suspects().empty()) ||
+                            !s->ranges().in(v1::PendingRow::READY).empty())))
+        fail(index, fmt::format("a pull of {} sleeps, although it has changed", look.of.name));
     });
   }
 }
@@ -122,9 +179,11 @@ void world::wait_until_drained() {
     std::uint64_t ended = 0;
     for (const auto& [name, s] : checker_->subscriptions().all()) {
       const v1::Subscription about = s->describe(0);
-      ended += about.done() + about.dead() + about.expired() + (cured ? 0 : about.parked());
+      ended += about.done() + about.dead() + about.expired() + about.skipped() +
+               (cured ? 0 : about.parked());
       v1::ConsumerCommand c = proto::command_for({name});
-      if (cured && about.parked() > 0) c.mutable_resume();
+      // Nothing cures a due time that is none.
+      if (cured && about.parked() > 0) c.mutable_resume()->set_skip(s->settings().has_due_header());
       if (s->settings().paused()) c.mutable_change()->mutable_settings()->set_paused(false);
       if (nudges && (c.has_resume() || c.has_change())) send_about_subscription(c);
     }

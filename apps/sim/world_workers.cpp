@@ -57,18 +57,21 @@ void world::pull(std::uint64_t id) {
     request.records = static_cast<std::uint32_t>(1 + random_.below(random_.coin() ? 4 : 40));
     request.wait = std::chrono::milliseconds(random_.coin() ? 0 : random_.below(1000));
   }
+  const auto fate =
+      wild && random_.one_in(12) ? std::make_shared<answer_fate>(answer_fate::sending) : nullptr;
+  request.fate = fate;
   const auto wait_ns = static_cast<std::uint64_t>(std::chrono::nanoseconds(request.wait).count());
   worker& w = workers_[id];
   w.machine = machine_for_worker();
-  on_machine(w.machine, 0, [this, id, turn = w.turn, request, wait_ns](machine& m) {
+  on_machine(w.machine, 0, [this, id, turn = w.turn, request, fate, wait_ns](machine& m) {
     if (workers_[id].turn != turn) return;
-    const auto done = [this, id, turn, from = request.from, index = workers_[id].machine,
+    const auto done = [this, id, turn, fate, from = request.from, index = workers_[id].machine,
                        due_ns = time_.now_ns() + wait_ns](const result<leases>& got) {
       note(index, "answers a pull: worker, code, leases", id,
            static_cast<std::uint64_t>(got.code()), got ? got->size() : 0);
       if (got && got->empty() && time_.now_ns() < due_ns)
         return fail(index, "a pull stopped waiting too early");
-      if (got && !got->empty()) work_on(from, *got);
+      if (got && !got->empty()) fate ? send_slowly(from, *got, fate) : work_on(from, *got);
       check_deliveries(index);
       if (workers_[id].turn != turn) return;
       workers_[id].pull = 0;
@@ -81,6 +84,14 @@ void world::pull(std::uint64_t id) {
                                         : wait_ns + swarm_.client_timeout_ms * k_ns_per_ms;
   time_.after(patience_ns, [this, id, turn = w.turn] {
     if (workers_[id].turn == turn) pull_soon(id);
+  });
+}
+
+void world::send_slowly(const subscription_key& from, const leases& got,
+                        const std::shared_ptr<answer_fate>& fate) {
+  time_.after(random_.below(400 * k_ns_per_ms), [this, from, got, fate] {
+    *fate = random_.coin() ? answer_fate::sent : answer_fate::broken;
+    if (*fate == answer_fate::sent) work_on(from, got);
   });
 }
 
@@ -134,6 +145,10 @@ v1::Ack world::ack_for(const leased_records& lease) {
     if (random_.one_in(poison != values.end() ? 2 : 10)) ack.set_next_offset(first + good);
     if (random_.one_in(6)) ack.set_action(v1::Ack::DEAD);
     if (ack.action() == v1::Ack::RETRY && random_.one_in(3)) ack.set_delay_ms(random_.below(200));
+  } else if (wild && checker_->has_daily_use() && random_.one_in(12)) {
+    ack.set_action(v1::Ack::DELAY);
+    ack.set_delay_ms(100 * random_.below(8));
+    if (random_.coin()) ack.set_next_offset(first + random_.below(good));
   } else if (wild && random_.one_in(6)) {
     ack.set_next_offset(first + random_.below(good + 1));
   }

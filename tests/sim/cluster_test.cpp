@@ -53,7 +53,7 @@ TEST_CASE("cluster: all invariants hold for every seed") {
   std::uint64_t cleanings = 0;
   std::uint64_t copies = 0;
   std::uint64_t packs = 0;
-  std::array<std::uint64_t, 6> deliveries{};
+  std::array<std::uint64_t, 10> deliveries{};
   std::array<std::uint64_t, 7> kafka{};
   for (std::uint64_t seed = only != 0 ? only : 1; seed <= last; ++seed) {
     const sim::seed_result result = sim::run_seed(seed);
@@ -65,10 +65,10 @@ TEST_CASE("cluster: all invariants hold for every seed") {
     copies += result.report.copies;
     packs += result.report.packs;
     const sim::delivery_counts& d = result.report.deliveries;
-    std::ranges::transform(
-        deliveries,
-        std::array{d.done, d.dead_letters, d.resumed, d.timeouts, d.lost_acks, d.appends},
-        deliveries.begin(), std::plus());
+    std::ranges::transform(deliveries,
+                           std::array{d.done, d.dead_letters, d.resumed, d.timeouts, d.lost_acks,
+                                      d.appends, d.seeks, d.redriven, d.delays, d.not_due},
+                           deliveries.begin(), std::plus());
     const sim::kafka_counts& k = result.report.kafka;
     std::ranges::transform(kafka,
                            std::array{k.generations, k.replacements, k.commits, k.refused_commits,
@@ -80,8 +80,10 @@ TEST_CASE("cluster: all invariants hold for every seed") {
       fmt::format("{} acknowledged appends, {} of them replayed, {} leaders, {} restarts, {} "
                   "cleanings, {} copies, {} packs",
                   appends, replays, leaders, restarts, cleanings, copies, packs));
-  MESSAGE(fmt::format("done, dead letters, resumed, timeouts, lost acks, acks with appends: {}",
-                      fmt::join(deliveries, ", ")));
+  MESSAGE(
+      fmt::format("done, dead letters, resumed, timeouts, lost acks, acks with appends, seeks, "
+                  "redriven, delays, not due: {}",
+                  fmt::join(deliveries, ", ")));
   MESSAGE(fmt::format("generations, replacements, commits, refused, batches, replays, wraps: {}",
                       fmt::join(kafka, ", ")));
   // A run without activity proves nothing.

@@ -295,6 +295,31 @@ TEST_CASE("planted bug 70: the appends of an ack are stored although its lease i
   must_be_found(70, 20, busy_workers);
 }
 
+void few_records(sim::swarm& s) {
+  busy_workers(s);
+  s.clients = 1;
+  s.think_ms = 400;
+  s.batch_records_max = 4;
+  s.subscribe_ms = 150;
+  s.poison_one_in = 7;
+}
+
+TEST_CASE("planted bug 86: a count from before a seek moves the position") {
+  must_be_found(86, 60, few_records);
+}
+
+TEST_CASE("planted bug 87: new records extend a redriven row, so finished ones return") {
+  must_be_found(87, 60, few_records);
+}
+
+TEST_CASE("planted bug 88: a delay uses an attempt") {
+  must_be_found(88, 60, few_records);
+}
+
+TEST_CASE("planted bug 89: a due time is compared with the end of the lease") {
+  must_be_found(89, 60, few_records);
+}
+
 void kafka_clients(sim::swarm& s) {
   calm(s);
   s.nodes = s.voters = 3;
