@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures subscriptions on three nodes, beside a pull consumer of NATS JetStream with syncs and confirmed acks.
 
-Takes about five minutes. docs/performance.md has results.
+Takes about ten minutes. docs/performance.md has results.
 """
 
 import argparse
@@ -16,13 +16,15 @@ import statistics
 import subprocess
 import sys
 import time
+from datetime import UTC, datetime
 from typing import Any
+from urllib.parse import quote
 
 sys.dont_write_bytecode = True
 
 from compare import clusters
 from compare.clusters import HOST, STREAM, Cairn, Nats, Trouble, http_json, nats_request
-from compare.rounds import compare, show
+from compare.rounds import compare, measure, ratio, show
 
 Cluster = Cairn | Nats
 WORKERS = 64
@@ -76,11 +78,11 @@ def nats_work(nats: Cluster, batch: int) -> float:
     return rate
 
 
-def fill_streams(cluster: Cluster) -> None:
+def fill_streams(cluster: Cluster, prefix: str, count: int) -> None:
     """One record of 100 bytes in each stream."""
     port = port_of(cluster)
-    for first in range(0, options.records, 1000):
-        appends = [{"stream": f"user/{n}", "records": [{"value": "x" * 98}]} for n in range(first, first + 1000)]
+    for first in range(0, count, 1000):
+        appends = [{"stream": f"{prefix}{n}", "records": [{"value": "x" * 98}]} for n in range(first, first + 1000)]
         http_json(port, "POST", "/v1/append", {"appends": appends}, 30)
 
 
@@ -101,7 +103,7 @@ def throughput() -> None:
              "--limit", options.records // 100, connections=4, seconds=600)
         load(cluster, "--work", "batch", "--name", "batch/", "--streams", options.records // 100,
              "--records-a-request", 100, "--limit", options.records // 100, connections=4, seconds=600)
-        fill_streams(cluster)
+        fill_streams(cluster, "user/", options.records)
         time.sleep(3 * options.seconds)  # for the checkpoints
         memory(cluster)
         nats = stack.enter_context(clusters.running(options, Nats, options.nats, 3)) if options.nats else None
@@ -181,12 +183,87 @@ def idle() -> None:
                  "beside idle subscriptions": with_idle}, options.rounds)
 
 
+def last() -> None:
+    with clusters.running(options, Cairn, options.bin / "cairnd", 1) as cluster:
+        for tenth in range(10):
+            fill_streams(cluster, f"user/{tenth}/", options.records // 10)
+        time.sleep(3 * options.seconds)  # for the checkpoints
+        port, sizes = port_of(cluster), [cluster.memory_mb(0)]
+
+        def read_all(prefix: str, streams: int) -> float:
+            begun, after = time.perf_counter(), ""
+            while True:
+                page = http_json(port, "GET", f"/v1/log/last?prefix={prefix}&limit=1000{after}", None, 60)
+                sizes.append(cluster.memory_mb(0))
+                streams -= len(page["records"])
+                if not page.get("next"):
+                    break
+                after = "&after=" + quote(page["next"], safe="")
+            if streams != 0:
+                raise Trouble(f"{streams} last records are missing")
+            return time.perf_counter() - begun
+        times = measure({"tenth": lambda: read_all("user/5/", options.records // 10),
+                         "all": lambda: read_all("user/", options.records)}, options.rounds)
+        show(f"the last records of {options.records:,} streams, against a tenth",
+             f"{statistics.median(times['all']):.2f} s, {ratio(times['all'], times['tenth'])}, "
+             f"{max(sizes) - sizes[0]:.1f} MB more")
+
+
+def schedule(port: int, times_s: list[float]) -> None:
+    records = [{"value": due, "headers": {"due": datetime.fromtimestamp(due, UTC).isoformat()}} for due in times_s]
+    http_json(port, "POST", "/v1/append", {"appends": [{"stream": "jobs/later", "records": records}]}, 30)
+
+
+def delayed() -> None:
+    """Two clusters have the same subscription. In one of them, it also has jobs that are due tomorrow."""
+    jobs, target = options.records * 9 // 100, "/v1/subscriptions/jobs"
+    with contextlib.ExitStack() as stack:
+        plain, full = (stack.enter_context(clusters.running(options, Cairn, options.bin / "cairnd", 3)) for _ in "ab")
+        for cluster in (plain, full):
+            http_json(port_of(cluster), "PUT", target, {"prefix": "jobs/", "order": "none", "due_header": "due"})
+        port, begun = port_of(full), time.perf_counter()
+        for _ in range(jobs // 900):
+            schedule(port, [time.time() + 86_400] * 900)
+        while http_json(port, "GET", target)["delayed"] < jobs:
+            http_json(port, "POST", f"{target}/pull", {"leases": 1000}, 60)
+        show(f"storing and delaying {jobs:,} jobs", f"{time.perf_counter() - begun:.1f} s")
+        time.sleep(3 * options.seconds)  # for the checkpoints
+        before = sum(plain.cpu_seconds()), sum(full.cpu_seconds()), http_json(port, "GET", target)["position"]
+        http_json(port, "POST", f"{target}/pull", {"wait_ms": int(5000 * options.seconds)}, 90)
+        show("while a pull waits, and none is due",
+             f"{http_json(port, 'GET', target)['position'] - before[2]} commands, "
+             f"{sum(full.cpu_seconds()) - before[1]:.2f} s of CPU; "
+             f"an idle cluster {sum(plain.cpu_seconds()) - before[0]:.2f}")
+        lateness(port, target)
+        compare({"appends without delayed jobs": lambda: load(plain, "--name", "other"),
+                 f"beside {jobs:,}": lambda: load(full, "--name", "other")}, options.rounds)
+
+        def pulls(cluster: Cluster) -> float:
+            load(cluster, "--work", "batch", "--name", "jobs/now", "--records-a-request", 100,
+                 "--limit", jobs // 100, connections=4, seconds=600)
+            return load(cluster, "--work", "work", "--name", "jobs", "--records-a-request", 1, "--limit", jobs)
+        compare({"pulls without delayed jobs": lambda: pulls(plain), f"beside {jobs:,}": lambda: pulls(full)},
+                options.rounds)
+
+
+def lateness(port: int, target: str) -> None:
+    count, first_s, late_ms = int(250 * options.seconds), time.time() + 3 * options.seconds, []
+    schedule(port, [first_s + 0.023 * n for n in range(count)])
+    while count > 0:
+        if leases := http_json(port, "POST", f"{target}/pull", {"leases": 100, "wait_ms": 10_000}, 60)["leases"]:
+            late_ms += [1000 * (time.time() - one["records"][0]["value"]) for one in leases]
+            http_json(port, "POST", f"{target}/ack", {"acks": [{"lease": one["lease"]} for one in leases]})
+            count -= len(leases)
+    p99 = statistics.quantiles(late_ms, n=100, method="inclusive")[-1]
+    show("from a job's due time to a waiting worker", f"median {statistics.median(late_ms):.0f} ms, p99 {p99:.0f} ms")
+
+
 if __name__ == "__main__":
-    parts = {"throughput": throughput, "latency": latency, "idle": idle}
+    parts = {"throughput": throughput, "latency": latency, "idle": idle, "last": last, "delayed": delayed}
     parser = argparse.ArgumentParser(description=__doc__)
     clusters.add_directory_options(parser)
     parser.add_argument("--nats", default=shutil.which("nats-server"), help="nats-server 2.10 or newer")
-    parser.add_argument("--records", type=int, default=1_000_000, help="of each backlog; a multiple of 1,000")
+    parser.add_argument("--records", type=int, default=1_000_000, help="of each backlog; a multiple of 10,000")
     parser.add_argument("--seconds", type=float, default=2, help="duration of each measurement")
     parser.add_argument("--rounds", type=int, default=7)
     parser.add_argument("--only", nargs="+", choices=parts, default=parts, help="run only these parts")
