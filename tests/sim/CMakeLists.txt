@@ -1,6 +1,6 @@
 # Each tier runs more seeds. Those that once failed are in the default tier.
 if(CAIRN_SANITIZE)
-  set(seeds ENVIRONMENT CAIRN_SIM_SEEDS=20)
+  set(seeds ENVIRONMENT CAIRN_SIM_SEEDS=30)
 else()
   set(seeds ARGS "--test-case=*every seed" ENVIRONMENT CAIRN_SIM_SEEDS=30)
   cairn_add_test(cluster_sim_100_seeds COMMAND cluster_sim_tests LABELS sim COST 60)
