@@ -24,8 +24,9 @@ from harness.uploads import DirectoryTarget, MinioTarget, wait_history
 
 PATIENCE_S = 180
 ROUND = 15  # records of each protocol between two events
-PAGES = ("/metrics", "/v1/explain", "/v1/actors", "/v1/cluster", "/v1/streams", "/v1/subscriptions", "/v1/samples",
-         "/v1/log/records?from=0&limit=20", "/v1/log", "/v1/node", "/v1/settings")
+PAGES = ("/readyz?check=in-sync", "/metrics?node=NODE",
+         "/metrics", "/v1/explain", "/v1/actors", "/v1/cluster", "/v1/streams", "/v1/subscriptions", "/v1/samples",
+         "/v1/log/records?from=0&limit=20", "/v1/log/last", "/v1/log", "/v1/node", "/v1/settings")
 
 
 def value(number):
@@ -102,7 +103,7 @@ class AllFeatures(Case):
         return status
 
     def look(self, node, number):
-        status = self.request(node, "GET", PAGES[number % len(PAGES)])
+        status = self.request(node, "GET", PAGES[number % len(PAGES)].replace("NODE", node.node_id))
         self.assertIn(status, (200, None))
         return status
 
@@ -167,8 +168,9 @@ class AllFeatures(Case):
 
     def test_every_record_reaches_every_reader_the_bucket_and_a_backup(self):
         first, unknown = self.nodes[0], self.history.add_unknown_pack()
-        Subscription(first, "hook").create(stream="http", lease_ms=2000, webhook={"url": self.receiver.url})
-        Subscription(first, "work").create(stream="http")
+        Subscription(first, "hook").create(stream="http", lease_ms=2000,
+                                           webhook={"url": self.receiver.url, "headers": {"X-Token": "t"}})
+        Subscription(first, "work").create(stream="http", due_header="due", dead_letter="dead")
         self.kafka.create("kafka", 2)
         members = [self.kafka.member("group", ["kafka"]) for _ in range(2)]
         wait_shared(members, 1)
@@ -176,6 +178,7 @@ class AllFeatures(Case):
         self.change_leaders_under_load()
 
         self.wait_received("http", lambda: {one.json["value"]["n"] for one in self.receiver.requests})
+        self.assertEqual({one.headers["x-token"] for one in self.receiver.requests}, {"t"})
         self.wait_received("kafka", lambda: {json.loads(text)["n"] for one in members for text in one.values()})
         for member in members:
             member.close()
@@ -185,7 +188,14 @@ class AllFeatures(Case):
             wait_until(lambda node=node: Streams(node).get("/v1/log")["history"]["local_from"] > last, PATIENCE_S,
                        self.cluster.said)
             self.assertEqual(self.records_of(node), sent)
-        self.assertEqual(Subscription(first, "work").drain(), {"http": sent["http"]})
+        work = Subscription(first, "work")
+        work.ack(work.one())
+        work.call("POST", "/seek", {"from_time": "2001-01-01T00:00:00Z"})
+        work.ack(work.one(), action="delay", delay_ms=200)
+        work.ack(work.one(), action="dead")
+        work.wait_for(dead=1)
+        self.assertEqual(work.call("POST", "/redrive")["redriven"], 1)
+        self.assertEqual(work.drain(), {"http": sent["http"]})
         wait_until(lambda: self.newest_backup_position() > last, PATIENCE_S, self.cluster.said)
         wait_history(first, taking_over=False, foreign=None, unknown=0, missing=0)
         wait_until(lambda: unknown not in self.history.packs(), PATIENCE_S, self.cluster.said)

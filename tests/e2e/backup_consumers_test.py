@@ -98,6 +98,26 @@ class Case(BackupCase):
 
 
 class AtTheEndOfABackup(Case):
+    def test_redriven_and_scheduled_records_and_a_seek_are_kept(self):
+        api = self.cluster()
+        later = {"value": 5, "headers": {"due": "2999-01-01T00:00:00Z"}}
+        api.append_many({"in": [0, 1, 2, 3, 4]})
+        api.call("POST", "/v1/append", {"appends": [{"stream": "in", "records": [later]}]}, 201)
+        work = self.work().create(stream="in", dead_letter="dead", due_header="due")
+        for action in ("dead", "done", "dead", "dead", "done"):
+            work.ack(work.one(), action=action)
+        self.assertEqual(work.pull(), [])
+        work.wait_for(dead=3, delayed=1)
+        work.call("POST", "/redrive", {"limit": 2})
+        self.work("sought").create(stream="in").call("POST", "/seek", {"from_position": api.log("in")[3]["position"]})
+        before = kept(work)
+        self.cairn("backup", self.target)
+        self.cluster()
+        self.restore()
+        self.assertEqual((kept(self.work()), self.work().drain()), (before, {"in": [0, 2]}))
+        self.work().call("POST", "/redrive")
+        self.assertEqual((self.work().drain(), self.work("sought").drain()), ({"in": [3]}, {"in": [3, 4, 5]}))
+
     def test_work_that_went_on_during_the_backup_is_finished_exactly_once(self):
         api = self.cluster()
         work = self.work().create(prefix="in/")
@@ -158,7 +178,7 @@ class AtTheEndOfABackup(Case):
         flags = ("--webhook-allow", "127.0.0.1", "--webhook-key-file", str(self.dir / "key"))
         receiver = self.enterContext(Receiver(in_turn(500))).start()
         self.cluster(*flags).append("in/a", 1)
-        settings = {"prefix": "in/", "max_attempts": 1, "webhook": {"url": receiver.url}}
+        settings = {"prefix": "in/", "max_attempts": 1, "webhook": {"url": receiver.url, "headers": {"X-Token": "t"}}}
         secret = self.work().call("PUT", "", settings, 201)["secret"]
         self.work().wait_for(parked=1)
         self.cairn("backup", self.target)
@@ -170,6 +190,7 @@ class AtTheEndOfABackup(Case):
         self.work().call("PATCH", "", {"paused": False})
         before, after = receiver.wait(2)
         self.assertEqual((after.id, after.headers["webhook-signature"]), (before.id, after.signature(secret)))
+        self.assertEqual(after.headers["x-token"], "t")
 
     def test_the_released_format_can_be_restored(self):
         self.target.mkdir()

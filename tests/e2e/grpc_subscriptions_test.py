@@ -2,7 +2,8 @@
 """Subscriptions, cursors on the log and reads of the log over gRPC, with a generated client at its defaults."""
 
 from harness.case import main
-from harness.rpc import RpcCase, api, consumers, grpc
+from harness.receiver import Receiver
+from harness.rpc import DATA, Raw, RpcCase, api, consumers, grpc, header_block, prefixed, request
 from harness.secure import SecureCase
 from harness.streams import Streams, path
 from harness.subscriptions import NEVER_MS, PATIENCE_S, Subscription
@@ -49,6 +50,48 @@ def append_to(stream, *values, **fields):
 
 def entries(page):
     return [(one.stream, one.offset, one.record.value) for one in page.records]
+
+
+class Webhooks(RpcCase):
+    def test_headers_are_sent_and_only_their_names_come_back(self):
+        receiver = self.enterContext(Receiver()).start()
+        calls = Calls(self.start("--webhook-allow", receiver.host))
+        headers = {"fields": [{"name": "X-Token", "value": "t"}]}
+        made = calls.create(stream="a", webhook={"url": receiver.url, "headers": headers}).subscription
+        for about in (made, calls.GetSubscription(name="work"), *calls.ListSubscriptions().subscriptions):
+            self.assertEqual([field.name for field, _ in about.settings.webhook.ListFields()],
+                             ["url", "concurrency", "timeout_ms", "header_names"])
+        Streams(self.node).append("a", 1)
+        self.assertEqual(receiver.wait(1)[0].headers["x-token"], "t")
+        self.refused("INVALID_ARGUMENT", calls.UpdateSubscription, name="work",
+                     settings={"webhook": {"sealed_headers": b"x"}})
+        left = calls.UpdateSubscription(name="work", settings={"webhook": {"headers": {}}}).settings.webhook
+        self.assertEqual((left.url, left.header_names), (receiver.url, []))
+
+
+class Redelivery(RpcCase):
+    def test_delay_redrive_and_seek(self):
+        calls = Calls(self.start())
+        Streams(self.node).append("a", "x" * 100_000)
+        calls.create(stream="a", from_position=0, dead_letter="dead")
+        calls.ack(*calls.pull(), action="DELAY", delay_ms=0)
+        calls.ack(*calls.pull(), action="DEAD")
+        Subscription(self.node).wait_for(dead=1)
+        self.assertEqual(calls.Redrive(name="work").redriven, 1)
+        self.assertEqual(calls.ack(*calls.pull()).lost, [])
+        self.refused("INVALID_ARGUMENT", calls.Seek, name="work")
+        self.assertEqual(calls.Seek(name="work", options={"from_time_ms": 1}).done, 1)
+        self.assertEqual([one.attempt for one in calls.pull()], [1])
+
+    def test_an_answer_that_is_never_taken_uses_no_attempt(self):
+        self.start()
+        Streams(self.node).append_many({"a": ["x" * 900_000] * 4})
+        work = Subscription(self.node).create(stream="a", max_attempts=1)
+        asked = consumers.PullRequest(name="work", options={"records": 4}).SerializeToString()
+        with Raw(self.node) as raw:
+            raw.send(request(1, header_block("/cairn.v1.Consumers/Pull"), prefixed(asked)))
+            self.assertTrue(raw.next(DATA))
+        self.assertEqual(work.one()["attempt"], 1)
 
 
 class Consumers(RpcCase):

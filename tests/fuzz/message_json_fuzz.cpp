@@ -36,7 +36,8 @@ void read_as(std::string_view body, cairn::net::raw_member* extra = nullptr) {
     return;
   }
   if constexpr (requires { message.webhook(); }) {
-    // Only a request has an empty webhook, so it is never written.
+    // Only a request has headers or an empty webhook, so these are never written.
+    message.mutable_webhook()->clear_headers();
     if (message.webhook().ByteSizeLong() == 0) message.clear_webhook();
   }
   const Message again = read_back(message);
@@ -53,6 +54,8 @@ extern "C" int message_json_fuzz(const std::uint8_t* data, std::size_t size) {
   read_as<v1::PullOptions>(body);
   read_as<v1::AckList>(body, &appends);
   read_as<v1::ResumeOptions>(body);
+  read_as<v1::SeekOptions>(body);
+  read_as<v1::RedriveOptions>(body);
   read_as<v1::LogCursorChange>(body);
   CAIRN_CHECK(appends.array.empty() || appends.array.starts_with('['), "appends are no array");
   return 0;
