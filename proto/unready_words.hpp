@@ -4,5 +4,7 @@
 namespace cairn::proto {
 
 inline constexpr const char* k_unready_removed = "this node was removed from its cluster";
+inline constexpr const char* k_unready_disk_full =
+    "the disk is full: appends are refused, reads still work";
 
 }  // namespace cairn::proto

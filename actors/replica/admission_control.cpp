@@ -1,6 +1,7 @@
 #include "actors/replica/admission_control.hpp"
 
 #include "actors/replica/log_clock.hpp"
+#include "proto/unready_words.hpp"
 
 #include <fmt/format.h>
 
@@ -10,6 +11,7 @@ admission_control::admission_control(const log_limits& limits)
     : waiting_readers(limits.waiting_readers_max),
       cold_reads(limits.cold_reads_max),
       segment_reads_max(limits.segment_reads_max),
+      disk_turns(limits.disk_turns),
       appends_(limits.queued_appends_max),
       bytes_(limits.queued_bytes_max) {}
 
@@ -46,9 +48,7 @@ std::string admission_control::closed_reason() const {
 std::vector<std::string> admission_control::unready_reasons(std::uint64_t now_ns) const {
   std::vector<std::string> reasons;
   if (auto closed = closed_reason(); !closed.empty()) reasons.push_back(std::move(closed));
-  if (disk_full()) {
-    reasons.emplace_back("the disk is full: appends are refused, reads still work");
-  }
+  if (disk_full()) reasons.emplace_back(proto::k_unready_disk_full);
   if (auto why = stream_counts.get()->unready; !why.empty()) reasons.push_back(std::move(why));
   if (clock_unset.load(std::memory_order_relaxed)) reasons.emplace_back(log_clock::k_not_set);
   const auto since = write_since_ns_.load();

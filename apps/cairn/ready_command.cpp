@@ -6,8 +6,9 @@ namespace cairn::cli {
 
 namespace {
 
-int run_ready(const global_options& global) {
-  return with_response(global, "/readyz", [&](net::log_client&, const std::string& body) {
+int run_ready(const global_options& global, bool in_sync) {
+  const char* const target = in_sync ? "/readyz?check=in-sync" : "/readyz";
+  return with_response(global, target, [&](net::log_client&, const std::string& body) {
     if (!global.quiet) fmt::print("{}\n", body);
     return exit_ok;
   });
@@ -28,11 +29,16 @@ int run_joining(const global_options& global) {
 void add_ready_command(CLI::App& app, const global_options& global, int& code) {
   auto* ready = app.add_subcommand("ready", "Exit with 0 if the node is ready, for health checks");
   ready->footer("Example:\n  cairn --timeout 2 --quiet ready && echo serving\n");
-  const auto* joining =
+  auto* joining =
       ready->add_flag("--joining")
           ->description("Exit with 0 only if the node is empty and waits to join a cluster");
-  ready->callback(
-      [&global, &code, joining] { code = *joining ? run_joining(global) : run_ready(global); });
+  const auto* in_sync =
+      ready->add_flag("--in-sync")
+          ->description("Exit with 0 only if it votes and has caught up; its disk may be full")
+          ->excludes(joining);
+  ready->callback([&global, &code, joining, in_sync] {
+    code = *joining ? run_joining(global) : run_ready(global, in_sync->count() > 0);
+  });
 }
 
 }  // namespace cairn::cli

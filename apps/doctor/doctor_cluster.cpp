@@ -364,8 +364,12 @@ void check_member(const json::object& member, net::log_client& client,
     into.push_back({"ports", weight::note,
                     fmt::format("Cannot reach {} at {} from this machine: {}.", node,
                                 text_in(member, "http"), text.error().detail),
-                    "Check the firewall, --advertise-host and the names in its certificate."});
-    text = client.get("/metrics");  // --server may be this node, behind a forwarded port
+                    "That is normal behind a forwarded port or a load balancer. Otherwise check "
+                    "the firewall, --advertise-host and the names in its certificate."});
+    // A member that refuses these credentials is a problem, so no other one asks in our place.
+    if (!direct || !(*direct)->failure().refused) text = client.get("/metrics?node=" + node);
+    // Releases before 0.8 pass nothing on, but --server may be this node, behind a forwarded port.
+    if (!text) text = client.get("/metrics");
   }
   const scrape of{node, text ? *std::move(text) : ""};
   if (!of.find("cairn_build_info", fmt::format("node=\"{}\"", node))) {

@@ -56,6 +56,8 @@ struct client_options {
   /// Minimum retry time of reads once one has made progress, even if `retry_for` is 0. A node
   /// disconnects readers when it stops, when they stall, and when their token expires.
   std::chrono::milliseconds resume_for{0};
+  /// A name of the whole cluster. Certificates may have it instead of the host in `servers`.
+  std::string cluster_host{};
 };
 
 }  // namespace cairn::net

@@ -133,6 +133,19 @@ class Secured(SecureCase):
         refused = cairn("doctor", *anonymous)
         self.assertEqual((refused.returncode, refused.stdout), (1, b""))
 
+    def test_members_whose_certificates_lack_their_addresses(self):
+        """As in Kubernetes, where addresses change."""
+        n1, files = self.start(), self.certs.dir
+        self.start("--join", n1.ports["peer"], node_id="n2")
+        at = ("-s", f"https://localhost:{n1.http_address[1]}", "--ca", files / "ca.crt",
+              "--cert", files / "admin.crt", "--key", files / "admin.key")
+        (files / "n2.crt").unlink()  # a renewal would keep its names
+        # The short life shows that the doctor has seen the metrics of n2, which n1 must pass on.
+        self.certs.run("certs", "node", "n2", "n2.example", "--renew", "--expires", "3d")
+        expect(*at, certificates="bad", ports="note", unchecked=None)
+        self.certs.run("certs", "node", "n2", "localhost", "--renew")
+        expect(*at, certificates="good", ports=None, unchecked=None)
+
     def test_an_observer_and_a_live_node_that_it_cannot_check(self):
         self.certs.add_to_policy("p, watcher, **, observe")
         n1 = self.start()

@@ -56,6 +56,10 @@ void run_read_record(exchange& x, const request_head& head, std::string_view bod
 std::optional<problem> check_proglog_consume(exchange& x, check_input& in);
 void run_proglog_consume(exchange& x, const request_head& head, std::string_view body);
 
+// last.cpp
+std::optional<problem> check_read_last(exchange& x, check_input& in);
+void run_read_last(exchange& x, const request_head& head, std::string_view body);
+
 // backup.cpp
 std::optional<problem> check_backup(exchange& x, check_input& in);
 void run_backup(exchange& x, const request_head& head, std::string_view body);
@@ -117,6 +121,7 @@ void run_discard(exchange& x, const request_head& head, std::string_view body);
 // health.cpp
 std::optional<problem> check_health(exchange& x, check_input& in);
 void run_livez(exchange& x, const request_head& head, std::string_view body);
+std::optional<problem> check_readyz(exchange& x, check_input& in);
 void run_readyz(exchange& x, const request_head& head, std::string_view body);
 std::optional<problem> check_metrics(exchange& x, check_input& in);
 void run_metrics(exchange& x, const request_head& head, std::string_view body);

@@ -87,20 +87,26 @@ void append_nodes(std::string& out, const cluster_answers& all, const inspect_wr
 
 }  // namespace
 
-std::optional<problem> take_scope(exchange& x, query_reader& query) {
+std::optional<problem> take_node(exchange& x, query_reader& query) {
   const auto node = query.take("node");
   if (node && (node->empty() || node->size() > k_node_id_bytes_max)) {
     return bad_argument(fmt::format("query parameter 'node' has {} bytes: expected 1 to {}",
                                     node->size(), k_node_id_bytes_max));
   }
   if (node) x.parameters.node = *node;
+  return std::nullopt;
+}
+
+std::optional<problem> take_scope(exchange& x, query_reader& query) {
+  if (auto wrong = take_node(x, query)) return wrong;
   const auto cluster = query.take("cluster");
   if (!cluster || *cluster == "false") return std::nullopt;
   if (*cluster != "true") {
     return bad_argument(
         fmt::format("query parameter 'cluster' is '{}': expected true or false", *cluster));
   }
-  if (node) return bad_argument("query parameters 'node' and 'cluster' exclude each other");
+  if (!x.parameters.node.empty())
+    return bad_argument("query parameters 'node' and 'cluster' exclude each other");
   x.parameters.whole_cluster = true;
   return std::nullopt;
 }

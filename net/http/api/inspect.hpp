@@ -19,6 +19,8 @@ inline constexpr std::chrono::milliseconds k_inspect_deadline{3'000};
 /// object's `{` or with a member.
 using inspect_writer = std::function<void(std::string& out, const v1::InspectAnswer& answer)>;
 
+/// Parses ?node= into x.parameters. 400 if it is invalid.
+[[nodiscard]] std::optional<problem> take_node(exchange& x, query_reader& query);
 /// Parses ?node= and ?cluster= into x.parameters. 400 if one is invalid or both are given.
 [[nodiscard]] std::optional<problem> take_scope(exchange& x, query_reader& query);
 

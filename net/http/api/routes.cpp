@@ -25,6 +25,7 @@ constexpr auto k_routes = std::to_array<route>({
     {post, "/", append, check_proglog_produce, run_proglog_produce, k_pipelined | k_names_log},
     {post, "/v1/append", subject, check_append_many, run_append_many, k_pipelined},
     {get, "/v1/log/records", subject, check_read_log, run_read_range},
+    {get, "/v1/log/last", subject, check_read_last, run_read_last},
     {post, "/v1/subscriptions/{name}/pull", subject, check_consumer_change, run_pull},
     {post, "/v1/subscriptions/{name}/ack", subject, check_ack, run_ack},
 
@@ -61,6 +62,8 @@ constexpr auto k_routes = std::to_array<route>({
     {del, "/v1/subscriptions/{name}", subject, check_consumer_change, run_remove_subscription},
     {get, "/v1/subscriptions/{name}/pending", subject, check_pending, run_pending},
     {post, "/v1/subscriptions/{name}/resume", subject, check_consumer_change, run_resume},
+    {post, "/v1/subscriptions/{name}/seek", subject, check_consumer_change, run_seek},
+    {post, "/v1/subscriptions/{name}/redrive", subject, check_consumer_change, run_redrive},
     {get, "/v1/log/cursors", subject, check_consumers, run_describe_log_cursors},
     {get, "/v1/log/cursors/{name}", subject, check_consumers, run_describe_log_cursors},
     {put, "/v1/log/cursors/{name}", subject, check_consumer_change, run_set_log_cursor},
@@ -94,7 +97,7 @@ constexpr auto k_routes = std::to_array<route>({
     {get, "/metrics", observe, check_metrics, run_metrics, k_vital},
 
     {get, "/livez", open, check_health, run_livez, k_vital},
-    {get, "/readyz", open, check_health, run_readyz, k_vital},
+    {get, "/readyz", open, check_readyz, run_readyz, k_vital},
     {get, "/openapi.json", open, check_json_only, run_openapi},
     {get, "/ui/", open, check_ui, run_ui},
     {get, "/ui/{file}", open, check_ui, run_ui},
