@@ -24,8 +24,10 @@ cairn_library(streams
     state/topic_table.cpp
     streams/consumer_lists.cpp
     streams/consumer_search.cpp
+    streams/redrive_search.cpp
     streams/kafka_lists.cpp
     streams/pack_reader.cpp
+    streams/last_search.cpp
     streams/pack_search.cpp
     streams/run_search.cpp
     streams/stream_backup.cpp
@@ -78,6 +80,7 @@ cairn_library(replica
     replica/replica_reads.cpp
     replica/replica_room.cpp
     replica/replica_time.cpp
+    subscriptions/answer_watch.cpp
     subscriptions/chore_runner.cpp
     subscriptions/dead_letters.cpp
     subscriptions/dispatcher.cpp

@@ -55,7 +55,7 @@ cairn_library(net
     http/api/consumers.cpp http/api/first_release_routes.cpp http/api/groups.cpp
     http/api/history.cpp http/api/settings.cpp
     http/api/inspect.cpp http/api/inspect_json.cpp http/api/log_levels.cpp
-    http/api/node_event_stream.cpp http/api/read.cpp http/api/record_response.cpp
+    http/api/last.cpp http/api/node_event_stream.cpp http/api/read.cpp http/api/record_response.cpp
     http/api/recorder.cpp http/api/routes.cpp http/api/streams.cpp http/api/ui.cpp
   DEPS cairn::base cairn::proto cairn::net_auth cairn::net_records cairn::net_http cairn::asio fmt::fmt
     cairn::net_explain cairn::net_openapi cairn::net_trace cairn::net_ui prometheus-cpp::core Threads::Threads

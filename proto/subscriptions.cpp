@@ -1,7 +1,10 @@
 #include "proto/subscriptions.hpp"
 
 #include "storage/base/invalid.hpp"
+#include "storage/base/topic.hpp"
 
+#include <algorithm>
+#include <array>
 #include <charconv>
 
 namespace cairn::proto {
@@ -24,7 +27,12 @@ v1::SubscriptionSettings changed_settings(v1::SubscriptionSettings settings,
     settings.mutable_webhook()->set_concurrency(16);
     settings.mutable_webhook()->set_timeout_ms(15'000);
   }
+  const bool sets_headers = change.webhook().has_sealed_headers();
+  if (sets_headers) settings.mutable_webhook()->clear_header_names();
+  if (change.has_from_position() || change.has_from_time_ms()) settings.clear_from();
   settings.MergeFrom(change);
+  if (sets_headers && change.webhook().sealed_headers().empty())
+    settings.mutable_webhook()->clear_sealed_headers();
   if (settings.dead_letter().empty()) settings.clear_dead_letter();
   if (change.has_webhook() && change.webhook().ByteSizeLong() == 0) settings.clear_webhook();
   return settings;
@@ -36,13 +44,53 @@ status check_range(std::string_view field, std::uint64_t value, std::uint64_t lo
   return invalid("{}: is {}, but must be from {} to {}", field, value, low, high);
 }
 
+v1::SeekOptions start_of(const v1::SubscriptionSettings& settings) {
+  v1::SeekOptions start;
+  if (settings.has_from_position()) start.set_from_position(settings.from_position());
+  if (settings.has_from_time_ms()) start.set_from_time_ms(settings.from_time_ms());
+  if (settings.has_from() || start.ByteSizeLong() == 0) start.set_from(settings.from());
+  return start;
+}
+
+status check_start(const v1::SeekOptions& start) {
+  const std::array given{start.has_from(), start.has_from_position(), start.has_from_time_ms()};
+  if (std::ranges::count(given, true) != 1)
+    return invalid("give exactly one of from, from_position and from_time");
+  if (!v1::SubscriptionSettings::Start_IsValid(start.from()))
+    return invalid("from: expected earliest or latest");
+  return {};
+}
+
+std::string_view daily_use_in(const v1::ConsumerCommand& c) {
+  const v1::SubscriptionRow& row = c.restore().subscription();
+  const v1::SubscriptionSettings& settings = c.has_create()   ? c.create().settings()
+                                             : c.has_change() ? c.change().settings()
+                                                              : row.settings();
+  if (settings.has_from_position()) return "from_position";
+  if (settings.has_from_time_ms()) return "from_time";
+  if (settings.has_due_header()) return "due_header";
+  if (settings.webhook().has_sealed_headers()) return "webhook.headers";
+  if (!topic_of_prefix(c.has_cursor() ? c.cursor().change().prefix() : settings.prefix()).empty())
+    return "a prefix for a whole topic";
+  if (c.has_seek() || row.from_ms() != 0 || row.splits_run()) return "a seek";
+  if (c.has_redrive() || std::ranges::any_of(c.restore().ranges(), &v1::RangeRow::redriven))
+    return "a redrive";
+  const auto delays = [](const v1::Ack& ack) { return ack.action() == v1::Ack::DELAY; };
+  return std::ranges::any_of(c.acknowledge().acks(), delays) ? "the action delay" : "";
+}
+
 status check_settings(const v1::SubscriptionSettings& settings) {
   constexpr std::uint64_t k_concurrency_max = 256;
   constexpr std::uint64_t k_timeout_ms_max = 300'000;
+  constexpr std::size_t k_due_header_bytes_max = 255;
   if (settings.has_stream() == settings.has_prefix())
     return invalid("give either stream or prefix; the prefix \"\" selects all streams");
-  if (!v1::SubscriptionSettings::Start_IsValid(settings.from()))
-    return invalid("from: expected earliest or latest");
+  if (auto good = check_start(start_of(settings)); !good) return good;
+  if (const std::string& name = settings.due_header();
+      settings.has_due_header() && (name.empty() || name.size() > k_due_header_bytes_max)) {
+    return invalid("due_header: expected the name of a header, of 1 to {} bytes",
+                   k_due_header_bytes_max);
+  }
   if (!v1::SubscriptionSettings::Order_IsValid(settings.order()))
     return invalid("order: expected stream or none");
   for (status good : {check_range("lease_ms", settings.lease_ms(), k_lease_ms_min, k_lease_ms_max),
@@ -68,7 +116,15 @@ status check_settings(const v1::SubscriptionSettings& settings) {
 
 bool selects(const v1::SubscriptionSettings& settings, std::string_view stream) {
   if (!settings.has_prefix()) return stream == settings.stream();
-  return stream.starts_with(settings.prefix()) && !stream.starts_with('_');
+  return prefix_selects(settings.prefix(), stream) && !stream.starts_with('_');
+}
+
+void hide_secrets(v1::Subscription& about) {
+  about.clear_salt();
+  about.clear_tenant();
+  if (!about.settings().has_webhook()) return;
+  about.mutable_settings()->mutable_webhook()->clear_headers();
+  about.mutable_settings()->mutable_webhook()->clear_sealed_headers();
 }
 
 std::string short_error(std::string_view text) {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "actors/state/subscription.hpp"
+#include "storage/base/topic.hpp"
 
 #include <map>
 
@@ -24,8 +25,7 @@ public:
 
   /// The group of these settings, which is added if it is missing. Its address never changes.
   group& of(const v1::SubscriptionSettings& settings) {
-    auto& groups = settings.has_prefix() ? by_prefix_ : by_stream_;
-    const auto [found, added] = groups.try_emplace(proto::selector_of(settings));
+    const auto [found, added] = groups_of(settings).try_emplace(key_of(settings));
     if (added) link_prefixes();
     return found->second;
   }
@@ -36,7 +36,7 @@ public:
     own.members.erase(member);
     own.caught_up.erase(member);
     if (!own.members.empty()) return;
-    (settings.has_prefix() ? by_prefix_ : by_stream_).erase(proto::selector_of(settings));
+    groups_of(settings).erase(key_of(settings));
     link_prefixes();
   }
 
@@ -44,15 +44,31 @@ public:
   template <class Visit>
   void for_each(std::string_view stream, Visit visit) {
     if (const auto found = by_stream_.find(stream); found != by_stream_.end()) visit(found->second);
+    if (stream.starts_with('_')) return;
+    if (!by_topic_.empty()) {
+      const auto found = by_topic_.find(first_partition_of(stream));
+      if (found != by_topic_.end()) visit(found->second);
+    }
     const auto after = by_prefix_.upper_bound(stream);
-    if (after == by_prefix_.begin() || stream.starts_with('_')) return;
+    if (after == by_prefix_.begin()) return;
     // Every prefix of the stream is also a prefix of the last one that does not sort after it.
     for (group* g = &std::prev(after)->second; g != nullptr; g = g->shorter_) {
-      if (stream.starts_with(g->prefix_)) visit(*g);
+      if (prefix_selects(g->prefix_, stream)) visit(*g);
     }
   }
 
 private:
+  using groups = std::map<std::string, group, std::less<>>;
+
+  groups& groups_of(const v1::SubscriptionSettings& settings) {
+    if (!settings.has_prefix()) return by_stream_;
+    return topic_of_prefix(settings.prefix()).empty() ? by_prefix_ : by_topic_;
+  }
+  static std::string key_of(const v1::SubscriptionSettings& settings) {
+    const std::string_view topic = topic_of_prefix(settings.prefix());
+    return topic.empty() ? proto::selector_of(settings) : std::string(topic);
+  }
+
   void link_prefixes() {
     group* previous = nullptr;
     for (auto& [prefix, g] : by_prefix_) {
@@ -63,8 +79,9 @@ private:
     }
   }
 
-  std::map<std::string, group, std::less<>> by_prefix_;
-  std::map<std::string, group, std::less<>> by_stream_;
+  groups by_prefix_;
+  groups by_topic_;
+  groups by_stream_;
 };
 
 }  // namespace cairn::actors

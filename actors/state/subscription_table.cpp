@@ -10,16 +10,23 @@ using v1::ConsumerCommand;
 
 /// Leases get no more extra time than this after an outage.
 constexpr std::uint64_t k_grace_ms_max = 60'000;
+/// Delays are announced this early, which is longer than an idle leader sleeps by default.
+constexpr std::uint64_t k_alarm_ahead_ms = 150;
+/// Delays that end within this time share a tick.
+constexpr std::uint64_t k_alarm_step_ms = 20;
 
 append_outcome outcome_of(const status& done) {
   if (done) return {};
   return {.code = done.code(), .detail = done.error().detail};
 }
 
-bool has_selected_stream(const stream_state& streams, const v1::SubscriptionSettings& settings) {
-  const std::string_view selector = proto::selector_of(settings);
-  const auto first = streams.streams().lower_bound(selector);
-  return first != streams.streams().end() && (*first)->name.starts_with(selector);
+std::vector<std::uint64_t> alarms_for(const range_table::queue& delayed, std::uint64_t now_ms) {
+  std::vector<std::uint64_t> alarms;
+  for (auto it = delayed.lower_bound({now_ms + 1, 0});
+       it != delayed.end() && it->first <= now_ms + k_alarm_ahead_ms;
+       it = delayed.lower_bound({alarms.back(), 0}))
+    alarms.push_back((it->first / k_alarm_step_ms + 1) * k_alarm_step_ms);
+  return alarms;
 }
 
 /// The name of a setting. Empty: they are equal.
@@ -27,7 +34,9 @@ std::string_view first_difference(const v1::SubscriptionSettings& a,
                                   const v1::SubscriptionSettings& b) {
   if (a.has_prefix() != b.has_prefix() || proto::selector_of(a) != proto::selector_of(b))
     return b.has_prefix() ? "prefix" : "stream";
-  if (a.from() != b.from()) return "from";
+  if (proto::start_of(a).SerializeAsString() != proto::start_of(b).SerializeAsString())
+    return b.has_from_position() ? "from_position" : b.has_from_time_ms() ? "from_time" : "from";
+  if (a.due_header() != b.due_header()) return "due_header";
   if (a.order() != b.order()) return "order";
   if (a.lease_ms() != b.lease_ms()) return "lease_ms";
   if (a.max_attempts() != b.max_attempts()) return "max_attempts";
@@ -88,7 +97,8 @@ append_outcome subscription_table::apply(const ConsumerCommand& c, subject_id wh
   if (const status done = run(*s, c, at); !done) return outcome_of(done);
   note_touched(id, at.position);
   file(*s);
-  if (c.has_change() || s->is_behind() || s->ranges().first(v1::PendingRow::READY) != nullptr)
+  if (c.has_change() || s->is_behind() || s->ranges().first(v1::PendingRow::READY) != nullptr ||
+      !s->ranges().suspects().empty())
     changed.push_back(proto::change_hash_of(c.name()));
   return {};
 }
@@ -135,6 +145,12 @@ status subscription_table::run(subscription& s, const ConsumerCommand& c, const 
     s.tick(c.tick(), at);
   } else if (c.has_resume()) {
     s.resume(c.resume(), at);
+  } else if (c.has_seek()) {
+    if (auto done = s.seek(c.seek(), at); !done) return done;
+    selectors_.of(s.settings()).caught_up.erase(s.id);
+    *at.answer.mutable_subscription() = s.describe(at.position);
+  } else if (c.has_redrive()) {
+    return s.redrive(c.redrive(), at);
   } else if (c.has_counted()) {
     s.take_count(c.counted(), at);
   } else {
@@ -153,6 +169,10 @@ append_outcome subscription_table::create(const ConsumerCommand& c, subject_id w
     // Workers create their subscription when they start, and a pause must not stop that.
     if (!c.create().settings().has_paused())
       row.mutable_settings()->set_paused(known->settings().paused());
+    if (const std::string& sealed = known->settings().webhook().sealed_headers();
+        std::ranges::any_of(c.create().same_headers(),
+                            [&](const std::string& tag) { return sealed.starts_with(tag); }))
+      row.mutable_settings()->mutable_webhook()->set_sealed_headers(sealed);
     if (const auto other = first_difference(known->settings(), settings); !other.empty()) {
       return {
           .code = errc::already_exists,
@@ -172,15 +192,12 @@ append_outcome subscription_table::create(const ConsumerCommand& c, subject_id w
   if (auto refused = over_share(shares_, who, 1, by_id_.size(), proto::k_subscriptions_max))
     return *std::move(refused);
 
-  const bool has_past = settings.from() == v1::SubscriptionSettings::EARLIEST &&
-                        has_selected_stream(at.streams, settings);
+  if (const status good = start_at(proto::start_of(settings), row, at); !good)
+    return outcome_of(good);
   row.set_name(c.name());
   if (settings.has_webhook()) row.set_salt(c.create().salt());
   row.set_owner(who);
   row.set_created_ms(static_cast<unix_ms>(at.time_ms));
-  row.set_position(has_past ? at.streams.dead_below().value() : at.position);
-  row.set_match_end(at.position);
-  row.set_counted(row.position() >= at.position);
   // Receivers of webhooks tell records apart by this id, so it should differ between clusters too.
   std::uint64_t id = checksum64(as_byte_span(c.name()), at.position ^ (at.time_ms << 20U));
   while ((id &= k_setting_max) == 0 || by_id_.contains(id))
@@ -272,22 +289,24 @@ void subscription_table::removed(std::string_view stream, std::uint64_t stream_i
 }
 
 subscription_chores subscription_table::find_chores(unix_ms log_ms, const lease_grace& grace) {
-  subscription_chores chores;
+  subscription_chores chores{.due = {}, .log_ms = static_cast<std::uint64_t>(log_ms)};
   std::erase_if(with_chores_, [&](std::uint64_t id) {
     const subscription& s = *by_id_.at(id);
     bool waits = false;
     const auto is_due = [&](range_state state) {
       const range* const first = s.ranges().first(state);
       waits |= first != nullptr;
-      return first != nullptr && first->rank <= static_cast<std::uint64_t>(log_ms);
+      return first != nullptr && first->rank <= chores.log_ms;
     };
     const bool ends_leases =
         is_due(v1::PendingRow::LEASED) &&
         grace.since_ms >= std::min({grace.outage_ms, s.settings().lease_ms(), k_grace_ms_max});
     const bool delayed = is_due(v1::PendingRow::DELAYED);
     const bool ticks = is_due(v1::PendingRow::DYING) || delayed || ends_leases;
-    if (ticks || !s.is_counted())
-      chores.due.push_back({{s.name(), id}, ticks, ends_leases, !s.is_counted()});
+    auto alarms = alarms_for(s.ranges().in(v1::PendingRow::DELAYED), chores.log_ms);
+    if (ticks || !s.is_counted() || !alarms.empty())
+      chores.due.push_back(
+          {{s.name(), id}, ticks, ends_leases, !s.is_counted(), std::move(alarms)});
     return !waits && s.is_counted();
   });
   return chores;

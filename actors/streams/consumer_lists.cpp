@@ -1,5 +1,7 @@
 // Describes subscriptions and cursors, with their lag.
 #include "actors/state/log_cursor_table.hpp"
+#include "actors/state/selected_streams.hpp"
+#include "actors/state/topic_table.hpp"
 #include "actors/streams/consumer_search.hpp"
 #include "storage/base/invalid.hpp"
 
@@ -56,6 +58,30 @@ v1::PendingRow pending_row(const stream_state& state, const range& r) {
   if (r.state != v1::PendingRow::PARKED) row.set_due_ms(static_cast<unix_ms>(r.rank));
   if (const std::string text = r.live_error(state); !text.empty()) row.set_last_error(text);
   return row;
+}
+
+/// Says so if a subscription probably selects less than its author meant. Empty: it does not.
+std::string selection_warning(const stream_state& state, const v1::SubscriptionSettings& settings,
+                              const consumer_page& page) {
+  const std::string& name = proto::selector_of(settings);
+  if (settings.has_prefix()) {
+    if (name.empty() || selects_any(state, name)) return {};
+    const std::string_view topic = topic_of_prefix(name);
+    return topic.empty() ? fmt::format("No stream starts with {} yet.", name)
+                         : fmt::format("There is no topic {} yet.", topic);
+  }
+  if (const auto* const s = state.find(name)) {
+    const std::uint32_t partitions = state.topics().partitions_of(s->id);
+    if (partitions <= 1) return {};
+    return fmt::format(
+        "The stream {0} is only partition 0 of a topic with {1} partitions. To get all of them, "
+        "subscribe to the prefix {0}~ instead.",
+        name, partitions);
+  }
+  const std::string folder = name + '/';
+  if (selects_any(state, folder) && is_shown(page, folder, true))
+    return fmt::format("{}: no such stream yet; did you mean the prefix {}?", name, folder);
+  return fmt::format("{}: no such stream yet.", name);
 }
 
 /// A time that the stream's first record from `from` on is not older than, without the bucket. A
@@ -116,7 +142,7 @@ result<std::optional<consumer_search::oldest_record>> consumer_search::first_sel
         shortest_ms = std::min(shortest_ms, own_ms);
     }
     if (shortest_ms != UINT64_MAX) reply_.set_retention_ms(shortest_ms);
-    return {oldest_record{0, 0, time_ms}};
+    return {oldest_record{0, 0, std::max(time_ms, where.from_ms)}};
   }
   if (!next) return next.error();
   if (!found && *next < where.end) found = {0, 0, scanned_ms_};
@@ -139,7 +165,7 @@ status consumer_search::find_lag(v1::Subscription& about) {
           if (ranges.size() > k_oldest_ranges_max) break;
           ranges.push_back(*s.ranges().find(id));
         }
-        if (s.is_behind()) unscanned = {s.position(), s.match_end()};
+        if (s.is_behind()) unscanned = unscanned_of(s);
         in_ranges = s.ranges().records();
         return status();
       });
@@ -178,7 +204,9 @@ status consumer_search::list_subscriptions(const subscriptions_query& query) {
   v1::SubscriptionList& list = *reply_.mutable_subscriptions();
   status found = streams_.with_state([&](const stream_state& state, const auto&) -> status {
     const auto add = [&](const subscription& s) {
-      *list.add_subscriptions() = s.describe(state.applied().next_position.value());
+      v1::Subscription& about = *list.add_subscriptions() =
+          s.describe(state.applied().next_position.value());
+      if (query.with_lag) about.set_warning(selection_warning(state, s.settings(), query.page));
       return true;
     };
     if (query.name.empty()) {

@@ -1,6 +1,7 @@
 // Finds the records that a subscription has not reached yet.
 #include "actors/streams/consumer_search.hpp"
 
+#include "actors/state/selected_streams.hpp"
 #include "proto/cluster_version.hpp"
 
 #include <boost/unordered/unordered_flat_map.hpp>
@@ -49,24 +50,29 @@ consumer_search::later_streams consumer_search::streams_from(
   later_streams found;
   const std::string_view selector = proto::selector_of(selection);
   streams_.with_state([&](const stream_state& state, const auto& tables) {
-    auto it = state.streams().lower_bound(selector);
-    for (std::size_t i = 0; it != state.streams().end() && (*it)->name.starts_with(selector);
-         ++i, ++it) {
-      found.complete = i < k_look_rows;
-      if (!found.complete || (i > 0 && !selection.has_prefix())) break;
-      if ((*it)->last_position < position || !proto::selects(selection, (*it)->name)) continue;
-      stream_view s = view_of(state, **it, tables);
-      s.floor.position = std::max(s.floor.position, position);
-      if (s.floor.offset < (*it)->next_offset) found.views.push_back(std::move(s));
-    }
+    std::size_t seen = 0;
+    visit_selected(state, selector, {}, [&](const stream_state::stream& one) {
+      found.complete = seen++ < k_look_rows;
+      if (!found.complete) return false;
+      if (one.last_position >= position && proto::selects(selection, one.name)) {
+        stream_view s = view_of(state, one, tables);
+        s.floor.position = std::max(s.floor.position, position);
+        if (s.floor.offset < one.next_offset) found.views.push_back(std::move(s));
+      }
+      return selection.has_prefix();
+    });
   });
   return found;
 }
 
 result<std::uint64_t> consumer_search::skip_packs(const v1::SubscriptionSettings& selection,
-                                                  const table_view& tables,
-                                                  std::uint64_t position) {
-  if (tables.number_of(position) >= tables.pack_count()) return position;
+                                                  const table_view& tables, const stretch& where) {
+  std::uint64_t position = where.from;
+  for (std::size_t pack = tables.number_of(position); where.from_ms != 0 &&
+                                                      pack < tables.pack_count() &&
+                                                      !tables.needs_bucket(pack, where.from_ms);)
+    position = tables.begin_of(++pack);
+  if (where.splits_run || tables.number_of(position) >= tables.pack_count()) return position;
   if (cached_only_) return error{errc::would_block, "the search may be slow"};
   const later_streams later = streams_from(selection, position);
   const std::uint64_t packs_end = tables.begin_of(tables.pack_count());
@@ -85,7 +91,7 @@ result<std::uint64_t> consumer_search::scan(const v1::SubscriptionSettings& sele
   if (!selection.has_prefix()) return look_up(selection.stream(), where, visit);
   const auto held = streams_.tables();
   const table_view tables(*held);
-  const auto start = skip_packs(selection, tables, where.from);
+  const auto start = skip_packs(selection, tables, where);
   if (!start) return start.error();
   std::uint64_t next = *start;
   const std::size_t first_table = tables.number_of(next);
@@ -103,7 +109,7 @@ result<std::uint64_t> consumer_search::scan(const v1::SubscriptionSettings& sele
                              tables.number_of(where.end) + 1, tables.pack_count()});
       fetch_first_runs(tables, table, fetched_to);
     }
-    const status read = scan_table(tables, table, next, 0, step);
+    const status read = scan_table(tables, table, next, where.from_ms, step);
     // A pack that cannot be read must not hide those before it.
     if (read.code() == errc::unavailable && next > where.from) break;
     if (!read) return read.error();
@@ -141,9 +147,21 @@ result<std::uint64_t> consumer_search::look_up(const std::string& stream, stretc
     where.end = state.applied().next_position.value();
     if (const auto* const s = state.find(stream)) view = view_of(state, *s, tables);
   });
-  if (view.id == 0 || view.last_position < where.from) return where.end;
+  if (view.id == 0) return where.end;
   storage::run_floor from = view.floor;
-  from.position = std::max(from.position, where.from);
+  std::uint64_t position = where.from;
+  if (where.splits_run && position > from.position) {
+    const table_view tables(*view.tables);
+    if (auto read = scan_table(tables, tables.number_of(position), position, 0, 1); !read)
+      return read.error();
+    if (!runs_.empty() && runs_[0].stream == view.id && runs_[0].position < position) {
+      from.offset = std::max(from.offset, runs_[0].offset + position - runs_[0].position);
+      position = runs_[0].position;
+    }
+  }
+  if (view.last_position < position) return where.end;
+  from.position = std::max(from.position, position);
+  from.time_ms = std::max(from.time_ms, where.from_ms);
   const auto first = find_first(view, from);
   if (!first) return first.error();
   if (runs_.empty()) return where.end;
@@ -164,15 +182,21 @@ status consumer_search::find_work(const work_query& query) {
   stretch where;
   status found = with_subscription(key, [&](const stream_state&, const subscription& s) {
     if (auto good = check_puller(s, query.pushes); !good || s.settings().paused()) return good;
+    if (query.worker && !query.on_disk) {
+      const subscription::offer offered = s.offer_for(*query.worker);
+      work.set_ready(offered == subscription::offer::one_suspect ? 1 : 0);
+      if (offered != subscription::offer::ready_ranges) return status();
+    }
     work.set_counts_records(!s.keeps_order());
     work.set_ready(s.keeps_order() ? s.ranges().in(v1::PendingRow::READY).size()
                                    : s.ranges().ready_records());
+    if (!query.worker) work.set_ready(work.ready() + s.ranges().suspects().size());
     // Scans even if enough is ready, or a stream that is always ready would keep new ones out.
     const std::uint64_t enough = std::max<std::uint64_t>(query.leases, k_advance_streams_max);
     if (s.is_behind() && (query.on_disk || s.ranges().in(v1::PendingRow::READY).size() < enough)) {
       key.id = s.id;
       settings = s.settings();
-      where = {s.position(), s.match_end()};
+      where = unscanned_of(s);
     }
     return status();
   });
@@ -247,7 +271,8 @@ status consumer_search::find_advance(const subscription_key& key,
     if (known == nullptr) {
       const subscription* const s = found.state.subscriptions().find(key);
       if (s == nullptr || advance.records_size() == k_advance_streams_max) return false;
-      if (!s->keeps_order() || s->ranges().last_of(found.stream.id) == nullptr) {
+      const range* const last = s->ranges().last_of(found.stream.id);
+      if (!s->keeps_order() || last == nullptr || last->redriven) {
         if (new_ranges >= s->ranges().room()) return false;
         ++new_ranges;
       }
@@ -272,6 +297,7 @@ status consumer_search::find_advance(const subscription_key& key,
   work.set_id(key.id);
   advance.set_from(where.from);
   advance.set_to(*next);
+  advance.set_seeks(where.seeks);
   work.set_ready(work.ready() + (work.counts_records() ? records : new_ranges));
   *work.mutable_advance() = std::move(advance);
   return {};
@@ -285,8 +311,11 @@ status consumer_search::count_backlog(const backlog_query& query) {
   std::uint64_t stream_end = UINT64_MAX;
   status found = with_subscription(query.of, [&](const stream_state& state, const auto& s) {
     settings = s.settings();
+    where.from_ms = s.from_ms();
     if (query.end != 0) return status();
-    where = {s.position(), state.applied().next_position.value()};
+    where = unscanned_of(s);
+    where.end = state.applied().next_position.value();
+    backlog.set_seeks(s.seeks());
     backlog.set_believed(s.unscanned());
     if (const auto* const only = settings.has_prefix() ? nullptr : state.find(settings.stream()))
       stream_end = only->next_offset;

@@ -53,6 +53,8 @@ protected:
   run_search(disk_use disk, read_outcome& out)
       : disk_(disk), cached_only_(disk == disk_use::nothing), out_(out) {}
 
+  /// Fails if the table is in the bucket, and this read may not wait for that.
+  status enter(const table_view& tables, std::size_t table, std::uint64_t time_ms = 0);
   /// Replaces runs_ with the stream's runs in one table.
   status find(const stream_view& s, std::size_t table, const storage::run_floor& from,
               std::size_t count_max);
@@ -103,7 +105,6 @@ private:
     std::size_t stride = SIZE_MAX;  // of the last probes
   };
 
-  status enter(const table_view& tables, std::size_t table, std::uint64_t time_ms = 0);
   /// Lowers `range.high` to the next pack that is readable and has the stream. False: there is
   /// none.
   result<bool> search_below(const stream_view& s, const storage::run_floor& from,
@@ -115,6 +116,15 @@ private:
   bool narrow_packs(const stream_view& s, const storage::run_floor& from,
                     std::uint64_t records_between, table_range& range);
 };
+
+/// Answers last_query (last_search.cpp). Waits for the disk.
+[[nodiscard]] status read_last(const applied_streams& streams, const storage::log_reader& log,
+                               const last_query& query, disk_use disk, read_outcome& out);
+
+/// Answers redrive_query (redrive_search.cpp). Waits for the disk, and so must `read`.
+[[nodiscard]] status find_redrive(const applied_streams& streams, const redrive_query& query,
+                                  const std::function<read_outcome(const read_request&)>& read,
+                                  disk_use disk, read_outcome& out);
 
 /// Answers saved_streams_query and saved_runs_query (stream_backup.cpp). Waits for the disk.
 [[nodiscard]] status read_backup_page(const applied_streams& streams,

@@ -31,7 +31,7 @@ void add_log_frame(read_reply& reply, std::string_view prefix, run r, shared_byt
   if (r.stream == storage::k_event_stream) {
     std::vector<proto::command> event;
     if (byte_span all = bytes.span();
-        !proto::next_write(all, event) || !event[0].stream.starts_with(prefix))
+        !proto::next_write(all, event) || !prefix_selects(prefix, event[0].stream))
       return;
     label.stream = event[0].stream;
   }
@@ -61,6 +61,9 @@ void stop_at_loss(read_outcome& out) {
   frames.erase(lost, frames.end());
 }
 
+read_outcome attempt(const applied_streams& streams, const storage::log_reader& log,
+                     const read_request& request, disk_use disk);
+
 /// One read.
 class reading : run_search {
 public:
@@ -71,6 +74,8 @@ public:
   status answer(const read_request& request) {
     if (const auto* query = request.as<records_query>()) return read_records(*query);
     if (const auto* query = request.as<log_query>()) return read_log(*query);
+    if (const auto* query = request.as<last_query>())
+      return read_last(streams_, log_, *query, disk_, out_);
     if (const auto* query = request.as<set_query>()) return find_ready(*query);
     if (const auto* query = request.as<stream_query>()) return describe(*query);
     if (const auto* query = request.as<list_query>()) return list_streams(*query);
@@ -81,7 +86,13 @@ public:
                          s);
     }
     if (auto done = consumer_search(streams_, disk_, out_).answer(request)) return *done;
-    if (cached_only_) return error{errc::would_block, "reading a backup page may be slow"};
+    if (cached_only_) return error{errc::would_block, "the read may be slow"};
+    if (const auto* query = request.as<redrive_query>()) {
+      const auto read = [this](const read_request& letters) {
+        return attempt(streams_, log_, letters, std::max(disk_, disk_use::records));
+      };
+      return find_redrive(streams_, *query, read, disk_, out_);
+    }
     return read_backup_page(streams_, log_, request, disk_, out_);
   }
 
@@ -328,7 +339,7 @@ private:
     streams_.with_state([&](const stream_state& state, const auto&) {
       for (const run& r : runs_) {
         const auto* const s = state.find(r.stream);
-        if (s != nullptr && !s->name.starts_with(query.prefix)) continue;
+        if (s != nullptr && !prefix_selects(query.prefix, s->name)) continue;
         const auto floor = state.floor_if_live(r);
         if (!floor) continue;
         const std::uint64_t skipped = records_below(

@@ -1,6 +1,7 @@
 #include "apps/backup/consumer_restore.hpp"
 
 #include "storage/base/checksum.hpp"
+#include "storage/base/topic.hpp"
 
 #include <fmt/format.h>
 
@@ -14,8 +15,10 @@ status send_consumer(const cluster_access& cluster, const v1::ConsumerCommand& c
 }
 
 bool has_name_with(const name_set& names, const std::string& prefix) {
+  const std::string topic(topic_of_prefix(prefix));
+  if (!topic.empty() && names.contains(topic)) return true;
   const auto first = names.lower_bound(prefix);
-  return first != names.end() && first->starts_with(prefix);
+  return first != names.end() && prefix_selects(prefix, *first);
 }
 
 /// The ranges of each subscription, with the cluster's stream ids and only the restored records.

@@ -20,6 +20,7 @@ namespace {
 constexpr std::uint64_t k_page_records = 10'000;
 constexpr std::uint64_t k_tail_records = 10;
 constexpr std::chrono::seconds k_long_poll{10};
+constexpr std::string_view k_from_last = "last";
 constexpr std::uint64_t k_no_limit = ~std::uint64_t{0};
 
 struct read_options {
@@ -156,23 +157,39 @@ result<log_place> open_log_cursor(net::log_client& client, const read_options& o
   return log_place{{*position}, place->prefix};
 }
 
+// Prints no more than `left` records, and lowers it. Returns where the log continues after them.
+result<log_place> print_last(net::log_client& client, const std::string& prefix,
+                             record_printer& printer, std::uint64_t& left) {
+  const auto position = client.read_last(prefix, [&](const net::stored_record& record) {
+    printer.print(record);
+    return --left > 0;
+  });
+  if (!position) return position.error();
+  return log_place{{*position}, prefix};
+}
+
 // With --cursor it prints a page and then moves the cursor, so a crash repeats at most one page.
 int read_whole_log(net::log_client& client, const read_options& options, const start_option& given,
                    const global_options& global) {
+  output out;
+  record_printer printer(options.format, out);
+  auto left = options.limit;
+  const bool from_last = options.from == k_from_last;
   const auto place =
-      (options.cursor.empty() ? place_in_log : open_log_cursor)(client, options, given);
+      from_last ? print_last(client, options.prefix.value_or(""), printer, left)
+                : (options.cursor.empty() ? place_in_log : open_log_cursor)(client, options, given);
+  out.flush();
+  if (from_last && !options.follow) left = 0;
   if (!place) return report_failure(client, place.error(), global);
   const net::read_from& start = place->from;
   const auto saver = options.cursor.empty() ? nullptr : open_saver(client, global);
   if (!options.cursor.empty() && !saver) return exit_usage;
   auto saved = start.offset;
-  output out;
-  record_printer printer(options.format, out);
   // A reader that leaves after its N records must not end this before the cursor is saved.
   if (options.follow && (!saver || options.limit == k_no_limit)) end_without_reader();
   net::read_call call{.from = start, .linearizable = true};
   std::optional<std::uint64_t> end;
-  for (auto left = options.limit; left > 0;) {
+  while (left > 0) {
     call.limit = std::min(left, k_page_records);
     const auto page = client.read_log(place->prefix, call, [&](const net::stored_record& record) {
       printer.print(record);
@@ -208,24 +225,46 @@ void mention_partitions(net::log_client& client, const std::string& stream) {
   if (count < 2) return;
   std::fflush(stdout);
   print_error(fmt::format(
-      "warning: this is only partition 0 of a Kafka topic with {0} partitions. The {1}", count,
+      "warning: this is only partition 0 of a Kafka topic with {0} partitions. The {1}. To read "
+      "all: cairn read --topic {2}",
+      count,
       count == 2 ? fmt::format("other is the stream {}~1", stream)
-                 : fmt::format("others are the streams {0}~1 to {0}~{1}", stream, count - 1)));
+                 : fmt::format("others are the streams {0}~1 to {0}~{1}", stream, count - 1),
+      stream));
+}
+
+/// Empty: the options fit together.
+std::string read_conflict(const read_options& options) {
+  const bool from_last = options.from == k_from_last;
+  if (options.all) {
+    return from_last && !options.cursor.empty() ? "--from last and --cursor exclude each other; "
+                                                  "leave one of them out"
+                                                : "";
+  }
+  if (options.prefix) return "--prefix requires --all";
+  if (!options.cursor.empty()) return "--cursor requires --all or --topic";
+  if (from_last) return "--from last needs --all. For the last record of one stream: --from -1";
+  return options.follow
+             ? "-f needs --all. To follow one stream: cairn tail -f --stream " + options.stream
+             : "";
 }
 
 int run_read(const read_options& options, const global_options& global) {
-  if (options.follow && !options.all) {
-    print_error(fmt::format("-f needs --all. To follow one stream: cairn tail -f --stream {}",
-                            options.stream));
+  if (const std::string conflict = read_conflict(options); !conflict.empty()) {
+    print_error(conflict);
     return exit_usage;
   }
-  const auto given = parse_start_option(options.from, options.from_time);
+  const auto given = parse_start_option(options.from == k_from_last ? "earliest" : options.from,
+                                        options.from_time);
   if (!given) {
     print_error(given.error().detail);
     return exit_usage;
   }
   auto client = open_client(global);
   if (!client) return exit_usage;
+  if (const std::string topic(topic_of_prefix(options.prefix.value_or("")));
+      !topic.empty() && !global.quiet && client->describe(topic).code() == errc::not_found)
+    print_error(fmt::format("warning: there is no topic {} yet", topic));
   if (options.all) return read_whole_log(*client, options, *given, global);
   const auto start = start_in_stream(*client, options.stream, *given);
   if (!start) return report_failure(*client, start.error(), global);
@@ -377,18 +416,19 @@ void add_read_command(CLI::App& app, const global_options& global, int& code) {
   command->add_option("--limit,-n", options->limit, "Maximum number of records")
       ->transform(whole_number(1, std::uint64_t{1} << 62U))
       ->option_text("COUNT [all]");
-  auto* all = command->add_flag("--all", options->all,
-                                "Read all streams instead of --stream, in commit order, with "
-                                "deletions and trims. --from is then a position");
+  command->add_flag("--all", options->all,
+                    "Read all streams instead of --stream, in commit order, with "
+                    "deletions and trims. --from is then a position, or 'last' for the last record "
+                    "of each stream");
   add_text_option(*command, "--prefix", options->prefix,
-                  "Only streams that start with this. Default: the prefix of the cursor, if any")
-      ->needs(all);
+                  "Only streams that start with this. Default: the prefix of the cursor, if any");
+  const auto* const topic = add_topic_option(
+      *command, options->prefix, "Read all partitions of this Kafka topic; implies --all");
   command
       ->add_option("--cursor", options->cursor,
                    "Start at this cursor on the whole log, and move it past the printed records, "
                    "as 'cairn tail --cursor' does for one stream")
-      ->option_text("NAME")
-      ->needs(all);
+      ->option_text("NAME");
   command->add_flag("--follow,-f", options->follow, "Wait for new records; needs --all");
   add_format(*command, options->format);
   command->footer(
@@ -398,8 +438,13 @@ void add_read_command(CLI::App& app, const global_options& global, int& code) {
       "  cairn read --from-time 2026-11-22T21:00:00Z --format raw > values.ndjson\n"
       "  cairn read --all --prefix orders/ -f\n"
       "  cairn read --all --prefix orders/ --cursor totals\n"
+      "  cairn read --all --prefix devices/ --from last -f\n"
+      "  cairn read --topic orders\n"
       "  cairn read | jq .value.MESSAGE\n");
-  command->callback([options, &global, &code] { code = run_read(*options, global); });
+  command->callback([options, topic, &global, &code] {
+    options->all = options->all || topic->count() > 0;
+    code = run_read(*options, global);
+  });
 }
 
 void add_tail_command(CLI::App& app, const global_options& global, int& code) {

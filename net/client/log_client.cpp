@@ -213,6 +213,30 @@ result<log_summary> log_client::read_log(std::string_view prefix, const read_cal
   return summary;
 }
 
+result<std::uint64_t> log_client::read_last(std::string_view prefix, const record_handler& handler,
+                                            bool linearizable) {
+  stored_record record;
+  status parsed;
+  const auto take = [&](std::string_view object) {
+    parsed = parse_record_object(object, record);
+    return parsed && handler(record);
+  };
+  const read_call usual;
+  for (std::string after;;) {
+    read_mode mode{linearizable && after.empty()};
+    cluster_call page{.request = {}, .to = reader_of(*link_)};
+    page.request.target =
+        fmt::format("/v1/log/last?prefix={}&after={}&limit={}&max_bytes={}{}", url_escaped(prefix),
+                    url_escaped(after), usual.limit, usual.max_bytes, mode.parameters(0));
+    const auto answer = run_read(*link_, page, mode);
+    if (!answer) return answer.error();
+    std::uint64_t position = 0;
+    if (!parse_last_page(answer->body, take, position, after) || !parsed)
+      return invalid_answer(*link_, *answer);
+    if (after.empty()) return position;
+  }
+}
+
 result<read_summary> log_client::read(const read_call& call, const record_handler& handler) {
   const auto from = pinned(*link_, call.stream, call.from, call.linearizable);
   if (!from) return from.error();

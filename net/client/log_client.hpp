@@ -148,9 +148,15 @@ public:
   result<read_summary> read(const read_call& call, const record_handler& handler);
 
   /// Reads one page of all streams that start with `prefix`, in commit order, with their deletions
-  /// and trims. `call.from.offset` is a position; `call.stream` is not used.
+  /// and trims. `call.from.offset` is a position; `call.stream` is not used. The prefix `T~` is the
+  /// topic T with all its partitions.
   result<log_summary> read_log(std::string_view prefix, const read_call& call,
                                const record_handler& handler);
+
+  /// Passes on the last record of each stream with `prefix`, in name order, page after page.
+  /// Returns the position from which read_log() continues without a gap.
+  result<std::uint64_t> read_last(std::string_view prefix, const record_handler& handler,
+                                  bool linearizable = true);
 
   /// Passes on each record once and in order, across failures of nodes, until `handler` returns
   /// false. Fails if the stream is deleted, even if it is created again.

@@ -60,6 +60,20 @@ std::string json_quoted(std::string_view text) {
   return boost::json::serialize(boost::json::string_view(text));
 }
 
+/// Passes on a page's record objects until `take` returns false, which sets `stopped`.
+bool take_page_records(ondemand::document& page, const std::function<bool(std::string_view)>& take,
+                       bool& stopped) {
+  ondemand::array records;
+  if (page["records"].get(records)) return false;
+  for (auto item : records) {
+    ondemand::object record;
+    std::string_view raw;
+    if (item.get(record) || record.raw_json().get(raw)) return false;
+    stopped = stopped || !take(raw.substr(0, raw.rfind('}') + 1));
+  }
+  return true;
+}
+
 }  // namespace
 
 result<std::string> to_record_object(const client_record& record) {
@@ -129,16 +143,27 @@ bool parse_log_page(std::string_view page, const std::function<bool(std::string_
   const simdjson::padded_string text(page);
   ondemand::parser parser;
   ondemand::document document;
-  ondemand::array records;
-  if (parser.iterate(text).get(document) || document["records"].get(records)) return false;
-  for (auto item : records) {
-    ondemand::object record;
-    std::string_view raw;
-    if (item.get(record) || record.raw_json().get(raw)) return false;
-    if (!take(raw.substr(0, raw.rfind('}') + 1))) return true;
-  }
+  bool stopped = false;
+  if (parser.iterate(text).get(document) || !take_page_records(document, take, stopped))
+    return false;
+  if (stopped) return true;
   return !document["next_position"].get(next_position) &&
          !document["end_position"].get(end_position.emplace());
+}
+
+bool parse_last_page(std::string_view page, const std::function<bool(std::string_view)>& take,
+                     std::uint64_t& next_position, std::string& next) {
+  const simdjson::padded_string text(page);
+  ondemand::parser parser;
+  ondemand::document document;
+  bool stopped = false;
+  if (parser.iterate(text).get(document) || !take_page_records(document, take, stopped) ||
+      document["next_position"].get(next_position))
+    return false;
+  std::string_view place;
+  const auto found = stopped ? simdjson::NO_SUCH_FIELD : document["next"].get(place);
+  next = place;
+  return found == simdjson::SUCCESS || found == simdjson::NO_SUCH_FIELD;
 }
 
 }  // namespace cairn::net

@@ -22,4 +22,10 @@ namespace cairn::net {
                                   std::uint64_t& next_position,
                                   std::optional<std::uint64_t>& end_position);
 
+/// The same for a page of last records, but it sets `next_position` in any case. `next` is empty
+/// after the last page, and if `take` has returned false.
+[[nodiscard]] bool parse_last_page(std::string_view page,
+                                   const std::function<bool(std::string_view)>& take,
+                                   std::uint64_t& next_position, std::string& next);
+
 }  // namespace cairn::net

@@ -21,6 +21,9 @@ boost::json::object subscription_object(const subscription_settings& settings) {
   put_if_set(body, "stream", settings.stream);
   put_if_set(body, "prefix", settings.prefix);
   if (settings.from_latest) body["from"] = *settings.from_latest ? "latest" : "earliest";
+  put_if_set(body, "from_position", settings.from_position);
+  put_if_set(body, "from_time", settings.from_time);
+  put_if_set(body, "due_header", settings.due_header);
   if (settings.ordered) body["order"] = *settings.ordered ? "stream" : "none";
   put_if_set(body, "lease_ms", settings.lease_ms);
   put_if_set(body, "max_attempts", settings.max_attempts);
@@ -32,6 +35,11 @@ boost::json::object subscription_object(const subscription_settings& settings) {
   put_if_set(webhook, "url", settings.webhook.url);
   put_if_set(webhook, "concurrency", settings.webhook.concurrency);
   put_if_set(webhook, "timeout_ms", settings.webhook.timeout_ms);
+  if (settings.webhook.headers) {
+    boost::json::object& headers = webhook["headers"].emplace_object();
+    for (const auto& [name, value] : *settings.webhook.headers)
+      headers[name] = value;
+  }
   if (!webhook.empty()) body["webhook"] = std::move(webhook);
   if (settings.webhook.url == "") body["webhook"] = nullptr;
   return body;
@@ -50,9 +58,15 @@ bool flag_of(const boost::json::object& object, std::string_view name) {
 
 subscription_settings subscription_settings_of(const boost::json::object& told) {
   const auto& webhook = object_of(told, "webhook");
+  std::vector<std::string> header_names;
+  for (const auto& name : array_of(webhook, "header_names")) {
+    if (name.is_string()) header_names.emplace_back(name.get_string().c_str());
+  }
   return {.stream = text_if_set(told, "stream"),
           .prefix = text_if_set(told, "prefix"),
-          .from_latest = text_of(told, "from") == "latest",
+          .from_latest = text_if_set(told, "from")
+                             ? std::optional(text_of(told, "from") == "latest")
+                             : std::nullopt,
           .ordered = text_of(told, "order") != "none",
           .lease_ms = number_of(told, "lease_ms"),
           .max_attempts = number_of(told, "max_attempts"),
@@ -61,7 +75,10 @@ subscription_settings subscription_settings_of(const boost::json::object& told) 
           .dead_letter = text_if_set(told, "dead_letter"),
           .paused = flag_of(told, "paused"),
           .webhook = {text_if_set(webhook, "url"), number_of(webhook, "concurrency"),
-                      number_of(webhook, "timeout_ms")}};
+                      number_of(webhook, "timeout_ms"), std::nullopt, std::move(header_names)},
+          .from_position = number_of(told, "from_position"),
+          .from_time = text_if_set(told, "from_time"),
+          .due_header = text_if_set(told, "due_header")};
 }
 
 subscription_summary subscription_of(const boost::json::object& told) {
@@ -85,7 +102,8 @@ subscription_summary subscription_of(const boost::json::object& told) {
           .blocked = flag_of(told, "blocked"),
           .last_error = text_of(told, "last_error"),
           .secret = text_of(told, "secret"),
-          .json = boost::json::serialize(told)};
+          .json = boost::json::serialize(told),
+          .warning = text_of(told, "warning")};
 }
 
 result<subscription_summary> take_subscription(cluster_link& link,
@@ -202,6 +220,24 @@ result<std::uint64_t> subscription::resume(const resume_call& call) {
   const auto rows = number_of(answer_object(answer->body), "resumed");
   if (!rows) return invalid_answer(*link_, *answer, true);
   return *rows;
+}
+
+result<subscription_summary> subscription::seek(const seek_call& to) {
+  const auto body = subscription_object({.from_latest = to.from_latest,
+                                         .from_position = to.from_position,
+                                         .from_time = to.from_time});
+  return take_subscription(*link_, tell_leader(*link_, "POST", path_ + "/seek", body), true);
+}
+
+result<redrive_summary> subscription::redrive(std::uint64_t limit) {
+  const auto answer =
+      tell_leader(*link_, "POST", path_ + "/redrive", boost::json::object{{"limit", limit}});
+  if (!answer) return answer.error();
+  const auto told = answer_object(answer->body);
+  if (!told.contains("redriven")) return invalid_answer(*link_, *answer, true);
+  const auto count = [&](std::string_view name) { return number_of(told, name).value_or(0); };
+  return redrive_summary{count("redriven"), count("missing"), count("next_offset"),
+                         count("end_offset")};
 }
 
 }  // namespace cairn::net

@@ -4,12 +4,17 @@
 
 #include "net/client/log_client.hpp"
 
+#include <map>
+
 namespace cairn::net {
 
 struct webhook_settings {
   std::optional<std::string> url{};  ///< empty: remove the webhook
   std::optional<std::uint64_t> concurrency{};
   std::optional<std::uint64_t> timeout_ms{};
+  /// Only in calls. They replace all earlier ones, and a change of `url` needs them again.
+  std::optional<std::map<std::string, std::string>> headers{};
+  std::vector<std::string> header_names{};  ///< only in answers
 };
 
 /// In a call, a field that is not set gets its default, or keeps its value.
@@ -27,6 +32,25 @@ struct subscription_settings {
   std::optional<std::string> dead_letter{};  ///< a stream; empty: park the record instead
   std::optional<bool> paused{};
   webhook_settings webhook{};
+
+  // These never change either. The first two take the place of `from_latest`.
+  std::optional<std::uint64_t> from_position{};
+  std::optional<std::string> from_time{};   ///< RFC 3339
+  std::optional<std::string> due_header{};  ///< a record waits until the RFC 3339 time in it
+};
+
+/// Set exactly one.
+struct seek_call {
+  std::optional<bool> from_latest{};  ///< false: from the earliest record
+  std::optional<std::uint64_t> from_position{};
+  std::optional<std::string> from_time{};  ///< RFC 3339
+};
+
+struct redrive_summary {
+  std::uint64_t redriven = 0;     ///< records
+  std::uint64_t missing = 0;      ///< records that no longer exist
+  std::uint64_t next_offset = 0;  ///< of the next dead letter to read
+  std::uint64_t end_offset = 0;   ///< of the dead-letter stream
 };
 
 struct subscription_summary {
@@ -49,9 +73,10 @@ struct subscription_summary {
   std::uint64_t expired = 0;
   bool blocked = false;  ///< it has reached the limit of rows, and takes no further streams
   std::string last_error;
-  bool created = false;  ///< only from create(): it did not exist before the last attempt
-  std::string secret;    ///< only from create() and configure(): that of its webhook
-  std::string json;      ///< the complete response
+  bool created = false;   ///< only from create(): it did not exist before the last attempt
+  std::string secret;     ///< only from create() and configure(): that of its webhook
+  std::string json;       ///< the complete response
+  std::string warning{};  ///< it selects no stream yet, or only partition 0 of a topic
 };
 
 struct pull_call {
@@ -76,6 +101,7 @@ enum class ack_action : std::uint8_t {
   retry,   ///< deliver it again after a delay
   dead,    ///< give up now
   extend,  ///< keep the lease for longer
+  delay,   ///< like `retry`, but it uses no attempt
 };
 
 struct lease_ack {
@@ -83,7 +109,7 @@ struct lease_ack {
   ack_action action = ack_action::done;
   /// The records before it are done. `done` gives the others back without using an attempt.
   std::optional<std::uint64_t> next_offset{};
-  std::optional<std::uint64_t> delay_ms{};  ///< only with `retry`
+  std::optional<std::uint64_t> delay_ms{};  ///< with `retry`; required with `delay`
   std::optional<std::uint64_t> lease_ms{};  ///< only with `extend`
   std::string error{};  ///< cut to 512 bytes; bytes that are not UTF-8 become '?'
 };
@@ -151,6 +177,11 @@ public:
   /// Returns the number of rows that are no longer parked. Not retried after an unknown outcome,
   /// because that could skip further records.
   result<std::uint64_t> resume(const resume_call& call = {});
+  /// Drops all rows and leases, and delivers every record from there on. Not retried after an
+  /// unknown outcome, because that could repeat or skip further records.
+  result<subscription_summary> seek(const seek_call& to);
+  /// Delivers the original records of the next dead letters again, up to 1,000. Not retried either.
+  result<redrive_summary> redrive(std::uint64_t limit = 1000);
 
 private:
   cluster_link* link_;

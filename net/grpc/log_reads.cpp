@@ -1,7 +1,8 @@
-// ReadLog and TailLog.
+// ReadLog, TailLog and ReadLast.
 #include "net/grpc/methods.hpp"
 #include "net/service/cursors.hpp"
 #include "net/service/follower.hpp"
+#include "net/service/last_records.hpp"
 #include "net/service/names.hpp"
 #include "proto/cairn/v1/api.pb.h"
 
@@ -92,7 +93,7 @@ struct log_page_reader {
 
 void start_reading_log(call& c, bool follows) {
   v1::ReadLogRequest asked;
-  if (!c.parse(c.take(), asked) || !c.check(check_prefix(asked.prefix()))) return;
+  if (!c.parse(c.take(), asked) || !c.check(check_selection(asked.prefix()))) return;
   log_query query{asked.prefix()};
   if (!take_amounts(c, {asked.limit(), asked.max_bytes(), asked.wait_ms()}, follows, query.page))
     return;
@@ -113,7 +114,53 @@ void start_reading_log(call& c, bool follows) {
   }
 }
 
+void answer_last(call& c, const read_reply& reply, std::uint64_t bytes_max) {
+  using response = v1::ReadLastResponse;
+  std::string out;
+  std::string fields;
+  std::string_view end = reply.resume_after;
+  for (std::size_t i = 0; i < reply.frames.size(); ++i) {
+    const record_frame& frame = reply.frames[i];
+    std::string_view rest = frame.payload.text();
+    fields.clear();
+    if (!put_log_record(fields, frame, 0, rest)) {
+      return c.fail(
+          {errc::corruption, fmt::format("invalid record at position {}", frame.position.value())});
+    }
+    const std::size_t before = out.size();
+    put_bytes(out, response::kRecordsFieldNumber, fields);
+    if (i == 0 || out.size() <= bytes_max) continue;
+    out.resize(before);
+    end = reply.frames[i - 1].stream;
+    break;
+  }
+  put_number(out, response::kNextPositionFieldNumber, reply.searched_to.value());
+  if (!end.empty())
+    put_bytes(out, response::kNextFieldNumber, next_of_last(reply.searched_to, end));
+  c.send_encoded(std::move(out));
+  c.finish();
+}
+
 }  // namespace
+
+void read_last(call& c) {
+  v1::ReadLastRequest asked;
+  read_page page;
+  if (!c.parse(c.take(), asked) ||
+      !take_amounts(c, {asked.limit(), asked.max_bytes()}, false, page))
+    return;
+  const std::uint64_t bytes_max = std::min(page.max_bytes, c.room_bytes());
+  last_query query{
+      .prefix = asked.prefix(), .max_records = page.max_records, .max_bytes = bytes_max};
+  if (!c.check(place_last(query, asked.after())) ||
+      !c.check(c.who.require_all(action::read, query.prefix)))
+    return;
+  c.read({std::move(query), asked.linearizable()}, [&c, bytes_max](const outcome<read_reply>& got) {
+    if (const auto* const reply = std::get_if<read_reply>(&got))
+      return answer_last(c, *reply, bytes_max);
+    c.fail(failure_of_last(std::get<failure>(got)));
+  });
+}
 
 void read_log(call& c) {
   start_reading_log(c, false);

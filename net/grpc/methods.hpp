@@ -32,6 +32,7 @@ void put_stored_record(std::string& out, record_offset offset, unix_ms timestamp
 // log_reads.cpp
 void read_log(call& c);
 void tail_log(call& c);
+void read_last(call& c);
 
 // consumers.cpp
 void create_subscription(call& c);
@@ -43,6 +44,8 @@ void pull(call& c);
 void acknowledge(call& c);
 void list_pending(call& c);
 void resume(call& c);
+void seek(call& c);
+void redrive(call& c);
 void set_log_cursor(call& c);
 void delete_log_cursor(call& c);
 void get_log_cursor(call& c);

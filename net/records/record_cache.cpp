@@ -132,9 +132,22 @@ record_offset record_text::after(record_offset offset) const {
 }
 
 std::string_view record_text::of(record_offset offset) const {
-  const std::size_t i = number_of(offset);
-  const std::size_t begin = i == 0 ? 0 : ends[i - 1];
-  return std::string_view(text).substr(begin, ends[i] - begin);
+  return at(number_of(offset));
+}
+
+std::string_view record_text::at(std::size_t number) const {
+  const std::size_t begin = number == 0 ? 0 : ends[number - 1];
+  return std::string_view(text).substr(begin, ends[number] - begin);
+}
+
+// format_log() writes the name before anything that a client has sent, and it needs no escapes.
+std::string_view record_text::stream_at(std::size_t number) const {
+  constexpr std::string_view k_field = R"("stream":")";
+  std::string_view rest = at(number);
+  const std::size_t field = rest.find(k_field);
+  CAIRN_CHECK(field != std::string_view::npos, "record {} of a text names no stream", number);
+  rest.remove_prefix(field + k_field.size());
+  return rest.substr(0, rest.find('"'));
 }
 
 struct record_cache::entry : record_text, std::enable_shared_from_this<entry> {

@@ -32,7 +32,8 @@ struct record_text {
   std::string text;
   std::string content_type;  ///< of the first record, for read_format::bytes
 
-  // Only for reads of the whole log. Offsets are then positions, and have gaps.
+  // Only for reads of the whole log. Offsets are then positions, and have gaps. Last records are in
+  // name order, so they can be found only by their number.
   std::vector<record_offset> positions;
   record_offset searched_to;
 
@@ -42,6 +43,10 @@ struct record_text {
   [[nodiscard]] bool has(record_offset offset) const { return number_of(offset) < ends.size(); }
   /// @pre has(offset)
   [[nodiscard]] std::string_view of(record_offset offset) const;
+  /// The record with this number in `ends`.
+  [[nodiscard]] std::string_view at(std::size_t number) const;
+  /// The name of its stream. @pre this is from a read of the whole log.
+  [[nodiscard]] std::string_view stream_at(std::size_t number) const;
 
 private:
   [[nodiscard]] std::size_t number_of(record_offset offset) const;

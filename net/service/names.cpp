@@ -24,6 +24,15 @@ std::optional<failure> check_prefix(std::string_view prefix, std::string_view wh
                                   prefix.ends_with('*') ? "; leave out the *" : ""));
 }
 
+std::optional<failure> check_selection(std::string_view prefix) {
+  if (is_stream_name(topic_of_prefix(prefix))) return std::nullopt;
+  const std::string_view topic = first_partition_of(prefix);
+  if (topic == prefix || !is_stream_name(topic)) return check_prefix(prefix);
+  return bad_argument(fmt::format(
+      "invalid prefix '{}': that is one partition; name it as a stream, or use '{}~' for all",
+      prefix, topic));
+}
+
 std::optional<failure> check_node_id(std::string_view field, std::string_view text) {
   const auto letter_or_digit = [](char c) {
     return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9');

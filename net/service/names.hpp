@@ -11,6 +11,8 @@ namespace cairn::net {
 /// Fails unless a valid name can start with `prefix`.
 [[nodiscard]] std::optional<failure> check_prefix(std::string_view prefix,
                                                   std::string_view what = "prefix");
+/// The same for the prefix of a reader or a subscription, which may be a whole topic, `T~`.
+[[nodiscard]] std::optional<failure> check_selection(std::string_view prefix);
 [[nodiscard]] std::optional<failure> check_node_id(std::string_view field, std::string_view text);
 
 /// Keys and producer ids have at most this many characters, all of them visible ASCII.

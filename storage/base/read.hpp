@@ -70,6 +70,18 @@ struct log_query {
   bool operator==(const log_query&) const = default;
 };
 
+/// The last record before a position, of each stream with a prefix, by name. If that record is
+/// gone, the stream's oldest live one stands in. The reply has a frame for each record, the
+/// position in `searched_to`, and `resume_after` if streams are left. It may have no frames then.
+struct last_query {
+  std::string prefix{};
+  std::string after{};                      ///< a stream name
+  std::optional<record_offset> position{};  ///< nothing: the end of the log
+  std::uint32_t max_records = 100;          ///< at least 1
+  std::uint64_t max_bytes = 1024 * 1024;    ///< a hint, as in read_page
+  bool operator==(const last_query&) const = default;
+};
+
 /// Where a reader stands in one stream of a set.
 struct stream_place {
   std::string stream{};
@@ -166,7 +178,7 @@ struct read_request {
   std::variant<records_query, log_query, stream_query, list_query, cursors_query, defaults_query,
                saved_streams_query, saved_runs_query, set_query, subscriptions_query, pending_query,
                work_query, backlog_query, log_cursors_query, stream_cursors_query, topics_query,
-               groups_query, pause_query>
+               groups_query, pause_query, last_query, redrive_query>
       what{};
   bool linearizable = false;  ///< learn the end from the leader first
   unix_ms now_ms = 0;         ///< the log's time, for lags. The node sets it if wants_time()
@@ -199,7 +211,7 @@ struct record_frame {
   log_index index;
   shared_bytes payload;      ///< cairn.v1.RecordBatch, checksum verified
   record_offset position{};  ///< of the first record
-  std::string stream{};      ///< only with log_query
+  std::string stream{};      ///< only with log_query and last_query
 };
 
 struct read_reply {

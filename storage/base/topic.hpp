@@ -2,6 +2,7 @@
 // T is the stream T, and partition N is the stream T~N. See docs/adr/0080-kafka.md.
 #pragma once
 
+#include "storage/base/answer_memory.hpp"
 #include "storage/base/consumer_queries.hpp"
 #include "storage/base/stream.hpp"
 
@@ -34,6 +35,18 @@ inline constexpr char k_partition_mark = '~';
   return fits ? stream.substr(0, mark) : stream;
 }
 
+/// T for the prefix `T~`, which stands for a whole topic. Empty for any other prefix.
+[[nodiscard]] inline std::string_view topic_of_prefix(std::string_view prefix) {
+  return prefix.substr(0, prefix.ends_with(k_partition_mark) ? prefix.size() - 1 : 0);
+}
+
+/// What the prefix of a subscription, of a read of the log or of its cursor selects: for `T~` all
+/// partitions of T, and else the names that start with it.
+[[nodiscard]] inline bool prefix_selects(std::string_view prefix, std::string_view stream) {
+  const std::string_view topic = topic_of_prefix(prefix);
+  return topic.empty() ? stream.starts_with(prefix) : first_partition_of(stream) == topic;
+}
+
 struct topic_info {
   std::string stream{};  ///< of partition 0
   std::uint64_t id = 0;  ///< of that stream
@@ -48,6 +61,7 @@ struct topics_query {
   static constexpr std::size_t k_streams_max = 50'000;
   static constexpr std::size_t k_topics_max = 200'000;
   std::shared_ptr<const consumer_page::filter> shown{};  ///< called on any thread; null: all
+  std::shared_ptr<answer_memory> memory{};  ///< overloaded if it refuses; null: not counted
   bool operator==(const topics_query&) const = default;
 };
 
@@ -64,6 +78,9 @@ struct groups_query {
   std::optional<std::vector<std::string>> streams{};
   depth wanted = depth::lag;
   consumer_page page{};
+  bool with_uncommitted = false;  ///< with depth::lag: also the other partitions of its topics
+  bool with_texts = true;         ///< of the offsets
+  std::shared_ptr<answer_memory> memory{};  ///< overloaded if it refuses; null: not counted
   bool operator==(const groups_query&) const = default;
 };
 

@@ -53,6 +53,24 @@ class StoredBackup(BackupCase):
         self.assertIn("Nothing was restored. The backup has Kafka topics", self.restore(code=1))
         earlier.get(path("orders"), 404)
 
+    def test_consumers_of_a_whole_topic_are_restored(self):
+        requests = (("/v1/subscriptions/all", {"prefix": "orders~"}, 201),
+                    ("/v1/log/cursors/all", {"prefix": "orders~", "position": 0}, 200))
+        self.api.append("orders", 1)
+        for request in requests:
+            self.api.call("PUT", *request)
+        self.cairn("backup", self.target, "--prefix", "orders")
+        new = self.cluster()
+        self.restore()
+        self.assertIn(b"3 jobs succeeded", self.cairn("work", "all", "--until-empty", "--", "true").stderr)
+        self.assertEqual(new.get("/v1/log/records?from=cursor:all")["records"], new.log("orders"))
+
+        earlier = self.cluster("--max-cluster-version", "7")
+        for target, body, _ in requests:
+            earlier.call("PUT", target, body, 501)
+        for target, status in (("records?prefix=orders~", 501), ("last?prefix=orders~", 501), ("last", 200)):
+            earlier.get("/v1/log/" + target, status)
+
     def test_a_deleted_topic_comes_back_whole(self):
         self.cairn("backup", self.target)
         self.api.append("later", 1)

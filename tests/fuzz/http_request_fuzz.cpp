@@ -6,6 +6,7 @@
 #include "net/http/query.hpp"
 #include "net/http/router.hpp"
 #include "net/http/target.hpp"
+#include "net/service/last_records.hpp"
 #include "storage/base/check.hpp"
 #include "storage/base/text.hpp"
 #include "tests/support/parsed_request.hpp"
@@ -91,6 +92,13 @@ void check_request(std::string_view bytes, std::size_t cut, const gateway_limits
   CAIRN_CHECK(whole.body.size() <= head.content_length.value_or(head.chunked ? k_body_bytes : 0),
               "a body of {} bytes has passed", whole.body.size());
   check_routing(head);
+  for (const header_field& field : head.fields) {  // as the prefix and the `after` of last records
+    last_query query{std::string(field.name)};
+    if (place_last(query, field.value) || !query.position) continue;
+    last_query again{query.prefix};
+    const auto wrong = place_last(again, next_of_last(*query.position, query.after));
+    CAIRN_CHECK(!wrong && again == query, "a page of last records has changed its place");
+  }
   if (const auto place = parse_event_id(head.last_event_id.value_or("")))
     CAIRN_CHECK(parse_event_id(event_id_of(*place)) == place, "an event id has changed its place");
 }

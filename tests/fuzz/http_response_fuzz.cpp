@@ -1,6 +1,7 @@
 // What a node, or something that is not one, answers to a client. Cutting the bytes anywhere must
-// not change the result. The bytes are also read as the body of a pull.
+// not change the result. The bytes are also read as the body of a pull, and as last records.
 #include "net/client/lease_json.hpp"
+#include "net/client/record_json.hpp"
 #include "net/client/response_reader.hpp"
 #include "storage/base/check.hpp"
 
@@ -48,6 +49,10 @@ extern "C" int http_response_fuzz(const std::uint8_t* data, std::size_t size) {
               "in packets of one byte, the answer differs");
   for (const lease& one : parse_leases(bytes).value_or(std::vector<lease>()))
     CAIRN_CHECK(!one.id.empty() && !one.records.empty(), "a lease is empty");
+  std::uint64_t position = 0;
+  std::string next;
+  const auto take = [](std::string_view object) { return object.size() > 2; };
+  static_cast<void>(parse_last_page(bytes, take, position, next));
   return 0;
 }
 

@@ -115,6 +115,46 @@ class Partitions(PortsCase):
         by_rpc = client.cairn.ListStreams(rpc.api.ListStreamsRequest(prefix=stream)).streams
         self.assertEqual([one.stream for one in by_rpc], [stream])
 
+    def test_a_tilde_selects_the_whole_topic(self):
+        whole = self.name + "~"
+        streams = [self.name, whole + "1", whole + "2"]
+        self.store(batch(b"0"), 0)
+        self.ask(201, "POST", self.first + "-other/records", 9)
+        self.assertEqual(self.cairn("subscriptions", "create", "whole", "--topic", self.name).stderr, b"")
+        self.ask(200, "PUT", "/v1/log/cursors/whole", {"position": 0, "prefix": whole})
+        for partition in (1, 2):
+            self.store(batch(b"%d" % partition), partition)
+        for target in (f"records?prefix={whole}", "records?from=cursor:whole", f"last?prefix={whole}"):
+            self.assertEqual([one["stream"] for one in self.get("/v1/log/" + target)["records"]], streams)
+        first = self.get(f"/v1/log/last?prefix={whole}&limit=1")
+        rest = self.get(f"/v1/log/last?prefix={whole}&after={first['next']}")
+        self.assertEqual([one["stream"] for one in first["records"] + rest["records"]], streams)
+        self.assertEqual(self.cairn("read", "--topic", self.name, "--format", "text").stdout, b"0\n1\n2\n")
+        self.assertIn(b"no topic typo", self.cairn("read", "--topic", "typo").stderr)
+        work = ("work", "whole", "--until-empty", "--", "cat")
+        self.assertEqual(sorted(b"".join(self.cairn(*work).stdout.split())), sorted(b"012"))
+        self.store(batch(b"3"), 0)
+        self.assertEqual(self.cairn(*work).stdout.strip(), b"3")
+
+        self.ask(400, "PUT", "/v1/defaults", {"prefix": whole, "settings": {"retention_records": 1}})
+        self.ask(400, "PUT", "/v1/subscriptions/loop", {"prefix": whole, "dead_letter": self.name})
+        for wrong in ("~", whole + "~", whole + "1", whole + "1~", "a/~"):
+            self.ask(400, "GET", "/v1/log/records?prefix=" + wrong)
+        self.ask(204, "DELETE", self.first)
+        events = self.get(f"/v1/log/records?prefix={whole}")["records"]
+        self.assertEqual(sorted(one["stream"] for one in events), streams)
+
+    def test_a_subscription_warns_if_it_selects_too_little(self):
+        self.ask(201, "POST", "/v1/streams/users/ada/records", 1)
+        for name, flag, value, text in (("zero", "--stream", self.name, f"prefix {self.name}~"),
+                                        ("typo", "--prefix", "user/", "No stream starts with user/ yet"),
+                                        ("folder", "--stream", "users", "did you mean the prefix users/?")):
+            self.assertIn(text, self.cairn("subscriptions", "create", name, flag, value).stderr.decode())
+            self.assertIn(text, self.cairn("subscriptions", "describe", name).stdout.decode())
+            self.assertIn(text, self.cairn("work", name, "--until-empty", "--", "true").stderr.decode())
+        self.ask(201, "POST", "/v1/streams/user/ada/records", 1)
+        self.assertNotIn("warning", self.get("/v1/subscriptions/typo"))
+
     def test_only_kafka_clients_create_partitions(self):
         beyond = f"{self.name}~3"
         self.ask(400, "PUT", f"/v1/streams/{beyond}")

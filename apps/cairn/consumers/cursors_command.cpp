@@ -1,6 +1,7 @@
 // cairn streams cursors: those of a stream, and with --all those of the whole log.
 #include "apps/cairn/commands.hpp"
 #include "apps/cairn/consumers/flags.hpp"
+#include "apps/cairn/consumers/subscription_text.hpp"
 #include "apps/cairn/read_start.hpp"
 #include "net/records/record_format.hpp"
 
@@ -53,7 +54,7 @@ status print_log_cursors(net::log_client& client, const cursors_options& options
   constexpr std::string_view k_row = "{:<32} {:>14} {:>10}  {}\n";
   fmt::print(k_row, "CURSOR", "POSITION", "LAG", "STREAMS");
   for (const auto& one : *cursors)
-    fmt::print(k_row, one.name, one.position, duration_text(one.lag_ms), one.prefix + "*");
+    fmt::print(k_row, one.name, one.position, duration_text(one.lag_ms), prefix_text(one.prefix));
   return {};
 }
 

@@ -2,6 +2,7 @@
 
 #include "apps/cairn/context.hpp"
 #include "apps/cairn/visible_text.hpp"
+#include "storage/base/topic.hpp"
 
 #include <fmt/format.h>
 
@@ -21,7 +22,7 @@ std::string one_line(std::string_view text) {
 }
 
 std::string selection_text(const net::subscription_settings& settings) {
-  return settings.stream.value_or(settings.prefix.value_or("") + "*");
+  return settings.stream.value_or(prefix_text(settings.prefix.value_or("")));
 }
 
 std::string_view state_text(const net::subscription_summary& about) {
@@ -31,6 +32,15 @@ std::string_view state_text(const net::subscription_summary& about) {
 }
 
 }  // namespace
+
+std::string prefix_text(const std::string& prefix) {
+  return topic_of_prefix(prefix).empty() ? prefix + '*' : prefix;
+}
+
+std::string start_text(const net::subscription_settings& settings) {
+  if (settings.from_position) return fmt::format("position {}", *settings.from_position);
+  return settings.from_time.value_or(settings.from_latest == true ? "latest" : "earliest");
+}
 
 std::string subscription_heading() {
   return fmt::format(k_subscription_row, "SUBSCRIPTION", "STREAMS", "STATE", "UNFINISHED", "LAG",
@@ -63,6 +73,7 @@ std::string subscription_page(const net::subscription_summary& about) {
   const net::subscription_settings& settings = about.settings;
   line("subscription", about.name);
   line("streams", selection_text(settings));
+  if (!about.warning.empty()) line("warning", one_line(about.warning));
   line("state", state_text(about));
   line("position", about.position);
   line("unfinished",
@@ -79,8 +90,9 @@ std::string subscription_page(const net::subscription_summary& about) {
   line("expired", about.expired);
   line("last error", one_line(about.last_error));
   page += "settings\n";
-  line("  from", settings.from_latest == true ? "latest" : "earliest");
+  line("  from", start_text(settings));
   line("  order", settings.ordered == false ? "none" : "stream");
+  if (settings.due_header) line("  due_header", one_line(*settings.due_header));
   line("  lease_ms", settings.lease_ms.value_or(0));
   line("  max_attempts", settings.max_attempts.value_or(0));
   line("  retry_ms", settings.retry_ms.value_or(0));
@@ -90,6 +102,8 @@ std::string subscription_page(const net::subscription_summary& about) {
   line("  webhook", one_line(*settings.webhook.url));
   line("  webhook_concurrency", settings.webhook.concurrency.value_or(0));
   line("  webhook_timeout_ms", settings.webhook.timeout_ms.value_or(0));
+  for (const std::string& name : settings.webhook.header_names)
+    line("  webhook_header", one_line(name));
   return page;
 }
 

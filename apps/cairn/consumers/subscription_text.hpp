@@ -8,6 +8,9 @@
 
 namespace cairn::cli {
 
+/// `orders/*`, or for a whole topic `orders~`.
+[[nodiscard]] std::string prefix_text(const std::string& prefix);
+
 /// The lines of a table, each with its newline.
 [[nodiscard]] std::string subscription_heading();
 [[nodiscard]] std::string subscription_line(const net::subscription_summary& about);
@@ -16,5 +19,8 @@ namespace cairn::cli {
 
 /// One line for each fact and each setting.
 [[nodiscard]] std::string subscription_page(const net::subscription_summary& about);
+
+/// "earliest", "latest", "position 812" or a time.
+[[nodiscard]] std::string start_text(const net::subscription_settings& settings);
 
 }  // namespace cairn::cli

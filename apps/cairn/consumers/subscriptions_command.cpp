@@ -3,11 +3,19 @@
 #include "apps/cairn/consumers/flags.hpp"
 #include "apps/cairn/consumers/subscription_text.hpp"
 #include "apps/cairn/numbers.hpp"
+#include "apps/cairn/read_start.hpp"
 #include "apps/cairn/removal.hpp"
 #include "apps/cairn/visible_text.hpp"
+#include "net/text/header_lines.hpp"
+#include "net/text/scan.hpp"
+#include "proto/subscriptions.hpp"
+#include "storage/base/invalid.hpp"
 
 #include <algorithm>
+#include <cerrno>
 #include <fmt/format.h>
+#include <fstream>
+#include <system_error>
 #include <utility>
 
 namespace cairn::cli {
@@ -51,10 +59,13 @@ public:
 
   int create() {
     if (options_.settings.stream.has_value() == options_.settings.prefix.has_value()) {
-      print_error("give either --stream or --prefix; --prefix '' selects all streams");
+      print_error(
+          "give either --stream or --prefix, or else --topic; --prefix '' selects all streams");
       return exit_usage;
     }
     const auto about = named_.create(options_.settings);
+    if (about && !about->warning.empty() && !global_.quiet)
+      print_error("warning: " + about->warning);
     return changed(about,
                    about && about->created ? "was created." : "already exists with these settings.",
                    true);
@@ -63,7 +74,8 @@ public:
   int set() {
     const net::subscription_settings& to = options_.settings;
     if (!to.lease_ms && !to.max_attempts && !to.retry_ms && !to.retry_max_ms && !to.dead_letter &&
-        !to.paused && !to.webhook.url && !to.webhook.concurrency && !to.webhook.timeout_ms) {
+        !to.paused && !to.webhook.url && !to.webhook.concurrency && !to.webhook.timeout_ms &&
+        !to.webhook.headers) {
       print_error("missing setting: see cairn subscriptions set --help");
       return exit_usage;
     }
@@ -126,6 +138,51 @@ public:
     return exit_ok;
   }
 
+  int seek() {
+    const net::subscription_settings& to = options_.settings;
+    const auto about = named_.describe();
+    if (!about) return failed(about.error());
+    if (!agrees(fmt::format("{} will lose its leases, and deliver every record from {} on, also "
+                            "finished ones. It will skip all earlier ones.",
+                            about->name, start_text(to))))
+      return declined();
+    return changed(named_.seek({to.from_latest, to.from_position, to.from_time}),
+                   fmt::format("now delivers from {}.", start_text(to)), false);
+  }
+
+  // Records may die again meanwhile, so the first `end_offset` ends the loop.
+  int redrive() {
+    net::redrive_summary all;
+    std::uint64_t left = options_.limit;
+    bool is_stuck = false;
+    for (bool is_first = true; left > 0 && !is_stuck; is_first = false) {
+      const std::uint64_t asked = std::min(left, proto::k_redriven_max);
+      const auto some = named_.redrive(asked);
+      if (!some) return failed(some.error());
+      const std::uint64_t read =
+          is_first ? asked : some->next_offset - std::min(some->next_offset, all.next_offset);
+      all = {all.redriven + some->redriven, all.missing + some->missing, some->next_offset,
+             is_first ? some->end_offset : std::min(all.end_offset, some->end_offset)};
+      left = std::min(left - std::min(read, asked),
+                      all.end_offset - std::min(all.end_offset, all.next_offset));
+      is_stuck = read == 0 && left > 0;
+    }
+    if (is_stuck) {
+      print_error(
+          fmt::format("{} has reached the limit of rows, with {} left; run this again when "
+                      "its workers have caught up",
+                      options_.name, count_of(left, "dead letter")));
+    }
+    if (as_json()) {
+      fmt::print("{{\"redriven\":{},\"missing\":{},\"next_offset\":{},\"end_offset\":{}}}\n",
+                 all.redriven, all.missing, all.next_offset, all.end_offset);
+    } else if (!global_.quiet) {
+      fmt::print("{} redriven, {} missing{}.\n", count_of(all.redriven, "record"), all.missing,
+                 all.missing > 0 ? " (removed from their streams)" : "");
+    }
+    return is_stuck ? exit_failed : exit_ok;
+  }
+
 private:
   [[nodiscard]] bool as_json() const { return options_.output == "json"; }
   [[nodiscard]] int failed(const error& why) const { return report_failure(client_, why, global_); }
@@ -170,14 +227,55 @@ void add_either(CLI::App& command, const std::string& flag, std::optional<bool>&
       ->check(CLI::IsMember(std::vector<std::string>{yes, no}));
 }
 
+CLI::Option* add_subscription_start(CLI::App& command, net::subscription_settings& to,
+                                    const std::string& help) {
+  const auto take = [&to](const std::string& word) {
+    to.from_position = net::parse_exact_u64(word);
+    if (word == "earliest" || word == "latest") to.from_latest = word == "latest";
+    if (!to.from_position) to.from_time = http_time_of(word);
+    if (to.from_position || to.from_latest || to.from_time) return std::string();
+    return fmt::format(
+        "'{}': expected earliest, latest, a position in the log, or a time such as "
+        "'2026-11-22 21:00'",
+        word);
+  };
+  return command.add_option("--from", help)
+      ->check(take)
+      ->option_text("earliest|latest|POSITION|TIME");
+}
+
 void add_fixed_settings(CLI::App& command, net::subscription_settings& to) {
   add_text_option(command, "--stream", to.stream, "Deliver the records of this stream");
   add_text_option(command, "--prefix", to.prefix,
                   "Deliver the records of all streams with this prefix");
-  add_either(command, "--from", to.from_latest, "latest", "earliest",
-             "latest: only records that are appended from now on [earliest]");
+  add_topic_option(command, to.prefix, "Deliver the records of all partitions of this Kafka topic");
+  add_subscription_start(
+      command, to, "Where to start; latest: with the next record that is appended [earliest]");
+  add_text_option(command, "--due-header", to.due_header,
+                  "A record waits until the RFC 3339 time in this header");
   add_either(command, "--order", to.ordered, "stream", "none",
              "none: workers may have several records of one stream at a time [stream]");
+}
+
+// A file, because others can see a command line. It may be a pipe, so it is read only once.
+status read_webhook_headers(const std::string& path, net::webhook_settings& to) {
+  constexpr std::streamsize k_file_bytes_max = 1 << 18;
+  to.headers.emplace();
+  if (path == "none") return {};
+  std::string text(k_file_bytes_max, '\0');
+  std::ifstream file(path == "-" ? "/dev/stdin" : path, std::ios::binary);
+  if (file.read(text.data(), k_file_bytes_max)) return invalid("{}: is too large", path);
+  if (!file.eof()) {
+    // With a colon, it may be a header in place of a file.
+    return invalid("cannot read {}: {}; expected a file with lines 'Name: value'",
+                   path.substr(0, path.find(':')), std::generic_category().message(errno));
+  }
+  text.resize(static_cast<std::size_t>(file.gcount()));
+  auto headers = net::parse_header_lines(text);
+  if (!headers) return invalid("{}: {}", path, headers.error().detail);
+  if (headers->empty()) return invalid("{}: has no header; to remove all, give 'none'", path);
+  to.headers = *std::move(headers);
+  return {};
 }
 
 void add_changeable_settings(CLI::App& command, net::subscription_settings& to) {
@@ -210,6 +308,14 @@ void add_changeable_settings(CLI::App& command, net::subscription_settings& to) 
   add_count("--webhook-concurrency", to.webhook.concurrency, "Requests at a time (default: 16)");
   add_time_option(command, "--webhook-timeout-ms", to.webhook.timeout_ms,
                   "The time for one request (default: 15s)");
+  command
+      .add_option("--webhook-headers",
+                  "Send the headers in this file: lines 'Name: value'. 'none' removes them")
+      ->check([&to](const std::string& path) {
+        const status read = read_webhook_headers(path, to.webhook);
+        return read ? std::string() : read.error().detail;
+      })
+      ->option_text("FILE");
 }
 
 }  // namespace
@@ -253,6 +359,14 @@ void add_subscriptions_command(CLI::App& app, const global_options& global, int&
           "mailer --state parked");
   auto& resume = add("resume", &run::resume, "Try parked records again, or skip them",
                      "mailer --stream orders/7 --skip");
+  auto& seek = add("seek", &run::seek,
+                   "Deliver all records from a position or a time on, and no earlier one",
+                   "mailer --from '2026-11-22 21:00'");
+  add_subscription_start(seek, options->settings, "Where to go on")->required();
+  add("redrive", &run::redrive, "Deliver the records of its dead letters again", "mailer")
+      .add_option("--limit,-n", options->limit, "Maximum number of dead letters to read")
+      ->transform(whole_number(1))
+      ->option_text("COUNT [all]");
   add_fixed_settings(create, options->settings);
   for (auto* command : {&create, &set})
     add_changeable_settings(*command, options->settings);
@@ -263,7 +377,7 @@ void add_subscriptions_command(CLI::App& app, const global_options& global, int&
       ->option_text("COUNT [all]");
   add_text_option(resume, "--stream", options->resume.stream, "Only this stream");
   resume.add_flag("--skip", options->resume.skip, "Drop the parked records, and go on after them");
-  for (auto* command : {&remove, &resume})
+  for (auto* command : {&remove, &resume, &seek})
     command->add_flag("--yes,-y", options->confirmed, "Do not ask before dropping records");
 }
 

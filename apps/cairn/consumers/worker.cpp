@@ -310,6 +310,7 @@ int run_worker(const work_options& options, const global_options& global) {
   const auto about = net::subscription(*client, options.subscription).describe();
   if (!about) return report_failure(*client, about.error(), global);
   if (about->settings.paused == true) say(about->name + " is paused; waiting");
+  if (!about->warning.empty()) say("warning: " + about->warning);
 
   auto connection = client_options_of(global);
   work_state shared{.options = options,

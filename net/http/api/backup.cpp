@@ -39,20 +39,23 @@ std::optional<problem> check_page(const proto::backup_page& page) {
 std::optional<problem> check_consumer(const v1::ConsumerCommand& c) {
   constexpr std::size_t k_salt_bytes_max = 64;
   constexpr std::size_t k_url_bytes_max = 8192;
+  constexpr std::size_t k_webhook_bytes_max = 4 * k_url_bytes_max;
   if (c.cursor().restores() && c.cursor().has_change()) {
     if (auto wrong = check_stream_name(c.name(), "cursor")) return wrong;
-    return check_prefix(c.cursor().change().prefix());
+    return check_selection(c.cursor().change().prefix());
   }
   if (!c.has_restore()) return bad_argument("the page restores no subscription or cursor");
   if (!c.restore().has_subscription()) return std::nullopt;
   const v1::SubscriptionSettings& settings = c.restore().subscription().settings();
   auto wrong = check_stream_name(c.name(), "subscription");
   if (!wrong && settings.has_stream()) wrong = check_stream_name(settings.stream());
-  if (!wrong) wrong = check_prefix(settings.prefix());
+  if (!wrong) wrong = check_selection(settings.prefix());
   if (!wrong && !settings.dead_letter().empty())
     wrong = check_stream_name(settings.dead_letter(), "dead_letter stream");
   const std::string& url = settings.webhook().url();
   if (!wrong && (c.restore().subscription().salt().size() > k_salt_bytes_max ||
+                 settings.webhook().has_headers() ||
+                 settings.webhook().ByteSizeLong() > k_webhook_bytes_max ||
                  url != clean_text(url, k_url_bytes_max)))
     return bad_argument(fmt::format("subscription '{}' has an invalid webhook", c.name()));
   return wrong;

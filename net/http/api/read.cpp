@@ -249,7 +249,7 @@ std::string stream_id_line(std::uint64_t id) {
 std::optional<problem> check_read_log(exchange& x, check_input& in) {
   const std::string prefix(in.query.take("prefix").value_or(""));
   x.parameters.read.what = log_query{prefix};
-  if (auto wrong = check_prefix(prefix)) return wrong;
+  if (auto wrong = check_selection(prefix)) return wrong;
   x.parameters.has_prefix = in.query.take("prefix").has_value();
   // A cursor may bring the prefix. The permission is then checked when that is known.
   const bool from_cursor = in.query.take("from").value_or("").starts_with("cursor:");

@@ -94,7 +94,7 @@ TEST_CASE("subscription: at the limit of rows it splits none, and refuses a stal
 
 TEST_CASE("subscription: the rows of the cluster are limited, but each keeps a few") {
   actors::range_ledger ledger;
-  actors::range_table table(ledger);
+  actors::range_table table(ledger, false);
   CHECK(table.room() == proto::k_ranges_max);
   ledger.count = proto::k_cluster_ranges_max - 5000;  // those of others
   CHECK(table.room() == 5000);
@@ -170,9 +170,10 @@ TEST_CASE("selector index: it finds what proto::selects() does, while members co
         index.remove(known.mapped(), id);
       } else {
         random.one_in(4) ? members[id].set_stream(any_name()) : members[id].set_prefix(any_name());
+        if (members[id].has_prefix() && random.one_in(3)) *members[id].mutable_prefix() += '~';
         index.of(members[id]).members.insert(id);
       }
-      const std::string stream = any_name();
+      const std::string stream = any_name() + (random.one_in(3) ? "~1" : "");
       std::multiset<std::uint64_t> found;
       index.for_each(stream,
                      [&](const auto& g) { found.insert(g.members.begin(), g.members.end()); });

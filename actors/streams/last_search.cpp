@@ -1,0 +1,236 @@
+// Finds the last record of many streams. A stream knows the position of its last run, so the work
+// for it depends neither on its length nor on the number of streams. Runs are looked up and read in
+// the order of the log, so that neighbours share a block.
+#include "actors/state/selected_streams.hpp"
+#include "actors/streams/run_search.hpp"
+#include "proto/lost_records.hpp"
+#include "proto/record_codec.hpp"
+
+#include <utility>
+
+namespace cairn::actors {
+namespace {
+
+/// One step of a list. Invariant: the streams up to `resume_after`, or all of them if that is
+/// empty, are in `wanted_` or have no record to show.
+class last_search : run_search {
+public:
+  last_search(const storage::log_reader& log, const last_query& query, disk_use disk,
+              read_outcome& out)
+      : run_search(disk, out), log_(log), query_(query) {}
+
+  status answer(const applied_streams& streams) {
+    if (cached_only_) return error{errc::would_block, "finding last records may be slow"};
+    streams.with_state([this](const stream_state& state, const auto& tables) {
+      tables_ = tables;
+      choose_streams(state);
+    });
+    if (out_.reply.searched_to > out_.applied_to)
+      return error{errc::offset_not_written, "its position is beyond the end of the log"};
+    if (auto found = by_table(&last_search::scan_runs); !found) return found;
+    if (auto found = choose_runs(); !found) return found;
+    if (auto read = by_table(&last_search::read_runs); !read) return read;
+    return add_frames();
+  }
+
+private:
+  /// A step takes no more streams from the bucket, where each may cost a request.
+  static constexpr std::size_t k_remote_streams_max = 128;
+  /// Runs whose positions are this close are found with one scan.
+  static constexpr std::uint64_t k_near_positions = 64;
+
+  struct wanted_record {
+    stream_view stream;
+    storage::run run{};  ///< until it is found, only its position is set
+    std::uint64_t offset = 0;
+    shared_bytes bytes{};  ///< of the run
+  };
+  /// The records that one table has, by position.
+  struct table_part {
+    std::size_t table = 0;
+    std::vector<wanted_record*> records{};
+    status outcome{};
+    std::uint64_t reached = 0;  ///< a position near the cause of a failure
+  };
+
+  void choose_streams(const stream_state& state) {
+    out_.applied_to = state.applied().next_position;
+    out_.reply.searched_to = query_.position.value_or(out_.applied_to);
+    const table_view tables(*tables_);
+    const std::uint64_t packs_end = tables.begin_of(tables.pack_count());
+    std::size_t seen = 0;
+    std::size_t remote = 0;
+    std::uint64_t bytes = 0;  // estimated
+    std::string_view passed;
+    const auto choose = [&](const stream_state::stream& s) {
+      if (seen++ == k_look_rows) return false;
+      const storage::run_floor floor = state.floor_of(s);
+      if (floor.offset < s.next_offset && floor.position <= s.last_position &&
+          std::cmp_less_equal(floor.time_ms, s.last_append_ms)) {
+        if (wanted_.size() == query_.max_records || bytes > query_.max_bytes ||
+            remote == k_remote_streams_max)
+          return false;
+        wanted_.push_back({view_of(state, s, tables_), {.position = s.last_position}});
+        bytes += s.total_bytes / s.next_offset + s.name.size();
+        if (s.last_position < packs_end) ++remote;
+      }
+      passed = s.name;
+      return true;
+    };
+    if (!visit_selected(state, query_.prefix, query_.after, choose))
+      out_.reply.resume_after = passed;
+  }
+
+  /// Calls `work` for each table that has a wanted run; in parallel if one is in the bucket.
+  status by_table(status (last_search::*work)(table_part&) const) {
+    const table_view tables(*tables_);
+    std::vector<wanted_record*> sorted;
+    sorted.reserve(wanted_.size());
+    for (wanted_record& one : wanted_)
+      sorted.push_back(&one);
+    std::ranges::sort(sorted, {}, [](const wanted_record* one) { return one->run.position; });
+    std::vector<table_part> parts;
+    for (wanted_record* const one : sorted) {
+      const std::size_t table = tables.number_of(one->run.position);
+      if (auto may = enter(tables, table); !may) return may;
+      if (parts.empty() || parts.back().table != table) parts.push_back({table});
+      parts.back().records.push_back(one);
+    }
+    const auto run_part = [&](std::size_t i) { parts[i].outcome = (this->*work)(parts[i]); };
+    const bool is_remote = !parts.empty() && tables.needs_bucket(parts[0].table);
+    if (is_remote) tables.in_parallel(parts.size(), run_part);
+    for (std::size_t i = 0; i < parts.size(); ++i) {
+      if (!is_remote) run_part(i);
+      out_.last_position = record_offset(parts[i].reached);
+      if (!parts[i].outcome) return parts[i].outcome;
+    }
+    return {};
+  }
+
+  status scan_runs(table_part& part) const {
+    const table_view tables(*tables_);
+    std::vector<storage::run> found;
+    for (auto next = part.records.begin(); next != part.records.end();) {
+      const std::uint64_t first = part.reached = (*next)->run.position;
+      std::uint64_t last = first;
+      auto end = next;
+      while (end != part.records.end() &&
+             (*end)->run.position < std::min(last + k_near_positions, first + k_look_rows))
+        last = (*end++)->run.position;
+      found.clear();
+      if (auto read = tables.scan(part.table, first, 0, last - first + 1, false, found); !read)
+        return read;
+      for (; next != end; ++next) {
+        storage::run& wanted = (*next)->run;
+        const auto r =
+            std::ranges::lower_bound(found, wanted.position, {}, &storage::run::position);
+        if (r != found.end() && r->position == wanted.position) wanted = *r;
+      }
+    }
+    return {};
+  }
+
+  /// Settles the run and the offset. False: the stream has no record to show.
+  result<bool> find_record(wanted_record& one) {
+    const stream_view& s = one.stream;
+    std::uint64_t end = s.info.bounds.next.value();
+    if (const std::uint64_t position = out_.reply.searched_to.value();
+        s.last_position >= position) {
+      const auto first_later = find_first(s, {.position = position});
+      if (!first_later) return first_later.error();
+      end = first_later->value();
+    } else if (one.run.stream == s.id) {
+      one.offset = end - 1;
+      return s.floor.keeps(one.run);
+    }
+    if (end == 0) return false;
+    storage::run_floor from = s.floor;
+    from.offset = std::max(from.offset, end - 1);
+    const auto live = find_first(s, from);
+    if (!live) return live.error();
+    if (runs_.empty()) return false;
+    one.run = runs_[0];
+    one.offset = std::max(live->value(), one.run.offset + one.run.cut);
+    return true;
+  }
+
+  /// Keeps the streams that have a record, as far as their runs fit into the step.
+  status choose_runs() {
+    const read_page limits{.max_records = query_.max_records, .max_bytes = query_.max_bytes};
+    std::vector<wanted_record> chosen;
+    chosen.reserve(wanted_.size());
+    for (wanted_record& one : wanted_) {
+      const auto found = find_record(one);
+      if (!found) return found.error();
+      if (!*found) continue;
+      if (!take(limits, one.run, 1)) {
+        out_.reply.resume_after = chosen.back().stream.info.name;
+        break;
+      }
+      chosen.push_back(std::move(one));
+    }
+    wanted_ = std::move(chosen);
+    return {};
+  }
+
+  status read_runs(table_part& part) const {
+    std::vector<storage::run> runs;
+    runs.reserve(part.records.size());
+    for (const wanted_record* const one : part.records)
+      runs.push_back(one->run);
+    std::vector<shared_bytes> bytes;
+    status read = table_view(*tables_).read(log_, part.table, runs, false, bytes);
+    if (bytes.size() < runs.size()) part.reached = runs[bytes.size()].position;
+    for (std::size_t i = 0; i < bytes.size(); ++i)
+      part.records[i]->bytes = std::move(bytes[i]);
+    return read;
+  }
+
+  status add_frames() {
+    std::vector<record_frame>& frames = out_.reply.frames;
+    for (wanted_record& one : wanted_) {
+      const std::uint64_t skipped = records_below(one.run, one.offset);
+      proto::batch_reader batch(one.bytes.span());
+      if (proto::is_lost(one.bytes.text()) || !batch.skip(skipped)) return stop_before(one);
+      const std::size_t rest_bytes = batch.rest().size();
+      if (!batch.skip(1)) return stop_before(one);
+      one.run.cut += skipped;
+      record_frame& frame = frames.emplace_back(frame_of(one.run));
+      frame.record_count = 1;
+      frame.payload =
+          one.bytes.slice(one.bytes.size() - rest_bytes, rest_bytes - batch.rest().size());
+      frame.stream = std::move(one.stream.info.name);
+    }
+    return {};
+  }
+
+  /// Ends the reply before a lost record, or fails it if that is its first.
+  status stop_before(const wanted_record& lost) {
+    if (!out_.reply.frames.empty()) {
+      out_.reply.resume_after = out_.reply.frames.back().stream;
+      return {};
+    }
+    out_.lost = true;
+    out_.code = errc::corruption;
+    out_.detail = fmt::format(
+        "the last record of stream '{}' was damaged, and is lost; append a new one or delete the "
+        "stream, and start again",
+        lost.stream.info.name);
+    return error{out_.code, out_.detail};
+  }
+
+  const storage::log_reader& log_;
+  const last_query& query_;
+  std::shared_ptr<const run_tables> tables_;
+  std::vector<wanted_record> wanted_;  // by name
+};
+
+}  // namespace
+
+status read_last(const applied_streams& streams, const storage::log_reader& log,
+                 const last_query& query, disk_use disk, read_outcome& out) {
+  CAIRN_CHECK(query.max_records > 0, "a list of no records would never advance");
+  return last_search(log, query, disk, out).answer(streams);
+}
+
+}  // namespace cairn::actors
