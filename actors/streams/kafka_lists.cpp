@@ -1,10 +1,54 @@
 // Lists Kafka topics, and describes consumer groups with their lag.
 #include "actors/state/group_table.hpp"
+#include "actors/state/selected_streams.hpp"
 #include "actors/state/topic_table.hpp"
 #include "actors/streams/consumer_search.hpp"
 
 namespace cairn::actors {
 namespace {
+
+/// What a topic, member or offset takes besides its texts, here and in the protocol's answer.
+constexpr std::uint64_t k_listed_row_bytes = 320;
+/// A larger answer is not built on the thread that serves the sockets.
+constexpr std::uint64_t k_quick_answer_bytes = 64 * k_kib_bytes;
+
+/// Remembers what one attempt at a read has taken. Owner: that attempt's thread.
+struct attempt_memory final : answer_memory {
+  explicit attempt_memory(answer_memory& whole) : of(whole) {}
+  bool grow(std::uint64_t bytes) override {
+    if (!of.grow(bytes)) return false;
+    taken += bytes;
+    return true;
+  }
+  void shrink(std::uint64_t bytes) override {
+    of.shrink(bytes);
+    taken -= bytes;
+  }
+
+  answer_memory& of;
+  std::uint64_t taken = 0;
+};
+
+status claim_answer(const std::shared_ptr<answer_memory>& memory, std::uint64_t bytes) {
+  if (!memory || memory->grow(bytes)) return {};
+  return error{errc::overloaded,
+               fmt::format("the answer needs {} more bytes of request memory than this node can "
+                           "spare now; try again, or ask for less",
+                           bytes)};
+}
+
+std::uint64_t offsets_bytes(const stream_state& state, const std::string& cursor_name,
+                            std::span<const stream_state::stream* const> streams) {
+  std::uint64_t bytes = 0;
+  for (const auto* const s : streams) {
+    const auto cursor = state.all_cursors().find({s->id, cursor_name});
+    if (cursor == state.all_cursors().end()) continue;
+    bytes += k_listed_row_bytes + s->name.size();
+    if (const auto* const commit = state.groups().commit_of(cursor->second.row))
+      bytes += commit->text().size();
+  }
+  return bytes;
+}
 
 /// The first name after `stream` that can be a topic's, as far as `stream` tells. A character that
 /// Kafka does not allow rules out all names that are the same up to it.
@@ -39,24 +83,55 @@ v1::StoredGroup described_group(const group_table::group& g, groups_query::depth
   return about;
 }
 
+/// Adds the partitions without a commit of the topics in `about`, and appends their ids to `ids`.
+status add_uncommitted(const stream_state& state, const groups_query& query, v1::StoredGroup& about,
+                       std::vector<std::uint64_t>& ids) {
+  const std::set<std::uint64_t> committed(ids.begin(), ids.end());
+  std::set<std::string_view> topics;
+  for (const v1::StoredGroup::Offset& one : about.offsets())
+    topics.insert(first_partition_of(one.stream()));
+  status has_memory;
+  for (const std::string_view topic : topics) {
+    visit_selected(state, std::string(topic) + k_partition_mark, {}, [&](const auto& s) {
+      if (committed.contains(s.id)) return true;
+      has_memory = claim_answer(query.memory, k_listed_row_bytes + s.name.size());
+      if (!has_memory) return false;
+      v1::StoredGroup::Offset& one = *about.add_uncommitted();
+      one.set_stream(s.name);
+      one.set_next_offset(s.next_offset);
+      ids.push_back(s.id);
+      return true;
+    });
+    if (!has_memory) break;
+  }
+  return has_memory;
+}
+
 }  // namespace
 
 status consumer_search::list_topics(const topics_query& query) {
   if (cached_only_) return error{errc::would_block, "listing topics may be slow"};
   std::vector<topic_info>& topics = out_.reply.topics;
   std::string from;
+  status has_memory;
+  const auto add = [&](const stream_state& state, const stream_state::stream& s) {
+    if (!is_listed(query, s.name)) return true;
+    has_memory = claim_answer(query.memory, k_listed_row_bytes + 2 * s.name.size());
+    if (has_memory) topics.push_back(state.topic_of(s));
+    return has_memory.ok();
+  };
   const auto add_streams = [&](const stream_state& state, const auto&) {
     for (std::size_t i = 0; i < k_look_rows; ++i) {
       const auto found = state.streams().lower_bound(std::string_view(from));
       if (found == state.streams().end()) return false;
-      if (is_listed(query, (*found)->name)) topics.push_back(state.topic_of(**found));
+      if (!add(state, **found)) return false;
       from = next_candidate((*found)->name);
     }
     return true;
   };
   while (topics.size() <= topics_query::k_streams_max && streams_.with_state(add_streams)) {
   }
-  if (topics.size() <= topics_query::k_streams_max) return {};
+  if (topics.size() <= topics_query::k_streams_max || !has_memory) return has_memory;
 
   topics.clear();
   out_.reply.resume_after = from;
@@ -68,13 +143,13 @@ status consumer_search::list_topics(const topics_query& query) {
         return false;
       after = it->first;
       const auto* const s = state.find(after);
-      if (s != nullptr && is_listed(query, s->name)) topics.push_back(state.topic_of(*s));
+      if (s != nullptr && !add(state, *s)) return false;
     }
     return true;
   };
   while (streams_.with_state(add_rows)) {
   }
-  return {};
+  return has_memory;
 }
 
 status consumer_search::add_offsets(const groups_query& query, v1::StoredGroup& about) {
@@ -83,6 +158,10 @@ status consumer_search::add_offsets(const groups_query& query, v1::StoredGroup& 
   status found = streams_.with_state([&](const stream_state& state, const auto&) -> status {
     std::vector<const stream_state::stream*> wanted;
     const group_table::group* const g = state.groups().find(about.id());
+    std::size_t rows = g == nullptr ? 0 : g->cursors.size();
+    if (query.streams) rows = query.streams->size();
+    error slow{errc::would_block, "the group has many offsets"};
+    if (cached_only_ && rows * k_listed_row_bytes > k_quick_answer_bytes) return slow;
     if (query.streams) {
       for (const std::string& stream : *query.streams)
         wanted.push_back(state.find(stream));
@@ -90,8 +169,13 @@ status consumer_search::add_offsets(const groups_query& query, v1::StoredGroup& 
       for (const std::uint64_t row : g->cursors)
         wanted.push_back(state.find(state.groups().commit_of(row)->stream_id()));
     }
+    std::erase_if(wanted, [&](const auto* s) {
+      return s == nullptr || (query.page.shown && !(*query.page.shown)(s->name, false));
+    });
+    const std::uint64_t bytes = offsets_bytes(state, name, wanted);
+    if (cached_only_ && bytes > k_quick_answer_bytes) return slow;
+    if (auto claimed = claim_answer(query.memory, bytes); !claimed) return claimed;
     for (const auto* const s : wanted) {
-      if (s == nullptr || (query.page.shown && !(*query.page.shown)(s->name, false))) continue;
       // Its cursors come last, and "no commit" would make a consumer start again.
       if (s->importing)
         return error{errc::unavailable, fmt::format("stream '{}' is being restored", s->name)};
@@ -101,32 +185,53 @@ status consumer_search::add_offsets(const groups_query& query, v1::StoredGroup& 
       one.set_stream(s->name);
       one.set_offset(cursor->second.offset.value());
       one.set_next_offset(s->next_offset);
-      if (const auto* const commit = state.groups().commit_of(cursor->second.row))
-        one.set_text(commit->text());
+      const auto* const commit = state.groups().commit_of(cursor->second.row);
+      if (commit != nullptr && query.with_texts) one.set_text(commit->text());
       streams.push_back(s->id);
     }
-    return {};
+    return query.with_uncommitted ? add_uncommitted(state, query, about, streams) : status();
   });
   if (!found || query.wanted != groups_query::depth::lag) return found;
   auto stream = streams.begin();
-  for (v1::StoredGroup::Offset& one : *about.mutable_offsets()) {
-    const std::uint64_t id = *stream++;
-    if (one.offset() >= one.next_offset()) continue;
-    const auto oldest = first_live(id, one.offset(), one.next_offset());
-    if (!oldest) return oldest.error();
-    one.set_lag_ms(age_ms(*oldest));
-    if (const auto& record = *oldest) one.set_lag_records(one.next_offset() - record->offset);
+  for (auto* const list : {about.mutable_offsets(), about.mutable_uncommitted()}) {
+    for (v1::StoredGroup::Offset& one : *list) {
+      const std::uint64_t id = *stream++;
+      if (one.offset() >= one.next_offset()) continue;
+      const auto oldest = first_live(id, one.offset(), one.next_offset());
+      if (!oldest) return oldest.error();
+      one.set_lag_ms(age_ms(*oldest));
+      if (const auto& record = *oldest) one.set_lag_records(one.next_offset() - record->offset);
+    }
   }
   return {};
 }
 
+// A read that needs the bucket or a repair starts again, and must not count twice.
 status consumer_search::list_groups(const groups_query& query) {
+  if (!query.memory) return add_groups(query);
+  const auto memory = std::make_shared<attempt_memory>(*query.memory);
+  groups_query attempt = query;
+  attempt.memory = memory;
+  status listed = add_groups(attempt);
+  if (listed) return listed;
+  out_.reply.kafka_groups.reset();
+  memory->shrink(memory->taken);
+  return listed;
+}
+
+status consumer_search::add_groups(const groups_query& query) {
   constexpr std::size_t k_page_bytes = 4 * k_mib_bytes;
   const bool has_offsets = query.wanted != groups_query::depth::names;
   if (cached_only_ && (query.id.empty() || query.wanted == groups_query::depth::lag))
     return error{errc::would_block, "describing groups may be slow"};
   const auto list = std::make_shared<v1::StoredGroups>();
   out_.reply.kafka_groups = list;
+  const auto complete = [&](v1::StoredGroup& group) {
+    const auto rows = 1 + static_cast<std::uint64_t>(group.generation().members_size());
+    const status claimed =
+        claim_answer(query.memory, 2 * group.ByteSizeLong() + rows * k_listed_row_bytes);
+    return claimed && has_offsets ? add_offsets(query, group) : claimed;
+  };
   if (!query.id.empty()) {
     v1::StoredGroup& about = *list->add_groups();
     about.set_id(query.id);
@@ -134,7 +239,7 @@ status consumer_search::list_groups(const groups_query& query) {
       if (const auto* const g = state.groups().find(query.id))
         about = described_group(*g, query.wanted);
     });
-    return has_offsets ? add_offsets(query, about) : status();
+    return complete(about);
   }
   std::string after = query.page.after;
   for (std::size_t bytes = 0;;) {
@@ -151,7 +256,7 @@ status consumer_search::list_groups(const groups_query& query) {
     after = about.id();
     if (query.page.shown && !(*query.page.shown)(proto::permission_of_group(after), false))
       continue;
-    if (auto added = has_offsets ? add_offsets(query, about) : status(); !added) return added;
+    if (auto added = complete(about); !added) return added;
     bytes += about.ByteSizeLong();
     *list->add_groups() = std::move(about);
   }

@@ -108,4 +108,33 @@ test("the console shows consumers, and retries, skips and pauses", () =>
     await sees(page, "h1", "1 stream cursor on this page.");
     await sees(page, "tr", /c149.*orders\/1 at 1/);
     await audit(page, "cursors");
+
+    const JOBS = "/v1/subscriptions/jobs";
+    await node.fill("jobs", 3);
+    await write("PUT", JOBS, { stream: "jobs", lease_ms: HOUR_MS });
+    async function giveUp() {
+      const [{ lease, records }] = (await write("POST", `${JOBS}/pull`, { wait_ms: 30_000 })).leases;
+      await write("POST", `${JOBS}/ack`, { acks: [{ lease, action: "dead" }] });
+      return records[0].offset;
+    }
+    await giveUp();
+    await page.goto(`${node.url}/ui/#/`);
+    await sees(page, "h1 .warn", /subscription needs attention/i);
+    await write("PATCH", JOBS, { dead_letter: "dead" });
+    await page.goto(`${node.url}/ui/#/consumers/jobs`);
+    await sees(page, "h1", "jobs is stuck.");
+    await sees(page, ".lead", "2 other records must wait");
+    await click(page, "Seek");
+    await page.getByLabel("Continue at").selectOption("position");
+    const { records } = await node.ask("/v1/log/last?prefix=jobs");
+    await page.getByRole("textbox", { name: "Position" }).fill(`${records[0].position}`);
+    await audit(page, "seek");
+    await click(page, "Seek to position");
+    await sees(page, "[role=status]", "It continues at position");
+    assert.equal(await giveUp(), 2);
+    await sees(page, "h1", "jobs is caught up.");
+    await click(page, "Redrive");
+    await click(page, "Deliver them again");
+    await sees(page, "[role=status]", "1 record will be delivered again.");
+    assert.equal(await giveUp(), 2);
   }));

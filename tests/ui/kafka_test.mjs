@@ -54,6 +54,10 @@ test("the console shows tombstones, headers, partitions and groups", () =>
     await sees(page, ".lead", "has no members");
     await node.fill("orders~1", 3);
     await sees(page, "h1", "is 3 records behind.");
+    const [{ cursor }] = (await node.ask("/v1/groups")).groups;
+    await node.ask(`/v1/streams/orders/cursors/${encodeURIComponent(cursor)}`, "DELETE");
+    await sees(page, "h1", "is 5 records behind.");
+    await sees(page, "h2", "1 partition without a committed offset");
     await audit(page, "group");
 
     await page.getByRole("link", { name: "All Kafka groups" }).click();
@@ -61,6 +65,29 @@ test("the console shows tombstones, headers, partitions and groups", () =>
     await audit(page, "groups");
     await page.getByRole("link", { name: "Stream cursors" }).click();
     await sees(page, "td", `Kafka group ${GROUP}`);
+    await sees(page, ".tabs a", "Kafka groups 1");
+
+    await node.append("users/ada", '{"id":7214059183620948213}');
+    await page.goto(`${node.url}/ui/#/streams`);
+    await sees(page, "tr", /orders topic with 2 partitions6.*n 2/);
+    await sees(page, "tr", /users\/ folder of 1 stream1/);
+    await sees(page, ".tools", "1 stream, 1 topic and 1 folder");
+    await audit(page, "topics");
+    await page.getByRole("link", { name: "users/" }).click();
+    await sees(page, "td", "id 7214059183620948213");
+
+    await page.goto(`${node.url}/ui/#/streams/orders`);
+    await page.getByRole("combobox", { name: "Partition" }).selectOption("orders~1");
+    await sees(page, "h1", "orders~1");
+    await page.getByPlaceholder("Search all partitions").fill('"n":1');
+    await sees(page, ".progress", "Searched 6 of 6 records in 2 partitions, 2 found.");
+    await audit(page, "topic-search");
+    await page.getByRole("link", { name: "orders at 1" }).click();
+    await sees(page, "#record-1[aria-selected=true]");
+
+    await node.ask("/v1/subscriptions/zero", "PUT", '{"stream":"orders"}');
+    await page.goto(`${node.url}/ui/#/consumers/zero`);
+    await sees(page, "p.warn", "the prefix orders~");
 
     await page.goto(`${node.url}/ui/#/streams/orders?panel=delete`);
     await page.getByLabel("Type orders to confirm").fill("orders");

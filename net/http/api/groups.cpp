@@ -5,6 +5,8 @@
 #include "net/http/api/json_members.hpp"
 #include "net/text/base64.hpp"
 
+#include <deque>
+
 namespace cairn::net {
 namespace {
 
@@ -43,7 +45,17 @@ void append_group_offset(std::string& out, const v1::StoredGroup::Offset& one) {
   out += '}';
 }
 
-void append_group(std::string& out, const v1::StoredGroup& group, bool with_details) {
+void append_uncommitted(std::string& out, const v1::StoredGroup::Offset& one) {
+  out += '{';
+  member(out, "stream", one.stream());
+  member(out, "next_offset", one.next_offset());
+  member(out, "lag_records", one.lag_records());
+  member(out, "lag_ms", one.lag_ms());
+  out += '}';
+}
+
+/// Leaves the object open for its lists.
+void begin_group(std::string& out, const v1::StoredGroup& group, bool with_details) {
   const v1::Generation& generation = group.generation();
   out += '{';
   member(out, "id", group.id());
@@ -62,8 +74,60 @@ void append_group(std::string& out, const v1::StoredGroup& group, bool with_deta
     }
     member(out, "lag_records", lag_records);
     member(out, "lag_ms", lag_ms);
-    list_member(out, "members", generation.members(),
-                [&out](const auto& one) { append_group_member(out, one); });
+  }
+}
+
+/// The offsets of a group can have hundreds of megabytes as JSON, so they are written in pieces.
+class groups_response final : public body_stream {
+public:
+  groups_response(std::shared_ptr<const v1::StoredGroups> list, const groups_query& query)
+      : list_(std::move(list)) {
+    if (query.id.empty()) add(R"({"groups":[)");
+    for (int i = 0; i < list_->groups_size(); ++i) {
+      if (i > 0) add(",");
+      add_group(list_->groups(i), query.wanted == groups_query::depth::lag);
+    }
+    if (!query.id.empty()) return;
+    parts_.emplace_back([this](std::string& out) {
+      out += ']';
+      if (!list_->next().empty()) member(out, "next", proto::cursor_of_group(list_->next()));
+      out += '}';
+    });
+  }
+
+  void resume(exchange& x) override {
+    std::string piece;
+    for (; !parts_.empty() && piece.size() < x.context().unsent.piece_bytes(); parts_.pop_front())
+      parts_.front()(piece);
+    if (parts_.empty()) piece += '\n';
+    if (x.status == 0 && parts_.empty()) return x.answer(200, k_json_type, piece);
+    if (x.status == 0) x.begin_stream(200, k_json_type);
+    x.put(piece);
+    if (parts_.empty()) x.finish_stream();
+  }
+
+private:
+  void add(const char* literal) {
+    parts_.emplace_back([literal](std::string& out) { out += literal; });
+  }
+
+  template <class Iterator, class Append>
+  void add_list(const char* opening, Iterator first, Iterator end, Append append) {
+    add(opening);
+    for (Iterator it = first; it != end; ++it) {
+      if (it != first) add(",");
+      parts_.emplace_back([append, row = *it](std::string& out) { append(out, *row); });
+    }
+    add("]");
+  }
+
+  void add_group(const v1::StoredGroup& group, bool with_details) {
+    parts_.emplace_back(
+        [&group, with_details](std::string& out) { begin_group(out, group, with_details); });
+    if (!with_details) return add("}");
+    const auto& members = group.generation().members();
+    add_list(R"(,"members":[)", members.pointer_begin(), members.pointer_end(),
+             append_group_member);
     // By partition, so that T~2 comes before T~10.
     std::vector<const v1::StoredGroup::Offset*> offsets(group.offsets().pointer_begin(),
                                                         group.offsets().pointer_end());
@@ -71,11 +135,15 @@ void append_group(std::string& out, const v1::StoredGroup& group, bool with_deta
       const std::string_view stream = one->stream();
       return std::tuple(first_partition_of(stream), stream.size(), stream);
     });
-    list_member(out, "offsets", offsets,
-                [&out](const auto* one) { append_group_offset(out, *one); });
+    add_list(R"(,"offsets":[)", offsets.begin(), offsets.end(), append_group_offset);
+    if (const auto& rest = group.uncommitted(); !rest.empty())
+      add_list(R"(,"uncommitted":[)", rest.pointer_begin(), rest.pointer_end(), append_uncommitted);
+    add("}");
   }
-  out += '}';
-}
+
+  const std::shared_ptr<const v1::StoredGroups> list_;
+  std::deque<std::function<void(std::string&)>> parts_;  // they point into list_
+};
 
 }  // namespace
 
@@ -87,6 +155,7 @@ std::optional<problem> check_groups(exchange& x, check_input& in) {
   if (auto wrong = take_group_flag(in.query, "details", with_details)) return wrong;
   auto& query = x.parameters.read.what.emplace<groups_query>();
   query.wanted = with_details ? groups_query::depth::lag : groups_query::depth::names;
+  query.with_uncommitted = with_details;
   if (in.item.empty()) {
     query.page = x.parameters.consumers;
     const auto after = group_of_cursor(query.page.after);
@@ -104,22 +173,10 @@ std::optional<problem> check_groups(exchange& x, check_input& in) {
 
 void run_describe_groups(exchange& x, const request_head&, std::string_view) {
   const auto& query = std::get<groups_query>(x.parameters.read.what);
-  const bool with_details = query.wanted == groups_query::depth::lag;
-  describe_groups(x, query, x.parameters.read.linearizable,
-                  [&x, with_details, one = !query.id.empty()](const v1::StoredGroups& list) {
-                    std::string out;
-                    const auto add = [&](const auto& it) { append_group(out, it, with_details); };
-                    if (one) {
-                      add(list.groups(0));
-                    } else {
-                      out += '{';
-                      list_member(out, "groups", list.groups(), add);
-                      if (!list.next().empty())
-                        member(out, "next", proto::cursor_of_group(list.next()));
-                      out += '}';
-                    }
-                    x.answer(200, k_json_type, out += '\n');
-                  });
+  describe_groups(x, query, x.parameters.read.linearizable, [&x, &query](const auto& list) {
+    x.body = std::make_unique<groups_response>(list, query);
+    x.body->resume(x);
+  });
 }
 
 }  // namespace cairn::net

@@ -20,8 +20,7 @@ void append_settings(std::string& out, const stream_settings& settings) {
   out += '}';
 }
 
-void append_stream(std::string& out, const stream_info& stream, const backend& node,
-                   std::uint32_t partitions = 1) {
+void append_stream(std::string& out, const stream_info& stream, const backend& node) {
   out += '{';
   member(out, "stream", stream.name);
   member(out, "stream_id", stream.stream_id);
@@ -31,7 +30,8 @@ void append_stream(std::string& out, const stream_info& stream, const backend& n
   if (stream.estimated) member(out, "estimated", true);
   time_member(out, "created", stream.created_ms);
   time_member(out, "last_append", stream.last_append_ms);
-  if (partitions > 1) member(out, "partitions", partitions);
+  if (const auto topic = node.topic_of(stream.stream_id); topic && topic->partitions > 1)
+    member(out, "partitions", topic->partitions);
   if (!stream.durable.content_type.empty()) {
     member(out, "content_type", stream.durable.content_type);
     member(out, "closed", stream.durable.closed);
@@ -54,9 +54,7 @@ void append_cursor(std::string& out, std::string_view stream, const cursor_info&
 std::string reply_json(const read_request& asked, const read_reply& reply, const backend& node) {
   std::string out;
   if (asked.as<stream_query>() != nullptr) {
-    const stream_info& stream = reply.streams.at(0);
-    const auto topic = node.topic_of(stream.stream_id);
-    append_stream(out, stream, node, topic ? topic->partitions : 1);
+    append_stream(out, reply.streams.at(0), node);
   } else if (const auto* list = asked.as<list_query>()) {
     out += '{';
     if (list->grouped)

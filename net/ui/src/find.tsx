@@ -44,7 +44,7 @@ function useChoices(text: string) {
             note: about(stream) + counted(stream.next_offset - stream.lowest_offset, "record"),
             run: () => go(`/streams/${name}`),
           }
-        : { name, note: "group" },
+        : { name, note: "folder" },
     );
   return { choices, none: problem?.detail ?? (data && `No stream starts with ${text}.`) };
 }

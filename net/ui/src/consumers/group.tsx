@@ -5,7 +5,7 @@ import { age, count, counted } from "../format";
 import { useLoad } from "../hooks";
 import { Headline, Num, Pending, Table, Wrong } from "../parts";
 import { LagPlot, noteLag, POLL_MS } from "./lag";
-import { PAGE_ROWS, RecordLink } from "./parts";
+import { PAGE_ROWS, RecordLink, Selection } from "./parts";
 import type { Group } from "./types";
 
 type Named = Pick<Group, "id" | "cursor">;
@@ -22,8 +22,18 @@ export const GroupLink = (group: Named) => (
   </a>
 );
 
+/** Its lag includes the partitions without a committed offset. */
+export function withUnread(group: Group): Group {
+  const whole = { ...group };
+  for (const one of group.uncommitted ?? []) {
+    whole.lag_records += one.lag_records;
+    whole.lag_ms = Math.max(whole.lag_ms, one.lag_ms);
+  }
+  return whole;
+}
+
 async function load(path: string, stop: AbortSignal): Promise<Group> {
-  const group = await get<Group>(path, stop);
+  const group = withUnread(await get<Group>(path, stop));
   noteLag(groupKey(group), group.lag_ms);
   return group;
 }
@@ -62,6 +72,24 @@ function Offsets({ offsets }: Group) {
       <Table heads={["Next record", "Lag", ">Records behind", ">End of the stream", "Text"]} narrow={3} rows={rows} />
       {more}
     </>
+  );
+}
+
+function Uncommitted({ uncommitted = [] }: Group) {
+  const [shown, more] = useFirst(uncommitted);
+  if (!uncommitted.length) return null;
+  const rows = shown.map((one) => [
+    <Selection stream={one.stream} />,
+    one.lag_records ? age(one.lag_ms) : "none",
+    <Num n={one.lag_records} />,
+  ]);
+  return (
+    <section class="consumers">
+      <h2>{counted(uncommitted.length, "partition")} without a committed offset</h2>
+      <p class="mute">Their records count as unread. A consumer with auto.offset.reset=latest skips them.</p>
+      <Table heads={["Partition", "Lag", ">Records behind"]} rows={rows} />
+      {more}
+    </section>
   );
 }
 
@@ -111,11 +139,12 @@ export function GroupPage({ cursor }: { cursor: string }) {
         {behind > 0 && ` Its oldest unread record is ${age(group.lag_ms)} old.`}
       </p>
       <Wrong problem={problem} />
-      <LagPlot of={groupKey(group)} />
       <section class="consumers">
         <h2>Committed offsets</h2>
         <Offsets {...group} />
       </section>
+      <Uncommitted {...group} />
+      <LagPlot of={groupKey(group)} />
       <section class="consumers">
         <h2>Members</h2>
         <Members {...group} />

@@ -7,17 +7,26 @@ import { useLoad } from "../hooks";
 import { Command, Headline, Num, Pending, Table, Wrong } from "../parts";
 import { route, withQuery } from "../route";
 import { token } from "../settings";
-import { GroupLink, groupKey, GROUPS } from "./group";
+import { GroupLink, groupKey, GROUPS, withUnread } from "./group";
 import { noteLag, POLL_MS, Trend } from "./lag";
 import { isExpiring, lagKey, PAGE_ROWS, Pager, RecordLink, Selection, subscriptionPath } from "./parts";
 import type { Group, LogCursor, Page, StreamCursor, Subscription } from "./types";
 
 const TABS = [
-  { kind: undefined, title: "Subscriptions", List: Subscriptions },
-  { kind: "groups", title: "Kafka groups", List: Groups },
-  { kind: "log-cursors", title: "Log cursors", List: LogCursors },
-  { kind: "stream-cursors", title: "Stream cursors", List: StreamCursors },
+  { kind: undefined, title: "Subscriptions", List: Subscriptions, path: "/v1/subscriptions" },
+  { kind: "groups", title: "Kafka groups", List: Groups, path: GROUPS },
+  { kind: "log-cursors", title: "Log cursors", List: LogCursors, path: "/v1/log/cursors" },
+  { kind: "stream-cursors", title: "Stream cursors", List: StreamCursors, path: "/v1/cursors" },
 ];
+
+const tally = (n: number, next?: string) => ` ${count(n)}${next ? "+" : ""}`;
+
+/** How many consumers a tab has, up to one page. */
+function Tally({ path }: { path: string }) {
+  const first = withQuery(path, { limit: PAGE_ROWS, details: path === GROUPS ? "false" : undefined });
+  const { data } = useLoad<Partial<Page<"subscriptions" | "groups" | "cursors", unknown>>>(first, 5 * POLL_MS);
+  return <>{data && tally((data.subscriptions ?? data.groups ?? data.cursors ?? []).length, data.next)}</>;
+}
 
 type ListProps<Member extends string, T> = {
   path: string;
@@ -29,6 +38,11 @@ type ListProps<Member extends string, T> = {
   heads: string[];
   cells: (one: T) => ComponentChildren[];
   needsAttention?: (one: T) => boolean;
+  /** Completes what the node has sent. */
+  adapt?: (one: T) => T;
+  lagIsUnknown?: (one: T) => boolean;
+  /** How many columns a phone shows. */
+  narrow?: number;
   /** A command that creates the first one. */
   example: string;
 };
@@ -38,10 +52,11 @@ function Listing<Member extends string, T extends { lag_ms: number }>(kind: List
   const { after, kind: shown } = route.value.query;
   const { data, problem } = useLoad(withQuery(kind.path, { after, limit: PAGE_ROWS }), POLL_MS, async (path, stop) => {
     const page = await get<Page<Member, T>>(path, stop);
-    for (const one of page[kind.member]) noteLag(kind.keyOf(one), one.lag_ms);
-    return page;
+    const loaded = page[kind.member].map((one) => kind.adapt?.(one) ?? one);
+    for (const one of loaded) noteLag(kind.keyOf(one), one.lag_ms);
+    return { loaded, next: page.next };
   });
-  const all: T[] = data?.[kind.member] ?? [];
+  const all = data?.loaded ?? [];
   const whole = !after && !data?.next;
   const troubled = all.filter((one) => kind.needsAttention?.(one)).length;
   const lag = Math.max(0, ...all.map((one) => one.lag_ms));
@@ -49,7 +64,7 @@ function Listing<Member extends string, T extends { lag_ms: number }>(kind: List
     const [name, ...rest] = kind.cells(one);
     const behind = (
       <span class="lag">
-        {one.lag_ms ? age(one.lag_ms) : "none"}
+        {one.lag_ms ? age(one.lag_ms) : kind.lagIsUnknown?.(one) ? "unknown" : "none"}
         <Trend of={kind.keyOf(one)} />
       </span>
     );
@@ -71,7 +86,7 @@ function Listing<Member extends string, T extends { lag_ms: number }>(kind: List
             ) : lag ? (
               `The longest lag is ${age(lag)}.`
             ) : (
-              "Nothing is waiting."
+              !all.some((one) => kind.lagIsUnknown?.(one)) && "Nothing is waiting."
             )}
           </>
         )}
@@ -81,6 +96,7 @@ function Listing<Member extends string, T extends { lag_ms: number }>(kind: List
         {TABS.map((tab) => (
           <a href={withQuery("#/consumers", { kind: tab.kind })} aria-current={tab.kind === shown || undefined}>
             {tab.title}
+            {tab.kind === shown && !after ? data && tally(all.length, data.next) : <Tally path={tab.path} />}
           </a>
         ))}
       </nav>
@@ -95,7 +111,7 @@ function Listing<Member extends string, T extends { lag_ms: number }>(kind: List
               <Command text={kind.example} />
             </div>
           ) : (
-            <Table heads={[kind.heads[0], "Lag", ...kind.heads.slice(1)]} narrow={3} rows={rows} />
+            <Table heads={[kind.heads[0], "Lag", ...kind.heads.slice(1)]} narrow={kind.narrow ?? 3} rows={rows} />
           )}
         </div>
       )}
@@ -109,13 +125,25 @@ function Subscriptions() {
     [
       isExpiring(one) && "may lose records",
       one.blocked && "blocked",
+      one.warning?.includes("partition 0") && "only partition 0",
       one.parked > 0 && `${count(one.parked)} parked`,
     ].filter(Boolean);
   function stateOf(one: Subscription) {
     const paused = one.settings.paused && "paused";
     const troubles = troublesOf(one);
     if (troubles.length) return <span class="warn">{[...troubles, paused].filter(Boolean).join(", ")}</span>;
-    return paused || (one.leased ? "working" : one.delayed ? "retrying" : one.lag_ms ? "waiting" : "caught up");
+    return (
+      paused ||
+      (one.leased
+        ? "working"
+        : one.delayed
+          ? "delayed"
+          : one.lag_ms
+            ? "waiting"
+            : one.warning
+              ? "no stream yet"
+              : "caught up")
+    );
   }
   return (
     <Listing<"subscriptions", Subscription>
@@ -124,13 +152,14 @@ function Subscriptions() {
       noun="subscription"
       lead="A subscription shares records between workers. Its lag is the age of its oldest unfinished record."
       keyOf={lagKey}
-      heads={["Name", "State", "Streams", "Oldest unfinished record", ">Unfinished", ">Done"]}
+      heads={["Name", "State", ">Unfinished", "Streams", "Oldest unfinished record", ">Done"]}
+      narrow={4}
       cells={(one) => [
         <a href={`#/consumers/${one.name}`}>{one.name}</a>,
         stateOf(one),
+        <Num n={one.lag_records ?? undefined} />,
         <Selection {...one.settings} />,
         one.oldest ? <RecordLink {...one.oldest} /> : "–",
-        <Num n={one.lag_records ?? undefined} />,
         <Num n={one.done} />,
       ]}
       needsAttention={(one) => troublesOf(one).length > 0}
@@ -145,14 +174,16 @@ function Groups() {
       path={GROUPS}
       member="groups"
       noun="Kafka group"
-      lead="A group shares partitions between Kafka consumers. Its lag is the age of the oldest record after its committed offsets."
+      lead="A group shares partitions between Kafka consumers. Its lag is the age of the oldest record that it has not committed."
       keyOf={groupKey}
+      adapt={withUnread}
+      lagIsUnknown={(one) => !one.offsets.length}
       heads={["Group", ">Records behind", ">Members", ">Partitions"]}
       cells={(one) => [
         <GroupLink {...one} />,
         <Num n={one.lag_records} />,
         <Num n={one.members.length} />,
-        <Num n={one.offsets.length} />,
+        <Num n={one.offsets.length + (one.uncommitted?.length ?? 0)} />,
       ]}
       example="kcat -b KAFKA_ADDRESS -G readers -X auto.offset.reset=earliest default"
     />

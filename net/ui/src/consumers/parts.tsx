@@ -26,8 +26,12 @@ export const RecordLink = ({ stream, offset }: { stream: string; offset: number 
 export const Selection = ({ stream, prefix }: Partial<Pick<Settings, "stream" | "prefix">>) =>
   stream ? (
     <a href={`#/streams/${stream}`}>{stream}</a>
+  ) : prefix?.endsWith("~") ? (
+    <a href={`#/streams/${prefix.slice(0, -1)}`}>the topic {prefix.slice(0, -1)}</a>
   ) : (
-    <a href={withQuery("#/streams", { prefix: prefix ?? "" })}>{prefix ? `${prefix}…` : "all streams"}</a>
+    <a href={withQuery("#/streams", { prefix: prefix ?? "" })}>
+      {prefix ? `all that start with ${prefix}` : "all streams"}
+    </a>
   );
 
 /** Links to the first and the next page of the list that the URL shows. */

@@ -19,7 +19,7 @@ const STATES: Record<RowState, { title: string; none: string; heads: string[] }>
   },
   delayed: {
     title: "Delayed",
-    none: "No record waits for another attempt.",
+    none: "No record waits for another attempt, or for its due time.",
     heads: ["Record", "Error", "Next attempt", ">Attempts"],
   },
   leased: {
@@ -30,7 +30,7 @@ const STATES: Record<RowState, { title: string; none: string; heads: string[] }>
 };
 
 /** Sends a change, and shows what `said` makes of the answer. */
-export type Act = (call: Call, said: (answer: { resumed: number }) => string) => void;
+export type Act = (call: Call, said: (answer: Record<string, number>) => string) => void;
 
 const resume = (name: string, which: { stream?: string; skip?: boolean }) =>
   withJson("POST", `${subscriptionPath(name)}/resume`, which);

@@ -4,10 +4,12 @@ import { curl, get, send, withJson, type Call } from "../api";
 import { age, amount, count, counted, moment, TIMES } from "../format";
 import { useAction, useLoad } from "../hooks";
 import { Command, Headline, Num, Pending, When, Wrong } from "../parts";
+import { change, route } from "../route";
+import { Redrive, Seek } from "./again";
 import { LagPlot, noteLag, POLL_MS } from "./lag";
 import { isExpiring, lagKey, RecordLink, retentionOf, Selection, subscriptionPath } from "./parts";
 import { Rows, type Act } from "./rows";
-import type { Settings, Subscription } from "./types";
+import type { Page, Row, Settings, Subscription } from "./types";
 
 async function load(path: string, stop: AbortSignal) {
   const about = await get<Subscription>(path, stop);
@@ -17,9 +19,25 @@ async function load(path: string, stop: AbortSignal) {
 
 const time = (ms: number) => (ms ? amount(ms, TIMES) : "0 s");
 
+/** How many records wait behind parked ones. A row knows only those that workers have asked for. */
+function useHeldUp({ name, parked, settings }: Subscription) {
+  const holds = parked > 0 && settings.order === "stream";
+  const { data } = useLoad<Page<"rows", Row>>(
+    holds ? `${subscriptionPath(name)}/pending?state=parked&limit=200` : undefined,
+    POLL_MS,
+  );
+  return data?.rows.reduce((sum, row) => sum + row.end_offset - row.offset - 1, 0);
+}
+
+function startOf({ from, from_position: position, from_time: start }: Settings) {
+  return start ? moment(start) : typeof position === "number" ? `position ${position}` : `the ${from} record`;
+}
+
 function Verdict({ about }: { about: Subscription }) {
   const { name, oldest, lag_ms: lag, settings } = about;
   const expiring = isExpiring(about);
+  const heldUp = useHeldUp(about);
+  const stuck = about.parked > 0 && about.parked + (heldUp ?? 0) >= (about.lag_records ?? Infinity);
   const trouble = expiring
     ? "It may lose records."
     : about.blocked
@@ -28,7 +46,7 @@ function Verdict({ about }: { about: Subscription }) {
   return (
     <div>
       <Headline>
-        {name} is {settings.paused ? "paused" : lag ? `${age(lag)} behind` : "caught up"}.{" "}
+        {name} is {settings.paused ? "paused" : stuck ? "stuck" : lag ? `${age(lag)} behind` : "caught up"}.{" "}
         <span class="warn">{trouble}</span>
       </Headline>
       <p class="lead">
@@ -40,10 +58,15 @@ function Verdict({ about }: { about: Subscription }) {
         ) : (
           !lag && "Every record is finished."
         )}
+        {heldUp !== undefined &&
+          (heldUp > 0
+            ? ` ${stuck ? "" : "At least "}${counted(heldUp, "other record")} must wait behind the parked ones, until you retry or skip those.`
+            : " Later records of a stream wait behind its parked one.")}
         {expiring && ` Records expire after ${time(retentionOf(about))}.`}
         {about.blocked &&
           " It has reached the limit of unfinished rows, and takes no further streams. Fix its workers, then retry or skip its parked records."}
       </p>
+      {about.warning && <p class="warn">{about.warning}</p>}
     </div>
   );
 }
@@ -87,10 +110,11 @@ const SettingList = ({ settings }: { settings: Settings }) => (
     <dl>
       <dt>Streams</dt>
       <dd>
-        <Selection {...settings} />, from the {settings.from} record
+        <Selection {...settings} />, from {startOf(settings)}
       </dd>
       <dt>Order</dt>
       <dd>{settings.order === "stream" ? "in order for each stream" : "none"}</dd>
+      {settings.due_header && [<dt>Due time</dt>, <dd>in the header {settings.due_header}</dd>]}
       <dt>Lease</dt>
       <dd>{time(settings.lease_ms)}</dd>
       <dt>Attempts</dt>
@@ -108,6 +132,7 @@ const SettingList = ({ settings }: { settings: Settings }) => (
         <dd>
           {settings.webhook.url}, {counted(settings.webhook.concurrency, "request")} at once, each within{" "}
           {time(settings.webhook.timeout_ms)}
+          {!!settings.webhook.header_names?.length && `; headers: ${settings.webhook.header_names.join(", ")}`}
         </dd>,
       ]}
     </dl>
@@ -150,6 +175,7 @@ export function SubscriptionPage({ name }: { name: string }) {
         {problem && back}
       </>
     );
+  const { panel } = route.value.query;
   const paused = !about.settings.paused;
   const said = () => (paused ? "Paused. Workers can finish what they hold, but get nothing new." : "It continues.");
   return (
@@ -159,14 +185,20 @@ export function SubscriptionPage({ name }: { name: string }) {
         <button onClick={() => act(withJson("PATCH", subscriptionPath(name), { paused }), said)}>
           {paused ? "Pause" : "Continue"}
         </button>
+        <button onClick={() => change({ panel: "seek" })}>Seek</button>
+        {about.settings.dead_letter && <button onClick={() => change({ panel: "redrive" })}>Redrive</button>}
       </div>
       <Wrong problem={problem} />
-      <LagPlot of={lagKey(about)} />
+      <div class="slim">
+        {panel === "seek" && <Seek about={about} act={act} />}
+        {panel === "redrive" && about.settings.dead_letter && <Redrive about={about} act={act} />}
+      </div>
       <div class="slim outcome" ref={outcome} tabIndex={-1}>
         <Wrong problem={action.problem} />
         {action.result && [<p role="status">{action.result.text}</p>, <Command text={curl(action.result.call)} />]}
       </div>
       <Rows about={about} act={act} reload={reload} />
+      <LagPlot of={lagKey(about)} />
       <div class="columns halves">
         <Totals about={about} />
         <SettingList settings={about.settings} />

@@ -3,11 +3,14 @@
 export type Settings = Record<"lease_ms" | "max_attempts" | "retry_ms" | "retry_max_ms", number> & {
   stream: string | null;
   prefix: string | null;
-  from: string;
+  from: string | null;
+  from_position?: number | null;
+  from_time?: string | null;
+  due_header?: string | null;
   order: "stream" | "none";
   dead_letter: string | null;
   paused: boolean;
-  webhook: { url: string; concurrency: number; timeout_ms: number } | null;
+  webhook: { url: string; concurrency: number; timeout_ms: number; header_names?: string[] } | null;
 };
 export type RowState = "parked" | "delayed" | "leased";
 export type Subscription = Record<"id" | "lag_ms" | RowState | "done" | "dead" | "skipped" | "expired", number> & {
@@ -17,6 +20,7 @@ export type Subscription = Record<"id" | "lag_ms" | RowState | "done" | "dead" |
   lag_records: number | null;
   oldest: { stream: string; offset: number; timestamp: string; retention_ms: number | null } | null;
   blocked: boolean;
+  warning?: string;
   last_error: string | null;
   last_error_time: string | null;
 };
@@ -37,6 +41,8 @@ export type Group = Record<"generation" | "lag_records" | "lag_ms", number> &
       stream: string;
       text?: string;
     })[];
+    /** The other partitions of those topics. The group's own lag leaves them out. */
+    uncommitted?: (Record<"next_offset" | "lag_records" | "lag_ms", number> & { stream: string })[];
   };
 /** One page of a list. `next` is the `after` of the following one. */
 export type Page<Member extends string, T> = Record<Member, T[]> & { next?: string };

@@ -9,10 +9,11 @@ import type { Log, Segment } from "../types";
 const ROWS = 30;
 
 export function logSentence(log: Log) {
-  const all = `its ${size(log.bytes)}${log.history ? " on disk" : ""}`;
+  const free = nodes.value.find((one) => one.id === through.value)?.sample?.disk_free_bytes;
+  const takes = `It takes ${size(log.bytes)} on disk${free ? `, and ${through.value} has ${size(free)} free` : ""}.`;
   return size(log.live_bytes) === size(log.bytes)
-    ? `All of ${all} are in use.`
-    : `${size(log.live_bytes)} of ${all} are in use. Cairn frees the rest when it cleans segments.`;
+    ? takes
+    : `${takes} Cleaning its segments can free ${size(log.bytes - log.live_bytes)}.`;
 }
 
 export function Bucket({ log: { history, leader } }: { log: Log }) {

@@ -11,7 +11,9 @@ import { JoinCommand, statusOf } from "./nodes";
 import { Plots } from "./plots";
 
 const NUMBERS = ["No", "One", "Two", "Three", "Four", "Five", "Six", "Seven", "Eight", "Nine"];
-const sentences = (findings: Finding[]) => told(findings.map((one) => `${one.text} ${one.advice}`.trim()).join(" "));
+/** The node's advice is written for terminals too. Here a link follows it. */
+const adviceOf = (one: Finding) => one.advice.replace(" on the Consumers page of the browser console", "");
+const sentences = (findings: Finding[]) => told(findings.map((one) => `${one.text} ${adviceOf(one)}`.trim()).join(" "));
 
 function Verdict({ empty }: { empty: boolean }) {
   const { headline = "", leader, findings = [] } = explanation.value ?? {};
@@ -28,6 +30,9 @@ function Verdict({ empty }: { empty: boolean }) {
         ? notes.slice(-2)
         : [];
   const [first, ...rest] = headline.split(/(?<=\.) /);
+  // The cluster is healthy, but these do not pass by themselves.
+  const needsHelp = !topic && about("subscriptions").length > 0;
+  if (needsHelp) rest.push("A subscription needs attention.");
   const n = nodes.value.length;
   return (
     <>
@@ -47,7 +52,7 @@ function Verdict({ empty }: { empty: boolean }) {
       {headline ? (
         <p class="lead">
           {!topic && !notes.length && "Nothing is wrong. "}
-          {sentences(shown)}{" "}
+          <span class={needsHelp ? "warn" : ""}>{sentences(shown)}</span>{" "}
           {shown.some((one) => one.topic === "subscriptions") ? (
             <a href="#/consumers">See the consumers</a>
           ) : (
@@ -142,7 +147,8 @@ export function Overview() {
             </span>
           </p>
           <Bucket log={log.data} />
-          <Strata log={log.data} />
+          {/* A single bar would look like a full disk. */}
+          {log.data.segments.length > 1 && <Strata log={log.data} />}
         </section>
       )}
     </>

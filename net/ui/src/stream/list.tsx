@@ -63,7 +63,7 @@ function useScroll(records: Records, rowHeight: number, selected?: number) {
   return { box, first, onScroll };
 }
 
-function Value({ row, shown, columns }: { row: Row; shown: string[]; columns?: Signal<string[]> }) {
+export function Value({ row, shown, columns }: { row: Row; shown: string[]; columns?: Signal<string[]> }) {
   const all = useMemo(() => fields(row.text), [row]);
   function pin(event: Event, name: string) {
     if (!columns) return;

@@ -12,11 +12,9 @@ import { RecordList } from "./list";
 import { Close, Delete, expiryOf, Settings, Trim } from "./manage";
 import { RecordView } from "./record";
 import { locate, RATE_MAX, Records, ROWS_MAX } from "./records";
+import { PartitionChoice, topicOf, TopicSearch, useTopic, type Topic } from "./topic";
 
 type Props = { stream: Stream; records: Records };
-
-/** T for the partition T~N of a Kafka topic. */
-const topicOf = (name: string) => /^(.+)~\d+$/.exec(name)?.[1];
 
 function actionsOf({ stream: name, closed, content_type }: Stream) {
   if (name[0] === "_") return ["Trim"];
@@ -52,7 +50,7 @@ function Facts({ stream, growth }: { stream: Stream; growth: number }) {
       )}
       {stream.partitions && [
         " The first of ",
-        <a href={withQuery("#/streams", { prefix: stream.stream })}>{counted(stream.partitions, "partition")}</a>,
+        <a href={withQuery("#/streams", { prefix: `${stream.stream}~` })}>{counted(stream.partitions, "partition")}</a>,
         " of a Kafka topic.",
       ]}
       {topic && [
@@ -75,37 +73,42 @@ function Facts({ stream, growth }: { stream: Stream; growth: number }) {
   );
 }
 
-function Tools({ stream, records }: Props) {
+function Tools({ stream, records, topic }: Props & { topic?: Topic }) {
   const [place, bound] = useField();
   const field = useRef<HTMLInputElement>(null);
   const jump = useAction(async () => {
     const offset = await locate(stream, place);
-    change({ offset });
+    change(topic ? { offset, filter: undefined } : { offset });
     records.show(offset);
     document.querySelector<HTMLElement>(".records")?.focus();
   });
-  const following = records.following.value;
+  const following = records.following.value && !(topic && route.value.query.filter);
   const fresh = stream.next_offset - records.pausedAt;
   function follow() {
-    change({ offset: undefined });
+    change({ offset: undefined, ...(topic && { filter: undefined }) });
     records.follow();
   }
   useKeys({ t: () => field.current!.select(), f: follow });
   return (
     <>
       <div class="tools">
+        {topic && <PartitionChoice topic={topic} shown={stream.stream} />}
         <form onSubmit={jump.run}>
           <input ref={field} aria-label="Go to" placeholder="Go to offset, time or −100" {...bound} />
         </form>
         <input
           type="search"
           aria-label="Show only records that contain"
-          placeholder="Show only records that contain"
+          placeholder={topic ? "Search all partitions" : "Show only records that contain"}
           value={route.value.query.filter ?? ""}
           onInput={(event) => change({ filter: event.currentTarget.value })}
         />
         <button class="follow" aria-pressed={following} onClick={following ? () => records.unfollow() : follow}>
-          {following ? "Following the end" : fresh > 0 ? `Resume (${count(fresh)} new)` : "Follow the end"}
+          {following
+            ? "Following the end"
+            : fresh > 0 && !records.following.value
+              ? `Resume (${count(fresh)} new)`
+              : "Follow the end"}
         </button>
       </div>
       <Wrong problem={jump.problem} />
@@ -200,26 +203,39 @@ function Contents({ described, growth, reload }: { described: Stream; growth: nu
   records.view.value; // `end` changes with it
   const stream = { ...described, next_offset: Math.max(described.next_offset, records.end) };
   const trimming = panel === "trim";
+  const topic = useTopic(described);
+  // A trim is about this partition alone.
+  const searchesTopic = !!topic && !!filter && !trimming;
   useLayoutEffect(() => records.update(described, growth), [described]);
   useLayoutEffect(() => {
-    records.filter(filter);
+    records.filter(searchesTopic ? "" : filter);
     if (selected !== undefined) records.show(selected);
     if (trimming) records.unfollow();
-  }, [filter, selected, trimming, selected !== undefined && selected < stream.next_offset]);
+  }, [filter, searchesTopic, selected, trimming, selected !== undefined && selected < stream.next_offset]);
   useLayoutEffect(() => records.start(), []);
   // A stray click must not throw away a half-written record.
   const select = (offset: number) => change({ offset, panel: trimming || panel === "append" ? panel : undefined });
   return (
     <>
       <Facts stream={described} growth={growth} />
-      <Tools stream={stream} records={records} />
+      <Tools stream={stream} topic={topic} records={records} />
       <div class="split">
-        <div class={trimming ? "list trimming" : "list"}>
-          <RecordList name={stream.stream} records={records} selected={selected} trimming={trimming} select={select} />
-          <p class="progress">
-            <Progress stream={stream} records={records} />
-          </p>
-        </div>
+        {searchesTopic ? (
+          <TopicSearch key={filter} topic={topic} text={filter} />
+        ) : (
+          <div class={trimming ? "list trimming" : "list"}>
+            <RecordList
+              name={stream.stream}
+              records={records}
+              selected={selected}
+              trimming={trimming}
+              select={select}
+            />
+            <p class="progress">
+              <Progress stream={stream} records={records} />
+            </p>
+          </div>
+        )}
         <Side stream={stream} selected={selected} reload={reload} />
       </div>
     </>

@@ -1,0 +1,69 @@
+// What the list of streams loads for its rows: last values, and the totals of folders and topics.
+import { useSignal } from "@preact/signals";
+import { useRef } from "preact/hooks";
+import { get } from "../api";
+import { useLoad } from "../hooks";
+import { withQuery } from "../route";
+import { readRows, recordsPath, type Row } from "../stream/records";
+import { partitionsOf } from "../stream/topic";
+import type { Stream, StreamList } from "../types";
+
+/** A folder may have a million streams. Beyond this many, its totals are lower bounds. */
+const FOLDER_STREAMS_MAX = 200;
+const TOTALS_EVERY_MS = 10_000;
+/** A record can be read only whole, so large ones get no preview. */
+const VALUE_BYTES_MAX = 65_536;
+
+/** Without `stream`: a folder. */
+export type Entry = { name: string; stream?: Stream };
+export type Totals = Record<"streams" | "records" | "bytes", number> & { estimated: boolean; newest?: Stream };
+export type Details = { totals?: Totals; partial?: boolean; last?: Row | "large" };
+
+export const totalsOf = (all: Stream[]): Totals => ({
+  streams: all.length,
+  records: all.reduce((sum, one) => sum + one.next_offset - one.lowest_offset, 0),
+  bytes: all.reduce((sum, one) => sum + one.bytes, 0),
+  estimated: all.some((one) => one.estimated),
+  newest: all.reduce((a, b) => ((a.last_append ?? "") > (b.last_append ?? "") ? a : b), all[0]),
+});
+
+async function lastOf(one: Stream, stop: AbortSignal): Promise<Details["last"]> {
+  const records = one.next_offset - one.lowest_offset;
+  if (!records) return undefined;
+  if (one.bytes > records * VALUE_BYTES_MAX) return "large";
+  return (await readRows(recordsPath(one.stream, { from: -1, limit: 1 }), stop)).rows[0];
+}
+
+async function detailsOf({ name, stream }: Entry, stop: AbortSignal): Promise<Details> {
+  if (!stream) {
+    const list = await get<StreamList>(withQuery("/v1/streams", { prefix: name, limit: FOLDER_STREAMS_MAX }), stop);
+    return { totals: totalsOf(list.streams), partial: !!list.next };
+  }
+  const totals = stream.partitions ? totalsOf(await partitionsOf(stream, stop)) : undefined;
+  // The bucket may be down.
+  return { totals, last: await lastOf(totals?.newest ?? stream, stop).catch(() => undefined) };
+}
+
+/** Changes when the details of a row may have changed. */
+const versionOf = ({ stream }: Entry) =>
+  stream && !stream.partitions
+    ? `${stream.stream_id} ${stream.lowest_offset} ${stream.next_offset}`
+    : `${Math.floor(Date.now() / TOTALS_EVERY_MS)}`;
+
+/** By name. Loads row by row, which leaves the browser's other connections to the list. `page` names these entries. */
+export function useDetails(page: string | undefined, entries: Entry[]) {
+  const known = useSignal(new Map<string, Details & { version: string }>());
+  const shown = useRef(entries);
+  shown.current = entries;
+  useLoad(page, 500, async (_, stop) => {
+    for (const entry of shown.current) {
+      const version = versionOf(entry);
+      if (known.peek().get(entry.name)?.version === version) continue;
+      const details = await detailsOf(entry, stop);
+      stop.throwIfAborted();
+      const kept = [...known.peek()].filter(([name]) => shown.current.some((one) => one.name === name));
+      known.value = new Map(kept).set(entry.name, { ...details, version });
+    }
+  });
+  return known.value;
+}
