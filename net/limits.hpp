@@ -1,6 +1,6 @@
 #pragma once
-// All limits and timeouts of the gateway. The defaults are part of the HTTP API; tests use smaller
-// ones.
+// All limits and timeouts of the gateway. The defaults are part of the HTTP API; a node with little
+// memory lowers some (docs/memory.md), and so do tests.
 
 #include "storage/base/units.hpp"
 
@@ -17,10 +17,12 @@ struct gateway_limits {
   // All connections.
   std::size_t max_connections = 10'000;                 ///< more get 503 and are closed
   std::size_t overflow_connections = 64;                ///< extra ones, only for probes and metrics
-  std::uint64_t max_held_bytes = 512 * k_mib_bytes;     ///< request bodies in memory; more get 429
+  std::uint64_t max_held_bytes = 512 * k_mib_bytes;     ///< requests and large answers; then 429
   std::uint64_t record_cache_bytes = 64 * k_mib_bytes;  ///< see records/record_cache.hpp
   std::uint64_t unsent_bytes = 128 * k_mib_bytes;       ///< see loop/unsent_output.hpp
   std::uint64_t waiting_readers = 20'000;               ///< the node's limit, which subjects share
+  std::size_t grpc_calls = 32'768;
+  bool counts_reserved = false;  ///< memory that is never touched counts too, as for RLIMIT_DATA
 
   // One connection.
   std::size_t max_pipelined = 16;                     ///< unanswered requests; then reading pauses
@@ -72,7 +74,6 @@ inline constexpr std::uint64_t k_read_step_bytes = 256 * k_kib_bytes;
 inline constexpr std::size_t k_grpc_metadata_bytes = 8 * k_kib_bytes;
 inline constexpr std::size_t k_grpc_small_message_bytes = 16 * k_kib_bytes;  ///< without records
 inline constexpr std::uint32_t k_grpc_connection_calls_max = 256;
-inline constexpr std::size_t k_grpc_calls_max = 32'768;
 
 /// Smaller bodies do not count towards max_held_bytes; the number of requests limits them.
 inline constexpr std::size_t k_accounted_bytes = 16 * k_kib_bytes;

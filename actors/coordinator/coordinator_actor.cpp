@@ -49,9 +49,29 @@ coordinator_state::coordinator_state(caf::event_based_actor* self, coordinator_a
     : self_(self),
       config_(std::move(config)),
       stats_(*config_.env, "coordinator", "coordinator", config_.parent),
-      core_([streams = config_.streams](const auto& look) {
-        streams->with_state([&](const stream_state& state, const auto&) { look(state.groups()); });
-      }) {}
+      core_(
+          [streams = config_.streams](const auto& look) {
+            streams->with_state(
+                [&](const stream_state& state, const auto&) { look(state.groups()); });
+          },
+          config_.limits) {}
+
+group_reply coordinator_state::reply_with(v1::GroupAnswer answer, subject_id who) {
+  const std::size_t bytes = answer.ByteSizeLong();
+  auto made = std::make_shared<v1::GroupAnswer>(std::move(answer));
+  if (bytes < 16 * k_kib_bytes) return group_reply{made};
+  std::erase_if(large_answers_, [](const auto& one) { return one.what.expired(); });
+  std::uint64_t on_their_way = 0;
+  for (const auto& one : large_answers_)
+    on_their_way += one.who == who ? 2 * one.bytes : one.bytes;  // leaves room for others
+  if (on_their_way < config_.limits.bytes_max) {
+    large_answers_.push_back({made, bytes, who});
+  } else {
+    made = std::make_shared<v1::GroupAnswer>();
+    made->set_error(v1::GROUP_UNAVAILABLE);
+  }
+  return group_reply{made};
+}
 
 template <class Input>
 void coordinator_state::step(Input input) {
@@ -64,7 +84,7 @@ void coordinator_state::step(Input input) {
     for (auto& [id, answer] : out.answers) {
       auto call = calls_.extract(id);
       CAIRN_CHECK(!call.empty(), "group call {} is answered twice", id);
-      call.mapped().deliver(group_reply{std::make_shared<v1::GroupAnswer>(std::move(answer))});
+      call.mapped().first.deliver(reply_with(std::move(answer), call.mapped().second));
     }
     for (const groups::notice& notice : out.notices)
       log_group_notice(notice);
@@ -81,7 +101,7 @@ caf::behavior coordinator_state::make_behavior() {
   return {
       [this](const group_call& call) -> caf::result<group_reply> {
         auto promise = self_->make_response_promise<group_reply>();
-        calls_.emplace(++last_call_, promise);
+        calls_.emplace(++last_call_, std::pair(promise, call.what->subject()));
         step([&] { core_.call(last_call_, call.what); });
         return promise;
       },

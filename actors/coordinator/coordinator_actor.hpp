@@ -23,6 +23,7 @@ struct coordinator_actor_config {
   caf::actor raft;
   std::shared_ptr<admission_control> admission;
   std::shared_ptr<const applied_streams> streams;
+  groups::limits limits{};
 };
 
 class coordinator_state {
@@ -36,6 +37,8 @@ private:
   /// Gives the core the time, runs `input`, and carries out the effects.
   template <class Input>
   void step(Input input);
+  /// Refuses a large answer while the ports have not yet taken too many earlier ones.
+  group_reply reply_with(v1::GroupAnswer answer, subject_id who);
   void raft_told(const raft_changed& told);
   /// False: the queue has refused it, and the core has been told.
   bool submit(append_item store);
@@ -47,7 +50,15 @@ private:
   actor_stats stats_;
   groups::coordinator core_;
   groups::call_id last_call_ = 0;
-  std::unordered_map<groups::call_id, caf::typed_response_promise<group_reply>> calls_;
+  std::unordered_map<groups::call_id,
+                     std::pair<caf::typed_response_promise<group_reply>, subject_id>>
+      calls_;
+  struct large_answer {
+    std::weak_ptr<const v1::GroupAnswer> what;
+    std::size_t bytes = 0;
+    subject_id who = k_no_subject;
+  };
+  std::vector<large_answer> large_answers_;
   std::set<std::uint64_t> alarms_ms_;  // on their way; they cannot be cancelled
 };
 

@@ -18,6 +18,9 @@ namespace {
 
 /// Larger buffers are freed after use, so that one large frame does not take memory permanently.
 constexpr std::size_t k_kept_bytes_max = std::size_t{1} << 20;
+/// Only the largest entries need more. Two such buffers for each peer are too much for a small
+/// node.
+constexpr std::size_t k_reused_bytes_max = std::size_t{12} << 20;
 /// Free a large buffer after this many small writes in a row. Under load that takes milliseconds,
 /// with heartbeats alone a minute.
 constexpr std::uint32_t k_small_writes = 64;
@@ -207,6 +210,10 @@ bool peer_scribe::write() {
     if (done < 0) return fail();
     sent_ += static_cast<std::size_t>(done);
     written_ += static_cast<std::size_t>(done);
+    if (sent_ == sending_.size() && sending_.capacity() > k_reused_bytes_max) {
+      caf::byte_buffer().swap(sending_);
+      sent_ = 0;
+    }
   }
   write_due_ = sent_ < sending_.size();
   watch_->want_output(write_due_);

@@ -48,20 +48,22 @@ void read_scheduler::confirmed(request_id id, const barrier_answer& answer) {
 }
 
 bool read_scheduler::has_work() const {
-  return !queue_.empty() || (!cold_queue_.empty() && cold_.size() < k_cold_max) ||
+  return !queue_.empty() || (!cold_queue_.empty() && cold_.size() < admission_.disk_turns) ||
          !out_.questions.empty() || !out_.answers.empty() || out_.await_beyond.has_value();
 }
 
 read_effects read_scheduler::work() {
   // Those whose turn at the disk has come go first. The page cache may have their records by now.
-  for (auto turns = std::min(cold_queue_.size(), k_cold_max - cold_.size()); turns > 0; --turns) {
+  for (auto turns = std::min(cold_queue_.size(), admission_.disk_turns - cold_.size()); turns > 0;
+       --turns) {
     queue_.push_front(cold_queue_.front());
     cold_queue_.pop_front();
   }
   std::optional<read_outcome> shared;  // many clients follow the end of a stream
   std::uint64_t read_bytes = 0;
+  std::uint64_t listed_bytes = 0;  // each client gets its own copy of a list
   for (auto left = std::min(queue_.size(), k_work_reads_max); left > 0; --left) {
-    if (!shared && read_bytes >= k_work_bytes_max) break;
+    if ((!shared && read_bytes >= k_work_bytes_max) || listed_bytes >= k_work_bytes_max) break;
     const request_id id = queue_.front();
     queue_.pop_front();
     if (!reads_.contains(id)) continue;
@@ -73,6 +75,7 @@ read_effects read_scheduler::work() {
       if (bytes > 0) observer_.cached_read(bytes);
       read_bytes += bytes + rows_of(request, shared->reply) * sizeof(record_frame);
     }
+    listed_bytes += list_bytes_of(request, shared->reply);
     const auto next = queue_.empty() ? reads_.end() : reads_.find(queue_.front());
     if (next != reads_.end() && next->second.request == request) {
       take(id, *shared);
@@ -121,7 +124,7 @@ void read_scheduler::finish(request_id id, read_outcome outcome) {
 // --- the disk ------------------------------------------------------------------------------------
 
 void read_scheduler::go_to_disk(request_id id, read_outcome outcome) {
-  if (cold_.size() == k_cold_max) return cold_queue_.push_back(id);
+  if (cold_.size() == admission_.disk_turns) return cold_queue_.push_back(id);
   if (!admission_.cold_reads.try_add(1)) {
     return finish(id, {errc::overloaded, fmt::format("{} reads are already waiting for the disk",
                                                      admission_.cold_reads.max())});
@@ -160,7 +163,8 @@ void read_scheduler::fetched(request_id id, segment_records records) {
 
 bool read_scheduler::has_turn_at(std::uint64_t pack) const {
   const auto same = std::ranges::count(remote_, pack, [](const auto& read) { return read.second; });
-  return remote_.size() < k_remote_max && static_cast<std::size_t>(same) < k_pack_reads_max;
+  return remote_.size() < k_bucket_turns_per_disk_turn * admission_.disk_turns &&
+         static_cast<std::size_t>(same) < k_pack_reads_max;
 }
 
 void read_scheduler::go_to_bucket(request_id id, std::shared_ptr<const storage::run_file> pack) {

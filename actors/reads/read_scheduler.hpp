@@ -54,10 +54,10 @@ struct read_effects {
 /// Owner: one thread. Times are nanoseconds on any clock that does not go back.
 class read_scheduler {
 public:
-  /// More reads wait for their turn, because a refusal would abort a response that has started.
-  static constexpr std::size_t k_cold_max = 8;
-  /// Likewise for the bucket, and for one pack. Beyond the third number, reads are refused.
-  static constexpr std::size_t k_remote_max = 32;
+  /// Reads beyond log_limits::disk_turns wait, because a refusal would abort a response that has
+  /// started. Likewise for the bucket, and for one pack. Beyond the third number, reads are
+  /// refused.
+  static constexpr std::size_t k_bucket_turns_per_disk_turn = 4;
   static constexpr std::size_t k_pack_reads_max = 8;
   static constexpr std::size_t k_remote_queue_max = 4096;
   /// The description of a stream waits this long for the bucket, and then has estimates.

@@ -61,4 +61,15 @@ inline std::size_t rows_of(const read_request& request, const read_reply& reply)
   return set == nullptr ? reply.frames.size() : set->places.size();
 }
 
+/// About the size of what a protocol encodes at once, because it is no page of records.
+inline std::uint64_t list_bytes_of(const read_request& request, const read_reply& reply) {
+  std::uint64_t bytes =
+      k_kib_bytes * (reply.streams.size() + reply.groups.size() + reply.cursors.size());
+  if (reply.consumers) bytes += reply.consumers->ByteSizeLong();
+  if (request.as<records_query>() != nullptr || request.as<log_query>() != nullptr) return bytes;
+  for (const record_frame& frame : reply.frames)
+    bytes += frame.payload.size();
+  return bytes;
+}
+
 }  // namespace cairn::actors

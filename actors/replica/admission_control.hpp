@@ -22,6 +22,10 @@ struct log_limits {
   std::uint32_t waiting_readers_max = 20'000;         ///< reads that wait for a commit
   std::uint32_t cold_reads_max = 256;                 ///< reads that wait for the disk
   std::uint32_t segment_reads_max = 64;               ///< the same, of one segment
+  std::uint32_t disk_turns = 8;  ///< the same, of one client thread; more wait for their turn
+  /// Each of: forwarded appends on the leader, uncommitted entries, and unwritten ones.
+  std::uint64_t replication_bytes_max = 64 * k_mib_bytes;
+  std::uint64_t group_bytes_max = 128 * k_mib_bytes;  ///< members in the coordinator
 };
 
 /// A counter with an upper limit.
@@ -76,6 +80,7 @@ public:
   bounded_count waiting_readers;
   bounded_count cold_reads;
   const std::uint32_t segment_reads_max;
+  const std::size_t disk_turns;
 
   /// Stops all writes. Only the first reason is kept. `reads_too` also stops reads, for a log that
   /// may differ from the cluster's.

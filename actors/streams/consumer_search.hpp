@@ -34,6 +34,9 @@ private:
   struct stretch {
     std::uint64_t from = 0;
     std::uint64_t end = 0;
+    std::uint64_t from_ms = 0;  ///< without older records
+    bool splits_run = false;    ///< `from` may be inside a run
+    std::uint64_t seeks = 0;    ///< of the subscription that it is for
   };
   /// A record, or with `stream` 0 a time before which there is none.
   struct oldest_record {
@@ -48,13 +51,17 @@ private:
     bool complete = true;  ///< false: there are too many to look at
   };
 
+  [[nodiscard]] static stretch unscanned_of(const subscription& s) {
+    return {s.position(), s.match_end(), s.from_ms(), s.splits_run(), s.seeks()};
+  }
+
   // consumer_search.cpp
   [[nodiscard]] later_streams streams_from(const v1::SubscriptionSettings& selection,
                                            std::uint64_t position) const;
-  /// Where a scan from `position` can start: after the packs, if the disk shows that they have no
-  /// selected record.
+  /// Where a scan can start: after the packs that are too old, or after all, if the disk shows that
+  /// they have no selected record.
   result<std::uint64_t> skip_packs(const v1::SubscriptionSettings& selection,
-                                   const table_view& tables, std::uint64_t position);
+                                   const table_view& tables, const stretch& where);
   /// Visits the selected records of the stretch in order, or those in its first `runs_max` runs.
   /// Returns the position to go on from. The records of a single stream come as one, and then
   /// `where.end` may rise to the end of the log.
@@ -87,6 +94,7 @@ private:
   // kafka_lists.cpp
   status list_topics(const topics_query& query);
   status list_groups(const groups_query& query);
+  status add_groups(const groups_query& query);
   status add_offsets(const groups_query& query, v1::StoredGroup& about);
 
   const applied_streams& streams_;

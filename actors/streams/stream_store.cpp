@@ -10,7 +10,6 @@ namespace {
 
 constexpr std::uint64_t k_idle_look_ns = 1'000'000'000;
 constexpr std::size_t k_state_files_max = 32;
-constexpr std::uint64_t k_table_memory_bytes = 64 * k_mib_bytes;
 
 }  // namespace
 
@@ -304,7 +303,7 @@ void stream_store::release() {
   std::uint64_t memory_bytes = 0;
   for (auto table = manifest_.tables.rbegin(); table != manifest_.tables.rend(); ++table) {
     memory_bytes += (*table)->memory_bytes();
-    if (memory_bytes > k_table_memory_bytes) (*table)->unload();
+    if (memory_bytes > config_.history.table_memory_bytes) (*table)->unload();
   }
 }
 

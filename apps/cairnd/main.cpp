@@ -1,6 +1,7 @@
 // cairnd: runs a node.
 
 #include "apps/cairnd/accept_loss_command.hpp"
+#include "apps/cairnd/memory_shares.hpp"
 #include "apps/cairnd/node.hpp"
 #include "apps/cairnd/recover_command.hpp"
 #include "apps/config/node_config.hpp"
@@ -29,6 +30,7 @@ void bound_retained_memory() {
 int main(int argc, char** argv) {
   using namespace cairn;
   bound_retained_memory();
+  apps::fit_thread_stacks();
   if (argc > 1 && std::string_view(argv[1]) == "recover")
     return apps::run_recover(argc - 1, argv + 1);
   if (argc > 1 && std::string_view(argv[1]) == "accept-loss")

@@ -38,7 +38,7 @@ group_metrics::findings group_metrics::list(const node_metric_sources& from,
 
 std::optional<group_metrics::lag> group_metrics::find_lag(const node_metric_sources& from,
                                                           const std::string& id) {
-  const read_request request{.what = groups_query{.id = id},
+  const read_request request{.what = groups_query{.id = id, .with_texts = false},
                              .now_ms = from.admission->log_time_ms.load()};
   const auto got = actors::stream_reader(from.streams, from.reader).read(request, false);
   if (got.code != errc::none) return std::nullopt;

@@ -334,6 +334,8 @@ void node_actors::spawn_raft(const storage::log_publisher& publisher, raft::boot
   core.election_ticks =
       static_cast<std::uint32_t>(std::chrono::nanoseconds(config_.election) / tick);
   core.entry_bytes_max = k_entry_bytes_max;
+  core.uncommitted_bytes_max = core.unpersisted_bytes_max = raft.replica.forwarded_bytes_max =
+      config_.limits.replication_bytes_max;
   if (config_.recorder.ring_bytes != 0) {
     recorder_ = std::make_shared<actors::flight_recorder>(
         config_.recorder.ring_bytes, actors::recorder_identity{.node = config_.node_id,
@@ -395,7 +397,8 @@ void node_actors::spawn_coordinator() {
                                        .number = member_.self.number,
                                        .raft = raft_,
                                        .admission = admission_,
-                                       .streams = streams_});
+                                       .streams = streams_,
+                                       .limits = {.bytes_max = config_.limits.group_bytes_max}});
   introduce(coordinator_, "coordinator", "coordinator");
 }
 

@@ -93,8 +93,9 @@ public:
 
   [[nodiscard]] bool is_damaged() const { return in_frame_ && !health_; }
 
-  [[nodiscard]] std::size_t memory_bytes() const {
+  [[nodiscard]] std::size_t memory_bytes(bool with_reserved) const {
     if (format_ != compression::zstd) return k_zlib_memory_bytes;
+    if (with_reserved) return ZSTD_sizeof_DCtx(zstd_);
     return std::min(ZSTD_sizeof_DCtx(zstd_), k_zstd_memory_bytes + output_bytes_);
   }
 
@@ -200,8 +201,8 @@ bool decompressor::is_damaged() const {
   return state_->is_damaged();
 }
 
-std::size_t decompressor::memory_bytes() const {
-  return state_->memory_bytes();
+std::size_t decompressor::memory_bytes(bool with_reserved) const {
+  return state_->memory_bytes(with_reserved);
 }
 
 }  // namespace cairn::net

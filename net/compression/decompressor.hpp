@@ -65,8 +65,8 @@ public:
   /// True if read() has failed inside a frame, so that earlier output may be wrong.
   [[nodiscard]] bool is_damaged() const;
 
-  /// An upper bound of the memory that it has used so far.
-  [[nodiscard]] std::size_t memory_bytes() const;
+  /// An upper bound of the memory that it has used so far. `with_reserved`: or has allocated.
+  [[nodiscard]] std::size_t memory_bytes(bool with_reserved = false) const;
 
 private:
   class state;

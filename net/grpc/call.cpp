@@ -110,7 +110,7 @@ std::optional<failure> call::refusal() const {
     return failure{errc::unsupported, fmt::format("unknown method '{}'", path_)};
   }
   // Unauthenticated health checks must not use up all calls.
-  const std::size_t most = k_grpc_calls_max / context_.loop.config().threads;
+  const std::size_t most = service().limits.grpc_calls / context_.loop.config().threads;
   if (context_.calls > ((method_->flags & method::anonymous) != 0 ? most / 4 * 3 : most)) {
     return failure{errc::overloaded, "too many calls are open on this node"};
   }
@@ -119,10 +119,10 @@ std::optional<failure> call::refusal() const {
 
 std::optional<failure> call::claim_shares() {
   if (auto refused = owner_.claim_for(who)) return refused;
-  const std::size_t most = k_grpc_calls_max / context_.loop.config().threads;
+  const std::size_t most = service().limits.grpc_calls / context_.loop.config().threads;
   if (auto why = context_.call_shares.refusal(who.id(), 1, context_.calls - 1, most))
     return failure{errc::overloaded, *std::move(why)};
-  counted_for_ = who.id();
+  held_for = counted_for_ = who.id();
   context_.call_shares.add(counted_for_);
   return std::nullopt;
 }
@@ -185,8 +185,9 @@ void call::on_data(std::string_view bytes) {
 }
 
 std::optional<failure> call::account_input() {
+  const std::size_t bytes = service().limits.counts_reserved ? in_.capacity() : in_.size();
   return input_memory_.set(context_.loop.usage().request_bytes, counted_for_,
-                           in_.size() > k_accounted_bytes ? in_.size() : 0);
+                           in_.size() > k_accounted_bytes ? bytes : 0);
 }
 
 void call::tidy_input() {
@@ -256,6 +257,7 @@ void call::advance() {
       if (!ended() && peek() && (method_->takes_many() || input_ended_)) {
         has_run_ = true;
         started = input_since_;
+        const auto turn = service().usage.turn_to_decode(in_.size());
         // The token may have expired or been revoked while the message arrived.
         if (check(who.recheck())) method_->run(*this);
       }
@@ -338,20 +340,28 @@ std::uint64_t call::room_bytes() const {
   return std::clamp<std::uint64_t>(owner_.window_bytes(id_), k_kib_bytes, k_read_step_bytes);
 }
 
+void call::count_output() {
+  output_moved_ = service().now;
+  const bool is_paid = pulled_ && out_.size() > k_accounted_bytes;
+  context_.loop.unsent().update(*this, is_paid ? 0 : out_.size(), true);
+}
+
 void call::send_framed(std::string messages) {
   CAIRN_CHECK(!has_output(), "{} sends before its earlier output has left", method_->path);
   if (messages.empty()) return;
   out_ = std::move(messages);
-  output_moved_ = service().now;
-  context_.loop.unsent().update(*this, out_.size(), true);
+  count_output();
   context_.loop.unsent().enforce();
   owner_.wake();
 }
 
-void call::send_encoded(std::string message) {
+void call::send_encoded(std::string message, std::shared_ptr<pull_answer> pulled) {
   std::string prefix;
   put_prefix(prefix, message.size());
   message.insert(0, prefix);
+  if (pulled && !check(pulled->hold(message.size()))) return;
+  if (pulled) message.shrink_to_fit();
+  pulled_ = std::move(pulled);
   send_framed(std::move(message));
 }
 
@@ -371,9 +381,9 @@ std::size_t call::take_output(mutable_byte_span to) {
   const std::size_t size = out_.copy(reinterpret_cast<char*>(to.data()), to.size(), sent_);
   if (size == 0) return 0;
   sent_ += size;
-  output_moved_ = service().now;
-  context_.loop.unsent().update(*this, out_.size(), true);
+  count_output();
   if (sent_ == out_.size()) {
+    if (pulled_) pulled_->sent();
     drop_output();
     if (!ended()) owner_.wake();
   }
@@ -384,6 +394,7 @@ void call::drop_output() {
   if (!has_output()) return;
   context_.loop.unsent().update(*this, 0, false);
   std::string().swap(out_);
+  pulled_.reset();
   sent_ = 0;
 }
 

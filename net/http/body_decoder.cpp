@@ -88,9 +88,10 @@ std::string_view body_decoder::body() const {
   return decoded_;
 }
 
-std::size_t body_decoder::memory_bytes() const {
+std::size_t body_decoder::memory_bytes(bool with_reserved) const {
   if (!from_) return decoded_.size();
-  return received_.size() + decoded_.capacity() + from_->memory_bytes();
+  return (with_reserved ? received_.capacity() : received_.size()) + decoded_.capacity() +
+         from_->memory_bytes(with_reserved);
 }
 
 }  // namespace cairn::net

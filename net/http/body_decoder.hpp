@@ -49,7 +49,7 @@ public:
 
   [[nodiscard]] std::size_t received_bytes() const { return received_.size(); }
   /// What it holds, or has reserved for the second pass. When it is done, the size of the body.
-  [[nodiscard]] std::size_t memory_bytes() const;
+  [[nodiscard]] std::size_t memory_bytes(bool with_reserved = false) const;
 
 private:
   [[nodiscard]] std::optional<problem> take_output(std::string_view output);

@@ -160,6 +160,7 @@ std::optional<problem> session::check(exchange& x) {
   if (auto wrong = check_source(x, head_)) return wrong;
   if (auto wrong = parse_target(head_.target, target_)) return wrong;
   if (auto wrong = check_request(x, head_, target_, identity("http"))) return wrong;
+  if (x.who.id() != k_no_subject) held_for = x.who.id();
   if (overflow_ && !has_trait(x.route, k_vital)) {
     home_.metrics.count_refused(refusal::too_many_connections);
     problem crowded = failure{errc::overloaded, "too many connections"};
@@ -251,8 +252,10 @@ void session::begin_body(exchange& x, std::size_t head_bytes) {
     return;
   }
   reading_ = reading::sized_body;
-  body_.reserve(static_cast<std::size_t>(
-      std::min<std::uint64_t>(*head_.content_length, k_body_reserved_bytes)));
+  body_.max_size(static_cast<std::size_t>(*head_.content_length));
+  const client_limit& memory = loop_.usage().request_bytes;
+  const bool has_plenty = memory.used() + k_body_reserved_bytes < memory.limit() / 4;
+  body_.reserve(std::min(body_.max_size(), has_plenty ? k_body_reserved_bytes : k_accounted_bytes));
   append_to(body_, rest);
   static_cast<void>(take_sized(rest));
 }
@@ -260,7 +263,11 @@ void session::begin_body(exchange& x, std::size_t head_bytes) {
 // The bytes are in `body_` already, so Beast only counts them. False: the body was refused.
 bool session::take_sized(std::string_view bytes) {
   static_cast<void>(parser_.take_body(bytes));
-  return hold_bytes(*receiving_, body_.size());
+  // A full buffer doubles before the next read.
+  const std::size_t capacity = body_.size() < body_.capacity()
+                                   ? body_.capacity()
+                                   : std::min(2 * body_.size(), body_.max_size());
+  return hold_bytes(*receiving_, capacity);
 }
 
 bool session::advance_body() {
@@ -280,7 +287,8 @@ bool session::advance_pieces() {
       continue;
     }
     append_to(body_, piece);
-    if (!hold_bytes(*receiving_, body_.size())) return true;  // refused: out of memory
+    if (!hold_bytes(*receiving_, limits().counts_reserved ? body_.capacity() : body_.size()))
+      return true;  // refused: out of memory
   }
   if (parser_.has_failed()) {
     refuse_body(receiving_->body_limit_bytes == 0 ? unexpected_body() : parser_.failure());
@@ -299,7 +307,7 @@ bool session::advance_decoder() {
     refuse_body(*std::move(wrong));
     return true;
   }
-  if (!hold_bytes(*receiving_, decoder_->memory_bytes())) return true;
+  if (!hold_bytes(*receiving_, decoder_->memory_bytes(limits().counts_reserved))) return true;
   if (decoder_->is_behind()) wake();
   if (!decoder_->is_done()) return false;
   finish_body();
@@ -309,7 +317,9 @@ bool session::advance_decoder() {
 void session::finish_body() {
   // The token may have expired or been revoked while the body arrived.
   if (auto refused = receiving_->who.recheck()) return refuse_body(*std::move(refused));
-  run_request(*receiving_, head_, decoder_ ? decoder_->body() : view_of(body_));
+  const std::string_view body = decoder_ ? decoder_->body() : view_of(body_);
+  const auto turn = loop_.usage().turn_to_decode(body.size());
+  run_request(*receiving_, head_, body);
   body_ = {};
   decoder_.reset();
   held_head_ = {};
@@ -317,6 +327,7 @@ void session::finish_body() {
 }
 
 bool session::hold_bytes(exchange& x, std::size_t total_bytes) {
+  if (total_bytes < k_accounted_bytes) total_bytes = 0;
   const std::uint64_t before = x.body_memory.amount();
   const auto refused = x.body_memory.set(loop_.usage().request_bytes, x.who.id(), total_bytes);
   if (refused) {

@@ -2,6 +2,7 @@
 
 #include "net/http/http_protocol.hpp"
 #include "net/http/session.hpp"
+#include "net/metric_family.hpp"
 #include "storage/base/log_line.hpp"
 
 #include <array>
@@ -37,6 +38,12 @@ std::string host_name() {
   return ::gethostname(name.data(), name.size() - 1) == 0 ? name.data() : "";
 }
 
+prometheus::Gauge& request_memory_gauge(const event_loop& loop) {
+  return family<prometheus::Gauge>(*loop.config().registry, "cairn_request_memory_bytes",
+                                   "Memory that requests and large answers of all ports hold")
+      .Add({});
+}
+
 }  // namespace
 
 protocol_maker http_protocol(std::span<const route> routes, web_access_config web,
@@ -56,7 +63,11 @@ worker::worker(event_loop& loop, std::span<const route> routes, const web_access
               .unsent = loop.unsent(),
               .records =
                   record_cache(loop.config().limits.record_cache_bytes / loop.config().threads),
-              .flush_metrics = [this] { tick(); }},
+              .flush_metrics =
+                  [this, held = &request_memory_gauge(loop)] {
+                    tick();
+                    held->Set(static_cast<double>(loop_.usage().request_bytes.used()));
+                  }},
       metrics(shared),
       loop_(loop) {
   std::random_device entropy;

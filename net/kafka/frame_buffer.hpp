@@ -33,7 +33,11 @@ public:
   /// The capacity that room() needs to make progress.
   [[nodiscard]] std::size_t wanted_capacity() const {
     if (held().size() < capacity_ || frame()) return capacity_;
-    return std::max(k_small_bytes, std::min(4 * capacity_, k_size_bytes + claimed().value_or(0)));
+    // Counted down from the whole frame, so that the last step copies only a quarter of it.
+    std::size_t next = k_size_bytes + claimed().value_or(0);
+    while (next > std::max(k_small_bytes, 4 * capacity_))
+      next = (next + 3) / 4;
+    return std::max(k_small_bytes, next);
   }
   /// @pre it holds no more than `capacity`.
   void resize(std::size_t capacity) {

@@ -31,6 +31,8 @@ public:
 
   /// A client can leave failed batches behind without end. It must then connect again.
   [[nodiscard]] bool is_overgrown() const { return failures_ > k_failures_max; }
+  /// An upper bound for what it keeps of them.
+  [[nodiscard]] std::size_t failure_bytes() const { return failures_ * k_kib_bytes; }
 
 private:
   static constexpr std::size_t k_failures_max = 20'000;

@@ -1,5 +1,6 @@
 #include "net/kafka/wire.hpp"
 
+#include "storage/base/check.hpp"
 #include "storage/base/varint.hpp"
 
 #include <algorithm>
@@ -18,6 +19,12 @@ std::string_view message_reader::take_bytes(std::size_t size) {
   return taken;
 }
 
+std::string_view message_reader::take_copied(std::size_t size) {
+  copied_bytes_ += size;
+  if (copied_bytes_ > k_copied_bytes_max) fail();
+  return take_bytes(size);
+}
+
 std::uint32_t message_reader::take_varint() {
   varint_reader from(rest_);
   const std::uint64_t number = from.number();
@@ -34,11 +41,11 @@ void message_reader::skip_tagged_fields() {
 }
 
 void message_reader::take(std::string& text) {
-  text = take_bytes(take_length<std::int16_t>().value_or(0));
+  text = take_copied(take_length<std::int16_t>().value_or(0));
 }
 
 void message_reader::take(nullable_string& text) {
-  if (const auto length = take_length<std::int16_t>()) text = take_bytes(*length);
+  if (const auto length = take_length<std::int16_t>()) text = take_copied(*length);
 }
 
 void message_reader::take(uuid& id) {
@@ -46,7 +53,7 @@ void message_reader::take(uuid& id) {
 }
 
 void message_reader::take(blob& to) {
-  to.bytes = take_bytes(take_length<std::int32_t>().value_or(0));
+  to.bytes = take_copied(take_length<std::int32_t>().value_or(0));
 }
 
 void message_reader::take(blob_view& to) {
@@ -54,21 +61,32 @@ void message_reader::take(blob_view& to) {
 }
 
 void message_reader::take(bare_bytes& to) {
-  to.bytes = take_bytes(rest_.size());
+  to.bytes = take_copied(rest_.size());
+}
+
+void message_writer::begin_piece(std::size_t bytes) {
+  CAIRN_CHECK(to_.size() < bytes, "a piece of {} bytes has no room", bytes);
+  piece_bytes_ = bytes;
+  arrays_ = 0;
+  has_stopped_ = false;
+}
+
+void message_writer::append(std::string_view bytes) {
+  if (!is_muted()) to_ += bytes;
 }
 
 void message_writer::put_varint(std::uint64_t number) {
-  put_numbers(to_, number);
+  if (!is_muted()) put_numbers(to_, number);
 }
 
 void message_writer::end_tagged_fields() {
-  if (flexible_) to_ += '\0';
+  if (flexible_ && !is_muted()) to_ += '\0';
 }
 
-void message_writer::put(const std::string& text) {
-  const std::string_view shown = std::string_view(text).substr(0, k_string_bytes_max);
+void message_writer::put(std::string_view text) {
+  const std::string_view shown = text.substr(0, k_string_bytes_max);
   put_length<std::int16_t>(std::ssize(shown));
-  to_ += shown;
+  append(shown);
 }
 
 void message_writer::put(const nullable_string& text) {
@@ -77,7 +95,7 @@ void message_writer::put(const nullable_string& text) {
 }
 
 void message_writer::put(const uuid& id) {
-  to_.append(id.data(), id.size());
+  append({id.data(), id.size()});
 }
 
 void message_writer::put(const blob& from) {
@@ -86,11 +104,11 @@ void message_writer::put(const blob& from) {
 
 void message_writer::put(const blob_view& from) {
   put_length<std::int32_t>(std::ssize(from.bytes));
-  to_ += from.bytes;
+  append(from.bytes);
 }
 
 void message_writer::put(const bare_bytes& from) {
-  to_ += from.bytes;
+  append(from.bytes);
 }
 
 }  // namespace cairn::net::kafka

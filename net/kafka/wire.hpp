@@ -49,6 +49,8 @@ struct bare_bytes {
 };
 
 inline constexpr std::size_t k_string_bytes_max = std::numeric_limits<std::int16_t>::max();
+/// A message with more in its texts and blobs, apart from views, cannot be read.
+inline constexpr std::size_t k_copied_bytes_max = std::size_t{32} << 20U;
 
 /// @pre `from` has sizeof(T) bytes.
 template <class T>
@@ -88,6 +90,8 @@ public:
   [[nodiscard]] bool ok() const { return ok_; }
   /// More than `elements_max` if that was the failure.
   [[nodiscard]] std::size_t elements() const { return elements_; }
+  /// Of the texts and blobs that the message now owns.
+  [[nodiscard]] std::size_t copied_bytes() const { return copied_bytes_; }
   [[nodiscard]] std::string_view rest() const { return rest_; }
 
 private:
@@ -142,6 +146,7 @@ private:
   }
   std::uint32_t take_varint();
   std::string_view take_bytes(std::size_t size);
+  std::string_view take_copied(std::size_t size);
   void fail();
 
   std::string_view rest_;
@@ -149,6 +154,7 @@ private:
   bool flexible_;
   std::size_t elements_max_;
   std::size_t elements_ = 0;
+  std::size_t copied_bytes_ = 0;
   bool ok_ = true;
 };
 
@@ -166,12 +172,21 @@ public:
   }
   void end_tagged_fields();
 
+  /// Makes it stop before the next element of an array once the string has `bytes`. Call this
+  /// before each piece, and then write the same, unchanged message: it goes on where it has
+  /// stopped.
+  /// @pre the string is shorter.
+  void begin_piece(std::size_t bytes);
+  /// True if the message has more pieces.
+  [[nodiscard]] bool has_stopped() const { return has_stopped_; }
+
   /// The codes that it has written, but none.
   [[nodiscard]] const std::vector<error_code>& errors() const { return errors_; }
 
 private:
   template <wire_number T>
   void put(T number) {
+    if (is_muted()) return;
     if constexpr (std::is_same_v<T, error_code>) {
       if (number != error_code::none) errors_.push_back(number);
     }
@@ -179,7 +194,8 @@ private:
     store_be(bytes.data(), number);
     to_.append(bytes.data(), bytes.size());
   }
-  void put(const std::string& text);
+  void put(std::string_view text);
+  void put(const std::string& text) { put(std::string_view(text)); }
   void put(const nullable_string& text);
   void put(const uuid& id);
   void put(const blob& from);
@@ -187,9 +203,21 @@ private:
   void put(const bare_bytes& from);
   template <class T>
   void put(std::span<T> all) {
+    const std::size_t array = arrays_++;
+    if (has_stopped_ || (is_muted() && path_.back().array != array)) return;
     put_length<std::int32_t>(std::ssize(all));
-    for (T& one : all)
-      put(one);
+    std::size_t element = 0;
+    if (is_muted()) {
+      element = path_.back().element;
+      path_.pop_back();
+    }
+    for (; element < all.size(); ++element) {
+      arrays_ = 0;
+      has_stopped_ = to_.size() >= piece_bytes_;
+      if (!has_stopped_) put(all[element]);
+      if (has_stopped_) return path_.push_back({array, element});
+    }
+    arrays_ = array + 1;
   }
   template <class T>
   void put(std::vector<T>& all) {
@@ -213,11 +241,23 @@ private:
     put(static_cast<Fixed>(length));
   }
   void put_varint(std::uint64_t number);
+  void append(std::string_view bytes);
+  /// It passes over what belongs to earlier or later pieces.
+  [[nodiscard]] bool is_muted() const { return !path_.empty(); }
+
+  struct place {
+    std::size_t array = 0;  // counted within the enclosing element
+    std::size_t element = 0;
+  };
 
   std::string& to_;
   int version_;
   bool flexible_;
   std::vector<error_code> errors_;
+  std::vector<place> path_;  // to where it has stopped; the innermost array first
+  std::size_t arrays_ = 0;
+  std::size_t piece_bytes_ = std::numeric_limits<std::size_t>::max();
+  bool has_stopped_ = false;
 };
 
 }  // namespace cairn::net::kafka

@@ -1,13 +1,16 @@
 #pragma once
 // Bounds the output that waits in memory because clients do not read it. Under pressure, responses
-// are produced in small pieces. If that is not enough, the slowest clients are dropped.
+// are produced in small pieces. If that is not enough, the subject that holds most loses its
+// slowest clients.
 
 #include "net/limits.hpp"
 #include "storage/base/check.hpp"
+#include "storage/base/shared_limit.hpp"
 
 #include <algorithm>
 #include <cstdint>
 #include <list>
+#include <unordered_map>
 
 namespace cairn::net {
 
@@ -20,6 +23,8 @@ public:
     virtual ~holder() = default;
     /// Drops the output, tells the client if possible, and updates the share to 0.
     virtual void evict() = 0;
+
+    subject_id held_for = k_no_subject;
 
   private:
     friend class unsent_output;
@@ -43,11 +48,19 @@ public:
     owner.bytes_ = bytes;
   }
 
-  /// Evicts the longest stalled holders until the rest fits. A single one may be of any size.
+  /// Evicts holders until the rest fits. A single one may be of any size.
   void enforce() {
+    if (bytes_ <= bytes_max_) return;
+    std::unordered_map<subject_id, std::uint64_t> held;
+    for (const holder* const one : owners_)
+      held[one->held_for] += one->bytes_;
     while (bytes_ > bytes_max_ && owners_.size() > 1) {
       const std::size_t before = owners_.size();
-      owners_.front()->evict();
+      auto& most = *std::ranges::max_element(held, {}, [](const auto& one) { return one.second; });
+      const auto slowest = std::ranges::find(owners_, most.first, &holder::held_for);
+      if (slowest == owners_.end()) return enforce();  // an eviction has ended other holders too
+      most.second -= std::min(most.second, (*slowest)->bytes_);
+      (*slowest)->evict();
       CAIRN_CHECK(owners_.size() < before, "an evicted client still holds output");
     }
   }

@@ -8,7 +8,7 @@
 namespace cairn::net {
 
 void describe_groups(request& from, groups_query query, bool linearizable,
-                     std::function<void(const v1::StoredGroups&)> done) {
+                     std::function<void(const std::shared_ptr<const v1::StoredGroups>&)> done) {
   if (!query.id.empty()) {
     if (!proto::is_group_id(query.id)) {
       return from.fail(bad_argument(
@@ -19,10 +19,12 @@ void describe_groups(request& from, groups_query query, bool linearizable,
       return from.fail(*refused);
   }
   query.page.shown = consumers_readable_by(from);
+  query.memory = std::make_shared<request_memory>(from.service().usage, from.who.id());
   from.read({query, linearizable},
             [&from, query, linearizable, done = std::move(done)](const read_reply& reply) {
               const v1::StoredGroups& list = *reply.kafka_groups;
-              if (query.id.empty() || list.groups(0).has_generation()) return done(list);
+              if (query.id.empty() || list.groups(0).has_generation())
+                return done(counted_in(query.memory, reply.kafka_groups));
               // This node may be behind, so only the leader can tell that there is none.
               if (!linearizable) return describe_groups(from, query, true, done);
               from.fail({errc::not_found, fmt::format("group '{}' does not exist",

@@ -8,9 +8,10 @@ namespace cairn::net {
 
 /// Calls `done` or request::fail(), now or later. With an id, the list has exactly that group, or
 /// the request fails with not_found. Otherwise it has the groups that the caller may read. Offsets
-/// of streams that the caller may not read are left out.
+/// of streams that the caller may not read are left out. The list counts as request memory
+/// as long as it exists.
 void describe_groups(request& from, groups_query query, bool linearizable,
-                     std::function<void(const v1::StoredGroups&)> done);
+                     std::function<void(const std::shared_ptr<const v1::StoredGroups>&)> done);
 
 /// The inverse of proto::cursor_of_group(). Nothing: no id gives this name.
 [[nodiscard]] std::optional<std::string> group_of_cursor(std::string_view name);

@@ -52,6 +52,14 @@ void serve(session& client, const api& called, int version, std::string_view bod
   std::string response;
   message_writer to(response, version, flexible);
   x->encode(to);
+  std::string pieces;
+  message_writer slowly(pieces, version, flexible);
+  for (bool has_more = true; has_more; has_more = slowly.has_stopped()) {
+    slowly.begin_piece(pieces.size() + 1 + body.size() % 16);
+    x->encode(slowly);
+  }
+  CAIRN_CHECK(pieces == response && slowly.errors() == to.errors(),
+              "version {} of {} differs when it is written in pieces", version, called.name);
 }
 
 extern "C" int kafka_request_fuzz(const std::uint8_t* data, std::size_t size) {

@@ -59,13 +59,14 @@ private:
   void start() override {
     catch_up(k_leader_patience, [this](const std::optional<failure>& failed) {
       reply.resources.reserve(asked.resources.size());
-      for (const describe_configs_request::resource& wanted : asked.resources) {
+      in_turns(0, asked.resources.size(), [this, failed](std::size_t i) {
+        const describe_configs_request::resource& wanted = asked.resources[i];
         auto& answer = add_to(reply.resources, {wanted.type, wanted.name});
         for (shown_setting& one : find(wanted, failed, answer.refused)) {
           if (wanted.keys.empty() || std::ranges::count(wanted.keys, one.name) > 0)
             answer.settings.push_back({std::move(one), asked.wants_synonyms});
         }
-      }
+      });
     });
   }
 
@@ -173,7 +174,8 @@ private:
       result = apply(one, settings);
       if (result) return;
     }
-    if (!this->asked.only_checks) change_topic(*this, *topic, settings, 0, 0, result);
+    result = budget_.take(topic->partitions);
+    if (!result && !this->asked.only_checks) change_topic(*this, *topic, settings, 0, 0, result);
   }
 
   static refusal apply(const typename request::setting& one, topic_settings& to) {
@@ -185,6 +187,8 @@ private:
       return to.change_list(one.name, *one.value, one.what == operation::append);
     return {error_code::invalid_request, "a config change has no value, or an unknown operation"};
   }
+
+  partition_budget budget_;
 };
 
 }  // namespace

@@ -63,20 +63,18 @@ public:
 
 private:
   void start() override {
-    std::set<std::string_view> seen;
     reply.groups.reserve(asked.groups.size());
-    for (const std::string& id : asked.groups) {
-      if (!seen.insert(id).second) continue;
+    in_turns(0, asked.groups.size(), [this](std::size_t i) {
+      const std::string& id = asked.groups[i];
+      if (!seen_.insert(id).second) return;
       ask_coordinator(*this, describe_call(id),
                       [this, &to = add_to(reply.groups, {id})](auto error, const auto& answer) {
                         to.error = error;
-                        if (!hold(answer.ByteSizeLong()))
-                          to.error = error_code::coordinator_loading;
                         if (to.error == error_code::none) take(answer, to);
                         if (asked.wants_operations)
                           to.operations = to.error == error_code::none ? k_group_operations : 0;
                       });
-    }
+    });
   }
 
   static void take(const v1::GroupAnswer& answer, describe_groups_reply::group& to) {
@@ -91,6 +89,8 @@ private:
       if (!member.protocols().empty()) one.metadata.bytes = member.protocols(0).metadata();
     }
   }
+
+  std::set<std::string_view> seen_;
 };
 
 struct list_groups_request {
@@ -142,10 +142,11 @@ private:
 
   void add_stored(const std::string& after) {
     const groups_query query{.wanted = groups_query::depth::names,
-                             .page = {after, k_read_limit_max, visible_to(*this)}};
+                             .page = {after, k_read_limit_max, visible_to(*this)},
+                             .memory = memory()};
     read({query, after.empty()}, [this](const outcome<read_reply>& got) {
       const auto* const page = std::get_if<read_reply>(&got);
-      if (page == nullptr || !hold(page->kafka_groups->ByteSizeLong())) {
+      if (page == nullptr) {
         reply = {.error = error_code::no_coordinator, .groups = {}};
         return;
       }
@@ -188,10 +189,10 @@ public:
 
 private:
   void start() override {
-    std::set<std::string_view> seen;
     reply.groups.reserve(asked.groups.size());
-    for (const std::string& id : asked.groups) {
-      if (!seen.insert(id).second) continue;
+    in_turns(0, asked.groups.size(), [this](std::size_t i) {
+      const std::string& id = asked.groups[i];
+      if (!seen_.insert(id).second) return;
       // The log does not know the members of a group before their first rebalance has ended.
       ask_coordinator(*this, describe_call(id),
                       [this, &to = add_to(reply.groups, {id})](auto error, const auto& answer) {
@@ -199,7 +200,7 @@ private:
                         to.error = has_members ? error_code::group_not_empty : error;
                         if (to.error == error_code::none) remove(to);
                       });
-    }
+    });
   }
 
   void remove(delete_groups_reply::group& to) {
@@ -212,6 +213,8 @@ private:
                                    : of_group(std::get<failure>(got));
     });
   }
+
+  std::set<std::string_view> seen_;
 };
 
 }  // namespace

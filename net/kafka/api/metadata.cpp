@@ -98,6 +98,8 @@ private:
   }
 
   void describe(const topic_info& topic, metadata_reply::topic& answer) {
+    answer.error = error_code::no_leader;  // the client asks again
+    if (!memory()->grow(topic.partitions * sizeof(metadata_reply::partition))) return;
     answer.error = error_code::none;
     answer.id = id_of(*this, topic);
     if (asked.wants_operations) answer.operations = operations_on_topic(who, topic.stream);
@@ -113,7 +115,7 @@ private:
   }
 
   void list_all() {
-    read({topics_query{visible_to(*this)}}, [this](const outcome<read_reply>& got) {
+    read({topics_query{visible_to(*this), memory()}}, [this](const outcome<read_reply>& got) {
       const auto* const found = std::get_if<read_reply>(&got);
       if (found == nullptr) return give_up(std::get<failure>(got));
       if (!found->resume_after.empty()) {

@@ -44,14 +44,15 @@ T& add_to(std::vector<T>& all, T one) {
 [[nodiscard]] std::shared_ptr<const consumer_page::filter> visible_to(const exchange& x);
 [[nodiscard]] refusal missing_topic(const std::string& topic);
 
-/// The stream of a partition, which may not exist. Empty: no partition has such a number.
+/// The stream of a partition, which may not exist. Empty: no partition has such a name.
 [[nodiscard]] std::string stream_of(const std::string& topic, std::int32_t partition);
 [[nodiscard]] std::optional<topic_info> find_topic(const exchange& x, const std::string& topic);
 /// Checks no permission.
 [[nodiscard]] std::optional<topic_info> find_topic(const exchange& x, const uuid& id);
 [[nodiscard]] uuid id_of(const exchange& x, const topic_info& topic);
 
-/// The partitions that one request may still create. Applying more at once would stall the log.
+/// The partitions that one request may still create, change or delete. Applying more at once would
+/// stall the log.
 class partition_budget {
 public:
   static constexpr std::uint32_t k_most = 2 * k_partitions_max;
@@ -60,7 +61,9 @@ public:
   [[nodiscard]] refusal take(std::uint32_t partitions) {
     if (partitions > left_) {
       return {error_code::policy_violation,
-              fmt::format("one request can create at most {} partitions", k_most)};
+              fmt::format("one request can create, change or delete at most {} partitions; send "
+                          "the rest in another",
+                          k_most)};
     }
     left_ -= partitions;
     return {};

@@ -228,7 +228,7 @@ struct offset_fetch_reply {
     error_code error{};
     std::int64_t offset = -1;
     std::int32_t leader_epoch = -1;
-    std::string text{};
+    std::string_view text{};
     void fields(auto& f) { f(index)(offset)(leader_epoch, since(5))(text)(error); }
   };
   struct group {
@@ -254,18 +254,19 @@ public:
 private:
   void start() override {
     if (version < 8) return look_up(asked.only, reply.only);
-    std::set<std::string_view> seen;
     reply.groups.reserve(asked.groups.size());
-    for (const offset_fetch_request::group& wanted : asked.groups) {
-      if (seen.insert(wanted.id).second) look_up(wanted, add_to(reply.groups, {wanted.id}));
-    }
+    in_turns(0, asked.groups.size(), [this](std::size_t i) {
+      const offset_fetch_request::group& wanted = asked.groups[i];
+      if (seen_.insert(wanted.id).second) look_up(wanted, add_to(reply.groups, {wanted.id}));
+    });
   }
 
   void look_up(const offset_fetch_request::group& wanted, offset_fetch_reply::group& answer) {
     const error_code refused = check_group(*this, wanted.id);
     groups_query query{.id = wanted.id,
                        .wanted = groups_query::depth::offsets,
-                       .page = {.shown = visible_to(*this)}};
+                       .page = {.shown = visible_to(*this)},
+                       .memory = memory()};
     std::set<std::string> streams;
     for (const auto& topic : wanted.topics.value_or(std::vector<topic_of<std::int32_t>>())) {
       const bool is_forbidden =
@@ -281,11 +282,12 @@ private:
     if (refused != error_code::none) return fail(answer, refused);
     const bool wants_all = !wanted.topics;
     if (!wants_all) query.streams.emplace(streams.begin(), streams.end());
-    read({std::move(query), true}, [&answer, wants_all](const outcome<read_reply>& got) {
+    read({std::move(query), true}, [this, &answer, wants_all](const outcome<read_reply>& got) {
       // Java expects only this code and not_coordinator here, and tries again after both.
       if (std::holds_alternative<failure>(got))
         return fail(answer, error_code::coordinator_loading);
-      const v1::StoredGroup& group = std::get<read_reply>(got).kafka_groups->groups(0);
+      const v1::StoredGroup& group =
+          found_.emplace_back(std::get<read_reply>(got).kafka_groups)->groups(0);
       if (wants_all) add_partitions(group, answer);
       fill_in(group, answer);
     });
@@ -329,6 +331,9 @@ private:
         one.error = error;
     }
   }
+
+  std::set<std::string_view> seen_;
+  std::vector<std::shared_ptr<const v1::StoredGroups>> found_;  // have the texts of the reply
 };
 
 }  // namespace

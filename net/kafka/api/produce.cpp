@@ -108,7 +108,7 @@ private:
     const bool has_time = work_bytes_ < k_produce_work_bytes_max;
     produced_batch batch = has_time ? decode_batch(bytes, rules) : skip_batch(bytes);
     work_bytes_ += batch.work_bytes;
-    if (!has_time || (!batch.refused && !hold(batch.records.payload.size())))
+    if (!has_time || (!batch.refused && !memory()->hold(batch.records.payload.size())))
       batch.refused = {error_code::not_enough_replicas, "the node is overloaded; retry the batch"};
     proto::command c{
         .stream = stream,

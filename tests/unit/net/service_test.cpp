@@ -104,6 +104,38 @@ struct output_holder final : net::unsent_output::holder {
   bool evicted = false;
 };
 
+TEST_CASE("unsent output: the subject that holds most loses a client") {
+  net::unsent_output budget({.unsent_bytes = 100}, 1);
+  output_holder modest(budget);
+  output_holder first(budget);
+  output_holder second(budget);
+  modest.held_for = 1;
+  first.held_for = second.held_for = 2;
+  budget.update(modest, 45, false);
+  budget.update(first, 30, false);
+  budget.update(second, 30, false);
+  budget.enforce();
+  CHECK(first.evicted);
+  CHECK(!second.evicted);
+  CHECK(!modest.evicted);
+}
+
+TEST_CASE("request memory: answers leave room for appends and other subjects, and are given back") {
+  const net::client_usage usage({.max_held_bytes = 100 * k_mib_bytes});
+  auto greedy = std::make_shared<net::request_memory>(usage, subject_id{1});
+  while (greedy->grow(k_mib_bytes)) {
+  }
+  CHECK(net::request_memory(usage, 1).hold(16 * k_mib_bytes));
+  while (greedy->hold(k_mib_bytes)) {
+  }
+  CHECK(net::request_memory(usage, 2).grow(4 * k_mib_bytes));
+  auto answer = counted_in(greedy, std::make_shared<int>());
+  greedy.reset();
+  CHECK(usage.request_bytes.used() == 90 * k_mib_bytes);
+  answer.reset();
+  CHECK(usage.request_bytes.used() == 0);
+}
+
 TEST_CASE("unsent output: the longest stalled client goes first, and the last one stays") {
   net::gateway_limits limits;
   limits.unsent_bytes = 100;

@@ -2,6 +2,7 @@ cairn_test(node_tests
   SRCS
     data_directory_test.cpp
     file_shares_test.cpp
+    memory_shares_test.cpp
     metric_families_test.cpp
     node_config_test.cpp
     node_log_test.cpp

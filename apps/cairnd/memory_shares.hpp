@@ -1,0 +1,30 @@
+// Finds how much memory the process may use, and lowers the node's own budgets to fit. Limits of
+// replicated state never depend on it. See docs/memory.md.
+#pragma once
+
+#include "apps/config/node_config.hpp"
+
+namespace cairn::apps {
+
+/// With less, a node warns that clients may make it run out.
+inline constexpr std::uint64_t k_memory_bytes_min = 512 * k_mib_bytes;
+
+struct memory_limit {
+  std::uint64_t bytes = UINT64_MAX;
+  std::string_view source{};     ///< a literal
+  bool counts_reserved = false;  ///< see gateway_limits
+};
+
+/// The lowest limit of this process's cgroup (v1 or v2) and its ancestors; UINT64_MAX if there is
+/// none. `read` returns the text of a file, which is empty if it cannot be read.
+[[nodiscard]] std::uint64_t cgroup_memory_bytes(
+    const std::function<std::string(const std::string&)>& read);
+/// The lowest of that, RLIMIT_DATA and the machine's memory.
+[[nodiscard]] memory_limit process_memory_limit();
+
+/// Lowers the budgets that no option has set, and logs them.
+void fit_to_memory(node_config& config, const memory_limit& limit);
+/// RLIMIT_DATA counts whole stacks, usually 8 MiB each. Call this before the first thread starts.
+void fit_thread_stacks();
+
+}  // namespace cairn::apps
