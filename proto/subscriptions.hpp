@@ -19,6 +19,7 @@ inline constexpr std::size_t k_ranges_max = 100'000;
 inline constexpr std::size_t k_cluster_ranges_max = 1'000'000;
 inline constexpr std::size_t k_ranges_guaranteed = 1000;
 inline constexpr std::size_t k_resumed_max = 1000;
+inline constexpr std::uint64_t k_redriven_max = 1000;
 inline constexpr std::uint64_t k_pull_bytes_max = 4 * k_mib_bytes;
 inline constexpr std::uint64_t k_lease_ms_min = 1000;
 inline constexpr std::uint64_t k_lease_ms_max = 12 * 3'600'000;
@@ -43,12 +44,26 @@ inline constexpr std::size_t k_worker_bytes_max = 128;
 [[nodiscard]] status check_range(std::string_view field, std::uint64_t value, std::uint64_t low,
                                  std::uint64_t high);
 
+/// Where a subscription with these settings starts.
+[[nodiscard]] v1::SeekOptions start_of(const v1::SubscriptionSettings& settings);
+/// invalid_argument unless it names exactly one start.
+[[nodiscard]] status check_start(const v1::SeekOptions& start);
+/// What the command uses of k_cluster_version_daily_use, in words. Empty: nothing.
+[[nodiscard]] std::string_view daily_use_in(const v1::ConsumerCommand& c);
+/// The cursor on the dead-letter stream that a redrive moves.
+[[nodiscard]] inline std::string redrive_cursor_of(const std::string& subscription) {
+  return "redrive:" + subscription;
+}
+
 /// True if the subscription delivers the records of this stream. No prefix selects a system stream.
 [[nodiscard]] bool selects(const v1::SubscriptionSettings& settings, std::string_view stream);
 /// The subscription's stream, or its prefix.
 [[nodiscard]] inline const std::string& selector_of(const v1::SubscriptionSettings& settings) {
   return settings.has_prefix() ? settings.prefix() : settings.stream();
 }
+
+/// Removes what no client may see from a description.
+void hide_secrets(v1::Subscription& about);
 
 /// Cuts an error to k_error_bytes_max, between two characters. @pre it is UTF-8.
 [[nodiscard]] std::string short_error(std::string_view text);

@@ -2,8 +2,16 @@
 
 #include "actors/state/stream_state.hpp"
 #include "proto/subscriptions.hpp"
+#include "storage/base/checksum.hpp"
 
 namespace cairn::actors {
+namespace {
+
+std::array<std::uint64_t, 4> worker_key_of(const range& r) {
+  return {checksum64(as_byte_span(r.worker)), r.alone ? 0U : 1U, r.rank, r.id};
+}
+
+}  // namespace
 
 bool range::is_valid() const {
   const bool held = state == v1::PendingRow::LEASED || state == v1::PendingRow::DYING;
@@ -34,51 +42,76 @@ bool may_be_dead(const v1::QuotedRecord& record, const stream_state& streams) {
          record.time_ms() < floor.time_ms || record.position() < floor.position;
 }
 
+range_table::queue& range_table::queue_of(const range& r) {
+  return r.state == v1::PendingRow::READY && r.alone ? suspects_ : by_state_.at(index(r.state));
+}
+
+void range_table::offer_first(std::uint64_t stream, bool offers) {
+  if (!keeps_order_ || is_leased(stream)) return;
+  const range* const r = first_of(stream);
+  if (r == nullptr || r->state != v1::PendingRow::READY) return;
+  if (offers) {
+    queue_of(*r).emplace(r->rank, r->id);
+  } else {
+    queue_of(*r).erase({r->rank, r->id});
+  }
+}
+
 void range_table::link(const range& r) {
   CAIRN_CHECK(r.is_valid(), "range {} of stream {} is invalid: offsets {} to {}, state {}", r.id,
               r.stream, r.next, r.end, index(r.state));
-  by_state_.at(index(r.state)).emplace(r.rank, r.id);
+  if (!keeps_order_ || r.state != v1::PendingRow::READY) queue_of(r).emplace(r.rank, r.id);
+  if (keeps_order_ && r.lease != 0) leased_streams_.insert(r.stream);
+  if (r.state == v1::PendingRow::LEASED) by_worker_.insert(worker_key_of(r));
   by_time_.emplace(r.time_ms, r.id);
   by_stream_.insert({r.stream, r.end, r.id});
   records_ += r.end - r.next;
-  if (r.state == v1::PendingRow::READY) ready_records_ += r.end - r.next;
+  if (r.state == v1::PendingRow::READY && !r.alone) ready_records_ += r.end - r.next;
   ++ledger_.count;
 }
 
 void range_table::unlink(const range& r) {
-  by_state_.at(index(r.state)).erase({r.rank, r.id});
+  if (!keeps_order_ || r.state != v1::PendingRow::READY) queue_of(r).erase({r.rank, r.id});
+  if (keeps_order_ && r.lease != 0) leased_streams_.erase(r.stream);
+  if (r.state == v1::PendingRow::LEASED) by_worker_.erase(worker_key_of(r));
   by_time_.erase({r.time_ms, r.id});
   by_stream_.erase({r.stream, r.end, r.id});
   records_ -= r.end - r.next;
-  if (r.state == v1::PendingRow::READY) ready_records_ -= r.end - r.next;
+  if (r.state == v1::PendingRow::READY && !r.alone) ready_records_ -= r.end - r.next;
   --ledger_.count;
 }
 
 void range_table::put(range r) {
   const auto known = ranges_.find(r.id);
   CAIRN_CHECK((known == ranges_.end()) == (r.id == 0), "range {} is not in this table", r.id);
-  if (r.id != 0) ledger_.touched.push_back(r.id);
-  if (r.id != 0) unlink(*known->second);
-  if (r.next >= r.end) {
-    if (r.id == 0) return;
-    if (r.id <= ledger_.saved_id) ledger_.removed.push_back(r.id);
-    changed_.erase(r.id);
-    ranges_.erase(known);
-    return;
-  }
   if (r.id == 0) {
+    if (r.next >= r.end) return;
     r.id = ++ledger_.last_id;
     ledger_.touched.push_back(r.id);
     changed_.insert(r.id);
     return restore(std::move(r));
   }
-  changed_.insert(r.id);
-  link(*known->second = std::move(r));
+  const std::uint64_t stream = r.stream;
+  ledger_.touched.push_back(r.id);
+  offer_first(stream, false);
+  unlink(*known->second);
+  if (r.next >= r.end) {
+    if (r.id <= ledger_.saved_id) ledger_.removed.push_back(r.id);
+    changed_.erase(r.id);
+    ranges_.erase(known);
+  } else {
+    changed_.insert(r.id);
+    link(*known->second = std::move(r));
+  }
+  offer_first(stream, true);
 }
 
 void range_table::restore(range r) {
   const std::uint64_t id = r.id;
+  const std::uint64_t stream = r.stream;
+  offer_first(stream, false);
   link(*(ranges_[id] = std::make_unique<range>(std::move(r))));
+  offer_first(stream, true);
 }
 
 void range_table::clear() {
@@ -102,6 +135,18 @@ const range* range_table::last_of(std::uint64_t stream) const {
   const auto after = by_stream_.upper_bound({stream, UINT64_MAX, UINT64_MAX});
   if (after == by_stream_.begin() || (*std::prev(after))[0] != stream) return nullptr;
   return find((*std::prev(after))[2]);
+}
+
+const range* range_table::first_of(std::uint64_t stream, std::uint64_t offset) const {
+  const auto found = by_stream_.upper_bound({stream, offset, UINT64_MAX});
+  return found == by_stream_.end() || (*found)[0] != stream ? nullptr : find((*found)[2]);
+}
+
+const range* range_table::leased_to(std::string_view worker, std::uint64_t except) const {
+  const std::uint64_t hash = checksum64(as_byte_span(worker));
+  auto found = by_worker_.lower_bound({hash, 0, 0, 0});
+  if (found != by_worker_.end() && (*found)[3] == except) ++found;
+  return found == by_worker_.end() || (*found)[0] != hash ? nullptr : find((*found)[3]);
 }
 
 std::vector<std::uint64_t> range_table::of_stream(std::uint64_t stream) const {
@@ -154,6 +199,10 @@ v1::RangeRow row_of(const range& r, std::uint64_t subscription, const stream_sta
   row.set_position(r.position);
   row.set_last_byte(r.last_byte);
   row.set_unseen(r.unseen);
+  row.set_redriven(r.redriven);
+  row.set_had_company(r.had_company);
+  row.set_alone(r.alone);
+  row.set_due_ms(r.due_ms);
   return row;
 }
 
@@ -173,7 +222,11 @@ range range_of(const v1::RangeRow& row, std::uint64_t id) {
           .error = row.error(),
           .position = row.position(),
           .last_byte = row.last_byte(),
-          .unseen = row.unseen() && row.state() == v1::PendingRow::LEASED};
+          .unseen = row.unseen() && row.state() == v1::PendingRow::LEASED,
+          .redriven = row.redriven(),
+          .had_company = row.had_company(),
+          .alone = row.alone(),
+          .due_ms = row.due_ms()};
 }
 
 }  // namespace cairn::actors

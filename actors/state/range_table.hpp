@@ -35,7 +35,13 @@ struct range {
   /// Like `time_ms`: lower bounds for the run of the record at `next`, if that is live.
   std::uint64_t position = 0;
   std::uint64_t last_byte = 0;
-  bool unseen = false;  ///< it is leased, but the node is still reading its records
+  bool unseen = false;       ///< it is leased, but the node is still reading or sending its records
+  bool redriven = false;     ///< finished records may follow it
+  bool had_company = false;  ///< it is leased, and another lease of its worker has run out
+  bool alone = false;        ///< the record at `next` is a suspect: it may have killed a worker
+  /// Delayed by its header: that time, which may be after `rank`. A ready suspect: until when it
+  /// waits for a worker without leases. Else 0.
+  std::uint64_t due_ms = 0;
 
   [[nodiscard]] bool is_valid() const;
   [[nodiscard]] v1::QuotedRecord front() const;
@@ -58,13 +64,17 @@ struct range_ledger {
 };
 
 /// Pure. Owner: one thread at a time. A pointer to a range is valid until the range is removed.
+///
+/// Invariant: a ready range is in in(READY) or in suspects() exactly if it may be leased. With
+/// `keeps_order`, that is only the first range of a stream without a lease.
 class range_table {
 public:
   /// (rank or time, id)
   using queue = std::set<std::pair<std::uint64_t, std::uint64_t>>;
 
   /// `ledger` outlives it.
-  explicit range_table(range_ledger& ledger) : ledger_(ledger) {}
+  range_table(range_ledger& ledger, bool keeps_order)
+      : ledger_(ledger), keeps_order_(keeps_order) {}
 
   /// Adds or replaces a range, or removes it if it is empty. Gives it an id if it has none.
   void put(range r);
@@ -75,11 +85,20 @@ public:
   [[nodiscard]] const range* first(range_state state) const;
   /// The stream's range with the highest offsets.
   [[nodiscard]] const range* last_of(std::uint64_t stream) const;
+  /// The stream's first range that ends after `offset`.
+  [[nodiscard]] const range* first_of(std::uint64_t stream, std::uint64_t offset = 0) const;
+  /// A leased range of the worker, other than `except`: a suspect, or else the next to run out.
+  [[nodiscard]] const range* leased_to(std::string_view worker, std::uint64_t except = 0) const;
   /// The ids of the stream's ranges, by offset.
   [[nodiscard]] std::vector<std::uint64_t> of_stream(std::uint64_t stream) const;
   [[nodiscard]] const queue& in(range_state state) const { return by_state_.at(index(state)); }
+  [[nodiscard]] const queue& suspects() const { return suspects_; }
   [[nodiscard]] const queue& by_time() const { return by_time_; }
 
+  /// Only with `keeps_order`: one of its ranges is leased or dying.
+  [[nodiscard]] bool is_leased(std::uint64_t stream) const {
+    return leased_streams_.contains(stream);
+  }
   [[nodiscard]] std::size_t size() const { return ranges_.size(); }
   [[nodiscard]] std::uint64_t records() const { return records_; }
   [[nodiscard]] std::uint64_t ready_records() const { return ready_records_; }
@@ -97,15 +116,23 @@ private:
   [[nodiscard]] static std::size_t index(range_state state) {
     return static_cast<std::size_t>(state);
   }
+  [[nodiscard]] queue& queue_of(const range& r);
+  /// With `keeps_order`: adds the stream's first range to its queue if it may be leased, or takes
+  /// it out. Every change of a stream's ranges stands between the two.
+  void offer_first(std::uint64_t stream, bool offers);
   void link(const range& r);
   void unlink(const range& r);
 
   range_ledger& ledger_;
+  const bool keeps_order_;
   // Quick to grow: it has at most k_ranges_max entries, and hashes only their ids.
   boost::unordered_flat_map<std::uint64_t, std::unique_ptr<range>> ranges_;
   std::array<queue, v1::PendingRow::State_ARRAYSIZE> by_state_;
+  queue suspects_;
   queue by_time_;
-  std::set<std::array<std::uint64_t, 3>> by_stream_;  // (stream, end, id)
+  std::set<std::array<std::uint64_t, 4>> by_worker_;         // leased: (its hash, !alone, rank, id)
+  boost::unordered_flat_set<std::uint64_t> leased_streams_;  // only with keeps_order_
+  std::set<std::array<std::uint64_t, 3>> by_stream_;         // (stream, end, id)
   std::uint64_t records_ = 0;
   std::uint64_t ready_records_ = 0;
   boost::unordered_flat_set<std::uint64_t> changed_;  // only ranges that exist

@@ -20,12 +20,24 @@ append_outcome stream_state::apply_consumer(std::string_view body, const context
   const auto has_error = [](const v1::Ack& ack) { return !ack.error().empty(); };
   if (c.has_restore() || std::ranges::any_of(c.acknowledge().acks(), has_error))
     last_error_entry_ = at.entry.index;
+  // A redrive and the move of its cursor succeed or fail together.
+  stream* const dead = c.has_redrive() ? lookup(c.redrive().stream_id()) : nullptr;
+  const std::string mark = dead == nullptr ? "" : proto::redrive_cursor_of(c.name());
+  if (dead != nullptr) {
+    if (const status plain = check_plain_cursor(dead->name, mark); !plain)
+      return {.code = plain.code(), .detail = plain.error().detail};
+    if (auto refused = refuse_cursor(*dead, write_[0].subject);
+        refused && !cursors_.contains({dead->id, mark}))
+      return *std::move(refused);
+  }
   v1::ConsumerAnswer answer;
   const consumer_step step{*this, at.position, static_cast<std::uint64_t>(at.entry.timestamp_ms),
                            answer};
   append_outcome outcome = c.has_cursor()
                                ? log_cursors_->apply(c, write_[0].subject, at.position, answer)
                                : subscriptions_->apply(c, write_[0].subject, step, at.out.changed);
+  if (dead != nullptr && outcome.code == errc::none)
+    put_cursor(*dead, mark, record_offset(answer.redrive().next_offset()), write_[0].subject);
   outcome.answer = answer.SerializeAsString();
   return outcome;
 }

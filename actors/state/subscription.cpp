@@ -1,11 +1,42 @@
 // A subscription's settings and position, and the ranges that these add and remove.
 #include "actors/state/subscription.hpp"
 
+#include "actors/state/selected_streams.hpp"
 #include "actors/state/stream_state.hpp"
 #include "storage/base/invalid.hpp"
 #include "storage/base/planted_bug.hpp"
+#include "storage/base/text.hpp"
 
 namespace cairn::actors {
+
+// Applying cannot search the log. So a start at a time begins at the earliest record, and the scans
+// pass over older ones. That is also right for restored records, which are not in the order of
+// time.
+status start_at(const v1::SeekOptions& start, v1::SubscriptionRow& row, const consumer_step& at) {
+  constexpr unix_ms k_clock_slack_ms = 250;  // a client's "now" may be a little ahead
+  const auto now_ms = static_cast<unix_ms>(at.time_ms);
+  if (auto good = proto::check_start(start); !good) return good;
+  if (start.from_position() > at.position) {
+    return invalid("from_position: {} is beyond the end of the log, which is at {}",
+                   start.from_position(), at.position);
+  }
+  if (start.from_time_ms() > now_ms + k_clock_slack_ms) {
+    return invalid("from_time: {} is in the future; the cluster's time is {}",
+                   utc_text(start.from_time_ms()), utc_text(now_ms));
+  }
+  const bool has_past = start.from() == v1::SubscriptionSettings::EARLIEST &&
+                        start.from_time_ms() <= now_ms &&
+                        selects_any(at.streams, proto::selector_of(row.settings()));
+  const std::uint64_t lowest = at.streams.dead_below().value();
+  row.set_position(has_past ? std::max(lowest, start.from_position()) : at.position);
+  row.set_match_end(at.position);
+  row.set_unscanned(0);
+  row.set_counted(row.position() >= at.position);
+  row.set_splits_run(!row.counted() && start.from_position() > lowest);
+  row.set_from_ms(
+      row.counted() ? 0 : static_cast<std::uint64_t>(std::max<unix_ms>(start.from_time_ms(), 0)));
+  return {};
+}
 
 subscription::subscription(std::uint64_t number, v1::SubscriptionRow row,
                            const selected_appends& appends, range_ledger& ledger,
@@ -15,7 +46,7 @@ subscription::subscription(std::uint64_t number, v1::SubscriptionRow row,
       streams_(streams),
       appends_(appends),
       appends_seen_(appends.records),
-      ranges_(ledger) {}
+      ranges_(ledger, keeps_order() && !planted(67)) {}
 
 std::int64_t subscription::unscanned() const {
   return static_cast<std::int64_t>(static_cast<std::uint64_t>(row_.unscanned()) + appends_.records -
@@ -48,6 +79,7 @@ v1::Subscription subscription::describe(std::uint64_t log_end) const {
   about.set_id(id);
   *about.mutable_settings() = settings();
   about.set_salt(row_.salt());
+  if (settings().has_webhook() && row_.owner() != 0) about.set_tenant(std::to_string(row_.owner()));
   about.set_created_ms(row_.created_ms());
   about.set_position(is_behind() ? position() : log_end);
   if (is_counted()) {
@@ -62,7 +94,8 @@ v1::Subscription subscription::describe(std::uint64_t log_end) const {
   about.set_dead(row_.dead());
   about.set_skipped(row_.skipped());
   about.set_expired(row_.expired());
-  about.set_blocked(is_behind() && ranges_.room() == 0);
+  const bool only_waits = about.delayed() > 0 && ranges_.in(v1::PendingRow::READY).empty();
+  about.set_blocked((is_behind() || only_waits) && ranges_.room() == 0);
   if (!row_.last_error().empty() && !hides_error()) about.set_last_error(row_.last_error());
   about.set_last_error_time_ms(row_.last_error_time_ms());
   return about;
@@ -96,19 +129,83 @@ void subscription::note_error(std::string_view error, const range* about, const 
 
 status subscription::change(const v1::ConsumerCommand::Define& to, const consumer_step& at) {
   const v1::SubscriptionSettings& change = to.settings();
-  const char* const fixed = change.has_stream()   ? "stream"
-                            : change.has_prefix() ? "prefix"
-                            : change.has_from()   ? "from"
-                            : change.has_order()  ? "order"
-                                                  : nullptr;
+  const char* const start = change.has_from()            ? "from"
+                            : change.has_from_position() ? "from_position"
+                            : change.has_from_time_ms()  ? "from_time"
+                                                         : nullptr;
+  if (start != nullptr) return invalid("{}: cannot be changed; use a seek instead", start);
+  const char* const fixed = change.has_stream()       ? "stream"
+                            : change.has_prefix()     ? "prefix"
+                            : change.has_order()      ? "order"
+                            : change.has_due_header() ? "due_header"
+                                                      : nullptr;
   if (fixed != nullptr)
     return invalid("{}: cannot be changed; create another subscription instead", fixed);
   v1::SubscriptionSettings changed = proto::changed_settings(settings(), change);
   if (auto good = proto::check_settings(changed); !good) return good;
+  if (changed.webhook().has_sealed_headers() && !change.webhook().has_sealed_headers() &&
+      changed.webhook().url() != settings().webhook().url()) {
+    return invalid(
+        "webhook.headers: give them again with a new url, or null to remove them; the old ones may "
+        "be secrets of the old receiver");
+  }
   if (changed.has_webhook() != settings().has_webhook())
     row_.set_salt(changed.has_webhook() ? to.salt() : "");
   *row_.mutable_settings() = std::move(changed);
   note_error(to.reason(), nullptr, at);
+  return {};
+}
+
+status subscription::seek(const v1::SeekOptions& to, const consumer_step& at) {
+  if (auto good = start_at(to, row_, at); !good) return good;
+  row_.set_seeks(seeks() + 1);
+  appends_seen_ = appends_.records;
+  ranges_.clear();
+  return {};
+}
+
+bool subscription::is_unfinished(const v1::ConsumerCommand::Redrive::Letter& letter) const {
+  const v1::QuotedRecord& record = letter.original();
+  if (is_behind() && letter.position() >= position() && record.time_ms() >= from_ms()) return true;
+  const range* const r = ranges_.first_of(record.stream_id(), record.offset());
+  return r != nullptr && r->next <= record.offset();
+}
+
+status subscription::redrive(const v1::ConsumerCommand::Redrive& found, const consumer_step& at) {
+  if (!settings().has_dead_letter()) {
+    return invalid(
+        "dead_letter: subscription '{}' has none; to try parked records again, resume it", name());
+  }
+  v1::RedriveResult& told = *at.answer.mutable_redrive();
+  const stream_state::stream* const dead = streams_.find(found.stream_id());
+  if (dead == nullptr) return {};
+  const auto cursors = streams_.cursors(*dead, proto::redrive_cursor_of(name()));
+  const std::uint64_t cursor = cursors.empty() ? 0 : cursors[0].offset.value();
+  const std::uint64_t end = std::min(found.to(), dead->next_offset);
+  told.set_next_offset(cursor < found.from() ? cursor : std::max(cursor, end));
+  told.set_end_offset(dead->next_offset);
+  for (const v1::ConsumerCommand::Redrive::Letter& letter : found.letters()) {
+    if (letter.offset() < cursor || letter.offset() >= told.next_offset()) continue;
+    const v1::QuotedRecord& record = letter.original();
+    const stream_state::stream* const s = streams_.find(record.stream_id());
+    if (s == nullptr || record.offset() >= s->next_offset || may_be_dead(record, streams_)) {
+      told.set_missing(told.missing() + 1);
+      continue;
+    }
+    if (!proto::selects(settings(), s->name) || is_unfinished(letter)) continue;
+    if (ranges_.room() == 0) {
+      told.set_next_offset(letter.offset());
+      break;
+    }
+    make_ready({.stream = s->id,
+                .next = record.offset(),
+                .end = record.offset() + 1,
+                .time_ms = record.time_ms(),
+                .position = record.position(),
+                .last_byte = record.last_byte(),
+                .redriven = true});
+    told.set_redriven(told.redriven() + 1);
+  }
   return {};
 }
 
@@ -119,8 +216,10 @@ void subscription::fall_behind(std::uint64_t position) {
 
 // Whatever is still counted at the end was removed before the subscription reached it.
 void subscription::move_to(std::uint64_t position, const consumer_step& at) {
+  if (position > row_.position()) row_.clear_splits_run();
   row_.set_position(std::clamp(position, row_.position(), std::max(at.position, row_.position())));
   if (is_behind()) return;
+  row_.clear_from_ms();
   if (is_counted() && unscanned() > 0)
     row_.set_expired(row_.expired() + static_cast<std::uint64_t>(unscanned()));
   row_.set_unscanned(0);
@@ -129,7 +228,7 @@ void subscription::move_to(std::uint64_t position, const consumer_step& at) {
 }
 
 void subscription::advance(const v1::Advance& by, const consumer_step& at) {
-  if (!is_behind() || (by.from() != position() && !planted(66))) return;
+  if (!is_behind() || by.seeks() != seeks() || (by.from() != position() && !planted(66))) return;
   // Since the scan, leases or other subscriptions may have taken the room. The sender scans again.
   const auto new_ranges = std::ranges::count_if(
       by.records(), [this](const auto& records) { return range_before(records) == nullptr; });
@@ -148,9 +247,10 @@ void subscription::advance(const v1::Advance& by, const consumer_step& at) {
 
 const range* subscription::range_before(const v1::Advance::Records& records) const {
   const range* const last = ranges_.last_of(records.stream_id());
-  const bool joins = last != nullptr && (keeps_order() ? !planted(67)
-                                                       : last->state == v1::PendingRow::READY &&
-                                                             last->end == records.offset());
+  if (last == nullptr || (last->redriven && !planted(87))) return nullptr;
+  const bool joins = keeps_order() ? !planted(67)
+                                   : last->state == v1::PendingRow::READY && !last->alone &&
+                                         last->end == records.offset();
   return joins ? last : nullptr;
 }
 
@@ -173,12 +273,19 @@ void subscription::add_records(const v1::Advance::Records& records) {
                                                  (records.offset() - longer.end)));
   }
   longer.end = std::max(longer.end, end);
+  // New records must not wait for one that has expired, perhaps because of them.
+  if (longer.state == v1::PendingRow::DELAYED &&
+      streams_.rules() >= proto::k_cluster_version_daily_use) {
+    const storage::run_floor floor = streams_.floor_of(*streams_.find(longer.stream));
+    if (longer.next < floor.offset || (longer.due_ms != 0 && longer.time_ms < floor.time_ms))
+      return make_ready(std::move(longer));
+  }
   ranges_.put(std::move(longer));
 }
 
 void subscription::take_count(const v1::ConsumerCommand::Counted& counted,
                               const consumer_step& at) {
-  if (is_counted()) return;
+  if (is_counted() || (counted.seeks() != seeks() && !planted(86))) return;
   row_.set_unscanned(static_cast<std::int64_t>(static_cast<std::uint64_t>(row_.unscanned()) +
                                                static_cast<std::uint64_t>(counted.correction())));
   row_.set_counted(true);
@@ -190,6 +297,7 @@ std::uint64_t subscription::pass(range& r, std::uint64_t offset) {
   if (offset <= r.next) return 0;
   r.attempt = offset < r.careful_end ? 1 : 0;
   r.error.clear();
+  r.alone = false;
   return offset - std::exchange(r.next, offset);
 }
 
@@ -198,7 +306,9 @@ void subscription::make_ready(range r) {
   r.state = v1::PendingRow::READY;
   r.rank = row_.last_turn();
   r.lease = r.lease_end = 0;
-  r.unseen = false;
+  r.unseen = r.had_company = false;
+  r.due_ms =
+      r.alone ? static_cast<std::uint64_t>(streams_.applied().timestamp_ms) + k_suspect_wait_ms : 0;
   ranges_.put(std::move(r));
 }
 

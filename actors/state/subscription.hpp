@@ -2,7 +2,8 @@
 // command is applied, so all replicas decide alike. See docs/adr/0070-subscriptions.md.
 //
 // Invariant: a selected record before position() is finished unless a range holds it, and no record
-// at or after position() has been delivered. With `order: stream`, a stream has at most one range.
+// at or after position() has been delivered since the last seek. Records older than from_ms() count
+// as before it. With `order: stream`, all ranges of a stream but the last are redriven.
 #pragma once
 
 #include "actors/state/range_table.hpp"
@@ -29,11 +30,22 @@ struct consumer_step {
   v1::ConsumerAnswer& answer;
 };
 
+/// Sets the position of a row, and all that depends on it. invalid_argument: the start is
+/// malformed, or has not been reached yet; the row is unchanged.
+[[nodiscard]] status start_at(const v1::SeekOptions& start, v1::SubscriptionRow& row,
+                              const consumer_step& at);
+
 /// Pure. Owner: one thread at a time.
 class subscription {
 public:
   /// A dead letter that is not stored after this time is leased again.
   static constexpr std::uint64_t k_dying_ms = 5000;
+  /// A suspect waits this long for a worker without leases, so that a job that never ends cannot
+  /// stop all others.
+  static constexpr std::uint64_t k_suspect_wait_ms = 60'000;
+
+  /// What a worker's next lease command can get.
+  enum class offer : std::uint8_t { nothing, one_suspect, ready_ranges };
 
   /// `appends`, `ledger` and `streams` outlive it. @pre the row's settings are valid.
   subscription(std::uint64_t number, v1::SubscriptionRow row, const selected_appends& appends,
@@ -48,6 +60,10 @@ public:
   [[nodiscard]] const range_table& ranges() const { return ranges_; }
   /// Only meaningful while it is behind.
   [[nodiscard]] std::uint64_t position() const { return row_.position(); }
+  /// See v1::SubscriptionRow.
+  [[nodiscard]] std::uint64_t seeks() const { return row_.seeks(); }
+  [[nodiscard]] std::uint64_t from_ms() const { return row_.from_ms(); }
+  [[nodiscard]] bool splits_run() const { return row_.splits_run(); }
   /// No selected record lies at or after this position.
   [[nodiscard]] std::uint64_t match_end() const { return std::max(row_.match_end(), appends_.end); }
   /// There may be selected records at or after position().
@@ -64,6 +80,10 @@ public:
 
   /// invalid_argument: nothing has changed.
   [[nodiscard]] status change(const v1::ConsumerCommand::Define& to, const consumer_step& at);
+  /// Likewise. It may be behind afterwards.
+  [[nodiscard]] status seek(const v1::SeekOptions& to, const consumer_step& at);
+  /// Likewise. The caller moves the cursor to the answer's `next_offset`.
+  [[nodiscard]] status redrive(const v1::ConsumerCommand::Redrive& found, const consumer_step& at);
   /// A selected record is stored at `position`. @pre !is_behind()
   void fall_behind(std::uint64_t position);
   void advance(const v1::Advance& by, const consumer_step& at);
@@ -75,6 +95,7 @@ public:
 
   // --- subscription_leases.cpp: who works on them -----------------------------------------------
 
+  [[nodiscard]] offer offer_for(std::string_view worker) const;
   void lease(const v1::ConsumerCommand::Lease& wanted, const consumer_step& at);
   /// The range that the ack's lease holds. Null: the lease has ended, or never existed.
   [[nodiscard]] const range* held_by(const v1::Ack& ack) const;
@@ -108,6 +129,7 @@ private:
     std::uint64_t end = 0;  ///< of the records that were delivered
     bool named = false;     ///< the worker has said that the first record is the cause
     bool gives_up = false;  ///< whatever attempts are left
+    bool spared = false;    ///< another lease may be the cause, so this is not the last attempt
     std::uint64_t delay_ms = 0;
     std::string_view error{};
   };
@@ -115,6 +137,7 @@ private:
   void move_to(std::uint64_t position, const consumer_step& at);
   /// The range that these records would extend. Null: they need a new one.
   [[nodiscard]] const range* range_before(const v1::Advance::Records& records) const;
+  [[nodiscard]] bool is_unfinished(const v1::ConsumerCommand::Redrive::Letter& letter) const;
   void add_records(const v1::Advance::Records& records);
   /// Takes the records before `offset` out of `r`. Returns how many.
   static std::uint64_t pass(range& r, std::uint64_t offset);
@@ -137,7 +160,15 @@ private:
   std::list<std::uint64_t> take_named(const v1::ConsumerCommand::Lease& wanted);
   [[nodiscard]] static v1::Grant grant(range& r, std::uint64_t count, std::uint64_t due_ms,
                                        const consumer_step& at);
-  void end_lease(range r, const v1::Ack& ack, bool expired, const consumer_step& at);
+  /// Leases the first records of a ready range, and returns the id of the rest, as split() does.
+  std::uint64_t lease_front(range r, std::uint64_t count, const v1::ConsumerCommand::Lease& wanted,
+                            const consumer_step& at);
+  /// Applies the ack with this number.
+  void end_lease(range r, const v1::ConsumerCommand::Acknowledge& acks, int number,
+                 const consumer_step& at);
+  void delay(range r, const v1::Ack& ack, const consumer_step& at);
+  void wait(range r, std::uint64_t delay_ms, const consumer_step& at);
+  void time_out(range r, const consumer_step& at);
   void end_dying(range r, const v1::Ack& ack, const consumer_step& at);
   [[nodiscard]] std::uint64_t backoff_ms(const range& r, const consumer_step& at) const;
   void fail(range r, const failed_lease& how, const consumer_step& at);

@@ -33,6 +33,8 @@ v1::SubscriptionRow restored_row(const v1::ConsumerCommand& c, const consumer_st
   row.clear_id();
   row.clear_owner();
   row.clear_unscanned();
+  row.clear_seeks();
+  row.set_from_ms(std::min(row.from_ms(), at.time_ms));
   row.set_name(c.name());
   *row.mutable_settings() = proto::changed_settings(proto::default_settings(), row.settings());
   row.set_created_ms(std::clamp<unix_ms>(row.created_ms(), 0, now_ms));
@@ -72,6 +74,10 @@ range restored_range(const v1::RangeRow& row, const consumer_step& at) {
   r.error = proto::short_error(r.error);
   r.position = r.last_byte = 0;
   r.lease = r.lease_end = 0;
+  r.had_company = false;
+  r.alone = r.alone && at.streams.rules() >= proto::k_cluster_version_daily_use;
+  if (r.alone || at.streams.rules() < proto::k_cluster_version_daily_use)
+    r.due_ms = r.alone ? at.time_ms + subscription::k_suspect_wait_ms : 0;
   if (std::exchange(r.unseen, false) && r.attempt > 0 &&
       at.streams.rules() >= proto::k_cluster_version_settings)
     --r.attempt;
@@ -100,6 +106,7 @@ result<std::vector<range>> new_ranges(const v1::ConsumerCommand::Restore& given,
   const bool keeps_order = settings.order() == v1::SubscriptionSettings::STREAM;
   std::vector<range> found;
   const v1::RangeRow* previous = nullptr;
+  std::uint64_t dying_stream = 0;
   for (const v1::RangeRow& row : given.ranges()) {
     range r = restored_range(row, at);
     const stream_state::stream* const s = at.streams.find(r.stream);
@@ -107,14 +114,19 @@ result<std::vector<range>> new_ranges(const v1::ConsumerCommand::Restore& given,
       return invalid("stream {} does not exist, or is not selected", r.stream);
     if (!r.is_valid() || r.end > s->next_offset || r.worker.size() > proto::k_worker_bytes_max)
       return invalid("the row for offsets {} to {} of '{}' is invalid", r.next, r.end, s->name);
-    if (previous != nullptr && std::pair(r.stream, keeps_order ? 0 : r.next) <
-                                   std::pair(previous->stream_id(), previous->end()))
+    if (previous != nullptr &&
+        std::pair(r.stream, keeps_order && !previous->redriven() ? 0 : r.next) <
+            std::pair(previous->stream_id(), previous->end()))
       return invalid("the rows of '{}' overlap, or are out of order", s->name);
     previous = &row;
     const range* const last = has == nullptr ? nullptr : has->last_of(r.stream);
     if (last != nullptr && r.end <= last->end) continue;  // the command is repeated
-    if (last != nullptr && (keeps_order || r.next < last->end))
+    if (last != nullptr && ((keeps_order && !last->redriven) || r.next < last->end))
       return invalid("the rows of '{}' overlap", s->name);
+    if (r.lease != 0 && keeps_order &&
+        (std::exchange(dying_stream, r.stream) == r.stream ||
+         (has != nullptr && has->is_leased(r.stream))))
+      return invalid("'{}' has two leases", s->name);
     found.push_back(std::move(r));
   }
   return found;

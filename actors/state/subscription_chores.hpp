@@ -9,13 +9,15 @@ namespace cairn::actors {
 
 struct subscription_chore {
   subscription_key of;
-  bool ticks = false;        ///< a lease, a delay or a dead letter is due
-  bool ends_leases = false;  ///< false: leases still get extra time
-  bool counts = false;       ///< its lag in records is not known yet
+  bool ticks = false;                      ///< a lease, a delay or a dead letter is due
+  bool ends_leases = false;                ///< false: leases still get extra time
+  bool counts = false;                     ///< its lag in records is not known yet
+  std::vector<std::uint64_t> alarms_ms{};  ///< further delays have ended at these log times
 };
 
 struct subscription_chores {
   std::vector<subscription_chore> due;  ///< by id
+  std::uint64_t log_ms = 0;             ///< when they were found
 };
 
 /// How long leases could not be renewed, and how long ago that ended.

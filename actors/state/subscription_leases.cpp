@@ -1,7 +1,7 @@
 // The life of a range:
 //
 //   ready -> leased -> (gone, or ready with the rest)      done
-//                   -> delayed -> ready                    retry, timeout
+//                   -> delayed -> ready                    retry, delay, timeout
 //                   -> dying -> (gone, or ready)           no attempt left, with a dead letter
 //                   -> parked -> ready                     no attempt left, until a resume
 #include "actors/state/stream_state.hpp"
@@ -22,6 +22,12 @@ constexpr std::size_t k_step_ranges_max = 4096;
 constexpr std::size_t k_answer_bytes_max = 128 * k_kib_bytes;
 constexpr std::size_t k_grant_bytes = 48;  // without the name of its stream
 constexpr std::size_t k_dying_at_once = 100;
+/// A record is a suspect if this attempt, or a later one, runs out together with other leases.
+constexpr std::uint32_t k_suspect_attempt = 2;
+/// At the limit of rows, records wait behind one that is not due. So often they look for room.
+constexpr std::uint64_t k_unsplit_delay_ms = 5000;
+/// A record that expires before it is due is looked at again this much later, which frees its row.
+constexpr std::uint64_t k_after_expiry_ms = 60'000;
 
 /// Differs between clusters too, so that a lease does not outlive a restore.
 std::uint64_t noise_of(const range& r, const consumer_step& at) {
@@ -56,7 +62,7 @@ std::list<std::uint64_t> subscription::take_named(const v1::ConsumerCommand::Lea
   std::list<std::uint64_t> named;
   for (const v1::RangeStart& start : wanted.only()) {
     const range* const found = ranges_.find(start.row());
-    if (found == nullptr || found->state != PendingRow::READY) continue;
+    if (found == nullptr || found->state != PendingRow::READY || found->alone) continue;
     range r = *found;
     named.push_back(start.offset() <= r.next ? r.id : split(r, start.offset()));
     ranges_.put(std::move(r));
@@ -80,19 +86,59 @@ v1::Grant subscription::grant(range& r, std::uint64_t count, std::uint64_t due_m
   return given;
 }
 
+// While a suspect waits, workers get no further leases, or a busy one would never be free for it.
+// Workers without a name cannot be told apart. They only get their suspects one after the other.
+subscription::offer subscription::offer_for(std::string_view worker) const {
+  const range* const held = settings().has_webhook() ? nullptr : ranges_.leased_to(worker);
+  if (held != nullptr && held->alone) return worker.empty() ? offer::ready_ranges : offer::nothing;
+  if (ranges_.suspects().empty()) return offer::ready_ranges;
+  const bool is_overdue = std::cmp_less_equal(
+      ranges_.find(ranges_.suspects().begin()->second)->due_ms, streams_.applied().timestamp_ms);
+  return held == nullptr || worker.empty() || is_overdue ? offer::one_suspect : offer::nothing;
+}
+
+std::uint64_t subscription::lease_front(range r, std::uint64_t count,
+                                        const v1::ConsumerCommand::Lease& wanted,
+                                        const consumer_step& at) {
+  const std::uint64_t rest = split(r, r.next + count);
+  raise_bounds(r);
+  r.state = PendingRow::LEASED;
+  r.worker = wanted.worker();
+  r.due_ms = 0;
+  ++r.attempt;
+  // If the node dies now, it must not use up a record that was not even due.
+  r.unseen =
+      settings().has_due_header() && (wanted.sifts() || r.attempt >= settings().max_attempts());
+  v1::Grant& given = *at.answer.add_leases() =
+      grant(r, count, at.time_ms + settings().lease_ms(), at);
+  given.set_unseen(r.unseen);
+  ranges_.put(std::move(r));
+  return rest;
+}
+
 void subscription::lease(const v1::ConsumerCommand::Lease& wanted, const consumer_step& at) {
   if (settings().paused() || wanted.records() == 0) return;
-  const std::uint64_t due_ms = at.time_ms + settings().lease_ms();
-  at.answer.set_expires_ms(static_cast<unix_ms>(due_ms));
+  at.answer.set_expires_ms(static_cast<unix_ms>(at.time_ms + settings().lease_ms()));
+  at.answer.set_due_header(settings().due_header());
+  if (settings().has_due_header()) at.answer.set_time_ms(static_cast<unix_ms>(at.time_ms));
+  if (planted(89)) at.answer.set_time_ms(at.answer.expires_ms());
   std::uint64_t record_bytes = 0;
   std::size_t answer_bytes = 0;
   const bool chooses =
       !wanted.only().empty() && at.streams.rules() >= proto::k_cluster_version_settings;
   auto named = chooses ? take_named(wanted) : std::list<std::uint64_t>();
+  // The suspect may be in the bucket that a command with names wants to avoid.
+  const offer offered = chooses ? offer::ready_ranges : offer_for(wanted.worker());
+  const range_table::queue& suspects = ranges_.suspects();
+  at.answer.set_held_back(offered == offer::nothing || !suspects.empty());
   const auto next_ready = [&]() -> const range* {
+    if (offered == offer::one_suspect && !suspects.empty() && at.answer.leases().empty())
+      return ranges_.find(suspects.begin()->second);
+    if (offered != offer::ready_ranges) return nullptr;
     for (; !named.empty(); named.pop_front()) {
       const range* const one = ranges_.find(named.front());
-      if (one != nullptr && one->state == PendingRow::READY) return one;
+      if (one != nullptr && ranges_.in(PendingRow::READY).contains({one->rank, one->id}))
+        return one;
     }
     return chooses ? nullptr : ranges_.first(PendingRow::READY);
   };
@@ -115,15 +161,10 @@ void subscription::lease(const v1::ConsumerCommand::Lease& wanted, const consume
         r.next < r.careful_end
             ? 1
             : std::min({std::uint64_t{wanted.records()}, r.end - r.next, fitting});
-    if (const std::uint64_t rest = split(r, r.next + count); chooses) named.push_back(rest);
-    raise_bounds(r);
-    r.state = PendingRow::LEASED;
-    r.worker = wanted.worker();
-    ++r.attempt;
-    *at.answer.add_leases() = grant(r, count, due_ms, at);
+    const std::uint64_t rest = lease_front(std::move(r), count, wanted, at);
+    if (chooses) named.push_back(rest);
     answer_bytes += k_grant_bytes + s.name.size();
     record_bytes += count * average;
-    ranges_.put(std::move(r));
   }
 }
 
@@ -138,7 +179,8 @@ status subscription::check(const v1::ConsumerCommand::Acknowledge& acks) const {
     const v1::Ack& ack = acks.acks(i);
     const range* const r = ack.has_next_offset() ? held_by(ack) : nullptr;
     if (r == nullptr) continue;
-    const bool needs_record = ack.action() == v1::Ack::RETRY || ack.action() == v1::Ack::DEAD;
+    const bool needs_record = ack.action() == v1::Ack::RETRY || ack.action() == v1::Ack::DEAD ||
+                              ack.action() == v1::Ack::DELAY;
     const std::uint64_t last =
         delivered_end(*r, *proto::lease_id::parse(ack.lease())) - (needs_record ? 1 : 0);
     if (ack.next_offset() < r->next || ack.next_offset() > last) {
@@ -159,18 +201,23 @@ void subscription::acknowledge(const v1::ConsumerCommand::Acknowledge& acks,
       at.answer.add_lost(static_cast<std::uint32_t>(i));
     } else if (r->state == PendingRow::DYING && !acks.expired()) {
       end_dying(*r, acks.acks(i), at);
-    } else {
+    } else if (r->unseen || !acks.only_unseen() ||
+               at.streams.rules() < proto::k_cluster_version_daily_use) {
       range held = *r;
+      held.had_company = false;  // its worker is alive
       held.unseen = acks.unseen() && acks.acks(i).action() == v1::Ack::EXTEND &&
                     at.streams.rules() >= proto::k_cluster_version_settings;
-      end_lease(std::move(held), acks.acks(i), acks.expired(), at);
+      end_lease(std::move(held), acks, i, at);
     }
   }
 }
 
-void subscription::end_lease(range r, const v1::Ack& ack, bool expired, const consumer_step& at) {
+void subscription::end_lease(range r, const v1::ConsumerCommand::Acknowledge& acks, int number,
+                             const consumer_step& at) {
+  const v1::Ack& ack = acks.acks(number);
+  const bool is_about_due = number < acks.due_ms_size();
   const proto::lease_id lease = *proto::lease_id::parse(ack.lease());
-  if (expired) {
+  if (acks.expired()) {
     row_.set_expired(row_.expired() + pass(r, ack.next_offset()));
     return make_ready(std::move(r));
   }
@@ -198,17 +245,80 @@ void subscription::end_lease(range r, const v1::Ack& ack, bool expired, const co
     note_error(ack.error(), &r, at);
     return make_ready(std::move(r));
   }
+  if (ack.action() == v1::Ack::DELAY) {
+    if (finished == 0 && !planted(88)) --r.attempt;
+    r.due_ms = is_about_due ? acks.due_ms(number) : 0;
+    return delay(std::move(r), ack, at);
+  }
   r.attempt = attempt;
   if (ack.action() == v1::Ack::EXTEND) {
+    if (is_about_due) {
+      r.lease_end = end;
+      split(r, end);
+    }
     r.rank = at.time_ms + (ack.has_lease_ms() ? ack.lease_ms() : settings().lease_ms());
     return ranges_.put(std::move(r));
   }
+  r.alone = false;
   const bool dead = ack.action() == v1::Ack::DEAD;
   const failed_lease how{.end = end,
                          .named = ack.has_next_offset() || dead,
                          .gives_up = dead,
                          .delay_ms = ack.has_delay_ms() ? ack.delay_ms() : backoff_ms(r, at),
                          .error = ack.error()};
+  fail(std::move(r), how, at);
+}
+
+void subscription::delay(range r, const v1::Ack& ack, const consumer_step& at) {
+  const proto::lease_id lease = *proto::lease_id::parse(ack.lease());
+  const bool is_last = delivered_end(r, lease) == r.next + 1;
+  if (pass_removed(r, at)) return make_ready(std::move(r));
+  r.alone = false;
+  r.error = r.live_error(streams_);
+  if (is_last) r.time_ms = std::max(r.time_ms, std::min(lease.time_ms, at.time_ms));
+  split(r, ack.has_next_offset() ? r.next + 1 : delivered_end(r, lease));
+  std::uint64_t delay_ms = ack.delay_ms();
+  if (r.due_ms > at.time_ms) {
+    const bool holds_others = !keeps_order() && r.end > r.next + 1;
+    delay_ms =
+        std::min(r.due_ms - at.time_ms, holds_others ? k_unsplit_delay_ms : proto::k_delay_ms_max);
+    if (const std::uint64_t kept_ms = streams_.find(r.stream)->settings().retention_ms;
+        kept_ms != 0) {
+      const std::uint64_t left_ms = std::max(r.time_ms + kept_ms, at.time_ms) - at.time_ms;
+      delay_ms = std::min(delay_ms, left_ms + k_after_expiry_ms);
+    }
+  }
+  wait(std::move(r), delay_ms, at);
+}
+
+void subscription::wait(range r, std::uint64_t delay_ms, const consumer_step& at) {
+  if (delay_ms == 0) return make_ready(std::move(r));
+  r.state = PendingRow::DELAYED;
+  r.rank = at.time_ms + delay_ms;
+  r.lease = r.lease_end = 0;
+  ranges_.put(std::move(r));
+}
+
+// When a worker dies, its leases run out one after the other. Each tells the next that it was not
+// the only one. Most deaths are no record's fault, so the first makes no suspects if it need not.
+void subscription::time_out(range r, const consumer_step& at) {
+  bool had_company = std::exchange(r.had_company, false);
+  if (const range* const next = ranges_.leased_to(r.worker, r.id);
+      next != nullptr && !settings().has_webhook() &&
+      streams_.rules() >= proto::k_cluster_version_daily_use) {
+    range other = *next;
+    other.had_company = had_company = true;
+    ranges_.put(std::move(other));
+  }
+  if (r.unseen) {
+    --r.attempt;
+    return make_ready(std::move(r));
+  }
+  const failed_lease how{.end = r.lease_end,
+                         .spared = had_company && !r.alone && !r.worker.empty(),
+                         .error = "the lease ended without an ack"};
+  r.alone = r.alone || (had_company && r.attempt + 1 >= settings().max_attempts()) ||
+            (how.spared && r.attempt >= k_suspect_attempt);
   fail(std::move(r), how, at);
 }
 
@@ -241,16 +351,14 @@ void subscription::fail(range r, const failed_lease& how, const consumer_step& a
   if (pass_removed(r, at)) return make_ready(std::move(r));
   const bool blamed = how.named || how.end == r.next + 1;
   if (blamed) split(r, r.next + 1);
-  if (how.gives_up || (blamed && r.attempt >= settings().max_attempts()))
+  if (how.gives_up || (blamed && !how.spared && r.attempt >= settings().max_attempts()))
     return give_up(std::move(r), at);
-  if (how.delay_ms == 0) return make_ready(std::move(r));
-  r.state = PendingRow::DELAYED;
-  r.rank = at.time_ms + how.delay_ms;
-  ranges_.put(std::move(r));
+  wait(std::move(r), how.delay_ms, at);
 }
 
 // Applying cannot read records. So the record is leased once more, to the sender of this command.
 void subscription::give_up(range r, const consumer_step& at) {
+  r.alone = false;
   if (!settings().has_dead_letter()) return park(std::move(r), at);
   const bool fits = static_cast<std::size_t>(at.answer.dying_size()) < k_dying_at_once;
   r.state = PendingRow::DYING;
@@ -287,14 +395,7 @@ void subscription::tick(const v1::ConsumerCommand::Tick& tick, const consumer_st
   });
   for_each_due(PendingRow::DELAYED, k_step_ranges_max, [&](range r) { make_ready(std::move(r)); });
   if (!tick.ends_leases()) return;
-  for_each_due(PendingRow::LEASED, k_step_ranges_max, [&](range r) {
-    if (r.unseen) {
-      --r.attempt;
-      return make_ready(std::move(r));
-    }
-    const failed_lease how{.end = r.lease_end, .error = "the lease ended without an ack"};
-    fail(std::move(r), how, at);
-  });
+  for_each_due(PendingRow::LEASED, k_step_ranges_max, [&](range r) { time_out(std::move(r), at); });
 }
 
 void subscription::resume(const v1::ResumeOptions& which, const consumer_step& at) {

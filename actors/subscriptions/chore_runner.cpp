@@ -8,6 +8,8 @@ void chore_runner::run(const subscription_chores& chores) {
   uncounted_.clear();
   for (const subscription_chore& chore : chores.due) {
     if (chore.ticks && ticking_.insert(chore.of.id).second) tick(chore);
+    for (const std::uint64_t at_ms : chore.alarms_ms)
+      set_alarm(chore.of, at_ms, chores.log_ms);
     if (chore.counts && !counting_.contains(chore.of.id)) uncounted_.push_back(chore.of);
   }
   count_next();
@@ -18,6 +20,20 @@ void chore_runner::tick(const subscription_chore& chore) {
   c.mutable_tick()->set_ends_leases(chore.ends_leases);
   log_.send(c, [this, id = chore.of.id](const append_outcome& outcome) {
     store_dead_letters(log_, answer_of(outcome), [this, id] { ticking_.erase(id); });
+  });
+}
+
+void chore_runner::set_alarm(const subscription_key& of, std::uint64_t at_ms,
+                             std::uint64_t now_ms) {
+  if (!alarms_.emplace(of.id, at_ms).second) return;
+  log_.after(std::chrono::milliseconds(at_ms - now_ms), [this, of, at_ms] {
+    v1::ConsumerCommand c = proto::command_for(of);
+    c.mutable_tick();
+    log_.send(c, [this, id = of.id, at_ms](const append_outcome& outcome) {
+      store_dead_letters(log_, answer_of(outcome), [this, id, at_ms] {
+        alarms_.erase({id, at_ms});
+      });
+    });
   });
 }
 
@@ -40,6 +56,7 @@ void chore_runner::count(const backlog_query& page, v1::ConsumerCommand::Counted
       const v1::ConsumerReply::Backlog& found = got.reply.consumers->backlog();
       so_far.set_correction(so_far.correction() + static_cast<std::int64_t>(found.records()) -
                             found.believed());
+      so_far.set_seeks(std::max(so_far.seeks(), found.seeks()));
       if (!has_first)
         so_far.set_first_position(found.has_first_position() ? found.first_position()
                                                              : found.next());

@@ -19,13 +19,16 @@ public:
 
 private:
   void tick(const subscription_chore& chore);
+  /// The leader looks too rarely to end each delay on time.
+  void set_alarm(const subscription_key& of, std::uint64_t at_ms, std::uint64_t now_ms);
   void count_next();
   void count(const backlog_query& page, v1::ConsumerCommand::Counted so_far, bool has_first);
 
   log_access& log_;
-  std::set<std::uint64_t> ticking_;          // ids of subscriptions
-  std::set<std::uint64_t> counting_;         // likewise
-  std::vector<subscription_key> uncounted_;  // not begun; by id
+  std::set<std::uint64_t> ticking_;                           // ids of subscriptions
+  std::set<std::uint64_t> counting_;                          // likewise
+  std::vector<subscription_key> uncounted_;                   // not begun; by id
+  std::set<std::pair<std::uint64_t, std::uint64_t>> alarms_;  // (id, log time)
   std::uint64_t last_counted_ = 0;
   bool scanning_ = false;  // one at a time, so that other reads have a thread
 };

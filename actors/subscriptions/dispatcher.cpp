@@ -7,6 +7,10 @@ namespace {
 constexpr std::uint64_t k_disk_first_ns = 5'000'000'000;
 /// A pull that only asks in the second line waits this long for advances that bring no work.
 constexpr std::uint64_t k_disk_advances_ns = 500'000'000;
+/// A pull whose leases were not due asks for this many times as many, so that it soon gets past a
+/// long row of such records. From the second number on, it asks for single records.
+constexpr std::uint64_t k_sift_growth = 4;
+constexpr std::uint64_t k_sift_singly = 16;
 
 }  // namespace
 
@@ -74,11 +78,12 @@ void dispatcher::look(const line_key& key, line& l) {
   // This node may be behind, so only the leader can say that there is nothing.
   const bool confirms = !key.on_disk && l.found_nothing && due_ns <= now_ns;
   l.look_due_ns = due_ns;
-  l.look = log_.read({work_query{key.of, key.pushes, l.leases, wait, key.on_disk}, confirms},
-                     [this, key, confirms, now_ns](const read_outcome& got) {
-                       take_look(key, got, confirms ? std::optional(now_ns) : std::nullopt);
-                       answer_all();
-                     });
+  l.look =
+      log_.read({work_query{key.of, key.pushes, l.leases, wait, key.on_disk, key.worker}, confirms},
+                [this, key, confirms, now_ns](const read_outcome& got) {
+                  take_look(key, got, confirms ? std::optional(now_ns) : std::nullopt);
+                  answer_all();
+                });
 }
 
 void dispatcher::take_look(const line_key& key, const read_outcome& got,
@@ -127,12 +132,16 @@ void dispatcher::advance(const line_key& key, const v1::ConsumerReply::Work& wor
 void dispatcher::lease(const line_key& key, line& l, request_id id) {
   const pull_request& request = pulls_.at(id).request;
   leave(l, id);
-  l.ready -=
-      std::min(l.ready, std::uint64_t{request.leases} * (l.counts_records ? request.records : 1));
+  const std::uint64_t sifted = pulls_.at(id).sifted;
+  const std::uint64_t count = std::max<std::uint64_t>(
+      request.leases, std::min({k_sift_growth * sifted, l.ready, proto::k_pull_leases_max}));
+  const std::uint32_t records = l.counts_records && sifted >= k_sift_singly ? 1 : request.records;
+  l.ready -= std::min(l.ready, count * (l.counts_records ? records : 1));
   v1::ConsumerCommand c = proto::command_for(key.of);
   v1::ConsumerCommand::Lease& wanted = *c.mutable_lease();
-  wanted.set_leases(request.leases);
-  wanted.set_records(request.records);
+  wanted.set_leases(static_cast<std::uint32_t>(count));
+  wanted.set_records(records);
+  wanted.set_sifts(count > request.leases);
   wanted.set_worker(request.worker);
   wanted.set_pushes(request.pushes);
   for (; l.on_disk.size() > l.ready; l.on_disk.pop_front())
@@ -151,6 +160,13 @@ void dispatcher::take_leases(const line_key& key, request_id id, const append_ou
     answers_.push_back({id, key.of, error{outcome.code, outcome.detail}});
     return answer_all();
   }
+  pull_request wanted{.from = key.of};
+  if (const auto found = pulls_.find(id); found != pulls_.end()) {
+    open_pull& p = found->second;
+    wanted = p.request;
+    if (!key.on_disk) p.is_held_back = granted.held_back();
+    p.sifted = granted.due_header().empty() ? 0 : static_cast<std::uint64_t>(granted.leases_size());
+  }
   const auto stalls = [this, key, id](bool goes_on) {
     note_trouble(key.of);
     if (!goes_on || key.on_disk) return;
@@ -158,7 +174,7 @@ void dispatcher::take_leases(const line_key& key, request_id id, const append_ou
     enter(id);
   };
   reader_.read(
-      id, key.of, std::move(granted),
+      id, wanted, std::move(granted),
       [this, key, id](result<leases> got) {
         take_records(key, id, std::move(got));
         answer_all();
@@ -220,8 +236,12 @@ void dispatcher::answer_all() {
     answers_.pop_front();
     if (const auto p = pulls_.find(answer.id); p != pulls_.end()) {
       const completion done = std::move(p->second.done);
+      const auto fate = answer.what && !answer.what->empty() ? p->second.request.fate : nullptr;
+      v1::ConsumerCommand returns =
+          fate ? return_of(answer.from, *answer.what) : v1::ConsumerCommand();
       cancel(answer.id);  // one that has stalled is in two places
       done(std::move(answer.what));
+      if (fate) sending_.add(std::move(returns), fate);
     } else if (answer.what) {
       reader_.give_back(answer.from, *answer.what);
     }

@@ -10,9 +10,12 @@
 // leases only what is on this node's disk. A pull waits there while its reading stalls, and asks
 // there once before it fails. For a while after that, new pulls ask there first.
 //
+// A pull that a suspect holds back moves to a line for its worker alone, so that it waits too.
+//
 // Invariant: a line that has pulls has a look or a write in flight.
 #pragma once
 
+#include "actors/subscriptions/answer_watch.hpp"
 #include "actors/subscriptions/lease_reader.hpp"
 
 #include <deque>
@@ -27,7 +30,7 @@ public:
   /// A pull whose wait has ended goes on for this long at most, while there may be work for it.
   static constexpr std::uint64_t k_overtime_ns = 5'000'000'000;
 
-  explicit dispatcher(log_access& log) : log_(log), reader_(log) {}
+  explicit dispatcher(log_access& log) : log_(log), reader_(log), sending_(log) {}
 
   /// `done` runs exactly once, and never inside this call. It gets no leases only after the wait,
   /// and after the leader has confirmed that there are none. Errors: subscription_not_found,
@@ -43,6 +46,7 @@ private:
     subscription_key of;
     bool pushes = false;
     bool on_disk = false;
+    std::optional<std::string> worker{};
     auto operator<=>(const line_key&) const = default;
   };
   struct open_pull {
@@ -53,7 +57,12 @@ private:
     bool stalled = false;            // leases from the first line are still being read
     std::optional<error> failure{};  // its answer, unless the disk has work
     std::uint64_t leaves_ns = 0;     // its place in line::by_due
-    [[nodiscard]] line_key key() const { return {request.from, request.pushes, on_disk}; }
+    bool is_held_back = false;
+    std::uint64_t sifted = 0;  // leases of its last command, if they may not have been due
+    [[nodiscard]] line_key key() const {
+      return {request.from, request.pushes, on_disk,
+              is_held_back && !on_disk ? std::optional(request.worker) : std::nullopt};
+    }
   };
   struct line {
     std::set<request_id> waiting;  // served in this order
@@ -96,6 +105,7 @@ private:
 
   log_access& log_;
   lease_reader reader_;
+  answer_watch sending_;
   std::map<request_id, open_pull> pulls_;
   std::map<line_key, line> lines_;
   std::map<std::string, std::uint64_t> troubled_until_ns_;  // by subscription

@@ -1,6 +1,9 @@
 #include "actors/subscriptions/lease_reader.hpp"
 
+#include "actors/subscriptions/dead_letters.hpp"
 #include "proto/record_codec.hpp"
+#include "storage/base/rfc3339.hpp"
+#include "storage/base/text.hpp"
 
 #include <deque>
 
@@ -15,11 +18,6 @@ constexpr std::uint64_t k_record_framing_bytes = 32;
 constexpr std::uint64_t k_lease_framing_bytes = 1024;
 
 constexpr std::size_t k_bucket_reads_max = 32;
-constexpr std::chrono::milliseconds k_check_time{100};
-/// Leases are held for the node after this time, which is well below proto::k_lease_ms_min.
-constexpr std::uint64_t k_slow_read_ns = 150'000'000;
-/// So long do the records wait if the node dies. It is repeated after a third.
-constexpr std::uint64_t k_hold_ms = 6000;
 /// Records wait this long for the next read, and those from the disk for all of the bucket's.
 constexpr std::uint64_t k_stall_ns = 1'000'000'000;
 /// Well below the time after which clients give up.
@@ -33,12 +31,19 @@ void drop_front(record_frame& frame, std::uint32_t records, std::size_t bytes) {
   frame.payload = frame.payload.slice(bytes, frame.payload.size() - bytes);
 }
 
-/// The ack that gives a lease back unused.
-v1::Ack unused(const std::string& lease, std::uint64_t first_offset) {
-  v1::Ack ack;
-  ack.set_lease(lease);
-  ack.set_next_offset(first_offset);
-  return ack;
+/// 0: the record has no such header. Nothing: that is no time.
+std::optional<unix_ms> due_time_of(const proto::record_view& record, std::string_view name) {
+  constexpr std::size_t k_seconds_end = 19;
+  constexpr std::size_t k_ms_end = 23;
+  std::optional<unix_ms> due = 0;
+  for (const proto::header_view& header : record.headers) {
+    if (!iequals(header.name, name)) continue;
+    const std::string_view text = as_text(header.value);
+    due = parse_rfc3339(text);
+    const std::size_t zone = text.find_first_of("Zz+-", k_seconds_end);
+    if (due && text.find_first_not_of('0', k_ms_end) < zone) ++*due;  // rounds a finer fraction up
+  }
+  return due;
 }
 
 }  // namespace
@@ -47,35 +52,73 @@ v1::Ack unused(const std::string& lease, std::uint64_t first_offset) {
 struct lease_reader::reading {
   std::pair<request_id, std::uint64_t> key;
   subscription_key of;
+  std::size_t leases_max = 0;
+  std::shared_ptr<answer_memory> memory;  // may be null
   v1::ConsumerAnswer granted;
   completion done;
   std::function<void(bool)> stalls;  // null once it has run
   std::uint64_t begun_ns = 0;
   std::uint64_t progress_ns = begun_ns;
-  std::uint64_t hold_at_ns = begun_ns + k_slow_read_ns;
+  std::uint64_t hold_at_ns = begun_ns + k_hold_after_ns;
   v1::ConsumerCommand returned = proto::command_for(of);  // acks for leases that are not delivered
   v1::ConsumerCommand expired = returned;  // likewise, because their records are gone
+  v1::ConsumerCommand sifted = returned;   // acks because of `due_header`
   int next = 0;                            // to look for on the disk
   std::deque<int> in_bucket{};             // not asked for yet
   std::map<int, request_id> reads{};
   std::map<int, leased_records> delivered{};
-  std::uint64_t bytes = 0;  // of these
+  std::uint64_t bytes = 0;       // of these
+  std::uint64_t paid_bytes = 0;  // to `memory`
   bool is_full = false;
+  bool has_unseen = false;  // among the delivered grants
   bool reads_bucket = false;
   bool has_from_disk = false;  // known once it reads the bucket
   std::optional<error> failure{};
 
   v1::Ack& give_back(int number) {
     const v1::Grant& grant = granted.leases(number);
-    return *returned.mutable_acknowledge()->add_acks() =
-               unused(ack_of(grant, v1::Ack::DONE).lease(), grant.offset());
+    v1::Ack& ack = *returned.mutable_acknowledge()->add_acks() = ack_of(grant, v1::Ack::DONE);
+    ack.set_next_offset(grant.offset());
+    return ack;
+  }
+
+  /// True if the answer may grow to this size. If it is the first record, only memory limits that.
+  bool admits(std::uint64_t size, bool is_first) {
+    is_full = size > proto::k_pull_bytes_max;
+    if (is_full && !is_first) return false;
+    if (!memory || size <= paid_bytes) return true;
+    const std::uint64_t more = std::max(size - paid_bytes, paid_bytes / 8);
+    if (memory->grow(more)) {
+      paid_bytes += more;
+      return true;
+    }
+    is_full = true;
+    failure = error{errc::overloaded, std::string(k_no_memory_for_pull)};
+    return false;
+  }
+
+  /// The record at `offset`, whose own time is `time_ms`, is not due, or has no valid time.
+  void sift(const v1::Grant& grant, std::uint64_t offset, unix_ms time_ms,
+            std::optional<unix_ms> due) {
+    const bool is_first = offset == grant.offset();
+    sifted.mutable_acknowledge()->add_due_ms(static_cast<std::uint64_t>(due.value_or(0)));
+    v1::Ack& ack = *sifted.mutable_acknowledge()->add_acks();
+    ack.set_lease(proto::lease_id{grant.row(), grant.lease(), is_first ? offset + 1 : offset,
+                                  static_cast<std::uint64_t>(time_ms)}
+                      .text());
+    ack.set_action(!is_first ? v1::Ack::EXTEND : due ? v1::Ack::DELAY : v1::Ack::DEAD);
+    if (ack.action() != v1::Ack::DEAD) return;
+    ack.set_error("the header '" + granted.due_header() +
+                  "' is not an RFC 3339 time with a zone, such as 2026-11-22T21:00:00Z");
   }
 };
 
-void lease_reader::read(request_id pull, const subscription_key& of, v1::ConsumerAnswer granted,
+void lease_reader::read(request_id pull, const pull_request& wanted, v1::ConsumerAnswer granted,
                         completion done, std::function<void(bool)> stalls) {
   const auto job = std::make_shared<reading>(reading{{pull, ++last_job_},
-                                                     of,
+                                                     wanted.from,
+                                                     wanted.leases,
+                                                     wanted.memory,
                                                      std::move(granted),
                                                      std::move(done),
                                                      std::move(stalls),
@@ -161,29 +204,36 @@ void lease_reader::deliver(reading& job, int number, std::vector<record_frame> f
                        .expires_ms = job.granted.expires_ms(),
                        .frames = {}};
   std::uint64_t next = grant.offset();
+  const std::string& due_header = job.granted.due_header();
+  bool waits = false;
   for (record_frame& frame : frames) {
     proto::batch_reader records(frame.payload.span());
     const std::uint64_t before = next - frame.base_offset.value();
-    if (job.is_full || before >= frame.record_count || !records.skip(before)) break;
+    if (job.is_full || waits || before >= frame.record_count || !records.skip(before)) break;
     drop_front(frame, static_cast<std::uint32_t>(before),
                frame.payload.size() - records.rest().size());
     const auto wanted =
         std::min<std::uint64_t>(frame.record_count, grant.offset() + grant.count() - next);
     std::uint32_t count = 0;
     std::size_t bytes = 0;
-    while (count < wanted && records.skip(1)) {
+    proto::record_view record;
+    while (count < wanted && (due_header.empty() ? records.skip(1) : records.next(record))) {
+      const auto due = due_time_of(record, due_header);
+      waits = !due || *due > job.granted.time_ms();
+      if (waits) job.sift(grant, next + count, frame.timestamp_ms, due);
+      if (waits || job.delivered.size() == job.leases_max) break;
       const std::size_t longer = frame.payload.size() - records.rest().size();
       const std::uint64_t framing =
           (count + 1) * k_record_framing_bytes + (job.delivered.size() + 1) * k_lease_framing_bytes;
-      job.is_full = job.bytes + longer + framing > proto::k_pull_bytes_max;
-      if (job.is_full && job.bytes + bytes > 0) break;
+      if (!job.admits(job.bytes + longer + framing, job.bytes + bytes == 0)) break;
       ++count;
       bytes = longer;
     }
-    if (count == 0) break;
-    record_frame& taken = lease.frames.emplace_back(frame);
-    taken.record_count = count;
-    taken.payload = shared_bytes::copy_of(frame.payload.span().first(bytes));  // frees a long run
+    if (count > 0) {
+      record_frame& taken = lease.frames.emplace_back(frame);
+      taken.record_count = count;
+      taken.payload = shared_bytes::copy_of(frame.payload.span().first(bytes));  // frees a long run
+    }
     job.bytes += bytes + count * k_record_framing_bytes;
     next += count;
     drop_front(frame, count, bytes);
@@ -193,7 +243,8 @@ void lease_reader::deliver(reading& job, int number, std::vector<record_frame> f
       if (frame.record_count == 0) kept_.erase(kept);
     }
   }
-  if (lease.frames.empty()) return void(job.give_back(number));
+  if (lease.frames.empty()) return waits ? void() : void(job.give_back(number));
+  job.has_unseen |= grant.unseen();
   const auto time_ms = static_cast<std::uint64_t>(lease.frames.back().timestamp_ms);
   lease.lease = proto::lease_id{grant.row(), grant.lease(), next, time_ms}.text();
   job.delivered.emplace(number, std::move(lease));
@@ -202,7 +253,7 @@ void lease_reader::deliver(reading& job, int number, std::vector<record_frame> f
 // All jobs share one timer, so that a quick one costs none.
 void lease_reader::watch() {
   if (jobs_.empty() || std::exchange(watches_, true)) return;
-  log_.after(k_check_time, [this] {
+  log_.after(k_hold_check_time, [this] {
     watches_ = false;
     for (const auto& [key, job] : decltype(jobs_)(jobs_)) {
       if (jobs_.contains(key)) check(job);
@@ -214,7 +265,7 @@ void lease_reader::watch() {
 void lease_reader::check(const job_ptr& job) {
   const std::uint64_t now_ns = log_.now_ns();
   if (now_ns >= job->hold_at_ns) {
-    job->hold_at_ns = now_ns + k_hold_ms / 3 * 1'000'000;
+    job->hold_at_ns = now_ns + k_hold_again_ns;
     v1::ConsumerCommand c = proto::command_for(job->of);
     c.mutable_acknowledge()->set_unseen(true);
     for (const v1::Grant& grant : job->granted.leases())
@@ -241,7 +292,7 @@ void lease_reader::stop(reading& job) {
     job.give_back(number);
   while (job.next < job.granted.leases_size())
     job.give_back(job.next++);
-  if (job.returned.has_acknowledge()) log_.send(job.returned, [](const append_outcome&) {});
+  if (job.returned.has_acknowledge()) log_.insist(job.returned);
 }
 
 void lease_reader::abandon(request_id pull) {
@@ -256,20 +307,27 @@ void lease_reader::abandon(request_id pull) {
 
 void lease_reader::finish(const job_ptr& job) {
   stop(*job);
-  const auto answer = [this, job] {
-    leases found;
-    found.reserve(job->delivered.size());
-    for (auto& [number, lease] : job->delivered)
-      found.push_back(std::move(lease));
-    if (found.empty() && job->failure) return job->done(*job->failure);
-    if (found.empty() || log_.now_ns() < job->begun_ns + k_slow_read_ns)
-      return job->done(std::move(found));
-    renew(job, std::move(found));
-  };
-  if (!job->expired.has_acknowledge()) return answer();
-  // Waits, so that a pull that has got nothing finds the records that are left.
-  job->expired.mutable_acknowledge()->set_expired(true);
-  log_.send(job->expired, [answer](const append_outcome&) { answer(); });
+  if (job->expired.has_acknowledge()) job->expired.mutable_acknowledge()->set_expired(true);
+  hand_over(job);
+}
+
+void lease_reader::hand_over(const job_ptr& job) {
+  // Waits for these, so that a pull that has got nothing finds the records that are left.
+  for (v1::ConsumerCommand* const acks : {&job->expired, &job->sifted}) {
+    if (!acks->has_acknowledge()) continue;
+    return log_.insist(std::exchange(*acks, {}), [this, job](const append_outcome& outcome) {
+      store_dead_letters(log_, answer_of(outcome), [this, job] { hand_over(job); });
+    });
+  }
+  leases found;
+  found.reserve(job->delivered.size());
+  for (auto& [number, lease] : job->delivered)
+    found.push_back(std::move(lease));
+  job->memory.reset();  // from here on, the puller decides how long it is held
+  if (found.empty() && job->failure) return job->done(*job->failure);
+  if (found.empty() || (!job->has_unseen && log_.now_ns() < job->begun_ns + k_hold_after_ns))
+    return job->done(std::move(found));
+  renew(job, std::move(found));
 }
 
 void lease_reader::renew(const job_ptr& job, leases found) {
@@ -294,11 +352,7 @@ void lease_reader::renew(const job_ptr& job, leases found) {
 }
 
 void lease_reader::give_back(const subscription_key& of, const leases& unseen) {
-  if (unseen.empty()) return;
-  v1::ConsumerCommand c = proto::command_for(of);
-  for (const leased_records& one : unseen)
-    *c.mutable_acknowledge()->add_acks() = unused(one.lease, one.frames[0].base_offset.value());
-  log_.send(c, [](const append_outcome&) {});
+  if (!unseen.empty()) log_.insist(return_of(of, unseen));
 }
 
 }  // namespace cairn::actors

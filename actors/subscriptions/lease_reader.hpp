@@ -1,5 +1,6 @@
 // Reads the records of new leases from this node's copy, and gives back the leases that it cannot
 // deliver. It reads what is on the disk first, and then the rest from the bucket, many at a time.
+// It delays the records that are not due, and ends a lease before such a record.
 //
 // Invariant: the time that a read takes is not the worker's. While reading is slow, the leases are
 // extended and marked as unseen, so they use no attempt even if this node dies. They start afresh
@@ -21,10 +22,11 @@ public:
   explicit lease_reader(log_access& log) : log_(log) {}
 
   /// Delivers about proto::k_pull_bytes_max at most, and only a part if the bucket is slow. There
-  /// are no leases if all their records have been removed, or are damaged. Fails only if nothing
-  /// could be read. `done` may run at once. `stalls` runs at most once, before `done`: the rest is
-  /// slow to come. With `goes_on`, there is nothing to deliver yet, so the reading goes on.
-  void read(request_id pull, const subscription_key& of, v1::ConsumerAnswer granted,
+  /// are no leases if all their records have been removed, are damaged or are not due. Fails only
+  /// if nothing could be read. `done` may run at once. `stalls` runs at most once, before `done`:
+  /// the rest is slow to come. With `goes_on`, there is nothing to deliver yet, so the reading goes
+  /// on.
+  void read(request_id pull, const pull_request& wanted, v1::ConsumerAnswer granted,
             completion done, std::function<void(bool goes_on)> stalls);
   /// Gives back the leases that are still being read for this pull. Their `done` will not run.
   void abandon(request_id pull);
@@ -53,6 +55,7 @@ private:
   /// Ends the job's reads, and gives back the leases that it has not read.
   void stop(reading& job);
   void finish(const job_ptr& job);
+  void hand_over(const job_ptr& job);
   void renew(const job_ptr& job, leases found);
 
   log_access& log_;

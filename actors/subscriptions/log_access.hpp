@@ -4,8 +4,17 @@
 
 #include "actors/streams/stream_reader.hpp"
 #include "proto/subscriptions.hpp"
+#include "storage/base/lease.hpp"
 
 namespace cairn::actors {
+
+/// So often a node looks at the leases that it is still reading or sending.
+inline constexpr std::chrono::milliseconds k_hold_check_time{100};
+/// It holds them as unseen after this time, which is well below proto::k_lease_ms_min.
+inline constexpr std::uint64_t k_hold_after_ns = 150'000'000;
+/// So long do the records wait if the node dies.
+inline constexpr std::uint64_t k_hold_ms = 6000;
+inline constexpr std::uint64_t k_hold_again_ns = k_hold_ms / 3 * 1'000'000;
 
 /// Owner: one thread. `done` runs exactly once, on that thread, and never inside the call. It does
 /// not run after cancel(), or once the caller has been destroyed.
@@ -26,6 +35,17 @@ public:
   void send(const v1::ConsumerCommand& c, std::function<void(append_outcome)> done) {
     const std::string body = c.SerializeAsString();
     write({.what = proto::op::consumer{body}}, std::move(done));
+  }
+  /// Sends acks, and repeats them for a while if the cluster cannot take them: a lease that runs
+  /// out instead would cost an attempt. `done` may be null, and gets the first outcome.
+  void insist(const v1::ConsumerCommand& acks, std::function<void(append_outcome)> done = {},
+              int tries = 8) {
+    send(acks, [this, acks, tries, done = std::move(done)](append_outcome outcome) {
+      if (tries > 1 && (outcome.code == errc::unavailable || outcome.code == errc::overloaded ||
+                        outcome.code == errc::outcome_unknown))
+        after(std::chrono::milliseconds(250), [this, acks, tries] { insist(acks, {}, tries - 1); });
+      if (done) done(std::move(outcome));
+    });
   }
   /// A timer. cancel() ends it.
   request_id after(std::chrono::nanoseconds length, std::function<void()> done) {
@@ -48,6 +68,18 @@ public:
                                 .page = {record_offset(grant.offset()), grant.count(), max_bytes},
                                 .needs_record = true},
           .skips_bucket = skips_bucket};
+}
+
+/// The command that ends leases which no worker has seen. They use no attempt.
+[[nodiscard]] inline v1::ConsumerCommand return_of(const subscription_key& of,
+                                                   const leases& unseen) {
+  v1::ConsumerCommand c = proto::command_for(of);
+  for (const leased_records& one : unseen) {
+    v1::Ack& ack = *c.mutable_acknowledge()->add_acks();
+    ack.set_lease(one.lease);
+    ack.set_next_offset(one.frames.at(0).base_offset.value());
+  }
+  return c;
 }
 
 /// An ack for all records of a grant.

@@ -7,6 +7,7 @@
 #include <chrono>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -52,9 +53,10 @@ struct pending_query {
 struct work_query {
   subscription_key of{};
   bool pushes = false;
-  std::uint64_t leases = 1;           ///< wanted by all waiting pulls
-  std::chrono::milliseconds wait{0};  ///< for work, if there is none
-  bool on_disk = false;               ///< only work that needs no bucket on this node
+  std::uint64_t leases = 1;             ///< wanted by all waiting pulls
+  std::chrono::milliseconds wait{0};    ///< for work, if there is none
+  bool on_disk = false;                 ///< only work that needs no bucket on this node
+  std::optional<std::string> worker{};  ///< only work that this worker can get now
   bool operator==(const work_query&) const = default;
 };
 
@@ -64,6 +66,15 @@ struct backlog_query {
   std::uint64_t from = 0;  ///< `next` of the previous page
   std::uint64_t end = 0;   ///< its `end`; 0: this is the first page
   bool operator==(const backlog_query&) const = default;
+};
+
+/// Reads the next dead letters, and finds their records. The reply has the command to write. It has
+/// fewer letters if they are very large, or if a later one cannot be read.
+struct redrive_query {
+  subscription_key of{};
+  std::string dead_letter{};
+  std::uint32_t limit = 1;
+  bool operator==(const redrive_query&) const = default;
 };
 
 /// Cursors on the whole log, by name. Fails with not_found if `name` does not exist.

@@ -2,9 +2,16 @@
 // dispatcher.
 #pragma once
 
+#include "storage/base/answer_memory.hpp"
 #include "storage/base/read.hpp"
 
 namespace cairn {
+
+/// The detail of overloaded, if not even one record fits.
+inline constexpr std::string_view k_no_memory_for_pull =
+    "the node has no memory for more answers now; no attempt was used, so pull again soon";
+
+enum class answer_fate : std::uint8_t { sending, sent, broken };
 
 struct pull_request {
   subscription_key from{};
@@ -13,6 +20,11 @@ struct pull_request {
   std::chrono::milliseconds wait{0};
   std::string worker{};
   bool pushes = false;  ///< the worker is the subscription's webhook
+  /// Pays for the records. Without enough, the answer is smaller, or overloaded. Null: no limit.
+  std::shared_ptr<answer_memory> memory{};
+  /// The puller updates it, on the thread of the pull. The leases are kept while the answer is
+  /// being sent, and are given back if it is broken off. Null: it counts as sent.
+  std::shared_ptr<const answer_fate> fate{};
 };
 
 /// Consecutive records of one stream, leased by a committed command.

@@ -72,18 +72,22 @@ private:
       below(4) == 0 ? settings.set_stream(stream()) : settings.set_prefix(stream());
       settings.set_from(static_cast<v1::SubscriptionSettings::Start>(below(2)));
       settings.set_order(static_cast<v1::SubscriptionSettings::Order>(below(2)));
+      if (choice % 4 == 0) settings.set_due_header("due");
     } else if (choice == 10) {
       *c.mutable_change()->mutable_settings() = changeable();
       if (below(4) == 0) c.mutable_remove();
     } else if (choice == 11) {
       c.mutable_counted()->set_correction(static_cast<std::int64_t>(about(0)));
       c.mutable_counted()->set_first_position(about(s->position()));
+      c.mutable_counted()->set_seeks(about(s->seeks()));
+      if (below(2) == 0) *c.mutable_seek() = start();
     } else if (choice == 12) {
       c.mutable_cursor()->mutable_change()->set_position(about(1));
       if (below(2) == 0) c.mutable_cursor()->clear_change();
     } else if (choice == 13) {
       c.mutable_resume()->set_skip(below(2) == 0);
       if (below(2) == 0) c.mutable_resume()->set_stream(stream());
+      if (below(2) == 0) *c.mutable_redrive() = redrive();
     } else if (choice < 16) {
       c.mutable_tick()->set_ends_leases(below(2) == 0);
     } else if (choice < 20) {
@@ -91,6 +95,7 @@ private:
     } else if (choice < 24) {
       c.mutable_lease()->set_leases(static_cast<std::uint32_t>(about(2) % 64));
       c.mutable_lease()->set_records(static_cast<std::uint32_t>(about(1 + below(4))));
+      c.mutable_lease()->set_worker(choice == 20 ? "" : "w");
       for (std::uint64_t left = choice == 23 ? below(3) : 0; left > 0; --left) {
         v1::RangeStart& start = *c.mutable_lease()->add_only();
         start.set_row(about(below(8)));
@@ -98,6 +103,7 @@ private:
       }
     } else {
       c.mutable_acknowledge()->set_unseen(choice % 2 == 0);
+      if (choice == 27) c.mutable_acknowledge()->add_due_ms(about(5000));
       c.mutable_acknowledge()->set_expired(below(16) == 0);
       for (std::uint64_t left = 1 + below(3); left > 0 && !grants_.empty(); --left)
         *c.mutable_acknowledge()->add_acks() = ack();
@@ -117,6 +123,7 @@ private:
   v1::Advance advance(const actors::subscription& s) {
     v1::Advance by;
     by.set_from(about(s.position()));
+    by.set_seeks(s.seeks());
     by.set_to(about(s.position() + below(16)));
     for (std::uint64_t left = 1 + below(3); left > 0; --left) {
       const auto* const of = plain_.find(stream());
@@ -131,12 +138,32 @@ private:
     return by;
   }
 
+  v1::SeekOptions start() {
+    v1::SeekOptions to;
+    if (below(2) == 0) to.set_from_position(about(below(32)));
+    if (below(2) == 0) to.set_from_time_ms(static_cast<std::int64_t>(about(below(256))));
+    return to;
+  }
+
+  v1::ConsumerCommand::Redrive redrive() {
+    v1::ConsumerCommand::Redrive found;
+    found.set_stream_id(below(6));
+    found.set_to(about(below(16)));
+    for (std::uint64_t left = below(4); left > 0; --left) {
+      v1::ConsumerCommand::Redrive::Letter& letter = *found.add_letters();
+      letter.set_offset(about(below(8)));
+      letter.mutable_original()->set_stream_id(below(6));
+      letter.mutable_original()->set_offset(about(below(8)));
+    }
+    return found;
+  }
+
   v1::Ack ack() {
     const v1::Grant& grant = grants_.at(grants_.size() - 1 - below(4) % grants_.size());
     const std::uint64_t end = about(grant.offset() + grant.count());
     v1::Ack ack;
     ack.set_lease(proto::lease_id{grant.row(), grant.lease(), end, about(1)}.text());
-    ack.set_action(static_cast<v1::Ack::Action>(below(5)));  // one is unknown
+    ack.set_action(static_cast<v1::Ack::Action>(below(6)));  // one is unknown
     if (below(2) == 0) ack.set_next_offset(about(grant.offset() + below(2)));
     if (below(4) == 0) ack.set_delay_ms(about(10));
     if (below(4) == 0) ack.set_lease_ms(about(10));

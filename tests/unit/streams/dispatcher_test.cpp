@@ -191,6 +191,38 @@ TEST_CASE(
   CHECK(log.answers == texts{"s/1#1:a ", "s/2#1:e "});
 }
 
+TEST_CASE("dispatcher: an answer that is broken off uses no attempt, and a slow one is held") {
+  pulled_log log;
+  log.append("s", {"a"});
+  const auto fate = std::make_shared<answer_fate>(answer_fate::sending);
+  log.pull({.fate = fate});
+  log.pull({.wait = 10s});
+  log.settle();
+  log.settle(1s);
+  CHECK(log.written[v1::ConsumerCommand::kAcknowledge] == 1);
+  CHECK(log.answers.size() == 1);
+  *fate = answer_fate::broken;
+  log.settle(1s);
+  CHECK(log.answers == texts{"s#1:a ", "s#1:a "});
+}
+
+TEST_CASE("dispatcher: with little memory an answer is smaller, or is refused at no cost") {
+  struct little final : answer_memory {
+    std::uint64_t left = 15'000;
+    bool grow(std::uint64_t bytes) override { return bytes <= std::exchange(left, 0); }
+    void shrink(std::uint64_t) override {}
+  };
+  pulled_log log;
+  log.append("s/1", {std::string(10'000, 'a')});
+  log.append("s/2", {std::string(10'000, 'b')});
+  const auto memory = std::make_shared<little>();
+  for (const bool is_limited : {true, true, false}) {
+    log.pull({.leases = 2, .memory = is_limited ? memory : nullptr});
+    log.settle();
+  }
+  CHECK(log.answers == texts{"s/1#1:a ", std::string(k_no_memory_for_pull), "s/2#1:b "});
+}
+
 TEST_CASE("dispatcher: a waiting pull notices the end of a pause, and a deletion") {
   v1::SubscriptionSettings settings = to_prefix_s();
   settings.set_paused(true);
