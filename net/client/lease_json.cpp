@@ -80,7 +80,7 @@ std::optional<std::vector<lease>> parse_leases(std::string_view body) {
 }
 
 std::string acks_array(const std::vector<lease_ack>& acks) {
-  constexpr std::array k_actions{"done", "retry", "dead", "extend"};
+  constexpr std::array k_actions{"done", "retry", "dead", "extend", "delay"};
   boost::json::array all;
   for (const lease_ack& ack : acks) {
     boost::json::object one{{"lease", ack.lease},

@@ -7,6 +7,7 @@
 
 #include "net/grpc/wire.hpp"
 #include "net/loop/event_loop.hpp"
+#include "net/service/pull_answer.hpp"
 
 #include <functional>
 
@@ -95,8 +96,8 @@ public:
   [[nodiscard]] std::uint64_t room_bytes() const;
   /// Sends messages that already have their length prefixes.
   void send_framed(std::string messages);
-  /// Sends one message that has no prefix yet.
-  void send_encoded(std::string message);
+  /// Sends one message that has no prefix yet. With `pulled`, it may fail the call instead.
+  void send_encoded(std::string message, std::shared_ptr<pull_answer> pulled = nullptr);
   void send(const google::protobuf::Message& response);
   /// Sends the only response and ends the call.
   void answer(const google::protobuf::Message& response);
@@ -134,6 +135,7 @@ private:
   std::optional<failure> account_input();
   [[nodiscard]] std::optional<failure> claim_shares();
   void end(status_code code, metadata trailers);
+  void count_output();
   void drop_output();
   void evict() override;
   void fail(std::string_view reason, const failure& what);
@@ -166,6 +168,7 @@ private:
 
   std::string out_;
   std::size_t sent_ = 0;
+  std::shared_ptr<pull_answer> pulled_;  // while out_ has leases
   steady_time output_moved_{};
   metadata trailers_;
 };

@@ -117,13 +117,13 @@ void pull(call& c) {
   v1::PullRequest asked;
   if (!c.parse(c.take(), asked)) return;
   c.waits = asked.options().wait_ms() > 0;
-  pull_leases(c, asked.name(), asked.options(), [&c](const leases& got) {
+  pull_leases(c, asked.name(), asked.options(), [&c](const leases& got, const auto& answer) {
     std::string out;
     for (const leased_records& lease : got) {
       if (!put_lease(out, lease))
         return c.fail({errc::corruption, fmt::format("invalid record in '{}'", lease.stream)});
     }
-    c.send_encoded(std::move(out));
+    c.send_encoded(std::move(out), answer);
     c.finish();
   });
 }
@@ -169,6 +169,20 @@ void resume(call& c) {
     out.set_resumed(rows);
     c.answer(out);
   });
+}
+
+void seek(call& c) {
+  v1::SeekRequest asked;
+  if (!c.parse(c.take(), asked)) return;
+  seek_subscription(c, asked.name(), asked.options(),
+                    [&c](const v1::Subscription& about, bool) { c.answer(about); });
+}
+
+void redrive(call& c) {
+  v1::RedriveRequest asked;
+  if (!c.parse(c.take(), asked)) return;
+  redrive_subscription(c, asked.name(), asked.options(),
+                       [&c](const v1::RedriveResult& done) { c.answer(done); });
 }
 
 void set_log_cursor(call& c) {

@@ -2,6 +2,8 @@
 
 #include "net/records/field_error.hpp"
 #include "net/text/json_out.hpp"
+#include "proto/cairn/v1/subscription.pb.h"
+#include "storage/base/rfc3339.hpp"
 #include "storage/base/text.hpp"
 
 #include <fmt/ranges.h>
@@ -23,6 +25,20 @@ std::string json_name_of(const google::protobuf::EnumValueDescriptor& value) {
   for (char& c : name)
     c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
   return name;
+}
+
+std::string_view json_name_of(const FieldDescriptor& field) {
+  std::string_view name = field.name();
+  if (field.type() == FieldDescriptor::TYPE_INT64 && name.ends_with("_ms")) name.remove_suffix(3);
+  return name;
+}
+
+const FieldDescriptor* field_named(const Message& of, std::string_view name) {
+  const google::protobuf::Descriptor& type = *of.GetDescriptor();
+  for (int i = 0; i < type.field_count(); ++i) {
+    if (json_name_of(*type.field(i)) == name) return type.field(i);
+  }
+  return nullptr;
 }
 
 status read_members(auto& object, const std::string& path, Message& to, raw_member* extra);
@@ -47,6 +63,14 @@ status read_elements(json_value value, const std::string& path, const FieldDescr
   for (auto element : elements) {
     if (count == k_elements_max)
       return detail::at(path, fmt::format("more than {} elements", k_elements_max));
+    if (field.type() == FieldDescriptor::TYPE_STRING) {
+      std::string_view text;
+      if (element.get_string().get(text) != simdjson::SUCCESS)
+        return detail::at(path, "expected an array of strings");
+      to.GetReflection()->AddString(&to, &field, std::string(text));
+      ++count;
+      continue;
+    }
     Message& added = *to.GetReflection()->AddMessage(&to, &field);
     if (auto good = read_members(element, fmt::format("{}[{}]", path, count++), added, nullptr);
         !good)
@@ -55,12 +79,29 @@ status read_elements(json_value value, const std::string& path, const FieldDescr
   return {};
 }
 
+// A mistaken name may hold a secret, so the errors repeat none.
+status read_webhook_headers(json_value value, const std::string& path, v1::WebhookHeaders& to) {
+  return detail::for_each_field(value, path, [&](std::string_view name, json_value one) -> status {
+    std::string_view text;
+    if (one.get_string().get(text) != simdjson::SUCCESS)
+      return detail::at(path, "expected a string as the value of each header");
+    if (to.fields_size() == k_elements_max) return detail::at(path, "too many headers");
+    v1::WebhookHeaders::Field& added = *to.add_fields();
+    added.set_name(std::string(name));
+    added.set_value(std::string(text));
+    return {};
+  });
+}
+
 status read_value(json_value value, const std::string& path, const FieldDescriptor& field,
                   Message& to) {
   const google::protobuf::Reflection& fields = *to.GetReflection();
+  if (field.type() == FieldDescriptor::TYPE_BYTES) return detail::at(path, "cannot be set");
   if (field.is_repeated()) return read_elements(value, path, field, to);
   if (field.type() == FieldDescriptor::TYPE_MESSAGE) {
     Message& inner = *fields.MutableMessage(&to, &field);
+    if (auto* const headers = google::protobuf::DynamicCastToGenerated<v1::WebhookHeaders>(&inner))
+      return read_webhook_headers(value, path, *headers);
     if (auto good = read_members(value, path, inner, nullptr); !good) return good;
     return inner.ByteSizeLong() > 0 ? status() : detail::at(path, "must not be empty");
   }
@@ -79,8 +120,16 @@ status read_value(json_value value, const std::string& path, const FieldDescript
     return {};
   }
   std::string_view text;
-  if (value.get_string().get(text) != simdjson::SUCCESS)
-    return detail::at(path, "expected a string");
+  const bool is_text = value.get_string().get(text) == simdjson::SUCCESS;
+  if (field.type() == FieldDescriptor::TYPE_INT64) {
+    const auto time_ms = is_text ? parse_rfc3339(text) : std::nullopt;
+    // A zone can move it out of the years that can be written.
+    if (!time_ms || parse_rfc3339(utc_text(*time_ms)) != time_ms)
+      return detail::at(path, "expected an RFC 3339 time, such as \"2026-11-22T21:00:00Z\"");
+    fields.SetInt64(&to, &field, *time_ms);
+    return {};
+  }
+  if (!is_text) return detail::at(path, "expected a string");
   if (field.type() == FieldDescriptor::TYPE_ENUM) return read_enum(text, path, field, to);
   CAIRN_CHECK(field.type() == FieldDescriptor::TYPE_STRING, "{} cannot be read", field.full_name());
   fields.SetString(&to, &field, std::string(text));
@@ -89,7 +138,8 @@ status read_value(json_value value, const std::string& path, const FieldDescript
 
 void read_null(const FieldDescriptor& field, Message& to) {
   if (field.name() == "dead_letter") to.GetReflection()->SetString(&to, &field, "");
-  if (field.name() == "webhook") to.GetReflection()->MutableMessage(&to, &field);
+  if (field.name() == "webhook" || field.name() == "headers")
+    to.GetReflection()->MutableMessage(&to, &field);
 }
 
 status read_raw_array(json_value value, raw_member& to) {
@@ -105,8 +155,10 @@ status read_raw_array(json_value value, raw_member& to) {
 error unknown_member(const std::string& path, const Message& of, const raw_member* extra) {
   std::vector<std::string_view> names;
   names.reserve(static_cast<std::size_t>(of.GetDescriptor()->field_count()) + 1);
-  for (int i = 0; i < of.GetDescriptor()->field_count(); ++i)
-    names.emplace_back(of.GetDescriptor()->field(i)->name());
+  for (int i = 0; i < of.GetDescriptor()->field_count(); ++i) {
+    const FieldDescriptor& field = *of.GetDescriptor()->field(i);
+    if (field.type() != FieldDescriptor::TYPE_BYTES) names.push_back(json_name_of(field));
+  }
   if (extra != nullptr) names.push_back(extra->name);
   return detail::at(path, fmt::format("unknown field; expected {}", fmt::join(names, ", ")));
 }
@@ -116,7 +168,7 @@ status read_members(auto& object, const std::string& path, Message& to, raw_memb
   std::uint64_t seen = 0;  // by field number; 0 is `extra`
   const auto read = [&](std::string_view name, json_value value) -> status {
     const std::string where = (path.empty() ? path : path + '.') + std::string(name.substr(0, 64));
-    const FieldDescriptor* const field = to.GetDescriptor()->FindFieldByName(std::string(name));
+    const FieldDescriptor* const field = field_named(to, name);
     if (field == nullptr && (extra == nullptr || name != extra->name))
       return unknown_member(where, to, extra);
     const std::uint64_t bit = std::uint64_t{1} << (field == nullptr ? 0 : field->number());
@@ -136,7 +188,11 @@ void append_value(std::string& out, const Message& message, const FieldDescripto
     out += '[';
     for (int i = 0; i < fields.FieldSize(message, &field); ++i) {
       if (i > 0) out += ',';
-      append_message(out, fields.GetRepeatedMessage(message, &field, i));
+      if (field.type() == FieldDescriptor::TYPE_STRING) {
+        append_json_string(out, fields.GetRepeatedString(message, &field, i));
+      } else {
+        append_message(out, fields.GetRepeatedMessage(message, &field, i));
+      }
     }
     out += ']';
   } else if (!fields.HasField(message, &field) &&
@@ -176,11 +232,12 @@ void append_message(std::string& out, const Message& message) {
   for (int i = 0; i < message.GetDescriptor()->field_count(); ++i) {
     const FieldDescriptor& field = *message.GetDescriptor()->field(i);
     const bool is_empty = field.type() == FieldDescriptor::TYPE_STRING && !field.has_presence() &&
+                          !field.is_repeated() &&
                           !message.GetReflection()->HasField(message, &field);
-    if (is_empty || field.type() == FieldDescriptor::TYPE_BYTES) continue;
-    std::string_view name = field.name();
-    if (field.type() == FieldDescriptor::TYPE_INT64 && name.ends_with("_ms")) name.remove_suffix(3);
-    append_json_key(out, name);
+    if (is_empty || field.type() == FieldDescriptor::TYPE_BYTES ||
+        field.message_type() == v1::WebhookHeaders::descriptor())
+      continue;
+    append_json_key(out, json_name_of(field));
     append_value(out, message, field);
   }
   out += '}';

@@ -3,9 +3,10 @@
 // errors do not name the field. Thread-safe.
 //
 //   uint64          a number
-//   int64 NAME_ms   `NAME`, an RFC 3339 time; 0 is null. Only written
+//   int64 NAME_ms   `NAME`, an RFC 3339 time; 0 is null, unless the field is optional
 //   enum            the name of its value in lower case
 //   bytes           left out
+//   WebhookHeaders  an object of strings; null is an empty one. Only read
 #pragma once
 
 #include "storage/base/result.hpp"

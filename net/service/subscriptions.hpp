@@ -1,10 +1,11 @@
 // Subscriptions, for every protocol. Each function checks its input and the caller's permissions,
 // and then calls `done` or request::fail(), now or later. See docs/subscriptions.md.
 //
-// Every request needs `read` on all streams that the subscription may select. Changes and resumes
-// need `manage` on them too.
+// Every request needs `read` on all streams that the subscription may select. Changes, resumes,
+// seeks and redrives need `manage` on them too.
 #pragma once
 
+#include "net/service/pull_answer.hpp"
 #include "net/service/writes.hpp"
 #include "proto/subscriptions.hpp"
 
@@ -18,6 +19,10 @@ public:
   [[nodiscard]] virtual status check_url(const std::string& url) const = 0;
   /// The secret, `whsec_...`, of the webhook with this salt.
   [[nodiscard]] virtual std::string secret_for(std::string_view salt) const = 0;
+  /// Replaces the webhook's `headers` with their names and their encrypted form.
+  /// invalid_argument never shows a value.
+  [[nodiscard]] virtual status seal_headers(std::string_view subscription,
+                                            v1::ConsumerCommand::Define& define) const = 0;
 };
 
 /// `created`: false if it existed with the same settings.
@@ -37,9 +42,16 @@ void list_pending(request& from, pending_query query, bool linearizable,
 /// `done` gets the number of rows.
 void resume_subscription(request& from, const std::string& name, v1::ResumeOptions which,
                          std::function<void(std::uint64_t)> done);
+void seek_subscription(request& from, const std::string& name, v1::SeekOptions to,
+                       defined_subscription done);
+/// Also needs `read` on the dead-letter stream.
+void redrive_subscription(request& from, const std::string& name, const v1::RedriveOptions& options,
+                          std::function<void(const v1::RedriveResult&)> done);
 
+/// `done` keeps the pull_answer until it has sent the leases.
+using pulled_leases = std::function<void(const leases&, const std::shared_ptr<pull_answer>&)>;
 void pull_leases(request& from, const std::string& name, const v1::PullOptions& options,
-                 std::function<void(const leases&)> done);
+                 pulled_leases done);
 
 struct ack_request {
   v1::AckList acks;

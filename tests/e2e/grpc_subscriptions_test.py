@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
 """Subscriptions, cursors on the log and reads of the log over gRPC, with a generated client at its defaults."""
 
+from harness import rpc
 from harness.case import main
 from harness.receiver import Receiver
-from harness.rpc import DATA, Raw, RpcCase, api, consumers, grpc, header_block, prefixed, request
+from harness.rpc import RpcCase, api, consumers, grpc
 from harness.secure import SecureCase
 from harness.streams import Streams, path
 from harness.subscriptions import NEVER_MS, PATIENCE_S, Subscription
@@ -88,9 +89,9 @@ class Redelivery(RpcCase):
         Streams(self.node).append_many({"a": ["x" * 900_000] * 4})
         work = Subscription(self.node).create(stream="a", max_attempts=1)
         asked = consumers.PullRequest(name="work", options={"records": 4}).SerializeToString()
-        with Raw(self.node) as raw:
-            raw.send(request(1, header_block("/cairn.v1.Consumers/Pull"), prefixed(asked)))
-            self.assertTrue(raw.next(DATA))
+        with rpc.Raw(self.node) as raw:
+            raw.send(rpc.request(1, rpc.header_block("/cairn.v1.Consumers/Pull"), rpc.prefixed(asked)))
+            self.assertTrue(raw.next(rpc.DATA))
         self.assertEqual(work.one()["attempt"], 1)
 
 

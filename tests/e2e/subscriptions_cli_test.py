@@ -32,14 +32,14 @@ class Subscriptions(ConsumerCase):
     def test_every_setting_is_a_flag(self):
         create = ["subscriptions", "create", "team/mail", "--prefix", "orders/", "--from", "latest", "--order", "none",
                   "--lease-ms", "2m", "--max-attempts", "1,000", "--retry-ms", "250", "--retry-max-ms", "1h",
-                  "--dead-letter", "dead/mail", "--paused"]
+                  "--dead-letter", "dead/mail", "--due-header", "at", "--paused"]
         self.assertIn(b"was created", self.cairn(*create).stdout)
         self.assertIn(b"already exists", self.cairn(*create).stdout)
         self.assertIn(b"already exists", self.cairn(*create[:-1]).stdout)
         self.assertIn(b"paused differs", self.cairn(*create[:-1], "--paused=false", code=FAILED).stderr)
         wanted = {"stream": None, "prefix": "orders/", "from": "latest", "order": "none", "lease_ms": 120_000,
                   "max_attempts": 1000, "retry_ms": 250, "retry_max_ms": 3_600_000, "dead_letter": "dead/mail",
-                  "paused": True, "webhook": None}
+                  "paused": True, "webhook": None, "from_position": None, "from_time": None, "due_header": "at"}
         self.assertEqual(self.subscriptions("describe", "team/mail")["settings"], wanted)
         page = self.cairn("subscriptions", "describe", "team/mail").stdout.decode()
         for line in (r"streams +orders/\*", "state +paused", "  from +latest", "  order +none", "  lease_ms +120000"):

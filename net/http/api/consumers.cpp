@@ -51,10 +51,82 @@ void append_lease(std::string& out, const leased_records& lease) {
   out += "]}";
 }
 
+/// As a JSON string, or in base64.
+std::uint64_t quoted_bytes_max(std::string_view text) {
+  std::uint64_t escapes = 0;
+  for (const char c : text)
+    escapes += static_cast<unsigned char>(c) < ' ' ? 5U : c == '"' || c == '\\' ? 1U : 0U;
+  return text.size() + std::max<std::uint64_t>(escapes, text.size() / 3);
+}
+
+/// What append_lease() may write. Control characters take six times their size.
+std::uint64_t lease_bytes_max(const leased_records& lease) {
+  constexpr std::uint64_t k_names_bytes = 200;  // of the members of a lease or record, with numbers
+  std::uint64_t bytes = k_names_bytes + lease.lease.size() + lease.stream.size();
+  for (const record_frame& frame : lease.frames) {
+    proto::batch_reader records(frame.payload.span());
+    for (proto::record_view record; records.next(record);) {
+      const std::string_view value = as_text(record.value);
+      bytes += record.kind == proto::value_kind::json   ? value.size()
+               : record.kind == proto::value_kind::text ? quoted_bytes_max(value)
+                                                        : value.size() / 3 * 4;
+      bytes += k_names_bytes + quoted_bytes_max(record.content_type) +
+               quoted_bytes_max(as_text(record.key.value_or(byte_span())));
+      for (const proto::header_view& header : record.headers)  // each may be shown twice
+        bytes += 2 * (k_names_bytes / 4 + quoted_bytes_max(header.name) +
+                      quoted_bytes_max(as_text(header.value)));
+    }
+  }
+  return bytes;
+}
+
 /// Ends a waiting pull when the node stops, so that its worker moves to another one.
 class waiting_pull final : public body_stream {
   void drain(exchange& x) override { x.fail(failure{errc::unavailable, "the node is stopping"}); }
 };
+
+/// Sends a large answer in pieces. Its last bytes wait until the kernel has all others, so a worker
+/// has no complete answer unless that counts as sent.
+class leases_response final : public body_stream {
+public:
+  leases_response(std::string text, std::shared_ptr<pull_answer> answer)
+      : text_(std::move(text)), answer_(std::move(answer)) {}
+
+  void resume(exchange& x) override {
+    constexpr std::size_t k_last_bytes = 2;
+    const std::string_view rest = std::string_view(text_).substr(sent_);
+    const std::size_t size = std::min(rest.size() - k_last_bytes, x.context().unsent.piece_bytes());
+    sent_ += size;
+    if (size > 0) return x.put(rest.substr(0, size));
+    answer_->sent();
+    x.put(rest);
+    x.finish_stream();
+  }
+
+private:
+  const std::string text_;
+  const std::shared_ptr<pull_answer> answer_;
+  std::size_t sent_ = 0;
+};
+
+void answer_pull(exchange& x, const leases& got, const std::shared_ptr<pull_answer>& answer) {
+  std::uint64_t bytes = 0;
+  for (const leased_records& lease : got)
+    bytes += lease_bytes_max(lease);
+  if (const auto refused = answer->hold(bytes)) return x.fail(*refused);
+  std::string out = "{";
+  out.reserve(bytes);
+  list_member(out, "leases", got, [&out](const auto& lease) { append_lease(out, lease); });
+  out += "}\n";
+  if (out.size() <= k_accounted_bytes) {  // the kernel takes it at once
+    answer->sent();
+    return x.answer(200, k_json_type, out);
+  }
+  x.waits = false;
+  x.begin_stream(200, k_json_type, {}, out.size());
+  x.body = std::make_unique<leases_response>(std::move(out), answer);
+  x.body->resume(x);
+}
 
 }  // namespace
 
@@ -121,11 +193,8 @@ void run_pull(exchange& x, const request_head&, std::string_view body) {
     options.set_wait_ms(std::min<std::uint64_t>(options.wait_ms(), 55'000));
   x.waits = options.wait_ms() > 0;
   if (x.waits) x.body = std::make_unique<waiting_pull>();
-  pull_leases(x, x.parameters.item, options, [&x](const leases& got) {
-    std::string out = "{";
-    list_member(out, "leases", got, [&out](const auto& lease) { append_lease(out, lease); });
-    x.answer(200, k_json_type, out += "}\n");
-  });
+  pull_leases(x, x.parameters.item, options,
+              [&x](const leases& got, const auto& answer) { answer_pull(x, got, answer); });
 }
 
 void run_ack(exchange& x, const request_head&, std::string_view body) {
@@ -156,6 +225,20 @@ void run_resume(exchange& x, const request_head&, std::string_view body) {
   resume_subscription(x, x.parameters.item, std::move(which), [&x](std::uint64_t rows) {
     x.answer(200, k_json_type, fmt::format("{{\"resumed\":{}}}\n", rows));
   });
+}
+
+void run_seek(exchange& x, const request_head&, std::string_view body) {
+  v1::SeekOptions to;
+  if (!read_body(x, body, to)) return;
+  seek_subscription(x, x.parameters.item, std::move(to),
+                    [&x](const v1::Subscription& about, bool) { answer_message(x, 200, about); });
+}
+
+void run_redrive(exchange& x, const request_head&, std::string_view body) {
+  v1::RedriveOptions options;
+  if (!read_body(x, body, options)) return;
+  redrive_subscription(x, x.parameters.item, options,
+                       [&x](const v1::RedriveResult& done) { answer_message(x, 200, done); });
 }
 
 void run_describe_log_cursors(exchange& x, const request_head&, std::string_view) {

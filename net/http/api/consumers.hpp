@@ -19,6 +19,8 @@ void run_pull(exchange& x, const request_head& head, std::string_view body);
 void run_ack(exchange& x, const request_head& head, std::string_view body);
 void run_pending(exchange& x, const request_head& head, std::string_view body);
 void run_resume(exchange& x, const request_head& head, std::string_view body);
+void run_seek(exchange& x, const request_head& head, std::string_view body);
+void run_redrive(exchange& x, const request_head& head, std::string_view body);
 
 void run_describe_log_cursors(exchange& x, const request_head& head, std::string_view body);
 void run_set_log_cursor(exchange& x, const request_head& head, std::string_view body);
