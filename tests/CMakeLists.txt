@@ -12,3 +12,4 @@ add_subdirectory(cluster)
 
 # ctest does not run compose/compose_test.py, package/machines_test.py and package/roots_test.py,
 # because they need containers. scripts/test --compose and --package run them.
+# Likewise, scripts/test --kubernetes runs kubernetes/kubernetes_test.py.

@@ -85,7 +85,8 @@ class Chart(Case):
 
     def test_an_upgrade_that_reuses_older_values_renders_the_same(self):
         later = ("env envFrom volumes volumeMounts serviceAccount service startupProbe livenessProbe readinessProbe "
-                 "auth.issuer auth.audience tls.publicSecretName webhooks kafka history").split()
+                 "auth.issuer auth.audience tls.publicSecretName webhooks kafka history securityContext "
+                 "updateStrategy").split()
         objects = render(*TLS, "--set", ",".join(f"{name}=null" for name in later))
         self.assertEqual(objects, render(*TLS))
         _, container = pod_of(objects)
@@ -108,6 +109,14 @@ class Chart(Case):
         existing = render("--set", "serviceAccount.name=ours")
         self.assertEqual(pod_of(existing)[0]["serviceAccountName"], "ours")
         self.assertNotIn("ServiceAccount/ours", existing)
+
+    def test_ids_are_set_or_left_to_the_platform(self):
+        def ids(*values):
+            context = pod_of(render(*values))[0]["securityContext"]
+            return [context.get(name) for name in ("runAsUser", "runAsGroup", "fsGroup")]
+        self.assertEqual(ids("--set-json", 'securityContext={"runAsUser":1000660000,"runAsGroup":0}'),
+                         [1000660000, 0, 10001])
+        self.assertEqual(ids(*example(self.dir, "runAsGroup")), [None] * 3)
 
     def test_webhooks_get_their_hosts_and_their_key(self):
         spec, container = pod_of(render(*example(self.dir, "keySecret")))
@@ -243,8 +252,10 @@ class Rehearsal(Case):
             self.assertIsNot(release.pods[0], first)
             self.settled()
             release.kill(0, 1, 2)
-            release.create(0)
-            release.wait_ready(0)  # without a majority
+            alone = release.create(0)
+            local = pod_of(render("--set", "readinessProbe.check=local"))[1]["readinessProbe"]
+            wait_until(lambda: alone.passes(local), PATIENCE_S, alone.log.read_text)  # without a majority
+            self.assertFalse(alone.is_ready())
             release.restore()
             self.assertEqual(self.settled(), cluster_id)
 
@@ -273,6 +284,23 @@ class Rehearsal(Case):
         release.restore()
         self.assertEqual(self.settled(), cluster_id)
         self.assertEqual(self.cairn("read", "--format", "raw"), "7\n8\n")
+
+    def test_pod_0_finds_a_pod_of_kubectl_scale_although_dns_is_behind(self):
+        release = self.release
+        release.apply(render(*QUICK, "-f", "values-single.yaml"))
+        release.statefulset["replicas"] = 2
+        release.restore()
+        cluster_id = self.settled()
+        self.cairn("cluster", "remove", "cairn-0")
+        release.delete(0)
+        shutil.rmtree(self.dir / "data-cairn-0")
+        release.pods[1].name = "hidden"
+        empty = release.create(0)
+        self.assertIn("DNS does not show", wait_until(empty.log.read_text, PATIENCE_S, "pod 0 has looked"))
+        release.pods[1].name = "cairn-1"
+        release.publish()
+        release.restore()
+        self.assertEqual(self.settled(), cluster_id)
 
     def test_pods_back_up_to_a_volume(self):
         self.release.write("Secret/settings", {"every": "1s"})

@@ -116,7 +116,8 @@ class Pod:
                 return True
             if check["scheme"] == "HTTPS":  # the kubelet does not verify either
                 client.sock = ssl._create_unverified_context().wrap_socket(client.sock)
-            client.request("GET", check["path"])
+            client.request("GET", check["path"],
+                           headers={one["name"]: one["value"] for one in check.get("httpHeaders", [])})
             return client.getresponse().status == 200
         except OSError:
             return False
@@ -180,6 +181,7 @@ class Release:
         for pod in self.pods.values():
             if pod.serving or early:
                 hosts += f"{pod.address} {pod.name}.{headless}.{NAMESPACE}.svc.cluster.local\n"
+                hosts += f"{pod.address} {headless}.{NAMESPACE}.svc.cluster.local\n"
             if pod.serving:
                 hosts += f"{pod.address} {SERVICE}\n"
         self.write("root/etc", {"hosts": hosts})

@@ -78,16 +78,23 @@ separateMachines: true
 nodeSelector: {}
 tolerations: []
 podAnnotations: {}
+# "auto" leaves an id to the platform, as OpenShift requires.
+securityContext: { runAsUser: 10001, runAsGroup: 10001, fsGroup: 10001 }
 
 # Delay before shutdown, so that the Service can remove the pod.
 drainSeconds: 5
-# How long an upgraded pod may catch up before the next one stops.
+# How long a pod must be ready to count as available. A rollout may not wait for this, only for readiness.
 minReadySeconds: 10
+# With OnDelete, a pod is upgraded only when you delete it. Use it to repair a pod that is down.
+updateStrategy: RollingUpdate
 
 # How often a probe may fail in a row. They run every 2, 10 and 3 seconds.
 startupProbe: { failureThreshold: 300 }
 livenessProbe: { failureThreshold: 6 }
-readinessProbe: {} # Kubernetes' default is 3
+readinessProbe: # Kubernetes' default is 3
+  # in-sync: the pod votes, reaches a leader and has caught up; its disk may be full.
+  # local: the plain /readyz, which needs no majority and fails on a full disk.
+  check: in-sync
 
 networkPolicy:
   enabled: true

@@ -78,10 +78,20 @@ labels: {{- include "cairn.labels" . | nindent 2 }}
 {{/* The check of a probe; takes the root and a path. */}}
 {{- define "cairn.probe" -}}
 {{- $tls := include "cairn.tlsSecret" (first .) -}}
+{{- $inSync := and (eq (last .) "/readyz") (ne (((first .).Values.readinessProbe).check | default "in-sync") "local") -}}
 {{- if ne (first .).Values.tls.clientCerts "required" -}}
-httpGet: { path: {{ last . }}, port: http, scheme: {{ empty $tls | ternary "HTTP" "HTTPS" }} }
+httpGet:
+  path: {{ last . }}
+  port: http
+  scheme: {{ empty $tls | ternary "HTTP" "HTTPS" }}
+  {{- /* Images before 0.8 ignore the header. */}}
+  {{- if $inSync }}
+  httpHeaders: [{ name: Cairn-Check, value: in-sync }]
+  {{- end }}
+{{- else if $inSync -}}
+{{- /* The kubelet has no client certificate. Images before 0.8 refuse the flag with exit code 2. */ -}}
+exec: { command: [sh, -c, "cairn --quiet --timeout 4 ready --in-sync || { [ $? = 2 ] && cairn --quiet --timeout 2 ready; }"] }
 {{- else if eq (last .) "/readyz" -}}
-{{- /* The kubelet has no client certificate. */ -}}
 exec: { command: [cairn, --quiet, --timeout, "2", ready] }
 {{- else -}}
 tcpSocket: { port: http }

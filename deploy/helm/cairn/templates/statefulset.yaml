@@ -1,16 +1,36 @@
-{{- $name := include "cairn.name" . }}
-{{- $tls := include "cairn.tlsSecret" . }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata: {{- include "cairn.metadata" . | nindent 2 }}
+  annotations: { checksum/rollout: {{ include "cairn.rolloutChecksum" . | quote }} }
 spec:
   replicas: {{ .Values.replicas }}
-  serviceName: {{ $name }}-peers
+  serviceName: {{ include "cairn.name" . }}-peers
   # No pod waits for another to be ready before it starts. Upgrades still go one by one.
   podManagementPolicy: Parallel
   minReadySeconds: {{ .Values.minReadySeconds }}
   selector:
     matchLabels: {{- include "cairn.selector" . | nindent 6 }}
+  {{- include "cairn.rollout" . }}
+  volumeClaimTemplates:
+    - apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata: { name: data }
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources: { requests: { storage: {{ quote .Values.storage.size }} } }
+        {{- with .Values.storage.className }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+
+{{- /* The fields whose change makes Kubernetes restart the pods. */}}
+{{- define "cairn.rollout" }}
+{{- $name := include "cairn.name" . }}
+{{- $tls := include "cairn.tlsSecret" . }}
+  {{- if eq (.Values.updateStrategy | default "") "OnDelete" }}
+  updateStrategy: { type: OnDelete, rollingUpdate: null }
+  {{- else }}
+  updateStrategy: { type: RollingUpdate, rollingUpdate: { partition: 0 } }
+  {{- end }}
   template:
     metadata:
       labels: {{- include "cairn.labels" . | nindent 8 }}
@@ -29,9 +49,12 @@ spec:
       tolerations: {{ toJson .Values.tolerations }}
       securityContext:
         runAsNonRoot: true
-        runAsUser: 10001
-        runAsGroup: 10001
-        fsGroup: 10001
+        {{- range list "runAsUser" "runAsGroup" "fsGroup" }}
+        {{- $id := dig . 10001 ($.Values.securityContext | default dict) }}
+        {{- if not (kindIs "string" $id) }}
+        {{ . }}: {{ int64 $id }}
+        {{- end }}
+        {{- end }}
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: { type: RuntimeDefault }
       {{- if .Values.separateMachines }}
@@ -127,7 +150,7 @@ spec:
             {{- if (.Values.kafka).enabled }}
             - { name: kafka, containerPort: 9092 }
             {{- end }}
-          # None of the probes waits for a leader or a majority.
+          # Only readiness depends on other pods: a restart would not bring a majority back.
           startupProbe: {{- include "cairn.probe" (list . "/livez") | nindent 12 }}
             periodSeconds: 2
             failureThreshold: {{ (.Values.startupProbe).failureThreshold | default 300 | int }}
@@ -176,13 +199,8 @@ spec:
         {{- range .Values.volumes }}
         - {{ toJson . }}
         {{- end }}
-  volumeClaimTemplates:
-    - apiVersion: v1
-      kind: PersistentVolumeClaim
-      metadata: { name: data }
-      spec:
-        accessModes: [ReadWriteOnce]
-        resources: { requests: { storage: {{ quote .Values.storage.size }} } }
-        {{- with .Values.storage.className }}
-        storageClassName: {{ quote . }}
-        {{- end }}
+{{- end }}
+
+{{- define "cairn.rolloutChecksum" -}}
+{{ include "cairn.rollout" . | fromYaml | toJson | sha256sum }}
+{{- end }}
