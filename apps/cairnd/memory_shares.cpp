@@ -118,7 +118,7 @@ void fit_to_memory(node_config& config, const memory_limit& limit) {
   // In proportion to the limit. Below the lower bound, a body of 16 MiB would not fit.
   const auto mib = std::clamp<std::uint64_t>(limit.bytes / k_mib_bytes, 192, 65'536);
   const auto fit = [mib]<class T>(T& budget, std::uint64_t with_512_mib) {
-    budget = static_cast<T>(std::min<std::uint64_t>(budget, with_512_mib * mib / 512));
+    budget = static_cast<T>(std::min<std::uint64_t>(budget, (with_512_mib * mib + 511) / 512));
   };
   net::gateway_limits& ports = config.http_limits;
   ports.counts_reserved = limit.counts_reserved;
@@ -132,7 +132,7 @@ void fit_to_memory(node_config& config, const memory_limit& limit) {
     fit(config.limits.queued_bytes_max, 32 * k_mib_bytes);
   fit(config.limits.replication_bytes_max, 24 * k_mib_bytes);
   fit(config.limits.group_bytes_max, 32 * k_mib_bytes);
-  fit(config.limits.disk_turns, 3);
+  fit(config.limits.disk_turns, 2);
   fit(config.history.table_memory_bytes, 16 * k_mib_bytes);
   fit(config.webhooks.body_bytes_max, 64 * k_mib_bytes);
   log_budgets(config, limit);

@@ -123,6 +123,22 @@ void append_producer_time(std::string& out, std::int64_t time_ms) {
   out += '"';
 }
 
+// Otherwise the bytes that follow a large value would double the string.
+void reserve_for_value(std::string& out, const proto::record_view& record) {
+  constexpr std::size_t k_large_bytes = std::size_t{2} << 20U;
+  constexpr std::size_t k_following_bytes = 4096;
+  std::size_t bytes = record.value.size();
+  if (bytes < k_large_bytes) return;
+  if (record.kind == proto::value_kind::bytes) bytes += bytes / 3;
+  if (record.kind == proto::value_kind::text) {
+    for (const char c : as_text(record.value)) {
+      if (c == '"' || c == '\\') ++bytes;
+      if (static_cast<unsigned char>(c) < ' ') bytes += 5;  // at most: \u0000
+    }
+  }
+  out.reserve(out.size() + bytes + k_following_bytes);
+}
+
 void append_value(std::string& out, const proto::record_view& record) {
   if (record.tombstone) {
     out += ",\"tombstone\":true";
@@ -159,6 +175,7 @@ void record_formatter::append_json(std::string& out, record_offset offset, unix_
   if (record.producer_time_ms) append_producer_time(out, *record.producer_time_ms);
   if (record.key) append_key(out, *record.key);
   if (!record.headers.empty()) append_headers(out, record.headers);
+  reserve_for_value(out, record);
   append_value(out, record);
   out += '}';
 }
