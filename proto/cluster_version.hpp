@@ -20,7 +20,9 @@ inline constexpr std::uint32_t k_cluster_version_kafka = 5;
 inline constexpr std::uint32_t k_cluster_version_history = 6;
 /// Nothing is deleted on one node's word: cluster settings, spared topics, catalogs in the bucket.
 inline constexpr std::uint32_t k_cluster_version_settings = 7;
+/// Seek, redrive, delays, whole topics and webhook headers; suspect records run alone.
+inline constexpr std::uint32_t k_cluster_version_daily_use = 8;
 /// This program supports all versions up to this one.
-inline constexpr std::uint32_t k_cluster_version_max = 7;
+inline constexpr std::uint32_t k_cluster_version_max = 8;
 
 }  // namespace cairn::proto

@@ -114,6 +114,23 @@ def restore_consumers(node, name):
     return [("GET", target, None, {}) for target in reads]
 
 
+def write_schedule(node, name):
+    """As write_all_commands(), for a seek, a redrive, a delay and a due time, on a whole topic."""
+    api = Streams(node)
+    records = [*({"value": n} for n in range(3)), {"value": 3, "headers": {"due": "2999-01-01T00:00:00Z"}}]
+    api.call("POST", "/v1/append", {"appends": [{"stream": name, "records": records}]}, 201)
+    work = Subscription(node, name).create(prefix=f"{name}~", order="none", due_header="due",
+                                           dead_letter=f"dead/{name}", from_time="2020-01-01T00:00:00Z")
+    work.call("POST", "/seek", {"from_position": api.log(name)[1]["position"]})
+    dead, delayed = work.pull(leases=3)
+    assert not work.ack(dead, action="dead", error="poison") + work.ack(delayed, action="delay", delay_ms=NEVER_MS)
+    work.wait_for(dead=1)
+    assert work.call("POST", "/redrive", {})["redriven"] == 1
+    work.wait_for(delayed=2, lag_records=3)
+    reads = (work.path, f"{work.path}/pending", path(f"dead/{name}", "/cursors"), f"/v1/log/last?prefix={name}")
+    return [("GET", target, None, {}) for target in reads]
+
+
 def write_webhook(node, name):
     """As write_all_commands(). The webhook is left paused, because a later run does not own its port."""
     hook = Subscription(node, name).create(stream=name, webhook={"url": node.receiver.url})
@@ -133,6 +150,7 @@ def write_and_restore(node, prefix, leases, topics):
     requests += more
     more, leases[prefix] = write_consumers(node, prefix)
     requests += more + restore_consumers(node, f"restored-{prefix}") + write_webhook(node, f"hook-{prefix}")
+    requests += write_schedule(node, f"schedule-{prefix}")
     with tempfile.TemporaryDirectory() as target:
         for words in (["backup", target], ["restore", target, "--as", f"copy/{prefix}"]):
             cairn("-s", "%s:%d" % node.http_address, *words, "--prefix", prefix, check=True)
