@@ -92,8 +92,8 @@ bool is_no_value(std::string_view field) {
   return std::ranges::find(k_words, lower) != k_words.end();
 }
 
-/// True if the first row has a word above a column of figures.
-bool labels_figures(sample_rows rows) {
+/// True if the first row has a word above a column that has only figures, and at least `least`.
+bool labels_figures(sample_rows rows, std::size_t least) {
   const std::vector<std::string>& labels = rows.front().fields;
   for (std::size_t column = 0; column < labels.size(); ++column) {
     if (is_no_value(labels[column])) continue;
@@ -103,7 +103,7 @@ bool labels_figures(sample_rows rows) {
       if (row.width() == labels.size() && !is_no_value(row.fields[column]))
         ++(is_figure(row.fields[column]) ? figures : words);
     }
-    if (figures >= 2 && words == 0) return true;
+    if (figures >= least && words == 0) return true;
   }
   return false;
 }
@@ -127,7 +127,10 @@ status check_no_later_header(const csv_sample& sample, const csv_sample& chosen)
     const std::size_t count = count_of_width(table, row.width());
     if (row.width() < 2 || count < 2) continue;
     if (row.width() == first.width()) {
-      if (&sample != &chosen || !is_apart || !has_words || !labels_figures(table)) continue;
+      // One figure is enough if there is a second sign.
+      const bool is_odd = row.fields[0].empty() || std::ranges::any_of(first.fields, is_figure);
+      if (&sample != &chosen || !is_apart || !has_words || !labels_figures(table, is_odd ? 1 : 2))
+        continue;
       auto why = not_the_header(row.line, "this looks like names or units, not values", row.line);
       why.detail += fmt::format(
           ". Or use --header-line {}, which stores this line unless you add --from-line {}",
@@ -173,7 +176,8 @@ result<std::vector<std::string>> names_of(sample_rows rows, bool is_chosen_by_us
       name = "index";
     }
     if (!name.empty() && !seen.insert(name).second)
-      return refuse(fmt::format("the name '{}' is repeated", visible_text(name.substr(0, 100))));
+      return refuse(fmt::format("the name '{}' is repeated; rename one of the columns",
+                                visible_text(name.substr(0, 100))));
     names.emplace_back(name);
   }
   return names;

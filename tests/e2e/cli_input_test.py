@@ -267,6 +267,7 @@ class Input(Case):
         for data, said in (
                 *((above + table, "--header-line 2") for above in ("Sales\n", "Sales, May\n", "x;;y\n", "x;y;z\n")),
                 ("Account;17\nOwner;Ada\n\n" + table, "--header-line 4"), ("a,b;c\n1,2;3\n", "--delimiter"),
+                ("Account,17\n\nday,sum\n1,5\n", "--header-line 3"), (",a,b\n,sum,mean\nx,1,2\n", "--header-line 2"),
                 ("a,a\n1,2\n", "line 1: the name 'a' is repeated"), ('"a,b\n1,2\n', "line 1: a quote is left open"),
                 (b"a,b\n1,2\n\xe9,3\n", "line 3: .*--encoding windows-1252"), ("Sales\n\na;b\n", "--header-line 3")):
             with self.subTest(data):
