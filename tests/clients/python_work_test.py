@@ -149,7 +149,7 @@ class Work(NodeCase):
         def handle(job):
             calls.append(job.value)
             if job.value == 1 and calls.count(1) < 3:
-                raise cairn.Delay(1)
+                raise cairn.Delay(1 if calls.count(1) == 1 else timedelta(milliseconds=1))
             return Append(self.out, job.attempt)
         self.work(handle, batch=3)
         self.assertEqual((calls, values(self.client.read(self.out))), ([0, 1, 1, 1, 2], [1, 1, 1]))

@@ -6,6 +6,7 @@ import socket
 import time
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
+from datetime import timedelta
 from typing import Any
 
 from . import _calls
@@ -39,8 +40,10 @@ class Retry(Exception):
 class Delay(Exception):
     """Raise it in a handler to get the record again later, up to 30 days. It uses no attempt, and is no failure."""
 
-    def __init__(self, delay_ms: float) -> None:
+    def __init__(self, delay_ms: float | timedelta) -> None:
         super().__init__(delay_ms)
+        if isinstance(delay_ms, timedelta):
+            delay_ms = delay_ms.total_seconds() * 1000
         self.delay_ms = min(max(round(delay_ms), 0), _DELAY_MS_MAX)
 
 
