@@ -105,6 +105,7 @@ int run_sim(const sim_options& options, const global_options& global) {
       progress.clear();
       if (options.keep_going) {
         fmt::print("seed {}: {}\n", seed, result.report.broken);
+        std::fflush(stdout);  // a run can take hours
       } else {
         fmt::print("{}", sim::failure_text(seed, options.nodes, result));
         break;
