@@ -277,6 +277,11 @@ void connection::pump() {
 
 void connection::tick() {
   const steady_time now = service_.now;
+  // A client that is silent for so long may be waiting for our SETTINGS.
+  if (!may_speak_ && now > opened_at_ + service_.limits.handshake / 2) {
+    may_speak_ = true;
+    return wake();
+  }
   if (now > close_at_ || (!out_.empty() && now > written_at_ + service_.limits.write)) {
     return close();
   }

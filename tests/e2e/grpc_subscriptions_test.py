@@ -212,7 +212,7 @@ class Consumers(RpcCase):
                 ("leases", calls.pull, {"leases": 0}),
                 ("1 to 1000", calls.ack, {}),
                 ("1 to 1000", calls.Acknowledge, {"name": "work", "acks": [{"lease": "x"}] * 1001}),
-                ("action: unknown value 4", calls.Acknowledge, {"name": "work", "acks": [{"action": 4}]})]:
+                ("action: unknown value 9", calls.Acknowledge, {"name": "work", "acks": [{"action": 9}]})]:
             self.assertIn(cause, self.refused("INVALID_ARGUMENT", call, **fields)["detail"])
         self.refused("RESOURCE_EXHAUSTED", calls.Acknowledge, name="work", acks=[{"error": "e" * 4 * MIB}])
         self.assertEqual(calls.Acknowledge(name="work", acks=[{"lease": "x", "error": "e" * MIB}]).lost, ["x"])
@@ -296,7 +296,7 @@ class Permissions(SecureCase, RpcCase):
         [lease] = worker.pull()
         many_acks = [{"lease": "x" * 100}] * 1000
         manage = {"CreateSubscription": {"settings": {"prefix": "jobs/"}}, "UpdateSubscription": {},
-                  "DeleteSubscription": {}, "Resume": {}}
+                  "DeleteSubscription": {}, "Resume": {}, "Redrive": {}, "Seek": {"options": {"from_position": 0}}}
         read = {"GetSubscription": {}, "Pull": {}, "Acknowledge": {"acks": many_acks}, "ListPending": {},
                 "SetLogCursor": {"change": {"position": 0}}, "GetLogCursor": {}, "DeleteLogCursor": {}}
         lists = ["ListSubscriptions", "ListLogCursors", "ListStreamCursors"]
