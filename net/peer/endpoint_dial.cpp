@@ -165,9 +165,9 @@ void peer_endpoint::impl::on_answer(const std::string& key, const attempt_ptr& a
     const bool is_http = a->lanes.at(lane)->unexpected().starts_with("HTTP/");
     return fail(
         key, a, peer_refusal::not_a_peer,
-        fmt::format(
-            "no link to {}: {}; give the node's peer port, the address of its --peer", key,
-            is_http ? "this is an HTTP port, or another port for clients" : frame.error().detail));
+        fmt::format("no link to {}: {}; give the node's peer port, the address of its --peer", key,
+                    is_http ? "this is an HTTP port, or one for another client protocol"
+                            : frame.error().detail));
   }
   if (!frame) {
     return fail(key, a, peer_refusal::unreachable,
