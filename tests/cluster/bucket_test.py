@@ -75,7 +75,10 @@ class InMinio(Case):
         self.assertEqual(cluster["n2"].stop(), 0)
         verify = ("verify", cluster["n2"].directory, "--history-target", self.target.name)
         cairn(*verify, env=self.env, check=True)
-        lost = min(self.target.packs())
+        # The trims may have replaced the oldest packs. With an empty bucket, it names those that are needed.
+        (self.dir / "empty").mkdir()
+        needed = cairn(*verify[:-1], self.dir / "empty").stdout.decode()
+        lost = min(pack for pack in self.target.packs() if f"{pack}: missing" in needed)
         self.target.delete(lost)
         damaged = cairn(*verify, env=self.env)
         self.assertEqual(damaged.returncode, 1)
