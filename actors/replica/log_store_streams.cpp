@@ -61,6 +61,7 @@ result<stream_boot> log_store::load_streams(std::uint64_t scrub_interval_ns) {
     if (auto saved = boot.store->save(); saved.code() == errc::io_error) return saved.error();
   }
   admission_->stream_counts.set(boot.store->counts());
+  measure_room();  // the reserve depends on those counts
   return boot;
 }
 

@@ -97,6 +97,16 @@ TEST_CASE("store: a full disk delays a checkpoint, and a failed sync stops the n
   CHECK(s.store->save().code() == errc::io_error);
 }
 
+TEST_CASE("store: a node that starts within its reserve knows that, also with a short log") {
+  stored_streams s;
+  s.fill(4000, 4);
+  s.delete_junk();
+  s.work();
+  s.env.set_capacity_bytes(s.env.used_bytes() + 2 * k_segment);
+  REQUIRE(s.open().ok());
+  CHECK(s.log->admission().in_reserve.load());
+}
+
 TEST_CASE("store: a full disk keeps the intact one of a manifest and its copy") {
   for (const char* damaged : {"manifest", "manifest.copy"}) {
     sim_env env(1);
