@@ -1,7 +1,9 @@
 #!/usr/bin/env python3
 """Subscriptions, cursors on the log and reads of the log over gRPC, with a generated client at its defaults."""
 
+from harness import rpc
 from harness.case import main
+from harness.receiver import Receiver
 from harness.rpc import RpcCase, api, consumers, grpc
 from harness.secure import SecureCase
 from harness.streams import Streams, path
@@ -49,6 +51,48 @@ def append_to(stream, *values, **fields):
 
 def entries(page):
     return [(one.stream, one.offset, one.record.value) for one in page.records]
+
+
+class Webhooks(RpcCase):
+    def test_headers_are_sent_and_only_their_names_come_back(self):
+        receiver = self.enterContext(Receiver()).start()
+        calls = Calls(self.start("--webhook-allow", receiver.host))
+        headers = {"fields": [{"name": "X-Token", "value": "t"}]}
+        made = calls.create(stream="a", webhook={"url": receiver.url, "headers": headers}).subscription
+        for about in (made, calls.GetSubscription(name="work"), *calls.ListSubscriptions().subscriptions):
+            self.assertEqual([field.name for field, _ in about.settings.webhook.ListFields()],
+                             ["url", "concurrency", "timeout_ms", "header_names"])
+        Streams(self.node).append("a", 1)
+        self.assertEqual(receiver.wait(1)[0].headers["x-token"], "t")
+        self.refused("INVALID_ARGUMENT", calls.UpdateSubscription, name="work",
+                     settings={"webhook": {"sealed_headers": b"x"}})
+        left = calls.UpdateSubscription(name="work", settings={"webhook": {"headers": {}}}).settings.webhook
+        self.assertEqual((left.url, left.header_names), (receiver.url, []))
+
+
+class Redelivery(RpcCase):
+    def test_delay_redrive_and_seek(self):
+        calls = Calls(self.start())
+        Streams(self.node).append("a", "x" * 100_000)
+        calls.create(stream="a", from_position=0, dead_letter="dead")
+        calls.ack(*calls.pull(), action="DELAY", delay_ms=0)
+        calls.ack(*calls.pull(), action="DEAD")
+        Subscription(self.node).wait_for(dead=1)
+        self.assertEqual(calls.Redrive(name="work").redriven, 1)
+        self.assertEqual(calls.ack(*calls.pull()).lost, [])
+        self.refused("INVALID_ARGUMENT", calls.Seek, name="work")
+        self.assertEqual(calls.Seek(name="work", options={"from_time_ms": 1}).done, 1)
+        self.assertEqual([one.attempt for one in calls.pull()], [1])
+
+    def test_an_answer_that_is_never_taken_uses_no_attempt(self):
+        self.start()
+        Streams(self.node).append_many({"a": ["x" * 900_000] * 4})
+        work = Subscription(self.node).create(stream="a", max_attempts=1)
+        asked = consumers.PullRequest(name="work", options={"records": 4}).SerializeToString()
+        with rpc.Raw(self.node) as raw:
+            raw.send(rpc.request(1, rpc.header_block("/cairn.v1.Consumers/Pull"), rpc.prefixed(asked)))
+            self.assertTrue(raw.next(rpc.DATA))
+        self.assertEqual(work.one()["attempt"], 1)
 
 
 class Consumers(RpcCase):
@@ -168,7 +212,7 @@ class Consumers(RpcCase):
                 ("leases", calls.pull, {"leases": 0}),
                 ("1 to 1000", calls.ack, {}),
                 ("1 to 1000", calls.Acknowledge, {"name": "work", "acks": [{"lease": "x"}] * 1001}),
-                ("action: unknown value 4", calls.Acknowledge, {"name": "work", "acks": [{"action": 4}]})]:
+                ("action: unknown value 9", calls.Acknowledge, {"name": "work", "acks": [{"action": 9}]})]:
             self.assertIn(cause, self.refused("INVALID_ARGUMENT", call, **fields)["detail"])
         self.refused("RESOURCE_EXHAUSTED", calls.Acknowledge, name="work", acks=[{"error": "e" * 4 * MIB}])
         self.assertEqual(calls.Acknowledge(name="work", acks=[{"lease": "x", "error": "e" * MIB}]).lost, ["x"])
@@ -252,7 +296,7 @@ class Permissions(SecureCase, RpcCase):
         [lease] = worker.pull()
         many_acks = [{"lease": "x" * 100}] * 1000
         manage = {"CreateSubscription": {"settings": {"prefix": "jobs/"}}, "UpdateSubscription": {},
-                  "DeleteSubscription": {}, "Resume": {}}
+                  "DeleteSubscription": {}, "Resume": {}, "Redrive": {}, "Seek": {"options": {"from_position": 0}}}
         read = {"GetSubscription": {}, "Pull": {}, "Acknowledge": {"acks": many_acks}, "ListPending": {},
                 "SetLogCursor": {"change": {"position": 0}}, "GetLogCursor": {}, "DeleteLogCursor": {}}
         lists = ["ListSubscriptions", "ListLogCursors", "ListStreamCursors"]
