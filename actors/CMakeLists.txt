@@ -22,29 +22,29 @@ cairn_library(streams
     state/subscription_rows.cpp
     state/subscription_table.cpp
     state/topic_table.cpp
-    streams/consumer_lists.cpp
-    streams/consumer_search.cpp
-    streams/redrive_search.cpp
-    streams/kafka_lists.cpp
-    streams/pack_reader.cpp
-    streams/last_search.cpp
-    streams/pack_search.cpp
-    streams/run_search.cpp
-    streams/stream_backup.cpp
+    streams/read/consumer_lists.cpp
+    streams/read/consumer_search.cpp
+    streams/read/redrive_search.cpp
+    streams/read/kafka_lists.cpp
+    streams/files/pack_reader.cpp
+    streams/read/last_search.cpp
+    streams/read/pack_search.cpp
+    streams/read/run_search.cpp
+    streams/read/stream_backup.cpp
     streams/stream_compressing.cpp
     streams/stream_copy.cpp
-    streams/stream_files.cpp
-    streams/stream_holes.cpp
-    streams/stream_list.cpp
+    streams/files/stream_files.cpp
+    streams/live/stream_holes.cpp
+    streams/read/stream_list.cpp
     streams/stream_mending.cpp
-    streams/stream_reader.cpp
+    streams/read/stream_reader.cpp
     streams/stream_salvage.cpp
     streams/stream_store.cpp
     streams/stream_thinning.cpp
-    streams/table_view.cpp
+    streams/files/table_view.cpp
   PLANTED state/identity_batches.cpp state/stream_commands.cpp state/stream_groups.cpp
     state/stream_state.cpp state/subscription.cpp state/subscription_leases.cpp
-    streams/erasure_ledger.cpp streams/stream_cleaner.cpp streams/stream_erasing.cpp
+    streams/upkeep/erasure_ledger.cpp streams/stream_cleaner.cpp streams/stream_erasing.cpp
     streams/stream_history.cpp streams/applied_streams.cpp
   DEPS cairn::storage cairn::objects cairn::proto cairn::wire)
 

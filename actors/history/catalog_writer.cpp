@@ -2,7 +2,7 @@
 
 #include "actors/history/catalog.hpp"
 #include "actors/state/stream_state.hpp"
-#include "actors/streams/stream_list.hpp"
+#include "actors/streams/read/stream_list.hpp"
 
 namespace cairn::actors {
 namespace {

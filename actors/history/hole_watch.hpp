@@ -5,7 +5,7 @@
 #include "actors/history/advised_trim.hpp"
 #include "actors/history/chore.hpp"
 #include "actors/history/pack_builder.hpp"
-#include "actors/streams/stream_holes.hpp"
+#include "actors/streams/live/stream_holes.hpp"
 
 namespace cairn::actors {
 

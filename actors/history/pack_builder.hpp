@@ -3,8 +3,8 @@
 #pragma once
 
 #include "actors/state/history_table.hpp"
-#include "actors/streams/pack_reader.hpp"
-#include "actors/streams/stream_reader.hpp"
+#include "actors/streams/files/pack_reader.hpp"
+#include "actors/streams/read/stream_reader.hpp"
 #include "storage/runs/compressed_records.hpp"
 
 namespace cairn::actors {

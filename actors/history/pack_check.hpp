@@ -1,7 +1,7 @@
 // Checks a bucket against the packs that a checkpoint names, for `cairn verify`. Changes nothing.
 #pragma once
 
-#include "actors/streams/stream_files.hpp"
+#include "actors/streams/files/stream_files.hpp"
 #include "storage/objects/object_target.hpp"
 
 namespace cairn::actors {

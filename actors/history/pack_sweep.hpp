@@ -4,8 +4,8 @@
 
 #include "actors/history/upload_survey.hpp"
 #include "actors/state/history_table.hpp"
-#include "actors/streams/erasure_schedule.hpp"
-#include "actors/streams/pack_reader.hpp"
+#include "actors/streams/files/pack_reader.hpp"
+#include "actors/streams/upkeep/erasure_schedule.hpp"
 
 namespace cairn::actors {
 

@@ -1,7 +1,7 @@
 // Finds the positions for the next pack. It looks at each run once, when that has become old.
 #pragma once
 
-#include "actors/streams/stream_reader.hpp"
+#include "actors/streams/read/stream_reader.hpp"
 
 namespace cairn::actors {
 

@@ -2,7 +2,7 @@
 
 #include "actors/log/reader_actor.hpp"
 #include "actors/log/segment_actor.hpp"
-#include "actors/streams/pack_reader.hpp"
+#include "actors/streams/files/pack_reader.hpp"
 #include "storage/base/log_line.hpp"
 #include "storage/log/background_work.hpp"
 

@@ -19,7 +19,7 @@
 #include "actors/replica/admission_control.hpp"
 #include "actors/replica/log_observer.hpp"
 #include "actors/replica/messages.hpp"
-#include "actors/streams/stream_reader.hpp"
+#include "actors/streams/read/stream_reader.hpp"
 
 #include <deque>
 #include <set>

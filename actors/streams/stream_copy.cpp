@@ -2,7 +2,7 @@
 // records of one damaged file. Records are asked for by position, so it does not matter how the
 // sender has cut or cleaned its files.
 #include "actors/state/stream_state.hpp"
-#include "actors/streams/byte_origin.hpp"
+#include "actors/streams/files/byte_origin.hpp"
 #include "actors/streams/stream_store.hpp"
 
 namespace cairn::actors {

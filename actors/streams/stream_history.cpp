@@ -2,7 +2,7 @@
 // copy of their records. To the cleaner and to copies, those records then look dead.
 #include "actors/state/history_table.hpp"
 #include "actors/state/stream_state.hpp"
-#include "actors/streams/pack_reader.hpp"
+#include "actors/streams/files/pack_reader.hpp"
 #include "actors/streams/stream_store.hpp"
 #include "storage/base/planted_bug.hpp"
 

@@ -3,8 +3,8 @@
 #pragma once
 
 #include "actors/raft/types.hpp"
-#include "actors/streams/erasure_ledger.hpp"
 #include "actors/streams/history_config.hpp"
+#include "actors/streams/upkeep/erasure_ledger.hpp"
 #include "storage/base/ids.hpp"
 
 #include <cstdint>

@@ -4,7 +4,7 @@
 #pragma once
 
 #include "actors/state/stream_state.hpp"
-#include "actors/streams/stream_files.hpp"
+#include "actors/streams/files/stream_files.hpp"
 #include "storage/log/log_remains.hpp"
 
 namespace cairn::actors {

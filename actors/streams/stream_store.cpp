@@ -3,7 +3,7 @@
 
 #include "actors/state/history_table.hpp"
 #include "actors/state/stream_state.hpp"
-#include "actors/streams/pack_reader.hpp"
+#include "actors/streams/files/pack_reader.hpp"
 
 namespace cairn::actors {
 namespace {

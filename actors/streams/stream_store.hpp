@@ -6,12 +6,12 @@
 //   stream_effects out = store.work();         // again at out.due_ns, or when a checkpoint is due
 #pragma once
 
-#include "actors/streams/copy_hold.hpp"
-#include "actors/streams/erasure_ledger.hpp"
+#include "actors/streams/files/stream_files.hpp"
 #include "actors/streams/history_config.hpp"
-#include "actors/streams/stream_files.hpp"
+#include "actors/streams/read/stream_reader.hpp"
 #include "actors/streams/stream_messages.hpp"
-#include "actors/streams/stream_reader.hpp"
+#include "actors/streams/upkeep/copy_hold.hpp"
+#include "actors/streams/upkeep/erasure_ledger.hpp"
 #include "actors/wire/copy_codec.hpp"
 
 #include <deque>

@@ -2,7 +2,7 @@
 // simulator.
 #pragma once
 
-#include "actors/streams/stream_reader.hpp"
+#include "actors/streams/read/stream_reader.hpp"
 #include "proto/subscriptions.hpp"
 #include "storage/base/lease.hpp"
 

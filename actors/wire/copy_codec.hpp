@@ -10,7 +10,7 @@
 
 namespace cairn::wire {
 
-/// See actors/streams/erasure_ledger.hpp.
+/// See actors/streams/upkeep/erasure_ledger.hpp.
 struct erasure_report {
   record_offset erased_to;      ///< on the sender's disk
   record_offset all_erased_to;  ///< on all members, as far as the sender knows
@@ -44,7 +44,7 @@ struct copy_answer {
   log_index applied{};   ///< runs that were dead at this entry are left out; 0: unknown
   /// With `sizes`: the least that their run tables take; in the last answer, plus the checkpoint.
   std::uint64_t other_bytes = 0;
-  std::uint64_t origin = 0;  ///< see actors/streams/byte_origin.hpp
+  std::uint64_t origin = 0;  ///< see actors/streams/files/byte_origin.hpp
   /// The sender stores some of these records compressed. The piece itself never is.
   bool compressed = false;
   std::uint64_t saved_bytes = 0;  ///< with `sizes`: how much less than `end` they take there

@@ -3,8 +3,8 @@
 #include "apps/backup/history_plan.hpp"
 
 #include "actors/history/catalog.hpp"
-#include "actors/streams/pack_reader.hpp"
-#include "actors/streams/stream_list.hpp"
+#include "actors/streams/files/pack_reader.hpp"
+#include "actors/streams/read/stream_list.hpp"
 #include "proto/lost_records.hpp"
 #include "storage/files/posix_env.hpp"
 

@@ -1,5 +1,5 @@
 #include "actors/history/pack_check.hpp"
-#include "actors/streams/stream_files.hpp"
+#include "actors/streams/files/stream_files.hpp"
 #include "apps/backup/history_target.hpp"
 #include "apps/cairn/commands.hpp"
 #include "apps/cairn/progress_bar.hpp"

@@ -1,7 +1,7 @@
 #include "apps/first_release_data/migration.hpp"
 
 #include "actors/replica/entry_frames.hpp"
-#include "actors/streams/stream_files.hpp"
+#include "actors/streams/files/stream_files.hpp"
 #include "apps/first_release_data/old_log.hpp"
 #include "apps/first_release_data/translation.hpp"
 #include "storage/base/log_line.hpp"

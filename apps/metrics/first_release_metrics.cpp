@@ -1,6 +1,6 @@
 #include "apps/metrics/first_release_metrics.hpp"
 
-#include "actors/streams/stream_reader.hpp"
+#include "actors/streams/read/stream_reader.hpp"
 
 namespace cairn::apps {
 

@@ -2,7 +2,7 @@
 
 #include "actors/state/stream_state.hpp"
 #include "actors/state/subscription_table.hpp"
-#include "actors/streams/stream_reader.hpp"
+#include "actors/streams/read/stream_reader.hpp"
 
 namespace cairn::apps {
 namespace {

@@ -3,7 +3,7 @@
 #include "actors/state/stream_state.hpp"
 #include "actors/state/subscription_table.hpp"
 #include "actors/state/topic_table.hpp"
-#include "actors/streams/stream_reader.hpp"
+#include "actors/streams/read/stream_reader.hpp"
 #include "apps/metrics/subscription_creators.hpp"
 #include "proto/cairn/v1/consumer.pb.h"
 #include "storage/base/check.hpp"

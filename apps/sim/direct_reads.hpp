@@ -2,7 +2,7 @@
 #pragma once
 
 #include "actors/replica/log_store.hpp"
-#include "actors/streams/stream_reader.hpp"
+#include "actors/streams/read/stream_reader.hpp"
 #include "apps/sim/model.hpp"
 #include "apps/sim/records.hpp"
 

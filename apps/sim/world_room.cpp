@@ -2,7 +2,7 @@
 // is half filled, and that the cap on the log's size counts only live records.
 #include "actors/state/stream_state.hpp"
 #include "actors/state/topic_table.hpp"
-#include "actors/streams/stream_holes.hpp"
+#include "actors/streams/live/stream_holes.hpp"
 #include "apps/sim/world.hpp"
 
 namespace cairn::sim {

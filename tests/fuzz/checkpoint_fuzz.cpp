@@ -1,7 +1,7 @@
 // The files of a checkpoint, with correct checksums. The input is texts: the manifest, and then the
 // rows of state files. They load or are refused, and a state that has loaded can be saved.
 #include "actors/state/stream_state.hpp"
-#include "actors/streams/stream_files.hpp"
+#include "actors/streams/files/stream_files.hpp"
 #include "storage/sim/sim_env.hpp"
 
 namespace checkpoint_fuzzer {

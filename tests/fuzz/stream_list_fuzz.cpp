@@ -1,6 +1,6 @@
 // The list of streams in a catalog. One that decodes has a floor for each stream, names no id
 // twice, and gives a plan whose topics have all their partitions.
-#include "actors/streams/stream_list.hpp"
+#include "actors/streams/read/stream_list.hpp"
 #include "apps/backup/restore.hpp"
 
 extern "C" int stream_list_fuzz(const std::uint8_t* data, std::size_t size) {

@@ -1,7 +1,7 @@
 // Backups beside a history whose bucket fails, and restores from that bucket alone.
 #include "actors/history/catalog.hpp"
 #include "actors/state/stream_state.hpp"
-#include "actors/streams/stream_list.hpp"
+#include "actors/streams/read/stream_list.hpp"
 #include "apps/backup/history_plan.hpp"
 #include "proto/lost_records.hpp"
 #include "tests/unit/streams/tiered_streams.hpp"

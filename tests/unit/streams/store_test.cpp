@@ -1,5 +1,5 @@
 // Streams on a simulated disk: checkpoints, cleaning, copies and damage.
-#include "actors/streams/stream_holes.hpp"
+#include "actors/streams/live/stream_holes.hpp"
 #include "actors/streams/stream_salvage.hpp"
 #include "proto/backup_page.hpp"
 #include "tests/unit/streams/stored_streams.hpp"

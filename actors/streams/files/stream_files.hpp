@@ -3,7 +3,7 @@
 #pragma once
 
 #include "actors/streams/applied_streams.hpp"
-#include "actors/streams/erasure_schedule.hpp"
+#include "actors/streams/upkeep/erasure_schedule.hpp"
 #include "storage/runs/compressed_records.hpp"
 
 namespace cairn::actors {

@@ -2,8 +2,8 @@
 #pragma once
 
 #include "actors/state/stream_state.hpp"
-#include "actors/streams/stream_reader.hpp"
-#include "actors/streams/table_view.hpp"
+#include "actors/streams/files/table_view.hpp"
+#include "actors/streams/read/stream_reader.hpp"
 
 namespace cairn::actors {
 

@@ -1,7 +1,7 @@
-#include "actors/streams/pack_reader.hpp"
+#include "actors/streams/files/pack_reader.hpp"
 
 #include "actors/state/history_table.hpp"
-#include "actors/streams/byte_origin.hpp"
+#include "actors/streams/files/byte_origin.hpp"
 #include "storage/files/paths.hpp"
 
 namespace cairn::actors {

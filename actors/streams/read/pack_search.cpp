@@ -1,6 +1,6 @@
 // Searches many packs at once. A stream that grows slowly has a few records in each of them, and
 // following its runs one by one would wait for a request each time.
-#include "actors/streams/run_search.hpp"
+#include "actors/streams/read/run_search.hpp"
 
 #include <bit>
 #include <cmath>

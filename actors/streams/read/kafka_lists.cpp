@@ -2,7 +2,7 @@
 #include "actors/state/group_table.hpp"
 #include "actors/state/selected_streams.hpp"
 #include "actors/state/topic_table.hpp"
-#include "actors/streams/consumer_search.hpp"
+#include "actors/streams/read/consumer_search.hpp"
 
 namespace cairn::actors {
 namespace {

@@ -3,7 +3,7 @@
 #include "actors/state/kafka_backup.hpp"
 #include "actors/state/log_cursor_table.hpp"
 #include "actors/state/subscription_table.hpp"
-#include "actors/streams/run_search.hpp"
+#include "actors/streams/read/run_search.hpp"
 #include "proto/saved_consumers.hpp"
 #include "storage/base/invalid.hpp"
 

@@ -1,6 +1,6 @@
-#include "actors/streams/table_view.hpp"
+#include "actors/streams/files/table_view.hpp"
 
-#include "actors/streams/pack_reader.hpp"
+#include "actors/streams/files/pack_reader.hpp"
 
 namespace cairn::actors {
 

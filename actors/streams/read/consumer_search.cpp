@@ -1,5 +1,5 @@
 // Finds the records that a subscription has not reached yet.
-#include "actors/streams/consumer_search.hpp"
+#include "actors/streams/read/consumer_search.hpp"
 
 #include "actors/state/selected_streams.hpp"
 #include "proto/cluster_version.hpp"

@@ -1,4 +1,4 @@
-#include "actors/streams/run_search.hpp"
+#include "actors/streams/read/run_search.hpp"
 
 #include "actors/state/history_table.hpp"
 

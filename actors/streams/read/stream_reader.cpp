@@ -1,8 +1,8 @@
-#include "actors/streams/stream_reader.hpp"
+#include "actors/streams/read/stream_reader.hpp"
 
 #include "actors/state/topic_table.hpp"
-#include "actors/streams/consumer_search.hpp"
-#include "actors/streams/run_search.hpp"
+#include "actors/streams/read/consumer_search.hpp"
+#include "actors/streams/read/run_search.hpp"
 #include "proto/lost_records.hpp"
 #include "proto/record_codec.hpp"
 

@@ -3,7 +3,7 @@
 // docs/adr/0090-compression-and-erasure.md.
 #pragma once
 
-#include "actors/streams/erasure_schedule.hpp"
+#include "actors/streams/upkeep/erasure_schedule.hpp"
 #include "actors/wire/copy_codec.hpp"
 
 #include <deque>

@@ -2,7 +2,7 @@
 // were left out because of a later trim or deletion, which this node has not applied.
 #pragma once
 
-#include "actors/streams/stream_reader.hpp"
+#include "actors/streams/read/stream_reader.hpp"
 
 #include <map>
 #include <string>

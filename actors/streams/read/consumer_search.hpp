@@ -3,7 +3,7 @@
 #pragma once
 
 #include "actors/state/subscription_table.hpp"
-#include "actors/streams/run_search.hpp"
+#include "actors/streams/read/run_search.hpp"
 #include "proto/topics.hpp"
 
 namespace cairn::actors {

@@ -1,4 +1,4 @@
-#include "actors/streams/stream_files.hpp"
+#include "actors/streams/files/stream_files.hpp"
 
 #include "actors/state/stream_state.hpp"
 #include "storage/files/paths.hpp"

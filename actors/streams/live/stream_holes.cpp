@@ -1,4 +1,4 @@
-#include "actors/streams/stream_holes.hpp"
+#include "actors/streams/live/stream_holes.hpp"
 
 #include "actors/state/stream_state.hpp"
 

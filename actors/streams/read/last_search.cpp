@@ -2,7 +2,7 @@
 // for it depends neither on its length nor on the number of streams. Runs are looked up and read in
 // the order of the log, so that neighbours share a block.
 #include "actors/state/selected_streams.hpp"
-#include "actors/streams/run_search.hpp"
+#include "actors/streams/read/run_search.hpp"
 #include "proto/lost_records.hpp"
 #include "proto/record_codec.hpp"
 

@@ -1,4 +1,4 @@
-#include "actors/streams/erasure_ledger.hpp"
+#include "actors/streams/upkeep/erasure_ledger.hpp"
 
 #include "storage/base/planted_bug.hpp"
 

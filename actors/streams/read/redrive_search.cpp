@@ -1,6 +1,6 @@
 // Reads dead letters and finds their original records, because applying a redrive can do neither.
 #include "actors/state/subscription_table.hpp"
-#include "actors/streams/run_search.hpp"
+#include "actors/streams/read/run_search.hpp"
 #include "proto/record_codec.hpp"
 
 #include <charconv>

@@ -1,7 +1,7 @@
-#include "actors/streams/stream_list.hpp"
+#include "actors/streams/read/stream_list.hpp"
 
 #include "actors/state/topic_table.hpp"
-#include "actors/streams/run_search.hpp"
+#include "actors/streams/read/run_search.hpp"
 #include "proto/cairn/v1/kafka_backup.pb.h"
 #include "proto/saved_consumers.hpp"
 #include "storage/base/checksum.hpp"
