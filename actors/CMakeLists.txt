@@ -81,10 +81,10 @@ cairn_library(replica
     replica/replica_room.cpp
     replica/replica_time.cpp
     subscriptions/answer_watch.cpp
-    subscriptions/chore_runner.cpp
     subscriptions/dead_letters.cpp
     subscriptions/dispatcher.cpp
     subscriptions/lease_reader.cpp
+    subscriptions/task_runner.cpp
   PLANTED history/bucket_leader.cpp history/bucket_tenure.cpp history/loss_watch.cpp
     history/pack_confirmer.cpp history/trash_collector.cpp replica/replica_apply.cpp
   DEPS cairn::storage cairn::raft cairn::recorder cairn::streams cairn::wire)

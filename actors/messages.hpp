@@ -7,7 +7,7 @@
 //
 //   RaftActor, from clients     append_batch, await_commit, ask_log -> log_report,
 //                               close_log -> log_closed
-//   gateway port                append_outcomes, log_advanced, wait_alarm, subscription_chores
+//   gateway port                append_outcomes, log_advanced, wait_alarm, subscription_tasks
 //   LogActor                    persist -> persisted, reserve_room -> room_reserved,
 //                               load_entries -> loaded, attach_raft, ask_log, close_log,
 //                               apply_retention, trim_log, segments_changed, sync_segments,

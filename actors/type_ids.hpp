@@ -82,7 +82,7 @@ CAIRN_LOCAL_MESSAGE(cairn, actors::repair_result)
 CAIRN_LOCAL_MESSAGE(cairn, actors::repair_segment)
 CAIRN_LOCAL_MESSAGE(cairn, actors::segments_changed)
 CAIRN_LOCAL_MESSAGE(cairn, actors::sync_segments)
-CAIRN_LOCAL_MESSAGE(cairn, actors::subscription_chores)
+CAIRN_LOCAL_MESSAGE(cairn, actors::subscription_tasks)
 CAIRN_LOCAL_MESSAGE(cairn, actors::pack_read)
 
 CAF_END_TYPE_ID_BLOCK(cairn)

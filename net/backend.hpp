@@ -159,7 +159,7 @@ public:
   virtual request_id pull(pull_request request, completion<leases> done) = 0;
   /// Offers this port for the leader's work on subscriptions, such as ending leases. The node needs
   /// one. From now on the owner must call poll() and flush() even without requests of its own.
-  virtual void accept_chores() = 0;
+  virtual void accept_tasks() = 0;
 
   /// Asks this node's coordinator of consumer groups. A join or sync may wait for other members,
   /// up to their rebalance timeout. Refusals are part of the answer. Error: unavailable.

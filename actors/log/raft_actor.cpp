@@ -236,9 +236,9 @@ void raft_state::carry_out(replica_effects& out) {
     self_->send(config_.log, persist{std::move(out.persist)});
   }
   if (out.checkpoint_due) self_->send(config_.streams, run_chores{});
-  if (!out.chores.due.empty()) {
-    if (const auto port = caf::actor_cast<caf::actor>(*config_.view->chore_port.get()))
-      caf::anon_send(port, std::move(out.chores));
+  if (!out.tasks.due.empty()) {
+    if (const auto port = caf::actor_cast<caf::actor>(*config_.view->task_port.get()))
+      caf::anon_send(port, std::move(out.tasks));
   }
   if (out.copy) self_->send(config_.streams, *out.copy, peers_.name_of(out.copy->from));
   if (out.reserve && !log_closing_) self_->send(config_.log, *out.reserve);

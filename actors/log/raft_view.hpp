@@ -18,8 +18,8 @@ struct raft_facts {
 
 /// Thread-safe.
 struct raft_view : latest<raft_facts> {
-  latest<raft_report> report;          ///< for metrics; without members before the first tick
-  latest<caf::actor_addr> chore_port;  ///< the gateway port that gets subscription_chores
+  latest<raft_report> report;         ///< for metrics; without members before the first tick
+  latest<caf::actor_addr> task_port;  ///< the gateway port that gets subscription_tasks
 };
 
 }  // namespace cairn::actors

@@ -107,7 +107,7 @@ struct replica_effects {
   std::optional<reserve_room> reserve;                 ///< then room_reserved()
   std::optional<copy_wanted> copy;                     ///< for the stream_store; then copied()
   bool checkpoint_due = false;                         ///< the stream_store has work
-  subscription_chores chores;                          ///< for a chore_runner; may be lost
+  subscription_tasks tasks;                            ///< for a task_runner; may be lost
   std::vector<raft::load_request> loads;               ///< then loaded()
   std::vector<client_outcomes> outcomes;               ///< one for each client
   std::vector<proposed_entry> proposed;                ///< entries built from appends

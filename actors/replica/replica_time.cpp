@@ -137,7 +137,7 @@ void replica::watch_subscriptions() {
   served_ns_ = now_ns;
   served_term_ = core_.term();
   if (!leads_since_ns_) return;
-  out_.chores = streams_->find_chores(
+  out_.tasks = streams_->find_tasks(
       log_time(), {outage_ns_ / 1'000'000, (now_ns - outage_end_ns_) / 1'000'000});
 }
 

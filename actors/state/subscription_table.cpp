@@ -225,7 +225,7 @@ void subscription_table::remove(subscription& s) {
   s.clear();
   by_name_.erase(row.name());
   by_id_.erase(id);
-  with_chores_.erase(id);
+  with_tasks_.erase(id);
   restoring_.erase(id);
   selectors_.remove(row.settings(), id);
   shares_.remove(row.owner());
@@ -234,7 +234,7 @@ void subscription_table::remove(subscription& s) {
 
 void subscription_table::file(subscription& s) {
   if (!s.is_behind()) selectors_.of(s.settings()).caught_up.insert(s.id);
-  with_chores_.insert(s.id);
+  with_tasks_.insert(s.id);
 }
 
 status subscription_table::check_all_held(const ConsumerCommand& c) const {
@@ -288,28 +288,27 @@ void subscription_table::removed(std::string_view stream, std::uint64_t stream_i
   ledger_.touched.clear();  // a backup learns of trims and deletions from the log
 }
 
-subscription_chores subscription_table::find_chores(unix_ms log_ms, const lease_grace& grace) {
-  subscription_chores chores{.due = {}, .log_ms = static_cast<std::uint64_t>(log_ms)};
-  std::erase_if(with_chores_, [&](std::uint64_t id) {
+subscription_tasks subscription_table::find_tasks(unix_ms log_ms, const lease_grace& grace) {
+  subscription_tasks tasks{.due = {}, .log_ms = static_cast<std::uint64_t>(log_ms)};
+  std::erase_if(with_tasks_, [&](std::uint64_t id) {
     const subscription& s = *by_id_.at(id);
     bool waits = false;
     const auto is_due = [&](range_state state) {
       const range* const first = s.ranges().first(state);
       waits |= first != nullptr;
-      return first != nullptr && first->rank <= chores.log_ms;
+      return first != nullptr && first->rank <= tasks.log_ms;
     };
     const bool ends_leases =
         is_due(v1::PendingRow::LEASED) &&
         grace.since_ms >= std::min({grace.outage_ms, s.settings().lease_ms(), k_grace_ms_max});
     const bool delayed = is_due(v1::PendingRow::DELAYED);
     const bool ticks = is_due(v1::PendingRow::DYING) || delayed || ends_leases;
-    auto alarms = alarms_for(s.ranges().in(v1::PendingRow::DELAYED), chores.log_ms);
+    auto alarms = alarms_for(s.ranges().in(v1::PendingRow::DELAYED), tasks.log_ms);
     if (ticks || !s.is_counted() || !alarms.empty())
-      chores.due.push_back(
-          {{s.name(), id}, ticks, ends_leases, !s.is_counted(), std::move(alarms)});
+      tasks.due.push_back({{s.name(), id}, ticks, ends_leases, !s.is_counted(), std::move(alarms)});
     return !waits && s.is_counted();
   });
-  return chores;
+  return tasks;
 }
 
 }  // namespace cairn::actors

@@ -4,7 +4,7 @@
 
 #include "actors/state/selector_index.hpp"
 #include "actors/state/state_table.hpp"
-#include "actors/state/subscription_chores.hpp"
+#include "actors/state/subscription_tasks.hpp"
 #include "storage/base/shared_limit.hpp"
 
 #include <deque>
@@ -48,7 +48,7 @@ public:
                bool deleted, changes& changed);
 
   /// For the leader: what is due at this log time. Returns it again until it is done.
-  [[nodiscard]] subscription_chores find_chores(unix_ms log_ms, const lease_grace& grace);
+  [[nodiscard]] subscription_tasks find_tasks(unix_ms log_ms, const lease_grace& grace);
 
   /// How far a backup has read the ranges. It means the same on every replica.
   struct backup_place {
@@ -107,8 +107,8 @@ private:
   std::set<std::uint64_t> restoring_;  // their rows say so
 
   // Not part of the replicated state.
-  std::set<std::uint64_t> with_chores_;  // these, and no others, may have something due
-  std::vector<std::uint64_t> removed_;   // since the last checkpoint
+  std::set<std::uint64_t> with_tasks_;  // these, and no others, may have something due
+  std::vector<std::uint64_t> removed_;  // since the last checkpoint
   std::vector<std::pair<std::uint64_t, range>> restored_;  // with their subscription
   std::deque<range_change> journal_;  // by position; has all changes from journal_from_ on
   std::uint64_t journal_from_ = 0;

@@ -108,9 +108,9 @@ void applied_streams::note_read(std::string_view stream, unix_ms settled_ms) {
   state_->note_read(stream, settled_ms);
 }
 
-subscription_chores applied_streams::find_chores(unix_ms log_ms, const lease_grace& grace) {
+subscription_tasks applied_streams::find_tasks(unix_ms log_ms, const lease_grace& grace) {
   const std::lock_guard lock(mutex_);
-  return state_->subscriptions().find_chores(log_ms, grace);
+  return state_->subscriptions().find_tasks(log_ms, grace);
 }
 
 void applied_streams::renew_settings() {

@@ -5,7 +5,7 @@
 #include "actors/state/expiry_time.hpp"
 #include "actors/state/log_control.hpp"
 #include "actors/state/state_rows.hpp"
-#include "actors/state/subscription_chores.hpp"
+#include "actors/state/subscription_tasks.hpp"
 #include "actors/streams/fair_mutex.hpp"
 #include "proto/command.hpp"
 #include "storage/base/cluster_settings.hpp"
@@ -101,7 +101,7 @@ public:
   /// See group_table::take_expired().
   [[nodiscard]] std::vector<std::string> take_expired_groups(const expiry_time& now);
   void note_read(std::string_view stream, unix_ms settled_ms);
-  [[nodiscard]] subscription_chores find_chores(unix_ms log_ms, const lease_grace& grace);
+  [[nodiscard]] subscription_tasks find_tasks(unix_ms log_ms, const lease_grace& grace);
 
   // --- cluster settings --------------------------------------------------------------------------
 

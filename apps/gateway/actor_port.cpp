@@ -44,8 +44,8 @@ actor_port::actor_port(actor_backend& backend, std::string name, std::function<v
 
 actor_port::~actor_port() {
   flush();  // accepted appends must still be submitted
-  auto& chore_port = backend_.actors().raft_view()->chore_port;
-  if (*chore_port.get() == companion_.address()) chore_port.set({});
+  auto& task_port = backend_.actors().raft_view()->task_port;
+  if (*task_port.get() == companion_.address()) task_port.set({});
   companion_ptr_->on_enqueue(nullptr);
   inbox_->close();
   caf::anon_send(backend_.actors().node(), actors::actor_stopped{companion_.id()});
@@ -271,9 +271,9 @@ request_id actor_port::pull(pull_request request, net::completion<leases> done) 
   return id;
 }
 
-void actor_port::accept_chores() {
-  auto& chore_port = backend_.actors().raft_view()->chore_port;
-  if (!*chore_port.get()) chore_port.set(companion_.address());
+void actor_port::accept_tasks() {
+  auto& task_port = backend_.actors().raft_view()->task_port;
+  if (!*task_port.get()) task_port.set(companion_.address());
 }
 
 // --- messages ------------------------------------------------------------------------------------
@@ -319,8 +319,8 @@ void actor_port::receive(caf::mailbox_element& message) {
     scheduler_->log_grew();
   } else if (content.match_elements<actors::wait_alarm>()) {
     alarm();
-  } else if (content.match_elements<actors::subscription_chores>()) {
-    consumers_->run(content.get_as<actors::subscription_chores>(0));
+  } else if (content.match_elements<actors::subscription_tasks>()) {
+    consumers_->run(content.get_as<actors::subscription_tasks>(0));
   } else if (content.match_elements<actors::describe>()) {
     answer_describe(message);
   } else if (content.match_elements<caf::down_msg>()) {

@@ -34,7 +34,7 @@ public:
                    net::completion<net::append_receipt> done) override;
   request_id read(read_request request, net::completion<read_reply> done) override;
   request_id pull(pull_request request, net::completion<leases> done) override;
-  void accept_chores() override;
+  void accept_tasks() override;
   request_id coordinate(std::shared_ptr<const v1::GroupCall> call,
                         net::completion<net::group_answer> done) override;
   request_id describe_settings(bool linearizable, net::completion<settings_report> done) override;

@@ -1,8 +1,8 @@
 // Runs the code of actors/subscriptions on a gateway port.
 #pragma once
 
-#include "actors/subscriptions/chore_runner.hpp"
 #include "actors/subscriptions/dispatcher.hpp"
+#include "actors/subscriptions/task_runner.hpp"
 #include "apps/gateway/actor_backend.hpp"
 
 namespace cairn::apps {
@@ -20,7 +20,7 @@ public:
   /// command causes, and then calls `done`.
   [[nodiscard]] net::completion<net::append_receipt> after_dead_letters(
       request_id id, net::completion<net::append_receipt> done);
-  void run(const actors::subscription_chores& chores) { chores_.run(chores); }
+  void run(const actors::subscription_tasks& tasks) { tasks_.run(tasks); }
   /// False: `id` is not one of its requests.
   bool cancel_request(request_id id);
 
@@ -33,7 +33,7 @@ private:
   actor_port& port_;
   const actor_backend& backend_;
   actors::dispatcher dispatcher_{*this};
-  actors::chore_runner chores_{*this};
+  actors::task_runner tasks_{*this};
   std::set<request_id> finishing_;
 };
 

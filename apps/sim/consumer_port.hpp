@@ -1,11 +1,11 @@
 // What a gateway port does for subscriptions, on a simulated machine: it runs the real dispatcher
-// and chore runner on the machine's replica and reads.
+// and task runner on the machine's replica and reads.
 #pragma once
 
 #include "actors/reads/read_scheduler.hpp"
 #include "actors/replica/replica.hpp"
-#include "actors/subscriptions/chore_runner.hpp"
 #include "actors/subscriptions/dispatcher.hpp"
+#include "actors/subscriptions/task_runner.hpp"
 #include "apps/sim/scheduler.hpp"
 
 namespace cairn::sim {
@@ -70,7 +70,7 @@ public:
   }
 
   actors::dispatcher pulls{*this};
-  actors::chore_runner chores{*this};
+  actors::task_runner tasks{*this};
 
 private:
   struct open_read {

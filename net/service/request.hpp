@@ -36,7 +36,7 @@ public:
         usage(shared),
         node(the_node),
         port_(the_node.open_port(std::move(wake))) {
-    port_->accept_chores();
+    port_->accept_tasks();
   }
 
   /// See backend_port.

@@ -69,7 +69,7 @@ public:
   request_id change_cluster(net::cluster_change, net::completion<net::cluster_changed>) override {
     std::abort();
   }
-  void accept_chores() override {}
+  void accept_tasks() override {}
   void flush() override {}
 
   [[nodiscard]] static topic_info topic() { return {"t", 1, 2}; }

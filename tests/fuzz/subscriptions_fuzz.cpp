@@ -226,7 +226,7 @@ private:
     if (!state) return;
     for (const auto& [name, one] : state->subscriptions().all())
       static_cast<void>(one->describe(0));
-    static_cast<void>(state->subscriptions().find_chores(1000, {}));
+    static_cast<void>(state->subscriptions().find_tasks(1000, {}));
     std::string saved;
     for (const std::string& block : state->take_changes(true).blocks)
       saved += block;

@@ -64,7 +64,7 @@ public:
   request_id pull(pull_request, completion<leases> done) override {
     return answer(outcome<leases>(net::failure{errc::unsupported, "no subscriptions"}), done);
   }
-  void accept_chores() override {}
+  void accept_tasks() override {}
   request_id coordinate(std::shared_ptr<const v1::GroupCall>,
                         completion<net::group_answer> done) override {
     return answer(outcome<net::group_answer>(net::failure{errc::unavailable, "no groups"}), done);

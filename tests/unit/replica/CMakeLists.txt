@@ -2,11 +2,11 @@ cairn_test(replica_tests
   SRCS
     append_test.cpp
     append_times_test.cpp
-    chore_test.cpp
     commit_notices_test.cpp
     disk_pace_test.cpp
     entry_times_test.cpp
     forward_test.cpp
+    lease_expiry_test.cpp
     log_clock_test.cpp
     read_test.cpp
     settings_test.cpp

@@ -85,7 +85,7 @@ struct replica_host {
   void keep(actors::replica_effects& out) {
     if (out.publish) published = *out.publish;
     if (out.copy) copies.push_back(*out.copy);
-    chores.insert(chores.end(), out.chores.due.begin(), out.chores.due.end());
+    tasks.insert(tasks.end(), out.tasks.due.begin(), out.tasks.due.end());
     for (auto& m : out.messages)
       messages.push_back(std::move(m));
     for (auto& a : out.appends)
@@ -141,7 +141,7 @@ struct replica_host {
   std::vector<actors::request_answer> requests;
   record_offset published;
   std::vector<actors::copy_wanted> copies;
-  std::vector<actors::subscription_chore> chores;
+  std::vector<actors::subscription_task> tasks;
   unix_ms clock_error_ms = 0;
   bool disk_full = false;
   int changes_of_full = 0;

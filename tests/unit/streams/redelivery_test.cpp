@@ -109,8 +109,8 @@ TEST_CASE("delay: it uses no attempt of any record, and the leader sets an alarm
     later.set_delay_ms(1000);
     s.ack(later);
     CHECK(shown(s.lease(9, 9)) == (order == k_ordered ? "" : "s 2+2 #1"));
-    CHECK(s.plain.subscriptions().find_chores(s.now_ms, {}).due.empty());
-    CHECK(s.plain.subscriptions().find_chores(s.now_ms + 900, {}).due.at(0).alarms_ms.size() == 1);
+    CHECK(s.plain.subscriptions().find_tasks(s.now_ms, {}).due.empty());
+    CHECK(s.plain.subscriptions().find_tasks(s.now_ms + 900, {}).due.at(0).alarms_ms.size() == 1);
     s.pass_ms(1000);
     CHECK(shown(s.lease(9, 9)) == (order == k_ordered ? "s 1+3 #1" : "s 1+1 #1"));
     CHECK_FALSE(s.about().has_last_error());

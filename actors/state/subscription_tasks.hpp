@@ -1,4 +1,4 @@
-// Work for subscriptions that no request asks for. The leader finds it, and a chore_runner does it.
+// Work for subscriptions that no request asks for. The leader finds it, and a task_runner does it.
 #pragma once
 
 #include "storage/base/consumer_queries.hpp"
@@ -7,7 +7,7 @@
 
 namespace cairn::actors {
 
-struct subscription_chore {
+struct subscription_task {
   subscription_key of;
   bool ticks = false;                      ///< a lease, a delay or a dead letter is due
   bool ends_leases = false;                ///< false: leases still get extra time
@@ -15,9 +15,9 @@ struct subscription_chore {
   std::vector<std::uint64_t> alarms_ms{};  ///< further delays have ended at these log times
 };
 
-struct subscription_chores {
-  std::vector<subscription_chore> due;  ///< by id
-  std::uint64_t log_ms = 0;             ///< when they were found
+struct subscription_tasks {
+  std::vector<subscription_task> due;  ///< by id
+  std::uint64_t log_ms = 0;            ///< when they were found
 };
 
 /// How long leases could not be renewed, and how long ago that ended.

@@ -43,12 +43,12 @@ struct leasing_group : replica_group {
   }
   [[nodiscard]] int ticks_until_the_lease_ends() {
     int ticks = 0;
-    for (; leader->chores.empty(); ++ticks) {
+    for (; leader->tasks.empty(); ++ticks) {
       REQUIRE(ticks < 10 * k_lease_ticks);
       tick();
     }
-    CHECK(leader->chores.at(0).ends_leases);
-    CHECK(follower().chores.empty());
+    CHECK(leader->tasks.at(0).ends_leases);
+    CHECK(follower().tasks.empty());
     return ticks;
   }
 
@@ -57,22 +57,22 @@ struct leasing_group : replica_group {
   v1::Grant lease;
 };
 
-TEST_CASE("chores: the leader ends a lease when it is due") {
+TEST_CASE("expiry: the leader ends a lease when it is due") {
   leasing_group group;
   CHECK(group.ticks_until_the_lease_ends() == k_lease_ticks);
 }
 
-TEST_CASE("chores: ticks that come together after a heartbeat's time are no pause") {
+TEST_CASE("expiry: ticks that come together after a heartbeat's time are no pause") {
   leasing_group group;
   const std::uint64_t begun_ns = group.now_ns;
-  for (int i = 0; i < k_lease_ticks && group.leader->chores.empty(); ++i) {
+  for (int i = 0; i < k_lease_ticks && group.leader->tasks.empty(); ++i) {
     group.now_ns += 1'040'000'000;  // with the tick: less than a second beyond a heartbeat
     group.tick();
   }
   CHECK(group.now_ns - begun_ns < 12'000'000'000);
 }
 
-TEST_CASE("chores: after an election, a lease gets the time again in which nobody could renew it") {
+TEST_CASE("expiry: after an election, a lease gets the time again in which nobody could renew it") {
   leasing_group group;
   group.tick(k_lease_ticks - 1);
   const std::uint64_t cut_ns = group.now_ns;
@@ -84,7 +84,7 @@ TEST_CASE("chores: after an election, a lease gets the time again in which nobod
   CHECK(ticks <= k_lease_ticks);
 }
 
-TEST_CASE("chores: after a long pause of all nodes, a lease gets its whole time again, no more") {
+TEST_CASE("expiry: after a long pause of all nodes, a lease gets its whole time again, no more") {
   leasing_group group;
   group.now_ns += 3'600'000'000'000;
   CHECK(group.ticks_until_the_lease_ends() == k_lease_ticks + 1);

@@ -1,30 +1,29 @@
-#include "actors/subscriptions/chore_runner.hpp"
+#include "actors/subscriptions/task_runner.hpp"
 
 #include "actors/subscriptions/dead_letters.hpp"
 
 namespace cairn::actors {
 
-void chore_runner::run(const subscription_chores& chores) {
+void task_runner::run(const subscription_tasks& tasks) {
   uncounted_.clear();
-  for (const subscription_chore& chore : chores.due) {
-    if (chore.ticks && ticking_.insert(chore.of.id).second) tick(chore);
-    for (const std::uint64_t at_ms : chore.alarms_ms)
-      set_alarm(chore.of, at_ms, chores.log_ms);
-    if (chore.counts && !counting_.contains(chore.of.id)) uncounted_.push_back(chore.of);
+  for (const subscription_task& task : tasks.due) {
+    if (task.ticks && ticking_.insert(task.of.id).second) tick(task);
+    for (const std::uint64_t at_ms : task.alarms_ms)
+      set_alarm(task.of, at_ms, tasks.log_ms);
+    if (task.counts && !counting_.contains(task.of.id)) uncounted_.push_back(task.of);
   }
   count_next();
 }
 
-void chore_runner::tick(const subscription_chore& chore) {
-  v1::ConsumerCommand c = proto::command_for(chore.of);
-  c.mutable_tick()->set_ends_leases(chore.ends_leases);
-  log_.send(c, [this, id = chore.of.id](const append_outcome& outcome) {
+void task_runner::tick(const subscription_task& task) {
+  v1::ConsumerCommand c = proto::command_for(task.of);
+  c.mutable_tick()->set_ends_leases(task.ends_leases);
+  log_.send(c, [this, id = task.of.id](const append_outcome& outcome) {
     store_dead_letters(log_, answer_of(outcome), [this, id] { ticking_.erase(id); });
   });
 }
 
-void chore_runner::set_alarm(const subscription_key& of, std::uint64_t at_ms,
-                             std::uint64_t now_ms) {
+void task_runner::set_alarm(const subscription_key& of, std::uint64_t at_ms, std::uint64_t now_ms) {
   if (!alarms_.emplace(of.id, at_ms).second) return;
   log_.after(std::chrono::milliseconds(at_ms - now_ms), [this, of, at_ms] {
     v1::ConsumerCommand c = proto::command_for(of);
@@ -37,7 +36,7 @@ void chore_runner::set_alarm(const subscription_key& of, std::uint64_t at_ms,
   });
 }
 
-void chore_runner::count_next() {
+void task_runner::count_next() {
   if (scanning_ || uncounted_.empty()) return;
   // In turn, so that one whose count keeps failing does not hold up the others.
   auto next = std::ranges::upper_bound(uncounted_, last_counted_, {}, &subscription_key::id);
@@ -49,8 +48,8 @@ void chore_runner::count_next() {
   count({of}, {}, false);
 }
 
-void chore_runner::count(const backlog_query& page, v1::ConsumerCommand::Counted so_far,
-                         bool has_first) {
+void task_runner::count(const backlog_query& page, v1::ConsumerCommand::Counted so_far,
+                        bool has_first) {
   log_.read({page}, [this, of = page.of, so_far, has_first](const read_outcome& got) mutable {
     if (got.code == errc::none) {
       const v1::ConsumerReply::Backlog& found = got.reply.consumers->backlog();

@@ -2,7 +2,7 @@
 // counts the lag of new subscriptions. Whatever fails is found again at the leader's next tick.
 #pragma once
 
-#include "actors/state/subscription_chores.hpp"
+#include "actors/state/subscription_tasks.hpp"
 #include "actors/subscriptions/log_access.hpp"
 
 #include <set>
@@ -10,15 +10,15 @@
 namespace cairn::actors {
 
 /// No clock, thread or CAF. Owner: the thread of its log_access, which outlives it.
-class chore_runner {
+class task_runner {
 public:
-  explicit chore_runner(log_access& log) : log_(log) {}
+  explicit task_runner(log_access& log) : log_(log) {}
 
   /// Starts those that are not running already.
-  void run(const subscription_chores& chores);
+  void run(const subscription_tasks& tasks);
 
 private:
-  void tick(const subscription_chore& chore);
+  void tick(const subscription_task& task);
   /// The leader looks too rarely to end each delay on time.
   void set_alarm(const subscription_key& of, std::uint64_t at_ms, std::uint64_t now_ms);
   void count_next();
