@@ -80,6 +80,7 @@ cairn_library(replica
     replica/replica_reads.cpp
     replica/replica_room.cpp
     replica/replica_time.cpp
+    requests/request_rules.cpp
     subscriptions/answer_watch.cpp
     subscriptions/dead_letters.cpp
     subscriptions/dispatcher.cpp

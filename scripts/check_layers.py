@@ -38,7 +38,8 @@ ROOMS = [
     "storage/objects/", "storage/sim/",
     "proto/",
     "actors/raft/", "actors/swim/", "actors/recorder/", "actors/wire/", "actors/state/", "actors/streams/",
-    "actors/replica/", "actors/history/", "actors/reads/", "actors/subscriptions/", "actors/groups/",
+    "actors/replica/", "actors/history/", "actors/reads/", "actors/requests/", "actors/subscriptions/",
+    "actors/groups/",
     "actors/threads/", "actors/peer/", "actors/", "actors/events/", "actors/log/", "actors/cluster/", "actors/inspect/",
     "actors/coordinator/", "actors/node/",
     "net/", "net/text/", "net/compression/", "net/outbound/", "net/records/", "net/tls/", "net/auth/",
@@ -105,6 +106,7 @@ ALLOWED = {
     "actors/history/": ["fmt"],
     "actors/replica/": ["fmt"],
     "actors/reads/": ["fmt"],
+    "actors/requests/": ["fmt"],
     "actors/subscriptions/": ["fmt"],
     "actors/groups/": ["fmt"],
     "actors/": ["caf", "fmt", "posix"],
@@ -119,7 +121,7 @@ ALLOWED = {
 }
 
 # The cores are pure: no clock, thread, file, lock or random device.
-PURE = ("actors/raft/", "actors/swim/", "actors/state/", "actors/reads/", "actors/groups/")
+PURE = ("actors/raft/", "actors/swim/", "actors/state/", "actors/reads/", "actors/requests/", "actors/groups/")
 PURE_HEADERS = {"thread", "mutex", "shared_mutex", "condition_variable", "fstream", "iostream", "filesystem", "future",
                 "atomic", "cstdio", "semaphore", "stop_token"}
 PURE_OURS = {"storage/base/log_line.hpp"}

@@ -2,11 +2,11 @@
 // State that the ClusterActor shares without messages: the members, and why this node is not ready.
 
 #include "actors/messages.hpp"
+#include "actors/requests/request_rules.hpp"
 #include "proto/cluster_version.hpp"
 #include "storage/base/latest.hpp"
 #include "storage/base/result.hpp"
 
-#include <fmt/format.h>
 #include <functional>
 #include <memory>
 #include <string>
@@ -28,12 +28,7 @@ struct cluster_view : latest<cluster_report> {
   /// Call this before writing anything that came with cluster version `needed`. Success is
   /// permanent, because the version never falls. unsupported: the cluster has not reached it.
   [[nodiscard]] status require_version(std::uint32_t needed, std::string_view feature) const {
-    const std::uint32_t version = get()->version;
-    if (version >= needed) return {};
-    return error{errc::unsupported,
-                 fmt::format("{} needs cluster version {}, but the cluster has version {}; 'cairn "
-                             "cluster version' shows the version that each member allows",
-                             feature, needed, version)};
+    return actors::require_version(get()->version, needed, feature);
   }
 };
 

@@ -1,14 +1,10 @@
 #include "apps/gateway/actor_port.hpp"
 
 #include "actors/events/actor_stats.hpp"
-#include "actors/state/stream_state.hpp"
 #include "actors/threads/strand.hpp"
 #include "actors/type_ids.hpp"
 #include "apps/gateway/port_consumers.hpp"
 #include "apps/gateway/port_failure.hpp"
-#include "proto/cluster_version.hpp"
-#include "proto/settings_codec.hpp"
-#include "proto/topics.hpp"
 #include "storage/segment/frame.hpp"
 
 #include <algorithm>
@@ -22,10 +18,20 @@ namespace {
 /// A batch is submitted early once it is this large: the log can start while we still parse.
 constexpr std::uint64_t k_gathered_bytes_max = k_mib_bytes;
 
+actors::request_rules rules_of(const actor_backend& backend) {
+  const node_actors& node = backend.actors();
+  return {{.id = backend.node_id(),
+           .flags = actors::flags_of(node.config().log),
+           .max_record_bytes = backend.settings().max_record_bytes,
+           .auto_create = backend.settings().auto_create},
+          [&node] { return node.cluster_view()->get()->version; }};
+}
+
 }  // namespace
 
 actor_port::actor_port(actor_backend& backend, std::string name, std::function<void()> wake)
     : backend_(backend),
+      rules_(rules_of(backend)),
       inbox_(std::make_shared<port_inbox>(std::move(wake))),
       companion_(backend.actors().system().spawn<caf::actor_companion, caf::hidden>()),
       companion_ptr_(
@@ -68,7 +74,6 @@ void actor_port::run_ready() {
 // --- appends -------------------------------------------------------------------------------------
 
 std::optional<net::failure> actor_port::admit(request_id id, subject_id who, std::uint64_t bytes) {
-  if (auto missing = missing_log()) return missing;
   if (bytes > storage::k_frame_payload_bytes_max) {
     return make_failure(errc::too_large, fmt::format("a batch of {} bytes is over the limit of {}",
                                                      bytes, storage::k_frame_payload_bytes_max));
@@ -99,64 +104,6 @@ std::optional<net::failure> actor_port::admit(request_id id, subject_id who, std
   return std::nullopt;
 }
 
-bool actor_port::writes_subject(const proto::command& c) {
-  allows_subjects_ = allows_subjects_ || backend_.actors().cluster_view()->get()->version >=
-                                             proto::k_cluster_version_safeguards;
-  return allows_subjects_ && c.traits().has_subject;
-}
-
-status actor_port::check_allowed(const proto::command& c) const {
-  namespace op = proto::op;
-  // Two fields of an append came with later kinds of commands.
-  proto::command_traits needs = c.traits();
-  if (!c.acks.empty()) needs = proto::command{.what = op::consumer{}}.traits();
-  if (c.identity && c.identity->batch) needs = proto::command{.what = op::kafka{}}.traits();
-  if (needs.version == 0) return {};
-  const node_actors& node = backend_.actors();
-  const auto* const consumer = c.as<op::consumer>();
-  const std::string_view body = consumer != nullptr ? consumer->body : c.acks;
-  if (v1::ConsumerCommand parsed;
-      !body.empty() && node.cluster_view()->get()->version < proto::k_cluster_version_daily_use &&
-      parsed.ParseFromArray(body.data(), static_cast<int>(body.size()))) {
-    if (const std::string_view feature = proto::daily_use_in(parsed); !feature.empty())
-      return node.cluster_view()->require_version(proto::k_cluster_version_daily_use, feature);
-  }
-  status reached = node.cluster_view()->require_version(needs.version, needs.feature);
-  if (reached && c.is<op::history>() && !node.config().log.history.target)
-    return error{errc::invalid_argument,
-                 "this node has no bucket: it runs without --history-target"};
-  if (!reached || !c.is<op::patch_settings>()) return reached;
-  const auto patch = proto::decode_patch(std::get<op::patch_settings>(c.what).body);
-  if (!patch) return patch.error();
-  flags_by_member members = node.streams()->report_settings().members;
-  members[backend_.node_id()] = actors::flags_of(node.config().log);
-  return check_patch(*patch, members);
-}
-
-// Older members cannot read the flag, so until they are gone this node's own copy decides.
-status actor_port::spare_groups_here(proto::command& c) const {
-  const node_actors& node = backend_.actors();
-  if (!c.spares_groups || node.cluster_view()->get()->version >= proto::k_cluster_version_daily_use)
-    return {};
-  c.spares_groups = false;
-  if (!node.has_log()) return error{errc::unavailable, "this node has not opened its log yet"};
-  return node.streams()->with_state([&](const actors::stream_state& state, const auto&) {
-    return state.check_plain_cursor(c.stream, c.cursor());
-  });
-}
-
-append_item actor_port::encode(std::span<const proto::command> parts) const {
-  const proto::command& c = parts[0];
-  const auto topic =
-      c.is<proto::op::remove>() && !c.durable ? backend_.topic_of(c.stream) : std::nullopt;
-  if (!topic || topic->partitions == 1) return proto::encode_write(parts);
-  const std::string removals = proto::removals_of(c.stream, topic->partitions);
-  const proto::command all{
-      .stream = c.stream,
-      .what = proto::op::remove_topic{as_byte_span(removals), topic->partitions}};
-  return proto::encode_write({&all, 1});
-}
-
 request_id actor_port::write(std::span<proto::command> parts, net::steady_time deadline,
                              net::completion<net::append_receipt> done) {
   if (parts[0].is<proto::op::consumer>() || !parts[0].acks.empty())
@@ -167,32 +114,16 @@ request_id actor_port::write(std::span<proto::command> parts, net::steady_time d
 request_id actor_port::submit(std::span<proto::command> parts, net::steady_time deadline,
                               net::completion<net::append_receipt> done) {
   const auto id = next_id_++;
-  for (proto::command& part : parts) {
-    const bool is_partition = first_partition_of(part.stream) != part.stream;
-    part.may_create = part.may_create && backend_.settings().auto_create && !is_partition;
-    if (!is_partition || !(part.is<proto::op::create>() || (part.durable && part.durable->creates)))
-      continue;
-    return fail_later(
-        id, std::move(done),
-        net::bad_argument(fmt::format(
-            "cannot create the stream '{}': names with '~' are for the partitions of Kafka topics",
-            part.stream)));
-  }
-  if (auto* const create = std::get_if<proto::op::create>(&parts[0].what))
-    create->node_record_bytes = backend_.settings().max_record_bytes;
-  const subject_id who = parts[0].subject;
-  if ((who != k_no_subject || parts[0].forgets_refusal) && !writes_subject(parts[0])) {
-    parts[0].subject = k_no_subject;
-    parts[0].forgets_refusal = false;
-  }
-  if (const status spared = spare_groups_here(parts[0]); !spared)
-    return fail_later(id, std::move(done), make_failure(spared.code(), spared.error().detail));
-  append_item item = encode(parts);
-  const status allowed = backend_.actors().has_log() ? check_allowed(parts[0]) : status();
-  if (auto refused = allowed ? admit(id, who, item.payload.size())
-                             : make_failure(allowed.code(), allowed.error().detail)) {
-    return fail_later(id, std::move(done), std::move(*refused));
-  }
+  const subject_id who = parts[0].subject;  // the queue counts it even if the log does not
+  auto missing = missing_log();
+  auto prepared =
+      rules_.prepare_write(parts, missing ? nullptr : backend_.actors().streams().get());
+  if (!prepared)
+    return fail_later(id, std::move(done), make_failure(prepared.code(), prepared.error().detail));
+  if (missing) return fail_later(id, std::move(done), *std::move(missing));
+  append_item& item = *prepared;
+  if (auto refused = admit(id, who, item.payload.size()))
+    return fail_later(id, std::move(done), *std::move(refused));
   // Deadlines use the env's clock, as the log does, also in simulation.
   const auto now_ns = backend_.actors().env().monotonic_ns();
   const auto left = deadline - std::chrono::steady_clock::now();

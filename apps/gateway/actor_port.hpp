@@ -10,6 +10,7 @@
 
 #include "actors/messages.hpp"
 #include "actors/reads/read_scheduler.hpp"
+#include "actors/requests/request_rules.hpp"
 #include "apps/gateway/actor_backend.hpp"
 #include "apps/gateway/port_inbox.hpp"
 #include "net/backend.hpp"
@@ -89,11 +90,6 @@ private:
   };
   [[nodiscard]] std::optional<net::failure> admit(request_id id, subject_id who,
                                                   std::uint64_t bytes);
-  [[nodiscard]] bool writes_subject(const proto::command& c);
-  [[nodiscard]] status check_allowed(const proto::command& c) const;
-  [[nodiscard]] status spare_groups_here(proto::command& c) const;
-  /// Encodes a write. Turns the removal of a topic's first partition into that of all.
-  [[nodiscard]] append_item encode(std::span<const proto::command> parts) const;
 
   // Reads (actor_port_reads.cpp).
   void run_reads();
@@ -112,6 +108,7 @@ private:
   [[nodiscard]] std::optional<net::failure> missing_log() const;
 
   actor_backend& backend_;
+  actors::request_rules rules_;
   std::shared_ptr<port_inbox> inbox_;
   caf::actor companion_;
   caf::actor_companion* companion_ptr_;
@@ -125,7 +122,6 @@ private:
   std::unordered_map<request_id, open_append> appends_;
   // Of appends with a subject. Even a cancelled one stays in the queue until its outcome comes.
   std::unordered_map<request_id, queue_share> queue_shares_;
-  bool allows_subjects_ = false;  // the cluster version does
   bool watches_writer_ = false;
   bool writer_down_ = false;
 

@@ -14,23 +14,13 @@ constexpr std::uint64_t k_barrier_ns = 10'000'000'000;
 /// Owns the scheduler's questions. They need their answers even after cancel().
 constexpr request_id k_scheduler = 0;
 
-bool reads_whole_topic(const read_request& request) {
-  if (const auto* const log = request.as<log_query>()) return !topic_of_prefix(log->prefix).empty();
-  const auto* const last = request.as<last_query>();
-  return last != nullptr && !topic_of_prefix(last->prefix).empty();
-}
-
 }  // namespace
 
 request_id actor_port::read(read_request request, net::completion<read_reply> done) {
   const auto id = next_id_++;
   if (auto missing = missing_log()) return fail_later(id, std::move(done), *std::move(missing));
-  if (reads_whole_topic(request)) {  // its reader could not continue on an older node
-    const status allowed = backend_.actors().cluster_view()->require_version(
-        proto::k_cluster_version_daily_use, "reading a whole topic");
-    if (!allowed)
-      return fail_later(id, std::move(done), make_failure(allowed.code(), allowed.error().detail));
-  }
+  if (const status allowed = rules_.check_read(request); !allowed)
+    return fail_later(id, std::move(done), make_failure(allowed.code(), allowed.error().detail));
   if (const node_actors& node = backend_.actors(); !scheduler_) {
     scheduler_ = std::make_unique<actors::read_scheduler>(node.streams(), node.reader(),
                                                           *node.admission(), node.observer());

@@ -3,14 +3,14 @@
 #pragma once
 
 #include "actors/reads/read_scheduler.hpp"
-#include "actors/replica/replica.hpp"
 #include "actors/subscriptions/dispatcher.hpp"
 #include "actors/subscriptions/task_runner.hpp"
 #include "apps/sim/scheduler.hpp"
+#include "apps/sim/write_gate.hpp"
 
 namespace cairn::sim {
 
-/// Ends with the machine's process, before the replica and the reads.
+/// Ends with the machine's process, before the gate and the reads.
 class consumer_port final : public actors::log_access {
 public:
   static constexpr actors::client_token k_client = 1002;
@@ -19,9 +19,9 @@ public:
   static constexpr std::uint64_t k_write_ns = 3 * k_ns_per_s;
 
   /// `wake` must drive the replica and the reads soon, but not inside the call.
-  consumer_port(actors::replica& replica, actors::read_scheduler& reads, const scheduler& time,
+  consumer_port(write_gate& gate, actors::read_scheduler& reads, const scheduler& time,
                 std::function<void()> wake)
-      : replica_(replica), reads_(reads), time_(time), wake_(std::move(wake)) {}
+      : gate_(gate), reads_(reads), time_(time), wake_(std::move(wake)) {}
 
   request_id read(read_request request, std::function<void(actors::read_outcome)> done) override {
     open_read& open = open_reads_[++last_id_] = {std::move(done), {}};
@@ -41,8 +41,13 @@ public:
     append_item item = proto::encode_write({&c, 1});
     item.id = ++last_id_;
     item.deadline_ns = now_ns() + k_write_ns;
+    if (const status taken = gate_.submit(k_client, item); !taken) {
+      after(std::chrono::milliseconds(1), [done = std::move(done), why = taken.error()] {
+        done({.code = why.code, .detail = why.detail});
+      });
+      return;
+    }
     open_writes_[item.id] = std::move(done);
-    replica_.append(k_client, {std::move(item)});
     wake_();
   }
 
@@ -78,7 +83,7 @@ private:
     work_query looks_at;  // only if it takes any work
   };
 
-  actors::replica& replica_;
+  write_gate& gate_;
   actors::read_scheduler& reads_;
   const scheduler& time_;
   const std::function<void()> wake_;

@@ -10,6 +10,7 @@
 #include "apps/sim/consumer_port.hpp"
 #include "apps/sim/durable_log.hpp"
 #include "apps/sim/kafka_port.hpp"
+#include "apps/sim/write_gate.hpp"
 #include "storage/sim/sim_env.hpp"
 #include "storage/sim/sim_random.hpp"
 
@@ -76,6 +77,7 @@ struct machine {
   std::unique_ptr<actors::log_store> store;
   std::shared_ptr<actors::flight_recorder> recorder;  // usually null
   std::unique_ptr<actors::replica> replica;
+  std::unique_ptr<write_gate> gate;
   std::unique_ptr<actors::stream_store> streams;
   std::uint64_t streams_alarm = 0;                 // number of the latest alarm; others are ignored
   std::unique_ptr<actors::history_keeper> keeper;  // null in runs without a bucket

@@ -398,6 +398,7 @@ private:
   std::unique_ptr<recovery_drill> drill_;  // once its survivor is chosen
   mishap_counts mishaps_;
   flag_book flags_{swarm_};
+  std::uint32_t cluster_version_ = 0;  // the highest that any node has started with
   std::vector<std::unique_ptr<machine>> machines_;
   std::vector<client> clients_;
   std::map<std::uint64_t, open_call> calls_;

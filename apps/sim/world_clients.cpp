@@ -106,7 +106,8 @@ void world::attempt(std::uint64_t call, open_call& open, const sent_append& appe
              [this, index = open.machine, client = open.client, item](machine& m) {
                append_item arrived = item;
                arrived.deadline_ns = time_.now_ns() + k_ns_per_ms * swarm_.client_timeout_ms;
-               m.replica->append(client + 1, {std::move(arrived)});
+               if (const status taken = m.gate->submit(client + 1, arrived); !taken)
+                 return fail(index, "refuses a plain append: " + taken.error().detail);
                drive_soon(index);
              });
 }

@@ -263,10 +263,17 @@ void world::start(std::uint64_t index) {
   }
   m.replica =
       std::make_unique<actors::replica>(config, boot, m.random, std::move(streams->unapplied));
+  // A configuration that has the members' flags also names the newest version.
+  cluster_version_ = swarm_.flag_ms != 0 ? proto::k_cluster_version_max
+                                         : std::max(cluster_version_, config.version_assumed);
+  actors::request_rules rules(
+      {.id = std::to_string(m.node.value()), .flags = actors::flags_of(store_config(index))},
+      [this] { return cluster_version_; });
+  m.gate = std::make_unique<write_gate>(std::move(rules), *m.replica, *m.store->streams());
   m.reads = std::make_unique<actors::read_scheduler>(m.store->streams(), m.store->reader(),
                                                      m.store->admission(), m.read_observer);
   if (checker_) {  // every drive also drives the reads
-    m.consumers = std::make_unique<consumer_port>(*m.replica, *m.reads, time_,
+    m.consumers = std::make_unique<consumer_port>(*m.gate, *m.reads, time_,
                                                   [this, index] { drive_soon(index); });
   }
   if (groups_) {
@@ -316,6 +323,7 @@ void world::end(std::uint64_t index, testing::crash_keep keep) {
   m.disk.crash(keep);
   m.consumers.reset();
   m.kafka.reset();
+  m.gate.reset();
   m.reads.reset();
   m.read_alarm_ns = UINT64_MAX;
   m.repair.reset();

@@ -89,7 +89,8 @@ void world::send_as_operator(const proto::command& c) {
 void world::send_as_operator(std::uint64_t index, append_item item) {
   on_machine(index, 0, [this, index, item = std::move(item)](machine& m) mutable {
     item.deadline_ns = time_.now_ns() + k_ns_per_s;
-    m.replica->append(k_operator, {std::move(item)});
+    if (const status taken = m.gate->submit(k_operator, item); !taken)
+      note(index, "refuses an operator: code", static_cast<std::uint64_t>(taken.code()));
     drive_soon(index);
   });
 }

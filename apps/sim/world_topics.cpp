@@ -21,12 +21,9 @@ std::uint64_t stream_id_of(const model& all, const model_record& record) {
 void world::manage_topic() {
   const std::string_view name = k_topic_names[random_.below(k_topic_names.size())];
   const model::topic now = model_.topic_of(name);
-  if (now.partitions != 0 && random_.one_in(4)) {
-    const std::string removals = proto::removals_of(name, now.partitions);
-    return send_as_operator(
-        {.stream = name, .what = proto::op::remove_topic{as_byte_span(removals), now.partitions}});
-  }
-  if (now.partitions != 0 && random_.one_in(4)) {  // refused if the topic has other partitions
+  if (now.partitions != 0 && random_.one_in(4))
+    return send_as_operator({.stream = name, .what = proto::op::remove{}});
+  if (now.partitions != 0 && random_.one_in(4)) {  // refused for partition 1
     return send_as_operator(
         {.stream = partition_stream(name, random_.coin() ? 1 : 0), .what = proto::op::remove{}});
   }
@@ -52,7 +49,8 @@ void world::write_as_kafka(std::uint64_t index, const proto::command& c, std::ui
                item.id = ++m.kafka->last_id;
                item.deadline_ns = time_.now_ns() + k_ns_per_ms * swarm_.client_timeout_ms;
                m.kafka->writes[item.id] = std::move(done);
-               m.replica->append(kafka_port::k_clients, {std::move(item)});
+               if (const status taken = m.gate->submit(kafka_port::k_clients, item); !taken)
+                 return fail(index, "refuses a Kafka client: " + taken.error().detail);
                drive_soon(index);
              });
 }

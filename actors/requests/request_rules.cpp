@@ -1,0 +1,130 @@
+#include "actors/requests/request_rules.hpp"
+
+#include "actors/state/stream_state.hpp"
+#include "actors/streams/applied_streams.hpp"
+#include "proto/cluster_version.hpp"
+#include "proto/settings_codec.hpp"
+#include "proto/subscriptions.hpp"
+#include "proto/topics.hpp"
+#include "storage/base/read.hpp"
+#include "storage/base/shared_limit.hpp"
+
+#include <fmt/format.h>
+
+namespace cairn::actors {
+namespace {
+
+bool reads_whole_topic(const read_request& request) {
+  if (const auto* const log = request.as<log_query>()) return !topic_of_prefix(log->prefix).empty();
+  const auto* const last = request.as<last_query>();
+  return last != nullptr && !topic_of_prefix(last->prefix).empty();
+}
+
+// `streams` may be behind. Applying refuses a removal with the wrong number of partitions.
+append_item encode_with_partitions(std::span<const proto::command> parts,
+                                   const applied_streams& streams) {
+  const proto::command& c = parts[0];
+  if (!c.is<proto::op::remove>() || c.durable) return proto::encode_write(parts);
+  const auto topic = streams.topic_of(c.stream);
+  if (!topic || topic->partitions == 1) return proto::encode_write(parts);
+  const std::string removals = proto::removals_of(c.stream, topic->partitions);
+  const proto::command all{
+      .stream = c.stream,
+      .what = proto::op::remove_topic{as_byte_span(removals), topic->partitions}};
+  return proto::encode_write({&all, 1});
+}
+
+}  // namespace
+
+status require_version(std::uint32_t version, std::uint32_t needed, std::string_view feature) {
+  if (version >= needed) return {};
+  return error{errc::unsupported,
+               fmt::format("{} needs cluster version {}, but the cluster has version {}; 'cairn "
+                           "cluster version' shows the version that each member allows",
+                           feature, needed, version)};
+}
+
+result<append_item> request_rules::prepare_write(std::span<proto::command> parts,
+                                                 const applied_streams* streams) {
+  CAIRN_CHECK(!parts.empty(), "a write has no command");
+  for (proto::command& part : parts) {
+    const bool is_partition = first_partition_of(part.stream) != part.stream;
+    part.may_create = part.may_create && node_.auto_create && !is_partition;
+    if (is_partition && (part.is<proto::op::create>() || (part.durable && part.durable->creates))) {
+      return error{errc::invalid_argument,
+                   fmt::format("cannot create the stream '{}': names with '~' are for the "
+                               "partitions of Kafka topics",
+                               part.stream)};
+    }
+  }
+  proto::command& c = parts[0];
+  if (auto* const create = std::get_if<proto::op::create>(&c.what))
+    create->node_record_bytes = node_.max_record_bytes;
+  if ((c.subject != k_no_subject || c.forgets_refusal) &&
+      !(c.traits().has_subject && has_version(proto::k_cluster_version_safeguards))) {
+    c.subject = k_no_subject;
+    c.forgets_refusal = false;
+  }
+  if (const status spared = spare_groups_here(c, streams); !spared) return spared.error();
+  if (streams == nullptr) return append_item{};
+  if (const status known = check_features(c); !known) return known.error();
+  if (const status fits = check_flags(c, *streams); !fits) return fits.error();
+  return encode_with_partitions(parts, *streams);
+}
+
+status request_rules::check_read(const read_request& request) {
+  if (!reads_whole_topic(request)) return {};
+  return require(proto::k_cluster_version_daily_use, "reading a whole topic");
+}
+
+bool request_rules::has_version(std::uint32_t needed) {
+  if (version_ < needed) version_ = cluster_version_();
+  return version_ >= needed;
+}
+
+status request_rules::require(std::uint32_t needed, std::string_view feature) {
+  return has_version(needed) ? status() : require_version(version_, needed, feature);
+}
+
+// Older members cannot read the flag, so until they are gone this node's own copy decides.
+status request_rules::spare_groups_here(proto::command& c, const applied_streams* streams) {
+  if (!c.spares_groups || has_version(proto::k_cluster_version_daily_use)) return {};
+  c.spares_groups = false;
+  if (streams == nullptr) return error{errc::unavailable, "this node has not opened its log yet"};
+  return streams->with_state([&](const stream_state& state, const auto&) {
+    return state.check_plain_cursor(c.stream, c.cursor());
+  });
+}
+
+status request_rules::check_features(const proto::command& c) {
+  const auto* const consumer = c.as<proto::op::consumer>();
+  const std::string_view body = consumer != nullptr ? consumer->body : c.acks;
+  if (!body.empty() && !has_version(proto::k_cluster_version_daily_use)) {
+    v1::ConsumerCommand parsed;
+    if (parsed.ParseFromArray(body.data(), static_cast<int>(body.size()))) {
+      if (const std::string_view feature = proto::daily_use_in(parsed); !feature.empty())
+        return require(proto::k_cluster_version_daily_use, feature);
+    }
+  }
+  // Two fields of an append came with later kinds of commands.
+  proto::command_traits needs = c.traits();
+  if (!c.acks.empty()) needs = proto::command{.what = proto::op::consumer{}}.traits();
+  if (c.identity && c.identity->batch) needs = proto::command{.what = proto::op::kafka{}}.traits();
+  return require(needs.version, needs.feature);
+}
+
+status request_rules::check_flags(const proto::command& c, const applied_streams& streams) const {
+  if (c.is<proto::op::history>() && !node_.flags.has_bucket) {
+    return error{errc::invalid_argument,
+                 "this node has no bucket: it runs without --history-target"};
+  }
+  const auto* const sent = c.as<proto::op::patch_settings>();
+  if (sent == nullptr) return {};
+  const auto patch = proto::decode_patch(sent->body);
+  if (!patch) return patch.error();
+  flags_by_member members = streams.report_settings().members;
+  members[node_.id] = node_.flags;
+  return check_patch(*patch, members);
+}
+
+}  // namespace cairn::actors
