@@ -1,60 +1,57 @@
 #include "actors/history/bucket_leader.hpp"
 
-#include "actors/state/stream_state.hpp"
+#include "actors/history/trash_collector.hpp"
+#include "actors/streams/upkeep/budget.hpp"
 #include "storage/base/planted_bug.hpp"
 
 namespace cairn::actors {
 namespace {
 
 constexpr std::uint64_t k_tidy_retry_ns = 600'000'000'000;
-constexpr std::uint64_t k_upload_rest_ns_max = 5'000'000'000;
 constexpr std::uint64_t k_readers_look_ns = 100'000'000;
 /// After that many failed PUTs, a job makes way for others, which may free space in the bucket.
 constexpr int k_upload_attempts_max = 20;
 constexpr int k_rewrite_attempts_max = 3;
 constexpr std::uint64_t k_search_steps_per_job = 16;
+/// No limit, because each step of a scan costs a request to the bucket.
+constexpr std::uint64_t k_pack_step_bytes = UINT64_MAX;
 
 pack_span span_of(const v1::PackRow& pack) {
   return {pack.begin(), pack.end()};
 }
 
 // The stream_store shows readers a new pack a moment after the state has it.
-bool readers_use_old_packs(const applied_streams& streams) {
-  const auto shown = streams.tables()->history;
-  return streams.with_state([&](const stream_state& state, const auto&) {
-    return std::ranges::any_of(shown->packs, [&](const auto& pack) {
-      const auto now = state.history().packs().find(pack->info.begin);
-      return pack->info.number != k_pack_token_bit &&
-             (now == state.history().packs().end() || now->second->token() != pack->info.number);
-    });
+bool readers_use_old_packs(const stream_state& state,
+                           const std::shared_ptr<const run_tables>& shown) {
+  return std::ranges::any_of(shown->history->packs, [&](const auto& pack) {
+    const auto now = state.history().packs().find(pack->info.begin);
+    return pack->info.number != k_pack_token_bit &&
+           (now == state.history().packs().end() || now->second->token() != pack->info.number);
   });
+}
+
+/// True if the `lost` pack can have had this foreign run. It then begins after the run, so that
+/// none out of order fits. A log that has gone another way has other records there, but at other
+/// times.
+bool take_place_in(v1::PackRow& lost, const storage::run& r) {
+  const bool fits = r.position >= lost.begin() && r.position + r.count <= lost.end() &&
+                    r.time_ms >= lost.first_ms() && r.time_ms <= lost.last_ms();
+  if (fits) lost.set_begin(r.position + r.count);
+  return fits;
 }
 
 }  // namespace
 
-bucket_leader::bucket_leader(storage::env& env, const applied_streams& streams,
-                             const stream_reader& reader, pack_reader& packs, owned_bucket& bucket,
-                             const pack_confirmer& confirmer)
-    : env_(env),
-      streams_(streams),
-      reader_(reader),
-      packs_(packs),
-      bucket_(bucket),
-      confirmer_(confirmer),
-      settings_(streams.settings()),
-      sweep_(std::in_place, settings_, streams_, packs_) {}
-
-bucket_leader::maybe_command bucket_leader::lead(const history_facts& now, history_effects& out) {
+maybe_command bucket_leader::lead(const history_facts& now, history_effects& out) {
   has_more_ = false;
-  if (std::exchange(settings_, now.settings) != now.settings)
-    sweep_.emplace(settings_, streams_, packs_);
+  if (std::exchange(settings_, now.settings) != now.settings) sweep_.emplace(node_, settings_);
   if (!now.head.takes_over()) adopted_to_ = 0;
   if (job_ && job_->row.token() != now.head.open_token()) job_ended(now, out);
   // Also without work, so that a wrong setting shows at once, not when the first records are old.
   tenure_.watch(now.head, now.has_catalogs() ? bucket_interval_ms(settings_) : 0);
   // Whoever hears that no pack is missing any more must be able to read.
   if (now.head.findings().missing_packs() != 0 && tenure_.found().missing.empty() &&
-      readers_use_old_packs(streams_)) {
+      node_.streams->with_state(readers_use_old_packs)) {
     out.due_ns = std::min(out.due_ns, now_ns() + k_readers_look_ns);
     return std::nullopt;
   }
@@ -67,20 +64,21 @@ bucket_leader::maybe_command bucket_leader::lead(const history_facts& now, histo
   return command;
 }
 
-bucket_leader::maybe_command bucket_leader::step(const history_facts& now, history_effects& out) {
+maybe_command bucket_leader::step(const history_facts& now, history_effects& out) {
   if (job_ && must_yield(*job_)) job_.reset();
   if (!job_ && now.head.open_token() != 0) {
     v1::HistoryCommand cancel;
     cancel.mutable_begin()->set_last_job(now.head.last_job());
     return cancel;
   }
-  if (maybe_command deleted = trash_.collect(settings_)) {  // first, because the bucket may be full
+  // First, because the bucket may be full.
+  if (maybe_command deleted = collect_trash(node_, tenure_, settings_, deleting_)) {
     warn_of_versions(now, out);
     return deleted;
   }
   if (!job_) return choose_job(now);
   // An expired pack must not wait for the pause after another job's failure.
-  if (job_->failures > 0 && !chore_of(job_->kind).is_due(now_ns())) return std::nullopt;
+  if (job_->failures > 0 && !backoff_of(job_->kind).is_due(now_ns())) return std::nullopt;
   return advance_job(now, *job_, out);
 }
 
@@ -113,7 +111,7 @@ void bucket_leader::job_ended(const history_facts& now, history_effects& out) {
 
 void bucket_leader::warn_of_versions(const history_facts& now, history_effects& out) {
   if (now.settings.erase_within_ms == 0 || std::exchange(asked_for_versions_, true) ||
-      !bucket_.objects().keeps_versions())
+      !node_.bucket.objects().keeps_versions())
     return;
   out.warnings.emplace_back(
       "the bucket keeps old versions of deleted packs, so their records are not erased. Remove "
@@ -127,23 +125,22 @@ std::string bucket_leader::bucket_trouble() const {
   const std::vector<pack_row>& missing = tenure_.found().missing;
   // Nobody should give up records that another cluster, or this node, still has.
   if (tenure_.is_contested() || (!tenure_.is_current() && !text.empty()) ||
-      (!missing.empty() && missing.front()->begin() >= streams_.tables()->local_from))
+      (!missing.empty() && missing.front()->begin() >= node_.local_from()))
     return text;
-  const std::string& advice = losses_.trouble().empty() ? holes_.trouble() : losses_.trouble();
+  const std::string& advice = losses_.trouble();
   return text + (text.empty() || advice.empty() ? "" : "; ") + advice;
 }
 
 std::string bucket_leader::job_trouble() const {
-  for (const std::string* const one :
-       {&uploads_.trouble, &cataloguing_.trouble, &trash_.trouble(), &tidying_.trouble}) {
-    if (!one->empty()) return *one;
+  for (const backoff* const one : {&uploads_, &cataloguing_, &deleting_, &tidying_}) {
+    if (!one->trouble.empty()) return one->trouble;
   }
   return sweep_->trouble();
 }
 
 // --- choosing a job ------------------------------------------------------------------------------
 
-bucket_leader::maybe_command bucket_leader::choose_job(const history_facts& now) {
+maybe_command bucket_leader::choose_job(const history_facts& now) {
   CAIRN_CHECK(!job_ && now.head.open_token() == 0, "a job cannot begin");
   if (now.has_expired_packs && tenure_.may_drop()) return tidy(now);  // needs no PUT
   // The look keeps the job's number above those in the bucket.
@@ -157,7 +154,7 @@ bucket_leader::maybe_command bucket_leader::choose_job(const history_facts& now)
   if (!tenure_.may_write()) return std::nullopt;
   // A sweep gets a step between two uploads, or a busy cluster would never erase.
   const bool uploads = now.upload && uploads_.is_due(now_ns()) && confirmer_.trouble().empty() &&
-                       !tenure_.needs_catalog() && streams_.tables()->local_from <= now.packs_end;
+                       !tenure_.needs_catalog() && node_.local_from() <= now.packs_end;
   if (!uploads || !swept_last_) {
     swept_last_ = true;
     if (maybe_command swept = sweep(now)) return swept;
@@ -167,9 +164,9 @@ bucket_leader::maybe_command bucket_leader::choose_job(const history_facts& now)
   return begin_job(now, job_kind::upload, *now.upload);
 }
 
-bucket_leader::maybe_command bucket_leader::finish_takeover(const history_facts& now) {
+maybe_command bucket_leader::finish_takeover(const history_facts& now) {
   for (const pack_row& pack : tenure_.found().missing) {
-    const bool is_here = pack->begin() >= streams_.tables()->local_from;
+    const bool is_here = pack->begin() >= node_.local_from();
     if (pack->begin() < adopted_to_ || (!is_here && tenure_.successors_of(*pack).empty())) continue;
     if (!uploads_.is_due(now_ns())) return std::nullopt;
     return begin_job(now, is_here ? job_kind::upload : job_kind::adopt, span_of(*pack));
@@ -178,10 +175,10 @@ bucket_leader::maybe_command bucket_leader::finish_takeover(const history_facts&
   return std::nullopt;
 }
 
-bucket_leader::maybe_command bucket_leader::mend_losses(const history_facts& now) {
+maybe_command bucket_leader::mend_losses(const history_facts& now) {
   std::vector<pack_row> missing = tenure_.found().missing;
   pack_row still_here = confirmer_.lost();
-  const std::uint64_t local_from = streams_.tables()->local_from;
+  const std::uint64_t local_from = node_.local_from();
   for (; tenure_.may_write() && !missing.empty() && missing.back()->begin() >= local_from;
        missing.pop_back())
     still_here = missing.back();
@@ -190,19 +187,16 @@ bucket_leader::maybe_command bucket_leader::mend_losses(const history_facts& now
   if (!still_here && !now.upload) uploads_.trouble.clear();
   if (!tenure_.may_drop() || tenure_.is_contested()) return std::nullopt;
 
-  const loss_watch::step searched = losses_.advance(missing);
+  search_step searched = losses_.advance(missing, now.head);
   has_more_ |= searched.has_more;
-  if (searched.unneeded) return begin_job(now, job_kind::give_up, *searched.unneeded);
-  if (!missing.empty()) return std::nullopt;
-  hole_watch::step checked = holes_.advance(now.head);
-  has_more_ |= checked.has_more;
-  return std::move(checked.report);
+  if (searched.job) return begin_job(now, job_kind::give_up, *searched.job);
+  return std::move(searched.report);
 }
 
-bucket_leader::maybe_command bucket_leader::sweep(const history_facts& now) {
-  pack_sweep::step swept = sweep_->advance(env_.now_ms(), now_ns());
+maybe_command bucket_leader::sweep(const history_facts& now) {
+  search_step swept = sweep_->advance(node_.env.now_ms(), now_ns());
   has_more_ |= swept.has_more;
-  if (swept.rewrite) return begin_job(now, job_kind::sweep, *swept.rewrite);
+  if (swept.job) return begin_job(now, job_kind::sweep, *swept.job);
   if (swept.report && now.has_catalogs() && !has_no_other_packs()) {
     swept.report->mutable_swept()->clear_erased_index();
     swept.report->mutable_swept()->clear_erased_position();
@@ -215,23 +209,24 @@ bool bucket_leader::has_no_other_packs() {
   if (!tenure_.look(bucket_tenure::scope::all_objects) || !tenure_.may_write()) return false;
   const bucket_difference& found = tenure_.found();
   return found.returned.empty() && std::ranges::all_of(found.unknown, is_catalog) &&
-         streams_.with_state([](const stream_state& state, const auto&) {
-           return std::ranges::none_of(state.history().trash(), [](const auto& row) {
+         node_.history([](const history_table& history) {
+           return std::ranges::none_of(history.trash(), [](const auto& row) {
              return row.second.token() == 0 && !row.second.deleted();
            });
          });
 }
 
-bucket_leader::maybe_command bucket_leader::tidy(const history_facts& now) {
+maybe_command bucket_leader::tidy(const history_facts& now) {
   const std::pair version(now.head.last_commit(), now.applied.first_position);
   if (!now.has_expired_packs && (version == tidy_at_ || now_ns() < tidy_retry_ns_))
     return std::nullopt;
-  if (const auto chosen = choose_packs(packs_in(now.has_expired_packs ? 0 : tidy_from_, UINT64_MAX),
-                                       now.dead_below, now.applied.first_position, now.pack))
+  if (const auto chosen =
+          choose_packs(node_.packs_in(now.has_expired_packs ? 0 : tidy_from_, UINT64_MAX),
+                       now.dead_below, now.applied.first_position, now.pack))
     return begin_job(
         now, chosen->second <= now.dead_below.value() ? job_kind::expire : job_kind::tidy, *chosen);
   if (std::exchange(tidy_from_, 0) != 0) {
-    tidy_retry_ns_ = now_ns() + chore::k_pause_ns_max;
+    tidy_retry_ns_ = now_ns() + backoff::k_pause_ns_max;
     return std::nullopt;
   }
   tidy_at_ = version;
@@ -241,12 +236,12 @@ bucket_leader::maybe_command bucket_leader::tidy(const history_facts& now) {
 
 // --- running it ----------------------------------------------------------------------------------
 
-bucket_leader::maybe_command bucket_leader::begin_job(const history_facts& now, job_kind kind,
-                                                      pack_span positions) {
+maybe_command bucket_leader::begin_job(const history_facts& now, job_kind kind,
+                                       pack_span positions) {
   if (!now.has_catalogs() && !tenure_.look(bucket_tenure::scope::catalogs)) return std::nullopt;
   own_job& job = job_.emplace(own_job{kind});
   job.row.set_job(kind == job_kind::catalog ? tenure_.catalog_job() : now.head.last_job() + 1);
-  job.row.set_token(env_.random_u64() >> 2U | k_pack_token_bit);
+  job.row.set_token(node_.env.random_u64() >> 2U | k_pack_token_bit);
   job.row.set_begin(positions.first);
   job.row.set_end(positions.second);
   job.row.set_spared(now.has_catalogs() && positions.second <= now.applied.first_position.value());
@@ -257,8 +252,8 @@ bucket_leader::maybe_command bucket_leader::begin_job(const history_facts& now, 
   return c;
 }
 
-bucket_leader::maybe_command bucket_leader::advance_job(const history_facts& now, own_job& job,
-                                                        history_effects& out) {
+maybe_command bucket_leader::advance_job(const history_facts& now, own_job& job,
+                                         history_effects& out) {
   if (job.verified) return job.commit;
   if (!job.commit) {
     const std::uint64_t begun_ns = now_ns();
@@ -269,14 +264,14 @@ bucket_leader::maybe_command bucket_leader::advance_job(const history_facts& now
     }
     job.build_ns = now_ns() - begun_ns;
   }
-  chore& own = chore_of(job.kind);
+  backoff& own = backoff_of(job.kind);
   status sent;
   if (!job.bytes.empty() || !now.has_catalogs()) {
     if (job.kind != job_kind::catalog)
       tenure_.look(bucket_tenure::scope::catalogs);  // a job can take minutes
     if (!tenure_.is_current() || must_yield(job)) return std::nullopt;
     if (job.kind != job_kind::catalog) tenure_.renew_owner();
-    if (!job.bytes.empty()) sent = bucket_.upload(open_name(now.head), job.bytes);
+    if (!job.bytes.empty()) sent = node_.bucket.upload(open_name(now.head), job.bytes);
   }
   if (!own.settle(now_ns(), job.kind == job_kind::catalog ? "upload a catalog" : "upload a pack",
                   sent)) {
@@ -285,54 +280,61 @@ bucket_leader::maybe_command bucket_leader::advance_job(const history_facts& now
   }
   job.verified = true;
   if (planted(79) && job.kind != job_kind::upload && !job.bytes.empty()) {
-    for (const pack_row& old : packs_in(job.row.begin(), job.row.end()))
-      static_cast<void>(bucket_.objects().remove(name_of(*old)));
+    for (const pack_row& old : node_.packs_in(job.row.begin(), job.row.end()))
+      static_cast<void>(node_.bucket.objects().remove(name_of(*old)));
   }
   // Building keeps a core busy, so it gets a tenth of the time, unless the disk needs the room.
   if (job.kind == job_kind::upload && !now.is_crowded)
-    own.at_ns = now_ns() + std::min(9 * job.build_ns, k_upload_rest_ns_max);
+    own.at_ns = now_ns() + std::min(rest_after(pace::compress, job.build_ns), k_rest_ns_max);
   return job.commit;
 }
 
 status bucket_leader::build(const history_facts& now, own_job& job, history_effects& out) {
+  CAIRN_CHECK(job.row.token() == now.head.open_token(), "job {} is not open", job.row.job());
   if (job.kind == job_kind::catalog) {
-    built_catalog built = catalogs_.build(now.head, bucket_.cluster_id());
-    *job.commit.emplace().mutable_catalog() = std::move(built.row);
-    job.bytes = std::move(built.bytes);
+    job.bytes = catalogs_.build(now.head, *job.commit.emplace().mutable_catalog());
     return {};
   }
-  pack_builder builder(job.row, streams_, reader_);
+  rewriter to(job.row.token(), job.row.begin());
   const bool uploads = job.kind == job_kind::upload;
   const bool adopts = job.kind == job_kind::adopt;
-  if (status added = uploads ? builder.add_own() : add_packs(now, job, builder); !added) {
-    if (uploads && added.code() != errc::unavailable) out.damaged = builder.failed_at();
+  if (uploads) {
+    live_scan scan(*node_.streams, job.row.begin(), job.row.end(), node_.log.get());
+    if (status added = to.add(scan); !added) {
+      if (added.code() != errc::unavailable) out.damaged = record_offset(scan.position());
+      return added;
+    }
+    // Checked last, because it may rise meanwhile, and the scan skips silently.
+    if (node_.local_from() > job.row.begin())
+      return error{errc::unavailable, "this node does not have those records"};
+  } else if (status added = add_packs(now, job, to); !added) {
     return added;
   }
-  built_pack built = builder.finish();
-  if (adopts && built.bytes.empty()) return error{errc::not_found, {}};
+  job.bytes = to.finish(job.row);
+  if (adopts && job.bytes.empty()) return error{errc::not_found, {}};
   v1::HistoryCommand::Commit& c = *job.commit.emplace().mutable_commit();
-  *c.mutable_pack() = std::move(built.row);
+  *c.mutable_pack() = job.row;
   c.set_open_bytes(now.head.open_bytes());
   c.set_repairs(now.has_catalogs() && (uploads || adopts) && job.row.begin() < now.packs_end);
   c.set_may_have_holes(adopts);
-  job.bytes = std::move(built.bytes);
   return {};
 }
 
-status bucket_leader::add_packs(const history_facts& now, const own_job& job, pack_builder& to) {
+status bucket_leader::add_packs(const history_facts& now, const own_job& job, rewriter& to) {
   if (job.kind == job_kind::give_up) return {};
-  const std::vector<pack_row> own = packs_in(job.row.begin(), job.row.end());
+  const std::vector<pack_row> own = node_.packs_in(job.row.begin(), job.row.end());
   CAIRN_CHECK(!own.empty(), "no pack has position {}", job.row.begin());
   if (own.front()->begin() != job.row.begin() || own.back()->end() != job.row.end())
     return error{errc::unavailable, "another leader has changed the packs"};
-  const v1::PackRow* const lost = job.kind == job_kind::adopt ? own.front().get() : nullptr;
-  for (const pack_row& pack : lost != nullptr ? tenure_.successors_of(*lost) : own) {
+  const bool adopts = job.kind == job_kind::adopt;
+  v1::PackRow lost = *own.front();
+  for (const pack_row& pack : adopts ? tenure_.successors_of(lost) : own) {
     if (pack->end() <= now.dead_below.value()) continue;
-    const auto file = packs_.open(*pack);
-    status added = to.add_pack(*file, lost);
-    packs_.used(file, added);
+    live_scan scan = node_.scan_of(*pack);
+    if (adopts) scan.keep_only([&lost](const storage::run& r) { return take_place_in(lost, r); });
+    status added = to.add(scan, k_pack_step_bytes);
     // The other cluster may have deleted it after its last catalog.
-    if (!added && (lost == nullptr || added.code() != errc::not_found)) return added;
+    if (!added && (!adopts || added.code() != errc::not_found)) return added;
   }
   return {};
 }
@@ -354,10 +356,10 @@ void bucket_leader::upload_failed(const history_facts& now, own_job& job, const 
 // A rewrite that cannot read its packs must not keep uploads waiting.
 void bucket_leader::abandon(const own_job& job, const error& why) {
   if (job.kind == job_kind::upload) {
-    uploads_.settle(now_ns(), "read local records for an upload", why);
-    if (streams_.tables()->local_from <= job.row.begin()) return;  // a repair will help
+    uploads_.fail(now_ns(), "read local records for an upload", why);
+    if (node_.local_from() <= job.row.begin()) return;  // a repair will help
   } else if (job.kind == job_kind::adopt && why.code != errc::not_found) {
-    uploads_.settle(now_ns(), "rebuild a missing pack", why);
+    uploads_.fail(now_ns(), "rebuild a missing pack", why);
     if (why.code == errc::corruption)
       uploads_.trouble += ". To go on without that object, delete it";
     return;
@@ -372,20 +374,15 @@ void bucket_leader::abandon(const own_job& job, const error& why) {
     tidy_from_ = 0;
     tidying_.trouble = "cannot merge packs: " + why.detail;
     tidy_retry_ns_ =
-        now_ns() + (why.code == errc::unavailable ? chore::k_pause_ns_max : k_tidy_retry_ns);
+        now_ns() + (why.code == errc::unavailable ? backoff::k_pause_ns_max : k_tidy_retry_ns);
   }
   job_.reset();
   has_more_ = true;
 }
 
-chore& bucket_leader::chore_of(job_kind kind) {
+backoff& bucket_leader::backoff_of(job_kind kind) {
   if (kind == job_kind::catalog) return cataloguing_;
   return kind == job_kind::upload || kind == job_kind::adopt ? uploads_ : tidying_;
-}
-
-std::vector<pack_row> bucket_leader::packs_in(std::uint64_t begin, std::uint64_t end) const {
-  return streams_.with_state(
-      [&](const stream_state& state, const auto&) { return state.history().packs_in(begin, end); });
 }
 
 }  // namespace cairn::actors

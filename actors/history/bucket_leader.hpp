@@ -3,11 +3,10 @@
 #pragma once
 
 #include "actors/history/catalog_writer.hpp"
-#include "actors/history/hole_watch.hpp"
 #include "actors/history/loss_watch.hpp"
 #include "actors/history/pack_confirmer.hpp"
 #include "actors/history/pack_sweep.hpp"
-#include "actors/history/trash_collector.hpp"
+#include "actors/streams/live/rewriter.hpp"
 
 namespace cairn::actors {
 
@@ -41,11 +40,9 @@ struct history_effects {
 /// durable.
 class bucket_leader {
 public:
-  using maybe_command = std::optional<v1::HistoryCommand>;
-
-  /// The references must outlive this.
-  bucket_leader(storage::env& env, const applied_streams& streams, const stream_reader& reader,
-                pack_reader& packs, owned_bucket& bucket, const pack_confirmer& confirmer);
+  /// `confirmer` must outlive this.
+  bucket_leader(history_context& node, const pack_confirmer& confirmer)
+      : node_(node), confirmer_(confirmer) {}
 
   /// Does up to about one pack's worth of work. Adds events, warnings and damage to `out`, and may
   /// lower its `due_ns`. @pre the last command has ended.
@@ -99,26 +96,19 @@ private:
   [[nodiscard]] maybe_command advance_job(const history_facts& now, own_job& job,
                                           history_effects& out);
   [[nodiscard]] status build(const history_facts& now, own_job& job, history_effects& out);
-  [[nodiscard]] status add_packs(const history_facts& now, const own_job& job, pack_builder& to);
+  [[nodiscard]] status add_packs(const history_facts& now, const own_job& job, rewriter& to);
   void upload_failed(const history_facts& now, own_job& job, const error& why);
   void abandon(const own_job& job, const error& why);
-  [[nodiscard]] chore& chore_of(job_kind kind);
-  [[nodiscard]] std::vector<pack_row> packs_in(std::uint64_t begin, std::uint64_t end) const;
-  [[nodiscard]] std::uint64_t now_ns() const { return env_.monotonic_ns(); }
+  [[nodiscard]] backoff& backoff_of(job_kind kind);
+  [[nodiscard]] std::uint64_t now_ns() const { return node_.now_ns(); }
 
-  storage::env& env_;
-  const applied_streams& streams_;
-  const stream_reader& reader_;
-  pack_reader& packs_;
-  owned_bucket& bucket_;
+  history_context& node_;
   const pack_confirmer& confirmer_;
-  bucket_tenure tenure_{env_, bucket_, streams_};
-  catalog_writer catalogs_{env_, streams_, tenure_};
-  trash_collector trash_{env_, streams_, bucket_, tenure_};
-  loss_watch losses_{env_, streams_, reader_, packs_};
-  hole_watch holes_{env_, streams_, reader_, packs_};
-  cluster_settings settings_;
-  std::optional<pack_sweep> sweep_;  // with settings_; never empty
+  bucket_tenure tenure_{node_};
+  catalog_writer catalogs_{node_, tenure_};
+  loss_watch losses_{node_};
+  cluster_settings settings_ = node_.streams->settings();
+  std::optional<pack_sweep> sweep_{std::in_place, node_, settings_};  // with settings_; never empty
 
   std::optional<own_job> job_;
   bool has_more_ = false;
@@ -130,9 +120,10 @@ private:
   std::uint64_t tidy_retry_ns_ = 0;
   // The last commit and first position at which choose_packs() has found nothing.
   std::pair<std::uint64_t, record_offset> tidy_at_;
-  chore cataloguing_;
-  chore uploads_;
-  chore tidying_;
+  backoff cataloguing_;
+  backoff uploads_;
+  backoff tidying_;
+  backoff deleting_;
 };
 
 }  // namespace cairn::actors

@@ -1,7 +1,6 @@
 #include "actors/history/bucket_tenure.hpp"
 
 #include "actors/history/catalog.hpp"
-#include "actors/state/stream_state.hpp"
 #include "storage/base/planted_bug.hpp"
 
 #include <ranges>
@@ -77,7 +76,7 @@ bool bucket_tenure::look(scope at) {
   const std::uint64_t stated_ms = head_.catalog().interval_ms();
   std::uint64_t pause_ns =
       std::min(interval_ms_, stated_ms == 0 ? interval_ms_ : stated_ms) * k_tenure_ms_ns;
-  if (looks_in_trouble_ == 1) pause_ns = std::min(pause_ns, chore::k_pause_ns_min);
+  if (looks_in_trouble_ == 1) pause_ns = std::min(pause_ns, backoff::k_pause_ns_min);
   looking_.at_ns = std::min(looking_.at_ns, now_ns() + pause_ns);
   if (looked) look_at_ns_ = begun_ns + pause_ns;
   if (wait_until_ns_ > begun_ns) look_at_ns_ = std::min(look_at_ns_, wait_until_ns_);
@@ -86,17 +85,16 @@ bool bucket_tenure::look(scope at) {
 
 status bucket_tenure::try_to_look(scope at) {
   const std::uint64_t begun_ns = now_ns();
-  if (auto opened = bucket_.open(); !opened) return opened;
+  if (auto opened = node_.bucket.open(); !opened) return opened;
   // Otherwise a missing directory is a missing mount.
-  const bool may_create = streams_.with_state([this](const stream_state& state, const auto&) {
-    const history_table& history = state.history();
+  const bool may_create = node_.history([this](const history_table& history) {
     return (history.head().takes_over() && !inherits_takeover_) ||
            (!history.object_after(0) && history.packs_in_trash() == 0);
   });
-  if (auto made = may_create ? bucket_.objects().create() : status(); !made) return made;
-  if (interval_ms_ == 0) return bucket_.check_without_catalogs();
+  if (auto made = may_create ? node_.bucket.objects().create() : status(); !made) return made;
+  if (interval_ms_ == 0) return node_.bucket.check_without_catalogs();
 
-  const auto owner = bucket_.read_owner();
+  const auto owner = node_.bucket.read_owner();
   if (!owner) return owner.error();
   if (auto listed = list(owner->empty() ? scope::all_objects : at); !listed) return listed;
   if (auto read = read_foreign(); !read) return read;
@@ -109,7 +107,7 @@ status bucket_tenure::try_to_look(scope at) {
   follow_takeover(begun_ns);
   has_tried_takeover_ = takeover_ || (has_tried_takeover_ && owner->empty());
 
-  status owned = owner->empty() ? status() : bucket_.judge(*owner);
+  status owned = owner->empty() ? status() : node_.bucket.judge(*owner);
   has_other_owner_ = !owned;
   if (owned) owned = check_place(owner->empty(), may_lag);
   if (owned && owner->empty()) owned = claim();
@@ -125,13 +123,10 @@ status bucket_tenure::try_to_look(scope at) {
 // would_block: a job has begun or ended meanwhile.
 status bucket_tenure::list(scope at) {
   const bool all = at == scope::all_objects;
-  const v1::HistoryRow before = streams_.with_state(
-      [](const stream_state& state, const auto&) { return state.history().head(); });
-  const auto listed = bucket_.objects().list(all ? "" : k_catalog_prefix);
+  const v1::HistoryRow before = node_.history(&history_table::head);
+  const auto listed = node_.bucket.objects().list(all ? "" : k_catalog_prefix);
   if (!listed) return listed.error();
-  const known_objects known = streams_.with_state([all](const stream_state& state, const auto&) {
-    return known_objects(state.history(), all);
-  });
+  const auto known = node_.history([all](const auto& table) { return known_objects(table, all); });
   if (!have_same_jobs(before, known.head)) return error{errc::would_block, {}};
   bucket_difference now = compare(known, *listed);
   head_ = known.head;
@@ -162,7 +157,7 @@ status bucket_tenure::read_foreign() {
   });
   for (const std::string& name : found_.foreign) {
     if (foreign_.contains(name)) continue;
-    auto catalog = read_catalog(bucket_.objects(), name);
+    auto catalog = read_catalog(node_.bucket.objects(), name);
     if (!catalog && catalog.code() != errc::corruption) return catalog.error();
     if (catalog) catalog->clear_streams();
     foreign_[name] = catalog ? *catalog : v1::Catalog();
@@ -198,27 +193,26 @@ status bucket_tenure::check_place(bool lacks_owner, bool may_lag) const {
   const bool lacks_catalog = std::ranges::none_of(found_.catalogs, is_recent);
   const bool is_suspect = lacks_catalog && ((head_.has_catalog() && !may_lag) ||
                                             (lacks_owner && !found_.has_known_pack));
+  if (!is_suspect) return {};
   // An emptied bucket lacks the trash too, but has no older catalog.
-  const auto lacks_trash = [this](const stream_state& state, const auto&) {
-    return !found_.catalogs.empty() && !found_.has_known_pack &&
-           state.history().packs_in_trash() > 0;
-  };
-  if (!is_suspect || (found_.missing.empty() && !streams_.with_state(lacks_trash))) return {};
+  const bool lacks_trash = !found_.catalogs.empty() && !found_.has_known_pack &&
+                           node_.history(&history_table::packs_in_trash) > 0;
+  if (found_.missing.empty() && !lacks_trash) return {};
   return error{
       errc::locked,
       fmt::format(
           "{} and some packs are missing. Check --history-target. If it is right, "
           "see 'A lost pack' in history.md, or run 'cairn history takeover' to upload there",
-          bucket_.objects().describe(lacks_owner ? k_owner_name : name_of(head_.catalog())))};
+          node_.bucket.objects().describe(lacks_owner ? k_owner_name : name_of(head_.catalog())))};
 }
 
 // For a bucket without `owner`. locked: this leader may not write yet.
 status bucket_tenure::claim() {
-  const std::string name = bucket_.objects().describe(k_owner_name);
+  const std::string name = node_.bucket.objects().describe(k_owner_name);
   const bool is_empty = found_.catalogs.empty() && !found_.has_known_pack;
   const bool has_lost = has_tried_takeover_ && is_contested();
   if (!takeover_ && (is_empty || (has_waited_ && (has_lost || !is_contested()))))
-    return bucket_.write_owner();
+    return node_.bucket.write_owner();
   if (!takeover_ && !has_lost) command_.emplace().mutable_takeover();
   return error{errc::locked, name + " is missing"};
 }
@@ -251,7 +245,7 @@ status bucket_tenure::judge_foreign() {
     if (name < *answered.begin()) continue;
     // If this cluster has deleted packs, the other one needs that catalog to rebuild them.
     if (!found_.catalogs.contains(name) || job_of(name) <= head_.settled_job()) continue;
-    if (auto removed = bucket_.objects().remove(name); !removed) return removed;
+    if (auto removed = node_.bucket.objects().remove(name); !removed) return removed;
   }
   return {};
 }
@@ -267,7 +261,7 @@ std::string bucket_tenure::about_foreign() const {
       "{} is a foreign catalog: a cluster with another log has written there, such as a copy of "
       "this one, its original, or the one before a recovery. If that cluster is gone for good, run "
       "'cairn history takeover'",
-      bucket_.objects().describe(*found_.foreign.rbegin()));
+      node_.bucket.objects().describe(*found_.foreign.rbegin()));
 }
 
 std::string bucket_tenure::trouble() const {
@@ -276,7 +270,7 @@ std::string bucket_tenure::trouble() const {
   if (has_taken_over() && !found_.missing.empty() && !damaged_one(foreign_).empty()) {
     return fmt::format(
         "the takeover cannot rebuild the missing packs: {} is damaged. Put it back, or delete it",
-        bucket_.objects().describe(damaged_one(foreign_)));
+        node_.bucket.objects().describe(damaged_one(foreign_)));
   }
   const std::string prefix = takeover_ ? "a takeover is running; until it ends, " : "";
   if (!obstacle_.empty()) return prefix + "cannot use the bucket: " + obstacle_;
@@ -331,7 +325,7 @@ void bucket_tenure::catalog_was_refused() {
 // If this fails, the next job tries again. It must not stop this one: the bucket may be full, or
 // limit the versions of an object.
 void bucket_tenure::renew_owner() {
-  if (has_waited_ && obstacle_.empty()) static_cast<void>(bucket_.write_owner());
+  if (has_waited_ && obstacle_.empty()) static_cast<void>(node_.bucket.write_owner());
 }
 
 // --- taking over ---------------------------------------------------------------------------------
@@ -344,7 +338,7 @@ std::vector<pack_row> bucket_tenure::successors_of(const v1::PackRow& missing) c
   for (const auto& [name, catalog] : std::views::reverse(foreign_)) {
     // Disks from before the first catalog begin a new lineage, but keep the id.
     const bool is_related = catalog.lineage().token() == head_.lineage().token();
-    if (!is_related && catalog.cluster_id() != bucket_.cluster_id()) continue;
+    if (!is_related && catalog.cluster_id() != node_.bucket.cluster_id()) continue;
     const std::uint64_t shift =
         is_related ? head_.lineage().bytes() - catalog.lineage().bytes() : 0;
     std::vector<pack_row> found;
@@ -364,7 +358,7 @@ std::vector<pack_row> bucket_tenure::successors_of(const v1::PackRow& missing) c
 void bucket_tenure::end_takeover() {
   if (!found_.missing.empty() && !damaged_one(foreign_).empty()) return;
   if (!look(scope::catalogs) || !has_taken_over()) return;
-  is_current_ = looking_.settle(now_ns(), "take the bucket over", bucket_.write_owner());
+  is_current_ = looking_.settle(now_ns(), "take the bucket over", node_.bucket.write_owner());
   look_again();
   if (!is_current_) return;
   v1::HistoryCommand::TakeoverEnded& c = *command_.emplace().mutable_takeover_ended();

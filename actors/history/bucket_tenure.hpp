@@ -14,8 +14,7 @@
 #pragma once
 
 #include "actors/history/bucket_listing.hpp"
-#include "actors/history/chore.hpp"
-#include "actors/history/owned_bucket.hpp"
+#include "actors/history/history_context.hpp"
 
 namespace cairn::actors {
 
@@ -28,9 +27,7 @@ class bucket_tenure {
 public:
   enum class scope : std::uint8_t { catalogs, all_objects };
 
-  /// The references must outlive this.
-  bucket_tenure(storage::env& env, owned_bucket& bucket, const applied_streams& streams)
-      : env_(env), bucket_(bucket), streams_(streams) {}
+  explicit bucket_tenure(history_context& node) : node_(node) {}
 
   /// Call it first in each step. Looks if that is due. An interval of 0 stands for a cluster
   /// version without catalogs, where `owner` alone decides.
@@ -38,9 +35,7 @@ public:
   /// Reads `owner` and lists the bucket. False: that has failed, now or a moment ago.
   bool look(scope at);
   /// What the log should learn from the last look. A later look repeats it if necessary.
-  [[nodiscard]] std::optional<v1::HistoryCommand> take_command() {
-    return std::exchange(command_, std::nullopt);
-  }
+  [[nodiscard]] maybe_command take_command() { return std::exchange(command_, std::nullopt); }
   [[nodiscard]] std::uint64_t due_ns() const;
 
   // As of the last look.
@@ -100,13 +95,11 @@ private:
   [[nodiscard]] status judge_foreign();
   [[nodiscard]] std::string about_foreign() const;
   [[nodiscard]] std::uint64_t wait_ns() const;
-  [[nodiscard]] std::uint64_t now_ns() const { return env_.monotonic_ns(); }
+  [[nodiscard]] std::uint64_t now_ns() const { return node_.now_ns(); }
 
-  storage::env& env_;
-  owned_bucket& bucket_;
-  const applied_streams& streams_;
+  history_context& node_;
   std::uint64_t interval_ms_ = 0;
-  chore looking_;
+  backoff looking_;
   std::uint64_t look_at_ns_ = 0;
   std::uint64_t list_all_at_ns_ = 0;
 
@@ -118,7 +111,7 @@ private:
   std::string obstacle_;                        // why this leader may not write
   bool has_other_owner_ = false;
   bool must_answer_ = false;
-  std::optional<v1::HistoryCommand> command_;
+  maybe_command command_;
   std::uint64_t looks_in_trouble_ = 0;  // in a row
 
   std::string catalog_;  // the one with which the wait began; empty: it has not

@@ -1,8 +1,8 @@
 #include "actors/history/catalog_writer.hpp"
 
 #include "actors/history/catalog.hpp"
-#include "actors/state/stream_state.hpp"
 #include "actors/streams/read/stream_list.hpp"
+#include "actors/streams/upkeep/budget.hpp"
 
 namespace cairn::actors {
 namespace {
@@ -19,11 +19,10 @@ std::optional<std::string> catalog_writer::changed_streams(const v1::HistoryRow&
     return hash_ == head.streams_catalog().streams_hash() &&
            tenure_.found().catalogs.contains(name_of(head.streams_catalog()));
   };
-  const std::uint64_t version = streams_.with_state(
-      [](const stream_state& state, const auto&) { return stream_list_version(state); });
+  const std::uint64_t version = node_.with_state(stream_list_version);
   const bool is_first = !version_;  // each leader stores it anew, which mends any damage
   if (std::exchange(version_, version) == version && is_stored()) return std::nullopt;
-  std::string list = encode_stream_list(streams_);
+  std::string list = encode_stream_list(*node_.streams);
   hash_ = checksum64(as_byte_span(list)) | 1U;
   return is_stored() && !is_first ? std::nullopt : std::optional(std::move(list));
 }
@@ -31,10 +30,10 @@ std::optional<std::string> catalog_writer::changed_streams(const v1::HistoryRow&
 bool catalog_writer::is_due(const v1::HistoryRow& head) {
   if (tenure_.needs_catalog()) return true;
   if (!head.has_catalog() || !tenure_.may_write()) return false;
-  if (head.last_commit() > head.catalog().job()) return env_.monotonic_ns() >= packs_at_ns_;
+  if (head.last_commit() > head.catalog().job()) return node_.now_ns() >= packs_at_ns_;
   // The version alone would not let an idle log rest: a catalog's own entries expire, and change
   // it.
-  if (const std::uint64_t now_ns = env_.monotonic_ns(); now_ns >= streams_at_ns_) {
+  if (const std::uint64_t now_ns = node_.now_ns(); now_ns >= streams_at_ns_) {
     has_new_streams_ = changed_streams(head).has_value();
     streams_at_ns_ =
         now_ns + k_intervals_per_stream_list * head.catalog().interval_ms() * 1'000'000;
@@ -42,20 +41,16 @@ bool catalog_writer::is_due(const v1::HistoryRow& head) {
   return has_new_streams_;
 }
 
-built_catalog catalog_writer::build(const v1::HistoryRow& head, const std::string& cluster_id) {
+std::string catalog_writer::build(const v1::HistoryRow& head, v1::CatalogRow& row) {
   CAIRN_CHECK(is_catalog(open_name(head)), "no job for a catalog is open");
-  const std::uint64_t begun_ns = env_.monotonic_ns();
+  const std::uint64_t begun_ns = node_.now_ns();
   v1::Catalog catalog;
-  catalog.set_cluster_id(cluster_id);
+  catalog.set_cluster_id(node_.bucket.cluster_id());
   *catalog.mutable_lineage() = head.lineage();
   tenure_.address(catalog);
-  const auto packs = streams_.with_state([](const stream_state& state, const auto&) {
-    return state.history().packs_in(0, UINT64_MAX);
-  });
-  for (const pack_row& pack : packs)
+  for (const pack_row& pack : node_.packs_in(0, UINT64_MAX))
     *catalog.add_packs() = *pack;
 
-  v1::CatalogRow row;
   has_new_streams_ = false;
   if (auto list = changed_streams(head); !list) {
     catalog.set_streams_in(name_of(head.streams_catalog()));
@@ -68,14 +63,14 @@ built_catalog catalog_writer::build(const v1::HistoryRow& head, const std::strin
   row.set_token(head.open_token());
   row.set_interval_ms(catalog.interval_ms());
   *row.mutable_answers() = catalog.answers();
-  built_catalog built{std::move(row), encode_catalog(catalog)};
+  std::string bytes = encode_catalog(catalog);
 
-  const std::uint64_t now_ns = env_.monotonic_ns();
+  const std::uint64_t now_ns = node_.now_ns();
   const std::uint64_t pause_ns =
-      std::max(catalog.interval_ms() * 1'000'000, 9 * (now_ns - begun_ns));
+      std::max(catalog.interval_ms() * 1'000'000, rest_after(pace::compress, now_ns - begun_ns));
   packs_at_ns_ = now_ns + pause_ns;
   streams_at_ns_ = now_ns + k_intervals_per_stream_list * pause_ns;
-  return built;
+  return bytes;
 }
 
 }  // namespace cairn::actors

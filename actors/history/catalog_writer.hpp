@@ -6,28 +6,22 @@
 
 namespace cairn::actors {
 
-struct built_catalog {
-  v1::CatalogRow row;
-  std::string bytes;
-};
-
 /// For one leader. Owner: one thread. Does no I/O.
 class catalog_writer {
 public:
-  /// The references must outlive this.
-  catalog_writer(storage::env& env, const applied_streams& streams, const bucket_tenure& tenure)
-      : env_(env), streams_(streams), tenure_(tenure) {}
+  /// `tenure` must outlive this.
+  catalog_writer(const history_context& node, const bucket_tenure& tenure)
+      : node_(node), tenure_(tenure) {}
 
   [[nodiscard]] bool is_due(const v1::HistoryRow& head);
-  /// @pre the open job of `head` is for a catalog.
-  [[nodiscard]] built_catalog build(const v1::HistoryRow& head, const std::string& cluster_id);
+  /// Returns its bytes, and fills in `row`. @pre the open job of `head` is for a catalog.
+  [[nodiscard]] std::string build(const v1::HistoryRow& head, v1::CatalogRow& row);
 
 private:
   /// Nothing: the bucket has it already.
   [[nodiscard]] std::optional<std::string> changed_streams(const v1::HistoryRow& head);
 
-  storage::env& env_;
-  const applied_streams& streams_;
+  const history_context& node_;
   const bucket_tenure& tenure_;
   // The last list that was built.
   std::optional<std::uint64_t> version_;

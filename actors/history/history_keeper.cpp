@@ -1,7 +1,6 @@
 #include "actors/history/history_keeper.hpp"
 
 #include "actors/replica/log_store.hpp"
-#include "actors/state/stream_state.hpp"
 
 namespace cairn::actors {
 namespace {
@@ -23,18 +22,12 @@ history_keeper_config keeper_config(const log_store_config& log, std::string clu
 history_keeper::history_keeper(storage::env& env, history_keeper_config config,
                                std::shared_ptr<applied_streams> streams,
                                std::shared_ptr<const storage::log_reader> log)
-    : env_(env),
-      config_(std::move(config)),
-      streams_(std::move(streams)),
-      reader_(streams_, std::move(log)),
-      packs_(streams_->tables()->history->reader),
-      bucket_(config_.history.target, config_.cluster_id, *streams_),
-      confirmer_(env_, *streams_, *packs_, bucket_),
-      survey_(0, config_.pack) {}
+    : config_(std::move(config)),
+      node_{env, streams, std::move(log), {config_.history.target, config_.cluster_id, *streams}} {}
 
 void history_keeper::set_leading(bool leads) {
   if (!leads) leader_.reset();
-  if (leads && !leader_) leader_.emplace(env_, *streams_, reader_, *packs_, bucket_, confirmer_);
+  if (leads && !leader_) leader_.emplace(node_, confirmer_);
 }
 
 void history_keeper::set_voters(raft::node_id self, std::vector<raft::node_id> voters) {
@@ -43,19 +36,19 @@ void history_keeper::set_voters(raft::node_id self, std::vector<raft::node_id> v
 
 void history_keeper::command_ended(errc code) {
   if (code == errc::invalid_argument && leader_) leader_->command_refused();
-  command_until_ns_ = code == errc::none ? 0 : now_ns() + chore::k_pause_ns_min;
+  command_until_ns_ = code == errc::none ? 0 : node_.now_ns() + backoff::k_pause_ns_min;
 }
 
 history_effects history_keeper::work() {
-  packs_->objects()->close_idle();
+  node_.packs->objects()->close_idle();
   history_facts now = look();
   history_effects out;
-  out.due_ns = now_ns() + erasure_schedule(now.settings.erase_within_ms).look_ns();
+  out.due_ns = node_.now_ns() + erasure_schedule(now.settings.erase_within_ms).look_ns();
   survey(now, out);
   bool has_more = confirmer_.advance(now.head, !now.has_catalogs());
 
-  std::optional<v1::HistoryCommand> command;
-  const bool may_submit = now_ns() >= command_until_ns_;
+  maybe_command command;
+  const bool may_submit = node_.now_ns() >= command_until_ns_;
   if (may_submit && now.has_catalogs() && !has_more) command = confirmer_.report(now.head);
   if (may_submit && !command && leader_ && now.rules >= proto::k_cluster_version_history) {
     command = leader_->lead(now, out);
@@ -65,9 +58,9 @@ history_effects history_keeper::work() {
     const std::string body = command->SerializeAsString();
     const proto::command write{.what = proto::op::history{body}};
     out.command = proto::encode_write({&write, 1});
-    out.command->deadline_ns = command_until_ns_ = now_ns() + k_command_ns;
+    out.command->deadline_ns = command_until_ns_ = node_.now_ns() + k_command_ns;
   }
-  if (has_more) out.due_ns = now_ns();
+  if (has_more) out.due_ns = node_.now_ns();
 
   out.status.behind_since_ns = behind_since_ns_;
   out.status.trouble = worst_trouble(now);
@@ -78,7 +71,7 @@ history_effects history_keeper::work() {
       now.upload || now.has_expired_packs || now.head.open_token() != 0 || now.head.takes_over() ||
       (now.has_catalogs() && now.head.last_commit() >= now.head.catalog().job());
   if (out.status.trouble.empty() && !has_more && !expects_job && may_submit && !command &&
-      streams_->confirmed_to().value() >= now.packs_end)
+      node_.streams->confirmed_to().value() >= now.packs_end)
     out.idle_at = now.applied.entry.index;
   return out;
 }
@@ -91,21 +84,20 @@ std::string history_keeper::worst_trouble(const history_facts& now) const {
                                  surveys_.trouble, leader_ ? leader_->job_trouble() : ""}) {
     if (!one.empty()) return one;
   }
-  const auto failed = packs_->recent_failure();
+  const auto failed = node_.packs->recent_failure();
+  if (!failed) return {};
   // A pack that has been replaced since is no trouble any more.
+  const pack_row pack = node_.history(&history_table::object_after, failed->position);
   const bool is_in_use =
-      failed && streams_->with_state([&](const stream_state& state, const auto&) {
-        const pack_row pack = state.history().object_after(failed->position);
-        return failed->token == k_pack_token_bit || (pack && pack->token() == failed->token);
-      });
+      failed->token == k_pack_token_bit || (pack && pack->token() == failed->token);
   return is_in_use ? std::string(k_bucket_read_failed) + failed->why.detail : "";
 }
 
 history_facts history_keeper::look() const {
   history_facts now;
-  now.settings = streams_->settings();
+  now.settings = node_.streams->settings();
   now.pack = {config_.pack.bytes, now.settings.retention_ms == 0 ? 0 : config_.pack.span_ms};
-  streams_->with_state([&now](const stream_state& state, const auto&) {
+  node_.with_state([&now](const stream_state& state) {
     now.head = state.history().head();
     now.packs_end = state.history().end();
     now.applied = state.applied();
@@ -124,13 +116,13 @@ void history_keeper::survey(history_facts& now, history_effects& out) {
     survey_ = {now.packs_end, now.pack};
   const std::uint64_t age_ms = now.settings.history_after_ms;
   const std::uint64_t old_ms =
-      earlier(static_cast<std::uint64_t>(std::max<unix_ms>(env_.now_ms(), 0)), age_ms);
-  const auto free = env_.free_bytes(config_.log_directory);
+      earlier(static_cast<std::uint64_t>(std::max<unix_ms>(node_.env.now_ms(), 0)), age_ms);
+  const auto free = node_.env.free_bytes(config_.log_directory);
   now.is_crowded = free && *free < bytes_only_on_disk();
-  if (surveys_.is_due(now_ns())) {
-    const status found = survey_.extend(reader_, now.applied.next_position.value(),
+  if (surveys_.is_due(node_.now_ns())) {
+    const status found = survey_.extend(*node_.streams, now.applied.next_position.value(),
                                         now.is_crowded ? UINT64_MAX : old_ms);
-    if (!surveys_.settle(now_ns(), "read local records for an upload", found))
+    if (!surveys_.settle(node_.now_ns(), "read local records for an upload", found))
       out.damaged = record_offset(survey_.end());
   }
   const bool overdue =
@@ -141,12 +133,12 @@ void history_keeper::survey(history_facts& now, history_effects& out) {
   if (!overdue && !(now.is_crowded && now.upload)) {
     behind_since_ns_ = 0;
   } else if (behind_since_ns_ == 0) {
-    behind_since_ns_ = now_ns();
+    behind_since_ns_ = node_.now_ns();
   }
 }
 
 std::uint64_t history_keeper::bytes_only_on_disk() const {
-  const auto tables = streams_->tables();
+  const auto tables = node_.streams->tables();
   std::uint64_t bytes = 0;
   for (const auto& table : tables->files)
     bytes += table->info.end > survey_.begin() ? table->info.disk_bytes() : 0;

@@ -44,22 +44,17 @@ private:
   [[nodiscard]] std::string worst_trouble(const history_facts& now) const;
   void survey(history_facts& now, history_effects& out);
   [[nodiscard]] std::uint64_t bytes_only_on_disk() const;
-  [[nodiscard]] std::uint64_t now_ns() const { return env_.monotonic_ns(); }
 
-  storage::env& env_;
   const history_keeper_config config_;
-  const std::shared_ptr<applied_streams> streams_;
-  const stream_reader reader_;
-  const std::shared_ptr<pack_reader> packs_;
-  owned_bucket bucket_;
-  pack_confirmer confirmer_;
+  history_context node_;
+  pack_confirmer confirmer_{node_};
   std::optional<bucket_leader> leader_;  // exactly while this node leads
   std::uint64_t command_until_ns_ = 0;   // no other is submitted before
 
-  upload_survey survey_;
+  upload_survey survey_{0, config_.pack};
   cluster_settings surveyed_with_;
   std::uint64_t behind_since_ns_ = 0;
-  chore surveys_;
+  backoff surveys_;
 };
 
 }  // namespace cairn::actors

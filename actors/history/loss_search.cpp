@@ -1,15 +1,12 @@
 #include "actors/history/loss_search.hpp"
 
-#include "actors/history/pack_builder.hpp"
-#include "actors/state/stream_state.hpp"
-
 #include <fmt/ranges.h>
+#include <ranges>
 
 namespace cairn::actors {
 namespace {
 
 constexpr std::size_t k_named_streams_max = 20;
-constexpr std::size_t k_streams_at_once = 1024;  // the state is locked for that many
 
 std::string some_ranges(std::span<const std::string> ranges) {
   constexpr std::size_t k_named_max = 10;
@@ -20,11 +17,30 @@ std::string some_ranges(std::span<const std::string> ranges) {
 
 }  // namespace
 
+std::string ask_for_trims(const trim_list& trims) {
+  std::vector<std::string> parts;
+  for (const auto& [name, offset] : std::views::take(trims, k_named_streams_max))
+    parts.push_back(fmt::format("'{}' before offset {}", name, offset));
+  if (const std::size_t more = trims.size() - parts.size(); more > 0)
+    parts.push_back(fmt::format("and {} more", more));
+  return fmt::format("delete each of these streams, or trim it as shown: {}",
+                     fmt::join(parts, ", "));
+}
+
+void loss_search::look_at(const auto& runs) {
+  node_.with_state([&](const stream_state& state) {
+    for (const storage::run& r : runs) {
+      if (r.position < next_) continue;
+      follow(state, r);
+      next_ = r.position + r.count;
+      is_in_loss_ = false;
+    }
+  });
+}
+
 result<bool> loss_search::advance() {
-  const auto [pack, packs_end] =
-      streams_.with_state([this](const stream_state& state, const auto&) {
-        return std::pair(state.history().object_after(next_), state.history().end());
-      });
+  const auto [pack, packs_end] = node_.history(
+      [this](const history_table& all) { return std::pair(all.object_after(next_), all.end()); });
   if (pack) {
     if (auto looked = look_at_pack(*pack); !looked) return looked.error();
     return !has_begun_;
@@ -33,21 +49,15 @@ result<bool> loss_search::advance() {
   next_ = std::max(next_, packs_end);
   // The newest runs come first, so a stream that grows meanwhile is found in one of the two ways.
   look_at_newest_runs();
-  for (const std::uint64_t end = streams_.summary().applied.next_position.value(); next_ < end;) {
-    const auto live = reader_.read_live(next_, end, 0);
-    if (!live) return live.error();
-    if (has_next_pack()) return false;  // read_live() leaves out what that has taken meanwhile
-    look_at(live->runs);
-    next_ = live->next;
+  live_scan scan = node_.scan_from(next_);
+  for (; scan.next(); next_ = scan.position()) {
+    // The scan leaves out what a new pack has taken meanwhile.
+    if (node_.history(&history_table::object_after, next_)) return false;
+    look_at(scan.runs());
   }
+  if (!scan.outcome()) return scan.outcome().error();
   conclude();
   return true;
-}
-
-bool loss_search::has_next_pack() const {
-  return streams_.with_state([this](const stream_state& state, const auto&) {
-    return state.history().object_after(next_) != nullptr;
-  });
 }
 
 void loss_search::start_over() {
@@ -60,15 +70,15 @@ void loss_search::start_over() {
 }
 
 status loss_search::look_at_pack(const v1::PackRow& pack) {
-  const auto file = packs_.open(pack);
+  const auto file = node_.packs->open(pack);
   status seen = pack_reader::probe(*file);  // the cache may still have its table
+  node_.packs->used(file, seen);
   if (seen && has_begun_) {
-    seen = scan_pack(*file, [this](const std::vector<storage::run>& runs) {
-      look_at(runs);
-      return status();
-    });
+    live_scan scan = node_.scan_of(pack);
+    while (scan.next())
+      look_at(scan.runs_with_dead());
+    seen = scan.outcome();
   }
-  packs_.used(file, seen);
   if (!seen && seen.code() != errc::not_found) return seen;
   // Runs that were seen before their pack was lost must not count as intact.
   if (!seen && (!has_begun_ || pack.begin() < next_)) {
@@ -88,8 +98,8 @@ status loss_search::look_at_pack(const v1::PackRow& pack) {
 // A stream's row tells as much as an empty run after its newest one would.
 void loss_search::look_at_newest_runs() {
   for (std::uint64_t id = 0; id != UINT64_MAX;) {
-    streams_.with_state([&](const stream_state& state, const auto&) {
-      for (std::size_t i = 0; i < k_streams_at_once && id != UINT64_MAX; ++i) {
+    node_.with_state([&](const stream_state& state) {
+      for (std::size_t i = 0; i < k_look_rows && id != UINT64_MAX; ++i) {
         const auto* const s = state.find(state.first_id_from(id));
         id = s == nullptr ? UINT64_MAX : s->id + 1;
         if (s == nullptr || s->last_position >= next_) continue;
@@ -102,17 +112,6 @@ void loss_search::look_at_newest_runs() {
       }
     });
   }
-}
-
-void loss_search::look_at(std::span<const storage::run> runs) {
-  streams_.with_state([&](const stream_state& state, const auto&) {
-    for (const storage::run& r : runs) {
-      if (r.position < next_) continue;
-      follow(state, r);
-      next_ = r.position + r.count;
-      is_in_loss_ = false;
-    }
-  });
 }
 
 void loss_search::follow(const stream_state& state, const storage::run& r) {
@@ -162,21 +161,15 @@ std::string loss_search::advice() const {
   for (const lost_range& one : ranges_)
     positions.push_back(fmt::format("{} to {}", one.positions.first, one.positions.second - 1));
   std::vector<std::string> costs;
-  std::vector<std::string> trims;
-  for (const auto& [name, loss] : losses_) {
-    if (trims.size() == k_named_streams_max) {
-      trims.push_back(fmt::format("and {} more", losses_.size() - k_named_streams_max));
-      break;
-    }
+  for (const auto& [name, loss] : std::views::take(losses_, k_named_streams_max)) {
     costs.push_back(fmt::format("offsets {} of {} (a trim also removes {} intact records)",
                                 some_ranges(loss.offsets), name, loss.intact));
-    trims.push_back(fmt::format("'{}' before offset {}", name, loss.end));
   }
   return fmt::format(
       "the bucket has lost positions {}, with {}. Older records in other packs are intact, and can "
       "be read. Put the objects back, or accept the loss: first copy out what you want to keep, "
-      "then delete each of these streams, or trim it as shown: {}",
-      some_ranges(positions), fmt::join(costs, "; "), fmt::join(trims, ", "));
+      "then {}",
+      some_ranges(positions), fmt::join(costs, "; "), ask_for_trims(needed_));
 }
 
 }  // namespace cairn::actors

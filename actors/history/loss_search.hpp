@@ -6,19 +6,20 @@
 // last readable run before the pack tells where its lost offsets begin.
 #pragma once
 
-#include "actors/history/pack_sweep.hpp"
-
-#include <map>
+#include "actors/history/history_context.hpp"
 
 namespace cairn::actors {
+
+/// For each stream, the offset before which it must be trimmed.
+using trim_list = std::map<std::string, std::uint64_t>;
+/// The end of an advice for an operator. It names only the first streams.
+[[nodiscard]] std::string ask_for_trims(const trim_list& trims);
 
 /// Owner: one thread. Nothing here is durable.
 class loss_search {
 public:
-  /// Searches all packs if the one with `position` is missing. The references must outlive this.
-  loss_search(std::uint64_t position, const applied_streams& streams, const stream_reader& reader,
-              pack_reader& packs)
-      : streams_(streams), reader_(reader), packs_(packs), next_(position) {}
+  /// Searches all packs if the one with `position` is missing.
+  loss_search(const history_context& node, std::uint64_t position) : node_(node), next_(position) {}
 
   /// Reads one pack's table, or else this node's own. True: the search has ended. After an error of
   /// the bucket or the disk, it may be called again.
@@ -29,7 +30,7 @@ public:
   [[nodiscard]] const std::optional<pack_span>& lost() const { return lost_; }
   /// Empty if no stream needs lost(). Otherwise, for each stream with live records in any lost
   /// pack, the offset after them.
-  [[nodiscard]] const std::map<std::string, std::uint64_t>& needed() const { return needed_; }
+  [[nodiscard]] const trim_list& needed() const { return needed_; }
   /// Tells an operator what to do. @pre needed() is not empty.
   [[nodiscard]] std::string advice() const;
 
@@ -54,16 +55,13 @@ private:
 
   void start_over();
   [[nodiscard]] status look_at_pack(const v1::PackRow& pack);
-  [[nodiscard]] bool has_next_pack() const;
   void look_at_newest_runs();
-  void look_at(std::span<const storage::run> runs);
+  void look_at(const auto& runs);
   /// Notes what is lost between `r` and the last run of its stream that was seen.
   void follow(const stream_state& state, const storage::run& r);
   void conclude();
 
-  const applied_streams& streams_;
-  const stream_reader& reader_;
-  pack_reader& packs_;
+  const history_context& node_;
   std::uint64_t next_;              // a position
   bool has_begun_ = false;          // the given pack is missing; all runs below next_ were seen
   bool is_in_loss_ = false;         // the last pack that was tried is lost
@@ -71,7 +69,7 @@ private:
   std::map<std::uint64_t, trail> trails_;  // by stream id
   std::map<std::string, stream_loss> losses_;
   std::optional<pack_span> lost_;
-  std::map<std::string, std::uint64_t> needed_;
+  trim_list needed_;
 };
 
 }  // namespace cairn::actors

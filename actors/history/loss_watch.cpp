@@ -1,66 +1,106 @@
 #include "actors/history/loss_watch.hpp"
 
-#include "actors/state/stream_state.hpp"
+#include "actors/streams/upkeep/budget.hpp"
 #include "storage/base/planted_bug.hpp"
 
 namespace cairn::actors {
-namespace {
 
-/// Finds a pack that was put back, and records that have expired.
-constexpr std::uint64_t k_search_again_ns = 600'000'000'000;
-/// After a search, other work gets this many times as long.
-constexpr std::uint64_t k_rest_per_search = 4;
-
-}  // namespace
-
-loss_watch::step loss_watch::advance(const std::vector<pack_row>& missing) {
-  if (missing != missing_) {
-    missing_ = missing;
-    has_news_ = true;
-  }
-  if (has_news_ && !missing.empty()) missing_at_ = missing.front()->begin();
-  notice_missing_pack();
-  if (!missing_at_ || !searching_.is_due(env_.monotonic_ns())) return {};
-  if (!search_ && !begin_search()) return {};
-  const auto ended = search_->advance();
-  if (ended) return {*ended ? end_search() : std::nullopt, true};
-  searching_.settle(env_.monotonic_ns(), "search for the streams of a lost pack", ended.error());
-  return {};
-}
-
-void loss_watch::notice_missing_pack() {
-  const auto failed = packs_.recent_failure();
-  if (missing_at_ || !failed || failed->why.code != errc::not_found || failed->at_ns <= begun_ns_)
-    return;
-  // The keeper uploads a pack again if this node still has its records.
-  if (failed->position < streams_.tables()->local_from) missing_at_ = failed->position;
-}
-
-bool loss_watch::begin_search() {
-  CAIRN_CHECK(missing_at_.has_value() && !search_, "a search cannot begin");
-  const std::uint64_t now_ns = env_.monotonic_ns();
-  const std::uint64_t removals =
-      streams_.with_state([](const stream_state& state, const auto&) { return state.removals(); });
-  if (!std::exchange(has_news_, false) && !trouble().empty() && removals == removals_ &&
-      !advised_.is_done(streams_) && now_ns < begun_ns_ + k_search_again_ns)
-    return false;
-  removals_ = removals;
-  begun_ns_ = now_ns;
-  search_.emplace(*missing_at_, streams_, reader_, packs_);
+bool loss_watch::schedule::begin(const history_context& node, bool has_news) {
+  // Finds a pack that was put back, and records that have expired.
+  constexpr std::uint64_t k_again_ns = 600'000'000'000;
+  const std::uint64_t now_ns = node.now_ns();
+  const bool is_outdated = node.with_state([this](const stream_state& state) {
+    // The stream's own retention may get there first. The trim then counts as no removal.
+    const auto* const s = state.find(first_trim.first);
+    return std::exchange(removals, state.removals()) != state.removals() ||
+           (s != nullptr && state.floor_of(*s).offset >= first_trim.second);
+  });
+  if (!has_news && !trouble.empty() && !is_outdated && now_ns < begun_ns + k_again_ns) return false;
+  begun_ns = now_ns;
   return true;
 }
 
-std::optional<pack_span> loss_watch::end_search() {
-  const std::uint64_t now_ns = env_.monotonic_ns();
-  const std::optional<pack_span> lost = search_->lost();
-  const bool is_needed = !search_->needed().empty() && !planted(82);
-  searching_ = {.at_ns = now_ns + chore::k_pause_ns_min + k_rest_per_search * (now_ns - begun_ns_),
-                .trouble = is_needed ? search_->advice() : ""};
-  if (lost && !is_needed) searching_.at_ns = now_ns + chore::k_pause_ns_min;  // more may be lost
-  advised_ = advised_trim::first_of(search_->needed());
-  search_.reset();
-  if (!lost) missing_at_.reset();
-  return is_needed ? std::nullopt : lost;
+void loss_watch::schedule::end(std::uint64_t now_ns, const trim_list& trims, std::string advice) {
+  at_ns = now_ns + k_pause_ns_min + rest_after(pace::reclaim, now_ns - begun_ns);
+  pause_ns = 0;
+  trouble = std::move(advice);
+  first_trim = trims.empty() ? trim_list::value_type() : *trims.begin();
+}
+
+search_step loss_watch::advance(const std::vector<pack_row>& missing, const v1::HistoryRow& head) {
+  CAIRN_CHECK(head.open_token() == 0, "job {} is still open", head.last_job());
+  notice(missing);
+  search_step out;
+  if (missing_at_ && losses_.is_due(node_.now_ns())) search_losses(out);
+  if (!out.job && missing.empty() && head.may_have_holes() && holes_.is_due(node_.now_ns()))
+    search_holes(head, out);
+  return out;
+}
+
+void loss_watch::notice(const std::vector<pack_row>& missing) {
+  has_news_ |= std::exchange(missing_, missing) != missing;
+  if (has_news_ && !missing.empty()) missing_at_ = missing.front()->begin();
+  const auto failed = node_.packs->recent_failure();
+  if (missing_at_ || !failed || failed->why.code != errc::not_found) return;
+  // The keeper uploads a pack again if this node still has its records.
+  if (failed->at_ns > losses_.begun_ns && failed->position < node_.local_from())
+    missing_at_ = failed->position;
+}
+
+void loss_watch::search_losses(search_step& out) {
+  CAIRN_CHECK(missing_at_.has_value(), "no pack is missing");
+  if (!loss_search_) {
+    if (!losses_.begin(node_, std::exchange(has_news_, false))) return;
+    loss_search_.emplace(node_, *missing_at_);
+  }
+  const auto ended = loss_search_->advance();
+  const std::uint64_t now_ns = node_.now_ns();
+  if (!ended) return losses_.fail(now_ns, "search for the streams of a lost pack", ended.error());
+  out.has_more = true;
+  if (!*ended) return;
+  const bool is_needed = !loss_search_->needed().empty() && !planted(82);
+  losses_.end(now_ns, loss_search_->needed(), is_needed ? loss_search_->advice() : "");
+  if (!is_needed) out.job = loss_search_->lost();
+  if (out.job) losses_.at_ns = now_ns + backoff::k_pause_ns_min;  // more may be lost
+  if (!loss_search_->lost()) missing_at_.reset();
+  loss_search_.reset();
+}
+
+void loss_watch::search_holes(const v1::HistoryRow& head, search_step& out) {
+  if (!hole_search_) {
+    if (!holes_.begin(node_, false)) return;
+    hole_search_.emplace(0);
+    next_ = 0;
+    last_repair_ = head.last_repair();
+  }
+  const auto ended = scan_for_holes();
+  if (!ended)
+    return holes_.fail(node_.now_ns(), "search for holes after the takeover", ended.error());
+  out.has_more |= !*ended;
+  if (!*ended) return;
+  const trim_list trims = node_.with_state(
+      [this](const stream_state& state) { return hole_search_->finish(state, next_); });
+  hole_search_.reset();
+  constexpr const char* k_advice =
+      "the takeover has left holes, because the other cluster had removed those records. A trim "
+      "also removes the intact records before a hole, so copy them out first. Then ";
+  holes_.end(node_.now_ns(), trims, trims.empty() ? "" : k_advice + ask_for_trims(trims));
+  if (trims.empty()) out.report.emplace().mutable_no_holes()->set_last_repair(last_repair_);
+}
+
+result<bool> loss_watch::scan_for_holes() {
+  const pack_row pack = node_.history(&history_table::object_after, next_);
+  live_scan scan = pack ? node_.scan_of(*pack, next_) : node_.scan_from(next_);
+  for (; scan.next(); next_ = scan.position()) {
+    node_.with_state([&](const stream_state& state) {
+      for (const live_run& r : scan.runs()) {
+        // The pack may have been replaced since the last step, and the run may have died.
+        if (r.position >= next_ && liveness(state).of(r)) hole_search_->add(state, r, true);
+      }
+    });
+  }
+  if (!scan.outcome()) return scan.outcome().error();
+  return pack == nullptr;
 }
 
 }  // namespace cairn::actors

@@ -7,7 +7,8 @@
 // no conditional write: a late PUT by the owner can only lower the number.
 #pragma once
 
-#include "actors/history/pack_builder.hpp"
+#include "actors/streams/applied_streams.hpp"
+#include "storage/objects/object_target.hpp"
 
 namespace cairn::actors {
 

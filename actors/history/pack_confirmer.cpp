@@ -1,6 +1,5 @@
 #include "actors/history/pack_confirmer.hpp"
 
-#include "actors/state/stream_state.hpp"
 #include "storage/base/planted_bug.hpp"
 
 namespace cairn::actors {
@@ -24,16 +23,16 @@ void pack_confirmer::set_voters(raft::node_id self, std::vector<raft::node_id> v
 
 bool pack_confirmer::advance(const v1::HistoryRow& head, bool alone) {
   const std::uint64_t confirmed =
-      std::max(streams_.confirmed_to().value(), streams_.tables()->local_from);
+      std::max(node_.streams->confirmed_to().value(), node_.local_from());
   const bool was_repaired = std::exchange(last_repair_, head.last_repair()) != head.last_repair();
   read_to_ = was_repaired ? confirmed : std::max(read_to_, confirmed);
   const std::uint64_t written = std::max(head.last_commit(), head.catalog().job());
   if (std::exchange(last_written_, written) != written) reading_.at_ns = 0;
 
   bool has_more = false;
-  if (reading_.is_due(env_.monotonic_ns())) {
-    const auto [pack, end] = streams_.with_state([this](const stream_state& state, const auto&) {
-      return std::pair(state.history().object_after(read_to_), state.history().end());
+  if (reading_.is_due(node_.now_ns())) {
+    const auto [pack, end] = node_.history([this](const history_table& all) {
+      return std::pair(all.object_after(read_to_), all.end());
     });
     status seen = read(pack);
     if (seen) read_to_ = std::max(read_to_, pack ? pack->end() : end);
@@ -45,34 +44,34 @@ bool pack_confirmer::advance(const v1::HistoryRow& head, bool alone) {
     if (hints_at_wrong_target(seen))
       seen = error{seen.code(),
                    seen.error().detail + "; check that all nodes share this --history-target"};
-    reading_.settle(env_.monotonic_ns(), attempted, seen);
+    reading_.settle(node_.now_ns(), attempted, seen);
   }
   const std::uint64_t shared = alone || planted(85) ? read_to_ : read_by_majority(head, read_to_);
-  streams_.confirm_to(record_offset(std::clamp(shared, confirmed, read_to_)));
+  node_.streams->confirm_to(record_offset(std::clamp(shared, confirmed, read_to_)));
   return has_more;
 }
 
 status pack_confirmer::read(const pack_row& pack) {
   lost_ = nullptr;
   if (!pack) return {};
-  const auto file = packs_.open(*pack);
+  const auto file = node_.packs->open(*pack);
   std::vector<storage::run> first;
   status seen = file->scan(0, 0, 1, false, first);
-  packs_.used(file, seen);
+  node_.packs->used(file, seen);
   const bool is_lost = seen.code() == errc::not_found || seen.code() == errc::corruption;
-  if (is_lost && pack->begin() >= streams_.tables()->local_from) lost_ = pack;
+  if (is_lost && pack->begin() >= node_.local_from()) lost_ = pack;
   return seen;
 }
 
 // A member that lags misses packs in the right place too, but finds a later catalog there.
 status pack_confirmer::check_target(const v1::HistoryRow& head) {
   if (seen_catalog_ == head.catalog().job()) {
-    streams_.set_target_is_wrong(false);
+    node_.streams->set_target_is_wrong(false);
     return {};
   }
-  status found = bucket_.open();
+  status found = node_.bucket.open();
   if (found) {
-    const auto listed = bucket_.objects().list(k_catalog_prefix);
+    const auto listed = node_.bucket.objects().list(k_catalog_prefix);
     const auto is_recent = [&](const auto& one) {
       return job_of(one.first) >= head.catalog().job();
     };
@@ -80,13 +79,13 @@ status pack_confirmer::check_target(const v1::HistoryRow& head) {
       found = listed.error();
     } else if (std::ranges::none_of(*listed, is_recent)) {
       found = error{errc::not_found,
-                    bucket_.objects().describe(name_of(head.catalog())) + " is missing"};
+                    node_.bucket.objects().describe(name_of(head.catalog())) + " is missing"};
     }
   }
   if (found) seen_catalog_ = head.catalog().job();
   // An outage says nothing about the target, and neither does a refusal after it has worked.
   if (!std::exchange(has_checked_, true) || found || hints_at_wrong_target(found))
-    streams_.set_target_is_wrong(!found && found.code() != errc::unavailable);
+    node_.streams->set_target_is_wrong(!found && found.code() != errc::unavailable);
   return found;
 }
 
@@ -100,12 +99,9 @@ std::uint64_t pack_confirmer::read_by_majority(const v1::HistoryRow& head,
   return positions.empty() ? 0 : positions[positions.size() / 2];
 }
 
-std::optional<v1::HistoryCommand> pack_confirmer::report(const v1::HistoryRow& head) const {
+maybe_command pack_confirmer::report(const v1::HistoryRow& head) const {
   // During a copy, this node may have let go of packs that its state does not name yet.
-  const std::uint64_t position =
-      streams_.with_state([this](const stream_state& state, const auto&) {
-        return std::min(read_to_, state.history().end());
-      });
+  const std::uint64_t position = std::min(read_to_, node_.history(&history_table::end));
   const std::uint64_t reported = reported_by(head, self_);
   if (std::ranges::count(voters_, self_) == 0 ||
       position <= std::max(reported, read_by_majority(head, reported)))

@@ -3,8 +3,7 @@
 // node, or a directory that the nodes do not share, would cost the cluster its copies.
 #pragma once
 
-#include "actors/history/chore.hpp"
-#include "actors/history/owned_bucket.hpp"
+#include "actors/history/history_context.hpp"
 
 namespace cairn::actors {
 
@@ -12,11 +11,8 @@ namespace cairn::actors {
 /// the network. Nothing here is durable.
 class pack_confirmer {
 public:
-  /// The references must outlive this.
-  pack_confirmer(storage::env& env, applied_streams& streams, pack_reader& packs,
-                 owned_bucket& bucket)
-      : env_(env), streams_(streams), packs_(packs), bucket_(bucket) {
-    streams_.set_target_is_wrong(true);  // until the first check
+  explicit pack_confirmer(history_context& node) : node_(node) {
+    node_.streams->set_target_is_wrong(true);  // until the first check
   }
 
   /// Until then, there is no majority.
@@ -25,7 +21,7 @@ public:
   /// decides `alone`.
   bool advance(const v1::HistoryRow& head, bool alone);
   /// What this node has read, if the log still needs to know.
-  [[nodiscard]] std::optional<v1::HistoryCommand> report(const v1::HistoryRow& head) const;
+  [[nodiscard]] maybe_command report(const v1::HistoryRow& head) const;
 
   /// The next pack to read, if its object is missing or damaged and this node has all its records.
   [[nodiscard]] const pack_row& lost() const { return lost_; }
@@ -38,10 +34,7 @@ private:
   /// A majority has read the packs below this position, if this node has those below `own`.
   [[nodiscard]] std::uint64_t read_by_majority(const v1::HistoryRow& head, std::uint64_t own) const;
 
-  storage::env& env_;
-  applied_streams& streams_;
-  pack_reader& packs_;
-  owned_bucket& bucket_;
+  history_context& node_;
   raft::node_id self_;
   std::vector<raft::node_id> voters_;
   std::uint64_t read_to_ = 0;       // Invariant: at least applied_streams::confirmed_to()
@@ -50,7 +43,7 @@ private:
   std::uint64_t seen_catalog_ = 0;  // a job
   bool has_checked_ = false;
   pack_row lost_;
-  chore reading_;
+  backoff reading_;
 };
 
 }  // namespace cairn::actors

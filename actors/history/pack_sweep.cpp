@@ -1,7 +1,6 @@
 #include "actors/history/pack_sweep.hpp"
 
-#include "actors/history/pack_builder.hpp"
-#include "actors/state/stream_state.hpp"
+#include "actors/streams/upkeep/budget.hpp"
 
 namespace cairn::actors {
 namespace {
@@ -52,12 +51,8 @@ std::optional<pack_span> choose_packs(std::span<const pack_row> packs, record_of
   return expired;
 }
 
-pack_sweep::pack_sweep(const cluster_settings& settings, const applied_streams& streams,
-                       pack_reader& packs)
-    : erases_(settings.erase_within_ms != 0),
-      streams_(streams),
-      packs_(packs),
-      schedule_(deadline_ms(settings)) {}
+pack_sweep::pack_sweep(const history_context& node, const cluster_settings& settings)
+    : node_(node), erases_(settings.erase_within_ms != 0), schedule_(deadline_ms(settings)) {}
 
 bool pack_sweep::is_settled(const v1::PackRow& pack, std::uint64_t removals) const {
   const auto found = settled_.find(pack.job());
@@ -68,7 +63,7 @@ bool pack_sweep::is_settled(const v1::PackRow& pack, std::uint64_t removals) con
 // must follow the end of the log. Otherwise an idle cluster stays idle.
 bool pack_sweep::begin_if_due(unix_ms wall_ms, std::uint64_t now_ns) {
   if (now_ns < rest_until_ns_) return false;
-  streams_.with_state([&](const stream_state& state, const auto&) {
+  node_.with_state([&](const stream_state& state) {
     const history_table& history = state.history();
     const applied_point& at = state.applied();
     if (history.head().last_job() == 0 ||
@@ -88,22 +83,22 @@ bool pack_sweep::begin_if_due(unix_ms wall_ms, std::uint64_t now_ns) {
   return round_.has_value();
 }
 
-pack_sweep::step pack_sweep::advance(unix_ms wall_ms, std::uint64_t now_ns) {
+search_step pack_sweep::advance(unix_ms wall_ms, std::uint64_t now_ns) {
   if (!round_ && !begin_if_due(wall_ms, now_ns)) return {};
   CAIRN_CHECK(round_.has_value(), "no sweep is running");
   for (round& now = *round_;;) {
-    const auto [pack, removals, waits] =
-        streams_.with_state([&](const stream_state& state, const auto&) {
-          return std::tuple(state.history().object_after(now.next), state.removals(),
-                            state.history().has_undeleted(now.last_job));
-        });
-    if (!pack) return erases_ && waits && !now.has_skipped ? step{} : finish(round(now), now_ns);
+    const auto [pack, removals, waits] = node_.with_state([&](const stream_state& state) {
+      return std::tuple(state.history().object_after(now.next), state.removals(),
+                        state.history().has_undeleted(now.last_job));
+    });
+    if (!pack)
+      return erases_ && waits && !now.has_skipped ? search_step{} : finish(round(now), now_ns);
     if (pack->job() > now.last_job || is_settled(*pack, removals)) {
       now.next = pack->end();
       continue;
     }
     const auto rewrites = needs_rewrite(*pack, removals);
-    if (rewrites && *rewrites) return {.rewrite = pack_span{pack->begin(), pack->end()}};
+    if (rewrites && *rewrites) return {.job = pack_span{pack->begin(), pack->end()}};
     if (!rewrites) skip(pack->end(), rewrites.error());
     now.next = pack->end();
     return {.has_more = true};
@@ -118,35 +113,18 @@ void pack_sweep::skip(std::uint64_t position, const error& why) {
 }
 
 result<bool> pack_sweep::needs_rewrite(const v1::PackRow& pack, std::uint64_t removals) {
-  std::uint64_t dead_bytes = 0;
-  bool can_expire = false;
-  const auto file = packs_.open(pack);
-  const status scanned = scan_pack(*file, [&](const std::vector<storage::run>& runs) {
-    streams_.with_state([&](const stream_state& state, const auto&) {
-      for (const storage::run& r : runs) {
-        const auto floor = state.floor_if_live(r);
-        const std::uint64_t stored = r.count - r.cut;
-        const std::uint64_t dead =
-            floor ? floor->offset - std::min(floor->offset, r.offset + r.cut) : stored;
-        dead_bytes += (r.size * dead + stored - 1) / stored;
-        const auto* const s = state.find(r.stream);
-        const stream_settings keep = s == nullptr ? stream_settings{} : s->settings();
-        can_expire |= (keep.retention_ms | keep.retention_bytes | keep.retention_records) != 0;
-      }
-    });
-    return status();
-  });
-  packs_.used(file, scanned);
-  if (!scanned) return scanned.error();
-  if (erases_ ? dead_bytes > 0 : 10 * dead_bytes >= 3 * pack.run_bytes()) return true;
-  if (!can_expire) settled_[pack.job()] = removals;
+  live_scan scan = node_.scan_of(pack);
+  if (const status scanned = scan.finish(); !scanned) return scanned.error();
+  const std::uint64_t dead_bytes = scan.totals().dead_bytes();
+  if (erases_ ? dead_bytes > 0 : worth_rewriting(dead_bytes, pack.run_bytes())) return true;
+  if (!scan.totals().can_expire) settled_[pack.job()] = removals;
   return false;
 }
 
-pack_sweep::step pack_sweep::finish(const round& ended, std::uint64_t now_ns) {
+search_step pack_sweep::finish(const round& ended, std::uint64_t now_ns) {
   round_.reset();
   schedule_.end(now_ns);
-  if (!erases_) rest_until_ns_ = now_ns + 20 * (now_ns - ended.begun_ns);
+  if (!erases_) rest_until_ns_ = now_ns + rest_after(pace::search, now_ns - ended.begun_ns);
   if (ended.has_skipped) {  // it is still due, and each attempt costs requests
     rest_until_ns_ = std::max(rest_until_ns_, now_ns + schedule_.grace_ns());
     return {};

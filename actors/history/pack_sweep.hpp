@@ -2,15 +2,11 @@
 // records. Only a sweep through the packs' tables finds the last kind.
 #pragma once
 
+#include "actors/history/history_context.hpp"
 #include "actors/history/upload_survey.hpp"
-#include "actors/state/history_table.hpp"
-#include "actors/streams/files/pack_reader.hpp"
 #include "actors/streams/upkeep/erasure_schedule.hpp"
 
 namespace cairn::actors {
-
-/// Positions [first, second) that begin and end where packs do.
-using pack_span = std::pair<std::uint64_t, std::uint64_t>;
 
 /// The packs that lie wholly below `dead_below`; else one that has expired but for its spared
 /// streams; else two to merge.
@@ -22,17 +18,11 @@ using pack_span = std::pair<std::uint64_t, std::uint64_t>;
 /// The sweeps of one leader. Owner: one thread. Nothing here is durable.
 class pack_sweep {
 public:
-  struct step {
-    std::optional<pack_span> rewrite{};          ///< then call again; a failure goes to skip()
-    std::optional<v1::HistoryCommand> report{};  ///< the sweep has ended
-    bool has_more = false;                       ///< call again soon
-  };
+  pack_sweep(const history_context& node, const cluster_settings& settings);
 
-  /// `streams` and `packs` must outlive this.
-  pack_sweep(const cluster_settings& settings, const applied_streams& streams, pack_reader& packs);
-
-  /// Begins a sweep if one is due, and reads at most one pack's table. @pre no job is open.
-  [[nodiscard]] step advance(unix_ms wall_ms, std::uint64_t now_ns);
+  /// Begins a sweep if one is due, and reads at most one pack's table. Call it again after the job,
+  /// whose failure goes to skip(). @pre no job is open.
+  [[nodiscard]] search_step advance(unix_ms wall_ms, std::uint64_t now_ns);
   /// The running sweep goes on after this position, but it no longer proves an erasure.
   void skip(std::uint64_t position, const error& why);
   /// Why the running sweep, or else the last one, has left a pack out; empty: it has not.
@@ -50,11 +40,10 @@ private:
   [[nodiscard]] bool begin_if_due(unix_ms wall_ms, std::uint64_t now_ns);
   [[nodiscard]] bool is_settled(const v1::PackRow& pack, std::uint64_t removals) const;
   [[nodiscard]] result<bool> needs_rewrite(const v1::PackRow& pack, std::uint64_t removals);
-  [[nodiscard]] step finish(const round& ended, std::uint64_t now_ns);
+  [[nodiscard]] search_step finish(const round& ended, std::uint64_t now_ns);
 
+  const history_context& node_;
   const bool erases_;
-  const applied_streams& streams_;
-  pack_reader& packs_;
   erasure_schedule schedule_;
   std::uint64_t rest_until_ns_ = 0;
   std::optional<round> round_;

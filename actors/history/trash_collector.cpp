@@ -1,6 +1,5 @@
 #include "actors/history/trash_collector.hpp"
 
-#include "actors/state/stream_state.hpp"
 #include "storage/base/planted_bug.hpp"
 
 namespace cairn::actors {
@@ -11,24 +10,23 @@ constexpr std::size_t k_deletions_at_once = 100;
 /// A stalled node may still write an object after its deletion, so that is repeated much later.
 constexpr std::uint64_t k_graces_to_second_deletion = 7;
 
-}  // namespace
+struct due_object {
+  std::uint64_t job = 0;
+  std::string name;
+  bool for_good = false;
+};
 
+/// Members that lag, and reads that have begun, may still use a replaced pack for this long.
 std::uint64_t trash_grace_ms(const cluster_settings& settings) {
   const std::uint64_t usual = std::clamp<std::uint64_t>(settings.history_after_ms, 5000, k_day_ms);
   return settings.erase_within_ms == 0 ? usual : std::min(usual, settings.erase_within_ms / 6);
 }
 
-std::uint64_t bucket_interval_ms(const cluster_settings& settings) {
-  return std::clamp<std::uint64_t>(trash_grace_ms(settings) / k_intervals_to_wait, 1,
-                                   k_interval_ms_max);
-}
-
-std::vector<trash_collector::due_object> trash_collector::find_due(
-    const history_table& history, const cluster_settings& settings) const {
-  const unix_ms wall_ms = std::max<unix_ms>(env_.now_ms(), 0);
+std::vector<due_object> find_due_trash(const history_table& history, const bucket_difference& found,
+                                       const cluster_settings& settings, unix_ms wall_ms) {
   std::vector<due_object> due;
   std::uint64_t last_missing = 0;  // a job
-  for (const pack_row& pack : tenure_.found().missing)
+  for (const pack_row& pack : found.missing)
     last_missing = std::max(last_missing, pack->job());
   for (const auto& [job, row] : history.trash()) {
     // A restore may find the records of a missing pack through these.
@@ -46,38 +44,48 @@ std::vector<trash_collector::due_object> trash_collector::find_due(
     // A clock that is wrong in either direction must not keep the object for ever.
     const auto age_ms = static_cast<std::uint64_t>(std::abs(wall_ms - row.since_ms()));
     const bool is_old = age_ms >= (row.deleted() ? k_graces_to_second_deletion : 1) * grace_ms;
-    if (is_old || tenure_.found().returned.contains(job))
+    if (is_old || found.returned.contains(job))
       due.push_back({job, name_of(job, row), is_old && row.deleted()});
     if (due.size() == k_deletions_at_once) break;
   }
   return due;
 }
 
-std::optional<v1::HistoryCommand> trash_collector::collect(const cluster_settings& settings) {
-  if (!deleting_.is_due(env_.monotonic_ns()) || !tenure_.may_delete()) return std::nullopt;
-  const auto [due, catalog_job] = streams_.with_state([&](const stream_state& state, const auto&) {
-    return std::pair(find_due(state.history(), settings), state.history().head().catalog().job());
+}  // namespace
+
+std::uint64_t bucket_interval_ms(const cluster_settings& settings) {
+  return std::clamp<std::uint64_t>(trash_grace_ms(settings) / k_intervals_to_wait, 1,
+                                   k_interval_ms_max);
+}
+
+maybe_command collect_trash(history_context& node, bucket_tenure& tenure,
+                            const cluster_settings& settings, backoff& deleting) {
+  if (!deleting.is_due(node.now_ns()) || !tenure.may_delete()) return std::nullopt;
+  const auto [due, catalog_job] = node.history([&](const history_table& all) {
+    const unix_ms wall_ms = std::max<unix_ms>(node.env.now_ms(), 0);
+    return std::pair(find_due_trash(all, tenure.found(), settings, wall_ms),
+                     all.head().catalog().job());
   });
-  if (due.empty()) deleting_ = {};
-  const std::vector<pack_row> missing = tenure_.found().missing;
-  if (due.empty() || !tenure_.look(bucket_tenure::scope::catalogs) || !tenure_.may_delete() ||
-      tenure_.found().missing != missing)
+  if (due.empty()) deleting = {};
+  const std::vector<pack_row> missing = tenure.found().missing;
+  if (due.empty() || !tenure.look(bucket_tenure::scope::catalogs) || !tenure.may_delete() ||
+      tenure.found().missing != missing)
     return std::nullopt;
   v1::HistoryCommand c;
   status removed;
   for (const due_object& one : due) {
-    removed = bucket_.objects().remove(one.name);
+    removed = node.bucket.objects().remove(one.name);
     if (!removed) break;
     one.for_good ? c.mutable_deleted()->add_twice(one.job) : c.mutable_deleted()->add_once(one.job);
-    if (env_.monotonic_ns() >= tenure_.due_ns()) break;  // a copy may wait for its answer
+    if (node.now_ns() >= tenure.due_ns()) break;  // a copy may wait for its answer
   }
-  deleting_.settle(env_.monotonic_ns(), "delete an old pack", removed);
+  deleting.settle(node.now_ns(), "delete an old pack", removed);
   if (!c.has_deleted()) return std::nullopt;
-  if (tenure_.has_waited()) c.mutable_deleted()->set_settled_job(catalog_job);
-  if (!tenure_.found().returned.empty()) {
-    tenure_.look_again();
+  if (tenure.has_waited()) c.mutable_deleted()->set_settled_job(catalog_job);
+  if (!tenure.found().returned.empty()) {
+    tenure.look_again();
     // A store may list an object for a while after its deletion.
-    deleting_.at_ns = env_.monotonic_ns() + chore::k_pause_ns_min;
+    deleting.at_ns = node.now_ns() + backoff::k_pause_ns_min;
   }
   return c;
 }

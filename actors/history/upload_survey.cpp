@@ -1,15 +1,12 @@
 #include "actors/history/upload_survey.hpp"
 
-#include "actors/history/pack_builder.hpp"
-
 namespace cairn::actors {
 
-status upload_survey::extend(const stream_reader& reader, std::uint64_t end,
+status upload_survey::extend(const applied_streams& streams, std::uint64_t end,
                              std::uint64_t newest_ms) {
-  while (!is_full_ && end_ < end) {
-    const auto live = reader.read_live(end_, end, 0);
-    if (!live) return live.error();
-    for (const storage::run& r : live->runs) {
+  live_scan scan(streams, end_, end);
+  for (; !is_full_ && scan.next(); end_ = scan.position()) {
+    for (const live_run& r : scan.runs()) {
       if (r.time_ms > newest_ms) return {};
       is_full_ = limits_.span_ms != 0 && bytes_ > 0 && r.time_ms > oldest_ms_ + limits_.span_ms;
       if (is_full_) return {};
@@ -19,9 +16,8 @@ status upload_survey::extend(const stream_reader& reader, std::uint64_t end,
       is_full_ = bytes_ >= limits_.bytes;
       if (is_full_) return {};
     }
-    end_ = live->next;
   }
-  return {};
+  return scan.outcome();
 }
 
 }  // namespace cairn::actors

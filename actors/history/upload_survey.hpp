@@ -1,9 +1,12 @@
 // Finds the positions for the next pack. It looks at each run once, when that has become old.
 #pragma once
 
-#include "actors/streams/read/stream_reader.hpp"
+#include "actors/streams/live/live_scan.hpp"
 
 namespace cairn::actors {
+
+/// What a run adds to the size of a pack besides its records, for limits on time and memory.
+inline constexpr std::uint64_t k_pack_row_bytes = 40;
 
 struct pack_limits {
   std::uint64_t bytes = 0;    ///< a pack is full at this size, before compression
@@ -18,8 +21,8 @@ public:
       : limits_(limits), begin_(begin), end_(begin) {}
 
   /// Adds the live runs below position `end`, until one is newer than `newest_ms` or the pack is
-  /// full. Errors of read_live(), at end(). @pre `end` is applied.
-  [[nodiscard]] status extend(const stream_reader& reader, std::uint64_t end,
+  /// full. Errors of live_scan, at end(). @pre `end` is applied.
+  [[nodiscard]] status extend(const applied_streams& streams, std::uint64_t end,
                               std::uint64_t newest_ms);
 
   [[nodiscard]] std::uint64_t begin() const { return begin_; }

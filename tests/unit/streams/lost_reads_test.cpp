@@ -1,7 +1,7 @@
 // Reads around packs that are lost, are damaged, or have holes.
 #include "actors/history/loss_search.hpp"
-#include "actors/history/pack_builder.hpp"
 #include "actors/state/stream_state.hpp"
+#include "actors/streams/live/rewriter.hpp"
 #include "tests/unit/streams/tiered_streams.hpp"
 
 namespace cairn::testing::bucket_test {
@@ -31,8 +31,8 @@ struct lossy : tiered {
     REQUIRE(counts().local_from.value() >= 120);
   }
 
-  [[nodiscard]] actors::pack_reader& pack_files() const {
-    return *log->streams()->tables()->history->reader;
+  [[nodiscard]] actors::history_context context() {
+    return {env, log->streams(), log->reader(), {target, "c1", *log->streams()}};
   }
   void mark_gone(std::uint64_t begin, std::uint64_t end) {
     for (auto& stream : all) {
@@ -70,23 +70,22 @@ struct lossy : tiered {
     row.set_token(head().open_token());
     row.set_begin(old.begin());
     row.set_end(old.end());
-    const actors::stream_reader reader(log->streams(), log->reader());
-    actors::pack_builder builder(row, *log->streams(), reader);
-    v1::PackRow front = old;
-    v1::PackRow back = old;
-    front.set_end(old.begin() + skipped);
-    back.set_begin(std::min(front.end() + count, old.end()));
-    for (const v1::PackRow* part : {&front, &back})
-      REQUIRE(builder.add_pack(*pack_files().open(old), part).ok());
-    const actors::built_pack built = builder.finish();
-    REQUIRE(
-        target->bucket.open()->put(actors::pack_name(row.job(), row.token()), built.bytes).ok());
-    *c.mutable_commit()->mutable_pack() = built.row;
+    const std::uint64_t begin = old.begin() + skipped;
+    const std::uint64_t end = std::min(begin + count, old.end());
+    const actors::history_context shared = context();
+    actors::live_scan scan = shared.scan_of(old);
+    scan.keep_only(
+        [&](const storage::run& r) { return r.position + r.count <= begin || r.position >= end; });
+    actors::rewriter to(row.token(), row.begin());
+    REQUIRE(to.add(scan).ok());
+    const std::string built = to.finish(row);
+    REQUIRE(target->bucket.open()->put(actors::pack_name(row.job(), row.token()), built).ok());
+    *c.mutable_commit()->mutable_pack() = row;
     c.mutable_commit()->set_open_bytes(head().open_bytes());
     c.mutable_commit()->set_may_have_holes(true);
     send();
     REQUIRE(store->save().ok());
-    mark_gone(front.end(), back.begin());
+    mark_gone(begin, end);
   }
 
   void check_page(const std::string& name, const read_start& start, std::size_t offset) const {
@@ -117,9 +116,9 @@ struct lossy : tiered {
         all.at("busy"), [&](const record& one) { return one.position < rows[number]->begin(); }));
   }
   /// Returns the advice, or the first position that can be dropped.
-  [[nodiscard]] std::string search_from(std::size_t number) const {
-    const actors::stream_reader reader(log->streams(), log->reader());
-    actors::loss_search search(rows[number]->begin(), *log->streams(), reader, pack_files());
+  [[nodiscard]] std::string search_from(std::size_t number) {
+    const actors::history_context shared = context();
+    actors::loss_search search(shared, rows[number]->begin());
     while (!*search.advance()) {
     }
     return search.needed().empty() ? std::to_string(search.lost().value().first) : search.advice();

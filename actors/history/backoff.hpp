@@ -1,4 +1,4 @@
-// One kind of background work, which rests after a failure without holding up the others.
+// Lets one kind of background work rest after a failure, without holding up the others.
 #pragma once
 
 #include "storage/base/result.hpp"
@@ -11,7 +11,7 @@
 namespace cairn::actors {
 
 /// Times are monotonic.
-struct chore {
+struct backoff {
   static constexpr std::uint64_t k_pause_ns_min = 1'000'000'000;
   static constexpr std::uint64_t k_pause_ns_max = 15 * k_pause_ns_min;
 
@@ -26,12 +26,15 @@ struct chore {
     if (outcome) {
       pause_ns = 0;
       trouble.clear();
-      return true;
+    } else {
+      fail(now_ns, attempted, outcome.error());
     }
+    return outcome.ok();
+  }
+  void fail(std::uint64_t now_ns, std::string_view attempted, const error& why) {
     pause_ns = std::clamp(2 * pause_ns, k_pause_ns_min, k_pause_ns_max);
     at_ns = now_ns + pause_ns;
-    trouble = fmt::format("cannot {}: {}", attempted, outcome.error().detail);
-    return false;
+    trouble = fmt::format("cannot {}: {}", attempted, why.detail);
   }
 };
 

@@ -1,0 +1,55 @@
+// What all parts of a history_keeper share: the node's clock, applied state, records and bucket.
+#pragma once
+
+#include "actors/history/backoff.hpp"
+#include "actors/history/owned_bucket.hpp"
+#include "actors/state/stream_state.hpp"
+#include "actors/streams/live/live_scan.hpp"
+
+namespace cairn::actors {
+
+/// Positions [first, second) that begin and end where packs do.
+using pack_span = std::pair<std::uint64_t, std::uint64_t>;
+using maybe_command = std::optional<v1::HistoryCommand>;
+
+/// What one step of a search through the packs asks of the leader.
+struct search_step {
+  std::optional<pack_span> job{};  ///< replace these packs
+  maybe_command report{};          ///< the search has ended; tell the log
+  bool has_more = false;           ///< call again soon
+};
+
+/// Outlives the parts. Owner: one thread. Each question about the state takes its lock, so ask none
+/// inside a `look`, and use one `look` for values that must agree.
+struct history_context {
+  storage::env& env;
+  std::shared_ptr<applied_streams> streams;  ///< a stream_store has loaded them
+  std::shared_ptr<const storage::log_reader> log;
+  owned_bucket bucket;
+  std::shared_ptr<pack_reader> packs = streams->tables()->history->reader;
+
+  auto with_state(auto look) const {
+    return streams->with_state([&](const stream_state& state, const auto&) { return look(state); });
+  }
+  /// Returns a copy of the answer of `look`: a function of history_table, or one that takes it.
+  auto history(auto look, auto... arguments) const {
+    return with_state([&](const stream_state& state) {
+      return std::invoke(look, state.history(), arguments...);
+    });
+  }
+  [[nodiscard]] std::vector<pack_row> packs_in(std::uint64_t begin, std::uint64_t end) const {
+    return history(&history_table::packs_in, begin, end);
+  }
+  [[nodiscard]] std::uint64_t local_from() const { return streams->tables()->local_from; }
+  [[nodiscard]] std::uint64_t now_ns() const { return env.monotonic_ns(); }
+
+  [[nodiscard]] live_scan scan_of(const v1::PackRow& pack, std::uint64_t from = 0) const {
+    return {*streams, *packs, pack, from};
+  }
+  /// This node's own runs, up to the last applied one.
+  [[nodiscard]] live_scan scan_from(std::uint64_t from) const {
+    return {*streams, from, streams->summary().applied.next_position.value()};
+  }
+};
+
+}  // namespace cairn::actors
