@@ -76,8 +76,8 @@ void submit_cursor(call& c, bool removes) {
 void get_stream(call& c) {
   v1::GetStreamRequest asked;
   if (!c.parse(c.take(), asked) || !c.use_stream(asked.stream())) return;
-  c.read({stream_query{c.stream}},
-         [&c](const read_reply& got) { c.answer(stream_of(got.streams.at(0), c.service().node)); });
+  c.read(stream_query{c.stream},
+         [&c](const stream_reply& got) { c.answer(stream_of(got.info, c.service().node)); });
 }
 
 void list_streams(call& c) {
@@ -90,7 +90,7 @@ void list_streams(call& c) {
                   .grouped = asked.grouped(),
                   .shown = readable_by(c.who)};
   if (asked.limit() != 0) list.max_names = asked.limit();
-  c.read({std::move(list)}, [&c](const read_reply& got) {
+  c.read(std::move(list), [&c](const list_reply& got) {
     v1::ListStreamsResponse out;
     for (const stream_info& info : got.streams)
       *out.add_streams() = stream_of(info, c.service().node);
@@ -105,7 +105,7 @@ void get_cursors(call& c) {
   v1::Cursor asked;
   if (!c.parse(c.take(), asked) || !c.use_stream(asked.stream())) return;
   if (!asked.name().empty() && !c.check(check_stream_name(asked.name(), "cursor"))) return;
-  c.read({cursors_query{c.stream, asked.name()}}, [&c](const read_reply& got) {
+  c.read(cursors_query{c.stream, asked.name()}, [&c](const cursors_reply& got) {
     v1::Cursors out;
     out.set_stream_id(got.stream_id);
     for (const cursor_info& cursor : got.cursors) {

@@ -72,10 +72,12 @@ void exchange::write(proto::command c, std::int64_t timeout_ms, completion<appen
   });
 }
 
-void exchange::read(read_request question, completion<read_reply> done) {
+void exchange::start_read(read_request question, completion<read_reply> done) {
   const auto* const set = question.as<set_query>();
   make_call(std::move(done), set != nullptr && set->wait.count() > 0,
-            [&](node_call& made, auto ended) { made.read(std::move(question), std::move(ended)); });
+            [&](node_call& made, auto ended) {
+              made.read_as<read_reply>(std::move(question), std::move(ended));
+            });
 }
 
 void exchange::coordinate(const std::shared_ptr<const v1::GroupCall>& question,
@@ -89,7 +91,7 @@ void exchange::coordinate(const std::shared_ptr<const v1::GroupCall>& question,
 void exchange::catch_up(std::chrono::milliseconds patience,
                         std::function<void(const std::optional<failure>&)> next) {
   const auto failed = std::make_shared<std::optional<failure>>();
-  read({.what = set_query{}, .linearizable = true}, [failed](const outcome<read_reply>& got) {
+  read(set_query{}, true, [failed](const outcome<set_reply>& got) {
     if (const auto* const why = std::get_if<failure>(&got)) *failed = *why;
   });
   calls_.back()->deadline = service().now + patience;

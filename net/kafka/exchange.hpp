@@ -8,6 +8,7 @@
 #include "net/kafka/server.hpp"
 #include "net/kafka/wire.hpp"
 #include "net/loop/event_loop.hpp"
+#include "net/service/request.hpp"
 
 namespace cairn::net::kafka {
 
@@ -113,7 +114,21 @@ public:
 
   /// See backend_port. `timeout_ms` is the client's, and is brought within the node's limits.
   void write(proto::command c, std::int64_t timeout_ms, completion<append_receipt> done);
-  void read(read_request question, completion<read_reply> done);
+  /// As in net::request, but `done` always takes the outcome.
+  template <class Query, class Done>
+  void read(Query query, bool linearizable, Done done) {
+    read_as<typename Query::reply>({std::move(query), linearizable}, std::move(done));
+  }
+  template <class Query, class Done>
+  void read(Query query, Done done) {
+    read(std::move(query), false, std::move(done));
+  }
+  template <class Reply, class Done>
+  void read_as(read_request question, Done done) {
+    start_read(std::move(question), [done = std::move(done)](outcome<read_reply> got) mutable {
+      done(outcome_as<Reply>(std::move(got)));
+    });
+  }
   void coordinate(const std::shared_ptr<const v1::GroupCall>& question,
                   std::chrono::milliseconds wait, completion<group_answer> done);
   /// Waits until this node has applied all that the leader has committed, so that "not there" is
@@ -152,6 +167,7 @@ private:
   class node_call;
   template <class T, class Submit>
   void make_call(completion<T> done, bool waits, Submit submit);
+  void start_read(read_request question, completion<read_reply> done);
 
   std::vector<std::unique_ptr<node_call>> calls_;  // ended ones stay until all have ended
   std::size_t pending_ = 0;

@@ -21,15 +21,16 @@ void change_cursor(request& from, v1::ConsumerCommand c,
   };
   if (!from.service().config.keeper) return send_command(from, c, answer);
   if (auto refused = from.who.require_some(action::read)) return from.fail(*refused);
-  const read_request known{log_cursors_query{.name = c.name(), .with_lag = false}};
-  from.read(known, [&from, c = std::move(c), answer](const outcome<read_reply>& got) mutable {
+  const log_cursors_query known{.name = c.name(), .with_lag = false};
+  from.read(known, [&from, c = std::move(c), answer](const outcome<consumers_reply>& got) mutable {
     const auto* const failed = std::get_if<failure>(&got);
     if (failed != nullptr && (failed->code != errc::not_found || !c.cursor().has_change()))
       return from.fail(*failed);
     const v1::LogCursorChange& change = c.cursor().change();
     const std::string prefix =
-        failed != nullptr ? change.prefix()
-                          : std::get<read_reply>(got).consumers->log_cursors().cursors(0).prefix();
+        failed != nullptr
+            ? change.prefix()
+            : std::get<consumers_reply>(got).consumers->log_cursors().cursors(0).prefix();
     auto refused = require_prefix(from.who, prefix, failed != nullptr);
     if (!refused && change.has_prefix())
       refused = from.who.require_all(action::read, change.prefix());
@@ -67,8 +68,8 @@ void describe_log_cursors(request& from, log_cursors_query query, bool lineariza
   if (auto refused = one ? from.who.require_some(action::read) : std::nullopt)
     return from.fail(*refused);
   if (!one) query.page.shown = consumers_readable_by(from);
-  from.read({std::move(query), linearizable},
-            [&from, one, done = std::move(done)](const read_reply& reply) {
+  from.read(std::move(query), linearizable,
+            [&from, one, done = std::move(done)](const consumers_reply& reply) {
               const v1::LogCursorList& list = reply.consumers->log_cursors();
               if (auto refused = one ? require_prefix(from.who, list.cursors(0).prefix(), false)
                                      : std::nullopt)
@@ -80,7 +81,7 @@ void describe_log_cursors(request& from, log_cursors_query query, bool lineariza
 void list_stream_cursors(request& from, stream_cursors_query query, bool linearizable,
                          std::function<void(const v1::StreamCursorList&)> done) {
   query.page.shown = consumers_readable_by(from);
-  from.read({std::move(query), linearizable}, [done = std::move(done)](const read_reply& reply) {
+  from.read(std::move(query), linearizable, [done = std::move(done)](const consumers_reply& reply) {
     done(reply.consumers->stream_cursors());
   });
 }

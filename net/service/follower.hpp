@@ -28,8 +28,8 @@ public:
     page.max_records = static_cast<std::uint32_t>(std::min(max_records, k_read_limit_max));
     page.max_bytes = std::max<std::uint64_t>(max_bytes, 1);
     page.wait = wait;
-    owner_->read(question_, [this, done](const outcome<read_reply>& got) {
-      if (const auto* reply = std::get_if<read_reply>(&got)) take(*reply);
+    owner_->read_as<records_reply>(question_, [this, done](const outcome<records_reply>& got) {
+      if (const auto* reply = std::get_if<records_reply>(&got)) take(*reply);
       done(got);
     });
   }
@@ -51,7 +51,7 @@ public:
   }
 
 private:
-  void take(const read_reply& reply) {
+  void take(const records_reply& reply) {
     question_.linearizable = false;
     stream_id_ = reply.stream_id;
     end_ = reply.bounds.next;

@@ -20,8 +20,8 @@ void describe_groups(request& from, groups_query query, bool linearizable,
   }
   query.page.shown = consumers_readable_by(from);
   query.memory = std::make_shared<request_memory>(from.service().usage, from.who.id());
-  from.read({query, linearizable},
-            [&from, query, linearizable, done = std::move(done)](const read_reply& reply) {
+  from.read(query, linearizable,
+            [&from, query, linearizable, done = std::move(done)](const groups_reply& reply) {
               const v1::StoredGroups& list = *reply.kafka_groups;
               if (query.id.empty() || list.groups(0).has_generation())
                 return done(counted_in(query.memory, reply.kafka_groups));

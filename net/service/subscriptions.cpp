@@ -36,8 +36,8 @@ void authorize(request& from, const std::string& name, action most,
   if (auto wrong = check_stream_name(name, "subscription")) return from.fail(*wrong);
   if (!from.service().config.keeper) return then({name});
   if (auto refused = from.who.require_some(most)) return from.fail(*refused);
-  from.read({subscriptions_query{.name = name, .with_lag = false}},
-            [&from, most, then = std::move(then)](const read_reply& reply) {
+  from.read(subscriptions_query{.name = name, .with_lag = false},
+            [&from, most, then = std::move(then)](const consumers_reply& reply) {
               const v1::Subscription& found = reply.consumers->subscriptions().subscriptions(0);
               if (auto refused = require_selection(from.who, found.settings(), most))
                 return from.fail(*refused);
@@ -83,12 +83,12 @@ void send_definition(request& from, const v1::ConsumerCommand& c, defined_subscr
                  // It is stored, whatever ends the request from here on.
                  from.outcome = write_outcome::unknown;
                  from.read(
-                     {subscriptions_query{.name = answer.subscription().name(),
-                                          .page = {.shown = consumers_readable_by(from)}}},
+                     subscriptions_query{.name = answer.subscription().name(),
+                                         .page = {.shown = consumers_readable_by(from)}},
                      [&from, about = answer.subscription(), created = creates && !existed, seeks,
-                      done](const outcome<read_reply>& got) mutable {
+                      done](const outcome<consumers_reply>& got) mutable {
                        // The change has succeeded, even if its lag cannot be told now.
-                       const auto* const reply = std::get_if<read_reply>(&got);
+                       const auto* const reply = std::get_if<consumers_reply>(&got);
                        if (reply != nullptr &&
                            reply->consumers->subscriptions().subscriptions(0).id() == about.id())
                          about = reply->consumers->subscriptions().subscriptions(0);
@@ -201,8 +201,8 @@ void describe_subscriptions(request& from, subscriptions_query query, bool linea
   if (auto refused = one ? from.who.require_some(action::read) : std::nullopt)
     return from.fail(*refused);
   query.page.shown = consumers_readable_by(from);
-  from.read({std::move(query), linearizable},
-            [&from, one, done = std::move(done)](const read_reply& reply) {
+  from.read(std::move(query), linearizable,
+            [&from, one, done = std::move(done)](const consumers_reply& reply) {
               v1::SubscriptionList list = reply.consumers->subscriptions();
               for (v1::Subscription& about : *list.mutable_subscriptions()) {
                 if (auto refused = one ? require_selection(from.who, about.settings(), action::read)
@@ -221,8 +221,8 @@ void list_pending(request& from, pending_query query, bool linearizable,
             [&from, query = std::move(query), linearizable,
              done = std::move(done)](const subscription_key& key) mutable {
               query.of = key;
-              from.read({query, linearizable},
-                        [done](const read_reply& reply) { done(reply.consumers->pending()); });
+              from.read(query, linearizable,
+                        [done](const consumers_reply& reply) { done(reply.consumers->pending()); });
             });
 }
 
@@ -258,7 +258,7 @@ void redrive_subscription(request& from, const std::string& name, const v1::Redr
     wrong = bad_argument("name: is too long for the cursor redrive:NAME; use a seek instead");
   if (!wrong) wrong = from.who.require_some(action::manage);
   if (wrong) return from.fail(*wrong);
-  auto search = [&from, limit, done = std::move(done)](const read_reply& described) {
+  auto search = [&from, limit, done = std::move(done)](const consumers_reply& described) {
     const v1::Subscription& about = described.consumers->subscriptions().subscriptions(0);
     const std::string& letters = about.settings().dead_letter();
     auto refused = require_selection(from.who, about.settings(), action::manage);
@@ -268,14 +268,14 @@ void redrive_subscription(request& from, const std::string& name, const v1::Redr
     }
     if (refused) return from.fail(*refused);
     const subscription_key key{about.name(), about.id()};
-    from.read({redrive_query{key, letters, static_cast<std::uint32_t>(limit)}},
-              [&from, key, done](const read_reply& found) {
+    from.read(redrive_query{key, letters, static_cast<std::uint32_t>(limit)},
+              [&from, key, done](const consumers_reply& found) {
                 v1::ConsumerCommand c = proto::command_for(key);
                 *c.mutable_redrive() = found.consumers->redrive();
                 send_command(from, c, [done](const auto& answer, bool) { done(answer.redrive()); });
               });
   };
-  from.read({subscriptions_query{.name = name, .with_lag = false}, true}, std::move(search));
+  from.read(subscriptions_query{.name = name, .with_lag = false}, true, std::move(search));
 }
 
 void pull_leases(request& from, const std::string& name, const v1::PullOptions& options,

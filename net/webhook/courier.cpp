@@ -178,8 +178,8 @@ bool courier::step() {
 }
 
 void courier::watch() {
-  reader_.read({work_query{.of = key(), .pushes = true, .wait = k_watch_time}},
-               [this](const read_reply& reply) {
+  reader_.read(work_query{.of = key(), .pushes = true, .wait = k_watch_time},
+               [this](const consumers_reply& reply) {
                  const v1::ConsumerReply::Work& work = reply.consumers->work();
                  has_work_ = work.ready() > 0 || work.has_advance();
                  if (!is_held()) return;
@@ -201,7 +201,7 @@ bool courier::pull() {
   add_usage({.requests = asked_});
   // The refused records may all be first in line.
   const std::uint64_t passed = is_held() ? refusals_.waiting() : 0;
-  const auto send_all = [this, passed](const read_reply& reply) {
+  const auto send_all = [this, passed](const consumers_reply& reply) {
     const v1::Subscription& about = reply.consumers->subscriptions().subscriptions(0);
     const bool is_same = about.id() == about_.id() && about.settings().has_webhook();
     const leases got = is_same ? std::exchange(pulled_, {}) : leases();
@@ -222,7 +222,7 @@ bool courier::pull() {
                  has_work_ = got.size() >= asked_ && !is_held();
                  pulled_ = got;
                  if (got.empty()) return end_pull();
-                 reader_.read({subscriptions_query{.name = about_.name(), .with_lag = false}},
+                 reader_.read(subscriptions_query{.name = about_.name(), .with_lag = false},
                               send_all);
                });
   return true;

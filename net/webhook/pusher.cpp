@@ -79,7 +79,7 @@ private:
   void list() {
     list_at_ = service_.now + k_idle_tick;
     const subscriptions_query all{.page = {.limit = proto::k_subscriptions_max}, .with_lag = false};
-    lister_.read({all}, [this](const read_reply& reply) {
+    lister_.read(all, [this](const consumers_reply& reply) {
       const v1::SubscriptionList& found = reply.consumers->subscriptions();
       // A longer list costs more, so it is read less often.
       list_at_ += std::chrono::milliseconds(2 * found.subscriptions_size());

@@ -95,8 +95,8 @@ std::optional<problem> check_backup(exchange& x, check_input& in) {
 }
 
 void run_backup(exchange& x, const request_head&, std::string_view) {
-  x.read(x.parameters.read, [&x](const read_reply& reply) {
-    x.answer(200, k_bytes_type, reply.frames.at(0).payload.text());
+  x.read_as<backup_reply>(x.parameters.read, [&x](const backup_reply& reply) {
+    x.answer(200, k_bytes_type, reply.page.text());
   });
 }
 

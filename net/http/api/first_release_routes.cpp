@@ -20,10 +20,11 @@ namespace {
 void refuse_with_range(exchange& x, const failure& what) {
   const int status = status_of(what.code);
   if (status != 409 && status != 412 && status != 422) return x.fail(what);
-  x.read({stream_query{x.stream}}, [&x, told = what](const outcome<read_reply>& got) mutable {
-    if (const auto* const reply = std::get_if<read_reply>(&got)) {
-      const record_offset next = std::exchange(told.next_offset, {}).value_or(reply->bounds.next);
-      told.bounds = {std::min(reply->streams.at(0).bounds.lowest, next), next};
+  x.read(stream_query{x.stream}, [&x, told = what](const outcome<stream_reply>& got) mutable {
+    if (const auto* const reply = std::get_if<stream_reply>(&got)) {
+      const record_offset next =
+          std::exchange(told.next_offset, {}).value_or(reply->info.bounds.next);
+      told.bounds = {std::min(reply->info.bounds.lowest, next), next};
     }
     x.fail(told);
   });
@@ -37,7 +38,7 @@ void append_to_log(exchange& x, const request_head& head, std::string_view body)
     return run_append(x, head, body);
   }
   // This node may be behind. The read asks the leader, and fails if there is no such stream.
-  x.read({stream_query{x.stream}}, [&x](const read_reply&) {
+  x.read(stream_query{x.stream}, [&x](const stream_reply&) {
     x.fail(error{errc::unavailable, "this node has only just learned of the stream; try again"});
   });
 }
@@ -116,8 +117,8 @@ void answer_log(exchange& x, const stream_info& stream, std::string_view more_me
 
 // Reads the stream before the log, so that no replica seems to have records that it lacks.
 void describe_stream_and_log(exchange& x, const v1::LogState& limits) {
-  x.read({stream_query{x.stream}}, [&x, limits](const read_reply& reply) {
-    x.describe_log([&x, limits, stream = reply.streams.at(0)](const log_description& log) {
+  x.read(stream_query{x.stream}, [&x, limits](const stream_reply& reply) {
+    x.describe_log([&x, limits, stream = reply.info](const log_description& log) {
       std::string members;
       append_log_settings(members, effective_settings(stream, x.service().node), log, limits);
       append_log_storage(members, stream, log);
@@ -130,8 +131,8 @@ void describe_stream_and_log(exchange& x, const v1::LogState& limits) {
 // of its route.
 void describe_as_log(exchange& x, const request_head&, std::string_view) {
   if (!x.who.may(action::observe)) {
-    return x.read({stream_query{x.stream}},
-                  [&x](const read_reply& reply) { answer_log(x, reply.streams.at(0), {}); });
+    return x.read(stream_query{x.stream},
+                  [&x](const stream_reply& reply) { answer_log(x, reply.info, {}); });
   }
   v1::InspectRequest question;
   question.mutable_log_state();

@@ -39,8 +39,8 @@ void answer_in_sync(exchange& x, std::vector<std::string> reasons) {
   if (!reasons.empty() || (full && cluster.leader == cluster.self))
     return answer_readiness(x, reasons);
   // Only the wait matters, so it asks about no stream.
-  x.read({.what = set_query{}, .linearizable = true}, [&x](const outcome<read_reply>& got) {
-    if (std::holds_alternative<read_reply>(got)) return answer_readiness(x, {});
+  x.read(set_query{}, true, [&x](const outcome<set_reply>& got) {
+    if (std::holds_alternative<set_reply>(got)) return answer_readiness(x, {});
     answer_readiness(x, {"this node is behind, or reaches no leader: see /v1/explain"});
   });
 }

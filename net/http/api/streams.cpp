@@ -51,11 +51,26 @@ void append_cursor(std::string& out, std::string_view stream, const cursor_info&
   out += '}';
 }
 
-std::string reply_json(const read_request& asked, const read_reply& reply, const backend& node) {
+void append_cursors(std::string& out, const cursors_query& asked, const cursors_reply& reply) {
+  if (!asked.name.empty()) return append_cursor(out, asked.stream, reply.cursors.at(0));
+  out += '{';
+  member(out, "stream", asked.stream);
+  list_member(out, "cursors", reply.cursors,
+              [&](const cursor_info& cursor) { append_cursor(out, asked.stream, cursor); });
+  out += '}';
+}
+
+void answer_description(exchange& x, int status, const read_reply& got) {
+  const read_request& asked = x.parameters.read;
+  const backend& node = x.service().node;
   std::string out;
+  std::uint64_t stream_id = 0;
   if (asked.as<stream_query>() != nullptr) {
-    append_stream(out, reply.streams.at(0), node);
+    const stream_info& stream = reply_as<stream_reply>(got).info;
+    stream_id = stream.stream_id;
+    append_stream(out, stream, node);
   } else if (const auto* list = asked.as<list_query>()) {
+    const auto& reply = reply_as<list_reply>(got);
     out += '{';
     if (list->grouped)
       list_member(out, "groups", reply.groups,
@@ -66,30 +81,26 @@ std::string reply_json(const read_request& asked, const read_reply& reply, const
     out += '}';
   } else if (asked.as<defaults_query>() != nullptr) {
     out += '{';
-    list_member(out, "defaults", reply.streams, [&](const stream_info& one) {
+    list_member(out, "defaults", reply_as<list_reply>(got).streams, [&](const stream_info& one) {
       out += '{';
       member(out, "prefix", one.name);
       append_settings(out, one.settings);
       out += '}';
     });
     out += '}';
-  } else if (const auto& cursors = std::get<cursors_query>(asked.what); cursors.name.empty()) {
-    out += '{';
-    member(out, "stream", cursors.stream);
-    list_member(out, "cursors", reply.cursors,
-                [&](const cursor_info& cursor) { append_cursor(out, cursors.stream, cursor); });
-    out += '}';
   } else {
-    append_cursor(out, cursors.stream, reply.cursors.at(0));
+    const auto& reply = reply_as<cursors_reply>(got);
+    stream_id = reply.stream_id;
+    append_cursors(out, std::get<cursors_query>(asked.what), reply);
   }
-  return out += '\n';
+  out += '\n';
+  x.answer(status, k_json_type, out, stream_id_line(stream_id));
 }
 
 void answer_read(exchange& x, int status) {
-  x.read(x.parameters.read, [&x, status](const outcome<read_reply>& got) {
+  x.read_as<read_reply>(x.parameters.read, [&x, status](const outcome<read_reply>& got) {
     if (const auto* reply = std::get_if<read_reply>(&got))
-      return x.answer(status, k_json_type, reply_json(x.parameters.read, *reply, x.service().node),
-                      stream_id_line(reply->stream_id));
+      return answer_description(x, status, *reply);
     if (x.outcome == write_outcome::not_a_write) return x.fail(std::get<failure>(got));
     // The change succeeded, even though the stream cannot be described now.
     x.answer(status, k_json_type, fmt::format("{{\"stream\":\"{}\"}}\n", x.stream));

@@ -144,8 +144,8 @@ private:
     const groups_query query{.wanted = groups_query::depth::names,
                              .page = {after, k_read_limit_max, visible_to(*this)},
                              .memory = memory()};
-    read({query, after.empty()}, [this](const outcome<read_reply>& got) {
-      const auto* const page = std::get_if<read_reply>(&got);
+    read(query, after.empty(), [this](const outcome<groups_reply>& got) {
+      const auto* const page = std::get_if<groups_reply>(&got);
       if (page == nullptr) {
         reply = {.error = error_code::no_coordinator, .groups = {}};
         return;

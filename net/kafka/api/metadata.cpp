@@ -115,8 +115,8 @@ private:
   }
 
   void list_all() {
-    read({topics_query{visible_to(*this), memory()}}, [this](const outcome<read_reply>& got) {
-      const auto* const found = std::get_if<read_reply>(&got);
+    read(topics_query{visible_to(*this), memory()}, [this](const outcome<topics_reply>& got) {
+      const auto* const found = std::get_if<topics_reply>(&got);
       if (found == nullptr) return give_up(std::get<failure>(got));
       if (!found->resume_after.empty()) {
         log_warning(log_component::gateway)

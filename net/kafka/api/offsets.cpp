@@ -282,12 +282,12 @@ private:
     if (refused != error_code::none) return fail(answer, refused);
     const bool wants_all = !wanted.topics;
     if (!wants_all) query.streams.emplace(streams.begin(), streams.end());
-    read({std::move(query), true}, [this, &answer, wants_all](const outcome<read_reply>& got) {
+    read(std::move(query), true, [this, &answer, wants_all](const outcome<groups_reply>& got) {
       // Java expects only this code and not_coordinator here, and tries again after both.
       if (std::holds_alternative<failure>(got))
         return fail(answer, error_code::coordinator_loading);
       const v1::StoredGroup& group =
-          found_.emplace_back(std::get<read_reply>(got).kafka_groups)->groups(0);
+          found_.emplace_back(std::get<groups_reply>(got).kafka_groups)->groups(0);
       if (wants_all) add_partitions(group, answer);
       fill_in(group, answer);
     });

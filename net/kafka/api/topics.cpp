@@ -328,13 +328,13 @@ private:
 
   void look_up(const std::string& stream, std::int64_t wanted,
                delete_records_reply::partition& answer) {
-    read({stream_query{.stream = stream}, true}, [=, this, &answer](const auto& got) {
-      const auto* const found = std::get_if<read_reply>(&got);
+    read(stream_query{.stream = stream}, true, [=, this, &answer](const auto& got) {
+      const auto* const found = std::get_if<stream_reply>(&got);
       if (found == nullptr) {
         answer.error = of_read(std::get<failure>(got));
         return;
       }
-      const log_range& bounds = found->streams.at(0).bounds;
+      const log_range& bounds = found->info.bounds;
       const auto before =
           wanted == -1 ? bounds.next : record_offset(static_cast<std::uint64_t>(wanted));
       if (before > bounds.next) {
