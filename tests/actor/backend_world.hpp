@@ -75,8 +75,14 @@ inline std::vector<actors::actor_report> reports_of(const net::inspect_answer& f
   return out;
 }
 
+/// The answer to a query that names `Reply`.
+template <class Reply>
+struct query_answer : answer<read_reply> {
+  [[nodiscard]] const Reply& value() const { return reply_as<Reply>(answer<read_reply>::value()); }
+};
+
 using append_answer = answer<net::append_receipt>;
-using read_answer = answer<read_reply>;
+using read_answer = query_answer<records_reply>;
 
 class backend_world : public actor_rig {
 public:

@@ -283,7 +283,7 @@ TEST_CASE("read: a commit wakes only the readers of its stream") {
   CHECK(created.value().frames.at(0).payload.text() == "a");
 }
 
-void read_set(backend_world& world, read_answer& to, std::vector<stream_place> places) {
+void read_set(backend_world& world, query_answer<set_reply>& to, std::vector<stream_place> places) {
   to.id = world.port->read({set_query{std::move(places), milliseconds(10'000)}}, to.completion());
   world.run();
 }
@@ -291,7 +291,7 @@ void read_set(backend_world& world, read_answer& to, std::vector<stream_place> p
 TEST_CASE("read: a set waits as one reader, until one of its streams has a record") {
   backend_world world;
   world.append_now("a");
-  read_answer got;
+  query_answer<set_reply> got;
   read_set(world, got, {{"default", record_offset(1)}, {"new"}, {"new"}, {"never"}});
   CHECK(world.node->admission()->waiting_readers.count() == 1);
   world.stream = "other";
@@ -310,7 +310,7 @@ TEST_CASE("read: a set waits as one reader, until one of its streams has a recor
 TEST_CASE("read: a set does not wait for a stream that has records, is replaced or is behind") {
   backend_world world;
   world.append_now("a");
-  read_answer got;
+  query_answer<set_reply> got;
   read_set(world, got,
            {{"default", record_offset(0)},
             {"default", record_offset(1)},
@@ -323,9 +323,9 @@ TEST_CASE("read: a set does not wait for a stream that has records, is replaced 
 
 TEST_CASE("read: a set can time out or be cancelled, and its size is limited") {
   backend_world world;
-  read_answer largest;
-  read_answer too_large;
-  read_answer cancelled;
+  query_answer<set_reply> largest;
+  query_answer<set_reply> too_large;
+  query_answer<set_reply> cancelled;
   read_set(world, largest, std::vector(set_query::k_places_max, stream_place{"quiet"}));
   read_set(world, too_large, std::vector(set_query::k_places_max + 1, stream_place{"quiet"}));
   read_set(world, cancelled, {{"default"}, {"quiet"}});

@@ -96,8 +96,8 @@ TEST_CASE("segment: reads from the page cache and lists do not reach it") {
   world.fill(10);
   CHECK(world.read_all() == world.kept);
   world.env.set_reads_cached(false);
-  read_answer list;
-  read_answer backup;
+  query_answer<list_reply> list;
+  query_answer<backup_reply> backup;
   world.port->read({list_query{}}, list.completion());
   world.port->read({saved_runs_query{.to = 10}}, backup.completion());
   world.run();

@@ -152,7 +152,7 @@ void follow(net::backend& backend, std::uint64_t records) {
         ++failures;
         return;
       }
-      for (const auto& frame : reply->frames) {
+      for (const auto& frame : reply_as<records_reply>(*reply).frames) {
         const auto end = frame.base_offset.value() + frame.record_count;
         if (frame.base_offset.value() > next || end <= next) ++failures;
         next = end;
@@ -233,7 +233,7 @@ TEST_CASE("threads: a read from the disk works from the first moment after a sta
   loop.port().read(request, [&](net::outcome<read_reply> outcome) { got = outcome; });
   CHECK(loop.run_until([&] { return got.has_value(); }));
   REQUIRE(std::holds_alternative<read_reply>(*got));
-  CHECK(std::get<read_reply>(*got).bounds.next == record_offset{10});
+  CHECK(reply_as<records_reply>(std::get<read_reply>(*got)).bounds.next == record_offset{10});
 }
 
 TEST_CASE("threads: while the disk hangs, refusals and descriptions are still answered") {

@@ -15,12 +15,11 @@ void check_offset(std::string_view text) {
   if (!offset) return;
   CAIRN_CHECK(text == "-1" || offset->text() == text, "the offset {} has changed", text);
   // Stream 7 is a fork that has left stream 3 at offset 5.
-  read_reply described;
-  described.stream_id = 7;
-  stream_info& stream = described.streams.emplace_back();
+  stream_info stream;
+  stream.stream_id = 7;
   stream.bounds = {record_offset(2), record_offset(9)};
   stream.durable.fork = {.source_id = 3, .offset = 5, .generation = 3};
-  const auto found = offset->find_in(described);
+  const auto found = offset->find_in(stream);
   const auto* const record = std::get_if<record_offset>(&found);
   if (record == nullptr) return;
   CAIRN_CHECK(*record >= stream.bounds.lowest && *record <= stream.bounds.next &&

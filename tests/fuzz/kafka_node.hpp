@@ -85,30 +85,39 @@ private:
 
   /// Every stream has the records 0 and 1.
   static net::outcome<read_reply> answer_to(const read_request& request) {
-    read_reply reply;
-    reply.bounds = {record_offset(0), record_offset(2)};
-    reply.streams.emplace_back().bounds = reply.bounds;
-    reply.topics = {topic()};
+    const log_range bounds{record_offset(0), record_offset(2)};
+    if (request.as<pause_query>() != nullptr) return read_reply(empty_reply{});
+    if (request.as<topics_query>() != nullptr) return read_reply(topics_reply{.topics = {topic()}});
+    if (request.as<stream_query>() != nullptr) {
+      stream_reply reply;
+      reply.info.bounds = bounds;
+      return read_reply(reply);
+    }
     if (const auto* const set = request.as<set_query>()) {
-      reply.ends.assign(set->places.size(), reply.bounds);
+      set_reply reply;
+      reply.ends.assign(set->places.size(), bounds);
       for (std::size_t i = 0; i < set->places.size(); ++i) {
-        if (set->places[i].offset != reply.bounds.next) reply.ready.push_back(i);
+        if (set->places[i].offset != bounds.next) reply.ready.push_back(i);
       }
+      return read_reply(reply);
     }
     if (const auto* const records = request.as<records_query>()) {
+      records_reply reply{.bounds = bounds};
       if (const auto* const at = std::get_if<record_offset>(&records->page.start))
         reply.start = *at;
-      if (reply.start > reply.bounds.next) return net::failure{errc::offset_not_written};
+      if (reply.start > bounds.next) return net::failure{errc::offset_not_written};
       proto::batch_encoder both;
       both.append(as_byte_span(std::string_view("a")), proto::value_kind::text);
       both.append(as_byte_span(std::string_view("b")), proto::value_kind::text);
-      if (reply.start < reply.bounds.next)
+      if (reply.start < bounds.next)
         reply.frames.push_back({{}, 2, 1000, {}, {}, both.finish().payload});
+      return read_reply(reply);
     }
+    CAIRN_CHECK(request.as<groups_query>() != nullptr, "no reply for a query of kind {}",
+                request.what.index());
     auto groups = std::make_shared<v1::StoredGroups>();
     groups->add_groups()->add_offsets()->set_stream("t~1");
-    reply.kafka_groups = groups;
-    return reply;
+    return read_reply(groups_reply{groups});
   }
 
   unsigned failing_;

@@ -44,7 +44,7 @@ public:
                   [node = node_.get(), box = box_, id, request = std::move(request),
                    done = std::move(done)]() mutable {
                     auto got = node->read(request);
-                    const auto* reply = std::get_if<read_reply>(&got);
+                    const auto* reply = std::get_if<records_reply>(std::get_if<read_reply>(&got));
                     read_page* const page = request.page();
                     if (reply == nullptr || !reply->frames.empty() || page == nullptr ||
                         page->wait.count() == 0) {

@@ -74,17 +74,19 @@ outcome<record_offset> fake_backend::state::start_of(const records_query& reques
 
 outcome<read_reply> fake_backend::state::read(const read_request& asked) const {
   if (read_failure) return *read_failure;
-  // Every question gets the description and the records of the only stream.
+  const stream_info only{std::string(k_fake_log), bounds, 0, k_first_timestamp_ms, 0, {}, {}, 1};
+  if (asked.as<list_query>() != nullptr) return read_reply(list_reply{.streams = {only}});
   records_query request;
   if (const auto* records = asked.as<records_query>()) request = *records;
   if (const auto* one = asked.as<stream_query>()) request.stream = one->stream;
   if (const auto* cursors = asked.as<cursors_query>()) request.stream = cursors->stream;
-  if (asked.as<list_query>() == nullptr && request.stream != k_fake_log)
-    return no_such_log(request.stream);
+  if (request.stream != k_fake_log) return no_such_log(request.stream);
+  if (asked.as<stream_query>() != nullptr) return read_reply(stream_reply{.info = only});
+  if (asked.as<cursors_query>() != nullptr)
+    return read_reply(cursors_reply{.bounds = bounds, .stream_id = only.stream_id});
   const auto start = start_of(request);
   if (const auto* failed = std::get_if<failure>(&start)) return *failed;
-  read_reply reply{std::get<record_offset>(start), {}, bounds, 1};
-  reply.streams.push_back({std::string(k_fake_log), bounds, 0, k_first_timestamp_ms, 0, {}, {}, 1});
+  records_reply reply{std::get<record_offset>(start), {}, bounds, only.stream_id};
   std::uint64_t bytes = 0;
   std::uint64_t records = 0;
   for (const record_frame& frame : frames) {
@@ -97,13 +99,13 @@ outcome<read_reply> fake_backend::state::read(const read_request& asked) const {
     bytes += frame.payload.size();
     records += frame.record_count;
   }
-  return reply;
+  return read_reply(std::move(reply));
 }
 
 void fake_backend::state::answer_waiting(net::steady_time now) {
   for (auto it = waiting.begin(); it != waiting.end();) {
     auto got = read(it->request);
-    const auto* reply = std::get_if<read_reply>(&got);
+    const auto* reply = std::get_if<records_reply>(std::get_if<read_reply>(&got));
     if (reply != nullptr && reply->frames.empty() && now < it->until) {
       ++it;
       continue;

@@ -34,7 +34,7 @@ struct old_node : testing::bucket_test::tiered {
     write({.stream = stream, .what = op::configure{{ms, bytes}}});
   }
   [[nodiscard]] std::uint64_t lowest() const {
-    return ask({stream_query{.stream = "kept"}}).reply.streams.at(0).bounds.lowest.value();
+    return ask({stream_query{.stream = "kept"}}).as<stream_reply>().info.bounds.lowest.value();
   }
 
   /// The records of "kept", with 500 times '?' for each that is lost.
@@ -62,7 +62,7 @@ struct backed_up : old_node {
     const auto page_of = [this](const read_request& request) -> result<shared_bytes> {
       const actors::read_outcome got = ask(request);
       if (got.code != errc::none) return error{got.code, got.detail};
-      return got.reply.frames.at(0).payload;
+      return got.as<backup_reply>().page;
     };
     return take_backup({"c1", page_of}, *backups, "", full, pace);
   }

@@ -56,7 +56,7 @@ TEST_CASE("request: a read that is given up leaves a write rejected") {
   service_fixture f;
   f.node.hold();
   f.asking.outcome = net::write_outcome::rejected;
-  f.asking.read({records_query{"default"}}, [](const read_reply&) {});
+  f.asking.read(records_query{"default"}, [](const records_reply&) {});
   f.asking.cancel();
   CHECK(f.asking.outcome == net::write_outcome::rejected);
 }
@@ -64,7 +64,7 @@ TEST_CASE("request: a read that is given up leaves a write rejected") {
 TEST_CASE("request: a failure of the node names the stream, and says when to retry") {
   service_fixture f;
   f.node.fail_reads(net::failure{errc::unavailable, "no leader"});
-  f.asking.read({records_query{"default"}}, [](const read_reply&) { FAIL("no records"); });
+  f.asking.read(records_query{"default"}, [](const records_reply&) { FAIL("no records"); });
   f.settle();
   std::string facts;
   f.asking.failed.for_each_fact([&](std::string_view name, const auto& value) {
@@ -78,8 +78,8 @@ TEST_CASE("follower: later pages continue at its place, and ask the leader no mo
   f.node.append_json({"1", "2", "3"});
   net::follower pages(f.asking, {.what = records_query{"default"}, .linearizable = true});
   const auto next_page = [&] {
-    pages.ask(10, 1024, {}, [](const net::outcome<read_reply>& page) {
-      CHECK(std::holds_alternative<read_reply>(page));
+    pages.ask(10, 1024, {}, [](const net::outcome<records_reply>& page) {
+      CHECK(std::holds_alternative<records_reply>(page));
     });
     f.settle();
     return f.node.last_read();

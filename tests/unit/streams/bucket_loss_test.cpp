@@ -123,8 +123,8 @@ struct random_streams {
       for (std::uint64_t offset = one.lowest; offset < one.records.size();) {
         const read_outcome got = s.ask(tiered::page(offset, 100, name));
         REQUIRE_MESSAGE(got.code == errc::none, got.detail);
-        REQUIRE(!got.reply.frames.empty());
-        for (const record_frame& frame : got.reply.frames)
+        REQUIRE(!got.as<records_reply>().frames.empty());
+        for (const record_frame& frame : got.as<records_reply>().frames)
           REQUIRE(frame.payload.text() == one.records.at(offset++));
       }
     }

@@ -27,8 +27,8 @@ TEST_CASE("bucket: old records leave the disk, and read as before, also after a 
   for (record_offset next; next < s.log->range().next;) {
     const read_outcome got = s.ask({log_query{.page = {next}}});
     REQUIRE(got.code == errc::none);
-    records += got.reply.frames.size();
-    next = got.reply.searched_to;
+    records += got.as<records_reply>().frames.size();
+    next = got.as<records_reply>().searched_to;
   }
   CHECK(records == 630);
 }
@@ -71,15 +71,15 @@ TEST_CASE("bucket: in an outage, recent reads go on, and old ones are unavailabl
   s.restart();
   s.target->bucket.set_faults({.down = true});
   s.fill(10, 1);
-  CHECK(s.ask(tiered::page(300), false).reply.frames.size() == 10);
+  CHECK(s.ask(tiered::page(300), false).as<records_reply>().frames.size() == 10);
   const read_outcome listed = s.ask({list_query{.prefix = "kept"}}, false);
-  CHECK(listed.reply.streams.at(0).estimated);
+  CHECK(listed.as<list_reply>().streams.at(0).estimated);
   const read_outcome end = s.ask({stream_query{.stream = "kept", .estimate = true}}, false);
-  CHECK(end.reply.streams.at(0).bounds.next == record_offset(310));
+  CHECK(end.as<stream_reply>().info.bounds.next == record_offset(310));
   CHECK(s.reads() == 0);
   for (const read_request& old : {tiered::page(0), tiered::page(299), {log_query{}}})
     CHECK(s.ask(old).code == errc::unavailable);
-  CHECK(s.ask({stream_query{.stream = "kept"}}).reply.streams.at(0).estimated);
+  CHECK(s.ask({stream_query{.stream = "kept"}}).as<stream_reply>().info.estimated);
   s.run(10);
   CHECK(s.status.trouble.find("is down") != std::string::npos);
   CHECK(s.status.behind_since_ns != 0);
@@ -87,12 +87,12 @@ TEST_CASE("bucket: in an outage, recent reads go on, and old ones are unavailabl
   s.target->bucket.set_faults({});
   s.run();
   CHECK(s.status.trouble.empty());
-  const stream_info exact = s.ask({stream_query{.stream = "kept"}}).reply.streams.at(0);
+  const stream_info exact = s.ask({stream_query{.stream = "kept"}}).as<stream_reply>().info;
   CHECK(!exact.estimated);
   CHECK(exact.bounds.lowest == record_offset(110));
   const read_outcome trimmed = s.ask(tiered::page(109));
   CHECK(trimmed.code == errc::offset_trimmed);
-  CHECK(trimmed.reply.bounds.lowest == record_offset(110));
+  CHECK(trimmed.bounds.lowest == record_offset(110));
   CHECK(s.text(110) == s.kept.substr(std::size_t{110} * 500));
 }
 
@@ -132,7 +132,7 @@ TEST_CASE("bucket: wrong bytes do not stay in the cache") {
   s.target->bucket.set_faults({.wrong_bytes_one_in = 1});
   for (int i = 0; i < 5; ++i) {
     const read_outcome got = s.ask(tiered::page(0));
-    CHECK((got.code == errc::unavailable || got.reply.frames.size() == 20));
+    CHECK((got.code == errc::unavailable || got.as<records_reply>().frames.size() == 20));
   }
   s.target->bucket.set_faults({});
   CHECK(s.text() == s.kept);
@@ -322,8 +322,8 @@ TEST_CASE("bucket: a new member copies only what is not in the bucket") {
   REQUIRE(fresh.copied);
   CHECK(fresh.store->counts().copied_bytes < 20 * 500);
   const actors::stream_reader reader(fresh.log->streams(), fresh.log->reader());
-  CHECK(reader.read_history(tiered::page(0, 1000)).reply.frames.size() == 600);
-  CHECK(reader.read(tiered::page(600), false).reply.frames.size() == 5);
+  CHECK(reader.read_history(tiered::page(0, 1000)).as<records_reply>().frames.size() == 600);
+  CHECK(reader.read(tiered::page(600), false).as<records_reply>().frames.size() == 5);
 }
 
 TEST_CASE("bucket: a copy that lacks records of packs which its state does not know says so") {
@@ -364,9 +364,9 @@ TEST_CASE("bucket: a slow stream gets full pages, and a short one costs few requ
   s.run(120);
   REQUIRE(s.counts().packs >= 200);
   s.restart();
-  CHECK(s.ask(tiered::page(0, 100, "short")).reply.frames.size() == 2);
+  CHECK(s.ask(tiered::page(0, 100, "short")).as<records_reply>().frames.size() == 2);
   CHECK(s.reads() <= 2);
-  CHECK(s.ask(tiered::page(0, 200)).reply.frames.size() == 200);
+  CHECK(s.ask(tiered::page(0, 200)).as<records_reply>().frames.size() == 200);
   CHECK(s.reads() <= s.counts().packs);
   CHECK(s.text() == s.kept);
 }

@@ -27,16 +27,16 @@ struct valued : bucket_test::tiered {
     for (;;) {
       const actors::read_outcome got = ask({query});
       REQUIRE_MESSAGE(got.code == errc::none, got.detail);
-      REQUIRE(got.reply.frames.size() <= query.max_records);
-      for (const record_frame& frame : got.reply.frames) {
+      REQUIRE(got.as<last_reply>().frames.size() <= query.max_records);
+      for (const record_frame& frame : got.as<last_reply>().frames) {
         REQUIRE((found.empty() || found.rbegin()->first < frame.stream));
         REQUIRE(std::string(frame.payload.text()) ==
                 record_at(frame.stream, frame.base_offset.value()));
         found[frame.stream] = frame.base_offset.value();
       }
-      if (got.reply.resume_after.empty()) return found;
-      query.after = got.reply.resume_after;
-      query.position = got.reply.searched_to;
+      if (got.as<last_reply>().resume_after.empty()) return found;
+      query.after = got.as<last_reply>().resume_after;
+      query.position = got.as<last_reply>().position;
     }
   }
 
@@ -89,7 +89,7 @@ TEST_CASE("last records: a lost one is an error that names its stream") {
   valued node;
   node.put("a");
   node.write(append_of(proto::lost_records(2), "b", 2));
-  CHECK(node.ask({last_query{}}).reply.resume_after == "a");
+  CHECK(node.ask({last_query{}}).as<last_reply>().resume_after == "a");
   const actors::read_outcome got = node.ask({last_query{.after = "a"}});
   CHECK((got.lost && got.code == errc::corruption));
   CHECK(got.detail.find("'b'") != std::string::npos);

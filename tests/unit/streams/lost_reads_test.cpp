@@ -93,9 +93,10 @@ struct lossy : tiered {
     CAPTURE(offset);
     const read_outcome got = ask({records_query{.stream = name, .page = {start, 10}}});
     REQUIRE(got.code == (all.at(name).at(offset).is_gone ? errc::unavailable : errc::none));
-    CHECK(got.reply.frames.empty() == got.detail.starts_with(k_bucket_read_failed));
-    CHECK(got.reply.bounds.next.value() == all.at(name).size());
-    for (const record_frame& frame : got.reply.frames)
+    const auto& reply = reply_as<records_reply>(got.reply);
+    CHECK(reply.frames.empty() == got.detail.starts_with(k_bucket_read_failed));
+    CHECK(reply.bounds.next.value() == all.at(name).size());
+    for (const record_frame& frame : reply.frames)
       CHECK(frame.payload.text() == fmt::format("{:2600}", offset++));
   }
   /// The times of the records in a hole are unknown, so a search cannot end right after it.
@@ -139,7 +140,7 @@ TEST_CASE("lost packs: only the reads of their own records fail") {
       if (dice.below(8) < seed) s.lose(i, dice.one_in(3));
     }
     s.check_reads();
-    const stream_info info = s.ask({stream_query{.stream = "busy"}}).reply.streams.at(0);
+    const stream_info info = s.ask({stream_query{.stream = "busy"}}).as<stream_reply>().info;
     CHECK(info.bounds.lowest.value() == 0);
     CHECK(info.estimated == (seed % 2 == 1 && s.all["busy"][0].is_gone));
     for (const lossy::record& one : s.all["busy"]) {

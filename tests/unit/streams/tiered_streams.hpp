@@ -83,8 +83,8 @@ struct tiered : stored_streams {
     for (;;) {
       const read_outcome got = ask(page(from + all.size() / 500));
       REQUIRE_MESSAGE(got.code == errc::none, got.detail);
-      if (got.reply.frames.empty()) return all;
-      for (const record_frame& frame : got.reply.frames)
+      if (got.as<records_reply>().frames.empty()) return all;
+      for (const record_frame& frame : got.as<records_reply>().frames)
         all += frame.payload.text();
     }
   }
