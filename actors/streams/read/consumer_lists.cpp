@@ -12,7 +12,6 @@ namespace {
 
 /// The search for the oldest record looks no further. It then reports an age that may be too high.
 constexpr std::size_t k_oldest_ranges_max = 32;
-constexpr std::size_t k_oldest_runs_max = 4 * k_look_rows;
 
 bool is_shown(const consumer_page& page, std::string_view name, bool is_prefix) {
   return !page.shown || (*page.shown)(name, is_prefix);
@@ -31,14 +30,18 @@ error bad_after() {
   return invalid("after: expected the value of `next` in the previous page");
 }
 
-/// Adds the entries of `all` after `page.after` to a list, as far as `add` accepts them.
-template <class Map, class List, class Add>
-void fill_page(const Map& all, const consumer_page& page, List& list, Add add) {
-  std::uint32_t count = 0;
-  for (auto it = all.upper_bound(page.after); it != all.end(); ++it) {
-    if (count == page.limit) return list.set_next(std::prev(it)->first);
-    count += add(it->first, it->second) ? 1U : 0U;
+/// Offers `add` the entry that the query names, or else those of its page. Only those that `add`
+/// accepts count. False: the named one is missing or refused.
+bool fill_page(const auto& all, const auto& query, auto& list, auto add) {
+  if (!query.name.empty()) {
+    const auto one = all.find(query.name);
+    return one != all.end() && add(one->first, one->second);
   }
+  auto it = all.upper_bound(query.page.after);
+  for (std::uint32_t count = 0; it != all.end() && count < query.page.limit; ++it)
+    count += add(it->first, it->second) ? 1U : 0U;
+  if (it != all.end()) list.set_next(std::prev(it)->first);
+  return true;
 }
 
 /// A record that is being copied to the dead-letter stream is leased to a node.
@@ -47,8 +50,10 @@ range_state shown_state(range_state state) {
 }
 
 v1::PendingRow pending_row(const stream_state& state, const range& r) {
+  const auto* const s = state.find(r.stream);
+  CAIRN_CHECK(s != nullptr, "range {} has outlived its stream", r.id);
   v1::PendingRow row;
-  row.set_stream(state.find(r.stream)->name);
+  row.set_stream(s->name);
   row.set_offset(r.next);
   row.set_end_offset(r.lease != 0 ? r.lease_end : r.end);
   row.set_state(shown_state(r.state));
@@ -84,83 +89,14 @@ std::string selection_warning(const stream_state& state, const v1::SubscriptionS
   return fmt::format("{}: no such stream yet.", name);
 }
 
-/// A time that the stream's first record from `from` on is not older than, without the bucket. A
-/// lag that is too low would hide that retention is near.
-std::uint64_t earliest_ms(const stream_view& s, const storage::run_floor& from) {
-  const table_view tables(*s.tables);
-  const auto known_ms = std::max(from.time_ms, static_cast<std::uint64_t>(s.info.created_ms));
-  // Each record before it has taken a position.
-  const std::size_t first = tables.number_of(std::max(from.position, from.offset - s.floor.offset));
-  if (first >= tables.pack_count()) return known_ms;
-  const std::uint64_t pack_ms = tables.cleaned(first)->info.first_ms;
-  // Restored records keep their time, so they can be older than the packs before them.
-  const bool is_sorted = pack_ms <= static_cast<std::uint64_t>(s.info.last_append_ms);
-  return std::max(known_ms, is_sorted ? pack_ms : 0);
-}
-
-}  // namespace
-
-result<std::optional<consumer_search::oldest_record>> consumer_search::first_live(
-    std::uint64_t stream, std::uint64_t from, std::uint64_t end) {
-  stream_view view;
-  streams_.with_state([&](const stream_state& state, const auto& tables) {
-    if (const auto* const s = state.find(stream)) view = view_of(state, *s, tables);
-  });
-  std::optional<oldest_record> found;
-  if (view.id == 0) return found;
-  storage::run_floor floor = view.floor;
-  floor.offset = std::max(floor.offset, from);
-  result<record_offset> first = record_offset{};
-  const auto pack = without_bucket([&] { first = find_first(view, floor); });
-  if (pack && floor.offset < end) found = {stream, floor.offset, earliest_ms(view, floor), true};
-  if (pack) return found;
-  if (!first) return first.error();
-  if (!runs_.empty() && first->value() < end) found = {stream, first->value(), runs_[0].time_ms};
-  return found;
-}
-
-result<std::optional<consumer_search::oldest_record>> consumer_search::first_selected(
-    const v1::SubscriptionSettings& selection, stretch where) {
-  std::optional<oldest_record> found;
-  const auto take_first = [&](const found_records& records) {
-    found = {records.stream.id, records.offset, records.time_ms};
-    return false;
-  };
-  result<std::uint64_t> next = where.end;
-  const auto pack =
-      without_bucket([&] { next = scan(selection, where, k_oldest_runs_max, take_first); });
-  if (pack) {
-    // The search for one stream goes backwards, so its pack is the last one.
-    const later_streams later = streams_from(
-        selection, std::max(where.from, selection.has_prefix() ? pack->info.begin : 0));
-    std::uint64_t time_ms = pack->info.last_ms;
-    if (!later.complete && pack->info.first_ms != 0) time_ms = pack->info.first_ms;
-    std::uint64_t shortest_ms = UINT64_MAX;
-    for (const stream_view& s : later.views) {
-      time_ms = std::min(time_ms, earliest_ms(s, s.floor));
-      if (const auto own_ms = s.info.settings.retention_ms)
-        shortest_ms = std::min(shortest_ms, own_ms);
-    }
-    if (shortest_ms != UINT64_MAX) reply_.set_retention_ms(shortest_ms);
-    return {oldest_record{0, 0, std::max(time_ms, where.from_ms)}};
-  }
-  if (!next) return next.error();
-  if (!found && *next < where.end) found = {0, 0, scanned_ms_};
-  return found;
-}
-
-std::uint64_t consumer_search::age_ms(const std::optional<oldest_record>& record) const {
-  return record && record->time_ms != 0 ? now_ms_ - std::min(now_ms_, record->time_ms) : 0;
-}
-
 // A range knows only a time that its first record is not older than. So this looks up ranges in
 // that order, until none can have an older record than the one it has found.
-status consumer_search::find_lag(v1::Subscription& about) {
+status find_lag(consumer_search& search, v1::Subscription& about) {
   std::vector<range> ranges;
-  stretch unscanned;
+  log_stretch unscanned;
   std::uint64_t in_ranges = 0;
   const status known =
-      with_subscription({about.name(), about.id()}, [&](const auto&, const auto& s) {
+      search.with_subscription({about.name(), about.id()}, [&](const auto&, const auto& s) {
         for (const auto& [time_ms, id] : s.ranges().by_time()) {
           if (ranges.size() > k_oldest_ranges_max) break;
           ranges.push_back(*s.ranges().find(id));
@@ -170,14 +106,14 @@ status consumer_search::find_lag(v1::Subscription& about) {
         return status();
       });
   if (!known) return {};  // it has just been deleted
-  auto oldest = first_selected(about.settings(), unscanned);
+  auto oldest = search.first_selected(about.settings(), unscanned);
   if (!oldest) return oldest.error();
   if (!*oldest) about.set_lag_records(in_ranges);  // the others have expired
   std::uint64_t unseen_ms = UINT64_MAX;
   for (std::size_t i = 0; i < ranges.size() && !(*oldest && (*oldest)->time_ms < ranges[i].time_ms);
        ++i) {
     if (i == k_oldest_ranges_max) unseen_ms = ranges[i].time_ms;
-    auto first = first_live(ranges[i].stream, ranges[i].next, ranges[i].end);
+    auto first = search.first_live(ranges[i].stream, ranges[i].next, ranges[i].end);
     if (!first) return first.error();
     if (auto& record = *first; record && record->is_estimate)
       record->time_ms = std::max(record->time_ms, ranges[i].time_ms);
@@ -185,9 +121,10 @@ status consumer_search::find_lag(v1::Subscription& about) {
       *oldest = *first;
     if (*first && (*first)->time_ms == ranges[i].time_ms) break;
   }
-  about.set_lag_ms(std::max(age_ms(*oldest), age_ms(oldest_record{.time_ms = unseen_ms})));
+  about.set_lag_ms(
+      std::max(search.age_ms(*oldest), search.age_ms(oldest_record{.time_ms = unseen_ms})));
   if (!*oldest) return {};
-  streams_.with_state([&](const stream_state& state, const auto&) {
+  search.with_state([&](const stream_state& state) {
     const auto* const s = state.find((*oldest)->stream);
     if (s == nullptr) return;
     v1::OldestRecord& record = *about.mutable_oldest();
@@ -199,45 +136,39 @@ status consumer_search::find_lag(v1::Subscription& about) {
   return {};
 }
 
-status consumer_search::list_subscriptions(const subscriptions_query& query) {
-  if (cached_only_ && query.with_lag) return error{errc::would_block, "finding a lag may be slow"};
-  v1::SubscriptionList& list = *reply_.mutable_subscriptions();
-  status found = streams_.with_state([&](const stream_state& state, const auto&) -> status {
-    const auto add = [&](const subscription& s) {
-      v1::Subscription& about = *list.add_subscriptions() =
-          s.describe(state.applied().next_position.value());
-      if (query.with_lag) about.set_warning(selection_warning(state, s.settings(), query.page));
+}  // namespace
+
+status answer_query(consumer_search& search, const subscriptions_query& query) {
+  if (search.must_be_quick() && query.with_lag)
+    return error{errc::would_block, "finding a lag may be slow"};
+  v1::SubscriptionList& list = *search.reply().mutable_subscriptions();
+  const bool found = search.with_state([&](const stream_state& state) {
+    return fill_page(state.subscriptions().all(), query, list, [&](const auto&, const auto& s) {
+      const v1::SubscriptionSettings& of = s->settings();
+      if (query.name.empty() && !is_shown(query.page, proto::selector_of(of), of.has_prefix()))
+        return false;
+      auto& about = *list.add_subscriptions() = s->describe(state.applied().next_position.value());
+      if (query.with_lag) about.set_warning(selection_warning(state, of, query.page));
       return true;
-    };
-    if (query.name.empty()) {
-      fill_page(state.subscriptions().all(), query.page, list, [&](const auto&, const auto& s) {
-        return is_shown(query.page, proto::selector_of(s->settings()),
-                        s->settings().has_prefix()) &&
-               add(*s);
-      });
-      return {};
-    }
-    const subscription* const s = state.subscriptions().find({query.name});
-    if (s == nullptr) return missing_subscription({query.name});
-    add(*s);
-    return {};
+    });
   });
-  if (!found || !query.with_lag) return found;
+  if (!found) return missing_subscription({query.name});
+  if (!query.with_lag) return {};
   for (v1::Subscription& about : *list.mutable_subscriptions()) {
-    if (auto good = find_lag(about); !good) return good;
+    if (auto good = find_lag(search, about); !good) return good;
   }
   return {};
 }
 
-status consumer_search::list_pending(const pending_query& query) {
+status answer_query(consumer_search& search, const pending_query& query) {
   std::uint64_t first_state = 0;
   std::pair<std::uint64_t, std::uint64_t> after;
   if (std::string_view rest = query.page.after;
       !rest.empty() && !(take_dotted(rest, first_state) && take_dotted(rest, after.first) &&
                          take_dotted(rest, after.second) && rest.empty()))
     return bad_after();
-  v1::PendingList& list = *reply_.mutable_pending();
-  return with_subscription(query.of, [&](const stream_state& state, const subscription& s) {
+  v1::PendingList& list = *search.reply().mutable_pending();
+  return search.with_subscription(query.of, [&](const stream_state& state, const subscription& s) {
     std::string last;
     for (const range_state wanted : {v1::PendingRow::PARKED, v1::PendingRow::DELAYED,
                                      v1::PendingRow::LEASED, v1::PendingRow::DYING}) {
@@ -259,10 +190,11 @@ status consumer_search::list_pending(const pending_query& query) {
   });
 }
 
-status consumer_search::list_log_cursors(const log_cursors_query& query) {
-  if (cached_only_ && query.with_lag) return error{errc::would_block, "finding a lag may be slow"};
-  v1::LogCursorList& list = *reply_.mutable_log_cursors();
-  status found = streams_.with_state([&](const stream_state& state, const auto&) -> status {
+status answer_query(consumer_search& search, const log_cursors_query& query) {
+  if (search.must_be_quick() && query.with_lag)
+    return error{errc::would_block, "finding a lag may be slow"};
+  v1::LogCursorList& list = *search.reply().mutable_log_cursors();
+  const bool found = search.with_state([&](const stream_state& state) {
     const auto add = [&](const std::string& name, const log_cursor_table::cursor& known) {
       if (!is_shown(query.page, known.prefix, true)) return false;
       v1::LogCursor& cursor = *list.add_cursors();
@@ -272,36 +204,31 @@ status consumer_search::list_log_cursors(const log_cursors_query& query) {
       cursor.set_end_position(state.applied().next_position.value());
       return true;
     };
-    const log_cursor_table::by_name& all = state.log_cursors().all();
-    if (query.name.empty()) {
-      fill_page(all, query.page, list, add);
-    } else if (const auto one = all.find(query.name);
-               one == all.end() || !add(one->first, one->second)) {
-      return missing_log_cursor(query.name);
-    }
-    return {};
+    return fill_page(state.log_cursors().all(), query, list, add);
   });
-  if (!found || !query.with_lag) return found;
+  if (!found) return missing_log_cursor(query.name);
+  if (!query.with_lag) return {};
   for (v1::LogCursor& cursor : *list.mutable_cursors()) {
     v1::SubscriptionSettings selection;
     selection.set_prefix(cursor.prefix());
-    const auto oldest = first_selected(selection, {cursor.position(), cursor.end_position()});
+    const auto oldest =
+        search.first_selected(selection, {cursor.position(), cursor.end_position()});
     if (!oldest) return oldest.error();
-    cursor.set_lag_ms(age_ms(*oldest));
+    cursor.set_lag_ms(search.age_ms(*oldest));
   }
   return {};
 }
 
-status consumer_search::list_stream_cursors(const stream_cursors_query& query) {
-  if (cached_only_) return error{errc::would_block, "listing cursors may be slow"};
+status answer_query(consumer_search& search, const stream_cursors_query& query) {
+  if (search.must_be_quick()) return error{errc::would_block, "listing cursors may be slow"};
   std::string_view rest = query.page.after;
   stream_state::cursor_map::key_type after;
   if (!rest.empty() && !take_dotted(rest, after.first)) return bad_after();
   after.second = rest;
-  v1::StreamCursorList& list = *reply_.mutable_stream_cursors();
+  v1::StreamCursorList& list = *search.reply().mutable_stream_cursors();
   std::vector<std::uint64_t> streams;
   for (bool more = true; more;) {
-    more = streams_.with_state([&](const stream_state& state, const auto&) {
+    more = search.with_state([&](const stream_state& state) {
       auto it = state.all_cursors().upper_bound(after);
       for (std::size_t i = 0; i < k_look_rows && it != state.all_cursors().end(); ++i, ++it) {
         if (streams.size() == query.page.limit) {
@@ -323,9 +250,9 @@ status consumer_search::list_stream_cursors(const stream_cursors_query& query) {
   }
   auto stream = streams.begin();
   for (v1::StreamCursor& cursor : *list.mutable_cursors()) {
-    const auto oldest = first_live(*stream++, cursor.offset(), cursor.next_offset());
+    const auto oldest = search.first_live(*stream++, cursor.offset(), cursor.next_offset());
     if (!oldest) return oldest.error();
-    cursor.set_lag_ms(age_ms(*oldest));
+    cursor.set_lag_ms(search.age_ms(*oldest));
   }
   return {};
 }

@@ -12,30 +12,22 @@ constexpr std::uint64_t k_listed_row_bytes = 320;
 /// A larger answer is not built on the thread that serves the sockets.
 constexpr std::uint64_t k_quick_answer_bytes = 64 * k_kib_bytes;
 
-/// Remembers what one attempt at a read has taken. Owner: that attempt's thread.
-struct attempt_memory final : answer_memory {
-  explicit attempt_memory(answer_memory& whole) : of(whole) {}
-  bool grow(std::uint64_t bytes) override {
-    if (!of.grow(bytes)) return false;
-    taken += bytes;
-    return true;
-  }
-  void shrink(std::uint64_t bytes) override {
-    of.shrink(bytes);
-    taken -= bytes;
+/// The memory that one attempt at a read has taken. Owner: that attempt's thread.
+struct answer_claim {
+  status grow(std::uint64_t bytes) {
+    if (memory != nullptr && !memory->grow(bytes)) {
+      return error{errc::overloaded,
+                   fmt::format("the answer needs {} more bytes of request memory than this node "
+                               "can spare now; try again, or ask for less",
+                               bytes)};
+    }
+    taken_bytes += bytes;
+    return {};
   }
 
-  answer_memory& of;
-  std::uint64_t taken = 0;
+  answer_memory* memory = nullptr;  ///< null: no limit
+  std::uint64_t taken_bytes = 0;
 };
-
-status claim_answer(const std::shared_ptr<answer_memory>& memory, std::uint64_t bytes) {
-  if (!memory || memory->grow(bytes)) return {};
-  return error{errc::overloaded,
-               fmt::format("the answer needs {} more bytes of request memory than this node can "
-                           "spare now; try again, or ask for less",
-                           bytes)};
-}
 
 std::uint64_t offsets_bytes(const stream_state& state, const std::string& cursor_name,
                             std::span<const stream_state::stream* const> streams) {
@@ -84,7 +76,7 @@ v1::StoredGroup described_group(const group_table::group& g, groups_query::depth
 }
 
 /// Adds the partitions without a commit of the topics in `about`, and appends their ids to `ids`.
-status add_uncommitted(const stream_state& state, const groups_query& query, v1::StoredGroup& about,
+status add_uncommitted(const stream_state& state, answer_claim& claim, v1::StoredGroup& about,
                        std::vector<std::uint64_t>& ids) {
   const std::set<std::uint64_t> committed(ids.begin(), ids.end());
   std::set<std::string_view> topics;
@@ -94,7 +86,7 @@ status add_uncommitted(const stream_state& state, const groups_query& query, v1:
   for (const std::string_view topic : topics) {
     visit_selected(state, std::string(topic) + k_partition_mark, {}, [&](const auto& s) {
       if (committed.contains(s.id)) return true;
-      has_memory = claim_answer(query.memory, k_listed_row_bytes + s.name.size());
+      has_memory = claim.grow(k_listed_row_bytes + s.name.size());
       if (!has_memory) return false;
       v1::StoredGroup::Offset& one = *about.add_uncommitted();
       one.set_stream(s.name);
@@ -107,61 +99,17 @@ status add_uncommitted(const stream_state& state, const groups_query& query, v1:
   return has_memory;
 }
 
-}  // namespace
-
-status consumer_search::list_topics(const topics_query& query) {
-  if (cached_only_) return error{errc::would_block, "listing topics may be slow"};
-  std::vector<topic_info>& topics = out_.reply.topics;
-  std::string from;
-  status has_memory;
-  const auto add = [&](const stream_state& state, const stream_state::stream& s) {
-    if (!is_listed(query, s.name)) return true;
-    has_memory = claim_answer(query.memory, k_listed_row_bytes + 2 * s.name.size());
-    if (has_memory) topics.push_back(state.topic_of(s));
-    return has_memory.ok();
-  };
-  const auto add_streams = [&](const stream_state& state, const auto&) {
-    for (std::size_t i = 0; i < k_look_rows; ++i) {
-      const auto found = state.streams().lower_bound(std::string_view(from));
-      if (found == state.streams().end()) return false;
-      if (!add(state, **found)) return false;
-      from = next_candidate((*found)->name);
-    }
-    return true;
-  };
-  while (topics.size() <= topics_query::k_streams_max && streams_.with_state(add_streams)) {
-  }
-  if (topics.size() <= topics_query::k_streams_max || !has_memory) return has_memory;
-
-  topics.clear();
-  out_.reply.resume_after = from;
-  std::uint64_t after = 0;
-  const auto add_rows = [&](const stream_state& state, const auto&) {
-    auto it = state.topics().all().upper_bound(after);
-    for (std::size_t i = 0; i < k_look_rows; ++i, ++it) {
-      if (it == state.topics().all().end() || topics.size() == topics_query::k_topics_max)
-        return false;
-      after = it->first;
-      const auto* const s = state.find(after);
-      if (s != nullptr && !add(state, *s)) return false;
-    }
-    return true;
-  };
-  while (streams_.with_state(add_rows)) {
-  }
-  return has_memory;
-}
-
-status consumer_search::add_offsets(const groups_query& query, v1::StoredGroup& about) {
+status add_offsets(consumer_search& search, const groups_query& query, answer_claim& claim,
+                   v1::StoredGroup& about) {
   const std::string name = proto::cursor_of_group(about.id());
   std::vector<std::uint64_t> streams;
-  status found = streams_.with_state([&](const stream_state& state, const auto&) -> status {
+  status found = search.with_state([&](const stream_state& state) -> status {
     std::vector<const stream_state::stream*> wanted;
     const group_table::group* const g = state.groups().find(about.id());
     std::size_t rows = g == nullptr ? 0 : g->cursors.size();
     if (query.streams) rows = query.streams->size();
     error slow{errc::would_block, "the group has many offsets"};
-    if (cached_only_ && rows * k_listed_row_bytes > k_quick_answer_bytes) return slow;
+    if (search.must_be_quick() && rows * k_listed_row_bytes > k_quick_answer_bytes) return slow;
     if (query.streams) {
       for (const std::string& stream : *query.streams)
         wanted.push_back(state.find(stream));
@@ -173,8 +121,8 @@ status consumer_search::add_offsets(const groups_query& query, v1::StoredGroup& 
       return s == nullptr || (query.page.shown && !(*query.page.shown)(s->name, false));
     });
     const std::uint64_t bytes = offsets_bytes(state, name, wanted);
-    if (cached_only_ && bytes > k_quick_answer_bytes) return slow;
-    if (auto claimed = claim_answer(query.memory, bytes); !claimed) return claimed;
+    if (search.must_be_quick() && bytes > k_quick_answer_bytes) return slow;
+    if (auto claimed = claim.grow(bytes); !claimed) return claimed;
     for (const auto* const s : wanted) {
       // Its cursors come last, and "no commit" would make a consumer start again.
       if (s->importing)
@@ -189,53 +137,40 @@ status consumer_search::add_offsets(const groups_query& query, v1::StoredGroup& 
       if (commit != nullptr && query.with_texts) one.set_text(commit->text());
       streams.push_back(s->id);
     }
-    return query.with_uncommitted ? add_uncommitted(state, query, about, streams) : status();
+    return query.with_uncommitted ? add_uncommitted(state, claim, about, streams) : status();
   });
   if (!found || query.wanted != groups_query::depth::lag) return found;
+  CAIRN_CHECK(std::ssize(streams) == about.offsets_size() + about.uncommitted_size(),
+              "each listed offset needs its stream's id");
   auto stream = streams.begin();
   for (auto* const list : {about.mutable_offsets(), about.mutable_uncommitted()}) {
     for (v1::StoredGroup::Offset& one : *list) {
       const std::uint64_t id = *stream++;
       if (one.offset() >= one.next_offset()) continue;
-      const auto oldest = first_live(id, one.offset(), one.next_offset());
+      const auto oldest = search.first_live(id, one.offset(), one.next_offset());
       if (!oldest) return oldest.error();
-      one.set_lag_ms(age_ms(*oldest));
+      one.set_lag_ms(search.age_ms(*oldest));
       if (const auto& record = *oldest) one.set_lag_records(one.next_offset() - record->offset);
     }
   }
   return {};
 }
 
-// A read that needs the bucket or a repair starts again, and must not count twice.
-status consumer_search::list_groups(const groups_query& query) {
-  if (!query.memory) return add_groups(query);
-  const auto memory = std::make_shared<attempt_memory>(*query.memory);
-  groups_query attempt = query;
-  attempt.memory = memory;
-  status listed = add_groups(attempt);
-  if (listed) return listed;
-  out_.reply.kafka_groups.reset();
-  memory->shrink(memory->taken);
-  return listed;
-}
-
-status consumer_search::add_groups(const groups_query& query) {
+status add_groups(consumer_search& search, const groups_query& query, answer_claim& claim,
+                  v1::StoredGroups& list) {
   constexpr std::size_t k_page_bytes = 4 * k_mib_bytes;
   const bool has_offsets = query.wanted != groups_query::depth::names;
-  if (cached_only_ && (query.id.empty() || query.wanted == groups_query::depth::lag))
+  if (search.must_be_quick() && (query.id.empty() || query.wanted == groups_query::depth::lag))
     return error{errc::would_block, "describing groups may be slow"};
-  const auto list = std::make_shared<v1::StoredGroups>();
-  out_.reply.kafka_groups = list;
   const auto complete = [&](v1::StoredGroup& group) {
     const auto rows = 1 + static_cast<std::uint64_t>(group.generation().members_size());
-    const status claimed =
-        claim_answer(query.memory, 2 * group.ByteSizeLong() + rows * k_listed_row_bytes);
-    return claimed && has_offsets ? add_offsets(query, group) : claimed;
+    const status claimed = claim.grow(2 * group.ByteSizeLong() + rows * k_listed_row_bytes);
+    return claimed && has_offsets ? add_offsets(search, query, claim, group) : claimed;
   };
   if (!query.id.empty()) {
-    v1::StoredGroup& about = *list->add_groups();
+    v1::StoredGroup& about = *list.add_groups();
     about.set_id(query.id);
-    streams_.with_state([&](const stream_state& state, const auto&) {
+    search.with_state([&](const stream_state& state) {
       if (const auto* const g = state.groups().find(query.id))
         about = described_group(*g, query.wanted);
     });
@@ -243,14 +178,14 @@ status consumer_search::add_groups(const groups_query& query) {
   }
   std::string after = query.page.after;
   for (std::size_t bytes = 0;;) {
-    auto about = streams_.with_state([&](const stream_state& state, const auto&) {
+    auto about = search.with_state([&](const stream_state& state) {
       const auto next = state.groups().all().upper_bound(after);
       if (next == state.groups().all().end()) return v1::StoredGroup();
       return described_group(next->second, query.wanted);
     });
     if (about.id().empty()) return {};
-    if (list->groups().size() >= std::int64_t{query.page.limit} || bytes >= k_page_bytes) {
-      list->set_next(after);
+    if (list.groups().size() >= std::int64_t{query.page.limit} || bytes >= k_page_bytes) {
+      list.set_next(after);
       return {};
     }
     after = about.id();
@@ -258,8 +193,64 @@ status consumer_search::add_groups(const groups_query& query) {
       continue;
     if (auto added = complete(about); !added) return added;
     bytes += about.ByteSizeLong();
-    *list->add_groups() = std::move(about);
+    *list.add_groups() = std::move(about);
   }
+}
+
+}  // namespace
+
+// A read that needs the bucket or a repair starts again, and must not count twice.
+status answer_query(consumer_search& search, const groups_query& query) {
+  answer_claim claim{query.memory.get()};
+  auto list = std::make_shared<v1::StoredGroups>();
+  status listed = add_groups(search, query, claim, *list);
+  if (listed) search.outcome().reply = groups_reply{std::move(list)};
+  if (!listed && query.memory) query.memory->shrink(claim.taken_bytes);
+  return listed;
+}
+
+status answer_query(consumer_search& search, const topics_query& query) {
+  if (search.must_be_quick()) return error{errc::would_block, "listing topics may be slow"};
+  auto& reply = search.outcome().reply.emplace<topics_reply>();
+  std::vector<topic_info>& topics = reply.topics;
+  std::string from;
+  answer_claim claim{query.memory.get()};
+  status has_memory;
+  const auto add = [&](const stream_state& state, const stream_state::stream& s) {
+    if (!is_listed(query, s.name)) return true;
+    has_memory = claim.grow(k_listed_row_bytes + 2 * s.name.size());
+    if (has_memory) topics.push_back(state.topic_of(s));
+    return has_memory.ok();
+  };
+  const auto add_streams = [&](const stream_state& state) {
+    for (std::size_t i = 0; i < k_look_rows; ++i) {
+      const auto found = state.streams().lower_bound(std::string_view(from));
+      if (found == state.streams().end() || !add(state, **found)) return false;
+      from = next_candidate((*found)->name);
+    }
+    return true;
+  };
+  while (topics.size() <= topics_query::k_streams_max && search.with_state(add_streams)) {
+  }
+  if (topics.size() <= topics_query::k_streams_max || !has_memory) return has_memory;
+
+  topics.clear();
+  reply.resume_after = from;
+  std::uint64_t after = 0;
+  const auto add_rows = [&](const stream_state& state) {
+    auto it = state.topics().all().upper_bound(after);
+    for (std::size_t i = 0; i < k_look_rows; ++i, ++it) {
+      if (it == state.topics().all().end() || topics.size() == topics_query::k_topics_max)
+        return false;
+      after = it->first;
+      const auto* const s = state.find(after);
+      if (s != nullptr && !add(state, *s)) return false;
+    }
+    return true;
+  };
+  while (search.with_state(add_rows)) {
+  }
+  return has_memory;
 }
 
 }  // namespace cairn::actors
