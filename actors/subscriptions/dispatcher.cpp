@@ -94,7 +94,7 @@ void dispatcher::take_look(const line_key& key, const read_outcome& got,
     end_waits(l, UINT64_MAX, error{got.code, got.detail});
     return drive(key);
   }
-  const v1::ConsumerReply::Work& work = got.reply.consumers->work();
+  const v1::ConsumerReply::Work& work = got.as<consumers_reply>().consumers->work();
   l.ready = work.ready();
   l.counts_records = work.counts_records();
   l.found_nothing = work.ready() == 0 && !work.has_advance();

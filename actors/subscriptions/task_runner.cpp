@@ -52,7 +52,7 @@ void task_runner::count(const backlog_query& page, v1::ConsumerCommand::Counted 
                         bool has_first) {
   log_.read({page}, [this, of = page.of, so_far, has_first](const read_outcome& got) mutable {
     if (got.code == errc::none) {
-      const v1::ConsumerReply::Backlog& found = got.reply.consumers->backlog();
+      const v1::ConsumerReply::Backlog& found = got.as<consumers_reply>().consumers->backlog();
       so_far.set_correction(so_far.correction() + static_cast<std::int64_t>(found.records()) -
                             found.believed());
       so_far.set_seeks(std::max(so_far.seeks(), found.seeks()));

@@ -163,7 +163,7 @@ private:
   result<shared_bytes> read(net::backend_port& port, const read_request& request) {
     const auto reply = await<read_reply>(port, [&](auto done) { return port.read(request, done); });
     if (!reply) return reply.error();
-    return reply->frames.at(0).payload;
+    return reply_as<backup_reply>(*reply).page;
   }
 
   /// Waits for the answer to the request that `ask` makes.

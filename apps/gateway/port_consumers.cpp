@@ -40,7 +40,7 @@ request_id port_consumers::read(read_request request,
     auto* const failed = std::get_if<net::failure>(&got);
     if (failed == nullptr) return done({.reply = std::get<read_reply>(std::move(got))});
     actors::read_outcome outcome{failed->code, std::move(failed->detail)};
-    outcome.reply.bounds = failed->bounds.value_or(log_range{});
+    outcome.bounds = failed->bounds.value_or(log_range{});
     done(std::move(outcome));
   });
 }

@@ -19,7 +19,7 @@ void collect_first_release(const node_metric_sources& from, metric_families& to)
           .read({stream_query{.stream = std::string(k_default_stream), .estimate = true}}, true);
   if (described.code != errc::none) return;
   gauge("cairn_log_lowest_offset", "Lowest offset of the stream 'default'",
-        described.reply.streams.at(0).bounds.lowest.value());
+        described.as<stream_reply>().info.bounds.lowest.value());
 }
 
 }  // namespace cairn::apps

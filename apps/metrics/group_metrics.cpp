@@ -23,7 +23,7 @@ group_metrics::findings group_metrics::list(const node_metric_sources& from,
   do {
     const actors::read_outcome got = reader.read({query}, false);
     if (got.code != errc::none) return {};
-    for (const v1::StoredGroup& one : got.reply.kafka_groups->groups()) {
+    for (const v1::StoredGroup& one : got.as<groups_reply>().kafka_groups->groups()) {
       ++(one.member_count() > 0 ? all.stable : all.empty);
       all.shown.push_back({one.id(), one.member_count(), one.used_ms()});
     }
@@ -31,7 +31,7 @@ group_metrics::findings group_metrics::list(const node_metric_sources& from,
       return std::pair(one.members > 0, one.used_ms);
     });
     all.shown.resize(std::min(all.shown.size(), k_groups_max));
-    query.page.after = got.reply.kafka_groups->next();
+    query.page.after = got.as<groups_reply>().kafka_groups->next();
   } while (!query.page.after.empty() && !stop.stop_requested());
   return all;
 }
@@ -43,7 +43,7 @@ std::optional<group_metrics::lag> group_metrics::find_lag(const node_metric_sour
   const auto got = actors::stream_reader(from.streams, from.reader).read(request, false);
   if (got.code != errc::none) return std::nullopt;
   lag sum;
-  for (const v1::StoredGroup::Offset& one : got.reply.kafka_groups->groups(0).offsets()) {
+  for (const auto& one : got.as<groups_reply>().kafka_groups->groups(0).offsets()) {
     sum.records += one.lag_records();
     sum.ms = std::max(sum.ms, one.lag_ms());
   }

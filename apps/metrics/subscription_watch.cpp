@@ -31,7 +31,7 @@ std::vector<v1::Subscription> describe_all(const node_metric_sources& from) {
   do {
     const actors::read_outcome got = reader.read({query}, true);
     if (got.code != errc::none) break;
-    const v1::SubscriptionList& page = got.reply.consumers->subscriptions();
+    const v1::SubscriptionList& page = got.as<consumers_reply>().consumers->subscriptions();
     all.insert(all.end(), page.subscriptions().begin(), page.subscriptions().end());
     query.page.after = page.next();
   } while (!query.page.after.empty());
@@ -95,10 +95,11 @@ std::optional<subscription_watch::lag> subscription_watch::find_lag(
                              .now_ms = from_.admission->log_time_ms.load()};
   const auto got = actors::stream_reader(from_.streams, from_.reader).read(request, false);
   if (got.code != errc::none) return std::nullopt;
-  const v1::Subscription& now = got.reply.consumers->subscriptions().subscriptions(0);
+  const v1::ConsumerReply& reply = *got.as<consumers_reply>().consumers;
+  const v1::Subscription& now = reply.subscriptions().subscriptions(0);
   found.ms = now.lag_ms();
   const std::uint64_t own_ms =
-      now.has_oldest() ? now.oldest().retention_ms() : got.reply.consumers->retention_ms();
+      now.has_oldest() ? now.oldest().retention_ms() : reply.retention_ms();
   if (own_ms != 0 && (found.retention_ms == 0 || own_ms < found.retention_ms))
     found.retention_ms = own_ms;
   return found;

@@ -34,11 +34,11 @@ inline result<std::vector<model_record>> read_log(const actors::log_store& store
   std::vector<model_record> records;
   for (record_offset next; next < end;) {
     const auto got = read_at_last(store, {log_query{.page = {next}}});
-    if (got.code != errc::none || got.reply.searched_to <= next)
+    if (got.code != errc::none || got.as<records_reply>().searched_to <= next)
       return error{errc::unavailable, "cannot read the whole log: " + got.detail};
-    for (const record_frame& frame : got.reply.frames)
+    for (const record_frame& frame : got.as<records_reply>().frames)
       add_records(records, frame, frame.stream);
-    next = got.reply.searched_to;
+    next = got.as<records_reply>().searched_to;
   }
   return records;
 }

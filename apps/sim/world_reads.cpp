@@ -170,8 +170,10 @@ void world::check_waiting_reads(std::uint64_t index) {
 }
 
 void world::finish_read(std::uint64_t index, std::uint64_t call, const actors::read_outcome& got) {
+  const auto* const page = std::get_if<records_reply>(&got.reply);
+  const std::size_t frames = page == nullptr ? 0 : page->frames.size();
   note(index, "answers a read: id, code, frames", call, static_cast<std::uint64_t>(got.code),
-       got.reply.frames.size());
+       frames);
   if (call > consumer_port::k_ids_from) return machines_[index]->consumers->take(call, got);
   const auto found = calls_.find(call);
   if (found == calls_.end()) return fail(index, fmt::format("read {} was answered twice", call));
@@ -181,11 +183,12 @@ void world::finish_read(std::uint64_t index, std::uint64_t call, const actors::r
   if (open.may_fail && got.code != errc::none && !absent && !outside) return end_call(call);
   if ((absent || open.linearizable) && got.applied_to < open.acknowledged)
     return fail(index, fmt::format("read {} misses what was acknowledged before it", call));
-  const bool empty = got.code == errc::none && got.reply.frames.empty() && got.reply.ready.empty();
+  const bool empty =
+      got.code == errc::none && (open.of_set ? got.as<set_reply>().ready.empty() : frames == 0);
   if (empty && time_.now_ns() < open.begun_ns + open.wait_ms * k_ns_per_ms)
     return fail(index, fmt::format("read {} stopped waiting too early", call));
   if (open.of_set) {
-    if (got.code != errc::none || got.reply.ready != ready_streams(open))
+    if (got.code != errc::none || got.as<set_reply>().ready != ready_streams(open))
       fail(index, fmt::format("read {} names the wrong streams of its set", call));
     return end_call(call);
   }
@@ -200,7 +203,7 @@ void world::finish_read(std::uint64_t index, std::uint64_t call, const actors::r
     clients_[open.client].ends[stream] = *read->end;
     histories_[stream].reads.push_back(*std::move(read));
   } else if (outside && failure_.empty()) {
-    from = std::clamp(from, got.reply.bounds.lowest.value(), got.reply.bounds.next.value());
+    from = std::clamp(from, got.bounds.lowest.value(), got.bounds.next.value());
     return start_read(call);
   }
   end_call(call);

@@ -118,12 +118,15 @@ std::optional<read_call> world::check_read(machine& m, std::uint64_t stream,
   const std::string name = stream_name(stream);
   read_call read;
   read.where = fmt::format("node {}, stream {}", m.node.value(), name);
-  read.from = got.reply.start.value();
-  read.end = got.reply.bounds.next.value();
+  // A failed read is checked too, as far as it has come.
+  const auto* const found = std::get_if<records_reply>(&got.reply);
+  const records_reply page = found == nullptr ? records_reply{} : *found;
+  read.from = page.start.value();
+  read.end = page.bounds.next.value();
   if (got.code == errc::not_found) return read;
 
-  const model::stream* const expected = model_.find(got.reply.stream_id);
-  if (expected == nullptr || got.reply.bounds.lowest.value() > expected->lowest ||
+  const model::stream* const expected = model_.find(page.stream_id);
+  if (expected == nullptr || page.bounds.lowest.value() > expected->lowest ||
       *read.end > expected->records.size()) {
     fail(index, read.where + ": its offsets differ from the model");
     return std::nullopt;
@@ -138,7 +141,7 @@ std::optional<read_call> world::check_read(machine& m, std::uint64_t stream,
     return std::nullopt;
   }
   std::vector<model_record> records;
-  for (const record_frame& frame : got.reply.frames)
+  for (const record_frame& frame : page.frames)
     add_records(records, frame, name);
   for (const model_record& record : records) {
     if (record.offset >= *read.end || record != expected->records[record.offset])

@@ -114,7 +114,7 @@ void world::redrive_subscription(const subscription_key& key) {
       if (got.code == errc::internal) return fail(k_world, "a redrive fails: " + got.detail);
       if (got.code != errc::none || phase_ != work_phase::wild) return;
       v1::ConsumerCommand c = proto::command_for(of);
-      *c.mutable_redrive() = got.reply.consumers->redrive();
+      *c.mutable_redrive() = got.as<consumers_reply>().consumers->redrive();
       m.consumers->send(c, [](const append_outcome&) {});
     });
   });
@@ -198,7 +198,7 @@ void world::check_no_lag(std::uint64_t index) {
   const actors::stream_reader reader(m.store->streams(), m.store->reader());
   const auto got = reader.read({.what = subscriptions_query{}, .now_ms = true_ms()}, false);
   if (got.code != errc::none) return fail(index, "cannot list subscriptions: " + got.detail);
-  const auto& found = got.reply.consumers->subscriptions().subscriptions();
+  const auto& found = got.as<consumers_reply>().consumers->subscriptions().subscriptions();
   if (static_cast<std::size_t>(found.size()) != checker_->subscriptions().all().size())
     return fail(index, "its subscriptions differ from the model");
   for (const v1::Subscription& about : found) {
