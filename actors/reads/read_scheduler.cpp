@@ -73,9 +73,9 @@ read_effects read_scheduler::work() {
       shared = reader_.read(request, true);
       const std::uint64_t bytes = payload_bytes(shared->reply);
       if (bytes > 0) observer_.cached_read(bytes);
-      read_bytes += bytes + rows_of(request, shared->reply) * sizeof(record_frame);
+      read_bytes += bytes + rows_of(shared->reply) * sizeof(record_frame);
     }
-    listed_bytes += list_bytes_of(request, shared->reply);
+    listed_bytes += list_bytes_of(shared->reply);
     const auto next = queue_.empty() ? reads_.end() : reads_.find(queue_.front());
     if (next != reads_.end() && next->second.request == request) {
       take(id, *shared);

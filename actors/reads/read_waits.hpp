@@ -33,21 +33,23 @@ inline std::vector<std::size_t> awaited_by(const read_request& request) {
   return streams;
 }
 
-/// The reply has nothing that ends a wait.
+/// The reply has nothing that ends a wait. @pre the read has succeeded, and may wait.
 inline bool is_at_end(const read_request& request, const read_reply& reply) {
-  if (!reply.frames.empty() || !reply.ready.empty()) return false;
-  if (request.as<work_query>() != nullptr)
-    return reply.consumers->work().ready() == 0 && !reply.consumers->work().has_advance();
-  if (request.as<log_query>() != nullptr) return reply.searched_to >= reply.bounds.next;
+  if (const auto* const set = std::get_if<set_reply>(&reply)) return set->ready.empty();
+  if (const auto* const found = std::get_if<consumers_reply>(&reply))
+    return found->consumers->work().ready() == 0 && !found->consumers->work().has_advance();
+  const auto& page = reply_as<records_reply>(reply);
+  if (!page.frames.empty()) return false;
   const auto* const query = request.as<records_query>();
-  if (query == nullptr) return true;
-  return !(query->durable && reply.closed) && !(query->waits_for_stream && reply.stream_id != 0);
+  if (query == nullptr) return page.searched_to >= page.bounds.next;
+  return !(query->durable && page.closed) && !(query->waits_for_stream && page.stream_id != 0);
 }
 
 /// Fixes the start and the stream of a read that waits, so that it misses no record.
-inline void resume_after(read_request& request, const read_reply& seen) {
+inline void resume_after(read_request& request, const read_reply& reply) {
   read_page* const page = request.page();
   if (page == nullptr) return;
+  const auto& seen = reply_as<records_reply>(reply);
   auto* const of_stream = std::get_if<records_query>(&request.what);
   if (!std::holds_alternative<start_at_time>(page->start) &&
       (!std::holds_alternative<start_earliest>(page->start) || of_stream == nullptr))
@@ -56,20 +58,22 @@ inline void resume_after(read_request& request, const read_reply& seen) {
 }
 
 /// The frames or streams that an attempt has handled.
-inline std::size_t rows_of(const read_request& request, const read_reply& reply) {
-  const auto* const set = request.as<set_query>();
-  return set == nullptr ? reply.frames.size() : set->places.size();
+inline std::size_t rows_of(const read_reply& reply) {
+  if (const auto* const page = std::get_if<records_reply>(&reply)) return page->frames.size();
+  const auto* const set = std::get_if<set_reply>(&reply);
+  return set == nullptr ? 0 : set->ends.size();
 }
 
-/// About the size of what a protocol encodes at once, because it is no page of records.
-inline std::uint64_t list_bytes_of(const read_request& request, const read_reply& reply) {
-  std::uint64_t bytes =
-      k_kib_bytes * (reply.streams.size() + reply.groups.size() + reply.cursors.size());
-  if (reply.consumers) bytes += reply.consumers->ByteSizeLong();
-  if (request.as<records_query>() != nullptr || request.as<log_query>() != nullptr) return bytes;
-  for (const record_frame& frame : reply.frames)
-    bytes += frame.payload.size();
-  return bytes;
+/// About the size of what a protocol encodes at once, because it is no page of records. Only for
+/// replies that can come without the disk.
+inline std::uint64_t list_bytes_of(const read_reply& reply) {
+  if (const auto* const list = std::get_if<list_reply>(&reply))
+    return k_kib_bytes * list->streams.size();
+  if (const auto* const list = std::get_if<cursors_reply>(&reply))
+    return k_kib_bytes * list->cursors.size();
+  if (const auto* const list = std::get_if<consumers_reply>(&reply))
+    return list->consumers->ByteSizeLong();
+  return std::holds_alternative<stream_reply>(reply) ? k_kib_bytes : 0;
 }
 
 }  // namespace cairn::actors

@@ -60,6 +60,17 @@ private:
   std::unordered_map<std::uint64_t, steady_time> renewed_;  // by stream id
 };
 
+/// `got`, whose value is a `Wanted`, or a read_reply that holds one.
+template <class Wanted, class T>
+[[nodiscard]] decltype(auto) outcome_as(outcome<T>&& got) {
+  if constexpr (std::is_same_v<T, Wanted>) {
+    return std::move(got);
+  } else {
+    if (auto* const failed = std::get_if<failure>(&got)) return outcome<Wanted>(std::move(*failed));
+    return outcome<Wanted>(std::move(reply_as<Wanted>(std::get<T>(got))));
+  }
+}
+
 /// A protocol derives from this. Owner: the thread of its service.
 ///
 /// At most one call to the node is pending. Its `done` runs later, on the same thread. It takes
@@ -89,9 +100,18 @@ public:
   }
   /// The first read that may wait makes the request one of its subject's waiting readers. If that
   /// share is used up, this calls fail() at once instead of `done` later.
-  template <class Done>
-  void read(read_request question, Done done) {
-    submit(std::move(question), settling<read_reply>(std::move(done)));
+  template <class Query, class Done>
+  void read(Query query, bool linearizable, Done done) {
+    read_as<typename Query::reply>({std::move(query), linearizable}, std::move(done));
+  }
+  template <class Query, class Done>
+  void read(Query query, Done done) {
+    read(std::move(query), false, std::move(done));
+  }
+  /// Likewise for a whole request. @pre Its query names `Reply`, or that is read_reply.
+  template <class Reply, class Done>
+  void read_as(read_request question, Done done) {
+    submit(std::move(question), settling<read_reply, Reply>(std::move(done)));
   }
   /// A pull that may wait counts as a waiting reader, too.
   template <class Done>
@@ -165,7 +185,7 @@ protected:
   virtual void on_answer() {}
 
 private:
-  template <class T, class Done>
+  template <class T, class Wanted = T, class Done>
   completion<T> settling(Done done) {
     return [this, done = std::move(done)](net::outcome<T> got) mutable {
       const bool may_drop = !pending_writes_ && !std::is_same_v<T, leases>;
@@ -173,12 +193,14 @@ private:
         got = *std::move(refused);
       auto* const failed = std::get_if<failure>(&got);
       settle(failed);
-      if constexpr (std::is_invocable_v<Done&, net::outcome<T>>) {
-        done(std::move(got));
+      if constexpr (std::is_invocable_v<Done&, net::outcome<Wanted>>) {
+        done(outcome_as<Wanted>(std::move(got)));
       } else if (failed != nullptr) {
         fail(*failed);
-      } else {
+      } else if constexpr (std::is_same_v<T, Wanted>) {
         done(std::get<T>(got));
+      } else {
+        done(reply_as<Wanted>(std::get<T>(got)));
       }
     };
   }

@@ -1,5 +1,5 @@
-// Reads about subscriptions and cursors. Each is answered in read_reply::consumers
-// (cairn.v1.ConsumerReply). A query that names a subscription fails with subscription_not_found.
+// Reads about subscriptions and cursors. A query that names a subscription fails with
+// subscription_not_found.
 #pragma once
 
 #include "storage/base/ids.hpp"
@@ -12,6 +12,14 @@
 #include <string_view>
 
 namespace cairn {
+
+namespace v1 {
+class ConsumerReply;
+}
+
+struct consumers_reply {
+  std::shared_ptr<const v1::ConsumerReply> consumers{};  ///< not null; has a part for each query
+};
 
 /// A page has no more entries, because each may need a search for its lag.
 inline constexpr std::uint64_t k_consumers_page_max = 1000;
@@ -35,6 +43,7 @@ struct consumer_page {
 
 /// Descriptions of subscriptions, by name.
 struct subscriptions_query {
+  using reply = consumers_reply;
   std::string name{};  ///< empty: all
   consumer_page page{};
   bool with_lag = true;  ///< false: cheap, and never needs the disk
@@ -43,6 +52,7 @@ struct subscriptions_query {
 
 /// The rows of a subscription that are parked, delayed or leased, in this order.
 struct pending_query {
+  using reply = consumers_reply;
   subscription_key of{};
   int state = 0;  ///< a cairn.v1.PendingRow.State; 0: all three
   consumer_page page{};
@@ -51,6 +61,7 @@ struct pending_query {
 
 /// What a lease command would find. Fails with subscription_pushes unless `pushes` is right.
 struct work_query {
+  using reply = consumers_reply;
   subscription_key of{};
   bool pushes = false;
   std::uint64_t leases = 1;             ///< wanted by all waiting pulls
@@ -62,6 +73,7 @@ struct work_query {
 
 /// Counts some of the records that a subscription has not reached.
 struct backlog_query {
+  using reply = consumers_reply;
   subscription_key of{};
   std::uint64_t from = 0;  ///< `next` of the previous page
   std::uint64_t end = 0;   ///< its `end`; 0: this is the first page
@@ -71,6 +83,7 @@ struct backlog_query {
 /// Reads the next dead letters, and finds their records. The reply has the command to write. It has
 /// fewer letters if they are very large, or if a later one cannot be read.
 struct redrive_query {
+  using reply = consumers_reply;
   subscription_key of{};
   std::string dead_letter{};
   std::uint32_t limit = 1;
@@ -79,6 +92,7 @@ struct redrive_query {
 
 /// Cursors on the whole log, by name. Fails with not_found if `name` does not exist.
 struct log_cursors_query {
+  using reply = consumers_reply;
   std::string name{};  ///< empty: all
   consumer_page page{};
   bool with_lag = true;
@@ -87,6 +101,7 @@ struct log_cursors_query {
 
 /// The cursors of all streams, oldest stream first.
 struct stream_cursors_query {
+  using reply = consumers_reply;
   consumer_page page{};
   bool operator==(const stream_cursors_query&) const = default;
 };

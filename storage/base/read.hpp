@@ -1,6 +1,8 @@
 // Read requests and replies. The same types are used from the gateway to storage.
+// Each query names the type of its reply.
 #pragma once
 
+#include "storage/base/check.hpp"
 #include "storage/base/consumer_queries.hpp"
 #include "storage/base/stream.hpp"
 #include "storage/base/topic.hpp"
@@ -12,11 +14,6 @@
 #include <vector>
 
 namespace cairn {
-
-namespace v1 {
-class ConsumerReply;
-class StoredGroups;
-}  // namespace v1
 
 /// At the lowest offset kept.
 struct start_earliest {
@@ -47,8 +44,32 @@ struct read_page {
   bool operator==(const read_page&) const = default;
 };
 
+/// Consecutive records of one stream. Record i of the payload has offset `base_offset + i`.
+struct record_frame {
+  record_offset base_offset;
+  std::uint32_t record_count = 0;  ///< 0: the payload is a command that deleted or trimmed
+  unix_ms timestamp_ms = 0;        ///< of all of its records
+  term_id term;
+  log_index index;
+  shared_bytes payload;      ///< cairn.v1.RecordBatch, checksum verified
+  record_offset position{};  ///< of the first record
+  std::string stream{};      ///< only with log_query and last_query
+};
+
+/// A page of a stream, or of the log.
+struct records_reply {
+  record_offset start{};  ///< the query's start, as an offset
+  std::vector<record_frame> frames{};
+  log_range bounds{};           ///< at the time of the read
+  std::uint64_t stream_id = 0;  ///< see stream_info; 0: no such stream, or the log
+  record_offset searched_to{};  ///< of the log: where the next read starts
+  bool closed = false;          ///< `bounds.next` is final
+  bool uses_bucket = false;     ///< of a stream: the frames are from the bucket
+};
+
 /// Records of one stream.
 struct records_query {
+  using reply = records_reply;
   std::string stream{};
   /// From an earlier reply. If that stream has been deleted, the read fails with stream_deleted. 0:
   /// any stream with this name.
@@ -65,15 +86,22 @@ struct records_query {
 
 /// The records of all streams with a prefix, in commit order. Offsets are positions.
 struct log_query {
+  using reply = records_reply;
   std::string prefix{};
   read_page page{};
   bool operator==(const log_query&) const = default;
 };
 
+struct last_reply {
+  std::vector<record_frame> frames{};  ///< of one record each; may be none though streams are left
+  record_offset position{};            ///< the query's, or the end of the log
+  std::string resume_after{};          ///< empty: no streams are left
+};
+
 /// The last record before a position, of each stream with a prefix, by name. If that record is
-/// gone, the stream's oldest live one stands in. The reply has a frame for each record, the
-/// position in `searched_to`, and `resume_after` if streams are left. It may have no frames then.
+/// gone, the stream's oldest live one stands in.
 struct last_query {
+  using reply = last_reply;
   std::string prefix{};
   std::string after{};                      ///< a stream name
   std::optional<record_offset> position{};  ///< nothing: the end of the log
@@ -90,8 +118,16 @@ struct stream_place {
   bool operator==(const stream_place&) const = default;
 };
 
-/// Which streams of a set have something to read: see read_reply::ready. Reads no records.
+struct set_reply {
+  /// The numbers of the places that are not at the end of their stream on this node. A read of that
+  /// stream tells more: it has records there, or is gone, or this node is behind.
+  std::vector<std::size_t> ready{};
+  std::vector<log_range> ends{};  ///< of each place's stream. Its lowest offset may be higher
+};
+
+/// Which streams of a set have something to read. Reads no records.
 struct set_query {
+  using reply = set_reply;
   static constexpr std::size_t k_places_max = 65536;  ///< more fail with too_large
   std::vector<stream_place> places{};
   std::chrono::milliseconds wait{0};  ///< for any of them, if none is ready yet
@@ -102,8 +138,14 @@ struct set_query {
 inline constexpr std::string_view k_bucket_read_failed =
     "cannot read old records from the bucket: ";
 
+struct stream_reply {
+  stream_info info{};
+  bool uses_bucket = false;  ///< some of its records may be in the bucket
+};
+
 /// The description of one stream.
 struct stream_query {
+  using reply = stream_reply;
   std::string stream{};
   bool durable = false;  ///< a deleted stream that still has forks fails with stream_deleted
   /// The stream id in a Durable Streams offset. That may be the id of a fork's source, or made up;
@@ -118,8 +160,15 @@ struct stream_query {
   bool operator==(const stream_query&) const = default;
 };
 
+struct list_reply {
+  std::vector<stream_info> streams{};
+  std::vector<std::string> groups{};
+  std::string resume_after{};  ///< empty: the list is complete
+};
+
 /// The descriptions of all streams with a prefix, by name.
 struct list_query {
+  using reply = list_reply;
   using name_filter = std::function<bool(std::string_view)>;
   std::string prefix{};
   std::string after{};  ///< `resume_after` of the previous reply
@@ -129,7 +178,14 @@ struct list_query {
   bool operator==(const list_query&) const = default;
 };
 
+struct cursors_reply {
+  std::vector<cursor_info> cursors{};
+  log_range bounds{};  ///< of their stream. Its lowest offset may be higher
+  std::uint64_t stream_id = 0;
+};
+
 struct cursors_query {
+  using reply = cursors_reply;
   std::string stream{};
   std::string name{};           ///< empty: all
   std::uint64_t stream_id = 0;  ///< as in records_query
@@ -138,6 +194,7 @@ struct cursors_query {
 
 /// The defaults for new streams, listed as streams whose name is their prefix.
 struct defaults_query {
+  using reply = list_reply;
   std::string prefix{};
   bool operator==(const defaults_query&) const = default;
 };
@@ -149,8 +206,13 @@ enum class bucket_use : std::uint8_t {
   none,    ///< lowest offsets may be too low; positions in the bucket are a page without runs
 };
 
-/// For backups. The reply has one frame, whose payload is a page (proto/backup_page.hpp).
+struct backup_reply {
+  shared_bytes page{};  ///< see proto/backup_page.hpp
+};
+
+/// For backups: the streams with a prefix, by id.
 struct saved_streams_query {
+  using reply = backup_reply;
   std::string prefix{};
   std::uint64_t from = 0;  ///< a stream id
   /// After the last stream, the consumers at this place (proto/saved_consumers.hpp). Empty: none.
@@ -161,6 +223,7 @@ struct saved_streams_query {
 
 /// Likewise: the runs of those streams and of deleted ones, in the positions [from, to).
 struct saved_runs_query {
+  using reply = backup_reply;
   std::string prefix{};
   std::uint64_t from = 0;
   std::uint64_t to = 0;
@@ -168,8 +231,11 @@ struct saved_runs_query {
   bool operator==(const saved_runs_query&) const = default;
 };
 
+struct empty_reply {};
+
 /// A timer: it reads nothing, and is answered after this time.
 struct pause_query {
+  using reply = empty_reply;
   std::chrono::nanoseconds length{0};
   bool operator==(const pause_query&) const = default;
 };
@@ -202,42 +268,18 @@ struct read_request {
   bool operator==(const read_request&) const = default;
 };
 
-/// Consecutive records of one stream. Record i of the payload has offset `base_offset + i`.
-struct record_frame {
-  record_offset base_offset;
-  std::uint32_t record_count = 0;  ///< 0: the payload is a command that deleted or trimmed
-  unix_ms timestamp_ms = 0;        ///< of all of its records
-  term_id term;
-  log_index index;
-  shared_bytes payload;      ///< cairn.v1.RecordBatch, checksum verified
-  record_offset position{};  ///< of the first record
-  std::string stream{};      ///< only with log_query and last_query
-};
+/// The reply to a read_request: the type that its query names.
+using read_reply =
+    std::variant<empty_reply, records_reply, last_reply, set_reply, stream_reply, list_reply,
+                 cursors_reply, backup_reply, consumers_reply, topics_reply, groups_reply>;
 
-struct read_reply {
-  record_offset start;  ///< the request's start, as an offset
-  std::vector<record_frame> frames;
-  log_range bounds;             ///< of the stream or log at the time of the read
-  std::uint64_t stream_id = 0;  ///< rises with each creation, never reused; 0: no such stream
-  record_offset searched_to{};  ///< with log_query: where the next read starts
-
-  std::vector<stream_info> streams{};
-  std::vector<std::string> groups{};
-  std::string resume_after{};  ///< empty: the list is complete
-  std::vector<cursor_info> cursors{};
-  bool closed = false;  ///< `bounds.next` is final
-  /// With set_query: the numbers of the places that are not at the end of their stream on this
-  /// node. A read of that stream tells more: it has records there, or is gone, or this node is
-  /// behind.
-  std::vector<std::size_t> ready{};
-  std::shared_ptr<const v1::ConsumerReply> consumers{};  ///< see consumer_queries.hpp
-  /// With set_query: the bounds of each place's stream. Its lowest offset may be higher.
-  std::vector<log_range> ends{};
-  std::vector<topic_info> topics{};  ///< see topic.hpp; `resume_after` is set if some are left out
-  std::shared_ptr<const v1::StoredGroups> kafka_groups{};
-  /// With records_query: the frames are from the bucket. With stream_query: some records may be.
-  bool uses_bucket = false;
-};
+/// @pre `any` is the read_reply to a query that names `Reply`.
+template <class Reply, class Any>
+[[nodiscard]] auto& reply_as(Any& any) {
+  auto* const reply = std::get_if<Reply>(&any);
+  CAIRN_CHECK(reply != nullptr, "a reply of kind {} does not fit its query", any.index());
+  return *reply;
+}
 
 struct segment_info {
   log_index base_index;  ///< names the segment; 0 for a cleaned one

@@ -62,7 +62,7 @@ struct stream_info {
   unix_ms last_append_ms = 0;  ///< 0: never
   stream_settings settings;
   durable_info durable{};
-  std::uint64_t stream_id = 0;  ///< on the node that describes it; see read_reply::stream_id
+  std::uint64_t stream_id = 0;  ///< on the node that describes it; rises, and is never reused
   /// Its oldest records are in the bucket, which was not asked. `bounds.lowest` and `bytes` are
   /// estimates, and the true lowest offset is not below this one.
   bool estimated = false;

@@ -12,8 +12,9 @@
 namespace cairn {
 
 namespace v1 {
+class StoredGroups;
 class TopicRow;
-}
+}  // namespace v1
 
 inline constexpr std::uint32_t k_partitions_max = 10'000;
 inline constexpr char k_partition_mark = '~';
@@ -55,9 +56,15 @@ struct topic_info {
   std::shared_ptr<const v1::TopicRow> row{};  ///< null: no Kafka client has created or changed it
 };
 
-/// The streams whose names Kafka allows, in read_reply::topics. If there are more than
+struct topics_reply {
+  std::vector<topic_info> topics{};
+  std::string resume_after{};  ///< not empty: some are left out
+};
+
+/// The streams whose names Kafka allows. If there are more than
 /// k_streams_max, only those with a row, and no more than k_topics_max of them.
 struct topics_query {
+  using reply = topics_reply;
   static constexpr std::size_t k_streams_max = 50'000;
   static constexpr std::size_t k_topics_max = 200'000;
   std::shared_ptr<const consumer_page::filter> shown{};  ///< called on any thread; null: all
@@ -65,9 +72,14 @@ struct topics_query {
   bool operator==(const topics_query&) const = default;
 };
 
-/// Consumer groups as they are stored, by id, in read_reply::kafka_groups. `page.shown` is asked
+struct groups_reply {
+  std::shared_ptr<const v1::StoredGroups> kafka_groups{};  ///< not null
+};
+
+/// Consumer groups as they are stored, by id. `page.shown` is asked
 /// about each stream, and about the proto::permission_of_group() of each listed group.
 struct groups_query {
+  using reply = groups_reply;
   enum class depth : std::uint8_t {
     names,    ///< without members and offsets
     offsets,  ///< without members

@@ -15,22 +15,20 @@ namespace {
 /// empty, are in `wanted_` or have no record to show.
 class last_search : run_search {
 public:
-  last_search(const storage::log_reader& log, const last_query& query, disk_use disk,
-              read_outcome& out)
-      : run_search(disk, out), log_(log), query_(query) {}
+  last_search(const read_source& source, const last_query& query, read_outcome& out)
+      : run_search(source.disk, out), log_(source.log), query_(query) {}
 
   status answer(const applied_streams& streams) {
-    if (cached_only_) return error{errc::would_block, "finding last records may be slow"};
     streams.with_state([this](const stream_state& state, const auto& tables) {
       tables_ = tables;
       choose_streams(state);
     });
-    if (out_.reply.searched_to > out_.applied_to)
+    if (reply_.position > out_.applied_to)
       return error{errc::offset_not_written, "its position is beyond the end of the log"};
     if (auto found = by_table(&last_search::scan_runs); !found) return found;
     if (auto found = choose_runs(); !found) return found;
     if (auto read = by_table(&last_search::read_runs); !read) return read;
-    return add_frames();
+    return cut_records();
   }
 
 private:
@@ -55,7 +53,7 @@ private:
 
   void choose_streams(const stream_state& state) {
     out_.applied_to = state.applied().next_position;
-    out_.reply.searched_to = query_.position.value_or(out_.applied_to);
+    reply_.position = query_.position.value_or(out_.applied_to);
     const table_view tables(*tables_);
     const std::uint64_t packs_end = tables.begin_of(tables.pack_count());
     std::size_t seen = 0;
@@ -64,9 +62,12 @@ private:
     std::string_view passed;
     const auto choose = [&](const stream_state::stream& s) {
       if (seen++ == k_look_rows) return false;
-      const storage::run_floor floor = state.floor_of(s);
-      if (floor.offset < s.next_offset && floor.position <= s.last_position &&
-          std::cmp_less_equal(floor.time_ms, s.last_append_ms)) {
+      // All its records, as if they had come with the last one.
+      const storage::run all{.count = s.next_offset,
+                             .position = s.last_position,
+                             .time_ms = static_cast<std::uint64_t>(s.last_append_ms),
+                             .size = UINT64_MAX};
+      if (liveness::of(all, state.floor_of(s))) {
         if (wanted_.size() == query_.max_records || bytes > query_.max_bytes ||
             remote == k_remote_streams_max)
           return false;
@@ -77,8 +78,7 @@ private:
       passed = s.name;
       return true;
     };
-    if (!visit_selected(state, query_.prefix, query_.after, choose))
-      out_.reply.resume_after = passed;
+    if (!visit_selected(state, query_.prefix, query_.after, choose)) reply_.resume_after = passed;
   }
 
   /// Calls `work` for each table that has a wanted run; in parallel if one is in the bucket.
@@ -134,23 +134,21 @@ private:
   result<bool> find_record(wanted_record& one) {
     const stream_view& s = one.stream;
     std::uint64_t end = s.info.bounds.next.value();
-    if (const std::uint64_t position = out_.reply.searched_to.value();
-        s.last_position >= position) {
+    if (const std::uint64_t position = reply_.position.value(); s.last_position >= position) {
       const auto first_later = find_first(s, {.position = position});
       if (!first_later) return first_later.error();
       end = first_later->value();
     } else if (one.run.stream == s.id) {
       one.offset = end - 1;
-      return s.floor.keeps(one.run);
+      return static_cast<bool>(liveness::of(one.run, s.floor));
     }
     if (end == 0) return false;
     storage::run_floor from = s.floor;
     from.offset = std::max(from.offset, end - 1);
-    const auto live = find_first(s, from);
-    if (!live) return live.error();
+    if (const auto live = find_first(s, from); !live) return live.error();
     if (runs_.empty()) return false;
     one.run = runs_[0];
-    one.offset = std::max(live->value(), one.run.offset + one.run.cut);
+    one.offset = liveness::of(one.run, from).first;
     return true;
   }
 
@@ -164,7 +162,8 @@ private:
       if (!found) return found.error();
       if (!*found) continue;
       if (!take(limits, one.run, 1)) {
-        out_.reply.resume_after = chosen.back().stream.info.name;
+        CAIRN_CHECK(!chosen.empty(), "the first record of a step always fits");
+        reply_.resume_after = chosen.back().stream.info.name;
         break;
       }
       chosen.push_back(std::move(one));
@@ -186,8 +185,7 @@ private:
     return read;
   }
 
-  status add_frames() {
-    std::vector<record_frame>& frames = out_.reply.frames;
+  status cut_records() {
     for (wanted_record& one : wanted_) {
       const std::uint64_t skipped = records_below(one.run, one.offset);
       proto::batch_reader batch(one.bytes.span());
@@ -195,7 +193,7 @@ private:
       const std::size_t rest_bytes = batch.rest().size();
       if (!batch.skip(1)) return stop_before(one);
       one.run.cut += skipped;
-      record_frame& frame = frames.emplace_back(frame_of(one.run));
+      record_frame& frame = reply_.frames.emplace_back(frame_of(one.run));
       frame.record_count = 1;
       frame.payload =
           one.bytes.slice(one.bytes.size() - rest_bytes, rest_bytes - batch.rest().size());
@@ -206,31 +204,29 @@ private:
 
   /// Ends the reply before a lost record, or fails it if that is its first.
   status stop_before(const wanted_record& lost) {
-    if (!out_.reply.frames.empty()) {
-      out_.reply.resume_after = out_.reply.frames.back().stream;
+    if (!reply_.frames.empty()) {
+      reply_.resume_after = reply_.frames.back().stream;
       return {};
     }
     out_.lost = true;
-    out_.code = errc::corruption;
-    out_.detail = fmt::format(
-        "the last record of stream '{}' was damaged, and is lost; append a new one or delete the "
-        "stream, and start again",
-        lost.stream.info.name);
-    return error{out_.code, out_.detail};
+    return error{errc::corruption, fmt::format("the last record of stream '{}' was damaged, and is "
+                                               "lost; append a new one or delete the "
+                                               "stream, and start again",
+                                               lost.stream.info.name)};
   }
 
   const storage::log_reader& log_;
   const last_query& query_;
+  last_reply& reply_ = out_.reply.emplace<last_reply>();
   std::shared_ptr<const run_tables> tables_;
   std::vector<wanted_record> wanted_;  // by name
 };
 
 }  // namespace
 
-status read_last(const applied_streams& streams, const storage::log_reader& log,
-                 const last_query& query, disk_use disk, read_outcome& out) {
+status answer_query(const read_source& source, const last_query& query, read_outcome& out) {
   CAIRN_CHECK(query.max_records > 0, "a list of no records would never advance");
-  return last_search(log, query, disk, out).answer(streams);
+  return last_search(source, query, out).answer(source.streams);
 }
 
 }  // namespace cairn::actors

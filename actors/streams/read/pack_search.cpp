@@ -121,8 +121,10 @@ result<bool> run_search::search_below(const stream_view& s, const storage::run_f
 status run_search::read_packs(const storage::log_reader& log, const stream_view& s,
                               std::span<const std::size_t> chain, const read_page& page) {
   const table_view tables(*s.tables);
+  CAIRN_CHECK(chain.front() < tables.pack_count(), "table {} is not a pack", chain.front());
   if (auto may = enter(tables, chain.front()); !may) return may;
-  std::uint64_t next = out_.reply.start.value();
+  auto& reply = reply_as<records_reply>(out_.reply);
+  std::uint64_t next = reply.start.value();
   std::vector<pack_part> parts = packs_of_page(tables, s, chain, next, page);
   const std::size_t count_max = std::clamp<std::size_t>(
       page.max_records, 1, std::min(k_look_rows, 64 * k_look_rows / parts.size()));
@@ -142,8 +144,7 @@ status run_search::read_packs(const storage::log_reader& log, const stream_view&
     parts[i].outcome = tables.read(log, parts[i].table, parts[i].runs, false, parts[i].bytes);
   });
   for (pack_part& part : parts) {
-    for (std::size_t i = 0; i < part.bytes.size(); ++i)
-      out_.reply.frames.emplace_back(frame_of(part.runs[i])).payload = std::move(part.bytes[i]);
+    add_frames(reply, part.runs, part.bytes);
     if (!part.outcome) return part.outcome;
   }
   return {};

@@ -33,28 +33,23 @@ struct letter_origin {
 /// Invariant: found_ has all letters of the subscription in its offsets [from, to).
 class redrive_search : run_search {
 public:
-  redrive_search(const applied_streams& streams, const redrive_query& query, disk_use disk,
-                 read_outcome& out)
-      : run_search(disk, out), streams_(streams), query_(query) {}
+  redrive_search(const read_source& source, const redrive_query& query, read_outcome& out)
+      : run_search(source.disk, out), streams_(source.streams), query_(query) {}
 
-  status answer(const std::function<read_outcome(const read_request&)>& read) {
+  status answer(const read_source& letters) {
     status done = streams_.with_state(
         [this](const stream_state& state, const auto&) { return begin(state); });
     while (done && found_.to() < end_ && records_ < query_.limit && bytes_ < k_letters_bytes_max) {
       const read_page page{record_offset(found_.to()),
                            query_.limit - static_cast<std::uint32_t>(records_)};
-      done = take_page(read({records_query{query_.dead_letter, found_.stream_id(), page}}));
+      done = take_page(letters.read({records_query{query_.dead_letter, found_.stream_id(), page}}));
     }
     // A pack that cannot be read must not hide the letters before it.
-    if (!done && (records_ == 0 || (done.code() != errc::unavailable && !is_lost_))) {
-      out_.lost = is_lost_;
-      out_.code = done.code();
-      out_.detail = done.error().detail;
-      return done;
-    }
+    if (!done && (records_ == 0 || (done.code() != errc::unavailable && !out_.lost))) return done;
+    out_.lost = false;
     const auto reply = std::make_shared<v1::ConsumerReply>();
     *reply->mutable_redrive() = std::move(found_);
-    out_.reply.consumers = reply;
+    out_.reply = consumers_reply{reply};
     return {};
   }
 
@@ -76,14 +71,14 @@ private:
   status take_page(const read_outcome& got) {
     const std::uint64_t before = found_.to();
     if (got.code == errc::offset_trimmed || got.code == errc::stream_deleted) {
-      found_.set_to(got.code == errc::offset_trimmed ? got.reply.bounds.lowest.value() : end_);
+      found_.set_to(got.code == errc::offset_trimmed ? got.bounds.lowest.value() : end_);
     } else if (got.code != errc::none) {
       out_.pack = got.pack;
       out_.last_position = got.last_position;
-      is_lost_ = got.lost;
+      out_.lost = got.lost;
       return error{got.code, got.detail};
     }
-    for (const record_frame& frame : got.reply.frames) {
+    for (const record_frame& frame : got.as<records_reply>().frames) {
       bytes_ += frame.payload.size();
       proto::batch_reader letters(frame.payload.span());
       if (records_ == query_.limit || !letters.skip(found_.to() - frame.base_offset.value())) break;
@@ -100,22 +95,18 @@ private:
     if (origin.subscription != query_.of.name || origin.stream.empty() || !origin.offset ||
         !proto::selects(settings_, origin.stream))
       return {};
-    stream_view s;
-    streams_.with_state([&](const stream_state& state, const auto& tables) {
-      if (const auto* const known = state.find(origin.stream)) s = view_of(state, *known, tables);
-    });
+    const stream_view s = view_of(streams_, origin.stream);
     storage::run_floor from = s.floor;
     from.offset = std::max(from.offset, *origin.offset);
     // A letter has no stream id. A stream that is newer than the letter only has the same name.
     const bool may_exist =
         s.id != 0 && s.info.created_ms <= frame.timestamp_ms && from.offset == *origin.offset;
-    runs_.clear();
-    if (const auto first = may_exist ? find_first(s, from) : result<record_offset>(record_offset{});
-        !first)
-      return first.error();
+    if (may_exist) {
+      if (const auto first = find_first(s, from); !first) return first.error();
+    }
     v1::ConsumerCommand::Redrive::Letter& letter = *found_.add_letters();
     letter.set_offset(found_.to());
-    if (runs_.empty() || runs_[0].offset > from.offset) return {};
+    if (!may_exist || runs_.empty() || runs_[0].offset > from.offset) return {};
     const storage::run& r = runs_[0];
     if (s.info.created_ms == frame.timestamp_ms && r.position > frame.position.value()) return {};
     letter.set_position(r.position + from.offset - r.offset);
@@ -133,15 +124,13 @@ private:
   v1::SubscriptionSettings settings_;
   v1::ConsumerCommand::Redrive found_;
   std::uint64_t end_ = 0;  // of the dead-letter stream
-  bool is_lost_ = false;   // the next letter
 };
 
 }  // namespace
 
-status find_redrive(const applied_streams& streams, const redrive_query& query,
-                    const std::function<read_outcome(const read_request&)>& read, disk_use disk,
-                    read_outcome& out) {
-  return redrive_search(streams, query, disk, out).answer(read);
+status answer_query(const read_source& source, const redrive_query& query, read_outcome& out) {
+  return redrive_search(source, query, out)
+      .answer({source.streams, source.log, std::max(source.disk, disk_use::records)});
 }
 
 }  // namespace cairn::actors

@@ -46,15 +46,14 @@ record_frame frame_of(const run& r) {
           record_offset(r.position + r.cut)};
 }
 
-std::uint64_t records_below(const run& r, std::uint64_t offset) {
-  return offset - std::min(offset, r.offset + r.cut);
-}
-
-std::uint64_t bytes_of_first(const run& r, std::uint64_t records) {
-  return r.size * records / (r.count - r.cut);
+void add_frames(records_reply& to, std::span<const run> runs, std::span<shared_bytes> bytes) {
+  CAIRN_CHECK(bytes.size() <= runs.size(), "{} of {} runs were read", bytes.size(), runs.size());
+  for (std::size_t i = 0; i < bytes.size(); ++i)
+    to.frames.emplace_back(frame_of(runs[i])).payload = std::move(bytes[i]);
 }
 
 status run_search::enter(const table_view& tables, std::size_t table, std::uint64_t time_ms) {
+  CAIRN_CHECK(table < tables.size(), "table {} is not one of {}", table, tables.size());
   if (disk_ == disk_use::bucket || !tables.needs_bucket(table, time_ms)) return {};
   out_.pack = tables.cleaned(table);
   return error{errc::would_block, "the records are in the bucket"};
@@ -83,6 +82,7 @@ status run_search::scan_table(const table_view& tables, std::size_t table, std::
 // it also tries others on the way, which turns the walk into a binary search for busy streams. It
 // enters the bucket only if `from` may keep a run there.
 result<run_chain> run_search::locate(const stream_view& s, const run_floor& from) {
+  CAIRN_CHECK(s.id != 0, "a search in a stream that does not exist");
   const table_view tables(*s.tables);
   run_chain chain;
   table_range range{tables.number_of(from.position), tables.number_of(s.last_position)};
@@ -181,11 +181,10 @@ status run_search::find_lowest(stream_view& s) {
   if (s.floor == run_floor{}) return {};
   const auto lowest = find_first(s, s.floor);
   if (!lowest) return lowest.error();
-  s.info.bounds.lowest = out_.reply.bounds.lowest = *lowest;
+  s.info.bounds.lowest = *lowest;
   s.info.bytes = 0;
   for (const run& r : runs_)
-    s.info.bytes =
-        s.total_bytes - r.bytes_before - bytes_of_first(r, records_below(r, lowest->value()));
+    s.info.bytes = s.total_bytes - r.bytes_before - r.size + bytes_in(r, liveness::of(r, s.floor));
   return {};
 }
 

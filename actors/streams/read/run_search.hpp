@@ -7,9 +7,6 @@
 
 namespace cairn::actors {
 
-/// Most runs or streams to examine while holding the state's lock.
-inline constexpr std::size_t k_look_rows = 1024;
-
 /// A copy of a stream's row. Its lowest offset and bytes are not known yet.
 struct stream_view {
   stream_info info;
@@ -33,15 +30,19 @@ struct run_chain {
 
 [[nodiscard]] stream_view view_of(const stream_state& state, const stream_state::stream& s,
                                   std::shared_ptr<const run_tables> tables);
+/// Takes the state's lock. The view's id is 0 if no stream has this id or name.
+[[nodiscard]] stream_view view_of(const applied_streams& streams, auto id_or_name) {
+  return streams.with_state([&](const stream_state& state, const auto& tables) {
+    const stream_state::stream* const s = state.find(id_or_name);
+    return s == nullptr ? stream_view{} : view_of(state, *s, tables);
+  });
+}
 
 /// The run's description for a reader, without its payload.
 [[nodiscard]] record_frame frame_of(const storage::run& r);
-
-/// How many of the run's stored records are below `offset`.
-[[nodiscard]] std::uint64_t records_below(const storage::run& r, std::uint64_t offset);
-
-/// Estimates the size of the run's first `records`. Less than the run's size if any record remains.
-[[nodiscard]] std::uint64_t bytes_of_first(const storage::run& r, std::uint64_t records);
+/// Adds a frame for each of `bytes`, which are moved from. They belong to the first `runs`.
+void add_frames(records_reply& to, std::span<const storage::run> runs,
+                std::span<shared_bytes> bytes);
 
 /// What a read may wait for. Each includes those before it.
 enum class disk_use : std::uint8_t { nothing, tables, records, bucket };
@@ -49,10 +50,16 @@ enum class disk_use : std::uint8_t { nothing, tables, records, bucket };
 /// The searches of one read. Keeps `out.last_position` up to date. Where it would need the bucket
 /// and may not wait for it, it fails with would_block and sets `out.pack`.
 class run_search {
-protected:
+public:
   run_search(disk_use disk, read_outcome& out)
       : disk_(disk), cached_only_(disk == disk_use::nothing), out_(out) {}
 
+  /// Completes `s` with its lowest offset and its live bytes.
+  status find_lowest(stream_view& s);
+  /// Likewise, but with estimates if that would need the bucket.
+  status estimate_lowest(stream_view& s);
+
+protected:
   /// Fails if the table is in the bucket, and this read may not wait for that.
   status enter(const table_view& tables, std::size_t table, std::uint64_t time_ms = 0);
   /// Replaces runs_ with the stream's runs in one table.
@@ -66,10 +73,6 @@ protected:
   /// Leaves the first run that `from` keeps in runs_, and returns its first offset or the end.
   /// unavailable: that run may be in an unreadable pack, or in a hole.
   result<record_offset> find_first(const stream_view& s, const storage::run_floor& from);
-  /// Completes `s` with its lowest offset and its live bytes.
-  status find_lowest(stream_view& s);
-  /// Likewise, but with estimates if that would need the bucket.
-  status estimate_lowest(stream_view& s);
 
   /// Calls `search` without the use of the bucket. Returns the pack that it has stopped at, if any.
   template <class Search>
@@ -85,7 +88,7 @@ protected:
   /// Takes the first `runs` that follow offset `next` without a gap, and advances it.
   std::size_t take_runs(const read_page& page, std::span<const storage::run> runs,
                         std::uint64_t& next);
-  /// Adds frames from `out.reply.start` on (pack_search.cpp). @pre `chain` starts with a pack.
+  /// Adds frames to the records_reply (pack_search.cpp). @pre `chain` starts with a pack.
   status read_packs(const storage::log_reader& log, const stream_view& s,
                     std::span<const std::size_t> chain, const read_page& page);
 
@@ -117,18 +120,21 @@ private:
                     std::uint64_t records_between, table_range& range);
 };
 
-/// Answers last_query (last_search.cpp). Waits for the disk.
-[[nodiscard]] status read_last(const applied_streams& streams, const storage::log_reader& log,
-                               const last_query& query, disk_use disk, read_outcome& out);
+/// What a read reads from, and how patient it is.
+struct read_source {
+  const applied_streams& streams;
+  const storage::log_reader& log;
+  disk_use disk;
 
-/// Answers redrive_query (redrive_search.cpp). Waits for the disk, and so must `read`.
-[[nodiscard]] status find_redrive(const applied_streams& streams, const redrive_query& query,
-                                  const std::function<read_outcome(const read_request&)>& read,
-                                  disk_use disk, read_outcome& out);
+  /// See stream_reader::read().
+  [[nodiscard]] read_outcome read(const read_request& request) const;
+};
 
-/// Answers saved_streams_query and saved_runs_query (stream_backup.cpp). Waits for the disk.
-[[nodiscard]] status read_backup_page(const applied_streams& streams,
-                                      const storage::log_reader& log, const read_request& request,
-                                      disk_use disk, read_outcome& out);
+// Each waits for the disk, and sets the reply: last_search.cpp, redrive_search.cpp and
+// stream_backup.cpp.
+status answer_query(const read_source& source, const last_query& query, read_outcome& out);
+status answer_query(const read_source& source, const redrive_query& query, read_outcome& out);
+status answer_query(const read_source& source, const saved_streams_query& query, read_outcome& out);
+status answer_query(const read_source& source, const saved_runs_query& query, read_outcome& out);
 
 }  // namespace cairn::actors

@@ -65,14 +65,20 @@ proto::saved_stream row_of_stream(const stream_state& state, const stream_state:
 
 class page_reader : run_search {
 public:
-  page_reader(const applied_streams& streams, const storage::log_reader& log, disk_use disk,
-              read_outcome& out)
-      : run_search(disk, out), streams_(streams), log_(log) {}
+  page_reader(const read_source& source, read_outcome& out)
+      : run_search(source.disk, out), streams_(source.streams), log_(source.log) {}
 
+  status answer(const auto& query) {
+    proto::backup_page page;
+    const status saved = save(query, page);
+    if (saved) out_.reply = backup_reply{shared_bytes::from(proto::encode_page(page))};
+    return saved;
+  }
+
+private:
   // Lists streams by id, so that those created during the backup come at the end. The consumers
   // are read together with the last streams, so both are of one position.
   status save(const saved_streams_query& query, proto::backup_page& page) {
-    const std::string_view prefix = query.prefix;
     const std::string_view asked = query.consumers;
     auto place = parse_place(asked);
     if (!place) return place.error();
@@ -95,7 +101,8 @@ public:
         for (std::size_t i = 0; i < k_look_rows && id <= page.last_stream_id && has_room();
              ++i, id = state.first_id_from(id + 1)) {
           const auto* const s = state.find(id);
-          if (!is_saved(*s, prefix)) continue;
+          CAIRN_CHECK(s != nullptr, "the listed stream {} has no row", id);
+          if (!is_saved(*s, query.prefix)) continue;
           views.push_back(view_of(state, *s, tables));
           page.streams.push_back(row_of_stream(state, *s, views.back().info));
           bytes_ += proto::saved_bytes(page.streams.back()) + kafka.add(state, *s);
@@ -142,7 +149,7 @@ public:
         for (const auto end = std::min(i + k_look_rows, runs_.size()); i < end; ++i) {
           if (bytes_ >= proto::k_page_bytes) page.end = std::min(page.end, runs_[i].position);
           if (runs_[i].position >= page.end) return;
-          if (runs_[i].position < first && !state.floor_if_live(runs_[i])) continue;
+          if (runs_[i].position < first && !liveness(state).of(runs_[i])) continue;
           if (const auto* const s = state.find(runs_[i].stream);
               s == nullptr || is_saved(*s, query.prefix))
             bytes_ += chosen.emplace_back(runs_[i]).size;
@@ -167,7 +174,6 @@ public:
     return read;
   }
 
-private:
   // One after the other, the searches in packs could take longer than those packs are kept.
   status find_all_lowest(std::vector<stream_view>& views, bucket_use bucket) {
     status outcome;
@@ -180,7 +186,7 @@ private:
     table_view(*views[0].tables).in_parallel(views.size(), [&](std::size_t i) {
       if (failed) return;
       read_outcome own;
-      const status found = page_reader(streams_, log_, disk_, own).find_lowest(views[i]);
+      const status found = run_search(disk_, own).find_lowest(views[i]);
       if (found || failed.exchange(true)) return;
       outcome = found;
       out_.last_position = own.last_position;
@@ -191,18 +197,11 @@ private:
   /// Events that are newer than this have not expired, if they are in the range of `runs_`.
   [[nodiscard]] unix_ms events_expired_ms() const {
     const auto [now_ms, floor] = streams_.with_state([](const stream_state& state, const auto&) {
-      // No event is newer than this one, so it is live.
-      const run newest{.stream = storage::k_event_stream,
-                       .count = 1,
-                       .position = k_setting_max,
-                       .bytes_before = k_setting_max,
-                       .time_ms = k_setting_max};
-      return std::pair(state.applied().timestamp_ms,
-                       state.floor_if_live(newest).value_or(storage::run_floor{}));
+      return std::pair(state.applied().timestamp_ms, state.floor_of_events());
     });
     if (floor.bytes == 0) return static_cast<unix_ms>(floor.time_ms);
     const auto oldest = std::ranges::find_if(runs_, [kept = floor](const run& r) {
-      return r.stream == storage::k_event_stream && kept.keeps(r);
+      return r.stream == storage::k_event_stream && liveness::of(r, kept);
     });
     return oldest == runs_.end() ? now_ms : static_cast<unix_ms>(oldest->time_ms);
   }
@@ -217,16 +216,13 @@ private:
 
 }  // namespace
 
-status read_backup_page(const applied_streams& streams, const storage::log_reader& log,
-                        const read_request& request, disk_use disk, read_outcome& out) {
-  page_reader reader(streams, log, disk, out);
-  proto::backup_page page;
-  const auto* const runs = request.as<saved_runs_query>();
-  const status saved = runs != nullptr
-                           ? reader.save(*runs, page)
-                           : reader.save(std::get<saved_streams_query>(request.what), page);
-  if (saved) out.reply.frames.emplace_back().payload = shared_bytes::from(proto::encode_page(page));
-  return saved;
+status answer_query(const read_source& source, const saved_streams_query& query,
+                    read_outcome& out) {
+  return page_reader(source, out).answer(query);
+}
+
+status answer_query(const read_source& source, const saved_runs_query& query, read_outcome& out) {
+  return page_reader(source, out).answer(query);
 }
 
 }  // namespace cairn::actors

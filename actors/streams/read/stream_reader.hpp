@@ -2,6 +2,7 @@
 #pragma once
 
 #include "actors/streams/applied_streams.hpp"
+#include "actors/streams/live/liveness.hpp"
 #include "storage/log/log_reader.hpp"
 
 namespace cairn::actors {
@@ -33,7 +34,7 @@ struct segment_records {
 /// A run that a read of the log has chosen.
 struct run_label {
   std::string stream;
-  std::uint64_t skipped = 0;  ///< records at its front that the reader does not get
+  live_range wanted;
 };
 
 /// What a search has found, until the records arrive.
@@ -46,7 +47,9 @@ struct unread_runs {
 struct read_outcome {
   errc code = errc::none;
   std::string detail{};
-  read_reply reply{};             ///< may be incomplete after a failure
+  /// After a failure it may be of another type. A records_reply then has what was known so far.
+  read_reply reply{};
+  log_range bounds{};             ///< with offset_trimmed and offset_not_written
   record_offset applied_to{};     ///< the end of the log that the read has seen
   record_offset last_position{};  ///< the last position examined; near the cause of a failure
   std::shared_ptr<const unread_runs> unread{};  ///< with would_block, if only records are missing
@@ -54,26 +57,18 @@ struct read_outcome {
   /// With stream_deleted: this node has not given out the id yet, so it may only be behind.
   bool id_unknown = false;
   bool lost = false;  ///< with corruption: the loss was accepted, so no repair can help
+
+  /// @pre Its query names `Reply`. It has succeeded, or is a stream_reader's read of records.
+  template <class Reply>
+  [[nodiscard]] const Reply& as() const {
+    return reply_as<Reply>(reply);
+  }
 };
 
 /// Completes a read with the answer to its `unread`. @pre outcome.unread
 void add_records(read_outcome& outcome, segment_records records);
 
 [[nodiscard]] std::uint64_t payload_bytes(const read_reply& reply);
-
-/// Live runs of one table, in the order of their positions.
-struct live_runs {
-  std::vector<storage::run> runs;
-  std::vector<shared_bytes> bytes;  ///< of each run, if asked for; trimmed records are cut
-  std::uint64_t next = 0;           ///< the position where the search continues
-  std::uint64_t live_bytes = 0;     ///< estimated; 0 only without runs
-  std::uint64_t dead_bytes = 0;
-  std::vector<bool> spared;        ///< for each run: the cluster's retention does not count it
-  std::uint64_t spared_bytes = 0;  ///< their part of live_bytes
-  bool can_expire = false;         ///< retention will remove at least one of them
-  /// If their segment is compressed: the share of their bytes that they take on the disk.
-  std::optional<double> compressed_to;
-};
 
 /// Thread-safe. Copies share the log.
 class stream_reader {
@@ -95,14 +90,6 @@ public:
   [[nodiscard]] read_outcome find(const read_request& request) const;
   /// The second part. Waits for the disk.
   [[nodiscard]] segment_records fetch(const segment_read& wanted) const;
-
-  /// The first live runs in the positions [from, end), with about `bytes_max` of their bytes (0:
-  /// without bytes). There may be none although `next < end`. Leaves out those below
-  /// run_tables::local_from. @pre from < end; both are applied.
-  [[nodiscard]] result<live_runs> read_live(std::uint64_t from, std::uint64_t end,
-                                            std::uint64_t bytes_max) const;
-  /// Cuts the dead records off a run from another member. False: all are dead. @pre it is applied.
-  [[nodiscard]] bool cut_to_live(storage::run& r, shared_bytes& bytes) const;
 
 private:
   std::shared_ptr<const applied_streams> streams_;
