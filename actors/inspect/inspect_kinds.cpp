@@ -217,8 +217,8 @@ void inspect_state::streams(std::uint64_t ticket) {
   ask_actor<read_outcome>(ticket, config_.reader, "the reader", list, [](const read_outcome& got) {
     if (got.code != errc::none) return refused_answer(got.code, got.detail);
     answer what;
-    what.mutable_streams()->set_next(got.reply.resume_after);
-    for (const stream_info& stream : got.reply.streams) {
+    what.mutable_streams()->set_next(got.as<list_reply>().resume_after);
+    for (const stream_info& stream : got.as<list_reply>().streams) {
       auto& row = *what.mutable_streams()->add_streams();
       row.set_stream(stream.name);
       row.set_lowest_offset(stream.bounds.lowest.value());
