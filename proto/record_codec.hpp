@@ -159,6 +159,12 @@ public:
 
   /// Reads the next record into `record`. False at the end, or when the batch is malformed.
   [[nodiscard]] bool next(record_view& record);
+  /// Likewise, but leaves the cairn.v1.Record undecoded.
+  [[nodiscard]] bool next(byte_span& encoded) {
+    if (!next_encoded(encoded)) return false;
+    ++position_;
+    return true;
+  }
 
   /// Skips `count` records, looking only at their lengths. False when there are fewer, or
   /// when the batch is malformed.

@@ -1,7 +1,7 @@
 #include "actors/subscriptions/dead_letters.hpp"
 
 #include "actors/state/subscription.hpp"
-#include "proto/record_codec.hpp"
+#include "proto/record_walk.hpp"
 #include "storage/base/text.hpp"
 
 #include <fmt/format.h>
@@ -106,17 +106,14 @@ private:
     if (got.code == errc::offset_trimmed) {
       v1::ConsumerCommand c = acks_with(ack_of(grant, v1::Ack::DONE));
       c.mutable_acknowledge()->set_expired(true);
-      c.mutable_acknowledge()->mutable_acks(0)->set_next_offset(got.reply.bounds.lowest.value());
+      c.mutable_acknowledge()->mutable_acks(0)->set_next_offset(got.bounds.lowest.value());
       return send(c);
     }
     if (got.code == errc::would_block) in_bucket_.push_back(&grant);
     if (got.code != errc::none) return one_ended();
-    const record_frame& frame = got.reply.frames.front();
-    proto::batch_reader records(frame.payload.span());
+    proto::record_walk walk(got.as<records_reply>().frames, record_offset(grant.offset()));
     proto::record_view record;
-    const bool found =
-        records.skip(grant.offset() - frame.base_offset.value()) && records.next(record);
-    store(grant, found ? &record : nullptr);
+    store(grant, walk.next(record) ? &record : nullptr);
   }
 
   void store(const v1::Grant& grant, const proto::record_view* record) {

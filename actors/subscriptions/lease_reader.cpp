@@ -1,7 +1,7 @@
 #include "actors/subscriptions/lease_reader.hpp"
 
 #include "actors/subscriptions/dead_letters.hpp"
-#include "proto/record_codec.hpp"
+#include "proto/record_walk.hpp"
 #include "storage/base/rfc3339.hpp"
 #include "storage/base/text.hpp"
 
@@ -22,14 +22,6 @@ constexpr std::size_t k_bucket_reads_max = 32;
 constexpr std::uint64_t k_stall_ns = 1'000'000'000;
 /// Well below the time after which clients give up.
 constexpr std::uint64_t k_gathering_ns_max = 8'000'000'000;
-
-/// Removes records from the front of a frame. @pre it has that many, in that many bytes.
-void drop_front(record_frame& frame, std::uint32_t records, std::size_t bytes) {
-  frame.base_offset = frame.base_offset.plus(records);
-  frame.position = frame.position.plus(records);
-  frame.record_count -= records;
-  frame.payload = frame.payload.slice(bytes, frame.payload.size() - bytes);
-}
 
 /// 0: the record has no such header. Nothing: that is no time.
 std::optional<unix_ms> due_time_of(const proto::record_view& record, std::string_view name) {
@@ -146,32 +138,32 @@ void lease_reader::start_read(const job_ptr& job, int number, bool skips_bucket)
   const v1::Grant& grant = job->granted.leases(number);
   if (const auto kept = kept_.find(grant.stream_id()); kept != kept_.end()) {
     const record_frame& frame = kept->second.frame;
-    if (log_.now_ns() < kept->second.until_ns && frame.base_offset.value() <= grant.offset() &&
-        grant.offset() + grant.count() <= frame.base_offset.value() + frame.record_count)
+    if (log_.now_ns() < kept->second.until_ns &&
+        proto::covers(frame, record_offset(grant.offset()), grant.count()))
       return deliver(*job, number, {frame});
   }
   job->reads[number] = log_.read(read_of(grant, proto::k_pull_bytes_max - job->bytes, skips_bucket),
-                                 [this, job, number](read_outcome got) {
+                                 [this, job, number](const read_outcome& got) {
                                    job->reads.erase(number);
-                                   take_read(*job, number, std::move(got));
+                                   take_read(*job, number, got);
                                    go_on(job);
                                  });
 }
 
-void lease_reader::take_read(reading& job, int number, read_outcome got) {
+void lease_reader::take_read(reading& job, int number, const read_outcome& got) {
   const v1::Grant& grant = job.granted.leases(number);
   if (got.code != errc::unavailable) job.progress_ns = log_.now_ns();
   if (got.code == errc::none) {
     kept_.erase(grant.stream_id());
-    const record_frame& last = got.reply.frames.back();
-    if (last.base_offset.value() + last.record_count > grant.offset() + grant.count())
-      keep(grant.stream_id(), last);
-    deliver(job, number, std::move(got.reply.frames));
+    const auto& frames = got.as<records_reply>().frames;
+    if (proto::end_of(frames.back()).value() > grant.offset() + grant.count())
+      keep(grant.stream_id(), frames.back());
+    deliver(job, number, frames);
   } else if (got.code == errc::would_block) {
     job.in_bucket.push_back(number);
   } else if (got.code == errc::offset_trimmed) {
     v1::Ack& ack = *job.expired.mutable_acknowledge()->add_acks() = ack_of(grant, v1::Ack::DONE);
-    ack.set_next_offset(got.reply.bounds.lowest.value());
+    ack.set_next_offset(got.bounds.lowest.value());
   } else if (got.code == errc::corruption) {
     // No member has a good copy. This uses an attempt, so that the record ends up being parked.
     v1::Ack& ack = *job.returned.mutable_acknowledge()->add_acks() = ack_of(grant, v1::Ack::RETRY);
@@ -182,7 +174,7 @@ void lease_reader::take_read(reading& job, int number, read_outcome got) {
     // UTF-8.
     if (!job.failure && got.detail.starts_with(k_bucket_read_failed))
       ack.set_error(std::string(k_bucket_read_failed) + "run `cairn doctor` for the cause");
-    job.failure = error{got.code, std::move(got.detail)};
+    job.failure = error{got.code, got.detail};
   }
 }
 
@@ -195,7 +187,7 @@ void lease_reader::keep(std::uint64_t stream_id, record_frame rest) {
   kept_[stream_id] = {std::move(rest), log_.now_ns() + k_kept_ns};
 }
 
-void lease_reader::deliver(reading& job, int number, std::vector<record_frame> frames) {
+void lease_reader::deliver(reading& job, int number, const std::vector<record_frame>& frames) {
   const v1::Grant& grant = job.granted.leases(number);
   leased_records lease{.lease = {},
                        .stream = grant.stream(),
@@ -203,50 +195,47 @@ void lease_reader::deliver(reading& job, int number, std::vector<record_frame> f
                        .attempt = grant.attempt(),
                        .expires_ms = job.granted.expires_ms(),
                        .frames = {}};
-  std::uint64_t next = grant.offset();
+  record_offset next(grant.offset());
+  const record_offset end = next.plus(grant.count());
   const std::string& due_header = job.granted.due_header();
   bool waits = false;
-  for (record_frame& frame : frames) {
-    proto::batch_reader records(frame.payload.span());
-    const std::uint64_t before = next - frame.base_offset.value();
-    if (job.is_full || waits || before >= frame.record_count || !records.skip(before)) break;
-    drop_front(frame, static_cast<std::uint32_t>(before),
-               frame.payload.size() - records.rest().size());
-    const auto wanted =
-        std::min<std::uint64_t>(frame.record_count, grant.offset() + grant.count() - next);
+  for (const record_frame& frame : frames) {
+    if (job.is_full || waits || !proto::covers(frame, next, 1)) break;
+    proto::record_walk walk(frame, next);
+    if (!walk.ok()) break;
+    const auto first = walk.here();
+    auto last = first;  // after the records that are admitted
     std::uint32_t count = 0;
-    std::size_t bytes = 0;
+    byte_span encoded;
     proto::record_view record;
-    while (count < wanted && (due_header.empty() ? records.skip(1) : records.next(record))) {
+    while (last.offset < end && (due_header.empty() ? walk.next(encoded) : walk.next(record))) {
       const auto due = due_time_of(record, due_header);
       waits = !due || *due > job.granted.time_ms();
-      if (waits) job.sift(grant, next + count, frame.timestamp_ms, due);
+      if (waits) job.sift(grant, walk.offset().value(), frame.timestamp_ms, due);
       if (waits || job.delivered.size() == job.leases_max) break;
-      const std::size_t longer = frame.payload.size() - records.rest().size();
+      const std::size_t longer = walk.here().byte - first.byte;
       const std::uint64_t framing =
           (count + 1) * k_record_framing_bytes + (job.delivered.size() + 1) * k_lease_framing_bytes;
-      if (!job.admits(job.bytes + longer + framing, job.bytes + bytes == 0)) break;
+      if (!job.admits(job.bytes + longer + framing, job.bytes == 0 && count == 0)) break;
       ++count;
-      bytes = longer;
+      last = walk.here();
     }
     if (count > 0) {
-      record_frame& taken = lease.frames.emplace_back(frame);
-      taken.record_count = count;
-      taken.payload = shared_bytes::copy_of(frame.payload.span().first(bytes));  // frees a long run
+      record_frame& taken = lease.frames.emplace_back(walk.slice(first, last));
+      taken.payload = shared_bytes::copy_of(taken.payload.span());  // frees a long run
     }
-    job.bytes += bytes + count * k_record_framing_bytes;
-    next += count;
-    drop_front(frame, count, bytes);
+    job.bytes += last.byte - first.byte + count * k_record_framing_bytes;
+    next = last.offset;
     if (const auto kept = kept_.find(grant.stream_id());
-        kept != kept_.end() && kept->second.frame.base_offset <= frame.base_offset) {
-      kept->second.frame = frame;
-      if (frame.record_count == 0) kept_.erase(kept);
+        kept != kept_.end() && kept->second.frame.base_offset <= next) {
+      kept->second.frame = walk.slice(last);
+      if (next == proto::end_of(frame)) kept_.erase(kept);
     }
   }
   if (lease.frames.empty()) return waits ? void() : void(job.give_back(number));
   job.has_unseen |= grant.unseen();
   const auto time_ms = static_cast<std::uint64_t>(lease.frames.back().timestamp_ms);
-  lease.lease = proto::lease_id{grant.row(), grant.lease(), next, time_ms}.text();
+  lease.lease = proto::lease_id{grant.row(), grant.lease(), next.value(), time_ms}.text();
   job.delivered.emplace(number, std::move(lease));
 }
 

@@ -46,8 +46,8 @@ private:
 
   void go_on(const job_ptr& job);
   void start_read(const job_ptr& job, int number, bool skips_bucket);
-  void take_read(reading& job, int number, read_outcome got);
-  void deliver(reading& job, int number, std::vector<record_frame> frames);
+  void take_read(reading& job, int number, const read_outcome& got);
+  void deliver(reading& job, int number, const std::vector<record_frame>& frames);
   void keep(std::uint64_t stream_id, record_frame rest);
   /// Calls check() for all jobs soon, and again while there are any.
   void watch();

@@ -5,6 +5,7 @@
 #include "net/service/names.hpp"
 #include "net/service/subscriptions.hpp"
 #include "proto/cairn/v1/consumers_api.pb.h"
+#include "proto/record_walk.hpp"
 
 #include <fmt/format.h>
 
@@ -41,16 +42,13 @@ bool put_lease(std::string& out, const leased_records& lease) {
   using leased = v1::LeasedRecords;
   std::string fields;
   std::string stored;
-  for (const record_frame& frame : lease.frames) {
-    std::string_view rest = frame.payload.text();
-    for (std::uint32_t i = 0; i < frame.record_count; ++i) {
-      const auto record = take_record(rest);
-      if (!record) return false;
-      stored.clear();
-      put_stored_record(stored, frame.base_offset.plus(i), frame.timestamp_ms, *record);
-      put_bytes(fields, leased::kRecordsFieldNumber, stored);
-    }
+  proto::record_walk walk(lease.frames);
+  for (byte_span record; walk.next(record);) {
+    stored.clear();
+    put_stored_record(stored, walk.offset(), walk.frame().timestamp_ms, as_text(record));
+    put_bytes(fields, leased::kRecordsFieldNumber, stored);
   }
+  if (!walk.ok()) return false;
   put_bytes(fields, leased::kLeaseFieldNumber, lease.lease);
   put_bytes(fields, leased::kStreamFieldNumber, lease.stream);
   put_number(fields, leased::kStreamIdFieldNumber, lease.stream_id);

@@ -5,22 +5,22 @@
 #include "net/service/last_records.hpp"
 #include "net/service/names.hpp"
 #include "proto/cairn/v1/api.pb.h"
+#include "proto/record_walk.hpp"
 
 #include <fmt/format.h>
 
 namespace cairn::net::rpc {
 namespace {
 
-/// Writes the fields of a LogRecord, and removes its record from `rest`. False if it is malformed.
-bool put_log_record(std::string& out, const record_frame& frame, std::uint32_t number,
-                    std::string_view& rest) {
+/// Writes the fields of a LogRecord. False if it is a malformed event.
+bool put_log_record(std::string& out, const proto::record_walk& walk, byte_span record) {
   using entry = v1::LogRecord;
-  put_number(out, entry::kPositionFieldNumber, frame.position.plus(number).value());
+  const record_frame& frame = walk.frame();
+  put_number(out, entry::kPositionFieldNumber, walk.position().value());
   put_bytes(out, entry::kStreamFieldNumber, frame.stream);
-  if (frame.record_count > 0) {
-    const auto record = take_record(rest);
-    if (record) put_stored_record(out, frame.base_offset.plus(number), frame.timestamp_ms, *record);
-    return record.has_value();
+  if (!walk.is_event()) {
+    put_stored_record(out, walk.offset(), frame.timestamp_ms, as_text(record));
+    return true;
   }
   std::vector<proto::command> event;
   if (byte_span bytes = frame.payload.span(); !proto::next_write(bytes, event)) return false;
@@ -45,15 +45,15 @@ struct log_page_reader {
     const auto wait = follows && !first_page ? c.service().limits.event_comment : wanted.wait;
     const auto bytes = std::min(wanted.max_bytes, follows ? k_read_step_bytes : c.room_bytes());
     c.waits = follows || wait.count() > 0;
-    pages.ask(wanted.max_records, bytes, wait, [this, &c](const outcome<read_reply>& got) {
-      if (const auto* const reply = std::get_if<read_reply>(&got)) return on_reply(c, *reply);
+    pages.ask(wanted.max_records, bytes, wait, [this, &c](const outcome<records_reply>& got) {
+      if (const auto* const reply = std::get_if<records_reply>(&got)) return on_reply(c, *reply);
       failure what = std::get<failure>(got);
       what.position = pages.asked_at();
       c.fail(what);
     });
   }
 
-  void on_reply(call& c, const read_reply& reply) {
+  void on_reply(call& c, const records_reply& reply) {
     std::string out;
     if (!c.check(put_records(out, reply, std::min(wanted.max_bytes, c.room_bytes())))) return;
     if (!std::exchange(first_page, false) && out.empty()) return;
@@ -64,25 +64,24 @@ struct log_page_reader {
   }
 
   /// Advances `pages` to the first record that is left out, or to the end of the search.
-  status put_records(std::string& out, const read_reply& reply, std::uint64_t bytes_max) {
+  status put_records(std::string& out, const records_reply& reply, std::uint64_t bytes_max) {
     std::string fields;
     std::uint32_t count = 0;
-    for (const record_frame& frame : reply.frames) {
-      std::string_view rest = frame.payload.text();
-      for (std::uint32_t i = 0; i < std::max(frame.record_count, 1U); ++i) {
-        pages.advance(frame.position.plus(i));
-        if (count++ == wanted.max_records) return {};
-        fields.clear();
-        if (!put_log_record(fields, frame, i, rest)) {
-          return error{errc::corruption,
-                       fmt::format("invalid record at position {}", pages.next().value())};
-        }
-        const std::size_t before = out.size();
-        put_bytes(out, v1::ReadLogResponse::kRecordsFieldNumber, fields);
-        if (before > 0 && out.size() > bytes_max) {
-          out.resize(before);
-          return {};
-        }
+    proto::record_walk walk(reply.frames);
+    for (byte_span record; !walk.at_end();) {
+      const bool found = walk.next(record);
+      pages.advance(walk.position());
+      if (count++ == wanted.max_records) return {};
+      fields.clear();
+      if (!found || !put_log_record(fields, walk, record)) {
+        return error{errc::corruption,
+                     fmt::format("invalid record at position {}", pages.next().value())};
+      }
+      const std::size_t before = out.size();
+      put_bytes(out, v1::ReadLogResponse::kRecordsFieldNumber, fields);
+      if (before > 0 && out.size() > bytes_max) {
+        out.resize(before);
+        return {};
       }
     }
     // Without frames, the follower has moved by itself, or keeps a start time.
@@ -114,18 +113,17 @@ void start_reading_log(call& c, bool follows) {
   }
 }
 
-void answer_last(call& c, const read_reply& reply, std::uint64_t bytes_max) {
+void answer_last(call& c, const last_reply& reply, std::uint64_t bytes_max) {
   using response = v1::ReadLastResponse;
   std::string out;
   std::string fields;
   std::string_view end = reply.resume_after;
+  proto::record_walk walk(reply.frames);
   for (std::size_t i = 0; i < reply.frames.size(); ++i) {
-    const record_frame& frame = reply.frames[i];
-    std::string_view rest = frame.payload.text();
     fields.clear();
-    if (!put_log_record(fields, frame, 0, rest)) {
-      return c.fail(
-          {errc::corruption, fmt::format("invalid record at position {}", frame.position.value())});
+    if (byte_span record; !walk.next(record) || !put_log_record(fields, walk, record)) {
+      return c.fail({errc::corruption,
+                     fmt::format("invalid record at position {}", walk.position().value())});
     }
     const std::size_t before = out.size();
     put_bytes(out, response::kRecordsFieldNumber, fields);
@@ -134,9 +132,8 @@ void answer_last(call& c, const read_reply& reply, std::uint64_t bytes_max) {
     end = reply.frames[i - 1].stream;
     break;
   }
-  put_number(out, response::kNextPositionFieldNumber, reply.searched_to.value());
-  if (!end.empty())
-    put_bytes(out, response::kNextFieldNumber, next_of_last(reply.searched_to, end));
+  put_number(out, response::kNextPositionFieldNumber, reply.position.value());
+  if (!end.empty()) put_bytes(out, response::kNextFieldNumber, next_of_last(reply.position, end));
   c.send_encoded(std::move(out));
   c.finish();
 }
@@ -155,8 +152,8 @@ void read_last(call& c) {
   if (!c.check(place_last(query, asked.after())) ||
       !c.check(c.who.require_all(action::read, query.prefix)))
     return;
-  c.read({std::move(query), asked.linearizable()}, [&c, bytes_max](const outcome<read_reply>& got) {
-    if (const auto* const reply = std::get_if<read_reply>(&got))
+  c.read(std::move(query), asked.linearizable(), [&c, bytes_max](const outcome<last_reply>& got) {
+    if (const auto* const reply = std::get_if<last_reply>(&got))
       return answer_last(c, *reply, bytes_max);
     c.fail(failure_of_last(std::get<failure>(got)));
   });

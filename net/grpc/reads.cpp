@@ -4,7 +4,7 @@
 #include "net/service/names.hpp"
 #include "proto/cairn/v1/api.pb.h"
 #include "proto/log/v1/log.pb.h"
-#include "proto/record_codec.hpp"
+#include "proto/record_walk.hpp"
 
 #include <fmt/format.h>
 
@@ -28,14 +28,14 @@ struct page_reader {
     const auto bytes = std::min(wanted.max_bytes, follows ? k_read_step_bytes : c.room_bytes());
     c.waits = follows || wait.count() > 0;
     if (const auto end = std::exchange(wait_at, {})) {
-      return c.read({records_query{.stream = c.stream, .page = {*end, 1, 1, wait}}},
-                    [this, &c](const outcome<read_reply>& got) {
+      return c.read(records_query{.stream = c.stream, .page = {*end, 1, 1, wait}},
+                    [this, &c](const outcome<records_reply>& got) {
                       if (const auto* failed = std::get_if<failure>(&got)) on_failure(c, *failed);
                     });
     }
-    pages.ask(wanted.max_records, bytes, wait, [this, &c](const outcome<read_reply>& got) {
+    pages.ask(wanted.max_records, bytes, wait, [this, &c](const outcome<records_reply>& got) {
       if (const auto* failed = std::get_if<failure>(&got)) return on_failure(c, *failed);
-      on_reply(c, std::get<read_reply>(got));
+      on_reply(c, std::get<records_reply>(got));
     });
   }
 
@@ -49,7 +49,7 @@ struct page_reader {
     c.fail(what);
   }
 
-  void on_reply(call& c, const read_reply& reply) {
+  void on_reply(call& c, const records_reply& reply) {
     std::string out;
     if (!c.check(put_records(out, reply, std::min(wanted.max_bytes, c.room_bytes())))) return;
     if (!proglog && (first_page || !out.empty())) {
@@ -67,42 +67,38 @@ struct page_reader {
     if (!follows) c.finish();
   }
 
-  /// Advances `pages`. Frames are whole, so they may start before it.
-  status put_records(std::string& out, const read_reply& reply, std::uint64_t bytes_max) {
+  /// Advances `pages`.
+  status put_records(std::string& out, const records_reply& reply, std::uint64_t bytes_max) {
     std::string scratch;
-    for (const record_frame& frame : reply.frames) {
-      record_offset offset = frame.base_offset;
-      wire_field field;
-      for (std::string_view rest = frame.payload.text(); !rest.empty();) {
-        if (!take_field(rest, field)) return damaged();
-        if (!field.first || std::exchange(offset, offset.next()) < pages.next()) continue;
-        const std::size_t before = out.size();
-        if (!put_record(out, scratch, frame, *field.first)) return damaged();
-        if (before > 0 && out.size() > bytes_max) {
-          out.resize(before);
-          return {};
-        }
-        pages.advance(offset);
-        if (offset.since(reply.start) >= wanted.max_records || out.size() >= bytes_max) return {};
+    std::uint32_t count = 0;
+    proto::record_walk walk(reply.frames, reply.start);
+    for (byte_span record; walk.next(record);) {
+      const std::size_t before = out.size();
+      if (!put_record(out, scratch, walk, record)) return damaged();
+      if (before > 0 && out.size() > bytes_max) {
+        out.resize(before);
+        return {};
       }
+      pages.advance(walk.next_offset());
+      if (++count >= wanted.max_records || out.size() >= bytes_max) return {};
     }
-    return {};
+    return walk.ok() ? status() : damaged();
   }
 
-  bool put_record(std::string& out, std::string& fields, const record_frame& frame,
-                  std::string_view encoded) const {
+  bool put_record(std::string& out, std::string& fields, const proto::record_walk& at,
+                  byte_span encoded) const {
     fields.clear();
     if (!proglog) {
-      put_stored_record(fields, pages.next(), frame.timestamp_ms, encoded);
+      put_stored_record(fields, at.offset(), at.frame().timestamp_ms, as_text(encoded));
       put_bytes(out, v1::ReadResponse::kRecordsFieldNumber, fields);
       return true;
     }
     using consumed = proglog::v1::Record;
     proto::record_view record;
-    if (!proto::decode_record(as_byte_span(encoded), record)) return false;
+    if (!proto::decode_record(encoded, record)) return false;
     put_bytes(fields, consumed::kValueFieldNumber, as_text(record.value));
-    put_number(fields, consumed::kOffsetFieldNumber, pages.next().value());
-    put_number(fields, consumed::kTermFieldNumber, frame.term.value());
+    put_number(fields, consumed::kOffsetFieldNumber, at.offset().value());
+    put_number(fields, consumed::kTermFieldNumber, at.frame().term.value());
     const auto length_bytes = google::protobuf::io::CodedOutputStream::VarintSize64(fields.size());
     put_prefix(out, 1 + length_bytes + fields.size());
     put_bytes(out, proglog::v1::ConsumeResponse::kRecordFieldNumber, fields);

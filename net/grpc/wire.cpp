@@ -77,13 +77,6 @@ bool take_field(std::string_view& rest, wire_field& field) {
   return true;
 }
 
-std::optional<std::string_view> take_record(std::string_view& batch) {
-  for (wire_field field; take_field(batch, field);) {
-    if (field.first) return field.first;
-  }
-  return std::nullopt;
-}
-
 std::optional<std::chrono::nanoseconds> parse_timeout(std::string_view text) {
   constexpr std::string_view k_units = "numSMH";
   constexpr std::array<std::uint64_t, 6> k_unit_ns{

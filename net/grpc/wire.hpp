@@ -37,9 +37,6 @@ struct wire_field {
 /// Removes one field from the front of `rest`. False if it is malformed or `rest` is empty.
 [[nodiscard]] bool take_field(std::string_view& rest, wire_field& field);
 
-/// Removes the next record from a cairn.v1.RecordBatch. nullopt: it has none, or is malformed.
-[[nodiscard]] std::optional<std::string_view> take_record(std::string_view& batch);
-
 /// Parses grpc-timeout, such as "250m". Returns at most ten years, or nullopt if it is invalid.
 [[nodiscard]] std::optional<std::chrono::nanoseconds> parse_timeout(std::string_view text);
 

@@ -4,6 +4,7 @@
 #include "net/records/append_body.hpp"
 #include "net/records/proglog_json.hpp"
 #include "net/records/record_format.hpp"
+#include "proto/record_walk.hpp"
 #include "storage/base/text.hpp"
 
 #include <algorithm>
@@ -13,7 +14,7 @@ namespace cairn::net {
 
 namespace {
 
-std::uint64_t estimated_text_bytes(const read_reply& reply, std::uint64_t records_max) {
+std::uint64_t estimated_text_bytes(const records_reply& reply, std::uint64_t records_max) {
   constexpr std::uint64_t k_added_bytes = 80;  // offset, timestamp and field names
   std::uint64_t bytes = 0;
   std::uint64_t records = 0;
@@ -26,9 +27,8 @@ std::uint64_t estimated_text_bytes(const read_reply& reply, std::uint64_t record
 }
 
 void append_record(record_text& to, read_format format, record_formatter& formatter,
-                   std::uint64_t stream_id, unix_ms timestamp_ms,
+                   std::uint64_t stream_id, record_offset offset, unix_ms timestamp_ms,
                    const proto::record_view& record) {
-  const record_offset offset = to.first.plus(to.ends.size());
   switch (format) {
     case read_format::json:
       to.text += ',';
@@ -60,39 +60,39 @@ void append_stream_event(std::string& out, const record_frame& frame) {
   out += fmt::format(R"(,"timestamp":"{}"}})", utc_text(frame.timestamp_ms));
 }
 
-status format_log(record_text& to, read_format format, const read_reply& reply,
+status format_log(record_text& to, read_format format, const records_reply& reply,
                   std::uint64_t records_max, std::uint64_t bytes_max) {
   record_formatter formatter;
-  for (const record_frame& frame : reply.frames) {
-    proto::batch_reader reader(frame.payload.span());
-    for (std::uint32_t i = 0; i < std::max(frame.record_count, 1U); ++i) {
-      const record_offset position = to.searched_to = frame.position.plus(i);
-      if (to.ends.size() >= records_max || to.text.size() >= bytes_max) return {};
-      if (format == read_format::json) to.text += ',';
-      if (format == read_format::events) to.text += fmt::format("id: {}\ndata: ", position.value());
-      fmt::format_to(std::back_inserter(to.text), R"({{"position":{},"stream":"{}")",
-                     position.value(), frame.stream);
-      if (proto::record_view record; frame.record_count == 0) {
-        append_stream_event(to.text, frame);
-      } else if (reader.next(record)) {
-        const std::size_t brace = to.text.size();
-        formatter.append_json(to.text, frame.base_offset.plus(i), frame.timestamp_ms, record);
-        to.text[brace] = ',';
-      } else {
-        return error{errc::corruption,
-                     fmt::format("the record at position {} is malformed", position.value())};
-      }
-      if (format != read_format::json) to.text += format == read_format::events ? "\n\n" : "\n";
-      to.positions.push_back(position);
-      to.ends.push_back(to.text.size());
+  proto::record_walk walk(reply.frames);
+  for (proto::record_view record; !walk.at_end();) {
+    const bool found = walk.next(record);
+    const record_frame& frame = walk.frame();
+    const record_offset position = to.searched_to = walk.position();
+    if (to.ends.size() >= records_max || to.text.size() >= bytes_max) return {};
+    if (format == read_format::json) to.text += ',';
+    if (format == read_format::events) to.text += fmt::format("id: {}\ndata: ", position.value());
+    fmt::format_to(std::back_inserter(to.text), R"({{"position":{},"stream":"{}")",
+                   position.value(), frame.stream);
+    if (walk.is_event()) {
+      append_stream_event(to.text, frame);
+    } else if (found) {
+      const std::size_t brace = to.text.size();
+      formatter.append_json(to.text, walk.offset(), frame.timestamp_ms, record);
+      to.text[brace] = ',';
+    } else {
+      return error{errc::corruption,
+                   fmt::format("the record at position {} is malformed", position.value())};
     }
+    if (format != read_format::json) to.text += format == read_format::events ? "\n\n" : "\n";
+    to.positions.push_back(position);
+    to.ends.push_back(to.text.size());
   }
   to.searched_to = reply.searched_to;
   return {};
 }
 
 /// Stops at a malformed frame; that is an error only if there is no record before it.
-status format_reply(record_text& to, read_format format, const read_reply& reply,
+status format_reply(record_text& to, read_format format, const records_reply& reply,
                     std::uint64_t records_max) {
   // Frames are read whole, and may have to be decompressed each time. So format a batch of 1 MiB at
   // once, and at least a quarter of a larger one.
@@ -103,19 +103,16 @@ status format_reply(record_text& to, read_format format, const read_reply& reply
   to.text.reserve(std::min(bytes_max, estimated_text_bytes(reply, records_max)));
   if (reply.stream_id == 0) return format_log(to, format, reply, records_max, bytes_max);
   record_formatter formatter;
-  record_offset next = to.first = reply.start;
-  for (const record_frame& frame : reply.frames) {
-    const record_offset end = frame.base_offset.plus(frame.record_count);
-    if (end <= next) continue;
-    proto::batch_reader reader(frame.payload.span());
-    if (next < frame.base_offset || !reader.skip(next.since(frame.base_offset))) break;
-    for (proto::record_view record; next < end && reader.next(record); next = next.next()) {
-      append_record(to, format, formatter, reply.stream_id, frame.timestamp_ms, record);
-      if (to.ends.size() >= records_max || to.text.size() >= bytes_max) return {};
-    }
+  to.first = reply.start;
+  proto::record_walk walk(reply.frames, reply.start);
+  for (proto::record_view record; walk.next(record);) {
+    append_record(to, format, formatter, reply.stream_id, walk.offset(), walk.frame().timestamp_ms,
+                  record);
+    if (to.ends.size() >= records_max || to.text.size() >= bytes_max) break;
   }
   if (!to.ends.empty()) return {};
-  return error{errc::corruption, fmt::format("record {} is missing from its frame", next.value())};
+  return error{errc::corruption,
+               fmt::format("record {} is missing from its frame", to.first.value())};
 }
 
 }  // namespace
@@ -173,7 +170,7 @@ record_cache::text_ptr record_cache::find(std::uint64_t stream_id, read_format f
   return found->shared_from_this();
 }
 
-result<record_cache::text_ptr> record_cache::add(read_format format, const read_reply& reply,
+result<record_cache::text_ptr> record_cache::add(read_format format, const records_reply& reply,
                                                  std::uint64_t records_max, steady_time now) {
   if (auto known = find(reply.stream_id, format, reply.start)) return known;
   auto made = std::make_shared<entry>();

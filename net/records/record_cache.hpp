@@ -69,7 +69,7 @@ public:
   /// A text that has the record at `reply.start`. If there is none, formats between one and
   /// `records_max` records of the reply, and evicts the oldest texts. corruption: a frame is
   /// malformed. @pre the reply has frames.
-  [[nodiscard]] result<text_ptr> add(read_format format, const read_reply& reply,
+  [[nodiscard]] result<text_ptr> add(read_format format, const records_reply& reply,
                                      std::uint64_t records_max, steady_time now);
 
   /// False while adding a text could evict one that was added less than a second ago. A response

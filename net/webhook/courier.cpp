@@ -3,7 +3,7 @@
 #include "net/records/record_format.hpp"
 #include "net/service/consumer_calls.hpp"
 #include "net/text/json_out.hpp"
-#include "proto/record_codec.hpp"
+#include "proto/record_walk.hpp"
 #include "storage/base/log_line.hpp"
 
 namespace cairn::net::webhook {
@@ -45,13 +45,12 @@ std::string body_of(const std::string& subscription, const leased_records& lease
   append_json_string(body, lease.stream);
   append_json_key(body, "attempt");
   append_number(body, lease.attempt);
-  const record_frame& frame = lease.frames.at(0);
-  proto::batch_reader records(frame.payload.span());
+  proto::record_walk walk(lease.frames);
   proto::record_view record;
-  const bool found = records.next(record);
+  const bool found = walk.next(record);
   CAIRN_CHECK(found, "lease {} has no record", lease.lease);
   const std::size_t brace = body.size();
-  record_formatter().append_json(body, frame.base_offset, frame.timestamp_ms, record);
+  record_formatter().append_json(body, walk.offset(), walk.frame().timestamp_ms, record);
   body[brace] = ',';
   body.shrink_to_fit();
   return body;

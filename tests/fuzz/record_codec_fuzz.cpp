@@ -1,7 +1,7 @@
 // A record batch as it may come from a disk or a peer: taken or refused exactly as the generated
 // classes do it, and never read beyond its end.
 #include "proto/cairn/v1/record.pb.h"
-#include "proto/record_codec.hpp"
+#include "proto/record_walk.hpp"
 #include "storage/base/check.hpp"
 #include "tests/support/record_reference.hpp"
 
@@ -37,5 +37,19 @@ extern "C" int record_codec_fuzz(const std::uint8_t* data, std::size_t size) {
   CAIRN_CHECK(reader.ok() == parses, "taken: {}, by the generated classes: {}", reader.ok(),
               parses);
   if (parses) CAIRN_CHECK(count == expected.records_size(), "{} records", count);
+
+  // The frame claims one record more than can be read, so the walk must fail exactly there.
+  const auto good = static_cast<std::uint32_t>(count);
+  const auto bytes =
+      shared_bytes::copy_of(byte_span(reinterpret_cast<const std::byte*>(data), size));
+  const record_frame frame{record_offset(7), good + 1, 0, {}, {}, bytes, record_offset(107)};
+  record_offset next = frame.base_offset.plus(size % frame.record_count);
+  proto::record_walk walk(frame, next);
+  for (auto before = walk.here(); walk.next(record); before = walk.here(), next = next.next()) {
+    CAIRN_CHECK(walk.offset() == next && walk.position() == next.plus(100), "at {}", next.value());
+    const auto sliced = proto::count_records(walk.slice(before, walk.here()).payload.span());
+    CAIRN_CHECK(sliced.ok() && *sliced == 1, "the slice at {}", next.value());
+  }
+  CAIRN_CHECK(!walk.ok() && next == frame.base_offset.plus(good), "ends at {}", next.value());
   return 0;
 }

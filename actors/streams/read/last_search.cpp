@@ -4,7 +4,7 @@
 #include "actors/state/selected_streams.hpp"
 #include "actors/streams/read/run_search.hpp"
 #include "proto/lost_records.hpp"
-#include "proto/record_codec.hpp"
+#include "proto/record_walk.hpp"
 
 #include <utility>
 
@@ -187,16 +187,13 @@ private:
 
   status cut_records() {
     for (wanted_record& one : wanted_) {
-      const std::uint64_t skipped = records_below(one.run, one.offset);
-      proto::batch_reader batch(one.bytes.span());
-      if (proto::is_lost(one.bytes.text()) || !batch.skip(skipped)) return stop_before(one);
-      const std::size_t rest_bytes = batch.rest().size();
-      if (!batch.skip(1)) return stop_before(one);
-      one.run.cut += skipped;
-      record_frame& frame = reply_.frames.emplace_back(frame_of(one.run));
-      frame.record_count = 1;
-      frame.payload =
-          one.bytes.slice(one.bytes.size() - rest_bytes, rest_bytes - batch.rest().size());
+      record_frame whole = frame_of(one.run);
+      whole.payload = std::move(one.bytes);
+      proto::record_walk walk(whole, std::max(whole.base_offset, record_offset(one.offset)));
+      if (proto::is_lost(whole.payload.text()) || !walk.ok()) return stop_before(one);
+      const auto first = walk.here();
+      if (byte_span record; !walk.next(record)) return stop_before(one);
+      record_frame& frame = reply_.frames.emplace_back(walk.slice(first, walk.here()));
       frame.stream = std::move(one.stream.info.name);
     }
     return {};

@@ -1,7 +1,7 @@
 // Reads dead letters and finds their original records, because applying a redrive can do neither.
 #include "actors/state/subscription_table.hpp"
 #include "actors/streams/read/run_search.hpp"
-#include "proto/record_codec.hpp"
+#include "proto/record_walk.hpp"
 
 #include <charconv>
 
@@ -78,20 +78,18 @@ private:
       out_.lost = got.lost;
       return error{got.code, got.detail};
     }
-    for (const record_frame& frame : got.as<records_reply>().frames) {
-      bytes_ += frame.payload.size();
-      proto::batch_reader letters(frame.payload.span());
-      if (records_ == query_.limit || !letters.skip(found_.to() - frame.base_offset.value())) break;
-      for (proto::record_view letter; records_ < query_.limit && letters.next(letter); ++records_) {
-        if (auto taken = take_letter(letter_origin(letter), frame); !taken) return taken;
-        found_.set_to(found_.to() + 1);
-      }
+    bytes_ += payload_bytes(got.reply);
+    proto::record_walk walk(got.as<records_reply>().frames, record_offset(found_.to()));
+    for (proto::record_view letter; records_ < query_.limit && walk.next(letter); ++records_) {
+      if (auto taken = take_letter(letter_origin(letter), walk); !taken) return taken;
+      found_.set_to(walk.next_offset().value());
     }
     if (found_.to() > before) return {};
     return error{errc::internal, fmt::format("the dead letter at offset {} is malformed", before)};
   }
 
-  status take_letter(const letter_origin& origin, const record_frame& frame) {
+  status take_letter(const letter_origin& origin, const proto::record_walk& at) {
+    const record_frame& frame = at.frame();
     if (origin.subscription != query_.of.name || origin.stream.empty() || !origin.offset ||
         !proto::selects(settings_, origin.stream))
       return {};
@@ -105,7 +103,7 @@ private:
       if (const auto first = find_first(s, from); !first) return first.error();
     }
     v1::ConsumerCommand::Redrive::Letter& letter = *found_.add_letters();
-    letter.set_offset(found_.to());
+    letter.set_offset(at.offset().value());
     if (!may_exist || runs_.empty() || runs_[0].offset > from.offset) return {};
     const storage::run& r = runs_[0];
     if (s.info.created_ms == frame.timestamp_ms && r.position > frame.position.value()) return {};

@@ -4,6 +4,7 @@
 #include "net/records/message_json.hpp"
 #include "net/service/cursors.hpp"
 #include "net/service/subscriptions.hpp"
+#include "proto/record_walk.hpp"
 
 namespace cairn::net {
 namespace {
@@ -40,13 +41,10 @@ void append_lease(std::string& out, const leased_records& lease) {
   append_json_key(out, "records");
   out += '[';
   record_formatter formatter;
-  for (const record_frame& frame : lease.frames) {
-    proto::batch_reader records(frame.payload.span());
-    record_offset offset = frame.base_offset;
-    for (proto::record_view record; records.next(record); offset = offset.next()) {
-      if (out.back() != '[') out += ',';
-      formatter.append_json(out, offset, frame.timestamp_ms, record);
-    }
+  proto::record_walk walk(lease.frames);
+  for (proto::record_view record; walk.next(record);) {
+    if (out.back() != '[') out += ',';
+    formatter.append_json(out, walk.offset(), walk.frame().timestamp_ms, record);
   }
   out += "]}";
 }
@@ -63,19 +61,17 @@ std::uint64_t quoted_bytes_max(std::string_view text) {
 std::uint64_t lease_bytes_max(const leased_records& lease) {
   constexpr std::uint64_t k_names_bytes = 200;  // of the members of a lease or record, with numbers
   std::uint64_t bytes = k_names_bytes + lease.lease.size() + lease.stream.size();
-  for (const record_frame& frame : lease.frames) {
-    proto::batch_reader records(frame.payload.span());
-    for (proto::record_view record; records.next(record);) {
-      const std::string_view value = as_text(record.value);
-      bytes += record.kind == proto::value_kind::json   ? value.size()
-               : record.kind == proto::value_kind::text ? quoted_bytes_max(value)
-                                                        : value.size() / 3 * 4;
-      bytes += k_names_bytes + quoted_bytes_max(record.content_type) +
-               quoted_bytes_max(as_text(record.key.value_or(byte_span())));
-      for (const proto::header_view& header : record.headers)  // each may be shown twice
-        bytes += 2 * (k_names_bytes / 4 + quoted_bytes_max(header.name) +
-                      quoted_bytes_max(as_text(header.value)));
-    }
+  proto::record_walk walk(lease.frames);
+  for (proto::record_view record; walk.next(record);) {
+    const std::string_view value = as_text(record.value);
+    bytes += record.kind == proto::value_kind::json   ? value.size()
+             : record.kind == proto::value_kind::text ? quoted_bytes_max(value)
+                                                      : value.size() / 3 * 4;
+    bytes += k_names_bytes + quoted_bytes_max(record.content_type) +
+             quoted_bytes_max(as_text(record.key.value_or(byte_span())));
+    for (const proto::header_view& header : record.headers)  // each may be shown twice
+      bytes += 2 * (k_names_bytes / 4 + quoted_bytes_max(header.name) +
+                    quoted_bytes_max(as_text(header.value)));
   }
   return bytes;
 }

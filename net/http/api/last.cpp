@@ -21,9 +21,10 @@ public:
     // Few records fit into a step if they are in large batches. Looking up more would be wasted.
     if (step_records_ > 0)
       step.max_records = std::min(step.max_records, static_cast<std::uint32_t>(4 * step_records_));
-    x_.read({std::move(step), std::exchange(x_.parameters.read.linearizable, false)},
-            [this](const outcome<read_reply>& got) {
-              if (const auto* const reply = std::get_if<read_reply>(&got)) return on_reply(*reply);
+    x_.read(std::move(step), std::exchange(x_.parameters.read.linearizable, false),
+            [this](outcome<last_reply> got) {
+              if (auto* const reply = std::get_if<last_reply>(&got))
+                return on_reply(std::move(*reply));
               fail(failure_of_last(std::get<failure>(got)));
             });
   }
@@ -42,10 +43,10 @@ public:
   }
 
 private:
-  void on_reply(const read_reply& reply) {
+  void on_reply(last_reply reply) {
     if (sent_bytes_ > 0 && (reply.frames.empty() || reply.frames[0].position != started_))
       return x_.break_off();  // the record was removed
-    left_.position = reply.searched_to;
+    left_.position = reply.position;
     step_end_ = reply.resume_after;
     step_records_ = reply.frames.size();
     number_ = 0;
@@ -53,7 +54,8 @@ private:
       pass_step();
       return is_last_page_ ? resume(x_) : ask();
     }
-    auto text = x_.context().records.add(read_format::json, reply, step_records_, x_.service().now);
+    const records_reply page{.frames = std::move(reply.frames), .searched_to = reply.position};
+    auto text = x_.context().records.add(read_format::json, page, step_records_, x_.service().now);
     if (!text) return fail({.code = text.code(), .detail = text.error().detail});
     text_ = *std::move(text);
     resume(x_);  // before other replies can evict the text

@@ -54,13 +54,13 @@ record_response::allowance record_response::full_allowance() const {
 
 void record_response::ask(std::chrono::milliseconds wait) {
   pages_.ask(left_.records, std::min(left_.bytes, k_read_step_bytes), wait,
-             [this, at = pages_.next()](const outcome<read_reply>& got) { on_reply(got, at); });
+             [this, at = pages_.next()](const outcome<records_reply>& got) { on_reply(got, at); });
 }
 
-void record_response::on_reply(const outcome<read_reply>& got, record_offset asked_at) {
+void record_response::on_reply(const outcome<records_reply>& got, record_offset asked_at) {
   x_.waits = shape_ == shape::events;
   if (const auto* failed = std::get_if<failure>(&got)) return on_failure(*failed);
-  const auto& reply = std::get<read_reply>(got);
+  const auto& reply = std::get<records_reply>(got);
   if (sent_bytes_ > 0 && pages_.next() != asked_at) return x_.break_off();  // it was removed
   if (x_.parameters.to_the_end && !page_end_) page_end_ = pages_.end();
   if (!reply.frames.empty()) {

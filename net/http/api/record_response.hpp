@@ -45,7 +45,7 @@ private:
 
   [[nodiscard]] allowance full_allowance() const;
   void ask(std::chrono::milliseconds wait);
-  void on_reply(const outcome<read_reply>& got, record_offset asked_at);
+  void on_reply(const outcome<records_reply>& got, record_offset asked_at);
   void on_failure(const failure& what);
   /// Passes over the records of `text_` without sending them, then asks for more or starts to send.
   void measure();

@@ -1,5 +1,6 @@
 #include "net/http/durable/fork.hpp"
 
+#include "proto/record_walk.hpp"
 #include "storage/base/text.hpp"
 
 #include <fmt/format.h>
@@ -9,16 +10,14 @@ namespace cairn::net {
 fork_copy::fork_copy(exchange& x, durable_fields& fields, proto::batch_encoder& to,
                      std::function<void()> done)
     : x_(x), fields_(fields), to_(to), done_(std::move(done)), sub_left_(fields.sub_offset) {
-  x.read({.what = fields.fork_offset.value_or(durable_offset{}).query(fields.source),
-          .linearizable = true},
-         [this](const outcome<read_reply>& got) { on_reply(got); });
+  x.read(fields.fork_offset.value_or(durable_offset{}).query(fields.source), true,
+         [this](const outcome<stream_reply>& got) { on_reply(got); });
 }
 
-void fork_copy::on_reply(const outcome<read_reply>& got) {
-  const auto* const reply = std::get_if<read_reply>(&got);
-  const std::optional<failure> failed = reply == nullptr ? std::get<failure>(got)
-                                        : pages_         ? take_records(*reply)
-                                                         : take_source(*reply);
+template <class Reply>
+void fork_copy::on_reply(const outcome<Reply>& got) {
+  const auto* const reply = std::get_if<Reply>(&got);
+  const std::optional<failure> failed = reply == nullptr ? std::get<failure>(got) : take(*reply);
   if (failed) {
     problem told = durable_problem(*failed, fields_.source);
     if (failed->code == errc::stream_deleted) told.status = 409;
@@ -27,11 +26,11 @@ void fork_copy::on_reply(const outcome<read_reply>& got) {
   if (complete()) return done_();
   pages_->advance(next_);
   pages_->ask(k_read_limit_max, k_read_step_bytes, {},
-              [this](const auto& page) { on_reply(page); });
+              [this](const outcome<records_reply>& page) { on_reply(page); });
 }
 
-std::optional<failure> fork_copy::take_source(const read_reply& reply) {
-  const stream_info& source = reply.streams.at(0);
+std::optional<failure> fork_copy::take(const stream_reply& reply) {
+  const stream_info& source = reply.info;
   const std::string& type = source.durable.content_type;
   if (fields_.content_type.empty()) fields_.content_type = type;
   if (fields_.expiry == stream_expiry{}) fields_.expiry = source.durable.expiry;
@@ -44,14 +43,16 @@ std::optional<failure> fork_copy::take_source(const read_reply& reply) {
     return failure{errc::unavailable, fmt::format("{}the start of '{}' is unknown; try again",
                                                   k_bucket_read_failed, source.name)};
   }
-  const auto found = fields_.fork_offset ? fields_.fork_offset->find_in(reply) : source.bounds.next;
+  const auto found =
+      fields_.fork_offset ? fields_.fork_offset->find_in(source) : source.bounds.next;
   if (const auto* failed = std::get_if<failure>(&found)) return *failed;
   const std::uint64_t end = std::get<record_offset>(found).value();
-  point_ = {reply.stream_id, end, sub_left_,
-            source.durable.fork.generation_at(end, reply.stream_id)};
+  point_ = {source.stream_id, end, sub_left_,
+            source.durable.fork.generation_at(end, source.stream_id)};
   first_ = next_ = source.bounds.lowest;
-  pages_.emplace(x_, read_request{records_query{
-                         .stream = fields_.source, .stream_id = reply.stream_id, .durable = true}});
+  pages_.emplace(x_,
+                 read_request{records_query{
+                     .stream = fields_.source, .stream_id = source.stream_id, .durable = true}});
   // The copy is one batch, and each read of it skips the records before its offset.
   if (end - first_.value() > k_batch_records_max) {
     return failure{errc::too_large,
@@ -61,17 +62,15 @@ std::optional<failure> fork_copy::take_source(const read_reply& reply) {
   return std::nullopt;
 }
 
-std::optional<failure> fork_copy::take_records(const read_reply& reply) {
+std::optional<failure> fork_copy::take(const records_reply& reply) {
   for (const record_frame& frame : reply.frames) {
     // A sub-offset stays within one append, and therefore within one frame.
     if (complete() || next_.value() > point_.offset) break;
-    proto::batch_reader reader(frame.payload.span());
+    proto::record_walk walk(frame, next_);
     const record_offset before = next_;
-    if (reader.skip(next_.since(frame.base_offset))) {
-      for (proto::record_view record; !complete() && reader.next(record);)
-        copy(record);
-    }
-    if (next_ == before || !reader.ok())
+    for (proto::record_view record; !complete() && walk.next(record); next_ = walk.next_offset())
+      copy(walk.offset(), record);
+    if (next_ == before || !walk.ok())
       return failure{errc::corruption, fmt::format("record {} is malformed", next_.value())};
   }
   if (!complete() && (reply.frames.empty() || next_.value() > point_.offset)) {
@@ -87,8 +86,8 @@ std::optional<failure> fork_copy::take_records(const read_reply& reply) {
   return memory_.set(x_.context().fork_bytes, x_.who.id(), to_.size_bytes());
 }
 
-void fork_copy::copy(proto::record_view record) {
-  if (next_.value() >= point_.offset) {
+void fork_copy::copy(record_offset offset, proto::record_view record) {
+  if (offset.value() >= point_.offset) {
     const bool json = record.kind == proto::value_kind::json;
     if (!json && record.value.size() > sub_left_) record.value = record.value.first(sub_left_);
     sub_left_ -= json ? 1 : record.value.size();
@@ -98,7 +97,6 @@ void fork_copy::copy(proto::record_view record) {
     headers.push_back(header);
   to_.append({record.value, record.key, headers, record.kind, record.content_type,
               record.producer_time_ms, record.tombstone});
-  next_ = next_.next();
 }
 
 }  // namespace cairn::net

@@ -21,10 +21,11 @@ public:
   [[nodiscard]] std::uint64_t first_offset() const { return first_.value(); }
 
 private:
-  void on_reply(const outcome<read_reply>& got);
-  [[nodiscard]] std::optional<failure> take_source(const read_reply& reply);
-  [[nodiscard]] std::optional<failure> take_records(const read_reply& reply);
-  void copy(proto::record_view record);
+  template <class Reply>
+  void on_reply(const outcome<Reply>& got);
+  [[nodiscard]] std::optional<failure> take(const stream_reply& reply);
+  [[nodiscard]] std::optional<failure> take(const records_reply& reply);
+  void copy(record_offset offset, proto::record_view record);
   [[nodiscard]] bool complete() const { return next_.value() >= point_.offset && sub_left_ == 0; }
 
   exchange& x_;

@@ -8,6 +8,7 @@
 #include "net/http/durable/fields.hpp"
 #include "net/records/durable_body.hpp"
 #include "net/service/follower.hpp"
+#include "proto/record_walk.hpp"
 #include "storage/base/text.hpp"
 
 #include <fmt/format.h>
@@ -34,12 +35,12 @@ public:
 private:
   enum class mode : std::uint8_t { catch_up, long_poll, events };
 
-  void on_described(const read_reply& reply);
+  void on_described(const stream_reply& reply);
   void renew() { x_.service().renew(x_.stream, stream_id_, info_.expiry); }
   [[nodiscard]] record_offset next() const { return pages_->next(); }
   void find_readable_end();
   void ask();
-  void on_records(const read_reply& reply);
+  void on_records(const records_reply& reply);
   void fail(failure what);
   void begin_page(record_offset end);
   void begin_batch(std::string& piece);
@@ -106,23 +107,23 @@ std::optional<problem> durable_reader::parse(check_input& in) {
 void durable_reader::start() {
   stream_query query = from_.value_or(durable_offset{}).query(x_.stream);
   query.estimate = !from_ || from_->generation != 0;  // otherwise it starts at the lowest offset
-  x_.read({.what = std::move(query), .linearizable = true}, [this](const outcome<read_reply>& got) {
+  x_.read(std::move(query), true, [this](const outcome<stream_reply>& got) {
     if (const auto* failed = std::get_if<failure>(&got)) return fail(*failed);
-    on_described(std::get<read_reply>(got));
+    on_described(std::get<stream_reply>(got));
   });
 }
 
-void durable_reader::on_described(const read_reply& reply) {
-  const stream_info& stream = reply.streams.at(0);
-  const auto found = from_ ? from_->find_in(reply) : stream.bounds.next;
+void durable_reader::on_described(const stream_reply& reply) {
+  const stream_info& stream = reply.info;
+  const auto found = from_ ? from_->find_in(stream) : stream.bounds.next;
   if (const auto* failed = std::get_if<failure>(&found)) return fail(*failed);
   batch_start_ = batch_end_ = std::get<record_offset>(found);
   pages_.emplace(x_, read_request{records_query{.stream = x_.stream,
-                                                .stream_id = reply.stream_id,
+                                                .stream_id = stream.stream_id,
                                                 .page = {batch_start_},
                                                 .durable = true}});
   end_ = stream.bounds.next;
-  stream_id_ = reply.stream_id;
+  stream_id_ = stream.stream_id;
   info_ = stream.durable;
   if (info_.content_type.empty()) {  // its records may have any type, so each becomes an object
     info_.content_type = k_json_type;
@@ -142,7 +143,7 @@ void durable_reader::on_described(const read_reply& reply) {
   }
   renew();
   if (mode_ == mode::events) {
-    next() == end_ ? on_records(reply) : ask();
+    next() == end_ ? on_records({.bounds = stream.bounds, .closed = info_.closed}) : ask();
   } else if (mode_ == mode::long_poll && next() == end_ && !x_.service().draining) {
     x_.waits = true;
     ask();
@@ -157,11 +158,11 @@ void durable_reader::on_described(const read_reply& reply) {
 // The headers name the page's end, so it must not reach into a pack that cannot be read. This also
 // brings the records into the node's cache.
 void durable_reader::find_readable_end() {
-  pages_->ask(k_read_limit_max, k_read_step_bytes, {}, [this](const outcome<read_reply>& got) {
-    const auto* const reply = std::get_if<read_reply>(&got);
+  pages_->ask(k_read_limit_max, k_read_step_bytes, {}, [this](const outcome<records_reply>& got) {
+    const auto* const reply = std::get_if<records_reply>(&got);
     if (reply == nullptr && next() == batch_start_) return fail(std::get<failure>(got));
     if (reply != nullptr && reply->uses_bucket && !reply->frames.empty()) {
-      pages_->advance(reply->frames.back().base_offset.plus(reply->frames.back().record_count));
+      pages_->advance(proto::end_of(reply->frames.back()));
       if (next() < end_) return find_readable_end();
     }
     const record_offset end = reply == nullptr ? next() : end_;
@@ -176,20 +177,20 @@ void durable_reader::ask() {
   // A reader that waits keeps the stream alive.
   if (const auto ttl_s = info_.expiry.ttl_s)
     wait = std::min(wait, std::chrono::milliseconds(std::max<std::uint64_t>(*ttl_s, 1) * 500));
-  pages_->ask(k_read_limit_max, k_read_step_bytes, wait, [this](const outcome<read_reply>& got) {
+  pages_->ask(k_read_limit_max, k_read_step_bytes, wait, [this](const outcome<records_reply>& got) {
     if (const auto* failed = std::get_if<failure>(&got)) return fail(*failed);
-    on_records(std::get<read_reply>(got));
+    on_records(std::get<records_reply>(got));
   });
 }
 
-void durable_reader::on_records(const read_reply& reply) {
+void durable_reader::on_records(const records_reply& reply) {
   renew();
   record_offset last = next();
   if (!reply.frames.empty()) {
     auto text = x_.context().records.add(format_, reply, k_batch_records_max, x_.service().now);
     if (!text) return fail({text.code(), text.error().detail});
     text_ = *std::move(text);
-    last = reply.frames.back().base_offset.plus(reply.frames.back().record_count);
+    last = proto::end_of(reply.frames.back());
   }
   if (next() < batch_end_) return resume(x_);
   end_ = reply.bounds.next;
@@ -291,7 +292,7 @@ void durable_reader::fill(std::string& piece) {
     sent_bytes_ += k_step_bytes;
     if (sent_bytes_ < record.size()) continue;
     sent_bytes_ = 0;
-    pages_->advance(next().next());
+    pages_->advance(text_->after(next()));
   }
 }
 

@@ -3,6 +3,7 @@
 #include "net/kafka/api/names.hpp"
 #include "net/kafka/api/table.hpp"
 #include "net/kafka/topic_settings.hpp"
+#include "proto/record_walk.hpp"
 #include "storage/base/log_line.hpp"
 
 #include <list>
@@ -184,8 +185,8 @@ private:
     const auto left = std::chrono::ceil<std::chrono::milliseconds>(until_ - service().now);
     const bool waits = !is_due_ && asked.min_bytes > 0 && left.count() > 0;
     if (waits) query.wait = left;
-    read({std::move(query)}, [this, waits](outcome<read_reply> got) {
-      auto* const seen = std::get_if<read_reply>(&got);
+    read(std::move(query), [this, waits](outcome<set_reply> got) {
+      auto* const seen = std::get_if<set_reply>(&got);
       if (seen == nullptr) return std::get<failure>(got).denied ? look() : fail_empty_sources();
       for (std::size_t i = 0; i < sources_.size(); ++i)
         take_bounds(sources_[i], seen->ends.at(i));
@@ -222,7 +223,7 @@ private:
 
   // A download that is dropped still fills the cache, so a later request gets its records.
   void watch_downloads() {
-    read({pause_query{k_bucket_patience}}, [this](const outcome<read_reply>&) {
+    read(pause_query{k_bucket_patience}, [this](const outcome<empty_reply>&) {
       for (std::size_t i = 0; i < sources_.size() && bytes_ == 0; ++i) {
         const source& one = sources_[i];
         if (!one.is_in_bucket && one.answer->error == error_code::none &&
@@ -248,21 +249,22 @@ private:
                               .page = {.start = from.place.offset,
                                        .max_records = k_read_limit_max * 10,
                                        .max_bytes = std::max<std::size_t>(room_of(from), 1)}};
-    read({.what = query, .linearizable = linearizable, .skips_bucket = !from.is_in_bucket},
-         [this, &from, linearizable](const outcome<read_reply>& got) {
-           const auto* const failed = std::get_if<failure>(&got);
-           const errc code = failed == nullptr ? errc::none : failed->code;
-           // The consumer will jump, so be sure that this is not an older stream of the same name.
-           if (code == errc::offset_trimmed && !linearizable) return read_from(from, true);
-           if (code == errc::would_block && !std::exchange(from.is_in_bucket, true))
-             return in_bucket_.push_back(&from);
-           if (from.is_in_bucket && --downloads_ == 0) cancel_calls();  // the pause
-           return failed == nullptr ? add_records(from, std::get<read_reply>(got))
-                                    : fail(from, *failed);
-         });
+    read_as<records_reply>(
+        {.what = query, .linearizable = linearizable, .skips_bucket = !from.is_in_bucket},
+        [this, &from, linearizable](const outcome<records_reply>& got) {
+          const auto* const failed = std::get_if<failure>(&got);
+          const errc code = failed == nullptr ? errc::none : failed->code;
+          // The consumer will jump, so be sure that this is not an older stream of the same name.
+          if (code == errc::offset_trimmed && !linearizable) return read_from(from, true);
+          if (code == errc::would_block && !std::exchange(from.is_in_bucket, true))
+            return in_bucket_.push_back(&from);
+          if (from.is_in_bucket && --downloads_ == 0) cancel_calls();  // the pause
+          return failed == nullptr ? add_records(from, std::get<records_reply>(got))
+                                   : fail(from, *failed);
+        });
   }
 
-  void add_records(source& from, const read_reply& page) {
+  void add_records(source& from, const records_reply& page) {
     shrink_if_tight();  // one append can wake thousands of requests
     std::string& to = from.answer->records.bytes;
     const std::size_t before = to.size();
@@ -273,20 +275,13 @@ private:
       stored_bytes += frame.payload.size() + frame.record_count;
     to.reserve(before + std::min(room, stored_bytes + 64));
     batch_writer batches(to, from.shows_log_time);
-    bool fits = true;
-    for (auto frame = page.frames.begin(); fits && frame != page.frames.end(); ++frame) {
-      proto::batch_reader records(frame->payload.span());
-      record_offset& next = from.place.offset;
-      fits = next >= frame->base_offset && records.skip(next.since(frame->base_offset));
-      for (proto::record_view record; fits && records.next(record);) {
-        // A consumer must get on, even if a record is over its limits.
-        const bool is_first = bytes_ == 0 && to.empty();
-        fits = batches.add(record, next, frame->timestamp_ms, is_first ? SIZE_MAX : before + room);
-        if (fits) next = next.next();
-      }
-      if (!records.ok()) fail(from, {errc::corruption, records.failure().detail});
-      fits = fits && records.ok();
+    proto::record_walk walk(page.frames, from.place.offset);
+    for (proto::record_view record; walk.next(record); from.place.offset = walk.next_offset()) {
+      // A consumer must get on, even if a record is over its limits.
+      const std::size_t size_max = bytes_ == 0 && to.empty() ? SIZE_MAX : before + room;
+      if (!batches.add(record, walk.offset(), walk.frame().timestamp_ms, size_max)) break;
     }
+    if (!walk.ok()) fail(from, {errc::corruption, walk.failure().detail});
     batches.finish();
     const bool has_memory = memory()->grow(to.size() - before);
     if (!has_memory) to.resize(before);

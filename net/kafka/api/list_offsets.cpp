@@ -2,6 +2,7 @@
 #include "net/kafka/api/names.hpp"
 #include "net/kafka/api/table.hpp"
 #include "net/kafka/topic_settings.hpp"
+#include "proto/record_walk.hpp"
 
 namespace cairn::net::kafka {
 namespace {
@@ -109,10 +110,10 @@ private:
   void describe(const search& wanted) {
     const stream_query query{.stream = wanted.query.stream,
                              .estimate = wanted.time_ms != k_earliest};
-    read({query}, [this, s = wanted](auto got) mutable {
-      const auto* const found = std::get_if<read_reply>(&got);
+    read(query, [this, s = wanted](auto got) mutable {
+      const auto* const found = std::get_if<stream_reply>(&got);
       if (found == nullptr) return fail(s, std::get<failure>(got));
-      const stream_info& stream = found->streams.at(0);
+      const stream_info& stream = found->info;
       // A consumer that starts too low may be reset to the end, and miss records.
       if (s.time_ms == k_earliest && stream.estimated)
         return fail(s, {.code = errc::unavailable, .detail = "the bucket is unavailable"});
@@ -121,7 +122,7 @@ private:
         s.answer->offset = static_cast<std::int64_t>(offset.value());
         return;
       }
-      s.query.stream_id = found->stream_id;
+      s.query.stream_id = stream.stream_id;
       s.query.page = {.max_records = k_read_limit_max, .max_bytes = k_read_step_bytes};
       if (s.shows_log_time) s.query.page.start = start_at_time{s.time_ms};
       return s.shows_log_time || stream.bytes <= k_small_stream_bytes ? scan(s) : find_start(s);
@@ -131,8 +132,8 @@ private:
   void find_start(const search& wanted) {
     records_query first = wanted.query;
     first.page = {.start = start_at_time{wanted.time_ms - wanted.lead_ms}, .max_records = 1};
-    read({first}, [this, s = wanted](auto got) mutable {
-      const auto* const page = std::get_if<read_reply>(&got);
+    read(first, [this, s = wanted](auto got) mutable {
+      const auto* const page = std::get_if<records_reply>(&got);
       if (page == nullptr) return fail(s, std::get<failure>(got));
       s.query.page.start = page->start;
       if (page->start <= page->bounds.lowest || s.steps_back++ == k_steps_back_max) return scan(s);
@@ -143,15 +144,14 @@ private:
   void look_before(const search& wanted, record_offset offset) {
     records_query before = wanted.query;
     before.page = {.start = offset, .max_records = 1};
-    read({before}, [this, offset, s = wanted](auto got) mutable {
-      const auto* const page = std::get_if<read_reply>(&got);
+    read(before, [this, offset, s = wanted](auto got) mutable {
+      const auto* const page = std::get_if<records_reply>(&got);
       if (page == nullptr) return fail(s, std::get<failure>(got));
       if (page->frames.empty()) return scan(s);
-      const record_frame& frame = page->frames.front();
-      proto::batch_reader records(frame.payload.span());
+      proto::record_walk walk(page->frames, offset);
       proto::record_view record;
-      if (!records.skip(offset.since(frame.base_offset)) || !records.next(record))
-        return fail(s, {errc::corruption});
+      if (!walk.next(record)) return fail(s, {errc::corruption});
+      const record_frame& frame = walk.frame();
       const std::int64_t time_ms = time_of(record, frame.timestamp_ms, false);
       if (time_ms < s.time_ms) return scan(s);
       s.lead_ms = std::min(time_ms - frame.timestamp_ms, unix_ms{k_setting_max}) + k_clock_lead_ms;
@@ -160,21 +160,21 @@ private:
   }
 
   void scan(const search& wanted) {
-    read({wanted.query}, [this, s = wanted](auto got) mutable {
-      const auto* const page = std::get_if<read_reply>(&got);
+    read(wanted.query, [this, s = wanted](auto got) mutable {
+      const auto* const page = std::get_if<records_reply>(&got);
       if (page == nullptr) return fail(s, std::get<failure>(got));
       record_offset next = page->start;
       for (const record_frame& frame : page->frames) {
-        proto::batch_reader records(frame.payload.span());
-        const bool has_next = records.skip(next.since(frame.base_offset));
-        for (proto::record_view record; has_next && records.next(record); next = next.next()) {
+        proto::record_walk walk(frame, next);
+        for (proto::record_view record; walk.next(record);) {
           const std::int64_t time_ms = time_of(record, frame.timestamp_ms, s.shows_log_time);
           if (time_ms < s.time_ms && s.bytes < k_search_bytes_max) continue;
           s.answer->time_ms = time_ms;
-          s.answer->offset = static_cast<std::int64_t>(next.value());
+          s.answer->offset = static_cast<std::int64_t>(walk.offset().value());
           return;
         }
-        if (!has_next || !records.ok()) return fail(s, {errc::corruption});
+        if (!walk.ok()) return fail(s, {errc::corruption});
+        next = walk.next_offset();
         s.bytes += frame.payload.size();
       }
       s.query.page.start = next;
