@@ -22,30 +22,44 @@ cairn_library(streams
     state/subscription_rows.cpp
     state/subscription_table.cpp
     state/topic_table.cpp
+    streams/copy/catch_up_copy.cpp
+    streams/copy/copy_receiver.cpp
+    streams/copy/copy_sender.cpp
+    streams/copy/repair_copy.cpp
+    streams/copy/room_copy.cpp
+    streams/files/file_set.cpp
+    streams/files/pack_reader.cpp
+    streams/files/stream_files.cpp
+    streams/files/table_view.cpp
+    streams/live/live_scan.cpp
+    streams/live/liveness.cpp
+    streams/live/stream_holes.cpp
     streams/read/consumer_lists.cpp
     streams/read/consumer_search.cpp
-    streams/read/redrive_search.cpp
     streams/read/kafka_lists.cpp
-    streams/files/pack_reader.cpp
     streams/read/last_search.cpp
     streams/read/pack_search.cpp
+    streams/read/redrive_search.cpp
     streams/read/run_search.cpp
     streams/read/stream_backup.cpp
-    streams/stream_compressing.cpp
-    streams/stream_copy.cpp
-    streams/files/stream_files.cpp
-    streams/live/stream_holes.cpp
     streams/read/stream_list.cpp
-    streams/stream_mending.cpp
     streams/read/stream_reader.cpp
-    streams/stream_salvage.cpp
+    streams/read/work_search.cpp
     streams/stream_store.cpp
-    streams/stream_thinning.cpp
-    streams/files/table_view.cpp
+    streams/upkeep/checkpointer.cpp
+    streams/upkeep/cleaner.cpp
+    streams/upkeep/live_meter.cpp
+    streams/upkeep/loss_acceptor.cpp
+    streams/upkeep/pack_follower.cpp
+    streams/upkeep/planner.cpp
+    streams/upkeep/rewrite_choice.cpp
+    streams/upkeep/scrubber.cpp
   PLANTED state/identity_batches.cpp state/stream_commands.cpp state/stream_groups.cpp
     state/stream_state.cpp state/subscription.cpp state/subscription_leases.cpp
-    streams/upkeep/erasure_ledger.cpp streams/stream_cleaner.cpp streams/stream_erasing.cpp
-    streams/stream_history.cpp streams/applied_streams.cpp
+    streams/applied_streams.cpp
+    streams/live/rewriter.cpp
+    streams/upkeep/eraser.cpp
+    streams/upkeep/erasure_ledger.cpp
   DEPS cairn::storage cairn::objects cairn::proto cairn::wire)
 
 # One replica, without actors or threads. The RaftActor and the LogActor are thin adapters around
@@ -56,10 +70,8 @@ cairn_library(replica
     history/catalog.cpp
     history/catalog_writer.cpp
     history/history_keeper.cpp
-    history/hole_watch.cpp
     history/loss_search.cpp
     history/owned_bucket.cpp
-    history/pack_builder.cpp
     history/pack_check.cpp
     history/pack_sweep.cpp
     history/upload_survey.cpp

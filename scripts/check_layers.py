@@ -38,6 +38,8 @@ ROOMS = [
     "storage/objects/", "storage/sim/",
     "proto/",
     "actors/raft/", "actors/swim/", "actors/recorder/", "actors/wire/", "actors/state/", "actors/streams/",
+    "actors/streams/files/", "actors/streams/live/", "actors/streams/upkeep/", "actors/streams/copy/",
+    "actors/streams/read/",
     "actors/replica/", "actors/history/", "actors/reads/", "actors/requests/", "actors/subscriptions/",
     "actors/groups/",
     "actors/threads/", "actors/peer/", "actors/", "actors/events/", "actors/log/", "actors/cluster/", "actors/inspect/",
@@ -53,6 +55,8 @@ ROOMS = [
 
 # The node's interface and net/auth return the service's error type, so it stands with the files in net/.
 ROOM_OF_FILE = {"net/service/failure.hpp": "net/"}
+# actors/streams/ has what the rest of the node sees. Its folders build on that, except for the store, which uses them.
+ROOM_OF_FILE |= {f"actors/streams/stream_store.{suffix}": "actors/streams/read/" for suffix in ("hpp", "cpp")}
 # Protocols do not know each other, and reach the node only through the service.
 PROTOCOLS = ["net/http/", "net/grpc/", "net/kafka/"]
 PORT_USERS = ["net/backend.hpp", "net/service/", "net/trace/"]
@@ -121,7 +125,8 @@ ALLOWED = {
 }
 
 # The cores are pure: no clock, thread, file, lock or random device.
-PURE = ("actors/raft/", "actors/swim/", "actors/state/", "actors/reads/", "actors/requests/", "actors/groups/")
+PURE = ("actors/raft/", "actors/swim/", "actors/state/", "actors/reads/", "actors/requests/", "actors/groups/",
+        "actors/streams/live/liveness.", "actors/streams/upkeep/planner.", "actors/streams/upkeep/rewrite_choice.")
 PURE_HEADERS = {"thread", "mutex", "shared_mutex", "condition_variable", "fstream", "iostream", "filesystem", "future",
                 "atomic", "cstdio", "semaphore", "stop_token"}
 PURE_OURS = {"storage/base/log_line.hpp"}
@@ -260,6 +265,10 @@ SELF_TEST = [
     ("apps/backend.cpp", '#include "net/backend.hpp"\n#include "actors/log/log_actor.hpp"\n', None),
     ("apps/bad_test.cpp", '#include "tests/support/fake.hpp"\n', "apps/ must not include tests/"),
     ("storage/log/bad_room.hpp", '#include "storage/sim/sim_env.hpp"\n', "comes before"),
+    ("actors/streams/live/scan.hpp", "#include <vector>\n", None),
+    ("actors/streams/stream_store.hpp", '#include "actors/streams/live/scan.hpp"\n', None),
+    ("actors/streams/files/bad_order.cpp", '#include "actors/streams/live/scan.hpp"\n', "comes before"),
+    ("actors/streams/copy/bad_store.cpp", '#include "actors/streams/stream_store.hpp"\n', "comes before"),
     ("storage/zip/bad_folder.cpp", "#include <vector>\n", "unknown folder"),
     ("actors/replica/bad_caf.cpp", "#include <caf/actor.hpp>\n", "must not use caf"),
     ("storage/sim/sim_env.hpp", '#include "storage/files/env.hpp"\n', None),

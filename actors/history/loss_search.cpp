@@ -120,8 +120,9 @@ void loss_search::follow(const stream_state& state, const storage::run& r) {
   const storage::run_floor floor = state.floor_of(*s);
   trail& now = trails_[s->id];
   const trail before = std::exchange(now, {r.offset + r.count, r.position + r.count, now.intact});
-  if (!floor.keeps(r)) return;
-  now.intact += now.next_offset - std::max(floor.offset, r.offset + r.cut);
+  if (!floor.keeps(r)) return;  // `r` may be empty, and still show a loss before it
+  const live_range live = liveness(state).of(r);
+  now.intact += live.end - live.first;
   const std::uint64_t first = std::max(before.next_offset, floor.offset);
   if (r.offset <= first || r.bytes_before <= floor.bytes || r.previous < floor.position) return;
 

@@ -30,7 +30,7 @@ caf::behavior streams_actor_state::make_behavior() {
         drive();
       },
       [this](caf::migrate_atom, std::uint64_t position) {
-        store_->evacuate(record_offset(position));
+        store_->clean_past(record_offset(position));
         drive();
       },
       [this](run_chores) { drive(); },

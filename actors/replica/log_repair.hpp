@@ -60,7 +60,7 @@ struct repair_effects {
   std::vector<std::pair<raft::node_id, wire::repair_request>> requests;
   std::vector<repair_event> events;
   /// Positions of damaged entries that no member has, or that one has trimmed and no other has
-  /// sent. For stream_store::evacuate().
+  /// sent. For stream_store::clean_past().
   std::vector<record_offset> lost;
 };
 

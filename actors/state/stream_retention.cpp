@@ -78,15 +78,10 @@ storage::run_floor stream_state::floor_of(const stream& s) const {
           .position = position};
 }
 
-std::optional<storage::run_floor> stream_state::floor_if_live(const storage::run& r) const {
-  const stream* const s = find(r.stream);
-  if (s == nullptr && r.stream != storage::k_event_stream) return std::nullopt;
-  const storage::run_floor of_events{
-      .bytes = all_but(event_bytes_, k_event_bytes_max),
-      .time_ms = all_but(static_cast<std::uint64_t>(applied_.timestamp_ms), k_event_age_ms),
-      .position = applied_.first_position.value()};
-  const storage::run_floor floor = s == nullptr ? of_events : floor_of(*s);
-  return floor.keeps(r) ? std::optional(floor) : std::nullopt;
+storage::run_floor stream_state::floor_of_events() const {
+  return {.bytes = all_but(event_bytes_, k_event_bytes_max),
+          .time_ms = all_but(static_cast<std::uint64_t>(applied_.timestamp_ms), k_event_age_ms),
+          .position = applied_.first_position.value()};
 }
 
 void stream_state::watch_age(const stream& s) {

@@ -141,7 +141,7 @@ public:
   [[nodiscard]] const cursor_map& all_cursors() const { return cursors_; }
   [[nodiscard]] const log_cursor_table& log_cursors() const { return *log_cursors_; }
   [[nodiscard]] const subscription_table& subscriptions() const { return *subscriptions_; }
-  /// Only for subscription_table::find_chores().
+  /// Only for subscription_table::find_tasks().
   [[nodiscard]] subscription_table& subscriptions() { return *subscriptions_; }
   [[nodiscard]] const topic_table& topics() const { return *topics_; }
   /// The topic whose partition 0 is this stream.
@@ -160,8 +160,8 @@ public:
   [[nodiscard]] log_index last_error_entry() const { return last_error_entry_; }
   /// Where the live records start. Never falls.
   [[nodiscard]] storage::run_floor floor_of(const stream& s) const;
-  /// The floor that keeps this run. Nothing: the run is dead.
-  [[nodiscard]] std::optional<storage::run_floor> floor_if_live(const storage::run& r) const;
+  /// The same for the runs of storage::k_event_stream.
+  [[nodiscard]] storage::run_floor floor_of_events() const;
   /// Increases when runs may have died for a reason other than their stream's retention.
   [[nodiscard]] std::uint64_t removals() const { return removals_; }
   /// Increases when defaults change, a stream is closed, or a restore opens streams.

@@ -4,7 +4,6 @@
 
 #include "actors/raft/types.hpp"
 #include "actors/streams/history_config.hpp"
-#include "actors/streams/upkeep/erasure_ledger.hpp"
 #include "storage/base/ids.hpp"
 
 #include <cstdint>
@@ -47,6 +46,31 @@ enum class segment_health : std::uint8_t {
 };
 /// Segments that are not good, by their base index or, if cleaned, by the number of their file.
 using damaged_segments = std::map<std::uint64_t, segment_health>;
+
+/// The entry at which a round of erasure began.
+struct erased_point {
+  log_index index;
+  record_offset position;
+  unix_ms time_ms = 0;  ///< no later entry is older
+};
+
+inline constexpr const char* k_erasure_is_off = "runs without --erase-within-ms";
+inline constexpr const char* k_erasure_rests = "waits for its next round";
+
+struct erasure_wait {
+  raft::node_id node;
+  std::string reason;  ///< follows the node's name: "does not answer"
+};
+
+struct erasure_status {
+  std::uint64_t within_ms = 0;  ///< the deadline in effect; 0: none
+  /// No member has a record that was dead when the log reached this position. Never falls.
+  record_offset erased_to;
+  // The rest goes by entries, because records also expire at entries that take no position.
+  log_index lags_at;                ///< an early entry that some member has not passed; 0: none
+  std::uint64_t delay_ms = 0;       ///< its age
+  std::vector<erasure_wait> waits;  ///< the members that have not passed the last applied entry
+};
 
 struct stream_store_counts {
   std::uint64_t state_bytes = 0;

@@ -1,7 +1,7 @@
 #include "apps/cairnd/accept_loss_command.hpp"
 
 #include "actors/replica/log_store.hpp"
-#include "actors/streams/stream_salvage.hpp"
+#include "actors/streams/upkeep/loss_acceptor.hpp"
 #include "apps/cairnd/node.hpp"
 #include "apps/cairnd/stopped_node.hpp"
 #include "storage/base/text.hpp"
@@ -87,8 +87,8 @@ status accept_loss_in(const std::string& path, const std::string& confirmation) 
   // What needs no loss comes first.
   static_cast<void>(storage::correct_store_headers(*env, directory));
   static_cast<void>(storage::correct_frame_headers(*env, directory, log.log.log_id));
-  actors::stream_salvage salvage(*env, directory, log.log.log_id);
-  const auto loss = salvage.assess();
+  actors::loss_acceptor acceptor(*env, directory, log.log.log_id);
+  const auto loss = acceptor.assess();
   if (loss.code() == errc::corruption) {
     return error{errc::corruption,
                  loss.error().detail + ". So it is unknown what is lost: restore a backup"};
@@ -117,7 +117,7 @@ status accept_loss_in(const std::string& path, const std::string& confirmation) 
   status done = data->raise_version(proto::k_cluster_version_safeguards);
   // As after `cairnd recover`, the history has changed: readers and backups must notice.
   if (done && loss->cut) done = data->begin_recovery();
-  if (done) done = salvage.accept(*configuration);
+  if (done) done = acceptor.accept(*configuration);
   if (!done) return error{done.code(), done.error().detail + ". Run this command again"};
   fmt::print("The loss is accepted. Start the node as usual.\n");
   return {};

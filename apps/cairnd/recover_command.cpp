@@ -66,7 +66,7 @@ result<remains> read_remains(actors::log_store& store) {
   for (const raft::entry& e : streams->unapplied) {
     if (auto applied = store.streams()->apply(e, outcomes); !applied) return applied.error();
   }
-  auto holes = actors::find_holes(store.streams(), store.reader(), store.log().start().next_offset);
+  auto holes = actors::find_holes(*store.streams(), store.log().start().next_offset);
   if (!holes && holes.code() != errc::corruption) return holes.error();  // see print_damage()
   return remains{.members = *members,
                  .context = *context,

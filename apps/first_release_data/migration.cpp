@@ -1,7 +1,7 @@
 #include "apps/first_release_data/migration.hpp"
 
 #include "actors/replica/entry_frames.hpp"
-#include "actors/streams/files/stream_files.hpp"
+#include "actors/streams/live/rewriter.hpp"
 #include "apps/first_release_data/old_log.hpp"
 #include "apps/first_release_data/translation.hpp"
 #include "storage/base/log_line.hpp"
@@ -110,7 +110,7 @@ status write_start_state(storage::env& env, const std::string& to, const old_log
 
   const std::uint64_t offset = old.start().first_offset.value();
   if (offset > 0) {
-    const auto table = actors::cleaned_writer(files, ++content.last_number, 0).finish(offset);
+    const auto table = actors::rewriter(files, ++content.last_number, 0).finish(offset);
     if (!table) return table.error();
     content.tables.push_back(*table);
     std::string value;

@@ -105,7 +105,7 @@ void world::check_dead_records(std::uint64_t index) {
 void world::check_holes(std::uint64_t index) {
   const machine& m = *machines_[index];
   if (!m.streams->counts().unready.empty()) return;
-  const auto holes = actors::find_holes(m.store->streams(), m.store->reader(), {});
+  const auto holes = actors::find_holes(*m.store->streams(), {});
   if (!holes || holes->empty()) return;
   fail(index, fmt::format("is ready, but stream {} lacks records below offset {}",
                           holes->begin()->first, holes->begin()->second));
@@ -115,17 +115,14 @@ void world::check_holes(std::uint64_t index) {
 void world::watch_cap(machine& m) const {
   const std::uint64_t cap_bytes = m.store->streams()->settings().retention_bytes;
   if (cap_bytes == 0) return;
-  const actors::stream_reader reader(m.store->streams(), m.store->reader());
   const std::uint64_t end = m.store->streams()->summary().applied.next_position.value();
   std::vector<storage::run> runs;
-  for (std::uint64_t from = 0; from < end;) {
-    const auto live = reader.read_live(from, end, 0);
-    if (!live) {
-      m.crowded_below = end;
-      return;
-    }
-    runs.insert(runs.end(), live->runs.begin(), live->runs.end());
-    from = live->next;
+  actors::live_scan scan(*m.store->streams(), 0, end);
+  while (scan.next())
+    runs.insert(runs.end(), scan.runs().begin(), scan.runs().end());
+  if (!scan.outcome()) {
+    m.crowded_below = end;
+    return;
   }
   m.store->streams()->with_state([&runs](const actors::stream_state& state, const auto&) {
     std::erase_if(runs,

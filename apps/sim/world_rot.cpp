@@ -144,7 +144,7 @@ void world::drive_repair(std::uint64_t index) {
     });
   }
   for (const record_offset position : out.lost)
-    m.streams->evacuate(position);
+    m.streams->clean_past(position);
   for (const auto& [to, request] : out.requests) {
     wire::envelope_parts parts = wire::encode_repair(request);
     net_.send({index, to.value() - 1, parts.kind, std::move(parts.head), std::move(parts.body)});

@@ -83,7 +83,7 @@ status check_table(env& env, const run_file& table, std::uint64_t kept_bytes) {
   return to.finish();
 }
 
-result<std::vector<run>> salvage_runs(env& env, const run_file& table) {
+result<std::vector<run>> recover_runs(env& env, const run_file& table) {
   const run_file_info& info = table.info;
   std::map<std::uint64_t, run> by_position;
   status read =

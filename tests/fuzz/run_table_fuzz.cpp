@@ -36,7 +36,7 @@ void use_hostile_table(std::string_view input, bool compressed) {
   static_cast<void>(table.read(std::array{run{.size = 16}}, true, records));
   static_cast<void>(table.verify());
   static_cast<void>(storage::check_table(env, table));
-  if (const auto found = storage::salvage_runs(env, table))
+  if (const auto found = storage::recover_runs(env, table))
     static_cast<void>(storage::rewrite_table(env, table, *found));
 }
 
@@ -61,7 +61,7 @@ void mend_damaged_table(std::string_view input) {
   }
   env.put_file(table.path, as_byte_span(bytes));
   CAIRN_CHECK(storage::check_table(env, table).ok() == (bytes == good), "the check is wrong");
-  const auto found = storage::salvage_runs(env, table);
+  const auto found = storage::recover_runs(env, table);
   CAIRN_CHECK(found && *found == runs && storage::rewrite_table(env, table, *found) &&
                   as_text(env.bytes(table.path)) == good,
               "the table is not mended");
@@ -88,7 +88,7 @@ void compress_and_read(std::string_view input) {
   info.compressed_bytes = to.size_bytes();
   CAIRN_CHECK(storage::write_run_file(to, runs, info).ok(), "the file is not written");
   const storage::run_file table(env, "/streams", info);
-  const auto found = storage::salvage_runs(env, table);
+  const auto found = storage::recover_runs(env, table);
   std::vector<shared_bytes> records;
   CAIRN_CHECK(found && *found == runs && table.read(runs, false, records) &&
                   std::ranges::equal(records, texts, {}, &shared_bytes::text),

@@ -41,6 +41,24 @@ private:
 
 }  // namespace
 
+std::string fault_of(const manifest& content, const applied_point& saved) {
+  for (const run_files* list : {&content.tables, &content.copied}) {
+    std::uint64_t end = list == &content.tables || list->empty() ? 0 : list->front()->begin;
+    for (const auto& file : *list) {
+      if (file->begin != end || file->info.end < end)
+        return fmt::format("file {} does not continue at position {}", file->info.number, end);
+      end = file->info.end;
+    }
+    if (list == &content.tables && end != saved.next_position.value())
+      return fmt::format("the tables end at position {}, and the checkpoint at {}", end,
+                         saved.next_position.value());
+  }
+  if (!std::ranges::is_sorted(content.states, {}, &state_file_info::index) ||
+      (content.states.empty() ? log_index{} : content.states.back().index) != saved.entry.index)
+    return "the state files do not lead up to the checkpoint";
+  return {};
+}
+
 std::string state_file_info::name() const {
   return fmt::format("{:010}.state", number);
 }
@@ -91,8 +109,8 @@ result<manifest> stream_files::read_manifest() const {
   }
   if (!from.empty()) from.numbers(found.whole_at, found.copied_origin);
   if (erased_point& erased = found.erased; !from.empty())
-    from.numbers(erased.index, erased.position, erased.time_ms, found.all_erased_to,
-                 found.erasure_lags_at, found.erasure_lags_since_ms);
+    from.numbers(erased.index, erased.position, erased.time_ms, found.all_erased.erased_to,
+                 found.all_erased.lags_at, found.all_erased.lags_since_ms);
   if (!from.empty()) found.local_from = from.number();
   if (!from.ok()) return error{errc::corruption, path(k_manifest_name) + ": malformed"};
   return found;
@@ -115,8 +133,8 @@ status stream_files::write_manifest(const manifest& content) const {
   }
   put_numbers(bytes, content.whole_at.value(), content.copied_origin);
   put_numbers(bytes, content.erased.index.value(), content.erased.position.value(),
-              content.erased.time_ms, content.all_erased_to.value(),
-              content.erasure_lags_at.value(), content.erasure_lags_since_ms);
+              content.erased.time_ms, content.all_erased.erased_to.value(),
+              content.all_erased.lags_at.value(), content.all_erased.lags_since_ms);
   if (content.local_from != 0) put_numbers(bytes, content.local_from);
   std::string block;
   storage::put_block(block, bytes);
@@ -234,43 +252,17 @@ result<std::unique_ptr<stream_state>> stream_files::read_state(
   return state;
 }
 
-cleaned_writer::cleaned_writer(const stream_files& files, std::uint64_t number, std::uint64_t begin,
-                               bool compress)
-    : files_(files),
-      info_{.number = number, .cleaned = true, .begin = begin},
-      to_(files.env(), files.path(info_.name())) {
-  if (compress) compressor_.emplace(to_, number);
-}
-
-void cleaned_writer::add(storage::run r, std::string_view bytes) {
-  if (compressor_) {
-    r.at = compressor_->add(bytes);
-    r.checksum = 0;
-  } else {
-    r.at = to_.size_bytes();
-    to_.add_bytes(bytes);
-  }
-  runs_.push_back(r);
-  record_bytes_ += bytes.size();
-}
-
-result<std::shared_ptr<storage::run_file>> cleaned_writer::finish(std::uint64_t end) {
-  info_.end = end;
-  if (compressor_) {
-    compressor_->flush();
-    info_.compressed_bytes = to_.size_bytes();
-  }
-  if (auto written = storage::write_run_file(to_, runs_, info_); !written) return written.error();
-  return files_.open(info_);
-}
-
 std::vector<error> stream_files::verify() const {
   const auto found = read_manifest();
   if (!found) return {found.error()};
   std::vector<error> damage;
   if (const auto own = manifest_content(path(k_manifest_name)); !own && found->last_number != 0)
     damage.push_back(own.error());
-  if (const auto state = read_state(found->states); !state) damage.push_back(state.error());
+  if (const auto state = read_state(found->states); !state) {
+    damage.push_back(state.error());
+  } else if (const std::string fault = fault_of(*found, (*state)->applied()); !fault.empty()) {
+    damage.push_back({errc::corruption, directory_ + ": " + fault});
+  }
   for (const auto& table : found->tables) {
     if (const status good = table->verify(); !good) damage.push_back(good.error());
     table->unload();

@@ -3,8 +3,7 @@
 #pragma once
 
 #include "actors/streams/applied_streams.hpp"
-#include "actors/streams/upkeep/erasure_schedule.hpp"
-#include "storage/runs/compressed_records.hpp"
+#include "actors/streams/stream_messages.hpp"
 
 namespace cairn::actors {
 
@@ -13,10 +12,16 @@ namespace cairn::actors {
 struct state_file_info {
   std::uint64_t number = 0;
   std::uint64_t bytes = 0;
-  log_index index;       ///< the last entry that it includes
-  bool checked = false;  ///< it has a good copy, or cannot get one; not stored
+  log_index index;  ///< the last entry that it includes
 
   [[nodiscard]] std::string name() const;
+};
+
+/// The stored part of erasure_status.
+struct cluster_erasure {
+  record_offset erased_to{};
+  log_index lags_at{};
+  unix_ms lags_since_ms = 0;  ///< by this node's wall clock
 };
 
 /// Lists the files in use. Any others are left over from an interrupted change.
@@ -27,13 +32,14 @@ struct manifest {
   run_files copied;  ///< of an unfinished copy; they follow the leading cleaned `tables`
   /// The files lack records that were dead at this entry, so an earlier state may have holes.
   log_index whole_at{};
-  std::uint64_t copied_origin = 0;    ///< byte_origin() of the member that sent `copied`
-  erased_point erased{};              ///< this node has no record that was dead there
-  record_offset all_erased_to{};      ///< see erasure_status::erased_to
-  log_index erasure_lags_at{};        ///< likewise
-  unix_ms erasure_lags_since_ms = 0;  ///< by this node's wall clock
-  std::uint64_t local_from = 0;       ///< see run_tables::local_from
+  std::uint64_t copied_origin = 0;  ///< byte_origin() of the member that sent `copied`
+  erased_point erased{};            ///< this node has no record that was dead there
+  cluster_erasure all_erased{};
+  std::uint64_t local_from = 0;  ///< see run_tables::local_from
 };
+
+/// What is wrong with the order and coverage of the files, see file_set. Empty: nothing.
+[[nodiscard]] std::string fault_of(const manifest& content, const applied_point& saved);
 
 /// Blocks on the disk. Reads fail like block_reader; writes fail with disk_full or io_error.
 class stream_files {
@@ -53,6 +59,8 @@ public:
   [[nodiscard]] status keep_copy(const state_file_info& state, std::uint64_t kept_bytes = 0) const;
   /// Removes a file and its copy.
   [[nodiscard]] status remove(const std::string& file_path) const;
+  /// Makes names and removals durable.
+  [[nodiscard]] status sync() const { return env_.sync_directory(directory_); }
   /// Removes the files that `content` does not name. Call it only while no thread uses them.
   void remove_others(const manifest& content) const;
 
@@ -64,6 +72,9 @@ public:
   [[nodiscard]] status read_rows(std::span<const state_file_info> states,
                                  const std::function<bool(std::uint64_t, std::string_view)>& row,
                                  bool use_copies = false) const;
+  [[nodiscard]] status check_rows(std::span<const state_file_info> states) const {
+    return read_rows(states, [](auto, auto) { return true; });
+  }
   [[nodiscard]] result<std::unique_ptr<stream_state>> read_state(
       std::span<const state_file_info> states, bool use_copies = false) const;
 
@@ -78,36 +89,6 @@ private:
 
   storage::env& env_;
   const std::string directory_;
-};
-
-/// Writes one cleaned segment.
-class cleaned_writer {
-public:
-  /// `compress` needs proto::k_cluster_version_history.
-  cleaned_writer(const stream_files& files, std::uint64_t number, std::uint64_t begin,
-                 bool compress = false);
-
-  /// @pre positions rise.
-  void add(storage::run r, std::string_view bytes);
-  /// Including the memory for its runs.
-  [[nodiscard]] std::uint64_t size_bytes() const {
-    return to_.size_bytes() + (compressor_ ? compressor_->unwritten_bytes() : 0) +
-           runs_.size() * sizeof(storage::run);
-  }
-  /// The same without compression.
-  [[nodiscard]] std::uint64_t plain_bytes() const {
-    return record_bytes_ + runs_.size() * sizeof(storage::run);
-  }
-  /// Durable on return. It covers the positions up to `end`.
-  [[nodiscard]] result<std::shared_ptr<storage::run_file>> finish(std::uint64_t end);
-
-private:
-  const stream_files& files_;
-  storage::run_file_info info_;
-  storage::block_writer to_;
-  std::optional<storage::record_compressor> compressor_;  // writes to to_
-  std::vector<storage::run> runs_;
-  std::uint64_t record_bytes_ = 0;
 };
 
 }  // namespace cairn::actors

@@ -38,23 +38,27 @@ std::map<std::string, std::uint64_t> hole_search::finish(const stream_state& sta
   return std::move(holes_);
 }
 
-result<std::map<std::string, std::uint64_t>> find_holes(
-    const std::shared_ptr<applied_streams>& streams,
-    const std::shared_ptr<const storage::log_reader>& log, record_offset in_log_from) {
-  const stream_reader reader(streams, log);
-  const std::uint64_t end = streams->summary().applied.next_position.value();
-  hole_search search(streams->tables()->local_from);
-  for (std::uint64_t from = 0; from < end;) {
-    const auto live = reader.read_live(from, end, 0);
-    if (!live) return live.error();
-    streams->with_state([&](const stream_state& state, const auto& tables) {
-      const bool cleaned = tables->cleaned(tables->find(from)) != nullptr;
-      for (const storage::run& r : live->runs)
-        search.add(state, r, cleaned || r.position >= in_log_from.value());
+result<std::map<std::string, std::uint64_t>> find_holes(const applied_streams& streams,
+                                                        record_offset in_log_from) {
+  const std::uint64_t end = streams.summary().applied.next_position.value();
+  const std::uint64_t local_from = streams.tables()->local_from;
+  // If this node went on alone, it would take its new records for ones that are in the bucket.
+  if (local_from > end)
+    return error{errc::unavailable,
+                 fmt::format("this node has not finished copying the log, and has none of its "
+                             "records: it ends at position {}, and has left all below {} to the "
+                             "bucket. Use another node, a backup, or 'cairn restore --history'",
+                             end, local_from)};
+  hole_search search(local_from);
+  live_scan scan(streams, 0, end);
+  while (scan.next()) {
+    streams.with_state([&](const stream_state& state, const auto&) {
+      for (const storage::run& r : scan.runs())
+        search.add(state, r, scan.file() != nullptr || r.position >= in_log_from.value());
     });
-    from = live->next;
   }
-  return streams->with_state(
+  if (!scan.outcome()) return scan.outcome().error();
+  return streams.with_state(
       [&](const stream_state& state, const auto&) { return search.finish(state, end); });
 }
 

@@ -2,7 +2,7 @@
 // were left out because of a later trim or deletion, which this node has not applied.
 #pragma once
 
-#include "actors/streams/read/stream_reader.hpp"
+#include "actors/streams/live/live_scan.hpp"
 
 #include <map>
 #include <string>
@@ -33,7 +33,6 @@ private:
 /// position that the log has. Reads all run tables, but no records, and fails like block_reader.
 /// @pre no entry is applied meanwhile.
 [[nodiscard]] result<std::map<std::string, std::uint64_t>> find_holes(
-    const std::shared_ptr<applied_streams>& streams,
-    const std::shared_ptr<const storage::log_reader>& log, record_offset in_log_from);
+    const applied_streams& streams, record_offset in_log_from);
 
 }  // namespace cairn::actors

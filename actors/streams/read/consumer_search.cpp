@@ -127,7 +127,7 @@ result<std::uint64_t> consumer_search::scan(const v1::SubscriptionSettings& sele
         scanned_ms_ = r.time_ms;
         const stream_state::stream* const s = state.find(r.stream);
         if (s == nullptr || !proto::selects(selection, s->name)) continue;
-        live_range live = liveness::of(r, state.floor_of(*s));
+        live_range live = liveness(state).of(r);
         if (!live) continue;
         live.first = std::max(live.first, r.offset + from - std::min(from, r.position));
         if (visit(state, r, live)) continue;

@@ -3,6 +3,7 @@
 // docs/adr/0090-compression-and-erasure.md.
 #pragma once
 
+#include "actors/streams/stream_messages.hpp"
 #include "actors/streams/upkeep/erasure_schedule.hpp"
 #include "actors/wire/copy_codec.hpp"
 
@@ -11,24 +12,6 @@
 #include <optional>
 
 namespace cairn::actors {
-
-inline constexpr const char* k_erasure_is_off = "runs without --erase-within-ms";
-inline constexpr const char* k_erasure_rests = "waits for its next round";
-
-struct erasure_wait {
-  raft::node_id node;
-  std::string reason;  ///< follows the node's name: "does not answer"
-};
-
-struct erasure_status {
-  std::uint64_t within_ms = 0;  ///< the deadline in effect; 0: none
-  /// No member has a record that was dead when the log reached this position. Never falls.
-  record_offset erased_to;
-  // The rest goes by entries, because records also expire at entries that take no position.
-  log_index lags_at;                ///< an early entry that some member has not passed; 0: none
-  std::uint64_t delay_ms = 0;       ///< its age
-  std::vector<erasure_wait> waits;  ///< the members that have not passed the last applied entry
-};
 
 /// Pure. Owner: one thread. Nothing here is durable.
 class erasure_ledger {

@@ -3,18 +3,12 @@
 #pragma once
 
 #include "actors/state/log_control.hpp"
+#include "actors/streams/stream_messages.hpp"
 
 #include <algorithm>
 #include <cstdint>
 
 namespace cairn::actors {
-
-/// The entry at which a round began.
-struct erased_point {
-  log_index index;
-  record_offset position;
-  unix_ms time_ms = 0;  ///< no later entry is older
-};
 
 /// Pure. Owner: one thread.
 class erasure_schedule {
@@ -48,10 +42,8 @@ public:
     rest_until_ns_ = begun_ns_ + std::min(period_ns(), std::max(k_second_ns, 10 * age_ns(now_ns)));
   }
 
-  /// The running round no longer rests, and no longer waits for other members.
-  [[nodiscard]] bool is_urgent(std::uint64_t now_ns) const {
-    return age_ns(now_ns) >= within_ns_ / 4;
-  }
+  /// From then on, the running round no longer rests, and no longer waits for other members.
+  [[nodiscard]] std::uint64_t urgent_ns() const { return begun_ns_ + within_ns_ / 4; }
   /// Followers get this long to fetch the entries that the round removes. Otherwise each round
   /// would make one that lags a little copy the whole state.
   [[nodiscard]] std::uint64_t grace_ns() const {

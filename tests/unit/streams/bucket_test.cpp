@@ -344,6 +344,24 @@ TEST_CASE("bucket: a copy that lacks records of packs which its state does not k
     CHECK(reader.read_history(old).code == errc::unavailable);
 }
 
+TEST_CASE("bucket: a node that has let go of positions beyond its log cannot be recovered") {
+  tiered leader;
+  leader.fill(100, 1);
+  REQUIRE(leader.store->save().ok());
+  stored_streams fresh;
+  fresh.history = leader.history;
+  REQUIRE(fresh.open().ok());
+  fresh.store->catch_up(offer_of(leader));
+  fresh.work(2, &leader);  // sizes and state
+  CHECK(actors::find_holes(*fresh.log->streams(), {}).ok());
+  leader.fill(100, 1);
+  leader.run();
+  fresh.work(2, &leader);
+  const actors::applied_streams& streams = *fresh.log->streams();
+  REQUIRE(streams.tables()->local_from > streams.summary().applied.next_position.value());
+  CHECK(actors::find_holes(streams, {}).code() == errc::unavailable);
+}
+
 TEST_CASE("bucket: a node without the target is not ready, and says why") {
   tiered s;
   s.fill(100, 1);

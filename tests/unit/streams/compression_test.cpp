@@ -1,5 +1,5 @@
 // Compressed segments: when they are written, and that reads, copies and repairs work on them.
-#include "actors/streams/stream_salvage.hpp"
+#include "actors/streams/upkeep/loss_acceptor.hpp"
 #include "tests/unit/streams/stored_streams.hpp"
 
 namespace cairn::testing {
@@ -32,7 +32,8 @@ TEST_CASE("compression: old records take less space, and are found as before") {
     CHECK(s.store->counts().saved_bytes > 1400 * 450);
     CHECK(s.has(s.kept));
     for (std::size_t i = 0; i < s.kept.size() / 500; ++i)
-      REQUIRE(s.read(i, 1).reply.frames.at(0).payload.text() == s.kept.substr(500 * i, 500));
+      REQUIRE(s.read(i, 1).as<records_reply>().frames.at(0).payload.text() ==
+              s.kept.substr(500 * i, 500));
     CHECK(actors::stream_files(s.env, "/log").verify().empty());
   }
 }
@@ -61,11 +62,11 @@ TEST_CASE("compression: a run that spans blocks is read whole, but not by a thre
   s.work(150);
   const actors::stream_reader reader(s.log->streams(), s.log->reader());
   const read_request first{records_query{.stream = "kept", .page = {record_offset(0), 1}}};
-  CHECK(reader.read(first, false).reply.frames.at(0).payload.text() == large);
+  CHECK(reader.read(first, false).as<records_reply>().frames.at(0).payload.text() == large);
   actors::read_outcome quick = reader.read(first, true);
   REQUIRE(quick.code == errc::would_block);
   actors::add_records(quick, reader.fetch(quick.unread->read));
-  CHECK(quick.reply.frames.at(0).payload.text() == large);
+  CHECK(quick.as<records_reply>().frames.at(0).payload.text() == large);
 }
 
 TEST_CASE("compression: cleaned segments are compressed later, and stay so when cleaned again") {
@@ -84,7 +85,8 @@ TEST_CASE("compression: cleaned segments are compressed later, and stay so when 
   s.work();
   CHECK(s.store->counts().saved_bytes < saved_bytes * 3 / 4);
   CHECK(s.store->counts().saved_bytes > 45 * 450);
-  CHECK(s.read(45, 1).reply.frames.at(0).payload.text() == s.kept.substr(500 * 45, 500));
+  CHECK(s.read(45, 1).as<records_reply>().frames.at(0).payload.text() ==
+        s.kept.substr(500 * 45, 500));
 }
 
 TEST_CASE("compression: a power cut at any step loses nothing") {
@@ -174,7 +176,7 @@ TEST_CASE("compression: accepting a loss gives up only the records of the damage
   s.env.flip_bit(compressed_files(s)[0]->path, 30, 1);
   s.store.reset();
   s.log.reset();
-  actors::stream_salvage all(s.env, "/log", 0);
+  actors::loss_acceptor all(s.env, "/log", 0);
   const auto loss = all.assess();
   REQUIRE(loss.ok());
   REQUIRE(loss->records.at("kept").size() == 1);
@@ -183,7 +185,8 @@ TEST_CASE("compression: accepting a loss gives up only the records of the damage
   REQUIRE(s.open().ok());
   CHECK(s.read(0).lost);
   for (std::size_t i = info.run_count; i < 200; ++i)
-    REQUIRE(s.read(i, 1).reply.frames.at(0).payload.text() == s.kept.substr(500 * i, 500));
+    REQUIRE(s.read(i, 1).as<records_reply>().frames.at(0).payload.text() ==
+            s.kept.substr(500 * i, 500));
 }
 
 TEST_CASE("compression: segments span no more time than --segment-ms, so they expire as before") {

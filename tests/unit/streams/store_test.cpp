@@ -1,6 +1,6 @@
 // Streams on a simulated disk: checkpoints, cleaning, copies and damage.
 #include "actors/streams/live/stream_holes.hpp"
-#include "actors/streams/stream_salvage.hpp"
+#include "actors/streams/upkeep/loss_acceptor.hpp"
 #include "proto/backup_page.hpp"
 #include "tests/unit/streams/stored_streams.hpp"
 
@@ -18,7 +18,8 @@ TEST_CASE(
     REQUIRE(s.open().ok());
     CHECK(s.has(s.kept));
     for (std::size_t i = 0; i < s.kept.size() / 500; ++i)
-      REQUIRE(s.read(i, 1).reply.frames.at(0).payload.text() == s.kept.substr(500 * i, 500));
+      REQUIRE(s.read(i, 1).as<records_reply>().frames.at(0).payload.text() ==
+              s.kept.substr(500 * i, 500));
     CHECK(s.first_file(".cleaned").empty());
   }
 }
@@ -243,7 +244,7 @@ TEST_CASE("store: a table without a copy is rebuilt from its other list, or from
   }
 }
 
-TEST_CASE("salvage: a power cut at any step loses only what was announced") {
+TEST_CASE("accept-loss: a power cut at any step loses only what was announced") {
   for (std::uint64_t step = 0, steps = 1; step <= steps; ++step) {
     CAPTURE(step);
     stored_streams s;
@@ -251,8 +252,8 @@ TEST_CASE("salvage: a power cut at any step loses only what was announced") {
     s.store.reset();
     s.log.reset();
     s.env.flip_bit(k_first_store, 300, 1);
-    const auto salvage = [&](std::uint64_t stop_after) {
-      actors::stream_salvage all(s.env, "/log", 0);
+    const auto accept_loss = [&](std::uint64_t stop_after) {
+      actors::loss_acceptor all(s.env, "/log", 0);
       const auto loss = all.assess();
       REQUIRE(loss.ok());
       REQUIRE_FALSE(loss->cut);
@@ -261,14 +262,15 @@ TEST_CASE("salvage: a power cut at any step loses only what was announced") {
       REQUIRE((all.accept(shared_bytes::from("members")).ok() || stop_after > 0));
       return s.env.operations() - before;
     };
-    const std::uint64_t done = salvage(step);
+    const std::uint64_t done = accept_loss(step);
     if (step == 0) steps = done;
     s.env.crash(crash_keep::at_random);
-    salvage(0);
+    accept_loss(0);
     REQUIRE(s.open().ok());
     REQUIRE(s.read(0).lost);
     for (std::size_t i = 1; i < 80; ++i)
-      REQUIRE(s.read(i, 1).reply.frames.at(0).payload.text() == s.kept.substr(500 * i, 500));
+      REQUIRE(s.read(i, 1).as<records_reply>().frames.at(0).payload.text() ==
+              s.kept.substr(500 * i, 500));
   }
 }
 
@@ -295,14 +297,34 @@ TEST_CASE("store: a damaged segment that the others have cleaned leaves the log"
     each->fill(200, 1);
   s.env.flip_bit(k_first_store, 300, 1);
   s.store->set_peers({raft::node_id(2)});
-  s.store->evacuate({});
+  s.store->clean_past({});
   s.work(20, &peer);
   CHECK(s.log->log().first_index() > log_index(1));
   CHECK(s.has(s.kept));
 }
 
+TEST_CASE("store: a damaged active segment that the others have cleaned leaves an idle log") {
+  for (const int late_appends : {0, 3}) {
+    CAPTURE(late_appends);
+    stored_streams s;
+    stored_streams peer;
+    for (stored_streams* each : {&s, &peer})
+      each->fill(10, 1);
+    s.env.flip_bit(k_first_store, 300, 1);
+    s.store->set_peers({raft::node_id(2)});
+    s.store->clean_past({});
+    if (late_appends > 0) static_cast<void>(s.store->work());  // the log fails to seal
+    for (stored_streams* each : {&s, &peer})
+      each->fill(late_appends, 1);
+    REQUIRE(s.log->log().active_base_index() == log_index(1));
+    s.work(60, &peer);
+    CHECK_FALSE(s.env.exists(k_first_store));
+    CHECK(s.has(s.kept));
+  }
+}
+
 std::map<std::string, std::uint64_t> holes_of(const stored_streams& s) {
-  return *actors::find_holes(s.log->streams(), s.log->reader(), s.log->log().start().next_offset);
+  return *actors::find_holes(*s.log->streams(), s.log->log().start().next_offset);
 }
 
 TEST_CASE("copy hold: requests do not renew its limit") {

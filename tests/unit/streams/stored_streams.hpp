@@ -2,6 +2,7 @@
 #pragma once
 
 #include "actors/replica/log_store.hpp"
+#include "actors/streams/read/stream_reader.hpp"
 #include "actors/streams/stream_store.hpp"
 #include "storage/sim/sim_env.hpp"
 #include "tests/support/writes.hpp"
@@ -108,8 +109,9 @@ struct stored_streams {
   }
   [[nodiscard]] bool has(const std::string& expected) const {
     std::string text;
-    for (auto got = read(0); !got.reply.frames.empty(); got = read(text.size() / 500)) {
-      for (const record_frame& frame : got.reply.frames)
+    for (auto got = read(0); got.code == errc::none && !got.as<records_reply>().frames.empty();
+         got = read(text.size() / 500)) {
+      for (const record_frame& frame : got.as<records_reply>().frames)
         text += frame.payload.text();
     }
     return text == expected;

@@ -1,4 +1,4 @@
-#include "actors/streams/stream_salvage.hpp"
+#include "actors/streams/upkeep/loss_acceptor.hpp"
 
 #include "actors/streams/stored_entry.hpp"
 #include "proto/lost_records.hpp"
@@ -58,22 +58,20 @@ entry_health examine(storage::stored_frame& frame) {
 
 }  // namespace
 
-result<stream_loss> stream_salvage::assess() {
-  auto found = files_.read_manifest();
+result<stream_loss> loss_acceptor::assess() {
+  auto found = files_.read();
   if (!found) return found.error();
-  manifest_ = *std::move(found);
-  auto state = files_.read_state(manifest_.states, true);
-  if (!state) return state.error();
-  state_ = *std::move(state);
-  saved_ = state_->applied();
+  files_.resume(*found);
+  state_ = std::move(found->state);
 
   const auto last = log_.open();
   if (!last) return last.error();
-  const auto report = storage::verify_log(files_.env(), directory_, {});
-  const auto& tables = manifest_.tables;
+  const auto report = storage::verify_log(files_.disk().env(), directory_, {});
+  const auto& tables = files_.tables();
   const bool needs_log = !tables.empty() && !tables.back()->info.cleaned;
-  log_damaged_ = !report || report->damaged() || report->next_offset < saved_.next_position ||
-                 (needs_log && *last < saved_.entry.index);
+  log_damaged_ = !report || report->damaged() ||
+                 report->next_offset < files_.saved().next_position ||
+                 (needs_log && *last < files_.saved().entry.index);
   if (auto applied = apply_rest(*last); !applied) return applied.error();
   if (state_->applied().entry.index == log_index{} && *last != log_index{})
     return error{errc::corruption,
@@ -81,7 +79,7 @@ result<stream_loss> stream_salvage::assess() {
 
   for (const auto& table : tables) {
     if (!table->info.cleaned && !log_damaged_) continue;
-    const auto lost = salvage(*table, nullptr);
+    const auto lost = keep_all(*table, nullptr);
     if (!lost) return lost.error();
     if (*lost) damaged_files_.insert(table->info.number);
   }
@@ -92,7 +90,7 @@ result<stream_loss> stream_salvage::assess() {
   return loss_;
 }
 
-status stream_salvage::apply_rest(log_index last) {
+status loss_acceptor::apply_rest(log_index last) {
   for (applied_entry out; state_->applied().entry.index < last;) {
     auto found = log_.frame(state_->applied().entry.index.next());
     if (!found) return found.error();
@@ -111,7 +109,7 @@ status stream_salvage::apply_rest(log_index last) {
   return {};
 }
 
-status stream_salvage::note_dropped(log_index last) {
+status loss_acceptor::note_dropped(log_index last) {
   const applied_point at = state_->applied();
   if (!log_damaged_ || at.entry.index >= last) return {};
   loss_.cut = at;
@@ -132,13 +130,13 @@ status stream_salvage::note_dropped(log_index last) {
   return {};
 }
 
-result<bool> stream_salvage::salvage(const storage::run_file& table, cleaned_writer* to) {
+result<bool> loss_acceptor::keep_all(const storage::run_file& table, rewriter* to) {
   if (table.info.end <= state_->dead_below().value()) return false;
-  const auto runs = storage::salvage_runs(files_.env(), table);
+  const auto runs = storage::recover_runs(files_.disk().env(), table);
   if (!runs) return runs.error();
   storage::file_remains own;
-  if (auto opened = own.open(files_.env(), table.path); !opened) return opened.error();
-  if (table.info.compressed()) return salvage_compressed(table, *runs, to);
+  if (auto opened = own.open(files_.disk().env(), table.path); !opened) return opened.error();
+  if (table.info.compressed()) return keep_compressed(table, *runs, to);
   bool lost = false;
   for (const storage::run& r : *runs) {
     const result<byte_span> bytes =
@@ -149,9 +147,8 @@ result<bool> stream_salvage::salvage(const storage::run_file& table, cleaned_wri
   return lost;
 }
 
-result<bool> stream_salvage::salvage_compressed(const storage::run_file& table,
-                                                std::span<const storage::run> runs,
-                                                cleaned_writer* to) {
+result<bool> loss_acceptor::keep_compressed(const storage::run_file& table,
+                                            std::span<const storage::run> runs, rewriter* to) {
   constexpr std::size_t k_runs_at_once = 256;
   bool lost = false;
   while (!runs.empty()) {
@@ -169,9 +166,9 @@ result<bool> stream_salvage::salvage_compressed(const storage::run_file& table,
   return lost;
 }
 
-bool stream_salvage::keep(storage::run r, byte_span found, cleaned_writer* to) {
-  const auto floor = state_->floor_if_live(r);
-  if (!floor || r.position < manifest_.local_from) return false;
+bool loss_acceptor::keep(storage::run r, byte_span found, rewriter* to) {
+  const live_range live = liveness(*state_).of(r);
+  if (!live || r.position < files_.content().local_from) return false;
   if (found.size() == r.size && checksum32(found) == r.checksum) {
     if (to != nullptr) to->add(r, as_text(found));
     return false;
@@ -181,9 +178,8 @@ bool stream_salvage::keep(storage::run r, byte_span found, cleaned_writer* to) {
     loss_.events.push_back(r.position);
   } else if (to == nullptr) {
     auto& ranges = loss_.records[s->name];
-    const std::uint64_t first = std::max(r.offset + r.cut, floor->offset);
-    if (ranges.empty() || ranges.back().end != first) ranges.push_back({first, first});
-    ranges.back().end = r.offset + r.count;
+    if (ranges.empty() || ranges.back().end != live.first) ranges.push_back({live.first});
+    ranges.back().end = live.end;
   } else if (s != nullptr) {
     const std::string bytes = proto::lost_records(r.count - r.cut);
     // The run ends at the same byte of its stream, so it expires when it would have.
@@ -195,16 +191,15 @@ bool stream_salvage::keep(storage::run r, byte_span found, cleaned_writer* to) {
   return true;
 }
 
-status stream_salvage::accept(const shared_bytes& configuration) {
-  if (auto made = files_.env().make_directories(files_.directory()); !made) return made;
+status loss_acceptor::accept(const shared_bytes& configuration) {
+  if (auto made = files_.disk().env().make_directories(files_.disk().directory()); !made)
+    return made;
   if (loss_.cut) {  // its positions will be used again
-    manifest_.erased = {};
-    manifest_.all_erased_to = {};
-    manifest_.erasure_lags_at = {};
-    if (auto written = files_.write_manifest(manifest_); !written) return written;
+    files_.apply({.erased = erased_point{}, .all_erased = cluster_erasure{}});
+    if (auto written = files_.commit(); !written) return written;
   }
-  for (std::size_t i = 0; i < manifest_.tables.size(); ++i) {
-    const storage::run_file_info& info = manifest_.tables[i]->info;
+  for (std::size_t i = 0; i < files_.tables().size(); ++i) {
+    const storage::run_file_info& info = files_.tables()[i]->info;
     if (info.cleaned ? !damaged_files_.contains(info.number) : !log_damaged_) continue;
     if (auto replaced = replace_table(i); !replaced) return replaced;
   }
@@ -220,36 +215,41 @@ status stream_salvage::accept(const shared_bytes& configuration) {
 }
 
 // Frees what it has replaced at once, so that little free space is enough.
-status stream_salvage::replace_table(std::size_t i) {
-  const auto old = manifest_.tables[i];
-  cleaned_writer to(files_, ++manifest_.last_number, old->begin, old->info.compressed());
-  if (const auto copied = salvage(*old, &to); !copied) return copied.error();
+status loss_acceptor::replace_table(std::size_t i) {
+  auto old = files_.tables()[i];
+  rewriter to(files_.disk(), files_.new_number(), old->begin, old->info.compressed());
+  if (const auto copied = keep_all(*old, &to); !copied) return copied.error();
   const auto made = to.finish(old->info.end);
   if (!made) return made.error();
-  manifest_.tables[i] = *made;
-  if (auto written = files_.write_manifest(manifest_); !written) return written;
-  if (auto removed = files_.remove(old->path); !removed || old->info.cleaned) return removed;
-  const auto runs = storage::salvage_runs(files_.env(), **made);
+  const std::string old_path = old->path;
+  const bool was_cleaned = old->info.cleaned;
+  files_.apply({.removed = {std::move(old)}, .added = {*made}});
+  if (auto written = files_.commit(); !written) return written;
+  files_.remove_obsolete();
+  if (files_.has_obsolete()) return error{errc::io_error, "cannot remove " + old_path};
+  if (was_cleaned) return {};
+  const auto runs = storage::recover_runs(files_.disk().env(), **made);
   if (!runs) return runs.error();
   return runs->empty() ? status() : log_.remove_before(log_index(runs->back().index));
 }
 
-status stream_salvage::write_checkpoint() {
+status loss_acceptor::write_checkpoint() {
   const applied_point at = state_->applied();
-  if (at.entry == saved_.entry) return {};
-  if (at.next_position > saved_.next_position) {
-    cleaned_writer to(files_, ++manifest_.last_number, saved_.next_position.value());
+  if (at.entry == files_.saved().entry) return {};
+  file_edit edit{.replaces_states = true, .saved = at};
+  if (at.next_position > files_.saved().next_position) {
+    rewriter to(files_.disk(), files_.new_number(), files_.saved().next_position.value());
     for (const auto& [r, bytes] : unsaved_)
       keep(r, bytes.span(), &to);
     const auto made = to.finish(at.next_position.value());
     if (!made) return made.error();
-    manifest_.tables.push_back(*made);
+    edit.added = {*made};
   }
-  state_file_info state{++manifest_.last_number, 0, at.entry.index};
-  if (auto written = files_.write_state(state, state_->take_changes(true)); !written)
+  edit.state = {files_.new_number(), 0, at.entry.index};
+  if (auto written = files_.disk().write_state(*edit.state, state_->take_changes(true)); !written)
     return written;
-  manifest_.states = {state};
-  return files_.write_manifest(manifest_);
+  files_.apply(edit);
+  return files_.commit();
 }
 
 }  // namespace cairn::actors

@@ -4,7 +4,8 @@
 #pragma once
 
 #include "actors/state/stream_state.hpp"
-#include "actors/streams/files/stream_files.hpp"
+#include "actors/streams/files/file_set.hpp"
+#include "actors/streams/live/rewriter.hpp"
 #include "storage/log/log_remains.hpp"
 
 namespace cairn::actors {
@@ -27,9 +28,9 @@ struct stream_loss {
 };
 
 /// Only for the only member of a cluster. The log must not be open. Owner: one thread.
-class stream_salvage {
+class loss_acceptor {
 public:
-  stream_salvage(storage::env& env, const std::string& log_directory, std::uint64_t log_id)
+  loss_acceptor(storage::env& env, const std::string& log_directory, std::uint64_t log_id)
       : files_(env, log_directory), directory_(log_directory), log_(env, log_directory, log_id) {}
 
   /// Reads everything, and says what accept() would give up. Call it once. corruption: the
@@ -37,27 +38,24 @@ public:
   [[nodiscard]] result<stream_loss> assess();
 
   /// Durable on return. After a failure or a crash nothing more is lost, but the node may not start
-  /// until another salvage is done. `configuration`: the members. disk_full, io_error.
+  /// until this is done again. `configuration`: the members. disk_full, io_error.
   [[nodiscard]] status accept(const shared_bytes& configuration);
 
 private:
   [[nodiscard]] status apply_rest(log_index last);
   [[nodiscard]] status note_dropped(log_index last);
   /// Passes the live runs to keep(). True if any is lost.
-  [[nodiscard]] result<bool> salvage(const storage::run_file& table, cleaned_writer* to);
-  [[nodiscard]] result<bool> salvage_compressed(const storage::run_file& table,
-                                                std::span<const storage::run> runs,
-                                                cleaned_writer* to);
+  [[nodiscard]] result<bool> keep_all(const storage::run_file& table, rewriter* to);
+  [[nodiscard]] result<bool> keep_compressed(const storage::run_file& table,
+                                             std::span<const storage::run> runs, rewriter* to);
   /// Without `to`, it only notes a loss. True if the run is lost.
-  bool keep(storage::run r, byte_span found, cleaned_writer* to);
+  bool keep(storage::run r, byte_span found, rewriter* to);
   [[nodiscard]] status replace_table(std::size_t i);
   [[nodiscard]] status write_checkpoint();
 
-  const stream_files files_;
+  file_set files_;
   const std::string directory_;
   storage::log_remains log_;
-  manifest manifest_;
-  applied_point saved_;
   std::unique_ptr<stream_state> state_;  // includes the entries after the checkpoint
   std::vector<std::pair<storage::run, shared_bytes>> unsaved_;  // their runs; no bytes: lost
   std::set<std::uint64_t> damaged_files_;

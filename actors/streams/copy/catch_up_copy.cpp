@@ -1,0 +1,186 @@
+#include "actors/streams/copy/catch_up_copy.hpp"
+
+#include "actors/streams/files/byte_origin.hpp"
+
+namespace cairn::actors {
+
+void catch_up_copy::begin(const copy_wanted& wanted, copy_receiver* running) {
+  offered_ = std::max(offered_, wanted.index);
+  done_to_.reset();
+  store_.out.copied = copy_ended{wanted.index, false};  // the leader will offer it again
+  if (room_.asks(wanted.from)) return;
+  if (running != nullptr) running->stop();
+  room_.want(raft::k_nobody);
+  if (const raft::log_position applied = store_.applied().entry; applied.index >= wanted.index) {
+    // Entries have arrived after all, or else an earlier copy was complete.
+    if (applied != files_.saved().entry || files_.cleaned_count() < files_.tables().size()) return;
+    done_to_ = wanted.index;
+  }
+  store_.out.copied.reset();
+  if (done_to_) return;
+  const auto exists = [this](const auto& file) {
+    return file->info.file_bytes == 0 || store_.env.open(file->path, storage::open_mode::read).ok();
+  };
+  const bool resumes = !copied_.empty() && copied_[0]->begin == files_.cleaned_end() &&
+                       std::ranges::all_of(copied_, exists);
+  drop_copied(resumes ? wanted.end.value() : 0);
+  wanted_ = wanted;
+  needed_bytes_ = 0;
+  origin_ = files_.content().copied_origin;
+  replaces_all_ = false;
+  state_ = {files_.new_number(), 0, wanted.index};
+  start({wanted.from}, {.from = copied_end(), .end = wanted.end.value(), .sizes = true});
+}
+
+void catch_up_copy::stop() {
+  copy_receiver::stop();
+  state_writer_.reset();
+  if (const state_file_info unused = std::exchange(state_, {}); unused.number != 0)
+    static_cast<void>(store_.env.remove(files_.disk().path(unused.name())));
+}
+
+void catch_up_copy::report() {
+  CAIRN_CHECK(files_.is_committed(), "the log would be reset before the copy is durable");
+  if (done_to_) store_.out.copied = copy_ended{*std::exchange(done_to_, {}), true};
+}
+
+void catch_up_copy::drop_copied(std::uint64_t position) {
+  run_files kept = copied_;
+  if (std::erase_if(kept, [position](const auto& file) { return file->info.end > position; }) > 0)
+    files_.apply({.copied = std::move(kept)});
+}
+
+void catch_up_copy::drop_overtaken() {
+  if (!is_running() && copied_end() <= store_.applied().next_position.value()) drop_copied();
+}
+
+void catch_up_copy::give_up() {
+  stop();
+  room_.stop();
+  drop_copied();
+  offered_ = {};
+  if (!why_behind().empty()) files_.apply({.forgets_whole_at = true});
+}
+
+std::string catch_up_copy::why_behind() const {
+  if (is_needed() && !trouble_.empty()) return trouble_;
+  if (is_needed()) return "this node is far behind, and is copying the streams from the leader";
+  const log_index applied = store_.applied().entry.index;
+  if (applied >= files_.content().whole_at) return {};
+  return fmt::format(
+      "this node is still catching up, and may lack records: it has applied entry {} of {}",
+      applied.value(), files_.content().whole_at.value());
+}
+
+std::uint64_t catch_up_copy::copied_end() const {
+  if (!copied_.empty()) return copied_.back()->info.end;
+  return replaces_all_ ? 0 : files_.cleaned_end();
+}
+
+// The copy brings the sender's state, so it keeps no file that counts from another origin. True if
+// it must start at another position.
+bool catch_up_copy::follow_origin(std::uint64_t origin) {
+  if (origin == 0) return false;
+  const std::uint64_t before = copied_end();
+  replaces_all_ = origin != byte_origin(*store_.streams);
+  if (std::exchange(origin_, origin) != origin ||
+      (replaces_all_ && !copied_.empty() && copied_[0]->begin != 0))
+    drop_copied();
+  return copied_end() != before;
+}
+
+status catch_up_copy::take_size(const wire::copy_answer& answer) {
+  if (answer.piece.empty()) {  // an older program sends the records instead
+    if (follow_origin(answer.origin)) {
+      needed_bytes_ = 0;
+      ask(copied_end());
+      return {};
+    }
+    const auto complete = take_sizes(answer);
+    if (!complete) return complete.error();
+    needed_bytes_ += answer.end + answer.other_bytes - std::min(answer.saved_bytes, answer.end);
+    if (const std::uint64_t room = store_.space().room_bytes; needed_bytes_ > room)
+      return error{errc::disk_full,
+                   fmt::format("the copy needs at least {} bytes, and the disk has room for {}",
+                               needed_bytes_, room)};
+    if (!*complete) return {};
+  }
+  store_.tell(stream_event::kind::copying,
+              fmt::format("this node is too far behind for the leader's log; copying the streams "
+                          "up to position {}",
+                          request_.end));
+  trouble_.clear();
+  request_ = {.state = wanted_.index, .end = request_.end};
+  state_writer_ =
+      std::make_unique<storage::block_writer>(store_.env, files_.disk().path(state_.name()));
+  ask(0);
+  return {};
+}
+
+status catch_up_copy::take_state(const wire::copy_answer& answer) {
+  if (request_.from == 0) state_.bytes = answer.end;
+  if (answer.end != state_.bytes)
+    return error{errc::unavailable, "the leader has a newer checkpoint"};
+  if (answer.piece.empty() || answer.next != request_.from + answer.piece.size())
+    return k_bad_piece;
+  state_writer_->add_bytes(answer.piece.text());
+  ask(answer.next);
+  if (answer.next < answer.end) return {};
+  if (auto written = std::exchange(state_writer_, {})->finish(); !written) return written;
+  request_.state = {};
+  ask(copied_end());
+  return request_.from < request_.end ? status() : finish();
+}
+
+status catch_up_copy::take(const wire::copy_answer& answer) {
+  if (request_.sizes) return take_size(answer);
+  if (state_writer_) return take_state(answer);
+  const auto runs = take_runs(answer, nullptr);
+  if (!runs) return runs.error();
+  for (const live_run& r : *runs)
+    writer_->add(r, r.bytes.text());
+  ask(answer.next);
+  const bool complete = answer.next == request_.end;
+  if (!complete && writer_->plain_bytes() < store_.file_bytes_max()) return {};
+  const auto made = std::exchange(writer_, {})->finish(answer.next);
+  if (!made) return made.error();
+  file_edit edit{.copied = copied_, .whole_at = whole_at_, .copied_origin = origin_};
+  edit.copied->push_back(*made);
+  files_.apply(edit);
+  return complete ? finish() : status();
+}
+
+// The copy is committed, so readers may see it at once, although the log is still behind.
+status catch_up_copy::finish() {
+  auto state = files_.disk().read_state({&state_, 1});
+  if (!state) return state.error();
+  const applied_point at = (*state)->applied();
+  if (at.next_position != wanted_.end) return k_bad_piece;
+  const auto old = std::span(files_.tables()).subspan(replaces_all_ ? 0 : files_.cleaned_count());
+  const file_edit edit{run_files(old.begin(), old.end()), copied_, state_, true, at, run_files{}};
+  const auto next = files_.after(edit);
+  if (!next && at.entry.index >= store_.applied().entry.index) return next.error();
+  if (!next || !store_.streams->replace(*std::move(state), next->tables))
+    return error{errc::unavailable, "this node has caught up and no longer needs the copy"};
+  files_.apply(edit);
+  state_ = {};
+  stop();
+  replaced_();
+  done_to_ = at.entry.index;
+  store_.tell(stream_event::kind::copied,
+              fmt::format("copied the streams up to position {}", at.next_position.value()));
+  return {};
+}
+
+void catch_up_copy::failed(const error& why, bool) {
+  store_.out.copied = copy_ended{wanted_.index, false};
+  trouble_ = "cannot copy the streams from the leader: " + why.detail;
+  if (why.code == errc::disk_full) {
+    trouble_ += ". If this lasts, add disk space, or delete or trim streams";
+    drop_copied();
+    room_.want(wanted_.from);
+  }
+  store_.tell(stream_event::kind::trouble, trouble_);
+}
+
+}  // namespace cairn::actors

@@ -1,0 +1,114 @@
+#include "actors/streams/copy/copy_receiver.hpp"
+
+#include "actors/streams/files/byte_origin.hpp"
+
+namespace cairn::actors {
+namespace {
+
+/// Makes another member's runs count like those of `own`, which has the same positions. Blocks on
+/// the disk. unavailable: `own` lacks them. Errors of run_table::find().
+status count_bytes_like(const storage::run_table& own, std::span<live_run> runs) {
+  const auto first = std::ranges::find(runs, k_first_stream_id, &storage::run::stream);
+  if (first == runs.end()) return {};
+  // The cleaner cuts runs at the front, so compare their ends.
+  const std::uint64_t end = first->offset + first->count;
+  std::vector<storage::run> same;
+  if (auto found = own.find(k_first_stream_id, {.offset = end - 1}, 1, false, same); !found)
+    return found;
+  if (same.empty() || same[0].offset + same[0].count != end)
+    return error{errc::unavailable, "a member has records that this node has cleaned"};
+  // May wrap around.
+  const std::uint64_t shift =
+      same[0].bytes_before + same[0].size - first->bytes_before - first->size;
+  for (storage::run& r : runs) {
+    if (r.stream == k_first_stream_id) r.bytes_before += shift;
+  }
+  return {};
+}
+
+}  // namespace
+
+void copy_receiver::start(std::vector<raft::node_id> sources, const wire::copy_request& first) {
+  CAIRN_CHECK(!is_running() && !writer_ && !sources.empty(), "a copy cannot start");
+  sources_ = std::move(sources);
+  request_ = first;
+  whole_at_ = {};
+  was_silent_ = false;
+  ask(first.from);
+}
+
+void copy_receiver::stop() {
+  sources_.clear();
+  writer_.reset();
+}
+
+void copy_receiver::ask(std::uint64_t from, std::uint64_t at_ns) {
+  request_.id = ++store_.last_request;
+  request_.from = from;
+  attempts_ = 0;
+  again_ns_ = at_ns;
+}
+
+void copy_receiver::drive() {
+  constexpr std::uint64_t k_first_timeout_ns = 500'000'000;  // doubles with each attempt
+  CAIRN_CHECK(is_running(), "no request is open");
+  if (store_.now_ns() < again_ns_) return;
+  if (attempts_ == attempts_max_) {
+    was_silent_ = true;
+    fail({errc::unavailable, "the member does not answer"});
+    if (!is_running()) return;
+  }
+  again_ns_ = store_.now_ns() + (k_first_timeout_ns << attempts_++);
+  store_.out.messages.emplace_back(sources_.back(), wire::encode_copy(request_));
+}
+
+void copy_receiver::receive(raft::node_id from, const wire::copy_answer& answer) {
+  if (!asks(from) || answer.id != request_.id) return;
+  store_.counts.copied_bytes += answer.piece.size();
+  const bool lacks_some = request_.state == log_index{} && request_.from < answer.local_from;
+  if (lacks_some && packs_.must_keep_below(answer.local_from))
+    return fail({errc::unavailable,
+                 "catching up would delete local records that this node cannot find in its "
+                 "--history-target. Check its target and credentials"});
+  if (!answer.refusal.empty()) return fail({errc::corruption, answer.refusal});
+  // Only what is stored from this answer on lacks those records.
+  if (lacks_some && !request_.sizes) packs_.let_go_below(answer.local_from, answer.applied);
+  if (const status taken = store_.writable ? take(answer) : store_.writable; !taken)
+    fail(taken.error());
+  CAIRN_CHECK(!is_running() || request_.id != answer.id, "a copy has asked for nothing new");
+}
+
+void copy_receiver::fail(const error& why) {
+  CAIRN_CHECK(is_running(), "a copy has failed after its end");
+  store_.fence_if(why);
+  sources_.pop_back();
+  if (is_running()) return ask(request_.from);
+  failed(why, was_silent_);
+  stop();
+}
+
+result<bool> copy_receiver::take_sizes(const wire::copy_answer& answer) {
+  if (answer.next == request_.end) return true;
+  if (answer.next <= request_.from || answer.next > request_.end)
+    return error{errc::corruption, "a member has sent wrong sizes"};
+  ask(answer.next);
+  return false;
+}
+
+result<std::vector<live_run>> copy_receiver::take_runs(const wire::copy_answer& answer,
+                                                       const storage::run_file* own) {
+  auto runs = runs_in(request_, answer);
+  if (!runs) return runs;
+  if (own != nullptr && answer.origin != 0 && answer.origin != byte_origin(*store_.streams)) {
+    if (auto counted = count_bytes_like(*own, *runs); !counted)
+      return error{errc::unavailable, counted.error().detail};
+  }
+  whole_at_ = std::max(whole_at_, answer.applied);
+  // Otherwise the records might not fit where they did before, or where the sender has them.
+  const bool shrink = answer.compressed || (own != nullptr && own->info.compressed());
+  if (!writer_)
+    writer_ = std::make_unique<rewriter>(files_.disk(), files_.new_number(), request_.from, shrink);
+  return runs;
+}
+
+}  // namespace cairn::actors

@@ -1,0 +1,125 @@
+#include "actors/streams/copy/copy_sender.hpp"
+
+#include "actors/streams/files/byte_origin.hpp"
+#include "actors/streams/upkeep/rewrite_choice.hpp"
+
+namespace cairn::actors {
+namespace {
+
+constexpr std::uint64_t k_piece_bytes = k_mib_bytes;
+constexpr int k_steps_per_answer = 64;
+constexpr std::uint64_t k_compact_row_bytes_min = 2;
+
+// Serves the state files up to that checkpoint, newest first, as one byte sequence.
+status serve_state(const file_set& files, scrubber& scrubs, const wire::copy_request& request,
+                   wire::copy_answer& answer) {
+  const auto& all = files.content().states;
+  auto state = std::ranges::find(all.rbegin(), all.rend(), request.state, &state_file_info::index);
+  std::string piece;
+  answer.next = request.from;
+  for (; state != all.rend(); answer.end += (state++)->bytes) {
+    storage::block_reader file(files.disk().env(), files.disk().path(state->name()));
+    while (piece.size() < k_piece_bytes && answer.next < answer.end + state->bytes) {
+      const auto block = file.block(answer.next - answer.end, state->bytes);
+      if (!block) {
+        scrubs.after_read(files.disk().check_rows({&*state, 1}));  // the request may be wrong
+        return block.error();
+      }
+      storage::put_block(piece, block->text());
+      answer.next = request.from + piece.size();
+    }
+  }
+  if (piece.empty()) return error{errc::not_found, "the leader has a newer checkpoint"};
+  answer.piece = shared_bytes::from(std::move(piece));
+  return {};
+}
+
+status serve_sizes(live_scan& scan, wire::copy_answer& answer) {
+  live_totals before;
+  for (int i = 0; i < k_steps_per_answer && scan.next(); ++i, before = scan.totals()) {
+    const bool compressed = scan.file() != nullptr && scan.file()->info.compressed();
+    answer.end = scan.totals().live_bytes();
+    answer.other_bytes +=
+        (compressed ? k_compact_row_bytes_min : k_row_bytes_min) * scan.runs().size();
+    if (!compressed) continue;
+    // As if the dead records had not shrunk at all.
+    const storage::run_file_info& info = scan.file()->info;
+    const double share =
+        static_cast<double>(info.compressed_bytes) / static_cast<double>(info.run_bytes);
+    const auto all_bytes = static_cast<double>(scan.totals().stored_bytes - before.stored_bytes);
+    const auto saved = static_cast<std::uint64_t>((1 - std::min(share, 1.0)) * all_bytes);
+    answer.saved_bytes += std::min(saved, answer.end - before.live_bytes());
+  }
+  return scan.outcome();
+}
+
+status serve_runs(live_scan& scan, wire::copy_answer& answer) {
+  std::vector<storage::run> runs;
+  std::string records;
+  int steps = 0;
+  for (; steps < k_steps_per_answer && records.size() < k_piece_bytes; ++steps) {
+    if (!scan.next(k_piece_bytes - records.size())) break;
+    runs.insert(runs.end(), scan.runs().begin(), scan.runs().end());
+    for (const live_run& r : scan.runs())
+      records += r.bytes.text();
+    answer.compressed |= scan.file() != nullptr && scan.file()->info.compressed();
+  }
+  if (steps == 0 && !scan.outcome()) return scan.outcome();
+  std::string rows;
+  storage::encode_runs(rows, runs);
+  std::string piece;
+  put_fixed(piece, checksum64(as_byte_span(rows), scan.position()));
+  put_text(piece, rows);
+  answer.piece = shared_bytes::from(std::move(piece += records));
+  return {};
+}
+
+}  // namespace
+
+served_copy serve_copy(const store_context& store, scrubber& scrubs,
+                       const wire::copy_request& request) {
+  served_copy out{{request.id}};
+  wire::copy_answer& answer = out.answer;
+  status served = error{errc::unavailable, "another member is still catching up"};
+  if (request.state != log_index{}) {
+    served = serve_state(store.files, scrubs, request, answer);
+  } else if (request.end <= store.applied().next_position.value()) {
+    live_scan scan = store.scan(request.from, request.end);
+    served = request.sizes ? serve_sizes(scan, answer) : serve_runs(scan, answer);
+    answer.next = scan.position();
+    if (!served) out.unreadable = record_offset(answer.next);
+    if (request.sizes && answer.next == request.end)
+      answer.other_bytes += store.files.state_bytes();
+  }
+  if (!served) answer.refusal = served.error().detail;
+  answer.applied = std::max(store.files.content().whole_at, store.applied().entry.index);
+  answer.origin = byte_origin(*store.streams);
+  answer.local_from = store.files.content().local_from;
+  return out;
+}
+
+result<std::vector<live_run>> runs_in(const wire::copy_request& request,
+                                      const wire::copy_answer& answer) {
+  varint_reader piece(answer.piece.text());
+  const auto checksum = piece.fixed<std::uint64_t>();
+  const std::string_view text = piece.text();
+  std::vector<storage::run> rows;
+  std::uint64_t position = request.from;
+  if (checksum != checksum64(as_byte_span(text), answer.next) ||
+      !storage::decode_runs(text, rows) || answer.next <= position || answer.next > request.end)
+    return k_bad_piece;
+  std::vector<live_run> runs;
+  for (const storage::run& r : rows) {
+    const std::size_t at = answer.piece.size() - piece.rest().size();
+    const bool fits = r.position >= position && r.position < answer.next &&
+                      (r.previous <= r.position || r.stream == storage::k_event_stream) &&
+                      r.count > r.cut && r.count <= answer.next - r.position;
+    if (!fits || checksum32(as_byte_span(piece.bytes(r.size))) != r.checksum || !piece.ok())
+      return k_bad_piece;
+    runs.push_back({r, {}, false, answer.piece.slice(at, r.size)});
+    position = r.position + r.count;
+  }
+  return runs;
+}
+
+}  // namespace cairn::actors

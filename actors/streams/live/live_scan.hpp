@@ -1,0 +1,87 @@
+// The one iterator over live runs: in the log, in cleaned segments, or in a pack.
+//
+//   while (scan.next()) use(scan.runs());
+//   return scan.outcome();
+#pragma once
+
+#include "actors/streams/files/pack_reader.hpp"
+#include "actors/streams/live/liveness.hpp"
+#include "storage/log/log_reader.hpp"
+
+namespace cairn::actors {
+
+struct live_run : storage::run {
+  live_range range;
+  bool spared = false;   ///< the cluster's retention does not count it
+  shared_bytes bytes{};  ///< if asked for; the run is then cut to `range`, and has a checksum
+};
+
+/// Sums over the steps so far. The bytes of a run that is partly dead are estimates.
+struct live_totals {
+  struct part {
+    std::uint64_t bytes = 0;  ///< 0 only without runs
+    std::uint64_t runs = 0;
+  };
+  part spared{};
+  part unspared{};
+  std::uint64_t stored_bytes = 0;  ///< with the dead records
+  bool can_expire = false;         ///< see liveness
+
+  [[nodiscard]] std::uint64_t live_bytes() const { return spared.bytes + unspared.bytes; }
+  [[nodiscard]] std::uint64_t dead_bytes() const { return stored_bytes - live_bytes(); }
+};
+
+/// Owner: one thread, which waits for the disk or the bucket. Its arguments must outlive it.
+///
+/// Invariant: it has yielded, in order and once, each run below position() that is still live.
+/// Entries may be applied and files replaced between steps, so some may have died since.
+class live_scan {
+public:
+  /// This node's positions [from, end), without those below run_tables::local_from. `log` is needed
+  /// only for bytes. @pre they are applied.
+  live_scan(const applied_streams& streams, std::uint64_t from, std::uint64_t end,
+            const storage::log_reader* log = nullptr)
+      : streams_(streams), log_(log), next_(from), end_(end) {}
+  /// A pack, without the runs that end before `from`. Tells `packs` of each use.
+  live_scan(const applied_streams& streams, pack_reader& packs, const v1::PackRow& pack,
+            std::uint64_t from = 0);
+
+  /// Other runs count as dead, and are not read. It is asked in order, under the state's lock.
+  void keep_only(std::function<bool(const storage::run&)> wanted) { wanted_ = std::move(wanted); }
+  /// Takes some runs of one table, with about `bytes_max` of their bytes (0: without bytes). They
+  /// may all be dead. False: the scan has ended or failed.
+  [[nodiscard]] bool next(std::uint64_t bytes_max = 0);
+  /// Takes all steps that are left, for totals().
+  [[nodiscard]] status finish(std::uint64_t bytes_max = 0);
+  /// Errors of run_file and log_reader. The runs before the damage were yielded first.
+  [[nodiscard]] const status& outcome() const { return outcome_; }
+  /// Where the next step starts, or the failed one did.
+  [[nodiscard]] std::uint64_t position() const { return next_; }
+  [[nodiscard]] const live_totals& totals() const { return totals_; }
+
+  // Of the last step.
+  [[nodiscard]] std::span<const live_run> runs() const { return runs_; }
+  [[nodiscard]] std::span<const storage::run> runs_with_dead() const { return rows_; }
+  /// The cleaned segment or pack that has the records. Null: the log does.
+  [[nodiscard]] const storage::run_file* file() const { return file_.get(); }
+
+private:
+  // Each may lower `end`, the end of the step.
+  [[nodiscard]] status find_rows(std::uint64_t& end);
+  void choose_live(std::uint64_t bytes_max, std::uint64_t& end);
+  [[nodiscard]] status read_bytes(std::uint64_t& end);
+
+  const applied_streams& streams_;
+  const storage::log_reader* log_ = nullptr;
+  pack_reader* packs_ = nullptr;  // set: file_ is the pack
+  std::shared_ptr<storage::run_file> file_;
+  std::uint64_t next_;
+  std::uint64_t end_;
+  std::function<bool(const storage::run&)> wanted_;
+  std::vector<storage::run> rows_;
+  std::vector<live_run> runs_;
+  live_totals totals_;
+  status outcome_;
+};
+
+}  // namespace cairn::actors

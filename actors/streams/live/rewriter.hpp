@@ -1,0 +1,51 @@
+// Writes runs with their records to a new file: a cleaned segment, or a pack. A pack has the format
+// of a compressed segment, with its token in place of the file's number.
+#pragma once
+
+#include "actors/streams/files/stream_files.hpp"
+#include "actors/streams/live/live_scan.hpp"
+#include "storage/runs/compressed_records.hpp"
+
+namespace cairn::actors {
+
+/// Owner: one thread. An unfinished file is removed. Without runs, there is none.
+///
+/// Invariant: the runs lie within the file's positions, in order and without overlap.
+class rewriter {
+public:
+  /// A cleaned segment. `compress` needs proto::k_cluster_version_history.
+  rewriter(const stream_files& files, std::uint64_t number, std::uint64_t begin,
+           bool compress = false);
+  /// A pack. It is built in memory, because the disk may be full.
+  rewriter(std::uint64_t token, std::uint64_t begin);
+
+  void add(const storage::run& r, std::string_view bytes);
+  /// Adds the rest of a scan, and returns its outcome.
+  [[nodiscard]] status add(live_scan& scan, std::uint64_t step_bytes = k_mib_bytes);
+  /// Including the memory for its runs.
+  [[nodiscard]] std::uint64_t size_bytes() const {
+    return to_.size_bytes() + (compressor_ ? compressor_->unwritten_bytes() : 0) +
+           runs_.size() * sizeof(storage::run);
+  }
+  /// The same without compression.
+  [[nodiscard]] std::uint64_t plain_bytes() const {
+    return record_bytes_ + runs_.size() * sizeof(storage::run);
+  }
+
+  /// Ends a segment at position `end`. Durable on return. disk_full, io_error.
+  [[nodiscard]] result<std::shared_ptr<storage::run_file>> finish(std::uint64_t end);
+  /// Ends a pack where `row` does, adds its sizes and times to `row`, and returns its bytes.
+  [[nodiscard]] std::string finish(v1::PackRow& row);
+
+private:
+  void end_records(std::uint64_t end);
+
+  const stream_files* files_ = nullptr;  // null: a pack
+  storage::run_file_info info_;          // `end` follows the last run
+  storage::block_writer to_;
+  std::optional<storage::record_compressor> compressor_;  // writes to to_
+  std::vector<storage::run> runs_;
+  std::uint64_t record_bytes_ = 0;
+};
+
+}  // namespace cairn::actors

@@ -1,0 +1,35 @@
+// How much time and space background work may take, on the disk and in the bucket.
+#pragma once
+
+#include <cstdint>
+
+namespace cairn::actors {
+
+inline constexpr std::uint64_t k_never_ns = UINT64_MAX;
+/// How often work that waits for nothing in particular looks again.
+inline constexpr std::uint64_t k_look_again_ns = 1'000'000'000;
+inline constexpr std::uint64_t k_rest_ns_max = 5 * k_look_again_ns;
+
+/// How many times as long as it took a step is followed by rest.
+enum class pace : std::uint8_t {
+  none = 0,
+  reclaim = 4,   ///< mostly waits for the disk
+  compress = 9,  ///< keeps a core busy
+  search = 20,   ///< may gain nothing
+};
+
+[[nodiscard]] constexpr std::uint64_t rest_after(pace step, std::uint64_t took_ns) {
+  return static_cast<std::uint64_t>(step) * took_ns;
+}
+
+/// Keeps files below 1 / (1 - 0.3) = 1.43 times their live records.
+[[nodiscard]] constexpr bool worth_rewriting(std::uint64_t dead_bytes, std::uint64_t all_bytes) {
+  return 10 * dead_bytes >= 3 * all_bytes;
+}
+
+struct disk_space {
+  std::uint64_t room_bytes = UINT64_MAX;  ///< for new files, with some left for the manifest
+  bool is_short = false;                  ///< the reserve is in use
+};
+
+}  // namespace cairn::actors

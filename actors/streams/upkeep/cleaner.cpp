@@ -1,0 +1,134 @@
+#include "actors/streams/upkeep/cleaner.hpp"
+
+#include "actors/streams/live/rewriter.hpp"
+#include "proto/cluster_version.hpp"
+
+namespace cairn::actors {
+namespace {
+
+// Where the segment with this position ends. None while it is the active one.
+std::optional<std::uint64_t> end_of_segment(const storage::log_reader& log, record_offset at) {
+  const auto edge = log.edge_after(log.segment_start(at));
+  return edge ? std::optional(edge->offset.value()) : std::nullopt;
+}
+
+void ask_to_seal(std::optional<trim_log>& trim, const trim_log& released, log_index entry) {
+  if (!trim) trim = released;
+  trim->seal_through = std::max(trim->seal_through, entry);
+}
+
+}  // namespace
+
+result<pace> cleaner::step(bool hurries) {
+  using enum rewrite_choice::aim;
+  const std::uint64_t begun_ns = store_.now_ns();
+  const bool has_more = meter_.advance();
+  rewrite_choice choice = meter_.find_healed();
+  const table_layout now = layout();
+  if (!choice) choice = now.choose();
+  if ((!choice || choice.why == compress) && !release_waits_) log_hold.work_is_done();
+  if (choice && choice.why == free_log && keeps_log(hurries)) choice = now.choose(false);
+  if (choice && (choice.why != compress || !release_waits_)) {
+    if (auto done = rewrite(now, choice); !done) return done.error();
+    return choice.why == compress ? pace::compress : pace::reclaim;
+  }
+  if (has_more) return meter_.above_cap() ? pace::reclaim : pace::search;  // the cap waits for it
+  const std::uint64_t ended_ns = store_.now_ns();
+  due_ns_ = ended_ns + std::max(k_look_again_ns, rest_after(pace::search, ended_ns - begun_ns));
+  return pace::none;
+}
+
+table_layout cleaner::layout() const {
+  table_layout now{.in_log = files_.cleaned_count(),
+                   .space = store_.space(),
+                   .segment_bytes = store_.config.segment_bytes,
+                   .file_bytes_max = store_.file_bytes_max(),
+                   .cap_bytes = store_.settings.retention_bytes,
+                   .span_ms = store_.span_ms(),
+                   .expired_to = files_.saved().first_position.value(),
+                   .dead_to = files_.saved().dead_below.value(),
+                   .sealed_to = store_.log->active_offset().value(),
+                   .damaged_to = damaged_to_};
+  if (store_.streams->summary().rules >= proto::k_cluster_version_history)
+    now.old_ms = store_.ago(store_.config.history.compress_after_ms);
+  now.tables.reserve(files_.tables().size());
+  for (const auto& table : files_.tables())
+    now.tables.push_back(meter_.facts_of(*table));
+  return now;
+}
+
+status cleaner::rewrite(const table_layout& now, const rewrite_choice& choice) {
+  CAIRN_CHECK(choice && now.tables.size() == files_.tables().size(), "the choice is outdated");
+  if (!store_.writable) return store_.writable;
+  const auto old = std::span(files_.tables()).subspan(choice.first, choice.end - choice.first);
+  rewriter to(files_.disk(), files_.new_number(), old.front()->begin, now.compresses(choice));
+  std::uint64_t old_bytes = 0;
+  for (const auto& table : old) {
+    old_bytes += table->info.disk_bytes();
+    if (table->live_bytes == 0) continue;
+    live_scan scan = store_.scan(table->begin, table->info.end);
+    scrubber_.after_read(*table, to.add(scan));
+    if (!scan.outcome()) return error{errc::unavailable, scan.outcome().error().detail};
+  }
+  const auto made = to.finish(old.back()->info.end);
+  if (!made) return made.error();
+  const storage::run_file_info& info = (*made)->info;
+  store_.counts.rewritten_bytes += info.file_bytes;
+  store_.counts.freed_bytes += old_bytes - std::min(old_bytes, info.file_bytes);
+  if (old_bytes > 0)
+    store_.tell(stream_event::kind::cleaned,
+                fmt::format("{} positions {} to {}: kept {} of {} bytes",
+                            info.compressed() ? "compressed" : "cleaned", info.begin, info.end,
+                            info.file_bytes, old_bytes));
+  files_.apply({.removed = run_files(old.begin(), old.end()),
+                .added = {*made},
+                .whole_at = store_.applied().entry.index});
+  return files_.commit();
+}
+
+// The log drops only sealed segments, and an idle log would never seal the damaged one.
+void cleaner::clean_past(record_offset position) {
+  const std::uint64_t applied = store_.applied().next_position.value();
+  const auto end = end_of_segment(*store_.log, position);
+  if (!end) ask_to_seal(store_.out.trim, released_, store_.log->segment_start(position));
+  damaged_to_ = std::max(damaged_to_, std::min(end.value_or(applied), applied));
+}
+
+void cleaner::release_log(bool hurries) {
+  CAIRN_CHECK(files_.is_committed(), "the manifest on the disk may still need these entries");
+  if (damaged_to_ > 0) {
+    // Sealing can fail, and the damaged segment can grow until it is sealed.
+    const record_offset last(damaged_to_ - 1);
+    const auto end = end_of_segment(*store_.log, last);
+    if (!end) ask_to_seal(store_.out.trim, released_, store_.log->segment_start(last));
+    const bool in_log = store_.log->segment_start(last) != log_index{};
+    if (in_log && end && *end <= store_.applied().next_position.value()) damaged_to_ = *end;
+  }
+  const trim_log unused{std::max({record_offset(files_.cleaned_end()), files_.saved().dead_below,
+                                  store_.streams->released_early()}),
+                        files_.saved().entry.index.next()};
+  const bool grew = unused != released_ && (unused.begin.value() > 0 || files_.cleaned_count() > 0);
+  release_waits_ = grew && keeps_log(hurries);
+  if (!grew || release_waits_) return;
+  released_ = unused;
+  std::optional<trim_log>& trim = store_.out.trim;
+  trim = {unused.begin, unused.first_kept, trim.value_or(trim_log{}).seal_through};
+}
+
+// Call it only if there is something to clean or release.
+bool cleaner::keeps_log(bool hurries) {
+  return log_hold.postpones(store_.now_ns(), [&] {
+    const table_layout now = layout();
+    std::uint64_t live_bytes = 0;
+    std::uint64_t held_bytes = 0;
+    for (const table_facts& table : now.tables) {
+      live_bytes += table.kept_bytes();
+      if (!table.cleaned) held_bytes += table.dead_bytes;
+    }
+    const std::uint64_t limit =
+        std::max(4 * now.segment_bytes, live_bytes / 4) + 2 * files_.state_bytes();
+    return hurries || held_bytes > limit || now.space.is_short || now.dead_above_cap();
+  });
+}
+
+}  // namespace cairn::actors
