@@ -7,7 +7,7 @@
 //
 //   RaftActor, from clients     append_batch, await_commit, ask_log -> log_report,
 //                               close_log -> log_closed
-//   gateway port                append_outcomes, log_advanced, wait_alarm, subscription_chores
+//   gateway port                append_outcomes, log_advanced, wait_alarm, subscription_tasks
 //   LogActor                    persist -> persisted, reserve_room -> room_reserved,
 //                               load_entries -> loaded, attach_raft, ask_log, close_log,
 //                               apply_retention, trim_log, segments_changed, sync_segments,
@@ -42,8 +42,8 @@
 #include "actors/raft/ready.hpp"
 #include "actors/raft/status.hpp"
 #include "actors/replica/messages.hpp"
+#include "actors/streams/read/stream_reader.hpp"
 #include "actors/streams/stream_messages.hpp"
-#include "actors/streams/stream_reader.hpp"
 #include "proto/cluster_context.hpp"
 #include "storage/base/append.hpp"
 #include "storage/base/bytes.hpp"

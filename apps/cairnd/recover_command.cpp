@@ -6,8 +6,8 @@
 #include "actors/cluster/roster.hpp"
 #include "actors/replica/announced_flags.hpp"
 #include "actors/replica/log_store.hpp"
-#include "actors/streams/stream_files.hpp"
-#include "actors/streams/stream_holes.hpp"
+#include "actors/streams/files/stream_files.hpp"
+#include "actors/streams/live/stream_holes.hpp"
 #include "actors/streams/stream_store.hpp"
 #include "apps/cairnd/node.hpp"
 #include "apps/cairnd/stopped_node.hpp"
@@ -66,7 +66,7 @@ result<remains> read_remains(actors::log_store& store) {
   for (const raft::entry& e : streams->unapplied) {
     if (auto applied = store.streams()->apply(e, outcomes); !applied) return applied.error();
   }
-  auto holes = actors::find_holes(store.streams(), store.reader(), store.log().start().next_offset);
+  auto holes = actors::find_holes(*store.streams(), store.log().start().next_offset);
   if (!holes && holes.code() != errc::corruption) return holes.error();  // see print_damage()
   return remains{.members = *members,
                  .context = *context,

@@ -3,7 +3,7 @@
 #include "net/records/record_format.hpp"
 #include "net/service/consumer_calls.hpp"
 #include "net/text/json_out.hpp"
-#include "proto/record_codec.hpp"
+#include "proto/record_walk.hpp"
 #include "storage/base/log_line.hpp"
 
 namespace cairn::net::webhook {
@@ -45,13 +45,12 @@ std::string body_of(const std::string& subscription, const leased_records& lease
   append_json_string(body, lease.stream);
   append_json_key(body, "attempt");
   append_number(body, lease.attempt);
-  const record_frame& frame = lease.frames.at(0);
-  proto::batch_reader records(frame.payload.span());
+  proto::record_walk walk(lease.frames);
   proto::record_view record;
-  const bool found = records.next(record);
+  const bool found = walk.next(record);
   CAIRN_CHECK(found, "lease {} has no record", lease.lease);
   const std::size_t brace = body.size();
-  record_formatter().append_json(body, frame.base_offset, frame.timestamp_ms, record);
+  record_formatter().append_json(body, walk.offset(), walk.frame().timestamp_ms, record);
   body[brace] = ',';
   body.shrink_to_fit();
   return body;
@@ -178,8 +177,8 @@ bool courier::step() {
 }
 
 void courier::watch() {
-  reader_.read({work_query{.of = key(), .pushes = true, .wait = k_watch_time}},
-               [this](const read_reply& reply) {
+  reader_.read(work_query{.of = key(), .pushes = true, .wait = k_watch_time},
+               [this](const consumers_reply& reply) {
                  const v1::ConsumerReply::Work& work = reply.consumers->work();
                  has_work_ = work.ready() > 0 || work.has_advance();
                  if (!is_held()) return;
@@ -201,7 +200,7 @@ bool courier::pull() {
   add_usage({.requests = asked_});
   // The refused records may all be first in line.
   const std::uint64_t passed = is_held() ? refusals_.waiting() : 0;
-  const auto send_all = [this, passed](const read_reply& reply) {
+  const auto send_all = [this, passed](const consumers_reply& reply) {
     const v1::Subscription& about = reply.consumers->subscriptions().subscriptions(0);
     const bool is_same = about.id() == about_.id() && about.settings().has_webhook();
     const leases got = is_same ? std::exchange(pulled_, {}) : leases();
@@ -222,7 +221,7 @@ bool courier::pull() {
                  has_work_ = got.size() >= asked_ && !is_held();
                  pulled_ = got;
                  if (got.empty()) return end_pull();
-                 reader_.read({subscriptions_query{.name = about_.name(), .with_lag = false}},
+                 reader_.read(subscriptions_query{.name = about_.name(), .with_lag = false},
                               send_all);
                });
   return true;

@@ -44,7 +44,7 @@ public:
                   [node = node_.get(), box = box_, id, request = std::move(request),
                    done = std::move(done)]() mutable {
                     auto got = node->read(request);
-                    const auto* reply = std::get_if<read_reply>(&got);
+                    const auto* reply = std::get_if<records_reply>(std::get_if<read_reply>(&got));
                     read_page* const page = request.page();
                     if (reply == nullptr || !reply->frames.empty() || page == nullptr ||
                         page->wait.count() == 0) {
@@ -64,7 +64,7 @@ public:
   request_id pull(pull_request, completion<leases> done) override {
     return answer(outcome<leases>(net::failure{errc::unsupported, "no subscriptions"}), done);
   }
-  void accept_chores() override {}
+  void accept_tasks() override {}
   request_id coordinate(std::shared_ptr<const v1::GroupCall>,
                         completion<net::group_answer> done) override {
     return answer(outcome<net::group_answer>(net::failure{errc::unavailable, "no groups"}), done);

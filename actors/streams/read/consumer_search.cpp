@@ -1,0 +1,228 @@
+#include "actors/streams/read/consumer_search.hpp"
+
+#include "actors/state/selected_streams.hpp"
+
+namespace cairn::actors {
+namespace {
+
+/// One scan passes no more packs, so that a slow bucket does not keep it from answering.
+constexpr std::size_t k_scan_packs_max = 256;
+/// The search for the oldest record looks no further. It then reports an age that may be too high.
+constexpr std::size_t k_oldest_runs_max = 4 * k_look_rows;
+
+/// Brings the first runs of the packs [first, end) into the cache, all at once. A failure is left
+/// to the scan that needs them.
+void fetch_first_runs(const table_view& tables, std::size_t first, std::size_t end) {
+  tables.in_parallel(end - first, [&](std::size_t i) {
+    std::vector<storage::run> runs;
+    static_cast<void>(tables.scan(first + i, tables.begin_of(first + i), 0, 1, false, runs));
+  });
+}
+
+/// Selected streams that may have live records from some position on. That is in their floor.
+struct later_streams {
+  std::vector<stream_view> views;
+  bool complete = true;  ///< false: there are too many to look at
+};
+
+later_streams streams_from(const applied_streams& streams,
+                           const v1::SubscriptionSettings& selection, std::uint64_t position) {
+  later_streams found;
+  const std::string_view selector = proto::selector_of(selection);
+  streams.with_state([&](const stream_state& state, const auto& tables) {
+    std::size_t seen = 0;
+    visit_selected(state, selector, {}, [&](const stream_state::stream& one) {
+      found.complete = seen++ < k_look_rows;
+      if (!found.complete) return false;
+      if (one.last_position >= position && proto::selects(selection, one.name)) {
+        stream_view s = view_of(state, one, tables);
+        s.floor.position = std::max(s.floor.position, position);
+        if (s.floor.offset < one.next_offset) found.views.push_back(std::move(s));
+      }
+      return selection.has_prefix();
+    });
+  });
+  return found;
+}
+
+/// A time that the stream's first record from `from` on is not older than, without the bucket. A
+/// lag that is too low would hide that retention is near.
+std::uint64_t earliest_ms(const stream_view& s, const storage::run_floor& from) {
+  const table_view tables(*s.tables);
+  const auto known_ms = std::max(from.time_ms, static_cast<std::uint64_t>(s.info.created_ms));
+  // Each record before it has taken a position.
+  const std::size_t first = tables.number_of(std::max(from.position, from.offset - s.floor.offset));
+  if (first >= tables.pack_count()) return known_ms;
+  const std::uint64_t pack_ms = tables.cleaned(first)->info.first_ms;
+  // Restored records keep their time, so they can be older than the packs before them.
+  const bool is_sorted = pack_ms <= static_cast<std::uint64_t>(s.info.last_append_ms);
+  return std::max(known_ms, is_sorted ? pack_ms : 0);
+}
+
+}  // namespace
+
+v1::ConsumerReply& consumer_search::reply() {
+  if (reply_) return *reply_;
+  reply_ = std::make_shared<v1::ConsumerReply>();
+  out_.reply = consumers_reply{reply_};
+  return *reply_;
+}
+
+result<std::uint64_t> consumer_search::skip_packs(const v1::SubscriptionSettings& selection,
+                                                  const table_view& tables,
+                                                  const log_stretch& where) {
+  std::uint64_t position = where.from;
+  for (std::size_t pack = tables.number_of(position); where.from_ms != 0 &&
+                                                      pack < tables.pack_count() &&
+                                                      !tables.needs_bucket(pack, where.from_ms);)
+    position = tables.begin_of(++pack);
+  if (where.splits_run || tables.number_of(position) >= tables.pack_count()) return position;
+  if (cached_only_) return error{errc::would_block, "the search may be slow"};
+  const later_streams later = streams_from(streams_, selection, position);
+  const std::uint64_t packs_end = tables.begin_of(tables.pack_count());
+  const auto is_after = [&](const stream_view& s) {
+    bool found = false;
+    without_bucket([&] { found = find_first(s, s.floor).ok(); });
+    return found && (runs_.empty() || runs_[0].position >= packs_end);
+  };
+  return later.complete && std::ranges::all_of(later.views, is_after) ? packs_end : position;
+}
+
+result<std::uint64_t> consumer_search::scan(const v1::SubscriptionSettings& selection,
+                                            log_stretch& where, std::size_t runs_max,
+                                            const visitor& visit) {
+  if (where.from >= where.end) return where.end;
+  if (!selection.has_prefix()) return look_up(selection.stream(), where, visit);
+  const auto held = streams_.tables();
+  const table_view tables(*held);
+  const auto start = skip_packs(selection, tables, where);
+  if (!start) return start.error();
+  std::uint64_t next = *start;
+  const std::size_t first_table = tables.number_of(next);
+  std::size_t fetched_to = first_table + 1;
+  // Starts small, because the first run is often all that the visitor wants.
+  for (std::size_t seen = 0, step = 16; next < where.end && seen < runs_max;
+       step = std::min(4 * step, k_look_rows)) {
+    const std::size_t table = tables.number_of(next);
+    if (disk_ == disk_use::bucket && table >= fetched_to && table < tables.pack_count()) {
+      if (table >= first_table + k_scan_packs_max) break;
+      // As many as the rest of this scan can take, if they are like those before.
+      const std::size_t more =
+          (table - first_table) * (runs_max - seen) / std::max<std::size_t>(seen, 1);
+      fetched_to = std::min({table + more + 1, first_table + k_scan_packs_max,
+                             tables.number_of(where.end) + 1, tables.pack_count()});
+      fetch_first_runs(tables, table, fetched_to);
+    }
+    const status read = scan_table(tables, table, next, where.from_ms, step);
+    // A pack that cannot be read must not hide those before it.
+    if (read.code() == errc::unavailable && next > where.from) break;
+    if (!read) return read.error();
+    seen += runs_.size() + 1;
+    const std::uint64_t from = next;
+    next = tables.end_of(table, where.end);
+    if (runs_.size() == step) next = runs_.back().position + runs_.back().count;
+    const bool stopped = with_state([&](const stream_state& state) {
+      for (const storage::run& r : runs_) {
+        if (r.position >= where.end) break;
+        scanned_ms_ = r.time_ms;
+        const stream_state::stream* const s = state.find(r.stream);
+        if (s == nullptr || !proto::selects(selection, s->name)) continue;
+        live_range live = liveness(state).of(r);
+        if (!live) continue;
+        live.first = std::max(live.first, r.offset + from - std::min(from, r.position));
+        if (visit(state, r, live)) continue;
+        next = std::max(from, r.position);
+        return true;
+      }
+      return false;
+    });
+    if (stopped) break;
+  }
+  return std::min(next, where.end);
+}
+
+result<std::uint64_t> consumer_search::look_up(std::string_view stream, log_stretch& where,
+                                               const visitor& visit) {
+  stream_view view;
+  streams_.with_state([&](const stream_state& state, const auto& tables) {
+    where.end = state.applied().next_position.value();
+    if (const auto* const s = state.find(stream)) view = view_of(state, *s, tables);
+  });
+  if (view.id == 0) return where.end;
+  storage::run_floor from = view.floor;
+  std::uint64_t position = where.from;
+  if (where.splits_run && position > from.position) {
+    const table_view tables(*view.tables);
+    if (auto read = scan_table(tables, tables.number_of(position), position, 0, 1); !read)
+      return read.error();
+    if (!runs_.empty() && runs_[0].stream == view.id && runs_[0].position < position) {
+      from.offset = std::max(from.offset, runs_[0].offset + position - runs_[0].position);
+      position = runs_[0].position;
+    }
+  }
+  if (view.last_position < position) return where.end;
+  from.position = std::max(from.position, position);
+  from.time_ms = std::max(from.time_ms, where.from_ms);
+  const auto first = find_first(view, from);
+  if (!first) return first.error();
+  if (runs_.empty()) return where.end;
+  return with_state([&](const stream_state& state) {
+    const live_range rest{first->value(), view.info.bounds.next.value()};
+    const bool taken = state.find(view.id) == nullptr || visit(state, runs_[0], rest);
+    return taken ? where.end : runs_[0].position;
+  });
+}
+
+result<std::optional<oldest_record>> consumer_search::first_live(std::uint64_t stream,
+                                                                 std::uint64_t from,
+                                                                 std::uint64_t end) {
+  const stream_view view = view_of(streams_, stream);
+  std::optional<oldest_record> found;
+  if (view.id == 0) return found;
+  storage::run_floor floor = view.floor;
+  floor.offset = std::max(floor.offset, from);
+  result<record_offset> first = record_offset{};
+  const auto pack = without_bucket([&] { first = find_first(view, floor); });
+  if (pack && floor.offset < end) found = {stream, floor.offset, earliest_ms(view, floor), true};
+  if (pack) return found;
+  if (!first) return first.error();
+  if (!runs_.empty() && first->value() < end) found = {stream, first->value(), runs_[0].time_ms};
+  return found;
+}
+
+result<std::optional<oldest_record>> consumer_search::first_selected(
+    const v1::SubscriptionSettings& selection, log_stretch where) {
+  std::optional<oldest_record> found;
+  const auto take_first = [&](const stream_state&, const storage::run& r, live_range live) {
+    found = {r.stream, live.first, r.time_ms};
+    return false;
+  };
+  result<std::uint64_t> next = where.end;
+  const auto pack =
+      without_bucket([&] { next = scan(selection, where, k_oldest_runs_max, take_first); });
+  if (pack) {
+    // The search for one stream goes backwards, so its pack is the last one.
+    const later_streams later = streams_from(
+        streams_, selection, std::max(where.from, selection.has_prefix() ? pack->info.begin : 0));
+    std::uint64_t time_ms = pack->info.last_ms;
+    if (!later.complete && pack->info.first_ms != 0) time_ms = pack->info.first_ms;
+    std::uint64_t shortest_ms = UINT64_MAX;
+    for (const stream_view& s : later.views) {
+      time_ms = std::min(time_ms, earliest_ms(s, s.floor));
+      if (const auto own_ms = s.info.settings.retention_ms)
+        shortest_ms = std::min(shortest_ms, own_ms);
+    }
+    if (shortest_ms != UINT64_MAX) reply().set_retention_ms(shortest_ms);
+    return {oldest_record{0, 0, std::max(time_ms, where.from_ms)}};
+  }
+  if (!next) return next.error();
+  if (!found && *next < where.end) found = {0, 0, scanned_ms_};
+  return found;
+}
+
+std::uint64_t consumer_search::age_ms(const std::optional<oldest_record>& record) const {
+  const auto now_ms = static_cast<std::uint64_t>(std::max<unix_ms>(now_ms_, 0));
+  return record && record->time_ms != 0 ? now_ms - std::min(now_ms, record->time_ms) : 0;
+}
+
+}  // namespace cairn::actors

@@ -1,0 +1,140 @@
+// Finds the runs of a stream in the run tables, and reads them. Private to this folder.
+#pragma once
+
+#include "actors/state/stream_state.hpp"
+#include "actors/streams/files/table_view.hpp"
+#include "actors/streams/read/stream_reader.hpp"
+
+namespace cairn::actors {
+
+/// A copy of a stream's row. Its lowest offset and bytes are not known yet.
+struct stream_view {
+  stream_info info;
+  std::uint64_t id = 0;
+  std::uint64_t total_bytes = 0;
+  std::uint64_t last_position = 0;
+  storage::run_floor floor;
+  std::shared_ptr<const run_tables> tables;
+  bool may_have_holes = false;  ///< a rebuilt pack may lack live runs
+};
+
+/// The tables that have a stream's first runs from some place on.
+struct run_chain {
+  std::vector<std::size_t> tables;  ///< oldest first
+  /// Why the stream's next pack is unreadable, if it is. If `tables` have no such run, it may.
+  status beyond;
+};
+
+/// The error for a live record that its pack lacks: unavailable.
+[[nodiscard]] error hole_at(std::uint64_t offset);
+
+[[nodiscard]] stream_view view_of(const stream_state& state, const stream_state::stream& s,
+                                  std::shared_ptr<const run_tables> tables);
+/// Takes the state's lock. The view's id is 0 if no stream has this id or name.
+[[nodiscard]] stream_view view_of(const applied_streams& streams, auto id_or_name) {
+  return streams.with_state([&](const stream_state& state, const auto& tables) {
+    const stream_state::stream* const s = state.find(id_or_name);
+    return s == nullptr ? stream_view{} : view_of(state, *s, tables);
+  });
+}
+
+/// The run's description for a reader, without its payload.
+[[nodiscard]] record_frame frame_of(const storage::run& r);
+/// Adds a frame for each of `bytes`, which are moved from. They belong to the first `runs`.
+void add_frames(records_reply& to, std::span<const storage::run> runs,
+                std::span<shared_bytes> bytes);
+
+/// What a read may wait for. Each includes those before it.
+enum class disk_use : std::uint8_t { nothing, tables, records, bucket };
+
+/// The searches of one read. Keeps `out.last_position` up to date. Where it would need the bucket
+/// and may not wait for it, it fails with would_block and sets `out.pack`.
+class run_search {
+public:
+  run_search(disk_use disk, read_outcome& out)
+      : disk_(disk), cached_only_(disk == disk_use::nothing), out_(out) {}
+
+  /// Completes `s` with its lowest offset and its live bytes.
+  status find_lowest(stream_view& s);
+  /// Likewise, but with estimates if that would need the bucket.
+  status estimate_lowest(stream_view& s);
+
+protected:
+  /// Fails if the table is in the bucket, and this read may not wait for that.
+  status enter(const table_view& tables, std::size_t table, std::uint64_t time_ms = 0);
+  /// Replaces runs_ with the stream's runs in one table.
+  status find(const stream_view& s, std::size_t table, const storage::run_floor& from,
+              std::size_t count_max);
+  /// Replaces runs_ with the first runs of one table from `position` and `time_ms` on.
+  status scan_table(const table_view& tables, std::size_t table, std::uint64_t position,
+                    std::uint64_t time_ms, std::size_t count_max);
+  /// Gets past packs that are unreadable, or have a hole.
+  result<run_chain> locate(const stream_view& s, const storage::run_floor& from);
+  /// Leaves the first run that `from` keeps in runs_, and returns its first offset or the end.
+  /// unavailable: that run may be in an unreadable pack, or in a hole.
+  result<record_offset> find_first(const stream_view& s, const storage::run_floor& from);
+
+  /// Calls `search` without the use of the bucket. Returns the pack that it has stopped at, if any.
+  template <class Search>
+  std::shared_ptr<const storage::run_file> without_bucket(Search search) {
+    const disk_use allowed = std::exchange(disk_, std::min(disk_, disk_use::records));
+    search();
+    disk_ = allowed;
+    return std::exchange(out_.pack, nullptr);
+  }
+
+  /// Counts a run against the limits. False: the reply is full without it.
+  bool take(const read_page& page, const storage::run& r, std::uint64_t records);
+  /// Takes the first `runs` that follow offset `next` without a gap, and advances it.
+  std::size_t take_runs(const read_page& page, std::span<const storage::run> runs,
+                        std::uint64_t& next);
+  /// Adds frames to the records_reply (pack_search.cpp). @pre `chain` starts with a pack.
+  status read_packs(const storage::log_reader& log, const stream_view& s,
+                    std::span<const std::size_t> chain, const read_page& page);
+
+  disk_use disk_;
+  const bool cached_only_;
+  read_outcome& out_;
+  std::vector<storage::run> runs_;
+  std::uint64_t records_ = 0;  ///< taken so far
+  std::uint64_t bytes_ = 0;    ///< likewise
+
+private:
+  /// The tables in which a search may still end. The stream has a run in `high`.
+  struct table_range {
+    std::size_t low = 0;
+    std::size_t high = 0;
+    std::size_t probes = 4;
+    std::size_t stride = SIZE_MAX;  // of the last probes
+  };
+
+  /// Lowers `range.high` to the next pack that is readable and has the stream. False: there is
+  /// none.
+  result<bool> search_below(const stream_view& s, const storage::run_floor& from,
+                            table_range& range, run_chain& chain);
+  /// Fails if the record before runs_, or before the end, is missing although `from` may keep it.
+  status check_no_hole(const stream_view& s, const storage::run_floor& from);
+  /// Both return true if they have lowered `range.high`.
+  result<bool> narrow_own(const stream_view& s, const storage::run_floor& from, table_range& range);
+  bool narrow_packs(const stream_view& s, const storage::run_floor& from,
+                    std::uint64_t records_between, table_range& range);
+};
+
+/// What a read reads from, and how patient it is.
+struct read_source {
+  const applied_streams& streams;
+  const storage::log_reader& log;
+  disk_use disk;
+
+  /// See stream_reader::read().
+  [[nodiscard]] read_outcome read(const read_request& request) const;
+};
+
+// Each waits for the disk, and sets the reply: last_search.cpp, redrive_search.cpp and
+// stream_backup.cpp.
+status answer_query(const read_source& source, const last_query& query, read_outcome& out);
+status answer_query(const read_source& source, const redrive_query& query, read_outcome& out);
+status answer_query(const read_source& source, const saved_streams_query& query, read_outcome& out);
+status answer_query(const read_source& source, const saved_runs_query& query, read_outcome& out);
+
+}  // namespace cairn::actors

@@ -1,0 +1,228 @@
+// Reads the pages of a backup (proto/backup_page.hpp): the list of streams, their consumers, and
+// their runs.
+#include "actors/state/kafka_backup.hpp"
+#include "actors/state/log_cursor_table.hpp"
+#include "actors/state/subscription_table.hpp"
+#include "actors/streams/read/run_search.hpp"
+#include "proto/saved_consumers.hpp"
+#include "storage/base/invalid.hpp"
+
+#include <charconv>
+
+namespace cairn::actors {
+namespace {
+
+using storage::run;
+
+using backup_place = subscription_table::backup_place;
+
+result<backup_place> parse_place(std::string_view text) {
+  backup_place place;
+  if (text.empty() || text == proto::k_consumers_start || text == proto::k_consumers_without_ranges)
+    return place;
+  const char* next = text.data();
+  const char* const last = next + text.size();
+  for (auto* const field : {&place.since, &place.subscription, &place.time_ms, &place.range}) {
+    const auto [rest, failure] = std::from_chars(next, last, *field);
+    if (failure != std::errc{} || (field == &place.range ? rest != last : rest == last))
+      return invalid("consumers: expected 'start', or the place that the previous page names");
+    next = std::min(rest, last - 1) + 1;
+  }
+  return place;
+}
+
+/// Without a `place`, it leaves out the ranges.
+v1::SavedConsumers save_consumers(const stream_state& state, backup_place* place) {
+  const std::uint64_t log_end = state.applied().next_position.value();
+  v1::SavedConsumers saved;
+  if (place != nullptr && !state.subscriptions().save_ranges(*place, log_end, saved)) {
+    saved.set_next(fmt::format("{}-{}-{}-{}", place->since, place->subscription, place->time_ms,
+                               place->range));
+    return saved;
+  }
+  for (const auto& [name, s] : state.subscriptions().all()) {
+    v1::SubscriptionRow& row = *saved.add_subscriptions() = s->saved();
+    row.set_id(s->id);
+    if (!s->is_behind()) row.set_position(log_end);
+  }
+  for (const auto& [name, cursor] : state.log_cursors().all()) {
+    v1::LogCursorRow& row = *saved.add_cursors();
+    row.set_name(name);
+    row.set_position(cursor.position);
+    row.set_prefix(cursor.prefix);
+  }
+  return saved;
+}
+
+proto::saved_stream row_of_stream(const stream_state& state, const stream_state::stream& s,
+                                  const stream_info& info) {
+  proto::saved_stream row{info, s.id, s.durable ? s.durable->last_seq : "", state.cursors(s, {})};
+  // A page has no cursor beyond the end. Only committed offsets can be, and they are saved apart.
+  for (cursor_info& cursor : row.cursors)
+    cursor.offset = std::min(cursor.offset, info.bounds.next);
+  return row;
+}
+
+class page_reader : run_search {
+public:
+  page_reader(const read_source& source, read_outcome& out)
+      : run_search(source.disk, out), streams_(source.streams), log_(source.log) {}
+
+  status answer(const auto& query) {
+    proto::backup_page page;
+    const status saved = save(query, page);
+    if (saved) out_.reply = backup_reply{shared_bytes::from(proto::encode_page(page))};
+    return saved;
+  }
+
+private:
+  // Lists streams by id, so that those created during the backup come at the end. The consumers
+  // are read together with the last streams, so both are of one position.
+  status save(const saved_streams_query& query, proto::backup_page& page) {
+    const std::string_view asked = query.consumers;
+    auto place = parse_place(asked);
+    if (!place) return place.error();
+    std::optional<v1::SavedConsumers> consumers;
+    kafka_saver kafka;
+    std::uint64_t id = query.from;
+    std::vector<stream_view> views;
+    const auto has_room = [&] {
+      return bytes_ < proto::k_page_bytes && views.size() < proto::k_page_rows;
+    };
+    for (int look = 0; look == 0 || (look < 1024 && page.next_id != 0 && has_room()); ++look) {
+      streams_.with_state([&](const stream_state& state, const auto& tables) {
+        page.end = state.applied().next_position.value();
+        if (look == 0) page.begin = page.end;
+        page.time_ms = state.applied().timestamp_ms;
+        page.last_stream_id = state.last_stream_id();
+        page.streams_max = state.streams_max();
+        if (id == 0) page.defaults.assign(state.defaults().begin(), state.defaults().end());
+        id = state.first_id_from(id);
+        for (std::size_t i = 0; i < k_look_rows && id <= page.last_stream_id && has_room();
+             ++i, id = state.first_id_from(id + 1)) {
+          const auto* const s = state.find(id);
+          CAIRN_CHECK(s != nullptr, "the listed stream {} has no row", id);
+          if (!is_saved(*s, query.prefix)) continue;
+          views.push_back(view_of(state, *s, tables));
+          page.streams.push_back(row_of_stream(state, *s, views.back().info));
+          bytes_ += proto::saved_bytes(page.streams.back()) + kafka.add(state, *s);
+        }
+        page.next_id = id > page.last_stream_id ? 0 : id;
+        page.cleaned_to = state.subscriptions().all().size() + state.log_cursors().all().size();
+        if (page.next_id != 0 || asked.empty()) return;
+        consumers =
+            save_consumers(state, asked == proto::k_consumers_without_ranges ? nullptr : &*place);
+      });
+    }
+    // Earlier releases expect one message, and skip the fields that they do not know.
+    std::string attached = kafka.saved().SerializeAsString();
+    if (consumers) consumers->AppendToString(&attached);
+    if (consumers || !attached.empty())
+      page.runs.push_back({.bytes = shared_bytes::from(std::move(attached))});
+    if (auto found = find_all_lowest(views, query.bucket); !found) return found;
+    for (std::size_t i = 0; i < views.size(); ++i)
+      static_cast<stream_info&>(page.streams[i]) = std::move(views[i].info);
+    return {};
+  }
+
+  // Includes dead runs that are still on disk, because a restore to an earlier time needs them.
+  status save(const saved_runs_query& query, proto::backup_page& page) {
+    const auto [applied, held] = streams_.with_state(
+        [](const stream_state& state, const auto& now) { return std::pair(state.applied(), now); });
+    page.begin = query.from;
+    page.end = std::min(query.to, applied.next_position.value());
+    const std::uint64_t from = std::max(page.begin, applied.dead_below.value());
+    const std::uint64_t first = applied.first_position.value();
+    const table_view tables(*held);
+    const std::size_t table = tables.number_of(from);
+    if (query.bucket == bucket_use::none && table < tables.pack_count()) {
+      page.next_id = page.cleaned_to = page.end = tables.end_of(tables.pack_count() - 1, page.end);
+      page.time_ms = applied.timestamp_ms;
+      return {};
+    }
+    page.end = tables.end_of(table, page.end);
+    if (auto found = scan_table(tables, table, from, 0, proto::k_page_rows); !found) return found;
+    if (runs_.size() == proto::k_page_rows) page.end = std::min(page.end, runs_.back().position);
+    std::vector<run> chosen;
+    for (std::size_t i = 0; i < runs_.size() && runs_[i].position < page.end;) {
+      streams_.with_state([&](const stream_state& state, const auto&) {
+        for (const auto end = std::min(i + k_look_rows, runs_.size()); i < end; ++i) {
+          if (bytes_ >= proto::k_page_bytes) page.end = std::min(page.end, runs_[i].position);
+          if (runs_[i].position >= page.end) return;
+          if (runs_[i].position < first && !liveness(state).of(runs_[i])) continue;
+          if (const auto* const s = state.find(runs_[i].stream);
+              s == nullptr || is_saved(*s, query.prefix))
+            bytes_ += chosen.emplace_back(runs_[i]).size;
+        }
+      });
+    }
+    if (first > page.begin) page.cleaned_to = std::min(first, page.end);
+    if (tables.cleaned(table)) page.cleaned_to = page.end;
+    // The start of the log takes events of any age with it.
+    page.next_id = page.cleaned_to;
+    page.time_ms =
+        std::max<unix_ms>(first > page.begin ? applied.timestamp_ms : events_expired_ms(), 1);
+    std::vector<shared_bytes> bytes;
+    const status read = tables.read(log_, table, chosen, false, bytes);
+    if (!read) out_.last_position = record_offset(chosen[bytes.size()].position);
+    for (std::size_t i = 0; i < bytes.size(); ++i) {
+      const record_frame f = frame_of(chosen[i]);
+      page.runs.push_back({f.record_count == 0 ? chosen[i].previous : chosen[i].stream,
+                           f.base_offset.value(), f.record_count, f.position.value(),
+                           f.timestamp_ms, std::move(bytes[i])});
+    }
+    return read;
+  }
+
+  // One after the other, the searches in packs could take longer than those packs are kept.
+  status find_all_lowest(std::vector<stream_view>& views, bucket_use bucket) {
+    status outcome;
+    if (disk_ != disk_use::bucket || bucket == bucket_use::none || views.empty()) {
+      for (std::size_t i = 0; i < views.size() && outcome; ++i)
+        outcome = bucket == bucket_use::none ? estimate_lowest(views[i]) : find_lowest(views[i]);
+      return outcome;
+    }
+    std::atomic<bool> failed = false;
+    table_view(*views[0].tables).in_parallel(views.size(), [&](std::size_t i) {
+      if (failed) return;
+      read_outcome own;
+      const status found = run_search(disk_, own).find_lowest(views[i]);
+      if (found || failed.exchange(true)) return;
+      outcome = found;
+      out_.last_position = own.last_position;
+    });
+    return outcome;
+  }
+
+  /// Events that are newer than this have not expired, if they are in the range of `runs_`.
+  [[nodiscard]] unix_ms events_expired_ms() const {
+    const auto [now_ms, floor] = streams_.with_state([](const stream_state& state, const auto&) {
+      return std::pair(state.applied().timestamp_ms, state.floor_of_events());
+    });
+    if (floor.bytes == 0) return static_cast<unix_ms>(floor.time_ms);
+    const auto oldest = std::ranges::find_if(runs_, [kept = floor](const run& r) {
+      return r.stream == storage::k_event_stream && liveness::of(r, kept);
+    });
+    return oldest == runs_.end() ? now_ms : static_cast<unix_ms>(oldest->time_ms);
+  }
+
+  [[nodiscard]] static bool is_saved(const stream_state::stream& s, std::string_view prefix) {
+    return s.name.starts_with(prefix) && !s.name.starts_with('_');
+  }
+
+  const applied_streams& streams_;
+  const storage::log_reader& log_;
+};
+
+}  // namespace
+
+status answer_query(const read_source& source, const saved_streams_query& query,
+                    read_outcome& out) {
+  return page_reader(source, out).answer(query);
+}
+
+status answer_query(const read_source& source, const saved_runs_query& query, read_outcome& out) {
+  return page_reader(source, out).answer(query);
+}
+
+}  // namespace cairn::actors

@@ -1,0 +1,515 @@
+#include "actors/streams/read/stream_reader.hpp"
+
+#include "actors/streams/read/consumer_search.hpp"
+#include "actors/streams/read/run_search.hpp"
+#include "proto/lost_records.hpp"
+
+namespace cairn::actors {
+namespace {
+
+using storage::run;
+using storage::run_floor;
+
+constexpr std::uint64_t k_search_bytes_max = 64 * k_mib_bytes;
+
+/// Adds a run to a read of the log, unless it is an event of a stream without the prefix.
+void add_log_frame(records_reply& reply, std::string_view prefix, run r, shared_bytes bytes,
+                   run_label label) {
+  if (r.stream == storage::k_event_stream) {
+    std::vector<proto::command> event;
+    if (byte_span all = bytes.span();
+        !proto::next_write(all, event) || !prefix_selects(prefix, event[0].stream))
+      return;
+    label.stream = event[0].stream;
+  }
+  cut_to(label.wanted, r, bytes);
+  record_frame& frame = reply.frames.emplace_back(frame_of(r));
+  frame.payload = std::move(bytes);
+  frame.stream = std::move(label.stream);
+}
+
+/// Ends a page before the first lost records, or fails it if it starts with them.
+void stop_at_loss(records_reply& reply, read_outcome& out) {
+  auto& frames = reply.frames;
+  const auto lost = std::ranges::find_if(
+      frames, [](const record_frame& frame) { return proto::is_lost(frame.payload.text()); });
+  if (lost == frames.end()) return;
+  const bool of_log = !lost->stream.empty();
+  if (of_log) reply.searched_to = lost->position;
+  if (lost == frames.begin()) {
+    const std::uint64_t first = (of_log ? lost->position : lost->base_offset).value();
+    const std::uint64_t end = first + lost->record_count;
+    out.code = errc::corruption;
+    out.lost = true;
+    out.detail = fmt::format(
+        "the records at {0}s {1} to {2} were damaged, and are lost; continue at {0} {3}",
+        of_log ? "position" : "offset", first, end - 1, end);
+  }
+  frames.erase(lost, frames.end());
+}
+
+/// The fields of the queries that name one stream.
+struct wanted_stream {
+  std::string_view name;
+  std::uint64_t id = 0;
+  std::uint64_t generation = 0;
+  std::uint64_t generation_record = 0;
+  const std::string* cursor = nullptr;  ///< null: none; empty: all
+  bool durable = false;
+  bool may_be_missing = false;
+};
+
+struct opened_stream : stream_view {
+  std::vector<cursor_info> cursors;  ///< the wanted ones
+};
+
+/// Fills `s` if the name exists, even if it then fails.
+status open_stream(const applied_streams& streams, wanted_stream wanted, opened_stream& s,
+                   read_outcome& out) {
+  bool held = false;
+  const bool id_known = streams.with_state([&](const stream_state& state, const auto& tables) {
+    out.applied_to = state.applied().next_position;
+    if (const auto* const found = state.find(wanted.name)) {
+      static_cast<stream_view&>(s) = view_of(state, *found, tables);
+      if (wanted.cursor != nullptr) s.cursors = state.cursors(*found, *wanted.cursor);
+      if (const auto id = wanted.generation;
+          id != 0 && id < s.id && !state.inherits(*found, id, wanted.generation_record))
+        wanted.id = id;
+    }
+    held = wanted.durable && s.id == 0 && state.is_held(wanted.name);
+    return wanted.id <= state.last_stream_id();
+  });
+  // This node may be behind the one that the reader has used before. If not, the id is that of
+  // another cluster.
+  out.id_unknown = !id_known;
+  if (!id_known && s.id == 0)
+    return error{errc::not_found,
+                 fmt::format("stream '{}' with id {} does not exist", wanted.name, wanted.id)};
+  if (wanted.generation != 0 && wanted.id == wanted.generation) {
+    return error{errc::stream_deleted,
+                 fmt::format("the offset does not belong to stream '{}': it is from a deleted "
+                             "stream, or from this fork's source after the fork point",
+                             wanted.name)};
+  }
+  if (held || (wanted.id != 0 && wanted.id != s.id)) {
+    return error{errc::stream_deleted, fmt::format("stream '{}' was deleted{}", wanted.name,
+                                                   s.id == 0 ? "" : " and created again")};
+  }
+  if (s.id == 0 && wanted.may_be_missing) return {};
+  if (s.id == 0)
+    return error{errc::not_found, fmt::format("stream '{}' does not exist", wanted.name)};
+  if (wanted.cursor != nullptr && !wanted.cursor->empty() && s.cursors.empty()) {
+    return error{errc::not_found,
+                 fmt::format("stream '{}' has no cursor '{}'", wanted.name, *wanted.cursor)};
+  }
+  return {};
+}
+
+/// Reads one page of a stream, or of the log. Invariant: the frames of a stream leave no gap after
+/// the reply's start, also if the read then fails.
+class page_search : run_search {
+public:
+  page_search(const read_source& source, read_outcome& out)
+      : run_search(source.disk, out), source_(source) {}
+
+  status answer(const records_query& query) {
+    const auto* const cursor = std::get_if<start_at_cursor>(&query.page.start);
+    const wanted_stream named{.name = query.stream,
+                              .id = query.stream_id,
+                              .cursor = cursor == nullptr ? nullptr : &cursor->name,
+                              .durable = query.durable,
+                              .may_be_missing = query.may_be_missing};
+    opened_stream s;
+    const status opened = open_stream(source_.streams, named, s, out_);
+    reply_.stream_id = s.id;
+    reply_.bounds = s.info.bounds;
+    reply_.closed = s.info.durable.closed;
+    if (!opened) return opened;
+    if (s.id == 0) {
+      if (const auto* at = std::get_if<record_offset>(&query.page.start)) reply_.start = *at;
+      return {};
+    }
+    if (auto found = find_start(query, s); !found) return found;
+    if (reply_.start < reply_.bounds.lowest) {
+      return error{errc::offset_trimmed,
+                   fmt::format("offset {} is below the lowest offset {}", reply_.start.value(),
+                               reply_.bounds.lowest.value())};
+    }
+    if (reply_.start == reply_.bounds.next) return {};
+    const auto chain = locate(s, {.offset = reply_.start.value()});
+    if (!chain) return chain.error();
+    const std::vector<std::size_t>& tables = chain->tables;
+    reply_.uses_bucket = !tables.empty() && tables.front() < table_view(*s.tables).pack_count();
+    const status read = reply_.uses_bucket ? read_packs(source_.log, s, tables, query.page)
+                                           : read_own(s, tables, query.page);
+    CAIRN_CHECK(reply_.frames.empty() || reply_.frames[0].base_offset <= reply_.start,
+                "a page skips offset {}", reply_.start.value());
+    if (!read || !reply_.frames.empty()) return read;
+    if (!chain->beyond) return chain->beyond;
+    if (s.may_have_holes) return hole_at(reply_.start.value());
+    // The records were removed by a cleaner that had applied later entries: this node's, or that of
+    // the node it copied from.
+    return error{errc::unavailable,
+                 fmt::format("offset {} is being removed, and this node is still catching up",
+                             reply_.start.value())};
+  }
+
+  status answer(const log_query& query) {
+    const auto held = source_.streams.with_state([&](const stream_state& state, const auto& now) {
+      reply_.bounds = {state.dead_below(), state.applied().next_position};
+      return now;
+    });
+    const table_view tables(*held);
+    const record_offset end = out_.applied_to = reply_.bounds.next;
+    if (auto found = set_start(query.page.start, "position", false); !found) return found;
+    record_offset& next = reply_.searched_to = std::max(reply_.start, reply_.bounds.lowest);
+    for (std::uint64_t searched = 0, rows = 0;
+         next < end && reply_.frames.empty() && searched < k_search_bytes_max;) {
+      if (cached_only_ && rows >= k_look_rows)
+        return error{errc::would_block, "the search may be slow"};
+      const std::size_t table = tables.number_of(next.value());
+      if (auto found = scan_table(tables, table, next.value(), wanted_ms(query.page), k_look_rows);
+          !found)
+        return found;
+      std::erase_if(runs_, [&](const run& r) { return r.position >= end.value(); });
+      rows += runs_.size();
+      for (const run& r : runs_)
+        searched += r.size + sizeof(run);
+      const record_offset table_end(tables.end_of(table, end.value()));
+      const record_offset from =
+          std::exchange(next, runs_.size() < k_look_rows
+                                  ? table_end
+                                  : record_offset(runs_.back().position + runs_.back().count));
+      if (auto read = read_matching(query, tables, table, from.value()); !read) return read;
+    }
+    return {};
+  }
+
+private:
+  status find_start(const records_query& query, opened_stream& s) {
+    if (s.floor != run_floor{.offset = s.floor.offset}) {
+      if (auto found = estimate_lowest(s); !found) return found;
+      reply_.bounds = s.info.bounds;
+    }
+    run_floor from = s.floor;
+    if (!std::holds_alternative<start_at_time>(query.page.start)) {
+      const read_start start =
+          s.cursors.empty() ? query.page.start : read_start(s.cursors[0].offset);
+      const status set = set_start(start, "offset", query.needs_record);
+      if (!set || !s.info.estimated) return set;
+      // The lowest offset matters only if the start is below it, and then it is the next live one.
+      from.offset = std::max(from.offset, reply_.start.value());
+      const auto first = find_first(s, from);
+      if (!first) return first.error();
+      if (*first != reply_.start) reply_.bounds.lowest = *first;
+      return set_start(start, "offset", query.needs_record);
+    }
+    from.time_ms = std::max(from.time_ms, wanted_ms(query.page));
+    const auto first = find_first(s, from);
+    if (!first) return first.error();
+    reply_.start = *first;
+    return {};
+  }
+
+  status set_start(const read_start& asked, std::string_view unit, bool needs_record) {
+    const auto [lowest, next] = reply_.bounds;
+    record_offset& start = reply_.start = lowest;
+    if (const auto* offset = std::get_if<record_offset>(&asked)) start = *offset;
+    if (const auto* before = std::get_if<start_before_end>(&asked))
+      start = record_offset(next.value() - std::min(before->records, next.since(lowest)));
+    if (start < next || (start == next && !needs_record)) return {};
+    return error{errc::offset_not_written, fmt::format("{} {} is not written yet; the end is {}",
+                                                       unit, start.value(), next.value())};
+  }
+
+  [[nodiscard]] static std::uint64_t wanted_ms(const read_page& page) {
+    const auto* const at = std::get_if<start_at_time>(&page.start);
+    return at == nullptr ? 0 : static_cast<std::uint64_t>(std::max<unix_ms>(at->time_ms, 0));
+  }
+
+  /// Appends the records of `runs` to `bytes`, as far as this read may fetch them itself.
+  status fetch(const table_view& tables, std::size_t table, std::span<const run> runs,
+               std::vector<shared_bytes>& bytes) const {
+    if (runs.empty()) return {};
+    if (disk_ == disk_use::tables) return error{errc::would_block, "left to the segment"};
+    return tables.read(source_.log, table, runs, cached_only_, bytes);
+  }
+
+  status read_own(const stream_view& s, std::span<const std::size_t> chain, const read_page& page) {
+    const table_view tables(*s.tables);
+    std::uint64_t next = reply_.start.value();
+    for (const std::size_t table : chain) {
+      const std::size_t wanted =
+          std::clamp<std::uint64_t>(page.max_records - records_, 1, k_look_rows);
+      if (auto found = find(s, table, {.offset = next}, wanted); !found) return found;
+      const std::size_t count = take_runs(page, runs_, next);
+      std::vector<shared_bytes> bytes;
+      const auto chosen = std::span(runs_).first(count);
+      const status read = fetch(tables, table, chosen, bytes);
+      add_frames(reply_, chosen, bytes);
+      if (!read) {
+        out_.last_position = record_offset(runs_[bytes.size()].position);
+        if (read.code() == errc::would_block && reply_.frames.empty()) {
+          out_.unread = std::make_shared<unread_runs>(
+              unread_runs{{tables.cleaned(table), {chosen.begin(), chosen.end()}}});
+        }
+        return read;
+      }
+      if (count < runs_.size() || count == wanted || records_ >= page.max_records) break;
+    }
+    return {};
+  }
+
+  /// Adds the live runs in runs_ whose stream has the prefix.
+  status read_matching(const log_query& query, const table_view& tables, std::size_t table,
+                       std::uint64_t from) {
+    std::vector<run> chosen;
+    std::vector<run_label> labels;
+    source_.streams.with_state([&](const stream_state& state, const auto&) {
+      for (const run& r : runs_) {
+        const auto* const s = state.find(r.stream);
+        if (s != nullptr && !prefix_selects(query.prefix, s->name)) continue;
+        live_range wanted = liveness(state).of(r);
+        wanted.first = std::max(wanted.first, r.offset + std::max(from, r.position) - r.position);
+        if (!wanted) continue;
+        if (!take(query.page, r, wanted.end - wanted.first)) {
+          reply_.searched_to = record_offset(r.position);
+          break;
+        }
+        chosen.push_back(r);
+        labels.push_back({s == nullptr ? "" : s->name, wanted});
+      }
+    });
+    std::vector<shared_bytes> bytes;
+    // Only its bytes tell whether an event matches. Reading those in front belongs to the search,
+    // so that what is left to a segment always yields a frame.
+    const auto records = std::ranges::find_if(
+        chosen, [](const run& r) { return r.stream != storage::k_event_stream; });
+    status read = tables.read(source_.log, table, {chosen.begin(), records}, cached_only_, bytes);
+    const bool has_events = read.ok();
+    if (has_events) read = fetch(tables, table, {records, chosen.end()}, bytes);
+    for (std::size_t i = 0; i < bytes.size(); ++i)
+      add_log_frame(reply_, query.prefix, chosen[i], bytes[i], std::move(labels[i]));
+    if (reply_.frames.empty()) records_ = bytes_ = 0;  // all were events of other streams
+    if (read) return read;
+    out_.last_position = record_offset(chosen[bytes.size()].position);
+    if (has_events && read.code() == errc::would_block && reply_.frames.empty()) {
+      labels.erase(labels.begin(), labels.begin() + (records - chosen.begin()));
+      out_.unread = std::make_shared<unread_runs>(unread_runs{
+          {tables.cleaned(table), {records, chosen.end()}}, std::move(labels), query.prefix});
+    } else {
+      reply_.searched_to = out_.last_position;
+    }
+    return read;
+  }
+
+  const read_source& source_;
+  records_reply& reply_ = out_.reply.emplace<records_reply>();
+};
+
+status answer_query(const read_source& source, const stream_query& query, read_outcome& out) {
+  opened_stream s;
+  const wanted_stream wanted{.name = query.stream,
+                             .id = query.stream_id,
+                             .generation = query.generation,
+                             .generation_record = query.generation_record,
+                             .durable = query.durable};
+  if (auto found = open_stream(source.streams, wanted, s, out); !found) return found;
+  run_search lowest(source.disk, out);
+  status described = query.estimate ? lowest.estimate_lowest(s) : lowest.find_lowest(s);
+  if (described.code() == errc::unavailable) described = lowest.estimate_lowest(s);
+  out.reply = stream_reply{std::move(s.info), table_view(*s.tables).pack_count() > 0};
+  return described;
+}
+
+status answer_query(const read_source& source, const cursors_query& query, read_outcome& out) {
+  opened_stream s;
+  const wanted_stream wanted{.name = query.stream, .id = query.stream_id, .cursor = &query.name};
+  if (auto found = open_stream(source.streams, wanted, s, out); !found) return found;
+  out.reply = cursors_reply{std::move(s.cursors), s.info.bounds, s.id};
+  return {};
+}
+
+status answer_query(const read_source& source, const set_query& query, read_outcome& out) {
+  auto& reply = out.reply.emplace<set_reply>();
+  if (query.places.size() > set_query::k_places_max) {
+    return error{errc::too_large, fmt::format("a set of {} streams is over the limit of {}",
+                                              query.places.size(), set_query::k_places_max)};
+  }
+  std::size_t i = 0;
+  const auto look = [&](const stream_state& state, const auto&) {
+    if (i == 0) out.applied_to = state.applied().next_position;
+    for (const auto end = std::min(i + k_look_rows, query.places.size()); i < end; ++i) {
+      const stream_place& place = query.places[i];
+      const auto* const s = state.find(place.stream);
+      log_range& bounds = reply.ends.emplace_back();
+      if (s != nullptr)
+        bounds = {record_offset(state.floor_of(*s).offset), record_offset(s->next_offset)};
+      const bool replaced = place.stream_id != 0 && (s == nullptr || s->id != place.stream_id);
+      if (replaced || place.offset != bounds.next) reply.ready.push_back(i);
+    }
+    return i < query.places.size();
+  };
+  while (source.streams.with_state(look)) {
+  }
+  return {};
+}
+
+status answer_query(const read_source& source, const defaults_query& query, read_outcome& out) {
+  auto& reply = out.reply.emplace<list_reply>();
+  source.streams.with_state([&](const stream_state& state, const auto&) {
+    for (const auto& [prefix, settings] : state.defaults()) {
+      if (!prefix.starts_with(query.prefix)) continue;
+      reply.streams.emplace_back().name = prefix;
+      reply.streams.back().settings = settings;
+    }
+  });
+  return {};
+}
+
+/// The group that a name belongs to in a list; empty: none.
+std::string_view group_in_list(const list_query& query, std::string_view name) {
+  const bool groups = query.grouped && name.starts_with(query.prefix);
+  return groups ? name.substr(0, name.find('/', query.prefix.size()) + 1) : std::string_view();
+}
+
+status answer_query(const read_source& source, const list_query& query, read_outcome& out) {
+  auto& reply = out.reply.emplace<list_reply>();
+  run_search lowest(source.disk, out);
+  // Stream names never contain 0x01 or 0x7f.
+  const std::string_view passed = group_in_list(query, query.after);
+  std::string from =
+      std::max(query.prefix, passed.empty() ? query.after + '\x01' : std::string(passed) + '\x7f');
+  std::string last;
+  for (;;) {
+    std::vector<stream_view> views;
+    source.streams.with_state([&](const stream_state& state, const auto& tables) {
+      for (auto it = state.streams().lower_bound(std::string_view(from));
+           it != state.streams().end(); ++it) {
+        if (!(*it)->name.starts_with(query.prefix) || views.size() == 32) break;
+        views.push_back(view_of(state, **it, tables));
+      }
+    });
+    if (views.empty()) return {};
+    for (stream_view& s : views) {
+      if (s.info.name < from) continue;
+      from = s.info.name + '\x01';
+      if (query.shown && !(*query.shown)(s.info.name)) continue;
+      if (reply.streams.size() + reply.groups.size() >= query.max_names) {
+        reply.resume_after = std::move(last);
+        return {};
+      }
+      if (const auto group = group_in_list(query, s.info.name); !group.empty()) {
+        last = reply.groups.emplace_back(group);
+        from = last + '\x7f';
+        continue;
+      }
+      if (auto found = lowest.estimate_lowest(s); !found) return found;
+      last = reply.streams.emplace_back(std::move(s.info)).name;
+    }
+  }
+}
+
+template <class Query, class... Kinds>
+constexpr bool k_is_query_of = (std::is_same_v<Query, Kinds> || ...);
+
+template <class Query>
+status route_query(const read_source& source, [[maybe_unused]] const Query& query,
+                   [[maybe_unused]] unix_ms now_ms, read_outcome& out) {
+  constexpr bool is_slow = k_is_query_of<Query, list_query, last_query, redrive_query,
+                                         saved_streams_query, saved_runs_query>;
+  if (is_slow && source.disk == disk_use::nothing)
+    return error{errc::would_block, "the read may be slow"};
+  status done;
+  if constexpr (k_is_query_of<Query, records_query, log_query>) {
+    done = page_search(source, out).answer(query);
+  } else if constexpr (requires { answer_query(source, query, out); }) {
+    done = answer_query(source, query, out);
+  } else if constexpr (!k_is_query_of<Query, pause_query>) {
+    consumer_search consumers(source.streams, source.disk, out, now_ms);
+    done = answer_query(consumers, query);
+  }
+  CAIRN_CHECK(!done || std::holds_alternative<typename Query::reply>(out.reply),
+              "a reply of kind {} does not fit its query", out.reply.index());
+  return done;
+}
+
+}  // namespace
+
+read_outcome read_source::read(const read_request& request) const {
+  for (bool again = false;; again = true) {
+    read_outcome out;
+    const auto ask = [&](const auto& query) {
+      return route_query(*this, query, request.now_ms, out);
+    };
+    const status done = std::visit(ask, request.what);
+    if (auto* const page = std::get_if<records_reply>(&out.reply)) {
+      stop_at_loss(*page, out);
+      if (out.lost || !page->frames.empty()) return out;
+      out.bounds = page->bounds;
+    }
+    if (done) return out;
+    CAIRN_CHECK(!out.unread || done.code() == errc::would_block, "a failed read has left runs");
+    // The cleaner has just moved them, or the bucket has sent wrong bytes.
+    if (done.code() == errc::unavailable && !again) continue;
+    out.code = done.code();
+    out.detail = done.error().detail;
+    return out;
+  }
+}
+
+read_outcome stream_reader::read(const read_request& request, bool cached_only) const {
+  const disk_use disk = cached_only ? disk_use::nothing : disk_use::records;
+  return read_source{*streams_, *log_, disk}.read(request);
+}
+
+read_outcome stream_reader::read_history(const read_request& request) const {
+  return read_source{*streams_, *log_, disk_use::bucket}.read(request);
+}
+
+read_outcome stream_reader::find(const read_request& request) const {
+  return read_source{*streams_, *log_, disk_use::tables}.read(request);
+}
+
+segment_records stream_reader::fetch(const segment_read& wanted) const {
+  std::vector<shared_bytes> bytes;
+  const status read = wanted.cleaned ? wanted.cleaned->read(wanted.runs, false, bytes)
+                                     : log_->read_runs(wanted.runs, false, bytes);
+  if (read || !bytes.empty()) return {.bytes = std::move(bytes)};
+  return {read.code(), read.error().detail};
+}
+
+void add_records(read_outcome& outcome, segment_records records) {
+  const auto unread = std::exchange(outcome.unread, nullptr);
+  CAIRN_CHECK(unread != nullptr, "records for a read that wants none");
+  const std::vector<run>& runs = unread->read.runs;
+  const std::size_t count = records.bytes.size();
+  CAIRN_CHECK(count <= runs.size() && (count == 0) == (records.code != errc::none),
+              "{} of {} runs were read, with the result {}", count, runs.size(),
+              to_string(records.code));
+  outcome.code = records.code;
+  outcome.detail = std::move(records.detail);
+  auto& reply = reply_as<records_reply>(outcome.reply);
+  if (unread->labels.empty()) {
+    add_frames(reply, runs, records.bytes);
+  } else {
+    CAIRN_CHECK(unread->labels.size() == runs.size(), "each run of the log needs a label");
+    for (std::size_t i = 0; i < count; ++i)
+      add_log_frame(reply, unread->prefix, runs[i], std::move(records.bytes[i]), unread->labels[i]);
+    if (count < runs.size()) reply.searched_to = record_offset(runs[count].position);
+  }
+  stop_at_loss(reply, outcome);
+}
+
+std::uint64_t payload_bytes(const read_reply& reply) {
+  if (const auto* const backup = std::get_if<backup_reply>(&reply)) return backup->page.size();
+  std::span<const record_frame> frames;
+  if (const auto* const page = std::get_if<records_reply>(&reply)) frames = page->frames;
+  if (const auto* const last = std::get_if<last_reply>(&reply)) frames = last->frames;
+  std::uint64_t bytes = 0;
+  for (const record_frame& frame : frames)
+    bytes += frame.payload.size();
+  return bytes;
+}
+
+}  // namespace cairn::actors
