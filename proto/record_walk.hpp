@@ -77,6 +77,7 @@ public:
 
   /// The border before next_offset(). @pre ok(), and the walk has started inside a frame.
   [[nodiscard]] border here() const {
+    CAIRN_CHECK(frame_ != nullptr, "the walk has no frame");
     return {next_, frame_->payload.size() - reader_.rest().size()};
   }
   /// The part of frame() between two of its borders. It shares the payload.

@@ -99,6 +99,6 @@ void start_at_log_cursor(request& from, const std::string& name, read_request& r
           return from.fail(*refused);
         done();
       });
-}
+}  // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): std::function frees it
 
 }  // namespace cairn::net

@@ -191,7 +191,7 @@ void remove_subscription(request& from, const std::string& name, std::function<v
     c.mutable_remove();
     send_command(from, c, [done](const v1::ConsumerAnswer&, bool) { done(); });
   });
-}
+}  // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): std::function frees it
 
 void describe_subscriptions(request& from, subscriptions_query query, bool linearizable,
                             std::function<void(const v1::SubscriptionList&)> done) {
@@ -224,7 +224,7 @@ void list_pending(request& from, pending_query query, bool linearizable,
               from.read(query, linearizable,
                         [done](const consumers_reply& reply) { done(reply.consumers->pending()); });
             });
-}
+}  // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): std::function frees it
 
 void resume_subscription(request& from, const std::string& name, v1::ResumeOptions which,
                          std::function<void(std::uint64_t)> done) {
@@ -308,7 +308,7 @@ void pull_leases(request& from, const std::string& name, const v1::PullOptions& 
                 done(got, answer);
               });
             });
-}
+}  // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): std::function frees it
 
 void acknowledge(request& from, const std::string& name, ack_request what,
                  std::function<void(const ack_result&)> done) {
