@@ -235,7 +235,7 @@ status stream_store::receive(raft::node_id from, peer_kind kind, const shared_by
   const auto request = wire::decode_copy_request(head, body);
   if (!request) return request.error();
   if (const auto& report = request->erasure) {
-    eraser_.ledger.hear(from, *report, store_.now_ns());
+    eraser_.hear(from, *report);
     return {};
   }
   if (!request->sizes) cleaner_.log_hold.asked(store_.now_ns());

@@ -83,7 +83,9 @@ std::string recovery_drill::check_erasure(const watched_bucket& original) {
     for (const shared_bytes& bytes : pack.records) {
       const auto values = decode_records(bytes.span());
       if (!values.empty() && values.front() != k_pointer_value)
-        return fmt::format("all counts as erased, but {} has record {}", pack.name, values.front());
+        return fmt::format("all below {} counts as erased, but {} has record {}; state: {}",
+                           node_.erased_to().value(), pack.name, values.front(),
+                           head_of(node_.store()).ShortDebugString());
     }
   }
   return {};

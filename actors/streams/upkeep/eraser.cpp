@@ -200,6 +200,12 @@ std::string eraser::activity(bool bucket_lags, bool copying) const {
   return "is rewriting its files";
 }
 
+// A recovery may go on from this node's log, and then gives the later positions to other records.
+void eraser::hear(raft::node_id from, wire::erasure_report report) {
+  report.all_erased_to = std::min(report.all_erased_to, store_.applied().next_position);
+  ledger.hear(from, std::move(report), store_.now_ns());
+}
+
 void eraser::report(const erased_point& in_bucket, bool copying) {
   const streams_summary now = store_.streams->summary();
   const manifest& stored = files_.content();

@@ -36,6 +36,8 @@ public:
   /// A copy has replaced the state. True: its state file may have texts that must be erased.
   [[nodiscard]] bool after_copy();
 
+  /// Takes another member's report.
+  void hear(raft::node_id from, wire::erasure_report report);
   /// Tells the other members how far this node has erased, and stores how far all have.
   void report(const erased_point& in_bucket, bool copying);
   /// Only this is shown, so that a crash does not lower it.
