@@ -58,9 +58,9 @@ TEST_CASE("erasure: a member that is behind claims none beyond its own log") {
   stored_streams s(k_with_deadline);
   s.store->set_members(raft::node_id(1), {raft::node_id(1), raft::node_id(2)});
   s.fill(5, 1);
-  actors::wire::copy_request ahead;
+  wire::copy_request ahead;
   ahead.erasure.emplace().all_erased_to = record_offset(1000);
-  const auto sent = actors::wire::encode_copy(ahead);
+  const auto sent = wire::encode_copy(ahead);
   REQUIRE(s.store->receive(raft::node_id(2), sent.kind, sent.head, sent.body).ok());
   s.work(k_deadline_s);
   CHECK(is_erased(s));
